@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
@@ -116,7 +117,9 @@ func judgeVoters(o *observation, r *Result) {
 		return
 	}
 	if cost := o.etcd.State().Count().EvenCost(); cost != "" {
-		r.warn("add a voter, or remove one: docs/membership.md", "%s", cost).on(o.voterHosts(false)...).because("nodes-count")
+		layout := o.etcd.Layout()
+		remedy := "add a voter: " + layout.Add(advice.NewHost) + "\nor remove one: " + layout.Remove(advice.AnyMember)
+		r.warn(remedy, "%s", cost).on(o.voterHosts(false)...).because("nodes-count")
 	}
 }
 
@@ -131,6 +134,8 @@ func judgeMembers(o *observation, r *Result) {
 		case findingCheck(f.Code) != r.ID:
 		case f.Code == "quorum-not-seen", f.Code == "client-url-loopback" && f.ByChoice: // the others may be sound
 			r.needs("a connection to every voter: %s", f.Text)
+		case f.Planned:
+			r.needs("the end of a planned change: %s", f.Text)
 		case f.Severity == membership.Critical:
 			r.down(f.Remedy, "%s", f.Text)
 		case r.ID == "etcd-quorum": // the next failure stops all writes

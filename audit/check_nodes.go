@@ -8,6 +8,8 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 	"github.com/dustin/go-humanize/english"
+
+	"github.com/etcdha/etcdha/internal/advice"
 )
 
 const topicNodes = "control plane"
@@ -39,6 +41,9 @@ func judgeNodeCount(o *observation, r *Result) {
 	hosts := o.controlPlaneHosts()
 	if len(o.controlPlane()) == 0 {
 		kind, remedy = "host", "set up apiservers and etcd members on more hosts until there are three of each"
+	}
+	if o.etcd != nil && o.etcd.Layout() == advice.Nodes {
+		remedy += "\n" + advice.Nodes.Add(advice.NewHost)
 	}
 	switch len(hosts) {
 	case 0:

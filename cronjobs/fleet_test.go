@@ -25,12 +25,12 @@ func TestObserve(t *testing.T) {
 		}
 		one.stop()
 		two.stop()
-		// Both have observed it at the start and ten times since, and a once more after prune.
-		if got := len(w.looks["c"]); got != 2*11+1 {
+		// Both have observed it at the start and ten times since, and a also when it took over, and after prune.
+		if got := len(w.looks["c"]); got != 2*11+2 {
 			t.Errorf("%d looks", got)
 		}
 		phase := w.looks["c"][len(w.looks["c"])-1].Second()
-		for _, at := range w.looks["c"][2:] {
+		for _, at := range w.looks["c"][3:] {
 			if s := at.Second(); s != phase && s != 0 {
 				t.Errorf("an observation at second %d, others at %d", s, phase)
 			}

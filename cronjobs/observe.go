@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -14,12 +15,14 @@ const (
 	observePeriod = time.Minute
 	// troubledPeriod takes its place for the members while one is not healthy, so that the page does not advise against a problem that is over.
 	troubledPeriod = 10 * time.Second
+	// activePeriod takes its place for the members on the active instance, which has to report a dead one within 90 seconds.
+	activePeriod = 20 * time.Second
 	// askPeriod is the shortest time between two reads of the records of a job that does not fail, to learn what others have run.
 	askPeriod = 5 * time.Minute
 )
 
-// observe observes the cluster at once, each minute, and after each run; while a member is not healthy, more often.
-// It returns when ctx ends or the cluster is stopped.
+// observe observes the cluster at once, each minute, and after each run; the members more often if one is not healthy,
+// or if this instance is active. It returns when ctx ends or the cluster is stopped.
 func (o *opened) observe(ctx context.Context) {
 	c := o.cluster
 	look := o.worker.Observe
@@ -31,9 +34,12 @@ func (o *opened) observe(ctx context.Context) {
 		})
 		look = o.worker.Observe
 		pause := c.untilTurn(observePeriod)
-		isUrgent := pause > troubledPeriod && c.troubled()
-		if w, ok := o.worker.(memberObserver); ok && isUrgent && c.mayRetry() {
+		switch w, ok := o.worker.(memberObserver); {
+		case !ok:
+		case pause > troubledPeriod && c.troubled() && c.mayRetry():
 			look, pause = w.ObserveMembers, troubledPeriod
+		case pause > activePeriod && c.reportsHealth() && c.hasSpareRetry():
+			look, pause = w.ObserveMembers, activePeriod
 		}
 		select {
 		case <-time.After(pause):
@@ -70,6 +76,12 @@ func (c *cluster) troubled() bool {
 	defer c.mu.Unlock()
 	serves := c.observed.Err == "" && c.observed.Quorum && c.observed.Lost == nil
 	return !serves || slices.ContainsFunc(c.observed.Members, func(m status.Member) bool { return !m.Healthy })
+}
+
+func (c *cluster) reportsHealth() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.here && c.config.Has(jobname.Health)
 }
 
 // saw stores an observation, and returns the one before. Parts that could not be observed keep their earlier state.

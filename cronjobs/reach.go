@@ -130,7 +130,7 @@ func (c *cluster) fit() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.o.Now()
-	return !now.Before(c.unfit) && !c.impaired.disqualifies(c.here, now)
+	return c.observed.Departure() == nil && !now.Before(c.unfit) && !c.impaired.disqualifies(c.here, now)
 }
 
 // isCutOff reports whether this instance reaches no member, or no store.

@@ -42,6 +42,7 @@ func (o *opened) lead(ctx context.Context, lock election.Term) {
 		j.known, j.from = false, now
 	}
 	c.mu.Unlock()
+	signal(c.look) // the last active instance may have died with its member
 	var wg fail.Group
 	for _, j := range c.jobs {
 		if t.allows(j.Name) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -159,10 +160,11 @@ func (o *Observation) dataRemedy() string {
 	return strings.Join(steps, "; ")
 }
 
+// remove and renew change only members: the alarm hides the layout, and blocks the API that the change of a node needs.
 func remove(members []*Member) []string {
 	var steps []string
 	for _, m := range members {
-		steps = append(steps, "etcdha member remove "+shellQuote(m.Label()))
+		steps = append(steps, advice.ByHand.Remove(m.Label()))
 	}
 	return steps
 }
@@ -174,7 +176,7 @@ func (o *Observation) renew(voters []*Member) []string {
 		return remove(voters)
 	}
 	last := voters[len(voters)-1]
-	step := fmt.Sprintf("etcdha member replace %s NEW --peer-urls=URL", shellQuote(last.Label()))
+	step := advice.ByHand.Replace(last.Label())
 	if last.Status != nil { // without an alarm it could lead, and fill the new member
 		step = fmt.Sprintf("stop %s, then: %s", last.Label(), step)
 	}

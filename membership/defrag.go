@@ -188,6 +188,7 @@ func (d *defrag) one(ctx context.Context, o *Observation, m *Member) error {
 		return err
 	}
 	d.options.Progress(p)
+	d.announce(ctx, intent{Stops: m.ID})
 	if err := d.Client.Defragment(ctx, m.Endpoint); err != nil {
 		return fmt.Errorf("%s: %w", m.Label(), err)
 	}

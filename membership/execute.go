@@ -108,6 +108,7 @@ func (e *Executor) Run(ctx context.Context, goal Goal) (*Observation, error) {
 				plan, err = r.plan(ctx)
 			}
 		} else if err = r.ensureLock(ctx, plan[0].Step); err == nil {
+			r.announce(ctx, intent{Resizes: true})
 			plan, err = r.advance(ctx)
 		}
 	}

@@ -147,11 +147,11 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 	}{
 		{
 			"m1 leader\nm2\nm3 stopped", membership.Add("m4", []string{url(4)}, true),
-			"add a learner: the voter m3 does not answer", "first: start m3; if it is gone for good: etcdha member remove m3",
+			"add a learner: the voter m3 does not answer", "first: start m3; if it is gone for good: etcdha member remove m3 --ssh --gone=m3",
 		},
 		{
 			"m1 leader\nm2\nm3 stopped", membership.Remove("m2"),
-			"remove m2: 2 voters would be left with 1 healthy, quorum is 2", "first: start m3; if it is gone for good: etcdha member remove m3",
+			"remove m2: 2 voters would be left with 1 healthy, quorum is 2", "first: start m3; if it is gone for good: etcdha member remove m3 --ssh --gone=m3",
 		},
 		{
 			"m1\nm2\nm3 stopped\nm4 stopped", membership.Remove("m3"),
@@ -168,15 +168,15 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{ // a member of the target is not suggested for removal
 			"m1 leader\nm2\nm3 stopped", reach(t, "m1 1, m2 2, m3 3, m4 4"),
-			"add a learner: the voter m3 does not answer", "first: start m3, or replace it: etcdha member replace m3 m3",
+			"add a learner: the voter m3 does not answer", "first: start m3, or replace it: etcdha member replace m3 m3 --ssh",
 		},
 		{ // a name that a shell would not read as one word
 			"m1 leader\nm2\nm$3 stopped", membership.Remove("m2"),
-			"remove m2: 2 voters would be left with 1 healthy, quorum is 2", "first: start 'm$3'; if it is gone for good: etcdha member remove 'm$3'",
+			"remove m2: 2 voters would be left with 1 healthy, quorum is 2", "first: start 'm$3'; if it is gone for good: etcdha member remove 'm$3' --ssh --gone='m$3'",
 		},
 		{ // the leader is not moved for nothing
 			"m1 leader\nm2\nm3 stopped", membership.Remove("m1"),
-			"remove m1: 2 voters would be left with 1 healthy, quorum is 2", "first: start m3; if it is gone for good: etcdha member remove m3",
+			"remove m1: 2 voters would be left with 1 healthy, quorum is 2", "first: start m3; if it is gone for good: etcdha member remove m3 --ssh --gone=m3",
 		},
 		{
 			"m1 leader nospace\nm2\nm3", membership.Remove("m3"),

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -22,20 +23,25 @@ func (r *run) heal(ctx context.Context, p Planned) error {
 	m := r.last.member(p.Step.ID)
 	if r.healing == nil || r.healing.planned.Step.ID != p.Step.ID {
 		r.Reporter.Doing(p)
+		began := r.Now()
 		if m != nil && m.Status == nil {
 			if err := r.tell(ctx, newEvent(EventStart, p.Step, r.last)); err != nil {
 				return err
 			}
 		}
-		r.healing = &healing{p, r.Now()} // the automation may have taken long
-		if r.StartsOwnMember {           // it may have caught up during its start
+		r.healing = &healing{p, r.Now()}                      // the automation may have taken long
+		if r.StartsOwnMember || r.Now().Sub(began) >= pause { // it may have caught up during its start
 			return nil
 		}
 	}
 	if r.Now().Sub(r.healing.since) >= r.Wait {
 		return r.giveUp(ctx, p.Step)
 	}
-	r.Reporter.Waiting(p.Step, r.last.missing(m))
+	why := r.last.missing(m)
+	if m != nil && m.Started() && m.Err != nil && !errors.Is(m.Err, etcdclient.ErrSearching) {
+		why = timer.Reason("its etcd does not serve yet", m.Err, r.Now().Sub(r.healing.since))
+	}
+	r.Reporter.Waiting(p.Step, why)
 	if err := r.Sleep(ctx, pause); err != nil {
 		return fmt.Errorf("wait for %s: %w", p.Step.Name, err)
 	}

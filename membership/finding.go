@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -31,6 +32,8 @@ type Finding struct {
 	Remedy   string   `json:"remedy,omitempty"` // what to do, often a command
 	// ByChoice means that the cluster was set up like this, such as with one voter: nothing has failed.
 	ByChoice bool `json:"-"`
+	// Planned means that a command which holds a lock causes it, such as the restart of this member.
+	Planned bool `json:"planned,omitempty"`
 }
 
 // Findings returns the findings of an observation, the most severe first.
@@ -46,6 +49,7 @@ func Findings(o *Observation) []Finding {
 	for _, judge := range judges {
 		found = append(found, judge(o)...)
 	}
+	o.markPlanned(found)
 	SortFindings(found)
 	return found
 }
@@ -67,7 +71,7 @@ func findQuorum(o *Observation) []Finding {
 	count := o.Reported().Count()
 	switch {
 	case !o.HasQuorum:
-		return quorumLost(o)
+		return append(noLeaderYet(o), quorumLost(o)...)
 	case o.torn(): // the members that are missing are in another cluster
 		return nil
 	case count.Tolerates() < 0:
@@ -82,7 +86,7 @@ func findQuorum(o *Observation) []Finding {
 		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: o.atLimit(count), Remedy: o.oneMore(count)}}
 	case count.EvenCost() != "":
 		return []Finding{{Severity: Notice, Code: "even-voters", Text: count.EvenCost(),
-			Remedy: o.oneMore(count) + "\nor remove a voter: etcdha member remove NAME --ssh"}}
+			Remedy: o.makeOdd(count)}}
 	}
 	return nil
 }
@@ -105,20 +109,34 @@ func (o *Observation) atLimit(count quorum.Count) string {
 	return "etcd member " + strings.Join(failed, ", and ") + ". One more failure will stop the cluster"
 }
 
-// bringBack is the remedy for a member that is down in a cluster with a quorum.
-const bringBack = "never start a member on an empty disk; to start or replace it safely, " + installer.Recover
-
 // oneMore returns how the cluster can tolerate one more failure.
 func (o *Observation) oneMore(count quorum.Count) string {
-	switch {
-	case o.has(func(m *Member) bool { return !m.Learner && o.Health(m) == Down }):
-		return bringBack
+	switch m := o.find(func(m *Member) bool { return !m.Learner && o.Health(m) == Down }); {
+	case m != nil:
+		return o.downRemedy(m)
 	case count.Able < count.Voters:
 		return readLog
 	case o.has(func(m *Member) bool { return m.Learner }): // etcd would refuse another learner
 		return "when the learner has caught up: etcdha member promote NAME"
 	}
-	return "etcdha member add HOST --ssh"
+	return o.Layout().Add(advice.NewHost)
+}
+
+// makeOdd returns how an even number of voters becomes odd. A voter that is down has its own finding.
+func (o *Observation) makeOdd(count quorum.Count) string {
+	if count.Able < count.Voters {
+		return ""
+	}
+	return o.oneMore(count) + "\nor remove a voter: " + o.Layout().Remove(advice.AnyMember)
+}
+
+// noLeaderYet finds a majority that runs without a leader. Unless a member has moved, that ends when they reach each other.
+func noLeaderYet(o *Observation) []Finding {
+	if !o.electing() || o.torn() || o.has(func(m *Member) bool { return m.movedTo != "" }) {
+		return nil
+	}
+	return []Finding{{Severity: Critical, Code: "quorum-no-leader", Text: "a majority of the voters answers, but has no leader yet",
+		Remedy: installer.CheckPeers + "\nafter a partition, wait a moment for the election, and look again: etcdha member status"}}
 }
 
 // hadOthers comes before the advice to add a member to the only one, which may be in the wrong cluster.

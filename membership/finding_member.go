@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
@@ -86,11 +87,19 @@ func down(o *Observation, m *Member) Finding {
 	case o.torn():
 		f.Remedy = ""
 	case o.HasQuorum:
-		name := shellQuote(m.Label())
-		f.Remedy = bringBack + "\n" +
-			fmt.Sprintf("if its host is gone: etcdha member replace %s HOST --ssh, or etcdha member remove %[1]s --ssh", name)
+		f.Remedy = o.downRemedy(m)
 	}
 	return f
+}
+
+// downRemedy is for a member that is down in a cluster with a quorum. Of an even number of voters, one need not be replaced.
+func (o *Observation) downRemedy(m *Member) string {
+	lost := "replace it: " + o.layoutOf(m.Name).ReplaceLost(m.Label())
+	if m.Learner || o.Reported().Count().Voters%2 == 0 {
+		lost = "remove it: " + o.layoutOf(m.Name).RemoveLost(m.Label())
+	}
+	return fmt.Sprintf("if the host of %s is lost for good, %s\n", m.Label(), lost) +
+		"if the host is up, never start etcd on an empty disk; to bring the member back, " + installer.Recover
 }
 
 func neverStarted(o *Observation, m *Member) Finding {
@@ -101,7 +110,7 @@ func neverStarted(o *Observation, m *Member) Finding {
 	case o.torn():
 		f.Remedy = ""
 	case o.HasQuorum:
-		f.Remedy += ", or etcdha member remove " + m.ID.String()
+		f.Remedy += ", or " + advice.ByHand.Remove(m.ID.String()) // its host may not exist
 	}
 	if !m.Learner {
 		f.Severity = Warning
@@ -131,7 +140,7 @@ func findZones(o *Observation) []Finding {
 		}
 		f := Finding{Severity: Warning, Code: "zone-quorum",
 			Text:   fmt.Sprintf("if zone %s fails, quorum is lost: %s", z.Zone, z.Left),
-			Remedy: "spread the voters over three zones or more: etcdha member replace NAME HOST --ssh"}
+			Remedy: "spread the voters over three zones or more: " + o.Layout().Replace(advice.AnyMember)}
 		if len(zones) == 1 {
 			f.Text = fmt.Sprintf("all voters with a known zone are in zone %s", z.Zone)
 		}

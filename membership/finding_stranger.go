@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
@@ -79,7 +78,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 func (o *Observation) stopFounder(m *Member) string {
 	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), stopThere)
 	if o.HasQuorum {
-		remedy += fmt.Sprintf("\nthen, on the host of another member:\netcdha member replace %s %[1]s --peer-urls=%s", shellQuote(m.Label()), strings.Join(m.PeerURLs, ","))
+		remedy += "\nthen, on the host of another member:\n" + o.Layout().Rebuild(m.Label(), m.PeerURLs)
 	}
 	return remedy
 }

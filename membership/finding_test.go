@@ -46,6 +46,8 @@ func remove(c *membershiptest.Cluster, name string) membership.Step {
 // Each case is a cluster with all of its findings. Operators read them first, so their texts are compared
 // completely.
 func TestFindings(t *testing.T) {
+	const m3IsDown = "if the host of m3 is lost for good, replace it: etcdha member replace m3 HOST --ssh --gone=m3\n" +
+		"if the host is up, never start etcd on an empty disk; to bring the member back, run on a host of the cluster: etcdha recover"
 	for _, c := range []struct {
 		name, cluster string
 		want          []string // severity, code, member: text -> remedy
@@ -61,11 +63,8 @@ func TestFindings(t *testing.T) {
 				"or remove a voter: etcdha member remove NAME --ssh",
 		}},
 		{"a dead member", "m1 leader\nm2\nm3 stopped", []string{
-			"warning quorum-at-limit: etcd member m3 is down. One more failure will stop the cluster -> " +
-				"never start a member on an empty disk; to start or replace it safely, run on a host of the cluster: etcdha recover",
-			"warning member-down m3: m3 does not answer: https://192.0.2.3:2379: connection refused -> " +
-				"never start a member on an empty disk; to start or replace it safely, run on a host of the cluster: etcdha recover\n" +
-				"if its host is gone: etcdha member replace m3 HOST --ssh, or etcdha member remove m3 --ssh",
+			"warning quorum-at-limit: etcd member m3 is down. One more failure will stop the cluster -> " + m3IsDown,
+			"warning member-down m3: m3 does not answer: https://192.0.2.3:2379: connection refused -> " + m3IsDown,
 		}},
 		{"a laggard among five", "m1 leader\nm2\nm3\nm4\nm5 learner behind=1234", []string{
 			"warning member-behind m5: m5 is behind by 1234 raft log entries -> check its disk and its load; *",

@@ -1,9 +1,9 @@
 package membership
 
 import (
-	"fmt"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -37,12 +37,7 @@ func (a addition) settle(o *Observation) (decider, error) {
 		return a, nil
 	}
 	return nil, fail.WithHint(fail.Usagef("member %s is already a voter, but is not responding", a.name),
-		"start its etcd; if its data is lost: %s", a.replace())
-}
-
-// replace returns the command that replaces a member by one of the same name.
-func (a addition) replace() string {
-	return fmt.Sprintf("etcdha member replace %[1]s %[1]s --peer-urls=%[2]s", shellQuote(a.name), shellQuote(strings.Join(a.peerURLs, ",")))
+		"start its etcd; if its data is lost: %s", o.Layout().Rebuild(a.name, a.peerURLs))
 }
 
 func (a addition) next(o *Observation) (Step, bool, error) {
@@ -65,7 +60,7 @@ func (a addition) check(o *Observation) error {
 	if m := o.find(func(m *Member) bool { return m.Name == a.name }); m != nil {
 		err := fail.Usagef("member %s already exists with different peer URLs", a.name)
 		if o.dead(m) {
-			return fail.WithHint(err, "%s", a.replace())
+			return fail.WithHint(err, "%s", o.Layout().Line(advice.Change{Verb: "replace", Names: []string{a.name, a.name}, PeerURLs: a.peerURLs}))
 		}
 		return fail.WithHint(err, "to change that member's peer URLs: etcdha member update %s --peer-urls=%s; "+
 			"otherwise give the new member another name",

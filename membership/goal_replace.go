@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -107,13 +108,13 @@ func (r replacement) goOn(o *Observation) (decider, error) {
 		r.peerURLs = o.find(called).PeerURLs
 		return r, nil
 	}
-	urls, where := "URL", fmt.Sprintf(", where URL is the old peer URL of %s, as shown in the plan", r.old)
+	urls, where := []string{"URL"}, fmt.Sprintf(", where URL is the old peer URL of %s, as shown in the plan", r.old)
 	if m := o.find(func(m *Member) bool { return m.Learner && !m.Started() }); m != nil {
-		urls, where = shellQuote(strings.Join(m.PeerURLs, ",")), fmt.Sprintf(" (only if member %s is the new %s)", m.Label(), r.name)
+		urls, where = m.PeerURLs, fmt.Sprintf(" (only if member %s is the new %s)", m.Label(), r.name)
 	}
 	return nil, fail.WithHint(fail.Usagef("no member %q", r.old),
-		"the members are %s. If the old member was already removed, continue with: etcdha member replace %s %s --peer-urls=%s%s",
-		o.labels(), shellQuote(r.old), shellQuote(r.name), urls, where)
+		"the members are %s. If the old member was already removed, continue with: %s%s",
+		o.labels(), advice.ByHand.Line(advice.Change{Verb: "replace", Names: []string{r.old, r.name}, PeerURLs: urls}), where)
 }
 
 func (r replacement) next(o *Observation) (Step, bool, error) {

@@ -19,7 +19,7 @@ import (
 )
 
 // LockKey is the key of the membership lock in etcd. Its value is JSON with the fields
-// "who", "since", "clusterID", "owner" and "member", as that of every lock.
+// "who", "since", "clusterID", "owner" and "member", as that of every lock. "intent" says what its holder causes for a while.
 const LockKey = "etcdha/membership"
 
 const (
@@ -48,6 +48,7 @@ type lockValue struct {
 	Member    uint64 `json:"member,omitempty"`
 	Host      string `json:"host,omitempty"`
 	Keys      string `json:"keys,omitempty"`
+	Intent    intent `json:"intent,omitzero"`
 }
 
 // LockOptions describe a lock and its holder.
@@ -85,7 +86,8 @@ type etcdLock struct {
 	stop    context.CancelFunc
 	keeping fail.Group
 
-	renewals *renewals // of the goroutine that keeps the lock; nil: none
+	announced intent
+	renewals  *renewals // of the goroutine that keeps the lock; nil: none
 
 	endpoints *etcdclient.Endpoints
 

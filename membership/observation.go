@@ -41,7 +41,12 @@ type Observation struct {
 	isSplit   bool      // Conflict names servers with one member id
 	Conflict  string    // why the current member list is ambiguous, so that nothing may be changed; "" if it is not
 
-	promotesOnOldEtcd bool // as in [Executor]
+	// IsRollingOut means that a command holds [RunningKey], so that more changes may follow.
+	IsRollingOut bool
+
+	intent            intent
+	nodes             []string // see [Observation.HasStackedPod]
+	promotesOnOldEtcd bool     // as in [Executor]
 
 	forked    []Finding              // that members of this cluster have different histories
 	endpoints map[quorum.ID][]string // all endpoints that lead to a member

@@ -102,6 +102,7 @@ func (l *look) observe(ctx context.Context) (*Observation, error) {
 		o.Members = append(o.Members, l.member(listed, o))
 	}
 	l.addGhosts(o)
+	l.readKeys(ctx, o)
 	l.findConnected(ctx, o)
 	l.probePeers(ctx, o)
 	l.findMoved(ctx, o)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -26,7 +27,8 @@ type Planned struct {
 	Warnings              []string        // what it costs, though it is safe
 
 	keeps   func(quorum.Member) bool // reports whether the goal keeps a member; nil: it keeps none
-	restart bool                     // the member has to be restarted before the next step
+	layout  func(name string) advice.Layout
+	restart bool // the member has to be restarted before the next step
 }
 
 // Refused returns why the step must not be taken, or nil.
@@ -63,7 +65,7 @@ func MakePlan(o *Observation, steps []Step) []Planned {
 // judge returns the effect of a step on the observed cluster, and whether it is refused.
 func judge(o *Observation, s Step) Planned {
 	state := o.State()
-	p := Planned{Step: s, Before: state.Count(), restart: s.Kind == quorum.Update && len(state.Members) > 1}
+	p := Planned{Step: s, Before: state.Count(), layout: o.layoutOf, restart: s.Kind == quorum.Update && len(state.Members) > 1}
 	p.During = p.Before
 	if s.Kind == quorum.Heal {
 		return p

@@ -62,7 +62,7 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 		{
 			"what is refused", "m1 leader\nm2\nm3 stopped", membership.Add("m4", []string{url(4)}, true), `
 			add m4 0: 2/3 2/3 2/3
-			  add a learner: the voter m3 does not answer; first: start m3; if it is gone for good: etcdha member remove m3
+			  add a learner: the voter m3 does not answer; first: start m3; if it is gone for good: etcdha member remove m3 --ssh --gone=m3
 			heal m4 0: 2/3 2/3 2/3
 			promote m4 0: 2/3 2/3 3/4
 			  4 voters can lose 1, the same fault tolerance as 3 voters`,

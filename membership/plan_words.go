@@ -1,8 +1,10 @@
 package membership
 
 import (
+	"cmp"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -56,8 +58,18 @@ func (p Planned) inWords(s quorum.Step) string {
 		return string(s.Kind) + " it"
 	case s.Kind == quorum.Remove && !m.Learner && !m.Corrupt && !m.Able():
 		return p.backOrOut(m, name)
+	case s.Kind == quorum.Remove:
+		return p.layoutOf(m).Remove(cmp.Or(m.Name, name))
 	}
 	return "etcdha member " + string(s.Kind) + " " + name
+}
+
+// layoutOf does not advise a login to the host of a member that has never started: it may not exist.
+func (p Planned) layoutOf(m quorum.Member) advice.Layout {
+	if p.layout == nil || m.Name == "" {
+		return advice.ByHand
+	}
+	return p.layout(m.Name)
 }
 
 // backOrOut returns what to do about a voter that prevents a step. It suggests to start it first, because it may only be
@@ -71,9 +83,9 @@ func (p Planned) backOrOut(m quorum.Member, name string) string {
 	case kept && m.Answers:
 		return back
 	case kept:
-		return back + ", or replace it: etcdha member replace " + name + " " + name
+		return back + ", or replace it: " + p.layoutOf(m).Rebuild(cmp.Or(m.Name, name), nil)
 	}
-	return back + "; if it is gone for good: etcdha member remove " + name
+	return back + "; if it is gone for good: " + p.layoutOf(m).RemoveLost(cmp.Or(m.Name, name))
 }
 
 // warnings returns the disadvantages of a safe step. The number of voters matters only at the end of a plan, since it is

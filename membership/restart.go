@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -30,13 +31,15 @@ type RestartOptions struct {
 	// Waiting is called every second with the reason for waiting, for people.
 	Waiting func(why string)
 
-	// InTurn is for one of the restarts of all members. A leader first hands over. A NOSPACE alarm is accepted, although it allows
-	// no lock, and so is the pause of a cluster with two voters.
+	// InTurn is for one of the restarts of all members. A NOSPACE alarm is accepted, although it allows no lock,
+	// and so is the pause of a cluster with two voters.
 	InTurn bool
 	// Resumes continues an interrupted restart, without a lock or a check. Change must not stop a member that serves.
 	Resumes bool
 	// Settings are the flags with which the member will start. nil means those with which it runs.
 	Settings []string
+	// ChangesSettings means that the members may have different settings meanwhile.
+	ChangesSettings bool
 	// Verify is called when the member is healthy after Change. Its error undoes the change. May be nil.
 	Verify func() error
 }
@@ -44,8 +47,8 @@ type RestartOptions struct {
 // ErrTakenBack means that a member did not become healthy after a change, which was undone.
 var ErrTakenBack = errors.New("the change was rolled back")
 
-// Restart lets a member restart while the others serve, and waits until it is healthy again. If that takes too long, it undoes the
-// change, and waits again; the error is then an [ErrTakenBack]. When ctx ends, the change stays.
+// Restart lets a member restart while the others serve, and waits until it is healthy again. A leader first hands over.
+// If the restart takes too long, it undoes the change, and waits again; the error is then an [ErrTakenBack]. When ctx ends, the change stays.
 //
 // It returns an unsafe error ([fail.ErrUnsafe]) if the cluster cannot do without the member; see [RestartOptions.Check].
 func Restart(ctx context.Context, o RestartOptions) error {
@@ -140,13 +143,14 @@ func (r *restart) allow(ctx context.Context) error {
 		case err != nil:
 		case !locked && len(o.Alarms) == 0:
 			err = r.ensureLock(ctx, Step{})
-		case r.options.InTurn && o.Leader == r.options.Member && o.healthiest(anyone) != nil:
+		case o.Leader == r.options.Member && o.healthiest(anyone) != nil:
 			p := judge(o, o.step(quorum.MoveLeader, o.healthiest(anyone)))
 			if err = r.permit(p); err == nil {
 				r.options.Waiting(p.Step.Name + " becomes the leader first")
 				err = r.take(ctx, p)
 			}
 		default:
+			r.announce(ctx, intent{Stops: r.options.Member, Settings: r.options.ChangesSettings})
 			return nil
 		}
 		if err != nil {
@@ -182,7 +186,7 @@ func (r *restart) back(ctx context.Context, ended int) error {
 		if r.Now().Sub(began) >= r.options.Wait {
 			return fmt.Errorf("%s is not healthy after %s: %s", label, r.options.Wait, why)
 		}
-		r.options.Waiting(why)
+		r.options.Waiting(timer.Reason(label+" is not healthy again yet", why, r.Now().Sub(began)))
 		if err := r.Sleep(ctx, pause); err != nil {
 			return fmt.Errorf("wait for %s: %w", label, err)
 		}
@@ -260,5 +264,5 @@ func (o *Observation) spare(m *Member, does string) (warning string, err error) 
 			m.Label(), does), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("the cluster would lose quorum without %s. The cluster's state would be: %s", m.Label(), left),
-		"add a voter first: etcdha member add HOST --ssh")
+		"add a voter first: %s", o.Layout().Add(advice.NewHost))
 }

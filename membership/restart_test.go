@@ -44,7 +44,7 @@ func (r *restarted) restart(ctx context.Context) error {
 		Undo:    func() error { r.told = append(r.told, "undone"); return r.follow(true) },
 		Process: func() int { return r.process },
 		Waiting: func(why string) {
-			if r.told[len(r.told)-1] != why {
+			if len(r.told) == 0 || r.told[len(r.told)-1] != why {
 				r.told = append(r.told, why)
 			}
 		},
@@ -62,8 +62,8 @@ func TestRestart(t *testing.T) {
 		if took := r.Now().Sub(began); took < 20*time.Second || took > 40*time.Second {
 			t.Errorf("%q: it took %s", cluster, took)
 		}
-		if told := strings.Join(r.told, ", "); !strings.HasPrefix(told,
-			"changed, its etcd has not restarted yet") || strings.Contains(told, "undone") {
+		if told := strings.Join(r.told, ", "); !strings.Contains(told,
+			"changed, m1 is not healthy again yet") || strings.Contains(told, "undone") {
 			t.Errorf("%q: told %s", cluster, told)
 		}
 	}

@@ -15,12 +15,18 @@ func newNotice(content string, e notify.Event) alert {
 
 func hasNamesake(s status.Store) bool { return len(s.Namesakes) > 0 }
 
-// notices returns the notices of this cluster among the reported events, and that of a namesake.
+// notices returns the notices of this cluster among the reported events, and those of a departure and of a namesake.
 func (v view) notices(reported []notify.Event) (all []alert) {
 	for _, e := range reported {
 		if e.Kind == notify.Notice && e.Cluster == v.Name {
 			all = append(all, newNotice(e.Text, e))
 		}
+	}
+	if f := v.Departure(); f != nil {
+		all = append(all, newNotice(v.ID+" "+v.instance+" "+f.Text, notify.Event{
+			Kind: notify.Notice, Subject: notify.Member, Time: v.now, Cluster: v.Name, Instance: v.instance, Hint: f.Remedy,
+			Text: v.Name + ": " + f.Text,
+		}))
 	}
 	i := slices.IndexFunc(v.Stores, hasNamesake)
 	if i < 0 || !v.Here {

@@ -15,6 +15,8 @@ import (
 const (
 	// dangerDelay is how long a danger lasts before it is an alert. An election of etcd, or a restart of a member, is over by then.
 	dangerDelay = 30 * time.Second
+	// downDelay is how long a member is seen down before that is an alert. It is as long as the attempts of the job health take.
+	downDelay = 35 * time.Second
 	// settleDelay is longer than the time between two observations. It is the delay of a problem that may be over already.
 	settleDelay = 90 * time.Second
 	// runDelay takes its place during the run that will show it, such as the first backup of a restored cluster.
@@ -74,6 +76,8 @@ func (v view) problems(inOutage bool) (all []problem) {
 	for i := range v.Jobs {
 		if job := &v.Jobs[i]; v.Fails(job) {
 			all = append(all, v.jobProblem(job, len(dangers) > 0))
+		} else if job.Name == jobname.Health {
+			all = append(all, v.downMember()...)
 		}
 	}
 	for _, c := range v.Coverages(v.now) {
@@ -108,6 +112,9 @@ func (v view) seesStores() bool {
 // speaks reports whether this instance opens alerts. One that sees everything leaves that to the active one, which has the same verdict.
 func (v view) speaks() bool {
 	isPassive := v.Active != "" && !v.Here
+	if isPassive && v.Departure() != nil { // its credentials may have been revoked
+		return false
+	}
 	seesMembers := v.Err == "" && v.InSight(v.now) && !v.isLeaderless()
 	seesBackups := v.seesStores() && v.KeyErr == ""
 	return !isPassive || !seesMembers || !seesBackups
@@ -129,6 +136,9 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 		if v.Remedies.CutOff == "" {
 			r.Summary += v.silentMembers()
 		}
+	}
+	if r.Kind == "quorum-no-leader" {
+		r.Hint += "\nif that lasts: " + v.Remedies.Quorum()
 	}
 	if v.Err != "" && !v.IsDown {
 		r.Hint += "\nif " + v.instance + " has left the cluster, run on that host: systemctl disable --now etcdha"
@@ -203,12 +213,31 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 	switch {
 	case v.failedStores() > 0 && usesStores:
 		p.reason = reasonStore
+	case job.Name == jobname.Health && len(v.downMember()) > 0:
+		p.delay = downDelay
 	case mayBeOver:
 		p.delay = v.delayUntilRun(job)
 	case job.Name == jobname.Health: // the next observation may show a danger
 		p.delay = judgePeriod
 	}
 	return p
+}
+
+// downMember returns the problem that the job health will find at its next slot, which may be minutes away with all its attempts.
+func (v view) downMember() []problem {
+	isDown := func(f status.Finding) bool { return f.Code == "member-down" && !f.Planned }
+	i := slices.IndexFunc(v.Findings, isDown)
+	if i < 0 || v.isDown() || v.hasCriticalFinding() {
+		return nil
+	}
+	f := v.Findings[i]
+	if k := slices.IndexFunc(v.Findings, func(f status.Finding) bool { return f.Code == "quorum-at-limit" }); k >= 0 {
+		f.Text = v.Findings[k].Text
+	}
+	return []problem{{delay: downDelay, Event: notify.Event{
+		Kind: notify.Failure, Job: string(jobname.Health), Error: f.Text, Hint: f.Remedy,
+		Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, jobname.Health, f.Text, v.instance),
+	}}}
 }
 
 // jobHint adds a command to the hint of a failed run, which often has none. The remedy of a finding has its own.
@@ -255,7 +284,9 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 	seesMembers := v.Err == "" && v.InSight(v.now)
 	switch a.Event.Subject {
 	case "":
-		return fmt.Sprintf("%s: %s succeeds again", v.Name, a.Event.Job), v.Here && v.hasRunSince(jobname.Name(a.Event.Job), a.Since)
+		name := jobname.Name(a.Event.Job)
+		isOver := v.hasRunSince(name, a.Since) || name == jobname.Health && seesMembers && v.isSoundSince(a.Since)
+		return fmt.Sprintf("%s: %s succeeds again", v.Name, name), v.Here && isOver
 	case notify.Capture:
 		isUnknown := slices.ContainsFunc(v.Coverages(v.now), func(c status.Coverage) bool { return c.Complete.IsZero() })
 		return v.Name + ": changes are captured again", v.Here && !isUnknown
@@ -272,6 +303,11 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 		return s.Read.IsZero() || s.Tampering.Err != "" && slices.Contains(a.Reasons, status.ReasonTampered)
 	})
 	return v.Name + " is no longer in danger", seesMembers && !isUnread && !v.isDown()
+}
+
+// isSoundSince reports whether an observation after a time has found nothing wrong with the members.
+func (v view) isSoundSince(since time.Time) bool {
+	return v.Observed.After(since) && !slices.ContainsFunc(v.Findings, func(f status.Finding) bool { return !v.Notice(f) })
 }
 
 // hasRunSince reports whether the last known run of a job is not older than a time. It is true for a job that was turned off.

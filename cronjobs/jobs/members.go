@@ -20,7 +20,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -124,14 +123,15 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	var bad []membership.Finding
 	for _, f := range findings(o, w.remedies()) {
 		isTold := len(bad) > 0 && bad[0].Code == "quorum-at-limit" && f.Code == "member-down"
-		if f.Severity != membership.Notice && !f.ByChoice && !isTold {
+		isExpected := f.ByChoice || f.Planned
+		if f.Severity != membership.Notice && !isExpected && !isTold {
 			bad = append(bad, f)
 		}
 	}
 	if stale, isAll := w.staleFindings(ctx, o); isAll { // a new node would not find the cluster
 		bad = append(bad, stale...)
 	}
-	if len(bad) == 0 || w.isPlanned(ctx, o, bad) {
+	if len(bad) == 0 {
 		return o.Summary(), nil
 	}
 	text := bad[0].Text
@@ -143,23 +143,6 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 		err = fail.WithHint(err, "%s", bad[0].Remedy)
 	}
 	return "", err
-}
-
-// isPlanned reports whether a running change of members explains all findings: it passes through two voters, and its learner lags.
-func (w *Worker) isPlanned(ctx context.Context, o *membership.Observation, found []membership.Finding) bool {
-	count := o.Reported().Count()
-	isOther := func(f membership.Finding) bool {
-		return !slices.Contains([]string{
-			"quorum-at-limit", "zone-quorum", "member-down", "member-behind", "member-cut-off",
-			"lists-differ", "ghost", // a step was taken during the observation
-		}, f.Code)
-	}
-	if count.Able < count.Voters || slices.ContainsFunc(found, isOther) {
-		return false
-	}
-	client := membership.Connect(w.etcd, w.Now)
-	defer client.Close()
-	return controlplane.IsChanging(ctx, client, o)
 }
 
 // worthDefrag is the share of its db that a member has to be able to free. A smaller gain is not worth the time in which

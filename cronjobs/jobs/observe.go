@@ -152,7 +152,10 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	for _, a := range o.Alarms {
 		seen.Alarms = append(seen.Alarms, fmt.Sprintf("%s on %s", a.Type, o.Label(a.MemberID)))
 	}
-	stale, _ := w.staleFindings(ctx, o)
+	stale := w.findDeparture(o) // which explains a stale endpoint
+	if len(stale) == 0 {
+		stale, _ = w.staleFindings(ctx, o)
+	}
 	seen.Remedies.CutOff = w.findCutOff(ctx, o)
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
@@ -161,7 +164,9 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		if f.ByChoice {
 			f.Severity = membership.Notice
 		}
-		seen.Findings = append(seen.Findings, status.Finding{Severity: string(f.Severity), Code: f.Code, Member: f.Member, Text: f.Text, Remedy: f.Remedy})
+		seen.Findings = append(seen.Findings, status.Finding{
+			Severity: string(f.Severity), Code: f.Code, Member: f.Member, Text: f.Text, Remedy: f.Remedy, Planned: f.Planned,
+		})
 	}
 	seen.Certificates, seen.Daemons = w.certificates(o), observed.Daemons(ctx, client, o, w.cluster.Name)
 	seen.LacksKubeSystem = observed.LacksKubeSystem(ctx, client, o)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
@@ -94,6 +95,14 @@ func (w *Worker) unfinishedHere() []unfinished.Work {
 		return nil
 	}
 	return unfinished.OnHost(w.Now(), remote.IsLocked(w.Now()))
+}
+
+// findDeparture finds out whether this host has left its cluster. A command that has locked the host may be replacing its member.
+func (w *Worker) findDeparture(o *membership.Observation) []membership.Finding {
+	if !w.isOnHost() || remote.IsLocked(w.Now()) {
+		return nil
+	}
+	return host.FindDeparture(etcdflags.OfHost("/"), o)
 }
 
 func isRecovering(all []unfinished.Work) bool {

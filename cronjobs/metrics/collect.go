@@ -70,6 +70,10 @@ func (s *scrape) members(c *status.Cluster) {
 			shown[key] = true
 			s.put(clusterFinding, 1, c.Name, f.Code, f.Severity)
 		}
+		if key := "planned " + f.Code + " " + f.Member; f.Planned && !shown[key] {
+			shown[key] = true
+			s.put(clusterPlanned, 1, c.Name, f.Code, f.Member)
+		}
 	}
 	names := make(map[string]int)
 	for _, m := range c.Members {

@@ -62,6 +62,8 @@ var (
 	clusterAlarm   = gauge("cluster_alarm", "1 for each active etcd alarm.", "cluster", "alarm", "member")
 	clusterFinding = gauge("cluster_finding",
 		"1 for each problem that etcdha member status reports. The severity is critical or warning.", "cluster", "code", "severity")
+	clusterPlanned = gauge("cluster_planned",
+		"1 for each finding that a running command of etcdha causes, such as a restart.", "cluster", "code", "member")
 	memberHealthy = gauge("member_healthy", "1 if the member answers, follows the leader and is up to date.", "cluster", "member")
 	memberLeader  = gauge("member_is_leader", "1 if the member is the leader.", "cluster", "member")
 	memberLearner = gauge("member_is_learner", "1 if the member is a learner.", "cluster", "member")

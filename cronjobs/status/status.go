@@ -3,6 +3,7 @@
 package status
 
 import (
+	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
@@ -105,6 +106,15 @@ type Finding struct {
 	Member   string
 	Text     string
 	Remedy   string
+	Planned  bool // a command that holds a lock causes it
+}
+
+// Departure returns the finding that the host of this instance has left the cluster, or nil.
+func (o *Observation) Departure() *Finding {
+	if i := slices.IndexFunc(o.Findings, func(f Finding) bool { return f.Code == "host-left" }); i >= 0 {
+		return &o.Findings[i]
+	}
+	return nil
 }
 
 // Store is the observed state of one store.

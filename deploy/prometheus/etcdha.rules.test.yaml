@@ -625,12 +625,32 @@ tests:
         summary: >-
           production has no quorum.
         description: >-
-          Nothing can be written. To bring the cluster back, run on one of its hosts: etcdha recover
+          Nothing can be written. If a majority of the members runs, check the network between them first.
+          To bring the cluster back, run on one of its hosts: etcdha recover
           (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
   - {alertname: EtcdhaQuorumLost, eval_time: 22m}
   - {alertname: EtcdhaMemberDown, eval_time: 18m}
   - {alertname: EtcdhaNoActiveInstance, eval_time: 18m}
   - {alertname: EtcdhaQuorumMarginZero, eval_time: 18m}
+
+- name: 'a restart stops a member for half an hour, and is killed'
+  interval: 1m
+  input_series:
+  - {series: 'etcdha_cluster_quorum_margin{cluster="production", instance="cp-1"}', values: '0x45'}
+  - {series: 'etcdha_member_is_learner{cluster="production", member="cp-1", instance="cp-1"}', values: '0x45'}
+  - {series: 'etcdha_member_is_learner{cluster="production", member="cp-3", instance="cp-1"}', values: '0x45'}
+  - {series: 'etcdha_member_healthy{cluster="production", member="cp-3", instance="cp-1"}', values: '0x45'}
+  - {series: 'etcdha_cluster_planned{cluster="production", code="member-down", member="cp-3", instance="cp-1"}', values: '1x30 stale'}
+  - {series: 'etcdha_cluster_planned{cluster="production", code="quorum-at-limit", instance="cp-1"}', values: '1x30 stale'}
+  alert_rule_test:
+  - {alertname: EtcdhaMemberDown, eval_time: 30m}
+  - {alertname: EtcdhaQuorumMarginZero, eval_time: 30m}
+  promql_expr_test:
+  - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~"EtcdhaMemberDown|EtcdhaQuorumMarginZero"})
+    eval_time: 40m
+    exp_samples:
+    - {labels: '{alertname="EtcdhaMemberDown"}', value: 1}
+    - {labels: '{alertname="EtcdhaQuorumMarginZero"}', value: 1}
 
 - name: 'a member was started anew on an empty disk, and two instances have found it'
   interval: 1m
@@ -734,7 +754,8 @@ tests:
         summary: >-
           production has no quorum.
         description: >-
-          Nothing can be written. To bring the cluster back, run on one of its hosts: etcdha recover
+          Nothing can be written. If a majority of the members runs, check the network between them first.
+          To bring the cluster back, run on one of its hosts: etcdha recover
           (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
   - {alertname: EtcdhaQuorumLost, eval_time: 15m}
 
@@ -878,7 +899,7 @@ tests:
         summary: >-
           The member m2 of production is not healthy.
         description: >-
-          It does not answer, has no leader, or is behind. To see which: etcdha member status
+          It does not answer, has no leader, or is behind. To see which, and the line that replaces a lost host: etcdha member status
 
 - name: 'a member restarts'
   interval: 1m
@@ -946,7 +967,7 @@ tests:
         summary: >-
           The member m2 of production is not healthy.
         description: >-
-          It does not answer, has no leader, or is behind. To see which: etcdha member status
+          It does not answer, has no leader, or is behind. To see which, and the line that replaces a lost host: etcdha member status
   - alertname: EtcdhaNoActiveInstance
     eval_time: 30m
     exp_alerts:

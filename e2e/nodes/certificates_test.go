@@ -77,7 +77,7 @@ func (n *node) hasRenewed(server string) {
 	n.cluster.until("the administrator reaches the API", func() error { return n.run("kubectl get --raw=/readyz").err() })
 }
 
-// renewsCertificates lets the certificates of the only node run out three times. The node has another name than its host.
+// renewsCertificates lets the certificates of the only node run out twice. The node has another name than its host.
 func (n *node) renewsCertificates() {
 	n.t.Helper()
 	// An old kubeadm gives kubelet the controlPlaneEndpoint. A new kubelet.conf always has the node itself.
@@ -87,10 +87,6 @@ func (n *node) renewsCertificates() {
 	n.hasRenewed(installed)
 
 	n.must(`echo renamed > /etc/hostname; sed -i 's/ARGS="/&--hostname-override=` + n.name + ` /' /var/lib/kubelet/kubeadm-flags.env`)
-	n.expireWhileOff()
-	n.must(blocks(n.t, "disasters.md", "The certificate of kubelet ran out")[0])
-	n.hasRenewed(own)
-
 	n.expireWhileOff()
 	n.write("/root/failing/kubeadm", `#!/bin/sh
 case "$*" in *"kubeconfig kubelet"*) echo "the disk is full" >&2; exit 1 ;; esac

@@ -14,10 +14,11 @@ import (
 )
 
 var (
-	lives      = flag.Int("lives", 1, "how many random lives to play, all at once")
-	firstLife  = flag.Uint64("first-life", 374, "the seed of the first one")
-	lifeScript = flag.String("life-script", "", "play these events in place of random ones, such as partition,rollback")
-	lifeEvents = flag.Int("life-events", 2, "how many events each life has; 0 plays one of each kind")
+	lives       = flag.Int("lives", 1, "how many random lives to play, all at once")
+	firstLife   = flag.Uint64("first-life", 374, "the seed of the first one")
+	lifeScript  = flag.String("life-script", "", "play these events in place of random ones, such as partition,rollback")
+	losesActive = flag.Bool("lose-active", false, "each node that dies has the active daemon")
+	lifeEvents  = flag.Int("life-events", 2, "how many events each life has; 0 plays one of each kind")
 )
 
 // A cluster is set up by the tutorial, and goes through the events of a year in random order, while a client writes. Its operator types
@@ -89,12 +90,12 @@ type event struct {
 func drawEvents(seed uint64, count int) (drawn []event) {
 	const add, remove = 0, 1
 	kinds := []event{
-		add:    {"a node is added", (*life).addNode},
-		remove: {"a node is removed", (*life).removeNode},
+		add:    {"a node is added", planned((*life).addNode)},
+		remove: {"a node is removed", planned((*life).removeNode)},
 		{"a node is replaced", (*life).replaceNode},
 		{"reboot", (*life).reboot},
 		{"upgrade", (*life).upgrade},
-		{"renewed certificates", (*life).renewCertificates},
+		{"renewed certificates", planned((*life).renewCertificates)},
 		{"new credentials", (*life).changeCredentials},
 		{"a new key", (*life).changeKey},
 		{"a full disk", (*life).fillDisk},
@@ -105,6 +106,10 @@ func drawEvents(seed uint64, count int) (drawn []event) {
 		{"reverted VMs", (*life).revertVMs},
 		{"new addresses", (*life).renumber},
 		{"a dropped login", (*life).dropLogin},
+		{"a changed setting", planned((*life).changeSetting)},
+		{"a renewal for etcd", planned((*life).renewEtcd)},
+		{"a node dies", (*life).nodeDies},
+		{"a node returns", (*life).nodeReturns},
 	}
 	if *lifeScript != "" {
 		for name := range strings.SplitSeq(*lifeScript, ",") {

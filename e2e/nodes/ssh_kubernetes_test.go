@@ -149,6 +149,7 @@ func TestOneLineNodes(t *testing.T) {
 		n.must("systemctl is-active etcdha; grep 'patched: etcd' " + etcdFile + "; grep -e '--initial-cluster=[^,]*$' " + etcdFile)
 	}
 	cp1.eventually("etcdha status")
+	cp1.must("kubectl -n kube-system get configmap kubeadm-config -o yaml | grep initial-cluster-state")
 	cp1.prints("etcdha member remove cp3 --ssh", 11, "add --control-plane")
 
 	cp1.killAt("-> stop the etcdha service on cp3", line("Remove a node"))

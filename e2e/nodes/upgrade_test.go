@@ -15,8 +15,8 @@ const (
 	upgradeApply = `kubeadm upgrade apply "$(kubeadm version -o short)" --yes`
 	upgradeNode  = "kubeadm upgrade node"
 	// CreateJob gives a Pod 15 seconds, which is too short on a busy machine.
-	upgradeFlags = " --patches=" + lab.Patches +
-		" --ignore-preflight-errors=SystemVerification,CreateJob,CoreDNSUnsupportedPlugins,CoreDNSMigration"
+	upgradeFlags     = " --patches=" + lab.Patches + ignoredInUpgrade
+	ignoredInUpgrade = " --ignore-preflight-errors=SystemVerification,CreateJob,CoreDNSUnsupportedPlugins,CoreDNSMigration"
 )
 
 // A guarded node is upgraded from Kubernetes 1.33 and etcd 3.5 to 1.34 and 3.6, while the service runs. Then it goes back to a backup

@@ -14,8 +14,8 @@ import (
 const refusedAsExpired = "the client certificate has expired according to the server's clock"
 
 // renewHint is for every expired certificate, because those of kubeadm expire on the same day.
-const renewHint = "no data is lost. To renew the certificates of etcd and its clients: " + installer.Renew + "\n" +
-	"on nodes of kubeadm, the others expire too, and need kubeadm certs renew all: docs/disasters.md#certificates-that-ran-out"
+const renewHint = "no data is lost. With an external etcd, renew its certificates: " + installer.Renew + "\n" +
+	"to renew those of kubeadm's nodes, " + installer.Recover
 
 // period says why a certificate is not valid now.
 type period struct{ text, hint string }

@@ -119,7 +119,7 @@ func TestReadyAndGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.wantServing(five)
-	if crashed == 0 || !slices.Contains(n.waits, fmt.Sprintf("process %d has ended", crashed)) {
+	if crashed == 0 || !strings.Contains(strings.Join(n.waits, "\n"), fmt.Sprintf("process %d has ended", crashed)) {
 		t.Errorf("process %d ended, and the waits were %q", crashed, n.waits)
 	}
 }

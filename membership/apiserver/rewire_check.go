@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
 )
 
 // answer is the answer of one server, or its error.
@@ -241,7 +242,7 @@ func (c *rewrite) ownReady(ctx context.Context) error {
 		if !open || c.Now().Sub(began) >= ownWait {
 			return err
 		}
-		c.Reporter.Waiting(err.Error())
+		c.Reporter.Waiting(timer.Reason("this apiserver has not said yet whether it is ready", err, c.Now().Sub(began)))
 		if stopped := c.Sleep(ctx, pause); stopped != nil {
 			return stopped
 		}

@@ -31,7 +31,7 @@ func TestRewire(t *testing.T) {
 		"= 192.0.2.11:6443 is ready",
 		"keep a copy", "= "+n.copies(), "write "+n.path(), "= written",
 		"wait for kube-apiserver to run with "+strings.Join(five, ","), "= ready after ")
-	wantStages(t, n.waits, "process 4712 is still running with a different --etcd-servers list", "127.0.0.1:6443 is not ready: etcd failed")
+	wantStages(t, n.waits, "process 4712 is still running with a different --etcd-servers list", "kube-apiserver is not ready yet")
 
 	// The copy is the old file, readable only by its owner.
 	copies, err := filepath.Glob(filepath.Join(n.copies(), "*Z"))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -52,6 +53,9 @@ func (c *rewrite) await(ctx context.Context, g goal, timeout time.Duration) erro
 		case took >= timeout:
 			return fail.WithHint(fmt.Errorf("kube-apiserver is not ready after %s: %s", timeout, why),
 				"check the kube-apiserver log, or raise --wait")
+		}
+		if _, other := c.only(ctx, g); other == "" { // why is the answer to the probe
+			why = timer.Reason("kube-apiserver is not ready yet", why, took)
 		}
 		c.Reporter.Waiting(why)
 		_ = c.Sleep(ctx, pause) // it fails when ctx ends

@@ -60,7 +60,7 @@ func (e *Etcd) Observe(ctx context.Context) (*apiserver.Membership, error) {
 		return nil, fmt.Errorf("read which members are marked for removal: %w", err)
 	}
 	m := membersFor(o, marks, revision)
-	m.IsChanging = IsChanging(ctx, e.client, o)
+	m.IsChanging = o.IsRollingOut
 	return m, nil
 }
 

@@ -6,36 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-const (
-	// RolloutKey exists from the approval of a change of members with --ssh until its hosts are done.
-	RolloutKey = "etcdha/rollout"
-	// RunningKey is a lock that exists while the command of that change runs.
-	RunningKey = RolloutKey + "-running"
-)
-
-// IsChanging reports whether such a change is running. It is false if that cannot be read.
-func IsChanging(ctx context.Context, client *membership.EtcdClient, o *membership.Observation) bool {
-	leader := o.Member(o.Leader)
-	if leader == nil || leader.Status == nil {
-		return false
-	}
-	conn, err := client.Conn(leader.Endpoint)
-	if err != nil {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
-	defer cancel()
-	found, _ := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(RunningKey), CountOnly: true})
-	return found.GetCount() > 0
-}
+// RolloutKey exists from the approval of a change of members with --ssh until its hosts are done. It begins [membership.RunningKey].
+const RolloutKey = "etcdha/rollout"
 
 // usedMembers returns the members that the running apiservers list. It returns nil unless all their lists are known: from their reports
 // or pods, or from own, the file of the apiserver on this host, which may be nil.

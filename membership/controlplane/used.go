@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -142,7 +143,7 @@ func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membersh
 			Severity: membership.Notice, Code: "withdrawn", Member: m.Label(),
 			Text: fmt.Sprintf("%s was marked for removal by %s at %s. The mark tells kube-apiservers to stop using the member",
 				m.Label(), mark.Who, mark.Since.UTC().Format(time.RFC3339)),
-			Remedy: "if that removal has stopped, resume it: etcdha member remove " + text.Quote(m.Label()) + "; to keep the member, " +
+			Remedy: "if that removal has stopped, resume it: " + advice.ByHand.Remove(m.Label()) + "; to keep the member, " +
 				"clear the mark: run the same command, and interrupt it while it waits for the kube-apiservers",
 		})
 	}

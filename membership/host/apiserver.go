@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
@@ -51,7 +52,9 @@ func APIServerReady(ctx context.Context, f *etcdservers.File) error {
 
 // AwaitAPIServer waits until the apiserver of this host is ready.
 func (c *Control) AwaitAPIServer(ctx context.Context, f *etcdservers.File) error {
-	return c.await(ctx, OnlyAPIServer(ctx), func() (string, error) {
+	quiet, began := *c, c.Now()
+	quiet.Waiting = func(why string) { c.Waiting(timer.Reason("kube-apiserver is not ready yet", why, c.Now().Sub(began))) }
+	return quiet.await(ctx, OnlyAPIServer(ctx), func() (string, error) {
 		if err := APIServerReady(ctx, f); err != nil {
 			return err.Error(), nil //nolint:nilerr // it is the reason to wait
 		}

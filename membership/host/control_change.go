@@ -2,9 +2,15 @@ package host
 
 import (
 	"context"
+	"errors"
+	"time"
 )
 
+// restartGrace lets an etcd that does not lead end its requests. It would use any longer time to wait for the watches of its clients.
+const restartGrace = time.Second
+
 // RestartWith changes the files of a program, and restarts it. systemd or kubelet start it again even if the call is killed.
+// An etcd must have handed over its leadership.
 func (c *Control) RestartWith(ctx context.Context, p *Program, change func() error) error {
 	one := []*Program{p}
 	unlock, err := c.begin(ctx, one, true)
@@ -21,13 +27,30 @@ func (c *Control) RestartWith(ctx context.Context, p *Program, change func() err
 	if err := c.tryKubelet(ctx, one); err != nil {
 		return err
 	}
-	if err := change(); err != nil {
-		return err
+	hasEndedKubelet := endKubelet(ctx, one) // it would end etcd before its apiserver, and start that again at once
+	if err = change(); err == nil {
+		err = c.endAfterClient(ctx, p)
 	}
-	if err := c.end(ctx, p); err != nil {
+	if err != nil && hasEndedKubelet {
+		return errors.Join(err, c.kubelet(context.WithoutCancel(ctx), "restart"))
+	} else if err != nil {
 		return err
 	}
 	return c.start(ctx, one)
+}
+
+// endAfterClient first ends the apiserver that depends on an etcd. That sends its clients to another one, where they would
+// otherwise wait for this etcd.
+func (c *Control) endAfterClient(ctx context.Context, p *Program) error {
+	if p.client == nil {
+		return c.end(ctx, p)
+	}
+	if client := p.client(); client != nil {
+		if err := client.manager.end(ctx, c, apiServerGrace); err != nil {
+			return err
+		}
+	}
+	return p.manager.end(ctx, c, restartGrace)
 }
 
 func (c *Control) restartUnit(ctx context.Context, p *Program, u unit) error {

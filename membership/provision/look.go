@@ -73,7 +73,7 @@ type Etcd struct {
 
 // look takes the peer URL of a member. It first waits for a kubeadm join that an interrupted command has started.
 func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
-	if r.JoinFailed, err = l.awaitJoin(ctx); err != nil {
+	if r.JoinFailed, err = l.awaitJoin(ctx, nil); err != nil {
 		return r, err
 	}
 	r.Arch, r.Etcd = runtime.GOARCH, lookAtEtcd()

@@ -18,11 +18,13 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/node/cri"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -45,6 +47,8 @@ type Node struct {
 	Files map[string][]byte
 	// OmitsEncryption means that the apiserver of a new node could not read the Secrets.
 	OmitsEncryption bool
+	// EtcdDir is where a new node will have the db and the WAL of etcd; "" if kubeadm's configuration does not tell that.
+	EtcdDir string
 }
 
 // byKubeadm matches the flags of kube-apiserver whose files kubeadm makes or copies, and that of a log.
@@ -62,6 +66,7 @@ func (*Local) describeNode(ctx context.Context, _ None) (n Node, _ error) {
 	}
 	var header struct {
 		APIVersion string `json:"apiVersion"`
+		Etcd       struct{ Local struct{ DataDir string } }
 	}
 	_, port, _ := net.SplitHostPort(apiserver.OwnAddress(f))
 	n.Endpoint, err = kubeadm.Endpoint(text, port)
@@ -73,6 +78,9 @@ func (*Local) describeNode(ctx context.Context, _ None) (n Node, _ error) {
 	}
 	n.API, n.Files = header.APIVersion, make(map[string][]byte)
 	n.OmitsEncryption = host.KubeadmOmitsEncryption(f, text, kubeadm.Patches)
+	if setup := etcdflags.OfHost("/"); setup.DataDir() == header.Etcd.Local.DataDir && setup.Value("wal-dir") == "" {
+		n.EtcdDir = setup.DataDir()
+	}
 	n.Port, _ = strconv.Atoi(port)
 	names, _ := filepath.Glob(kubeadm.Patches + "/*")
 	for flag, value := range etcdflags.Each(f.Args) {
@@ -124,11 +132,12 @@ type Join struct {
 	Node
 	Invitation
 	Name, Address, DataDir string
+	Learner                datadir.Owner // zero until it is added
 	// HasSameKernel means that a node already runs on this kernel, whatever kubeadm thinks of it.
 	HasSameKernel bool
 }
 
-func (j Join) configuration() ([]byte, error) {
+func (j Join) configuration(patches string) ([]byte, error) {
 	type object = map[string]any
 	var ignored []string
 	if j.HasSameKernel {
@@ -146,8 +155,8 @@ func (j Join) configuration() ([]byte, error) {
 		"controlPlane":     object{"certificateKey": j.CertificateKey, "localAPIEndpoint": endpoint},
 		"nodeRegistration": kubeadm.Registration(j.Name, socket, j.DataDir, ignored...),
 	}
-	if exists(kubeadm.Patches) {
-		config["patches"] = object{"directory": kubeadm.Patches}
+	if exists(patches) {
+		config["patches"] = object{"directory": patches}
 	}
 	return yaml.Marshal(config)
 }
@@ -167,7 +176,7 @@ func (l *Local) prepareNode(ctx context.Context, j Join) (None, error) {
 		}
 	}
 	const name = "join.yaml" // in the directory of the request
-	config, err := j.configuration()
+	config, err := j.configuration(kubeadm.Patches)
 	if err != nil {
 		return None{}, err
 	}
@@ -178,35 +187,68 @@ func (l *Local) prepareNode(ctx context.Context, j Join) (None, error) {
 	return None{}, err
 }
 
-// joinNode runs kubeadm join, which takes over the learner with the peer URL of this host, and promotes it.
+// joinNode runs kubeadm join, which takes over the learner with the peer URL of this host, and promotes it. joinNode returns
+// when the member votes: the next one need not wait for this apiserver.
 func (l *Local) joinNode(ctx context.Context, j Join) (None, error) {
-	config, err := j.configuration()
+	patches, err := j.guardFirstStart()
+	if err != nil {
+		return None{}, err
+	}
+	config, err := j.configuration(patches)
 	if err != nil {
 		return None{}, err
 	}
 	if err := writeFile(joinConfig, config, 0o600); err != nil {
 		return None{}, err
 	}
-	asUnit := []string{"--unit=" + JoinUnit, "--setenv=PATH=" + os.Getenv("PATH"), "--property=ExecStopPost=/bin/rm -f " + joinConfig}
+	cleanUp := "--property=ExecStopPost=/bin/rm -rf " + joinConfig + " " + joinPatches()
+	asUnit := []string{"--unit=" + JoinUnit, "--setenv=PATH=" + os.Getenv("PATH"), cleanUp}
 	if err := run(ctx, "systemd-run", append(asUnit, kubeadm.Join(joinConfig, "")...)...); err != nil {
-		return None{}, errors.Join(err, os.Remove(joinConfig))
+		return None{}, errors.Join(err, os.Remove(joinConfig), os.RemoveAll(joinPatches()))
 	}
-	hasFailed, err := l.awaitJoin(ctx)
+	return None{}, l.followJoin(ctx, l.isVoter)
+}
+
+// isVoter reports whether the etcd of this host has been promoted.
+func (l *Local) isVoter(ctx context.Context) bool {
+	config, source := host.FindEtcd(nil, etcdflags.OfHost("/"), host.CertificatesDir())
+	if source == "" || len(config.Endpoints) == 0 {
+		return false
+	}
+	client := membership.Connect(config, l.Control.Now)
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	status, err := client.Status(ctx, config.Endpoints[0])
+	return err == nil && !status.Learner
+}
+
+func (l *Local) awaitNode(ctx context.Context, _ None) (None, error) {
+	return None{}, l.followJoin(ctx, nil)
+}
+
+// followJoin is [Local.awaitJoin] with an error for a failure.
+func (l *Local) followJoin(ctx context.Context, isEnough func(context.Context) bool) error {
+	hasFailed, err := l.awaitJoin(ctx, isEnough)
 	if hasFailed {
 		log, _ := output(ctx, "journalctl", "--unit="+JoinUnit, "--output=cat", "--lines=12") // only for people
 		err = fmt.Errorf("kubeadm join has failed:\n%s", log)
 	}
-	return None{}, err
+	return err
 }
 
-func (l *Local) awaitJoin(ctx context.Context) (hasFailed bool, _ error) {
+// awaitJoin waits until kubeadm join has ended, or isEnough holds. isEnough may be nil.
+func (l *Local) awaitJoin(ctx context.Context, isEnough func(context.Context) bool) (hasFailed bool, _ error) {
 	for {
 		state, _ := output(ctx, "systemctl", "is-active", JoinUnit) // its exit code repeats the state
 		if !slices.Contains([]string{"active", "activating", "deactivating"}, state) {
 			return state == "failed", ctx.Err()
 		}
+		if isEnough != nil && isEnough(ctx) {
+			return false, nil
+		}
 		l.Control.Waiting("kubeadm join; to follow it there: journalctl -fu " + JoinUnit)
-		if err := timer.Sleep(ctx, 2*time.Second); err != nil {
+		if err := timer.Sleep(ctx, time.Second/2); err != nil {
 			return false, err
 		}
 	}

@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/http2test"
 	"github.com/etcdha/etcdha/membership/provision"
@@ -131,8 +133,30 @@ func TestNewNodeIsPreparedAndJoins(t *testing.T) {
 		write(t, givenConfig, "")
 		do(m, provision.JoinNode, join)
 		expect.Contains(t, m.commands(), "systemd-run --unit="+provision.JoinUnit,
-			"ExecStopPost=/bin/rm -f /run/", "kubeadm join --config=/run/")
+			"ExecStopPost=/bin/rm -rf /run/", "kubeadm join --config=/run/")
 		expectEqual(t, "configuration for the join", read(t, givenConfig), joinConfiguration)
+	})
+}
+
+func TestNewNodeStartsGuarded(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		m.installKubeadm("")
+		m.program("systemd-run", systemdRun)
+		guarded := join
+		guarded.EtcdDir, guarded.Learner = "/var/lib/etcd", datadir.Owner{Cluster: 1, Member: 2}
+		do(m, provision.PrepareNode, guarded)
+		do(m, provision.JoinNode, guarded)
+		guarded.Learner.Member++ // that attempt was given up before its etcd ran
+		do(m, provision.JoinNode, guarded)
+		do(m, provision.AwaitNode, none)
+
+		const patches = "/run/etcdha-kubeadm-join.yaml.d"
+		expect.Contains(t, read(t, givenConfig), "directory: "+patches)
+		expect.Contains(t, read(t, patches+"/etcd!guard+json.json"), `"--initial-cluster=cp2=https://`+join.Address+`:2380"`)
+		expectEqual(t, "the patch of the model", read(t, patches+"/"+filepath.Base(patch)), string(join.Files[patch]))
+		owner, err := datadir.In(guarded.EtcdDir).Owner()
+		expect.NoError(t, err)
+		expectEqual(t, "owner of the WAL", owner, guarded.Learner)
 	})
 }
 

@@ -59,6 +59,7 @@ var (
 	Invite        = declare("invite", (*Local).invite)
 	PrepareNode   = declare("prepare-node", (*Local).prepareNode)
 	JoinNode      = declare("join-node", (*Local).joinNode)
+	AwaitNode     = declare("await-node", (*Local).awaitNode)
 	Readdress     = declare("readdress", (*Local).readdress)
 	StageEtcd     = declare("stage-etcd", (*Local).stageEtcd)
 	Renew         = declare("renew", (*Local).renew)

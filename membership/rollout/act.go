@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -79,7 +81,13 @@ func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
 	a := r.journal.Arrivals[i]
 	a.isPending = false
 	if a.IsNode {
-		_, err := provision.JoinNode.On(ctx, a.host, r.joinOf(a))
+		join := r.joinOf(a)
+		id, err := strconv.ParseUint(event.Member.ID, 16, 64)
+		if err != nil {
+			return err
+		}
+		join.Learner = r.owner(quorum.ID(id))
+		_, err = provision.JoinNode.On(ctx, a.host, join)
 		return failedJoin(a, err)
 	}
 	if err := a.host.look(ctx); err != nil {
@@ -151,7 +159,7 @@ func (r *Rollout) follow(ctx context.Context, all bool) error {
 	if err := r.rewire(ctx, all); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{r.setEndpoints, r.installService, r.drainNodes, r.stopServices} {
+	for _, step := range []func(context.Context) error{r.setEndpoints, r.installService, r.awaitNodes, r.drainNodes, r.stopServices} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -209,7 +217,7 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	return r.left, r.writeJournal(ctx)
 }
 
-// settle guards a new member, unless its start has done so.
+// settle guards a new member, unless its start has done so. For a node, kubeadm's configuration needs the guard, too.
 func (r *Rollout) settle(ctx context.Context, a *arrival) error {
 	if a.IsNode && a.IsKept {
 		if err := r.reviveNode(ctx, a); err != nil {
@@ -218,7 +226,8 @@ func (r *Rollout) settle(ctx context.Context, a *arrival) error {
 	} else if a.IsNode {
 		r.leaveToUser("add %s (%s) to the load balancer", a.host, a.Address())
 	}
-	if err := a.host.look(ctx); err != nil || !a.host.Etcd.NeedsGuard {
+	isNewNode := a.IsNode && !a.IsKept
+	if err := a.host.look(ctx); err != nil || !a.host.Etcd.NeedsGuard && !isNewNode {
 		return err
 	}
 	r.Progress.Doing("guard " + a.Name + " against an empty disk")
@@ -234,7 +243,7 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 	case r.seen.Member(d.ID) != nil, h != nil && r.arrivalAt(h) != nil:
 		return nil
 	case h == nil:
-		r.leaveToUser("if the host of %s returns, run there: etcdha host set-aside; if it had the service, see docs/keys.md", d.Name)
+		r.leaveToUser("if the host of %s returns, run: %s; if it had the service, see docs/keys.md", d.Name, advice.OfHost(d.IsNode).Remove(d.Address()))
 	case !r.isStillOf(d):
 		r.leaveToUser("make sure that nothing starts %s on %s again", d.Name, h)
 	default:
@@ -244,6 +253,7 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 			return err
 		}
 		r.Progress.Done(strings.TrimSpace(out))
+		r.hasRetiredHere = r.hasRetiredHere || h == r.here
 		if err := r.uninstall(ctx, d); err != nil {
 			return err
 		}
@@ -256,6 +266,9 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 	}
 	return nil
 }
+
+// HasRetiredHere reports whether [Rollout.Finish] has stopped the etcd of this host for good.
+func (r *Rollout) HasRetiredHere() bool { return r.hasRetiredHere }
 
 // uninstall keeps the stopped etcd of a host from starting again.
 func (r *Rollout) uninstall(ctx context.Context, d *departure) error {

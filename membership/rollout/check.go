@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -152,6 +153,8 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 			d.IsGone = true
 			if w.add(d.Name, "give up the host (%v)", d.err); d.IsNode {
 				w.add(d.Name, "delete the Node")
+			} else if r.seen.HasStackedPod(d.Name) {
+				r.leaveToUser("kubeadm upgrade refuses while the Node %s exists; to delete it: %s", d.Name, advice.Nodes.RemoveLost(d.Name))
 			}
 		case r.arrivalAt(h) != nil:
 		case !r.isStillOf(d):

@@ -128,7 +128,7 @@ func (c *command) run(line string) error {
 	case "add":
 		goal, err = r.Add(c.ctx, args[1:], flags["--peer-urls"])
 	case "remove":
-		goal = r.Remove(args[1:])
+		goal = r.Remove(c.ctx, args[1:])
 	case "replace":
 		goal, err = r.Replace(c.ctx, args[1], args[2], flags["--peer-urls"])
 	}

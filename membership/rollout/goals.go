@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // Add returns the goal that each host has a voter. With peerURLs, the only argument is the name of the member at these URLs.
@@ -33,13 +36,13 @@ func (r *Rollout) Add(ctx context.Context, arguments, peerURLs []string) (member
 	return membership.All(goals...), nil
 }
 
-// Remove returns the goal that some members are removed, the dead ones first.
-func (r *Rollout) Remove(arguments []string) membership.Goal {
+// Remove returns the goal that some members are removed, the dead ones first. A host or a Node that has outlived its member is cleaned up.
+func (r *Rollout) Remove(ctx context.Context, arguments []string) membership.Goal {
 	var goals []membership.Goal
 	for _, argument := range arguments {
 		name, isRemoved := r.leaver(argument)
 		switch m, err := r.seen.Named(name); {
-		case isRemoved:
+		case isRemoved, err != nil && r.findLeftover(ctx, argument):
 		case err == nil && m.Status == nil:
 			goals = slices.Insert(goals, 0, membership.Remove(name))
 		default:
@@ -47,6 +50,37 @@ func (r *Rollout) Remove(arguments []string) membership.Goal {
 		}
 	}
 	return membership.All(goals...)
+}
+
+// unknownMember stands for the member of a Node whose host no longer tells its id.
+const unknownMember quorum.ID = math.MaxUint64
+
+// findLeftover reports whether an argument names the host or the Node of a member that was removed, and notes its departure.
+func (r *Rollout) findLeftover(ctx context.Context, argument string) bool {
+	typed := r.Session.Parse(argument)
+	at := unfinished.Place{
+		Name: typed.Host, PeerURLs: []string{"https://" + net.JoinHostPort(typed.Host, "2380")}, Destination: typed,
+		IsNode: r.WholeNodes, ID: unknownMember,
+	}
+	var h *machine
+	if !slices.Contains(r.Gone, typed.Host) {
+		h, _ = r.reach(ctx, remote.Target{Typed: typed}) // Check reports a failure
+	}
+	switch {
+	case h != nil && h.Etcd.Owner.Cluster == r.seen.ClusterID:
+		at.ID, at.Name = quorum.ID(h.Etcd.Owner.Member), cmp.Or(h.setting("name"), at.Name)
+		if urls := etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls"); len(urls) > 0 {
+			at.PeerURLs = urls
+		}
+	case !r.WholeNodes || !r.seen.HasStackedPod(typed.Host):
+		return false
+	}
+	if r.seen.Member(at.ID) != nil || r.memberAt(at.PeerURLs) != nil {
+		return false
+	}
+	r.typed[at.Name] = typed
+	r.journal.Departures = append(r.journal.Departures, &departure{place: place{Place: at}})
+	return true
 }
 
 // Replace returns the goal that the member on a new host takes the place of an old one.

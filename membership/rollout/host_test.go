@@ -142,7 +142,7 @@ func (h *fakeHost) step(name string, request []byte) (any, error) {
 		return provision.Node{Endpoint: "192.0.2.100:6443", Files: map[string][]byte{"/keys.yaml": nil}}, nil
 	case "invite":
 		return provision.Invitation{Token: "id.secret"}, nil
-	case "prepare-node":
+	case "prepare-node", "await-node":
 	case "join-node":
 		h.flags = []string{"--name=" + h.name, "--initial-advertise-peer-urls=" + h.peerURL()}
 		err := h.start()
@@ -255,6 +255,7 @@ func (h *fakeHost) program(line string) any {
 		h.site.nodes[words[3]] = words[2] == "drain"
 	case has(kubectl + " delete node --ignore-not-found -- "):
 		delete(h.site.nodes, words[len(words)-1])
+	case has("etcdha member guard") && h.isNode:
 	case has(kubectl + " delete --namespace"), has("etcdha snapshot save"), has("etcdha audit"), has("etcdha restore rehearse"):
 	default:
 		h.site.t.Errorf("%s runs %s", h.name, line)

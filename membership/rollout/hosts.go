@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -61,14 +62,14 @@ func (h *machine) command(ctx context.Context, args ...string) (string, error) {
 
 // insist repeats a command that depends on other apiservers.
 func (h *machine) insist(ctx context.Context, args ...string) (string, error) {
-	for attempt := 1; ; attempt++ {
+	for attempt, first := 1, h.rollout.Now(); ; attempt++ {
 		began := h.rollout.Now()
 		out, err := h.command(ctx, args...)
 		isFinal := errors.Is(err, remote.ErrDisconnected) || h.rollout.Now().Sub(began) > time.Minute // it has waited by itself
 		if err == nil || attempt == attempts || isFinal {
 			return out, err
 		}
-		h.rollout.Progress.Waiting(err.Error())
+		h.rollout.Progress.Waiting(timer.Reason(args[0]+" will be tried again on "+h.String(), err, h.rollout.Now().Sub(first)))
 		if h.rollout.Sleep(ctx, retryPause) != nil {
 			return out, err
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
@@ -153,7 +154,7 @@ func (r *Rollout) merge(plan []membership.Planned) {
 		m := r.memberAt(a.PeerURLs)
 		isIdle := m != nil && m.Learner && m.Status == nil
 		if isIdle && !slices.ContainsFunc(plan, func(p membership.Planned) bool { return p.Step.ID == m.ID }) {
-			r.leaveToUser("the learner of %s does not run; to remove it: etcdha member remove %s --ssh", a.Name, m.ID)
+			r.leaveToUser("the learner of %s does not run; to remove it: %s", a.Name, advice.OfHost(a.IsNode).Remove(m.ID.String()))
 		}
 		return m == nil || isIdle
 	})

@@ -63,7 +63,7 @@ func (s etcdStore) Write(ctx context.Context, endpoint string, data []byte) erro
 
 // Mark gives all commands one owner, because the locks of the hosts keep them apart.
 func (s etcdStore) Mark(ctx context.Context, endpoints []string, who string) (release func(), _ error) {
-	o := membership.LockOptions{Key: controlplane.RunningKey, Endpoints: endpoints, Who: who, Owner: "ssh", TTL: membership.LockTTL}
+	o := membership.LockOptions{Key: membership.RunningKey, Endpoints: endpoints, Who: who, Owner: "ssh", TTL: membership.LockTTL}
 	client := membership.Connect(s.config, s.now)
 	lock, err := client.LockAt(ctx, o)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -69,7 +70,7 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	if len(node.Files) > 0 {
 		w.add(h, "copy from %s: %s", m.host, strings.Join(slices.Sorted(maps.Keys(node.Files)), " "))
 	}
-	w.add(h, "run kubeadm join as a control-plane node, and guard its etcd")
+	w.add(h, "run kubeadm join as a control-plane node, with a guarded etcd")
 	return nil
 }
 
@@ -96,11 +97,23 @@ func (r *Rollout) revokeInvitation(ctx context.Context) {
 	}
 }
 
+// awaitNodes waits for the rest of kubeadm join, which starts the apiserver.
+func (r *Rollout) awaitNodes(ctx context.Context) error {
+	for _, a := range r.journal.Arrivals {
+		if !a.IsNode || a.IsKept {
+			continue
+		}
+		if _, err := provision.AwaitNode.On(ctx, a.host, provision.None{}); err != nil {
+			return failedJoin(a, err)
+		}
+	}
+	return nil
+}
+
 // failedJoin adds the way back to an error, which may be nil.
 func failedJoin(a *arrival, err error) error {
 	return fail.WithHint(err, "to see the cause, run on %s: journalctl -u %s\n"+
-		"to take the node out, so that it can be added again: etcdha member remove %s --ssh --control-plane",
-		a.host, provision.JoinUnit, a.Address())
+		"to take the node out, so that it can be added again: %s", a.host, provision.JoinUnit, advice.Nodes.Remove(a.Address()))
 }
 
 // checkLeavingNode refuses to remove the node through which all others reach the API.

@@ -177,7 +177,7 @@ func (r *Restarts) renewExpired(ctx context.Context) error {
 	if !hasRenewed {
 		return nil
 	}
-	err := r.await(ctx, func() error {
+	err := r.await(ctx, "the members have not connected again yet", func() error {
 		if err := r.observe(ctx); err != nil {
 			return err
 		}

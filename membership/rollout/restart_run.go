@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -73,7 +74,7 @@ func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 	defer client.Close()
 	o := membership.RestartOptions{
 		Client: client, Observe: r.observeOptions(), Who: r.Session.Holder.Operator, Member: t.member.ID, Wait: r.Wait,
-		InTurn: true, Resumes: t.resumes(), Settings: t.Flags, Waiting: r.Progress.Waiting,
+		InTurn: true, Resumes: t.resumes(), Settings: t.Flags, ChangesSettings: len(r.Settings) > 0, Waiting: r.Progress.Waiting,
 		Change: func() error {
 			_, err := provision.ApplyChange.On(ctx, t.host, t.change)
 			return err
@@ -91,7 +92,10 @@ func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 		r.Progress.Doing("renew the certificates on " + t.host.String())
 		err = changeClients(o)
 	}
-	if err == nil && hasApiserver && !isLast {
+	// Of three apiservers, the load balancer uses one that has been back for a whole turn.
+	isWithout := func(h *machine) bool { return h.Servers == nil }
+	isOneOfTwo := hasApiserver && len(slices.DeleteFunc(slices.Clone(r.hosts), isWithout)) < 3
+	if err == nil && isOneOfTwo && !isLast {
 		return r.awaitBalancer(ctx)
 	}
 	return err
@@ -131,14 +135,14 @@ func (r *Restarts) undo(ctx context.Context, t *turn) error {
 	return err
 }
 
-// await calls check until it returns nil.
-func (r *Restarts) await(ctx context.Context, check func() error) error {
+// await calls check until it returns nil. what is the reason for waiting.
+func (r *Restarts) await(ctx context.Context, what string, check func() error) error {
 	for began := r.Now(); ; {
 		err := check()
 		if err == nil || r.Now().Sub(began) >= r.Wait {
 			return err
 		}
-		r.Progress.Waiting(err.Error())
+		r.Progress.Waiting(timer.Reason(what, err, r.Now().Sub(began)))
 		if err := r.Sleep(ctx, time.Second); err != nil {
 			return err
 		}

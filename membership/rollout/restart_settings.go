@@ -155,7 +155,7 @@ func (r *Restarts) setForKubeadm(ctx context.Context) error {
 		return nil
 	}
 	r.Progress.Doing("change kubeadm's configuration")
-	return r.await(ctx, func() error {
+	return r.await(ctx, "the API has not taken the change yet", func() error {
 		_, err := provision.SetForKubeadm.On(ctx, r.kubeadm, provision.KubeadmChange{Settings: r.sharedSettings()})
 		return err
 	})

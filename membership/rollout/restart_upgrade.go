@@ -202,7 +202,7 @@ func (r *Restarts) awaitVersion(ctx context.Context) error {
 	if !r.upgrades() || slices.ContainsFunc(r.running(), r.isOld) {
 		return nil
 	}
-	return r.await(ctx, func() error {
+	return r.await(ctx, "the cluster has not raised its version yet", func() error {
 		for _, m := range r.seen.Listed() {
 			switch v := r.askVersions(ctx, m.Endpoint); {
 			case v.Cluster == "":

@@ -88,6 +88,8 @@ type Rollout struct {
 	withdrawn []quorum.ID // the hosts no longer use them
 	kept      []uint64    // their removal was given up
 	left      []string    // for the user to do
+
+	hasRetiredHere bool
 }
 
 func newRollout(o Options, seen *membership.Observation) *Rollout {

@@ -61,7 +61,7 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 		}
 		return r.Prepare(ctx)
 	}
-	seen, err := e.Run(ctx, r.Remove([]string{a.Address()}))
+	seen, err := e.Run(ctx, r.Remove(ctx, []string{a.Address()}))
 	if err != nil {
 		return nil, err
 	}

@@ -5,13 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
@@ -72,7 +72,7 @@ func InCluster(ctx context.Context, conn *grpc.ClientConn) []Work {
 	}
 	all := OfChange(found.Kvs[0].Value, list.Header.ClusterId, members)
 	for i := range all {
-		all[i].IsRunning = string(found.Kvs[len(found.Kvs)-1].Key) == controlplane.RunningKey
+		all[i].IsRunning = string(found.Kvs[len(found.Kvs)-1].Key) == membership.RunningKey
 	}
 	return all
 }
@@ -136,25 +136,26 @@ func (c change) forward() string {
 	added, removed := where(c.Arrivals, func(a Place) bool { return !a.IsKept }), where(c.Departures, func(d Place) bool { return d.ID != 0 })
 	switch {
 	case c.IsTarget:
-		return c.line("apply --target FILE") + flagsOf(slices.Concat(removed, added))
+		return c.words(advice.Change{Verb: "apply --target FILE"}, slices.Concat(removed, added))
 	case len(added) == 0 && len(c.Departures) > 0:
 		return c.line("remove", c.Departures...)
 	case len(added) == 0:
 		return c.line("add", c.Arrivals...)
 	case len(added) == 1 && len(removed) == 1:
-		return c.line("replace", removed[0], added[0]) + peerURLsOf(added)
+		return c.adding("replace", added, removed[0], added[0])
 	case slices.ContainsFunc(removed, c.isMember):
 		return repeatLine
 	}
-	return c.line("add", added...) + peerURLsOf(added)
+	return c.adding("add", added, added...)
 }
 
-// peerURLsOf returns the flag that the user has typed in place of a host.
-func peerURLsOf(added []Place) string {
+// adding is [change.line] with the peer URLs that the user has typed in place of a host.
+func (c change) adding(verb string, added []Place, places ...Place) string {
+	line := advice.Change{Verb: verb, Names: c.names(places)}
 	if len(added) == 1 && added[0].Destination.Host == "" {
-		return " --peer-urls=" + text.Quote(strings.Join(added[0].PeerURLs, ","))
+		line.PeerURLs = added[0].PeerURLs
 	}
-	return ""
+	return c.words(line, places)
 }
 
 // back removes the new members, unless they have taken the place of others. Any change keeps the members that it does not remove.
@@ -178,9 +179,10 @@ func (c change) back() string {
 	return ""
 }
 
-// line names a removed member by its id, because its host may have a new member with the same name by now.
-func (c change) line(verb string, places ...Place) string {
-	words := "run: etcdha member " + verb
+func (c change) line(verb string, places ...Place) string { return c.adding(verb, nil, places...) }
+
+// names has a removed member by its id, because its host may have a new member with the same name by now.
+func (c change) names(places []Place) (names []string) {
 	var login remote.Destination // of the original line, which the other hosts may need
 	for _, p := range slices.Concat(places, c.Departures, c.Arrivals) {
 		login.User, login.Port = cmp.Or(login.User, p.Destination.User), cmp.Or(login.Port, p.Destination.Port)
@@ -193,9 +195,18 @@ func (c change) line(verb string, places ...Place) string {
 		if c.wasRemoved(p) {
 			d.Host = p.ID.String()
 		}
-		words += " " + text.Quote(d.String())
+		names = append(names, d.String())
 	}
-	words += " --ssh" + flagsOf(places)
+	return names
+}
+
+// words completes a line with the flags of its places, and those of the original line.
+func (c change) words(line advice.Change, places []Place) string {
+	layout := advice.OfHost(slices.ContainsFunc(places, func(p Place) bool { return p.IsNode }))
+	for _, p := range where(places, func(p Place) bool { return p.IsGone }) {
+		line.Gone = append(line.Gone, p.Address())
+	}
+	words := "run: " + layout.Line(line)
 	for _, host := range c.Unconfirmed {
 		words += " --unconfirmed=" + text.Quote(host)
 	}
@@ -203,14 +214,4 @@ func (c change) line(verb string, places ...Place) string {
 		words += " --apiservers=none"
 	}
 	return words
-}
-
-func flagsOf(places []Place) (flags string) {
-	if slices.ContainsFunc(places, func(p Place) bool { return p.IsNode }) {
-		flags = " --control-plane"
-	}
-	for _, p := range where(places, func(p Place) bool { return p.IsGone }) {
-		flags += " --gone=" + text.Quote(p.Address())
-	}
-	return flags
 }

@@ -69,7 +69,7 @@ func TestLinesOfAChange(t *testing.T) {
 		{`"arrivals": [{"name": "--on-step=reboot", ` + at + `}]`, "repeat its line; run: etcdctl del etcdha/rollout"},
 		{
 			`"skipsApiservers": true, "arrivals": [{"name": "m4", "ssh": "admin@", ` + at + `}]`,
-			"add admin@m4 --ssh --apiservers=none --peer-urls=",
+			"add admin@m4 --ssh --peer-urls=https://192.0.2.4:2380 --apiservers=none",
 		},
 		{`"arrivals": [{"name": "m3", "kept": true}, {"name": "m4", ` + at + `}]`, "; run: etcdha member remove m4 --ssh."},
 		{

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -120,7 +121,7 @@ func (v *View) checkRemovable(m dbfile.Member, s *source) error {
 		return nil
 	case m.IsLearner:
 		return fail.WithHint(fmt.Errorf("etcd allows only one learner, and %s is already a learner", m.Name),
-			"promote it, or remove it: etcdha member remove %x", m.ID)
+			"promote it, or remove it: %s", advice.ByHand.Remove(fmt.Sprintf("%x", m.ID)))
 	case h != nil:
 		return fmt.Errorf("etcd cannot add a member while %s is down", m.Name)
 	}

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -50,25 +50,40 @@ func (v *View) Tasks() (all []Task) {
 		if m.IsLearner && !lists(s.state.Members, m) {
 			m.Name = cmp.Or(m.Name, first(addressesOf(m)))
 			all = append(all, Task{Why: m.Name + " was a learner. To add it again, with an empty data directory",
-				Command: etcdha("member add", m.Name, "--learner", "--peer-urls="+strings.Join(m.PeerURLs, ",")).String()})
+				Command: advice.ByHand.Line(advice.Change{Verb: "add", Names: []string{m.Name}, PeerURLs: m.PeerURLs}) + " --learner"})
 		}
 	}
 	if dropped := v.where(func(h *Host) bool { return v.wasDropped(h, &s) }); len(dropped) > 0 && len(s.state.Members) == 1 {
 		all = append(all, Task{"The cluster has only one member, and no longer lists " + names(dropped) + ". To add them again",
 			"etcdha recover" + HostsFlag(slices.Concat(s.hosts, dropped)), true})
 	}
+	for _, h := range v.where(func(h *Host) bool { return v.wasDropped(h, &s) && len(s.state.Members) > 1 }) {
+		all = append(all, h.cleanUp())
+	}
 	for _, h := range filter(s.hosts, (*Host).lacksFiles) {
 		all = append(all, Task{Why: "etcd on " + h.Name + " is serving requests, but its files are not in " + h.Etcd.DataDir + ". " +
 			"Wait until etcd has exited, then run", Command: "etcdha recover"})
 	}
 	for _, h := range v.where(func(h *Host) bool { return v.isBare(h) && h.Named }) {
+		join := "kubeadm join --control-plane ..."
+		if slices.ContainsFunc(s.hosts, func(h *Host) bool { return h.APIServer.Stacked }) {
+			join = advice.Nodes.Add(h.Destination)
+		}
 		all = append(all, Task{Why: h.Name + " is not a control-plane node. To add it to the control plane (see " +
-			"docs/control-plane-nodes.md)", Command: "kubeadm join --control-plane ..."})
+			"docs/control-plane-nodes.md)", Command: join})
 	}
 	if v.lacksBackup(&s) {
 		all = append(all, Task{"No backup of the restored cluster was taken. Take one", v.saveByHand(), true})
 	}
 	return all
+}
+
+// cleanUp returns the task for a host whose member was removed.
+func (h *Host) cleanUp() Task {
+	layout := advice.OfHost(h.APIServer.Stacked && h.Kubeadm.Kubelet)
+	own, _ := h.in(h.Etcd.Data.Members)
+	return Task{Why: h.Name + " has left the cluster. To clean it up, run on a host of the cluster",
+		Command: layout.Remove(cmp.Or(first(addressesOf(own)), h.Name))}
 }
 
 // saveByHand returns a command whose backup is protected as the old ones are.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -48,7 +49,10 @@ func (c *Cluster) hostsLost() Disaster {
 					"Its settings come from the restored data, so the old controlPlaneEndpoint must point at this host.", On: FirstNew,
 				Commands: []string{kubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml", "etcdha host annotate-node"},
 			},
-			{Note: "This prints the join command for the other hosts.", On: FirstNew, Commands: []string{printJoin}},
+			{
+				Note: "This prints the join command for the other hosts. With ssh, one line does both steps: " + advice.Nodes.Add(advice.NewHost),
+				On:   FirstNew, Commands: []string{printJoin},
+			},
 			{
 				Note: "Each join adds an etcd member. Add --apiserver-bind-port if the bindPort in kubeadm.yaml is not 6443. " +
 					"Add --patches if that file has patches.", On: OtherNew,

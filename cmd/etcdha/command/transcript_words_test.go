@@ -66,6 +66,7 @@ var told = map[string]string{
 	"peer-url-closed":        untold("restart.txtar shows it with real ports"),
 	"quorum-at-limit":        "One more failure will stop the cluster",
 	"quorum-lost":            "voters can reach each other",
+	"quorum-no-leader":       "a majority of the voters answers, but has no leader yet",
 	"quorum-not-seen":        "the cluster has quorum, but only",
 	"settings-differ":        "m3 is running with --quota-backend-bytes=2147483648, but other members use",
 	"two-clusters":           untold("the cluster in memory is a single cluster"),

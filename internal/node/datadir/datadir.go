@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
@@ -146,4 +147,18 @@ func InUse(db string) bool {
 		_ = f.Close()
 	}
 	return errors.Is(err, unix.EWOULDBLOCK)
+}
+
+// CreateWAL writes a WAL that has only the ids of a new member, as etcd does at its first start (bootstrapNewWAL in its source).
+// Such an etcd needs no other member in --initial-cluster: it answers the leader at the URL in the leader's messages (rafthttp/remote.go).
+func (f Files) CreateWAL(o Owner) error {
+	metadata, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: &o.Member, ClusterID: &o.Cluster})
+	if err != nil {
+		return err
+	}
+	w, err := wal.Create(zap.NewNop(), f.WAL, metadata)
+	if err != nil {
+		return fmt.Errorf("create a WAL in %s: %w", f.WAL, err)
+	}
+	return w.Close()
 }

@@ -44,9 +44,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 		return err
 	}
 	defer session.Close()
-	if session.Approved(); s.step == stepLocked {
-		session.Holder = remote.Holder{}
-	}
+	session.Approved()
 	if err := s.restartService(ctx); err != nil {
 		return err
 	}
@@ -73,6 +71,37 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	}
 	hints = append(hints, "to retry the failed hosts, run here: etcdha init --hosts "+text.Quote(strings.Join(failed, ",")))
 	return fail.ReplaceHint(errors.Join(errs...), "%s", strings.Join(hints, "\n"))
+}
+
+// setUpNewMembers works on all hosts at once. None has a service that could be disturbed, and the service of this host has proved
+// the installation.
+func (s *setup) setUpNewMembers(ctx context.Context) error {
+	f, err := option.ReadConfig(s.config)
+	if err != nil {
+		return err
+	}
+	sent, err := s.pack(ctx, f)
+	if err != nil {
+		return err
+	}
+	session, err := option.NewSession(s.Call)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	session.Approved()
+	session.Holder = remote.Holder{}
+	errs := make([]error, len(s.namedHosts()))
+	var all fail.Group
+	for i, name := range s.namedHosts() {
+		all.Go(func() {
+			if err := s.setUpHost(ctx, session, name, sent); err != nil {
+				errs[i] = fmt.Errorf("%s: %w", name, err)
+			}
+		})
+	}
+	all.Wait()
+	return errors.Join(errs...)
 }
 
 func (s *setup) setUpHost(ctx context.Context, session *remote.Session, name string, sent *bundle) error {

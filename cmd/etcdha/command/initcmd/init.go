@@ -49,7 +49,7 @@ const (
 const (
 	stepProof  = "proof"  // as the service
 	stepJoin   = "join"   // on another host
-	stepLocked = "locked" // all of init, for a command that has the locks of the hosts
+	stepLocked = "locked" // only the hosts of new members, for a command that has their locks
 )
 
 // Command returns etcdha init.
@@ -137,6 +137,8 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 		return err
 	case o.step == stepJoin:
 		return s.join(ctx)
+	case o.step == stepLocked:
+		return s.setUpNewMembers(ctx)
 	case o.step == stepProof:
 		return s.printOutcome(ctx)
 	case len(s.namedHosts()) > 0 && !s.wantsService():

@@ -16,7 +16,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -168,8 +167,8 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 				"run etcdha member defrag and etcdha alarm disarm again", m.Label())
 		case m.Status.Full() && m.Learner:
 			warn("the db on member %s is still %s (quota: %s), so the alarm will come back. A learner cannot be defragmented: run "+
-				"etcdha member remove %s, then add the member again",
-				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota), text.Quote(m.Label()))
+				"%s, then add the member again",
+				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota), seen.Layout().Remove(m.Label()))
 		case m.Status.Full():
 			warn("the db on member %s is still %s (quota: %s), so the alarm will come back",
 				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota))

@@ -81,7 +81,7 @@ func removeMember(ctx context.Context, c *cmdline.Call, o *removeOptions) error 
 	if o.ssh.isOn && areHosts(c.Args) {
 		ch := &memberChange{Call: c, stepOptions: &o.step, removal: &o.removal, wait: o.wait}
 		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) {
-			return r.Remove(cmdline.SplitLists(c.Args...)), nil
+			return r.Remove(ctx, cmdline.SplitLists(c.Args...)), nil
 		})
 	}
 	name, err := c.OneArg(idOrName)

@@ -195,7 +195,7 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 		case ctx.Err() != nil, fail.Hint(err) != "", cmdline.Now().Sub(began) >= apiPatience: // with a hint, somebody has to do something
 			return err
 		}
-		report.Waiting(err.Error())
+		report.Waiting(timer.Reason("the API does not answer yet", err, cmdline.Now().Sub(began)))
 		_ = timer.Sleep(ctx, time.Second) // it fails when ctx ends
 	}
 }
@@ -230,18 +230,30 @@ func (g *guard) restart(ctx context.Context, report *console.Stages) error {
 	control := option.HostControl(g.Call, g.wait)
 	replace := func(stage string, before, after []byte) error {
 		report.Doing(stage + " " + g.path)
-		if err := g.write(before, after); err != nil {
+		isWritten := false
+		err := control.RestartWith(ctx, host.ProgramOf(g.setup), func() error {
+			err := g.write(before, after)
+			isWritten = err == nil
+			return err
+		})
+		if !isWritten {
 			return err
 		}
-		if err := control.Start(ctx, host.ProgramOf(g.setup)); err != nil && ctx.Err() == nil { // the wait for its health decides
+		if err != nil && ctx.Err() == nil { // the wait for its health decides
 			report.Done(text.Error(err))
 		}
 		return nil
 	}
 	err := membership.Restart(ctx, membership.RestartOptions{
 		Client: g.Client, Observe: g.ObserveOptions(), Who: cmdline.Operator(), Member: g.member.ID, Wait: g.wait,
-		Change:  func() error { return replace("write", g.old, g.new) },
-		Undo:    func() error { return replace("restore", g.new, g.old) },
+		Change: func() error { return replace("write", g.old, g.new) },
+		Undo: func() error {
+			err := replace("restore", g.new, g.old)
+			if err != nil { // a kubelet that fails must not keep the old file from returning
+				return errors.Join(err, g.write(g.new, g.old))
+			}
+			return nil
+		},
 		Process: func() int { return host.Process(g.member.Status.ClusterID, g.member.ID) },
 		Waiting: report.Waiting,
 	})

@@ -30,7 +30,7 @@ func printMemberStatus(w io.Writer, o *membership.Observation, findings []member
 		fmt.Fprintln(w)
 	}
 	for i, f := range findings {
-		if i+1 < len(findings) && findings[i+1].Code == f.Code && findings[i+1].Remedy == f.Remedy {
+		if i+1 < len(findings) && findings[i+1].Remedy == f.Remedy {
 			f.Remedy = "" // it follows the last one
 		}
 		printFinding(w, f)

@@ -121,14 +121,21 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 		return err
 	}
 	printLeft(r.Stderr, r.left)
+	if r.rollout.HasRetiredHere() && r.format.ForPeople() { // its certificates and its configuration may be gone
+		r.printCount(o)
+		console.Printf(r.Stderr, "\nThis host has left the cluster. Go on at a host that stays.\n")
+		return nil
+	}
 	r.repointNext(o)
 	return r.finish(o)
 }
 
 // repointNext lets the next command connect to the leader after a removal. This one may have connected to the removed member.
+// The settings of the host, which root uses without endpoints, have followed the members.
 func (r *stepReporter) repointNext(o *membership.Observation) {
 	leader := o.Member(o.Leader)
-	if leader == nil || !slices.ContainsFunc(r.plan, membership.Planned.Destructive) {
+	usesHost := !r.IsSet("endpoints") && r.rollout.IsRoot
+	if leader == nil || usesHost || !slices.ContainsFunc(r.plan, membership.Planned.Destructive) {
 		return
 	}
 	r.Typed["endpoints"] = leader.ClientURLs
@@ -258,7 +265,7 @@ func (r *stepReporter) finishHosts(ctx context.Context, o *membership.Observatio
 		return nil
 	}
 	if r.plan == nil {
-		console.Printf(r.Stderr, "An interrupted command has changed the members, and has left work on the hosts.\n\n")
+		console.Printf(r.Stderr, "The members have already been changed, but work on the hosts is left.\n\n")
 		r.plan = []membership.Planned{}
 		if err := r.approveHosts(ctx, o, nil); err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
@@ -96,7 +97,7 @@ func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name str
 	console.Printf(r.Stderr, "   %s contains the configuration for starting member %s\n", r.start.out, name)
 	if r.service != nil {
 		console.Printf(r.Stderr, "   only the command line of the other members can be read from here, and not their environment files,\n"+
-			"   configuration files or User=. Add these yourself; etcdha member add HOST --ssh copies them\n")
+			"   configuration files or User=. Add these yourself; %s copies them\n", advice.Hosts.Add(advice.NewHost))
 	}
 	return nil
 }

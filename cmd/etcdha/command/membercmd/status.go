@@ -90,6 +90,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		withdrawn = controlplane.FindWithdrawn(ctx, registry, seen)
 	}
 	findings := slices.Concat(unfinished.Findings(append(work, change...)...), membership.Findings(seen), withdrawn,
+		host.FindDeparture(etcdflags.OfHost("/"), seen),
 		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, lost)
 	membership.SortFindings(findings)
 	manager := etcdflags.OfHost("/").ManagerOf(seen.ClusterID)

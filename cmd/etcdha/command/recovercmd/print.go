@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/shell"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
@@ -123,12 +124,13 @@ func printLoss(c *cmdline.Call, after *recovery.Moment, isRollback bool) {
 
 // progress prints what the hosts are doing, and the end of each step.
 type progress struct {
-	call      *cmdline.Call
-	result    *result
-	began     time.Time
-	hadWork   bool // this includes a wait before the question
-	hasBegun  bool // a plan with steps was approved
-	mayGiveUp bool // a rollback has not gone further than its backup of the present
+	waitingSince time.Time // zero between two waits
+	call         *cmdline.Call
+	result       *result
+	began        time.Time
+	hadWork      bool // this includes a wait before the question
+	hasBegun     bool // a plan with steps was approved
+	mayGiveUp    bool // a rollback has not gone further than its backup of the present
 
 	mu    sync.Mutex
 	shown map[string]shownLine // by host
@@ -157,9 +159,15 @@ func (p *progress) report(host, line string) {
 
 func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
 	p.hadWork = true
+	if p.waitingSince.IsZero() {
+		p.waitingSince = cmdline.Now()
+	}
 	for _, h := range step.On {
 		wait := fmt.Sprintf("%s, for at most %s", step.Kind, limit)
-		p.report(h.Name, strings.Join(append([]string{wait}, step.Causes(h)...), "; "))
+		if causes := step.Causes(h); len(causes) > 0 {
+			wait = timer.Reason(wait, strings.Join(causes, "; "), cmdline.Now().Sub(p.waitingSince))
+		}
+		p.report(h.Name, wait)
 	}
 }
 
@@ -172,7 +180,7 @@ func (p *progress) did(step *recovery.Step, took time.Duration, printed string, 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.shown)
-	p.hadWork = true
+	p.hadWork, p.waitingSince = true, time.Time{}
 	p.result.Steps = append(p.result.Steps, doneStep{option.NewOutcome(p.call, err), newStepResult(step), took.Seconds()})
 	w := p.call.Stdout
 	mark := console.Paint(w, console.Green, "ok  ")

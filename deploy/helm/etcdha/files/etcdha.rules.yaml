@@ -228,7 +228,8 @@ groups:
     annotations:
       summary: '{{ $labels.cluster }} has no quorum.'
       description: >-
-        Nothing can be written. To bring the cluster back, run on one of its hosts: etcdha recover
+        Nothing can be written. If a majority of the members runs, check the network between them first.
+        To bring the cluster back, run on one of its hosts: etcdha recover
         (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
 
   - alert: EtcdhaDataLost
@@ -256,6 +257,7 @@ groups:
   - alert: EtcdhaClusterFinding
     expr: |-
       max by (cluster, code) (etcdha_cluster_finding{code!~"two-clusters|other-cluster|histories-differ|quorum-.*|alarm-.*|member-(down|behind|cut-off)|db-near-quota"}) == 1
+        unless on (cluster, code) etcdha_cluster_planned
     for: 1h
     labels: {severity: warning}
     annotations:
@@ -309,6 +311,7 @@ groups:
     expr: |-
       max by (cluster) (etcdha_cluster_quorum_margin) == 0
         and on (cluster) count by (cluster) (max by (cluster, member) (etcdha_member_is_learner) == 0) > 1
+        unless on (cluster) etcdha_cluster_planned{code="quorum-at-limit"}
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -320,12 +323,13 @@ groups:
     expr: |-
       max by (cluster, member) (etcdha_member_healthy) == 0
         unless on (cluster) (max by (cluster) (etcdha_cluster_has_quorum) == 0)
+        unless on (cluster, member) etcdha_cluster_planned{code=~"member-.*|never-started"}
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: The member {{ $labels.member }} of {{ $labels.cluster }} is not healthy.
       description: >-
-        It does not answer, has no leader, or is behind. To see which: etcdha member status
+        It does not answer, has no leader, or is behind. To see which, and the line that replaces a lost host: etcdha member status
 
   - alert: EtcdhaAlarm
     expr: max by (cluster, alarm, member) (etcdha_cluster_alarm) == 1

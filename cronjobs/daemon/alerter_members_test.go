@@ -1,0 +1,58 @@
+package daemon
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status"
+)
+
+// memberDown is an observation that the job health has not made yet.
+func memberDown(isPlanned bool) func(*status.Cluster) {
+	return func(c *status.Cluster) {
+		if c.Job(jobname.Health) == nil {
+			c.Jobs = append(c.Jobs, status.Job{Name: jobname.Health})
+		}
+		c.Findings = []status.Finding{
+			{Severity: "warning", Code: "member-down", Member: "m3", Text: "m3 does not answer", Remedy: "replace it", Planned: isPlanned},
+		}
+	}
+}
+
+func TestADeadMemberIsReportedBeforeTheNextSlot(t *testing.T) {
+	s, cp1, _, _ := newSite(t)
+	s.change = memberDown(false)
+	s.run(30 * time.Second) // as long as a restart by hand
+	s.change = healthy
+	s.run(time.Minute)
+
+	s.change, s.active, cp1.isDead = memberDown(false), "cp2", true
+	s.pass(50 * time.Second)
+	if len(s.events) != 1 || s.events[0].Instance != "cp2" || s.events[0].Hint != "replace it" {
+		t.Errorf("the next active daemon has sent %+v", s.events)
+	}
+}
+
+func TestTheExcuseEndsWithTheLock(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	s.change = memberDown(true)
+	s.run(time.Hour)
+	s.change = memberDown(false)
+	s.run(50*time.Second, "cp1 failure health")
+}
+
+func TestAHostThatHasLeftSaysSoOnce(t *testing.T) {
+	s, _, _, cp3 := newSite(t)
+	cp3.local = func(c *status.Cluster) {
+		c.Findings = []status.Finding{{Severity: "warning", Code: "host-left", Text: "cp3 has left", Remedy: "clean it up"}}
+		c.Stores = slices.Clone(c.Stores)
+		for i := range c.Stores {
+			c.Stores[i].Err = "the credentials were revoked"
+		}
+	}
+	s.run(time.Hour, "cp3 notice member")
+	cp3.restart()
+	s.run(25 * time.Hour)
+}

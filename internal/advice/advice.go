@@ -1,0 +1,95 @@
+// Package advice builds each command line that etcdha advises for a change of members. The command that prints a line adds the flags
+// with which the user has connected: see option.AddTypedFlags.
+package advice
+
+import (
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// Layout says where the members of a cluster run, which decides how they are changed.
+type Layout int
+
+const (
+	Hosts  Layout = iota // each has a host of its own, on which --ssh does the work
+	Nodes                // each is stacked on a control-plane node of kubeadm, and comes and goes with it
+	ByHand               // the user starts and stops each etcd, as when members share a host
+)
+
+// OfHost returns the layout of a member that has a host of its own.
+func OfHost(isNode bool) Layout {
+	if isNode {
+		return Nodes
+	}
+	return Hosts
+}
+
+// Placeholders that the user replaces.
+const (
+	NewHost   = "HOST"
+	AnyMember = "NAME"
+)
+
+// A Change is a command of etcdha member.
+type Change struct {
+	Verb     string   // add, remove, replace or apply
+	Names    []string // its arguments
+	PeerURLs []string // of a new member that is given by its name, not by its host
+	Gone     []string // hosts that are lost for good
+}
+
+// Line returns the command line for a change.
+func (l Layout) Line(c Change) string {
+	words := []string{"etcdha member", c.Verb}
+	for _, name := range c.Names {
+		if name == NewHost && l == ByHand {
+			name, c.PeerURLs = "NEW", []string{"URL"}
+		}
+		words = append(words, text.Quote(name))
+	}
+	if l != ByHand {
+		words = append(words, "--ssh")
+	}
+	if l == Nodes {
+		words = append(words, "--control-plane")
+	}
+	if len(c.PeerURLs) > 0 {
+		words = append(words, "--peer-urls="+text.Quote(strings.Join(c.PeerURLs, ",")))
+	}
+	if len(c.Gone) > 0 && l != ByHand {
+		words = append(words, "--gone="+text.Quote(strings.Join(c.Gone, ",")))
+	}
+	return strings.Join(words, " ")
+}
+
+// Add returns the line that adds a member on a host, such as [NewHost].
+func (l Layout) Add(host string) string { return l.Line(Change{Verb: "add", Names: []string{host}}) }
+
+// Remove returns the line that removes a member whose host may be up.
+func (l Layout) Remove(name string) string {
+	return l.Line(Change{Verb: "remove", Names: []string{name}})
+}
+
+// Replace returns the line that moves a member to a new host.
+func (l Layout) Replace(name string) string {
+	return l.Line(Change{Verb: "replace", Names: []string{name, NewHost}})
+}
+
+// RemoveLost returns the line that removes a member whose host is lost.
+func (l Layout) RemoveLost(name string) string {
+	return l.Line(Change{Verb: "remove", Names: []string{name}, Gone: []string{name}})
+}
+
+// ReplaceLost returns the line that replaces a member whose host is lost.
+func (l Layout) ReplaceLost(name string) string {
+	return l.Line(Change{Verb: "replace", Names: []string{name, NewHost}, Gone: []string{name}})
+}
+
+// Rebuild returns the line that gives a member new data on its host. A node keeps everything but its etcd.
+func (l Layout) Rebuild(name string, peerURLs []string) string {
+	if l == Nodes {
+		l = Hosts
+	}
+	return l.Line(Change{Verb: "replace", Names: []string{name, name}, PeerURLs: peerURLs})
+}

@@ -1,0 +1,89 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// RunningKey is the key of a lock that a change of members holds while it works on their hosts.
+const RunningKey = "etcdha/rollout-running"
+
+// intent is what the holder of the membership lock causes for a while. It is part of the lock's value, and so ends with the lock.
+type intent struct {
+	Stops    quorum.ID `json:"stops,omitempty"`    // this member is out of service
+	Settings bool      `json:"settings,omitempty"` // the members get a setting in turn
+	Resizes  bool      `json:"resizes,omitempty"`  // members come and go
+
+	who string
+}
+
+// announce adds an intent to the lock. Without it, the work only looks like a failure, so an error is ignored.
+func (r *run) announce(ctx context.Context, i intent) {
+	l, ok := r.lock.(*etcdLock)
+	if !ok || l.announced == i {
+		return
+	}
+	value := l.value
+	value.Intent, l.announced = i, i
+	data, _ := json.Marshal(value) // it has been marshaled before
+	_ = l.try(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
+		// etcd refuses the put if the lease has ended.
+		_, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(l.key), Value: data, Lease: l.lease})
+		return err
+	})
+}
+
+// readIntent returns the intent of the commands that hold a lock. A key without a lease does not count: it would never end.
+func readIntent(ctx context.Context, kv pb.KVClient) (all intent, isRollingOut bool) {
+	get := func(key string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key), Serializable: true}}}
+	}
+	found, _ := kv.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{get(LockKey), get(RunningKey)}}) // the user may lack the right
+	for _, r := range found.GetResponses() {
+		for _, key := range r.GetResponseRange().GetKvs() {
+			var v lockValue
+			switch {
+			case key.Lease == 0 || json.Unmarshal(key.Value, &v) != nil:
+			case string(key.Key) == RunningKey:
+				all.Resizes, isRollingOut = true, true
+			default:
+				all = v.Intent
+				all.who = text.Line(v.Who)
+			}
+		}
+	}
+	return all, isRollingOut
+}
+
+// markPlanned marks the findings that the intent explains.
+func (o *Observation) markPlanned(found []Finding) {
+	i := o.intent
+	isOut := func(m *Member) bool { return !m.Learner && !o.Health(m).IsUp() }
+	failed := o.has(func(m *Member) bool { return isOut(m) && m.ID != i.Stops })
+	stopped := o.find(func(m *Member) bool { return isOut(m) && m.ID == i.Stops })
+	for k := range found {
+		f := &found[k]
+		isOfStopped := o.has(func(m *Member) bool { return m.ID == i.Stops && m.Label() == f.Member })
+		isOfLearner := o.has(func(m *Member) bool { return m.Learner && m.Label() == f.Member })
+		switch {
+		case slices.Contains([]string{"member-down", "member-behind", "member-cut-off", "never-started", "peer-url-closed"}, f.Code):
+			f.Planned = isOfStopped || isOfLearner && i.Resizes
+		case f.Code == "quorum-at-limit", f.Code == "zone-quorum":
+			f.Planned = !failed && (stopped != nil || i.Resizes)
+		case f.Code == "lists-differ", f.Code == "ghost": // a step was taken during the observation
+			f.Planned = i.Resizes
+		case f.Code == "settings-differ":
+			f.Planned = i.Settings
+		}
+		if f.Planned && !i.Resizes {
+			f.Remedy = "this is planned: wait for the command of " + i.who
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package membership
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+)
+
+// stackedPods begins the key of each mirror pod of an etcd that kubeadm has stacked. The name of its node follows.
+const stackedPods = "/registry/pods/kube-system/etcd-"
+
+// keyReader is a [Reader] of a real cluster.
+type keyReader interface {
+	keys(ctx context.Context, endpoint string) (pb.KVClient, error)
+}
+
+func (c *EtcdClient) keys(ctx context.Context, endpoint string) (pb.KVClient, error) {
+	conn, err := c.ConnWithin(ctx, endpoint)
+	return pb.NewKVClient(conn), err
+}
+
+// readKeys reads what the keys of the cluster say about its members.
+func (l *look) readKeys(ctx context.Context, o *Observation) {
+	r, isReal := l.r.(keyReader)
+	m := o.member(o.Leader)
+	if !isReal || m == nil || m.Status == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.options.Timeout)
+	defer cancel()
+	kv, err := r.keys(ctx, m.Endpoint)
+	if err != nil {
+		return
+	}
+	o.intent, o.IsRollingOut = readIntent(ctx, kv)
+	pods, _ := kv.Range(ctx, &pb.RangeRequest{ // the user may lack the right
+		Key: []byte(stackedPods), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(stackedPods)), KeysOnly: true, Serializable: true, Limit: 1000,
+	})
+	for _, pod := range pods.GetKvs() {
+		o.nodes = append(o.nodes, strings.TrimPrefix(string(pod.Key), stackedPods))
+	}
+}
+
+// HasStackedPod reports whether Kubernetes lists the pod of an etcd on a node. The pod stays until the Node is deleted.
+func (o *Observation) HasStackedPod(node string) bool { return slices.Contains(o.nodes, node) }
+
+// Layout returns where the members run, for the lines that change them.
+func (o *Observation) Layout() advice.Layout {
+	var hosts []string
+	for _, m := range o.Listed() {
+		hosts = append(hosts, append(etcdclient.Hosts(m.PeerURLs...), "")[0])
+	}
+	isLocal := len(hosts) > 1 && slices.ContainsFunc(hosts, etcdclient.IsLoopback)
+	switch slices.Sort(hosts); {
+	case o.has(func(m *Member) bool { return o.HasStackedPod(m.Name) }):
+		return advice.Nodes
+	case isLocal, len(slices.Compact(hosts)) < len(o.Listed()):
+		return advice.ByHand
+	}
+	return advice.Hosts
+}
+
+// layoutOf returns where one member runs. During a move to an external etcd, only some are stacked.
+func (o *Observation) layoutOf(name string) advice.Layout {
+	if layout := o.Layout(); layout != advice.Nodes || o.HasStackedPod(name) {
+		return layout
+	}
+	return advice.Hosts
+}
