@@ -151,7 +151,8 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			"m1 leader\nm2\nm3 stopped", membership.Remove("m2"),
-			"remove m2: 2 voters would be left with 1 healthy, quorum is 2", "first: start m3; if it is gone for good: etcdha member remove m3 --ssh --gone=m3",
+			"remove m2: 2 voters would be left with 1 healthy, quorum is 2",
+			"first: start m3; if it is gone for good: etcdha member remove m3 --ssh --gone=m3",
 		},
 		{
 			"m1\nm2\nm3 stopped\nm4 stopped", membership.Remove("m3"),
@@ -172,11 +173,13 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{ // a name that a shell would not read as one word
 			"m1 leader\nm2\nm$3 stopped", membership.Remove("m2"),
-			"remove m2: 2 voters would be left with 1 healthy, quorum is 2", "first: start 'm$3'; if it is gone for good: etcdha member remove 'm$3' --ssh --gone='m$3'",
+			"remove m2: 2 voters would be left with 1 healthy, quorum is 2",
+			"first: start 'm$3'; if it is gone for good: etcdha member remove 'm$3' --ssh --gone='m$3'",
 		},
 		{ // the leader is not moved for nothing
 			"m1 leader\nm2\nm3 stopped", membership.Remove("m1"),
-			"remove m1: 2 voters would be left with 1 healthy, quorum is 2", "first: start m3; if it is gone for good: etcdha member remove m3 --ssh --gone=m3",
+			"remove m1: 2 voters would be left with 1 healthy, quorum is 2",
+			"first: start m3; if it is gone for good: etcdha member remove m3 --ssh --gone=m3",
 		},
 		{
 			"m1 leader nospace\nm2\nm3", membership.Remove("m3"),

@@ -247,11 +247,16 @@ func TestNoHealthyVoterGoesWhileAnotherIsDown(t *testing.T) {
 		changes []string // the last one before it dies
 		hint    string
 	}{
-		"from five to three":             {five, reach(t, "m1 1, m2 2, m5 5"), "m5", []string{"remove m3"}, "first: start m5, or replace it: etcdha member replace m5 m5 --ssh"},
-		"a voter is removed by hand":     {five, membership.Remove("m1"), "m5", []string{"move-leader m2"}, "first: start m5; if it is gone for good: etcdha member remove m5 --ssh --gone=m5"},
-		"another one is replaced":        {threeVoters, membership.Replace("m3", "m4", []string{url(4)}), "m2", []string{"add m4", "promote m4"}, "first: start m2, or replace it: etcdha member replace m2 m2 --ssh"},
-		"the new one dies":               {threeVoters, membership.Replace("m3", "m4", []string{url(4)}), "m4", []string{"add m4", "promote m4"}, "first: start m4, or replace it: etcdha member replace m4 m4 --ssh"},
-		"a voter is to become a learner": {five, reach(t, "m1 1, m2 2, m3 3, m4 4 learner"), "m3", []string{"remove m4"}, "first: start m3, or replace it: etcdha member replace m3 m3 --ssh"},
+		"from five to three": {five, reach(t, "m1 1, m2 2, m5 5"), "m5", []string{"remove m3"},
+			"first: start m5, or replace it: etcdha member replace m5 m5 --ssh"},
+		"a voter is removed by hand": {five, membership.Remove("m1"), "m5", []string{"move-leader m2"},
+			"first: start m5; if it is gone for good: etcdha member remove m5 --ssh --gone=m5"},
+		"another one is replaced": {threeVoters, membership.Replace("m3", "m4", []string{url(4)}), "m2", []string{"add m4",
+			"promote m4"}, "first: start m2, or replace it: etcdha member replace m2 m2 --ssh"},
+		"the new one dies": {threeVoters, membership.Replace("m3", "m4", []string{url(4)}), "m4", []string{"add m4",
+			"promote m4"}, "first: start m4, or replace it: etcdha member replace m4 m4 --ssh"},
+		"a voter is to become a learner": {five, reach(t, "m1 1, m2 2, m3 3, m4 4 learner"), "m3", []string{"remove m4"},
+			"first: start m3, or replace it: etcdha member replace m3 m3 --ssh"},
 	} {
 		c := membershiptest.New(t, s.cluster)
 		c.StartsAfter = time.Second

@@ -38,7 +38,8 @@ func (r *run) heal(ctx context.Context, p Planned) error {
 		return r.giveUp(ctx, p.Step)
 	}
 	why := r.last.missing(m)
-	if m != nil && m.Started() && m.Err != nil && !errors.Is(m.Err, etcdclient.ErrSearching) {
+	hasFailed := m != nil && m.Started() && m.Err != nil
+	if hasFailed && !errors.Is(m.Err, etcdclient.ErrSearching) {
 		why = timer.Reason("its etcd does not serve yet", m.Err, r.Now().Sub(r.healing.since))
 	}
 	r.Reporter.Waiting(p.Step, why)

@@ -48,7 +48,8 @@ type RestartOptions struct {
 var ErrTakenBack = errors.New("the change was rolled back")
 
 // Restart lets a member restart while the others serve, and waits until it is healthy again. A leader first hands over.
-// If the restart takes too long, it undoes the change, and waits again; the error is then an [ErrTakenBack]. When ctx ends, the change stays.
+// If the restart takes too long, it undoes the change, and waits again; the error is then an [ErrTakenBack].
+// When ctx ends, the change stays.
 //
 // It returns an unsafe error ([fail.ErrUnsafe]) if the cluster cannot do without the member; see [RestartOptions.Check].
 func Restart(ctx context.Context, o RestartOptions) error {

@@ -41,6 +41,14 @@ func TestTheExcuseEndsWithTheLock(t *testing.T) {
 	s.run(time.Hour)
 	s.change = memberDown(false)
 	s.run(50*time.Second, "cp1 failure health")
+
+	s.change = func(c *status.Cluster) { // the next command excuses it again, but has not mended it yet
+		memberDown(true)(c)
+		c.Job(jobname.Health).Last = &status.Record{Passed: true, Started: s.now, Finished: s.now}
+	}
+	s.run(time.Hour)
+	s.change = healthy
+	s.run(time.Minute, "cp1 recovery health")
 }
 
 func TestAHostThatHasLeftSaysSoOnce(t *testing.T) {

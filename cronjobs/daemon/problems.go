@@ -285,7 +285,8 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 	switch a.Event.Subject {
 	case "":
 		name := jobname.Name(a.Event.Job)
-		isOver := v.hasRunSince(name, a.Since) || name == jobname.Health && seesMembers && v.isSoundSince(a.Since)
+		isSound := name == jobname.Health && seesMembers && v.isSoundSince(a.Since)
+		isOver := isSound || v.hasRunSince(name, a.Since) && !v.mayBeExcused(name)
 		return fmt.Sprintf("%s: %s succeeds again", v.Name, name), v.Here && isOver
 	case notify.Capture:
 		isUnknown := slices.ContainsFunc(v.Coverages(v.now), func(c status.Coverage) bool { return c.Complete.IsZero() })
@@ -303,6 +304,13 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 		return s.Read.IsZero() || s.Tampering.Err != "" && slices.Contains(a.Reasons, status.ReasonTampered)
 	})
 	return v.Name + " is no longer in danger", seesMembers && !isUnread && !v.isDown()
+}
+
+// mayBeExcused reports whether a job may have passed only because planned work hides what it has found before.
+func (v view) mayBeExcused(name jobname.Name) bool {
+	return name == jobname.Health && v.Job(name) != nil && slices.ContainsFunc(v.Findings, func(f status.Finding) bool {
+		return !v.Notice(f) && slices.Contains([]string{"member-down", "quorum-at-limit", "settings-differ"}, f.Code)
+	})
 }
 
 // isSoundSince reports whether an observation after a time has found nothing wrong with the members.

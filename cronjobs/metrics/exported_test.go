@@ -44,7 +44,8 @@ func TestNamesAndHelp(t *testing.T) {
 func everything(t *testing.T) *world {
 	w := newWorld(t, healthy("a"))
 	w.of().Alarms = []string{"NOSPACE on m1"}
-	w.of().Findings = []status.Finding{{Severity: "critical", Code: "two-clusters"}, {Severity: "notice", Code: "never-started", Planned: true}}
+	w.of().Findings = []status.Finding{{Severity: "critical", Code: "two-clusters"}, {Severity: "notice", Code: "never-started",
+		Planned: true}}
 	w.of().Emergency = &status.Emergency{}
 	w.of().EtcdDisks = []status.Disk{{Dir: "/var/lib/etcd", Size: 1}}
 	w.of().KeyErr = "no identity opens it"

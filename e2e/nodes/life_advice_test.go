@@ -32,7 +32,7 @@ func planned(play func(*life)) func(*life) {
 
 func (l *life) alertsSince(began time.Time) []notify.Event {
 	return slices.DeleteFunc(l.alerts(), func(e notify.Event) bool {
-		return e.Time.Before(began) || e.Subject == notify.Test || e.Kind == notify.Recovery || e.Kind == notify.Notice
+		return e.Time.Before(began) || e.Kind == notify.Recovery || e.Kind == notify.Notice
 	})
 }
 
@@ -65,7 +65,7 @@ func (l *life) loseNode() *node {
 		advice = l.members[0].run("etcdha status").stdout
 	}
 	line := find(l.t, `etcdha member (?:replace|remove) .*`, advice)
-	l.logf("%s", l.members[0].types(strings.Replace(line, " HOST ", " "+successor.name+" ", 1)))
+	l.members[0].types(strings.Replace(line, " HOST ", " "+successor.name+" ", 1))
 	if isReplaced := strings.Contains(line, " HOST "); isReplaced {
 		l.members = append(l.members, successor)
 	} else {
@@ -92,19 +92,20 @@ func (l *life) nodeReturns() {
 	const longestDelay = 100 * time.Second // of an alert about etcd
 	l.until("a false alert has had its time", func() error { return wait.That(time.Since(began) > longestDelay, "not yet") })
 	line := find(l.t, `etcdha member remove .*`, ofNode()[0].Hint)
-	for _, asked := range []string{"etcdha status", "etcdha member status", "etcdha recover --dry-run"} {
+	for _, asked := range []string{"etcdha recover --yes", "etcdha status", "etcdha member status"} {
 		r := n.run(asked)
 		l.logf("%s%s", r.stdout, r.stderr)
 		if printed := r.stdout + r.stderr; !strings.Contains(printed, line) || strings.Contains(printed, "member join") {
 			l.t.Errorf("%s does not advise only %q", asked, line)
 		}
 	}
-	l.logf("%s", l.members[0].types(line))
+	l.members[0].types(line)
 	if sent, alerts := ofNode(), l.alertsSince(began); len(sent) != 1 || len(alerts) > 0 {
 		l.t.Errorf("want one notice and no alert, got %+v and %+v", sent, alerts)
 	}
 	n.hasRetired()
-	n.must("test ! -e /etc/etcdha; test ! -e /etc/kubernetes/pki/ca.key")
+	n.must("test ! -e " + caKey)
+	l.hasNoSecrets(n)
 	n.destroy()
 	l.members[0].eventually(upgradePlan)
 }

@@ -37,8 +37,12 @@ func (l *life) removeNode() {
 	for i, on := range []*node{at, n, at, n, at} {
 		on.types(steps[i])
 	}
-	n.must("! systemctl is-active etcdha && ! grep -rsl -e AGE-SECRET-KEY -e " + l.secret + " /etc /var/lib/etcdha /root | grep .")
+	l.hasNoSecrets(n)
 	n.destroy()
+}
+
+func (l *life) hasNoSecrets(n *node) {
+	n.must("! systemctl is-active etcdha && ! grep -rsl -e AGE-SECRET-KEY -e " + l.secret + " /etc /var/lib/etcdha /root | grep .")
 }
 
 // replaceNode loses a node for good, and adds another one.

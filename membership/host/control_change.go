@@ -28,15 +28,17 @@ func (c *Control) RestartWith(ctx context.Context, p *Program, change func() err
 		return err
 	}
 	hasEndedKubelet := endKubelet(ctx, one) // it would end etcd before its apiserver, and start that again at once
+	whole := context.WithoutCancel(ctx)     // an old etcd that is left would keep the ports of the new one
 	if err = change(); err == nil {
-		err = c.endAfterClient(ctx, p)
+		err = c.endAfterClient(whole, p)
 	}
-	if err != nil && hasEndedKubelet {
-		return errors.Join(err, c.kubelet(context.WithoutCancel(ctx), "restart"))
-	} else if err != nil {
-		return err
+	if err == nil && ctx.Err() == nil {
+		return c.start(ctx, one)
 	}
-	return c.start(ctx, one)
+	if hasEndedKubelet {
+		err = errors.Join(err, c.kubelet(whole, "restart"))
+	}
+	return errors.Join(err, ctx.Err())
 }
 
 // endAfterClient first ends the apiserver that depends on an etcd. That sends its clients to another one, where they would

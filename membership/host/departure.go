@@ -36,5 +36,7 @@ func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
 	case o.Layout() == advice.ByHand || len(addresses) == 0:
 		return "to stop its etcd for good, run on this host: " + installer.Stop
 	}
-	return "to clean it up, run on a host of the cluster: " + advice.OfHost(s.Image != "" && stackedAPIServer() != nil).Remove(addresses[0])
+	f := FindAPIServer()
+	isNode := s.Image != "" && f != nil && IsStacked(f)
+	return "to clean it up, run on a host of the cluster: " + advice.OfHost(isNode).Remove(addresses[0])
 }

@@ -195,6 +195,11 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 			return nil, err
 		}
 	}
+	for _, h := range r.staying {
+		if r.invitation.Token != "" && h.Etcd.NeedsGuard { // nodes have joined, so it can restart now
+			r.leaveToUser("on %s: etcdha member guard", h)
+		}
+	}
 	r.revokeInvitation(ctx)
 	for _, isLast := range []bool{false, true} { // without its data, this host would no longer find the cluster
 		for _, d := range r.journal.Departures {
@@ -243,7 +248,8 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 	case r.seen.Member(d.ID) != nil, h != nil && r.arrivalAt(h) != nil:
 		return nil
 	case h == nil:
-		r.leaveToUser("if the host of %s returns, run: %s; if it had the service, see docs/keys.md", d.Name, advice.OfHost(d.IsNode).Remove(d.Address()))
+		r.leaveToUser("if the host of %s returns, run: %s; if it had the service, see docs/keys.md", d.Name,
+			advice.OfHost(d.IsNode || r.seen.HasStackedPod(d.Name)).Remove(d.Address()))
 	case !r.isStillOf(d):
 		r.leaveToUser("make sure that nothing starts %s on %s again", d.Name, h)
 	default:

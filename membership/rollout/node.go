@@ -179,7 +179,7 @@ func (r *Rollout) deleteNode(ctx context.Context, d *departure) error {
 	if r.memberAt(d.PeerURLs) != nil || isNewNode {
 		return nil // it has joined again
 	}
-	r.leaveToUser("remove %s (%s) from the load balancer", d.Name, d.Address())
+	r.leaveToUser("remove %s from the load balancer", strings.Join(slices.Compact([]string{d.Name, d.Address()}), " at "))
 	if d.host != nil {
 		r.leaveToUser("to clear the network rules of %s, delete /etc/cni/net.d there and reboot", d.host)
 	}

@@ -70,7 +70,8 @@ func TestAHostJoinsAndNeverBootstraps(t *testing.T) {
 
 func TestASetupThatIsComposedIsRefused(t *testing.T) {
 	root := t.TempDir()
-	write(t, filepath.Join(root, "etc/systemd/system/etcd.service"), "Environment=WHO=m1\nExecStart=/usr/bin/etcd --name=m1 --initial-cluster=m1=https://10.0.0.1:2380 -initial-cluster m2=https://10.0.0.2:2380\n")
+	write(t, filepath.Join(root, "etc/systemd/system/etcd.service"), "ExecStart=/usr/bin/etcd --name=m1 "+
+		"--initial-cluster=m1=https://10.0.0.1:2380 -initial-cluster m2=https://10.0.0.2:2380\n")
 	if _, _, err := etcdflags.OfHost(root).Joining(members); err == nil || !strings.Contains(err.Error(), "--initial-cluster cannot be changed safely") {
 		t.Error(err)
 	}

@@ -75,7 +75,8 @@ func TestJoiningKeepsPackagesAndLineEnds(t *testing.T) {
 		{packaged, "\n", "/etc/systemd/system/etcd.service.d/etcdha.conf", "STATE=existing\n"},
 		{packaged + " --initial-cluster-state=new", "\n", "", ""},
 		{
-			unit("etcd", "ExecStart=/bin/etcd --initial-cluster=m2=http://b:1,m1=http://a:1 --initial-cluster-state=existing --initial-cluster=m1=http://c:1"),
+			unit("etcd", "ExecStart=/bin/etcd --initial-cluster=m2=http://b:1,m1=http://a:1 --initial-cluster-state=existing "+
+				"--initial-cluster=m1=http://c:1"),
 			"\n", "/etc/systemd/system/etcd.service", "=m1=http://a:1 --initial-cluster-state=existing --initial-cluster=m1=http://a:1",
 		},
 		{unit("etcd", "Environment=ETCD_NAME=m1\nExecStart=/bin/etcd"), "\r\n", "/etc/systemd/system/etcd.service", "=m1\r\nEnvironment=ETCD_INITIAL_CLUSTER=m1=http://a:1\r\n"},
