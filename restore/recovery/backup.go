@@ -150,9 +150,6 @@ func (b *Backup) until() time.Time { return later(b.began(), b.Log.Until) }
 // PassedOver describes the stores and the backups that may have more than v.Backup. A store that fails only on another host does not
 // count: a directory is often on one host.
 func (v *View) PassedOver() []string {
-	if !v.NeedsContent() {
-		return v.Backup.FailedStores
-	}
 	var backups []string
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
 		backups = append(backups, h.Backup.Passed...)

@@ -33,18 +33,25 @@ const listLimit = 10 * time.Second
 
 func (s *setup) namedHosts() []string { return cmdline.SplitLists(s.hosts.Value()...) }
 
-// setUpHosts starts the service with the proved installation: here, and then on one host after the other.
-func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
+func (s *setup) beginSending(ctx context.Context, f *config.File) (*remote.Session, *bundle, error) {
 	sent, err := s.pack(ctx, f)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	session, err := option.NewSession(s.Call)
+	if err == nil {
+		session.Approved()
+	}
+	return session, sent, err
+}
+
+// setUpHosts starts the service with the proved installation: here, and then on one host after the other.
+func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
+	session, sent, err := s.beginSending(ctx, f)
 	if err != nil {
 		return err
 	}
 	defer session.Close()
-	session.Approved()
 	if err := s.restartService(ctx); err != nil {
 		return err
 	}
@@ -80,16 +87,11 @@ func (s *setup) setUpNewMembers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sent, err := s.pack(ctx, f)
-	if err != nil {
-		return err
-	}
-	session, err := option.NewSession(s.Call)
+	session, sent, err := s.beginSending(ctx, f)
 	if err != nil {
 		return err
 	}
 	defer session.Close()
-	session.Approved()
 	session.Holder = remote.Holder{}
 	errs := make([]error, len(s.namedHosts()))
 	var all fail.Group

@@ -36,7 +36,11 @@ func printStores(c *cmdline.Call, v *recovery.View, stores int) {
 	if v.Backup == nil {
 		return
 	}
-	for _, what := range v.PassedOver() {
+	passed := v.Backup.FailedStores
+	if v.NeedsContent() { // otherwise the line that restores another backup would only mislead
+		passed = v.PassedOver()
+	}
+	for _, what := range passed {
 		console.Printf(c.Stdout, "Passed over: %s\n", what)
 	}
 	if stores > 1 {
