@@ -92,7 +92,7 @@ func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 		r.Progress.Doing("renew the certificates on " + t.host.String())
 		err = changeClients(o)
 	}
-	// Of three apiservers, the load balancer uses one that has been back for a whole turn.
+	// With three or more apiservers, the load balancer always has one that is not restarting, so no pause is needed.
 	isWithout := func(h *machine) bool { return h.Servers == nil }
 	isOneOfTwo := hasApiserver && len(slices.DeleteFunc(slices.Clone(r.hosts), isWithout)) < 3
 	if err == nil && isOneOfTwo && !isLast {
