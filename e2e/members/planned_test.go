@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -82,6 +83,7 @@ func TestARestartExcusesOnlyItsMember(t *testing.T) {
 
 // A learner with only its WAL joins with the flags of a guarded member, as a new node of kubeadm does.
 func TestANewMemberStartsGuarded(t *testing.T) {
+	rounds.FullOnly(t) // make test builds only the newest etcd
 	t.Parallel()
 	for _, version := range []string{"etcd35", "etcd37"} {
 		for _, from := range []string{"log", "snapshot"} {
