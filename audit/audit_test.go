@@ -459,12 +459,16 @@ var troubles = []trouble{
 	{"etcd 3.5 with a member in its database that was removed, and with a learner that was promoted", func(_ *testing.T, o *observation) {
 		o.run("3.5.35")
 		o.inDatabase = database{at: now.Add(-time.Hour), members: []snapshot.StoredMember{
-			{ID: o.etcd.Members[0].ID.String(), Name: "m1"}, {ID: o.etcd.Members[1].ID.String(), Name: "m2", Learner: true}, {ID: "9f2c", Name: "m9"},
-		}}
+			{ID: o.etcd.Members[0].ID.String(), Name: "m1"}, {ID: o.etcd.Members[1].ID.String(), Name: "m2"},
+		}, stale: []snapshot.StoredMember{{ID: o.etcd.Members[1].ID.String(), Name: "m2", Learner: true}, {ID: "9f2c", Name: "m9"}}}
 		o.etcd.Members[0].Status.Flags = []string{"--name=m1", "--enable-v2=false", "--v2-deprecation", "not-yet"}
 		o.etcd.Members[1].Status.Flags = []string{"--config-file=/etc/etcd.yaml"}
 		o.components[10].args = []string{"--config-file=/etc/etcd.yaml"}
 		o.v2Keys = new(true)
+	}},
+	{"etcd 3.5, and a member was removed after the newest backup", func(_ *testing.T, o *observation) {
+		o.run("3.5.35")
+		o.inDatabase = database{at: now.Add(-time.Hour), members: []snapshot.StoredMember{{ID: "9f2c", Name: "m9"}}}
 	}},
 	{"etcd 3.5, and a backup that does not name its members", func(_ *testing.T, o *observation) { o.run("3.5.35") }},
 	{"etcd 3.5 without v2 keys", func(_ *testing.T, o *observation) { o.run("3.5.35"); o.v2Keys = new(false) }},

@@ -100,19 +100,23 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		r.needs("a new backup: the newest one does not record the member list stored in etcd's database")
 		return
 	}
-	remedy := fmt.Sprintf("unless you have already done so, upgrade every member to etcd %s or later before upgrading to %s",
+	upgradeFirst := fmt.Sprintf("unless you have already done so, upgrade every member to etcd %s or later before upgrading to %s",
 		next.release, next.to)
 	backup := status.Date(o.inDatabase.at)
-	for _, stored := range o.inDatabase.members {
+	for _, stored := range slices.Concat(o.inDatabase.members, o.inDatabase.stale) {
+		report, remedy := r.fail, upgradeFirst
+		if !slices.Contains(o.inDatabase.stale, stored) { // the backup may be older than a planned change
+			report, remedy = r.warn, "if the members have changed since that backup, take a new one: etcdha snapshot save\n"+remedy
+		}
 		i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return !m.Ghost && m.ID.String() == stored.ID })
 		switch {
 		case i < 0:
-			r.fail(remedy,
+			report(remedy,
 				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it will be a member "+
 					"again", stored.Name, stored.ID, backup, next.to)
 		case stored.Learner && !o.etcd.Members[i].Learner:
 			name := o.etcd.Members[i].Label() // the database lacks that, too
-			r.fail(remedy,
+			report(remedy,
 				"%s is a voter, but the database backed up on %s lists it as a learner: after an upgrade to %s it will be a learner "+
 					"again", name, backup, next.to)
 		}

@@ -251,8 +251,9 @@ func (s store) lostWithHost() bool { return s.directory && !s.mounted }
 type database struct {
 	at       time.Time // start of the backup
 	members  []snapshot.StoredMember
-	compacts bool          // old revisions were removed between two backups
-	idle     time.Duration // for which none were removed since, although there were new ones
+	stale    []snapshot.StoredMember // entries that raft contradicts in the same backup
+	compacts bool                    // old revisions were removed between two backups
+	idle     time.Duration           // for which none were removed since, although there were new ones
 }
 
 // schedule is something that takes backups of etcd regularly.

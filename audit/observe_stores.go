@@ -155,7 +155,7 @@ func proveNewest(ctx context.Context, c *snapshot.Catalog, all []*snapshot.Backu
 
 // newDatabase compares the newest backup with earlier ones of the same lineage: compaction removes old revisions.
 func newDatabase(backups []*snapshot.Backup, newest *snapshot.Backup) database {
-	d := database{at: newest.Started, members: slices.Concat(newest.Members, newest.StaleMembers)}
+	d := database{at: newest.Started, members: newest.Members, stale: newest.StaleMembers}
 	for _, b := range slices.Backward(backups) {
 		switch {
 		case b.Kind == snapshot.KindEmergency || b.Cluster != newest.Cluster || b.Revision >= newest.Revision:
