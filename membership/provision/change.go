@@ -50,6 +50,8 @@ type ChangePlan struct {
 	IsOpen     bool     // an interrupted change was neither confirmed nor undone
 	HasProcess bool     // etcd has opened its data
 	OldVersion string   // of the etcd that [UndoChange] would start
+
+	ServesAPI bool // the host has a kube-apiserver that is ready
 }
 
 func (c Change) isMember() bool { return c.Member != datadir.Owner{} }
@@ -126,6 +128,9 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 	p.OldVersion, p.HasProcess = version, c.process() != 0
 	if n.IsOpen {
 		p.OldVersion = n.Version
+	}
+	if f := host.FindAPIServer(); f != nil {
+		p.ServesAPI = host.APIServerReady(ctx, f) == nil
 	}
 	if version == "" || p.IsApplied { // without a running etcd, its start is the only check
 		return p, nil

@@ -78,3 +78,16 @@ func TestApiserversAreNotRenewedIfTheWaitForMembersFails(t *testing.T) {
 		t.Errorf("the cluster was observed again after the failure: %v", r.unseen)
 	}
 }
+
+func TestARestartWaitsForTheBalancerIfAnApiserverIsDown(t *testing.T) {
+	rollout, _ := onOneHost(t)
+	ready := &turn{ChangePlan: provision.ChangePlan{ServesAPI: true}}
+	for third, want := range map[*turn]time.Duration{ready: 0, new(turn): balancerPause} {
+		r := &Restarts{Rollout: rollout, turns: []*turn{ready, ready, third}}
+		began := r.Now()
+		expect.NoError(t, r.awaitSpareApiserver(t.Context()))
+		if got := r.Now().Sub(began); got != want {
+			t.Errorf("the third apiserver is ready: %v; paused for %s, want %s", third.ServesAPI, got, want)
+		}
+	}
+}

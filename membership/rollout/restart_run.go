@@ -92,13 +92,19 @@ func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 		r.Progress.Doing("renew the certificates on " + t.host.String())
 		err = changeClients(o)
 	}
-	// With three or more apiservers, the load balancer always has one that is not restarting, so no pause is needed.
-	isWithout := func(h *machine) bool { return h.Servers == nil }
-	isOneOfTwo := hasApiserver && len(slices.DeleteFunc(slices.Clone(r.hosts), isWithout)) < 3
-	if err == nil && isOneOfTwo && !isLast {
-		return r.awaitBalancer(ctx)
+	if err == nil && hasApiserver && !isLast {
+		return r.awaitSpareApiserver(ctx)
 	}
 	return err
+}
+
+// awaitSpareApiserver pauses unless three apiservers were ready. Of three, one is neither just back nor next to restart.
+func (r *Restarts) awaitSpareApiserver(ctx context.Context) error {
+	ready := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool { return !t.ServesAPI })
+	if len(ready) >= 3 {
+		return nil
+	}
+	return r.awaitBalancer(ctx)
 }
 
 // changeClients is [membership.Restart] for a host without a member.
