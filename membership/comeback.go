@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -139,8 +140,8 @@ func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 	case m.movedTo != "":
 		found = append(found, moved(o, m))
 	case isClosed && o.able(m.ID):
-		add("peer-url-closed", fmt.Sprintf("if the URL is right: %s\notherwise: etcdha member update %s --peer-urls=URL\n%s",
-			restartAt(m.Label(), m.PeerURLs), shellQuote(m.Label()), outOfReach),
+		add("peer-url-closed", fmt.Sprintf("if the URL is right: %s\notherwise: %s\n%s",
+			restartAt(m.Label(), m.PeerURLs), advice.Update(m.Label(), advice.AnyURL), outOfReach),
 			"%s does not listen at its peer URL %s: no member can connect to it again", m.Label(), strings.Join(m.PeerURLs, ","))
 	}
 	return found

@@ -99,7 +99,7 @@ func (o *Observation) doubtLeader(s Step) *Hazard {
 			"data", leader.Label()),
 		Remedy: o.dataRemedy()}
 	if right := o.find(o.sound); right != nil {
-		h.Remedy = "etcdha member move-leader " + shellQuote(right.Label())
+		h.Remedy = advice.MoveLeader(right.Label())
 	}
 	return h
 }

@@ -117,7 +117,7 @@ func (o *Observation) oneMore(count quorum.Count) string {
 	case count.Able < count.Voters:
 		return readLog
 	case o.has(func(m *Member) bool { return m.Learner }): // etcd would refuse another learner
-		return "when the learner has caught up: etcdha member promote NAME"
+		return "when the learner has caught up: " + advice.Promote(advice.AnyMember)
 	}
 	return o.Layout().Add(advice.NewHost)
 }

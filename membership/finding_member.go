@@ -72,7 +72,7 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 		if m.Learner && !o.torn() {
 			return Finding{Severity: Notice, Code: "learner-ready",
 				Text:   fmt.Sprintf("%s has caught up, but is still a learner", m.Label()),
-				Remedy: "etcdha member promote " + shellQuote(m.Label())}, true
+				Remedy: advice.Promote(m.Label())}, true
 		}
 	}
 	return Finding{}, false // problems of the cluster, and alarms, have their own finding

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -163,7 +164,7 @@ func (o *Observation) checkJoin(peerURLs []string) error {
 	}
 	return fail.WithHint(fail.Usagef("member %s advertises the peer URL %s, which other hosts cannot reach", local.Label(),
 		strings.Join(local.PeerURLs, ",")),
-		"first set its peer URL to the address of its host: etcdha member update %s --peer-urls=URL", shellQuote(local.Label()))
+		"first set its peer URL to the address of its host: %s", advice.Update(local.Label(), advice.AnyURL))
 }
 
 func onlyLoopback(urls []string) bool {

@@ -1,8 +1,6 @@
 package membership
 
 import (
-	"strings"
-
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -62,9 +60,8 @@ func (a addition) check(o *Observation) error {
 		if o.dead(m) {
 			return fail.WithHint(err, "%s", o.Layout().Line(advice.Change{Verb: "replace", Names: []string{a.name, a.name}, PeerURLs: a.peerURLs}))
 		}
-		return fail.WithHint(err, "to change that member's peer URLs: etcdha member update %s --peer-urls=%s; "+
-			"otherwise give the new member another name",
-			shellQuote(a.name), shellQuote(strings.Join(a.peerURLs, ",")))
+		return fail.WithHint(err, "to change that member's peer URLs: %s; otherwise give the new member another name",
+			advice.Update(a.name, a.peerURLs...))
 	}
 	return o.checkJoin(a.peerURLs)
 }

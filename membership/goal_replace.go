@@ -108,7 +108,7 @@ func (r replacement) goOn(o *Observation) (decider, error) {
 		r.peerURLs = o.find(called).PeerURLs
 		return r, nil
 	}
-	urls, where := []string{"URL"}, fmt.Sprintf(", where URL is the old peer URL of %s, as shown in the plan", r.old)
+	urls, where := []string{advice.AnyURL}, fmt.Sprintf(", where URL is the old peer URL of %s, as shown in the plan", r.old)
 	if m := o.find(func(m *Member) bool { return m.Learner && !m.Started() }); m != nil {
 		urls, where = m.PeerURLs, fmt.Sprintf(" (only if member %s is the new %s)", m.Label(), r.name)
 	}

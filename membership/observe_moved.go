@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -84,8 +85,7 @@ const outOfReach = "if the peer URL is unreachable only from this host, repeat t
 func (m *Member) moved() (what, command string) {
 	return fmt.Sprintf("%s is running at %s, but other members still use its peer URL %s, which is unreachable", m.Label(), m.movedTo,
 			strings.Join(m.PeerURLs, ",")),
-		fmt.Sprintf("etcdha member update %s --peer-urls=%s", shellQuote(m.Label()),
-			shellQuote(strings.Join(urlsAt(m.PeerURLs, m.movedTo), ",")))
+		advice.Update(m.Label(), urlsAt(m.PeerURLs, m.movedTo)...)
 }
 
 // silenceFinder is a [Client] that can find out why an endpoint gives no answer in time.

@@ -29,11 +29,15 @@ func OfHost(isNode bool) Layout {
 const (
 	NewHost   = "HOST"
 	AnyMember = "NAME"
+	AnyURL    = "URL"
 )
+
+// AskStatus is for a message that cannot know the layout or the members, as when the cluster does not answer yet.
+const AskStatus = "for the command, see: etcdha member status"
 
 // A Change is a command of etcdha member.
 type Change struct {
-	Verb     string   // add, remove, replace or apply
+	Verb     string   // such as add, remove or replace
 	Names    []string // its arguments
 	PeerURLs []string // of a new member that is given by its name, not by its host
 	Gone     []string // hosts that are lost for good
@@ -44,7 +48,7 @@ func (l Layout) Line(c Change) string {
 	words := []string{"etcdha member", c.Verb}
 	for _, name := range c.Names {
 		if name == NewHost && l == ByHand {
-			name, c.PeerURLs = "NEW", []string{"URL"}
+			name, c.PeerURLs = "NEW", []string{AnyURL}
 		}
 		words = append(words, text.Quote(name))
 	}
@@ -92,4 +96,19 @@ func (l Layout) Rebuild(name string, peerURLs []string) string {
 		l = Hosts
 	}
 	return l.Line(Change{Verb: "replace", Names: []string{name, name}, PeerURLs: peerURLs})
+}
+
+// The next changes need no work on a host, so their lines are the same in every layout.
+
+// Promote returns the line that makes a learner a voter.
+func Promote(name string) string { return ByHand.Line(Change{Verb: "promote", Names: []string{name}}) }
+
+// Update returns the line that tells the cluster the new peer URLs of a member, such as [AnyURL].
+func Update(name string, peerURLs ...string) string {
+	return ByHand.Line(Change{Verb: "update", Names: []string{name}, PeerURLs: peerURLs})
+}
+
+// MoveLeader returns the line that makes a member the leader.
+func MoveLeader(name string) string {
+	return ByHand.Line(Change{Verb: "move-leader", Names: []string{name}})
 }

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -37,7 +37,7 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 		peer, client := provision.URLAt(m.PeerURLs[0], address), provision.URLAt(m.ClientURLs[0], address)
 		var lines, settings []string
 		if !hasPeers {
-			lines = append(lines, "etcdha member update "+text.Quote(m.Name)+" --peer-urls="+text.Quote(peer))
+			lines = append(lines, advice.Update(m.Name, peer))
 			settings = append(settings, "listen-peer-urls="+peer, "initial-advertise-peer-urls="+peer, "initial-cluster="+m.Name+"="+peer)
 		}
 		if !hasClients {

@@ -13,8 +13,8 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -240,7 +240,7 @@ func (r *stepReporter) next(o *membership.Observation) (first, command string) {
 	}
 	if r.comes != nil {
 		if m := o.Member(idAt(o, r.comes.PeerURLs)); m != nil && m.Learner && m.Status == nil {
-			return "Start " + r.comes.Name + ", and then:", "etcdha member promote " + text.Quote(r.comes.Name)
+			return "Start " + r.comes.Name + ", and then:", advice.Promote(r.comes.Name)
 		}
 	}
 	findings := slices.DeleteFunc(membership.Findings(o), func(f membership.Finding) bool {

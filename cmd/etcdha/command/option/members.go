@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -181,7 +182,7 @@ func CheckZones(o *membership.Observation, zones map[string]string, new []string
 const orderOfRecovery = `If no member is running, ` + installer.Recover + `
 To recover manually, follow this order (docs/restore.md):
 1. start every etcd whose data directory still exists; if a majority starts, nothing is lost
-2. then replace each member that does not start: etcdha member replace --help
+2. then replace each member that does not start; ` + advice.AskStatus + `
 3. only if a majority will never start: etcdha restore salvage DIR... with all remaining data directories
 4. only if no data directory is left: etcdha restore now --kubernetes`
 

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/text"
@@ -133,7 +134,7 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 		}
 	}
 	fmt.Fprint(w, "\nIf a host has lost its disk and you skip the restore on that host, keep its etcd stopped.\n"+
-		"Once the other members are up, replace that host's member: etcdha member replace --help\n")
+		"Once the other members are up, replace that host's member; "+advice.AskStatus+"\n")
 	return nil
 }
 
