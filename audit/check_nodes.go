@@ -84,11 +84,24 @@ func judgeNodesReady(o *observation, r *Result) {
 		if n.ready {
 			continue
 		}
-		f := r.down("kubectl describe node "+n.name, "%s is not ready: %s", n.name, cmp.Or(n.reason, "no reason is given")).on(n.name)
+		remedy := "kubectl describe node " + n.name
+		if o.hasLostItsMember(n.name) {
+			remedy += "\nits etcd member was removed; if the host is lost for good: " + advice.Nodes.RemoveLost(n.name)
+		}
+		f := r.down(remedy, "%s is not ready: %s", n.name, cmp.Or(n.reason, "no reason is given")).on(n.name)
 		if !slices.ContainsFunc(nodes, func(n node) bool { return n.ready }) { // a webhook refuses the leases of all
 			f.because("webhooks")
 		}
 	}
+}
+
+// hasLostItsMember reports whether Kubernetes still lists the etcd of a node whose member is gone. kubeadm upgrade then refuses.
+func (o *observation) hasLostItsMember(node string) bool {
+	if o.etcd == nil || o.etcd.Layout() != advice.Nodes || !o.etcd.HasStackedPod(node) {
+		return false
+	}
+	_, err := o.etcd.Named(node)
+	return err != nil
 }
 
 func judgeZones(o *observation, r *Result) {

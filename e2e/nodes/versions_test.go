@@ -28,6 +28,7 @@ var stories = map[string]struct {
 	version string
 	depends dependence
 }{
+	"TestANodeWithoutAMember":      {version: "1.29"},
 	"TestCertificatesAndNewHosts":  {version: "1.29"},
 	"TestDistributions":            {version: "1.29"},
 	"TestPowerCutsOfThreeNodes":    {version: "1.29"},
