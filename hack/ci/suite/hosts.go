@@ -30,14 +30,20 @@ func (s *sources) kubernetes() []Step {
 	}}
 }
 
+// withoutAlerts has the stories that fail on any alert. Beside other stories, their members starve, which rightly raises one.
+var withoutAlerts = []string{"TestOneLineChanges", "TestOneLineNodes"}
+
 // nodes gives the machine to one life at the end, which plays every kind of event.
 func (s *sources) nodes() []Step {
+	others := s.onNodes(without(s.tests[nodes], append([]string{lives}, withoutAlerts...)), ownVersion)
+	quiet := s.onNodes(withoutAlerts, ownVersion)
+	quiet.Title = "the stories that allow no alert"
 	life := s.onNodes([]string{lives}, ownVersion)
 	life.Title = lives + " with every kind of event"
 	for i := range life.Jobs {
 		life.Jobs[i].Command = append(life.Jobs[i].Command, "-life-events=0", "-test.timeout=2h")
 	}
-	return []Step{s.onNodes(without(s.tests[nodes], []string{lives}), ownVersion), life}
+	return []Step{others, quiet, life}
 }
 
 func (s *sources) versions() []Step { return []Step{s.onNodes(s.tests[nodes], s.Versions...)} }
