@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"encoding/json"
-	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -62,6 +61,28 @@ func readIntent(ctx context.Context, kv pb.KVClient) (all intent, isRollingOut b
 	return all, isRollingOut
 }
 
+// A plannedCause is an effect of planned work that a finding can show.
+type plannedCause int
+
+const (
+	memberIsOut plannedCause = iota + 1
+	fewerVoters
+	stepBetweenReads
+	settingInTurn
+)
+
+// plannedCauses has the codes of the findings that planned work can cause.
+var plannedCauses = map[string]plannedCause{
+	"member-down": memberIsOut, "member-behind": memberIsOut, "member-cut-off": memberIsOut, "never-started": memberIsOut,
+	"peer-url-closed": memberIsOut,
+	"quorum-at-limit": fewerVoters, "zone-quorum": fewerVoters,
+	"lists-differ": stepBetweenReads, "ghost": stepBetweenReads,
+	"settings-differ": settingInTurn,
+}
+
+// MayBePlanned reports whether a finding with this code can ever be [Finding.Planned].
+func MayBePlanned(code string) bool { return plannedCauses[code] != 0 }
+
 // markPlanned marks the findings that the intent explains.
 func (o *Observation) markPlanned(found []Finding) {
 	i := o.intent
@@ -72,14 +93,14 @@ func (o *Observation) markPlanned(found []Finding) {
 		f := &found[k]
 		isOfStopped := o.has(func(m *Member) bool { return m.ID == i.Stops && m.Label() == f.Member })
 		isOfLearner := o.has(func(m *Member) bool { return m.Learner && m.Label() == f.Member })
-		switch {
-		case slices.Contains([]string{"member-down", "member-behind", "member-cut-off", "never-started", "peer-url-closed"}, f.Code):
+		switch plannedCauses[f.Code] {
+		case memberIsOut:
 			f.Planned = isOfStopped || isOfLearner && i.Resizes
-		case f.Code == "quorum-at-limit", f.Code == "zone-quorum":
+		case fewerVoters:
 			f.Planned = !failed && (stopped != nil || i.Resizes)
-		case f.Code == "lists-differ", f.Code == "ghost": // a step was taken during the observation
+		case stepBetweenReads:
 			f.Planned = i.Resizes
-		case f.Code == "settings-differ":
+		case settingInTurn:
 			f.Planned = i.Settings
 		}
 		if f.Planned && !i.Resizes {

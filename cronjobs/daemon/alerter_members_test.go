@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,4 +64,62 @@ func TestAHostThatHasLeftSaysSoOnce(t *testing.T) {
 	s.run(time.Hour, "cp3 notice member")
 	cp3.restart()
 	s.run(25 * time.Hour)
+}
+
+// healthFails is a run of the job health that has failed for the first of some findings, each given as CODE or CODE:MEMBER.
+func healthFails(s *site, findings ...string) func(*status.Cluster) {
+	run := &status.Record{Error: findings[0], Started: s.now, Finished: s.now}
+	return func(c *status.Cluster) {
+		memberDown(false)(c)
+		c.Job(jobname.Health).Last, c.Findings = run, nil
+		for _, f := range findings {
+			code, member, _ := strings.Cut(f, ":")
+			c.Findings = append(c.Findings, status.Finding{Severity: "warning", Code: code, Member: member, Remedy: "mend " + f})
+		}
+	}
+}
+
+func TestAnOpenAlertHidesNoDeadMember(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	findings := []string{"settings-differ"}
+	s.change = healthFails(s, findings...)
+	s.run(time.Hour, "cp1 failure health")
+	for _, dead := range []string{"member-down:m3", "member-down:m2"} {
+		findings = append(findings, dead)
+		s.change, s.events = healthFails(s, findings...), nil
+		s.pass(50 * time.Second)
+		if len(s.events) != 1 || s.events[0].Hint != "mend "+dead {
+			t.Errorf("after %s, the daemons have sent %+v", dead, s.events)
+		}
+		s.events = nil
+		s.run(time.Hour)
+	}
+	s.change = func(c *status.Cluster) { memberDown(false)(c); c.Findings = nil }
+	s.run(time.Minute, "cp1 recovery health")
+}
+
+func TestPlannedWorkEndsNoAlertOfAZone(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	s.change = healthFails(s, "zone-quorum")
+	s.run(time.Hour, "cp1 failure health")
+	s.change = func(c *status.Cluster) {
+		healthFails(s, "zone-quorum")(c)
+		c.Findings[0].Planned, c.Job(jobname.Health).Last.Passed = true, true
+	}
+	s.run(time.Hour)
+}
+
+func TestAMajorityWithoutALeaderIsFirstAdvisedToWait(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	s.change = func(c *status.Cluster) {
+		c.Quorum = false
+		c.Findings = []status.Finding{
+			{Severity: "critical", Code: "quorum-no-leader", Text: "no leader yet", Remedy: "check the network, and wait"},
+			{Severity: "critical", Code: "quorum-lost", Text: "quorum is lost", Remedy: "restore"},
+		}
+	}
+	s.pass(time.Minute)
+	if len(s.events) != 1 || !strings.HasPrefix(s.events[0].Hint, "check the network, and wait\nif that lasts: ") {
+		t.Errorf("the daemons have sent %+v", s.events)
+	}
 }

@@ -129,7 +129,7 @@ func (d *decision) raise(p problem) {
 	case p.reason == status.ReasonTampered && !d.hasSentTampering: // the attacker can write the record, too
 	case !about.isOfActive() && d.isOfOtherHost(a, p):
 		a.Confirmed = time.Time{}
-	case about.isOfActive() || slices.Contains(a.Reasons, p.reason):
+	case about.isOfActive() && !p.isNews, slices.Contains(a.Reasons, p.reason):
 		return
 	}
 	if !slices.Contains(a.Reasons, p.reason) {

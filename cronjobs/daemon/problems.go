@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/membership"
 )
 
 const (
@@ -48,6 +49,7 @@ type problem struct {
 	reason    string        // stays the same while the text changes
 	delay     time.Duration // before it is sent
 	isSymptom bool          // of another problem: it keeps an alert open, but opens none
+	isNews    bool          // it is sent although its job has an open alert for another reason
 }
 
 // view is what one instance knows of a cluster at one moment.
@@ -74,10 +76,12 @@ func (v view) problems(inOutage bool) (all []problem) {
 		return all
 	}
 	for i := range v.Jobs {
-		if job := &v.Jobs[i]; v.Fails(job) {
+		job := &v.Jobs[i]
+		if job.Name == jobname.Health {
+			all = append(all, v.downMembers()...)
+		}
+		if v.Fails(job) {
 			all = append(all, v.jobProblem(job, len(dangers) > 0))
-		} else if job.Name == jobname.Health {
-			all = append(all, v.downMember()...)
 		}
 	}
 	for _, c := range v.Coverages(v.now) {
@@ -141,7 +145,7 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 		r.Hint += "\nif that lasts: " + v.Remedies.Quorum()
 	}
 	if v.Err != "" && !v.IsDown {
-		r.Hint += "\nif " + v.instance + " has left the cluster, run on that host: systemctl disable --now etcdha"
+		r.Hint += "\nif " + v.instance + " has left the cluster, clean it up: docs/membership.md#a-removed-host-that-comes-back"
 	}
 	p := problem{Event: v.dangerEvent(r), reason: reasonEtcd, delay: dangerDelay}
 	switch {
@@ -213,7 +217,7 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 	switch {
 	case v.failedStores() > 0 && usesStores:
 		p.reason = reasonStore
-	case job.Name == jobname.Health && len(v.downMember()) > 0:
+	case job.Name == jobname.Health && len(v.downMembers()) > 0:
 		p.delay = downDelay
 	case mayBeOver:
 		p.delay = v.delayUntilRun(job)
@@ -223,21 +227,25 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 	return p
 }
 
-// downMember returns the problem that the job health will find at its next slot, which may be minutes away with all its attempts.
-func (v view) downMember() []problem {
-	isDown := func(f status.Finding) bool { return f.Code == "member-down" && !f.Planned }
-	i := slices.IndexFunc(v.Findings, isDown)
-	if i < 0 || v.isDown() || v.hasCriticalFinding() {
+// downMembers returns a problem for each member that is down. The job health finds them too, but its next slot may be minutes away.
+func (v view) downMembers() (all []problem) {
+	if v.isDown() || v.hasCriticalFinding() {
 		return nil
 	}
-	f := v.Findings[i]
-	if k := slices.IndexFunc(v.Findings, func(f status.Finding) bool { return f.Code == "quorum-at-limit" }); k >= 0 {
-		f.Text = v.Findings[k].Text
+	atLimit := slices.IndexFunc(v.Findings, func(f status.Finding) bool { return f.Code == "quorum-at-limit" })
+	for _, f := range v.Findings {
+		if f.Code != "member-down" || f.Planned {
+			continue
+		}
+		if atLimit >= 0 {
+			f.Text = v.Findings[atLimit].Text
+		}
+		all = append(all, problem{reason: "down " + f.Member, isNews: true, delay: downDelay, Event: notify.Event{
+			Kind: notify.Failure, Job: string(jobname.Health), Error: f.Text, Hint: f.Remedy,
+			Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, jobname.Health, f.Text, v.instance),
+		}})
 	}
-	return []problem{{delay: downDelay, Event: notify.Event{
-		Kind: notify.Failure, Job: string(jobname.Health), Error: f.Text, Hint: f.Remedy,
-		Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, jobname.Health, f.Text, v.instance),
-	}}}
+	return all
 }
 
 // jobHint adds a command to the hint of a failed run, which often has none. The remedy of a finding has its own.
@@ -309,7 +317,7 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 // mayBeExcused reports whether a job may have passed only because planned work hides what it has found before.
 func (v view) mayBeExcused(name jobname.Name) bool {
 	return name == jobname.Health && v.Job(name) != nil && slices.ContainsFunc(v.Findings, func(f status.Finding) bool {
-		return !v.Notice(f) && slices.Contains([]string{"member-down", "quorum-at-limit", "settings-differ"}, f.Code)
+		return !v.Notice(f) && membership.MayBePlanned(f.Code)
 	})
 }
 
