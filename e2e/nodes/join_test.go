@@ -53,7 +53,7 @@ func TestHostsJoinByOneLine(t *testing.T) {
 	w3.must("etcdha host stop etcd")
 	w1.eventually("etcdctl endpoint health" + asMember) // w3 may have been the leader
 	w1.must("etcdha member remove w3 --yes")
-	w3.prints(memberJoin, 11, "which was removed", "--set-aside")
+	w3.prints(memberJoin, 11, "which was removed", "to clean it up", "--set-aside")
 	w3.must(memberJoin + " --set-aside")
 	c.keepTheKey(all)
 

@@ -99,6 +99,7 @@ func (l *life) nodeReturns() {
 			l.t.Errorf("%s does not advise only %q", asked, line)
 		}
 	}
+	n.prints("etcdha member join --endpoints="+clientURLs(l.members[0]), 11, " "+n.address+" --ssh --control-plane")
 	l.members[0].types(line)
 	if sent, alerts := ofNode(), l.alertsSince(began); len(sent) != 1 || len(alerts) > 0 {
 		l.t.Errorf("want one notice and no alert, got %+v and %+v", sent, alerts)

@@ -160,7 +160,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		}
 		return j.startWithData(ctx, seen, d)
 	case host.Refuse:
-		return true, j.putAside(ctx, seen.Owner, d.Why)
+		return true, j.refuse(ctx, seen, d.Why)
 	case host.Mistaken:
 		return false, fail.WithHint(fail.Usagef("%s %s", d.Why, j.service.DataDir), "pass the member's data directory with --data-dir")
 	case host.Remove:

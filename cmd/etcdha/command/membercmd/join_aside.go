@@ -35,6 +35,16 @@ func (j *joiner) withSetAside() string {
 	return command + j.Repeat("peer-urls", "data-dir", "wal-dir") + " --set-aside" + option.RepeatConnection(j.Call)
 }
 
+// refuse handles data that the cluster has no use for. A host that has left more often needs its clean-up than a new member.
+func (j *joiner) refuse(ctx context.Context, seen host.Seen, why string) error {
+	err := j.putAside(ctx, seen.Owner, why)
+	if left := host.FindDeparture(j.service.Setup, seen.Cluster); len(left) > 0 && !j.setAside {
+		return fail.ReplaceHint(err, "this host has left the cluster; %s\nonly if it has to be a member again: %s", left[0].Remedy,
+			j.withSetAside())
+	}
+	return err
+}
+
 // putAside renames data that are not those of the member, if the user wants that.
 func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) error {
 	dir := j.service.DataDir
