@@ -245,12 +245,12 @@ func (j *judgement) sizes() {
 
 func (j *judgement) certificates() {
 	for _, c := range j.Certificates {
-		level, verb := c.Level(j.now), "expires"
+		level, verb, renew := c.Level(j.now), "expires", installer.Renew
 		if !c.Expires.After(j.now) {
-			verb = "has expired"
+			verb, renew = "has expired", installer.RenewExpired
 		}
 		if level > Safe {
-			hint := cmp.Or(j.Remedies.Renew, installer.Renew+"\nfor a CA, and the other certificates of the control plane, run: etcdha audit")
+			hint := cmp.Or(j.Remedies.Renew, renew+"\nfor a CA, and the other certificates of the control plane, run: etcdha audit")
 			j.add(level, hint, "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
 		}
 	}

@@ -1102,6 +1102,7 @@ tests:
         description: >-
           With an expired certificate, members and clients cannot connect. Run etcdha member restart --ssh --renew-certificates.
           With kubeadm, also run kubeadm certs renew all and etcdha host restart apiserver clients, on one node at a time.
+          If it has already expired on kubeadm's nodes, run etcdha recover instead.
   - alertname: EtcdhaCertificateExpires
     eval_time: 40m
     exp_alerts:
@@ -1112,6 +1113,7 @@ tests:
         description: >-
           With an expired certificate, members and clients cannot connect. Run etcdha member restart --ssh --renew-certificates.
           With kubeadm, also run kubeadm certs renew all and etcdha host restart apiserver clients, on one node at a time.
+          If it has already expired on kubeadm's nodes, run etcdha recover instead.
 
 - name: 'certificates that last'
   interval: 1m

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // A server may send the reason before it closes a connection, but the reset can
@@ -42,7 +43,7 @@ var explanations = []struct{ fragment, reason, hint string }{
 	{"cannot validate certificate", notForHost, "use a host name or address that is listed in the certificate"},
 	{"certificate is valid for", notForHost, "use a host name or address that is listed in the certificate"},
 	{"certificate is not valid for any names", notForHost, "use a host name or address that is listed in the certificate"},
-	{"expired certificate", refusedAsExpired, renewHint},
+	{"expired certificate", refusedAsExpired, installer.RenewExpired},
 	{"certificate required", "the server requires a client certificate", "specify a client certificate and its key, signed by etcd's CA"},
 	{"bad certificate", notAccepted, notAcceptedHint},
 	{"unknown certificate authority", notAccepted, notAcceptedHint},

@@ -13,10 +13,6 @@ import (
 // refusedAsExpired is the reason if a server refuses a client certificate because of its dates; see [Config.Diagnose].
 const refusedAsExpired = "the client certificate has expired according to the server's clock"
 
-// renewHint is for every expired certificate, because those of kubeadm expire on the same day.
-const renewHint = "no data is lost. With an external etcd, renew its certificates: " + installer.Renew + "\n" +
-	"to renew those of kubeadm's nodes, " + installer.Recover
-
 // period says why a certificate is not valid now.
 type period struct{ text, hint string }
 
@@ -29,7 +25,7 @@ func parsePeriod(text string) (p period, ok bool) {
 		return period{}, false
 	}
 	if found[2] == "after" {
-		return period{"expired on " + found[3], renewHint}, true
+		return period{"expired on " + found[3], installer.RenewExpired}, true
 	}
 	return period{
 		fmt.Sprintf("is not valid before %s, but this host's clock says %s", found[3], found[1]),
@@ -72,7 +68,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 			}
 			last = p
 		}
-		if last.hint == renewHint && file.name == c.CACert {
+		if last.hint == installer.RenewExpired && file.name == c.CACert {
 			last.hint = "kubeadm does not renew CAs: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 		}
 		if last.text != "" {

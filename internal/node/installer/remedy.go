@@ -25,6 +25,10 @@ const (
 	Upgrade = "\nfor an external etcd: " + Restart + " --etcd BINARY"
 )
 
+// RenewExpired is for every expired certificate, because those of kubeadm expire on the same day.
+const RenewExpired = "no data is lost. With an external etcd, renew its certificates: " + Renew + "\n" +
+	"to renew those of kubeadm's nodes, " + Recover
+
 var restartLine = regexp.MustCompile(`etcdha member restart .*`)
 
 // Set returns the command that restarts a member with settings, each as NAME=VALUE or as a flag.

@@ -394,6 +394,7 @@ groups:
       description: >-
         With an expired certificate, members and clients cannot connect. Run etcdha member restart --ssh --renew-certificates.
         With kubeadm, also run kubeadm certs renew all and etcdha host restart apiserver clients, on one node at a time.
+        If it has already expired on kubeadm's nodes, run etcdha recover instead.
 
 - name: etcdha-daemon
   rules:
