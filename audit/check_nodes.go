@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/membership"
 )
 
 const topicNodes = "control plane"
@@ -100,8 +101,8 @@ func (o *observation) hasLostItsMember(node string) bool {
 	if o.etcd == nil || o.etcd.Layout() != advice.Nodes || !o.etcd.HasStackedPod(node) {
 		return false
 	}
-	_, err := o.etcd.Named(node)
-	return err != nil
+	mayBeOfNode := func(m *membership.Member) bool { return m.Name == node || !m.Started() } // a member gets its name when it starts
+	return !slices.ContainsFunc(o.etcd.Listed(), mayBeOfNode)
 }
 
 func judgeZones(o *observation, r *Result) {

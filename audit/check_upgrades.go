@@ -104,21 +104,22 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		next.release, next.to)
 	backup := status.Date(o.inDatabase.at)
 	for _, stored := range slices.Concat(o.inDatabase.members, o.inDatabase.stale) {
-		report, remedy := r.fail, upgradeFirst
+		report, will, remedy := r.fail, "will", upgradeFirst
 		if !slices.Contains(o.inDatabase.stale, stored) { // the backup may be older than a planned change
-			report, remedy = r.warn, "if the members have changed since that backup, take a new one: etcdha snapshot save\n"+remedy
+			report, will = r.warn, "may"
+			remedy = "if the members have changed since that backup, take a new one: etcdha snapshot save\n" + remedy
 		}
 		i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return !m.Ghost && m.ID.String() == stored.ID })
 		switch {
 		case i < 0:
 			report(remedy,
-				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it will be a member "+
-					"again", stored.Name, stored.ID, backup, next.to)
+				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it %s be a member "+
+					"again", stored.Name, stored.ID, backup, next.to, will)
 		case stored.Learner && !o.etcd.Members[i].Learner:
 			name := o.etcd.Members[i].Label() // the database lacks that, too
 			report(remedy,
-				"%s is a voter, but the database backed up on %s lists it as a learner: after an upgrade to %s it will be a learner "+
-					"again", name, backup, next.to)
+				"%s is a voter, but the database backed up on %s lists it as a learner: after an upgrade to %s it %s be a learner "+
+					"again", name, backup, next.to, will)
 		}
 	}
 }
