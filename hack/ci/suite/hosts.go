@@ -35,18 +35,21 @@ var withoutAlerts = []string{"TestOneLineChanges", "TestOneLineNodes"}
 
 // nodes gives the machine to one life at the end, which plays every kind of event.
 func (s *sources) nodes() []Step {
-	others := s.onNodes(without(s.tests[nodes], append([]string{lives}, withoutAlerts...)), ownVersion)
-	quiet := s.onNodes(withoutAlerts, ownVersion)
-	quiet.Title = "the stories that allow no alert"
 	life := s.onNodes([]string{lives}, ownVersion)
 	life.Title = lives + " with every kind of event"
 	for i := range life.Jobs {
 		life.Jobs[i].Command = append(life.Jobs[i].Command, "-life-events=0", "-test.timeout=2h")
 	}
-	return []Step{others, quiet, life}
+	return append(s.allOnNodes(without(s.tests[nodes], []string{lives}), ownVersion), life)
 }
 
-func (s *sources) versions() []Step { return []Step{s.onNodes(s.tests[nodes], s.Versions...)} }
+func (s *sources) versions() []Step { return s.allOnNodes(s.tests[nodes], s.Versions...) }
+
+func (s *sources) allOnNodes(tests []string, versions ...string) []Step {
+	quiet := s.onNodes(only(withoutAlerts, tests), versions...)
+	quiet.Title, quiet.Width, quiet.Extra = "the stories that allow no alert", len(withoutAlerts), 0
+	return []Step{s.onNodes(without(tests, withoutAlerts), versions...), quiet}
+}
 
 // onNodes starts few stories, because a node uses CPU even while its story waits. With eight on two cores, apiservers starve.
 func (s *sources) onNodes(tests []string, versions ...string) Step {
