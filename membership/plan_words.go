@@ -61,7 +61,7 @@ func (p Planned) inWords(s quorum.Step) string {
 	case s.Kind == quorum.Remove:
 		return p.layoutOf(m).Remove(cmp.Or(m.Name, name))
 	}
-	return "etcdha member " + string(s.Kind) + " " + name
+	return advice.ByHand.Line(advice.Change{Verb: string(s.Kind), Names: []string{cmp.Or(m.Name, name)}})
 }
 
 // layoutOf does not advise a login to the host of a member that has never started: it may not exist.

@@ -31,6 +31,7 @@ func TestLines(t *testing.T) {
 // A line that another package writes itself misses the next flag that a layout needs.
 func TestNoOtherPackageWritesALine(t *testing.T) {
 	line := regexp.MustCompile(`etcdha member (add|remove|replace|apply|promote|update|move-leader)( [-%A-Z]| ?["` + "`" + `]$)`)
+	beginning := regexp.MustCompile(`^"etcdha member "$|^"member (add|remove|replace|apply) -`)
 	files, checked := token.NewFileSet(), 0
 	err := filepath.WalkDir("../..", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -47,7 +48,9 @@ func TestNoOtherPackageWritesALine(t *testing.T) {
 		}
 		checked++
 		ast.Inspect(file, func(n ast.Node) bool {
-			if s, ok := n.(*ast.BasicLit); ok && line.MatchString(s.Value) && !strings.Contains(s.Value, "--help") {
+			s, ok := n.(*ast.BasicLit)
+			isLine := ok && (line.MatchString(s.Value) || beginning.MatchString(s.Value))
+			if isLine && !strings.Contains(s.Value, "--help") {
 				t.Errorf("%s: use package advice for %s", files.Position(s.Pos()), s.Value)
 			}
 			return !isUsageText(n)

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
@@ -144,8 +145,8 @@ func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *rest
 		}
 	}
 	if o.joinLater {
-		console.Printf(w, "\nA restore creates only voters. Once they are running, add the learner from the target file:\n  etcdha "+
-			"member apply --target %s\n", text.Quote(o.target))
+		console.Printf(w, "\nA restore creates only voters. Once they are running, add the learner from the target file:\n  %s\n",
+			advice.ByHand.Line(advice.Change{Verb: "apply --target", Names: []string{o.target}}))
 	}
 	return nil
 }
