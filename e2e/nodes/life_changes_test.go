@@ -4,6 +4,7 @@ package nodes
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -31,7 +32,13 @@ func (l *life) addNodes(count int) {
 	}
 }
 
+// removeNode leaves at least three nodes, because two are never safe.
 func (l *life) removeNode() {
+	if len(l.members) == 3 {
+		l.addNode()
+		l.isProtected()
+		slices.Reverse(l.members) // an old node leaves
+	}
 	at, n := l.members[0], l.takeMember()
 	steps := l.manual(nodesPage, "Leave by hand", "cp3", n.name)
 	for i, on := range []*node{at, n, at, n, at} {

@@ -85,13 +85,11 @@ type event struct {
 	play func(*life)
 }
 
-// drawEvents shuffles all kinds of events, again and again. In each round a node is added before one is removed,
-// so that at least three remain.
+// drawEvents shuffles all kinds of events, again and again.
 func drawEvents(seed uint64, count int) (drawn []event) {
-	const add, remove = 0, 1
 	kinds := []event{
-		add:    {"a node is added", planned((*life).addNode)},
-		remove: {"a node is removed", planned((*life).removeNode)},
+		{"a node is added", planned((*life).addNode)},
+		{"a node is removed", planned((*life).removeNode)},
 		{"a node is replaced", (*life).replaceNode},
 		{"reboot", (*life).reboot},
 		{"upgrade", (*life).upgrade},
@@ -119,10 +117,8 @@ func drawEvents(seed uint64, count int) (drawn []event) {
 	}
 	count = cmp.Or(count, len(kinds))
 	for random := rand.New(rand.NewPCG(seed, 0)); len(drawn) < count; {
-		if order := random.Perm(len(kinds)); slices.Index(order, add) < slices.Index(order, remove) {
-			for _, i := range order {
-				drawn = append(drawn, kinds[i])
-			}
+		for _, i := range random.Perm(len(kinds)) {
+			drawn = append(drawn, kinds[i])
 		}
 	}
 	return drawn[:count]
