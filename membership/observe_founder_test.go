@@ -18,11 +18,13 @@ func TestAMemberFoundsItsOwnCluster(t *testing.T) {
 			"m1 has lost its data and bootstrapped a cluster of its own: https://192.0.2.1:2379 is at revision 90000, but " +
 				"https://192.0.2.2:2379 had already reached 90005",
 			"stop etcd on m1, and every kube-apiserver that uses it\non its host: etcdha host stop etcd\n" +
+				"set its data aside there: etcdha host set-aside\n" +
 				"then, on the host of another member:\netcdha member replace m1 m1 --ssh --peer-urls=https://192.0.2.1:2380"},
 		{"the others have another id", "m1\nm2 leader\nm3", "cluster id=beef\nm1 leader",
 			"m1 has bootstrapped a cluster of its own: https://192.0.2.1:2379 belongs to another cluster, beef, " +
 				"with revision 90000 in raft term 4. This cluster is cdf818194e3a8c32, with revision 90005 in raft term 4",
 			"stop etcd on m1, and every kube-apiserver that uses it\non its host: etcdha host stop etcd\n" +
+				"set its data aside there: etcdha host set-aside\n" +
 				"then, on the host of another member:\netcdha member replace m1 m1 --ssh --peer-urls=https://192.0.2.1:2380"},
 		{"it was one of two", "m1\nm2 leader", "m1 leader",
 			"m1 has lost its data and bootstrapped a cluster of its own: https://192.0.2.1:2379 is at revision 90000, but " +

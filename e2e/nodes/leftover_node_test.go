@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// A node that joined by one line loses its disk. Its member is removed without its Node, and the audit prints the line that is left.
+// A node that joined by one line loses its disk, and bootstraps a cluster only without its guard. Later, its member is removed without
+// its Node. The operator types the lines that etcdha prints.
 func TestANodeWithoutAMember(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -19,6 +20,12 @@ func TestANodeWithoutAMember(t *testing.T) {
 	check(t, os.RemoveAll(cp3.disk("/var/lib/etcd/member")))
 	cp3.powerOn()
 	cp3.etcdHasEnded(noCluster)
+
+	cp3.must("sed -i s/initial-cluster-state=existing/initial-cluster-state=new/ " + etcdFile)
+	remedy := cp1.eventually("etcdha member status >status.txt || true; grep -q 'host set-aside' status.txt; cat status.txt")
+	cp3.types(find(t, `etcdha host stop etcd`, remedy), find(t, `etcdha host set-aside`, remedy))
+	cp1.types(find(t, `etcdha member replace cp3 cp3 .*`, remedy))
+	c.consistsOf(cp1, cp2, cp3)
 
 	cp3.destroy()
 	cp1.types("etcdha member remove cp3 --yes --apiservers=none")
