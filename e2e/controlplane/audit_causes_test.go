@@ -174,7 +174,7 @@ func (s *audited) findsCauses(t *testing.T, all ...breakage) {
 			var lines []string
 			for line := range strings.Lines(remedy) {
 				if strings.HasPrefix(line, "etcdha ") || strings.HasPrefix(line, "kubectl ") {
-					lines = append(lines, strings.TrimSpace(line))
+					lines = append(lines, strings.Replace(strings.TrimSpace(line), " --ssh", "", 1)) // these hosts have no sshd
 				}
 			}
 			return h.start("sh", "-exc", "export KUBECONFIG="+superAdmin+" PATH="+bin+":"+tool("kubernetes")+":$PATH; cd /etc/kubernetes; "+
