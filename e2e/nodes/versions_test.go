@@ -28,13 +28,13 @@ var stories = map[string]struct {
 	version string
 	depends dependence
 }{
-	"TestANodeWithoutAMember":      {version: "1.29"},
 	"TestCertificatesAndNewHosts":  {version: "1.29"},
 	"TestDistributions":            {version: "1.29"},
 	"TestPowerCutsOfThreeNodes":    {version: "1.29"},
 	"TestStackedToExternalAndBack": {version: "1.29"},
 	"TestRecoverARebuiltCluster":   {"1.29", onEtcd},
 
+	"TestANodeWithoutAMember":   {version: "1.33"},
 	"TestHostsJoinByOneLine":    {version: "1.33"},
 	"TestOneNode":               {version: "1.33"},
 	"TestRecoverAnExternalEtcd": {version: "1.33"},
