@@ -22,6 +22,7 @@ func TestANodeWithoutAMember(t *testing.T) {
 	cp3.etcdHasEnded(noCluster)
 
 	cp3.must("sed -i s/initial-cluster-state=existing/initial-cluster-state=new/ " + etcdFile)
+	cp3.must("systemctl restart kubelet") // without its apiserver, it keeps the old pod
 	remedy := cp1.eventually("etcdha member status >status.txt || true; grep -q 'host set-aside' status.txt; cat status.txt")
 	cp3.types(find(t, `etcdha host stop etcd`, remedy), find(t, `etcdha host set-aside`, remedy))
 	cp1.types(find(t, `etcdha member replace cp3 cp3 .*`, remedy))
