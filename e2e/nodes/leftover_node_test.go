@@ -28,6 +28,7 @@ func TestANodeWithoutAMember(t *testing.T) {
 	cp1.types(find(t, `etcdha member replace cp3 cp3 .*`, remedy))
 	c.consistsOf(cp1, cp2, cp3)
 
+	cp1.eventually("kubectl -n kube-system get pod etcd-cp3") // by this mirror pod, etcdha knows a stacked node
 	cp3.destroy()
 	cp1.types("etcdha member remove cp3 --yes --apiservers=none")
 	printed := cp1.eventually("etcdha audit --only=nodes-ready >audit.txt || true; grep 'etcdha member remove' audit.txt")
