@@ -78,7 +78,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 func (o *Observation) stopFounder(m *Member) string {
 	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), stopThere)
 	if o.HasQuorum {
-		remedy += "\nset its data aside there: etcdha host set-aside" // a login refuses a host with the data of another cluster
+		remedy += "\nset its data aside there: etcdha host set-aside" // --ssh refuses a host with the data of another cluster
 		remedy += "\nthen, on the host of another member:\n" + o.Layout().Rebuild(m.Label(), m.PeerURLs)
 	}
 	return remedy
