@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -145,7 +146,7 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 		r.Hint += "\nif that lasts: " + v.Remedies.Quorum()
 	}
 	if v.Err != "" && !v.IsDown {
-		r.Hint += "\nif " + v.instance + " has left the cluster, clean it up: docs/membership.md#a-removed-host-that-comes-back"
+		r.Hint += "\nif " + v.instance + " has left the cluster, " + advice.CleanUp
 	}
 	p := problem{Event: v.dangerEvent(r), reason: reasonEtcd, delay: dangerDelay}
 	switch {

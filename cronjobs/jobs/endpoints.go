@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -48,7 +49,7 @@ func (w *Worker) staleFindings(ctx context.Context, o *membership.Observation) (
 		remedy += ", and remove local"
 	}
 	if slices.ContainsFunc(stale, etcdclient.OnLoopback) {
-		remedy = "if this node has left the control plane, run this on the node: systemctl disable --now etcdha\notherwise, " + remedy
+		remedy = "if this node has left the control plane, " + advice.CleanUp + "\notherwise, " + remedy
 	}
 	text := fmt.Sprintf("no member is responding at the configured %s %s", english.PluralWord(len(stale), "endpoint", ""),
 		strings.Join(stale, ", "))

@@ -35,6 +35,9 @@ const (
 // AskStatus is for a message that cannot know the layout or the members, as when the cluster does not answer yet.
 const AskStatus = "for the command, see: etcdha member status"
 
+// CleanUp is for a message about a host that may have left the cluster. Stopping its service would leave the secrets on it.
+const CleanUp = "clean it up: docs/membership.md#a-removed-host-that-comes-back"
+
 // A Change is a command of etcdha member.
 type Change struct {
 	Verb     string   // such as add, remove or replace
