@@ -26,7 +26,7 @@ const (
 )
 
 // RenewExpired is for every expired certificate, because those of kubeadm expire on the same day.
-const RenewExpired = "no data is lost. With an external etcd, renew its certificates: " + Renew + "\n" +
+const RenewExpired = "an expired certificate loses no data. With an external etcd, renew its certificates: " + Renew + "\n" +
 	"to renew those of kubeadm's nodes, " + Recover
 
 var restartLine = regexp.MustCompile(`etcdha member restart .*`)
