@@ -98,6 +98,7 @@ func (s *Site) Rewire(ctx context.Context, f *etcdservers.File, servers []string
 	if err := c.resume(ctx); err != nil {
 		return fmt.Errorf("cannot resume an earlier change that was interrupted: %w", err)
 	}
+	c.Restart = s.Restart // an apiserver that resume had to revive is left to kubelet again
 	if SameServers(f.Servers, servers) {
 		return c.restarted(ctx)
 	}

@@ -26,3 +26,16 @@ func TestRewireRevives(t *testing.T) {
 		n.wantNothingLeft()
 	}
 }
+
+// The apiserver is not ready while an interrupted change is reverted. Once it is, kubelet restarts it, which lets it drain.
+func TestRewireRevivesOnlyForTheInterruptedChange(t *testing.T) {
+	n := left(t, stageRestoring, three)
+	n.Running[0].Ready = n.Clock.Add(20 * time.Second)
+	site, revivals := n.site(), 0
+	site.Revive = func(context.Context) error { revivals++; return nil }
+	if err := site.Rewire(t.Context(), n.file(), five); err != nil || revivals != 1 {
+		t.Fatalf("%d revivals, error: %v", revivals, err)
+	}
+	n.wantServing(five)
+	n.wantNothingLeft()
+}
