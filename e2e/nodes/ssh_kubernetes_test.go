@@ -21,6 +21,7 @@ type oneLiners struct {
 	*cluster
 	at, outside *node
 	random      *rand.Rand
+	killedAt    string // the step at which the last line was killed, as printed
 }
 
 // protect sets up the service on a node, as the tutorial does. The store and the webhook are on a host of their own.
@@ -36,10 +37,13 @@ func (c *cluster) protect(at *node) *oneLiners {
 func (o *oneLiners) change(line string, steps int, w *writer) (printed string) {
 	o.t.Helper()
 	began, failed := time.Now(), w.failed.Load()
+	o.killedAt = ""
 	if *killSeed != 0 && steps > 0 {
-		o.logf("%s", o.at.must(fmt.Sprintf(`exec 3< <(exec %s 2>&1); left=%d
+		said := o.at.must(fmt.Sprintf(`exec 3< <(exec %s 2>&1); left=%d
 while read -r -u 3 said; do echo "$said"; [[ $said != '-> '* ]] || ((--left)) || { sleep 0.%d; kill -9 $!; exit; }; done
-exit 1`, line, 1+o.random.IntN(steps), o.random.IntN(10))))
+exit 1`, line, 1+o.random.IntN(steps), o.random.IntN(10)))
+		o.logf("%s", said)
+		o.killedAt = strings.TrimSpace(said[strings.LastIndex(said, "-> "):])
 	}
 	printed = o.at.prints(line, 0)
 	o.logf("RESULT: %s: %.0f s, %d failed requests", line, time.Since(began).Seconds(), w.failed.Load()-failed)
@@ -125,8 +129,12 @@ func (o *oneLiners) hasMembers(names ...string) {
 	for _, n := range []*node{o.node("cp1"), o.node("cp2")} {
 		n.lists("pgrep -ax kube-apiserver"+listed, urls...)
 		pids := n.must("pgrep -x kube-apiserver | sort -u - apiservers; : >apiservers")
-		if isLeftToAgent := *killSeed != 0 && n != o.at; !isLeftToAgent && len(strings.Fields(pids)) != 2 {
-			o.t.Errorf("want one restart on %s, got the processes\n%s", n.name, pids)
+		restarts, most := len(strings.Fields(pids))-1, 1
+		if o.killedAt == "-> rewire kube-apiserver on "+n.name {
+			most = 3 // with the new list, with the old one after the interrupt, and with the new one again
+		}
+		if isLeftToAgent := *killSeed != 0 && n != o.at; !isLeftToAgent && (restarts < 1 || restarts > most) {
+			o.t.Errorf("want 1 to %d restarts on %s, got the processes\n%s", most, n.name, pids)
 		}
 		n.lists("cat /etc/etcdha/config.yaml"+listed, urls...)
 	}
