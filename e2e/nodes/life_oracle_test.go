@@ -176,10 +176,14 @@ func (l *life) awaitAlert(text string) (found notify.Event) {
 	return found
 }
 
-// noAlertAdvisesRecover checks the alerts since a time.
-func (l *life) noAlertAdvisesRecover(since time.Time) {
+// noAlertAdvisesRecover checks the alerts since a time. The majority cannot tell a node that is cut off from one that is down, so it may
+// advise how to bring that member back.
+func (l *life) noAlertAdvisesRecover(since time.Time, cutOff ...*node) {
 	for _, e := range l.alerts() {
-		if e.Time.After(since) && strings.Contains(e.Text+e.Hint, "etcdha recover") {
+		isOfMajority := slices.ContainsFunc(cutOff, func(n *node) bool {
+			return !strings.HasPrefix(e.Instance, n.name) && strings.Contains(e.Text, "member "+n.name+" is down")
+		})
+		if e.Time.After(since) && !isOfMajority && strings.Contains(e.Text+e.Hint, "etcdha recover") {
 			l.t.Errorf("%s has advised a recovery: %s (%s)", e.Instance, e.Text, e.Hint)
 		}
 	}

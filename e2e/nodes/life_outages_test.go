@@ -23,7 +23,7 @@ func (l *life) partition() {
 	}
 	l.awaitAlert(cut.name + " is cut off")
 	cut.prints("etcdha recover --yes --lose-after 1970-01-01T00:00:00Z --gone "+strings.Join(others, ","), 11, "the cluster is alive")
-	l.noAlertAdvisesRecover(began)
+	l.noAlertAdvisesRecover(began, cut)
 	cut.must("ip route flush type blackhole")
 }
 
