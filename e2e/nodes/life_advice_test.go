@@ -79,8 +79,20 @@ func (l *life) nodeDies() {
 	l.members[0].eventually(upgradePlan)
 }
 
+// awaitSavedMembers waits until each daemon has saved the cluster as it is now. That can take a minute after a restore.
+func (l *life) awaitSavedMembers() {
+	wanted := []string{find(l.t, `"cluster_id":(\d+)`, l.members[0].eventually("etcdha member list -w json"))}
+	for _, n := range l.members {
+		wanted = append(wanted, "//"+n.address+":")
+	}
+	for _, n := range l.members {
+		n.eventually("for text in " + strings.Join(wanted, " ") + "; do grep -qF $text /var/lib/etcdha/members-*.json; done")
+	}
+}
+
 // nodeReturns switches a replaced node on again. It says once that it has left, and its line leaves nothing behind.
 func (l *life) nodeReturns() {
+	l.awaitSavedMembers()
 	n := l.loseNode()
 	l.isProtected()
 	began := time.Now()
