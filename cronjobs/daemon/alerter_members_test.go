@@ -98,6 +98,28 @@ func TestAnOpenAlertHidesNoDeadMember(t *testing.T) {
 	s.run(time.Minute, "cp1 recovery health")
 }
 
+func TestAnAlertStopsNamingAMemberThatIsBack(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	s.change = healthFails(s, "settings-differ")
+	s.run(time.Hour, "cp1 failure health")
+	for range 2 {
+		isDown := healthFails(s, "member-down:m3", "settings-differ")
+		s.change = isDown
+		s.run(2*time.Minute, "cp1 failure health")
+
+		// The last run of the job still says that m3 is down.
+		s.change = func(c *status.Cluster) { isDown(c); c.Findings = c.Findings[1:] }
+		s.run(4 * time.Minute)
+
+		s.change = healthFails(s, "settings-differ")
+		s.pass(time.Hour)
+		if len(s.events) != 1 || s.events[0].Error != "settings-differ" {
+			t.Errorf("after the next run, the daemons have sent %+v", s.events)
+		}
+		s.events = nil
+	}
+}
+
 func TestPlannedWorkEndsNoAlertOfAZone(t *testing.T) {
 	s, _, _, _ := newSite(t)
 	s.change = healthFails(s, "zone-quorum")

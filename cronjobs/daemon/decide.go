@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
@@ -129,6 +130,8 @@ func (d *decision) raise(p problem) {
 	case p.reason == status.ReasonTampered && !d.hasSentTampering: // the attacker can write the record, too
 	case !about.isOfActive() && d.isOfOtherHost(a, p):
 		a.Confirmed = time.Time{}
+	case !p.mayBeOver && slices.ContainsFunc(a.Reasons, d.isBack): // Alertmanager would repeat that the member is down
+		a.Reasons = slices.DeleteFunc(slices.Clone(a.Reasons), d.isBack)
 	case about.isOfActive() && !p.isNews, slices.Contains(a.Reasons, p.reason):
 		return
 	}
@@ -139,6 +142,11 @@ func (d *decision) raise(p problem) {
 		p.Since = time.Time{}
 		d.send(a, p.Event)
 	}
+}
+
+// isBack reports whether a reason is about a member that is no longer down.
+func (d *decision) isBack(reason string) bool {
+	return strings.HasPrefix(reason, reasonDown) && !slices.ContainsFunc(d.problems, func(p problem) bool { return p.reason == reason })
 }
 
 // isCovered reports whether an open alert of another topic is about the same incident. A danger is news after a failed job.

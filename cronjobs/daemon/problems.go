@@ -31,6 +31,7 @@ const (
 const (
 	reasonEtcd  = "etcd"  // it does not serve its data
 	reasonStore = "store" // one cannot be read
+	reasonDown  = "down " // the name of the member follows
 )
 
 // topic pairs a recovery with the events that it ends.
@@ -51,6 +52,7 @@ type problem struct {
 	delay     time.Duration // before it is sent
 	isSymptom bool          // of another problem: it keeps an alert open, but opens none
 	isNews    bool          // it is sent although its job has an open alert for another reason
+	mayBeOver bool          // the run of the job has failed for a cause that may have ended since
 }
 
 // view is what one instance knows of a cluster at one moment.
@@ -213,14 +215,14 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 		Kind: notify.Failure, Job: string(job.Name), Error: r.Error, Hint: jobHint(job), Since: r.Started,
 		Text: fmt.Sprintf("%s: %s %s: %s (seen on %s)", v.Name, job.Name, outcome, r.Error, cmp.Or(r.Instance, v.instance)),
 	}}
-	mayBeOver := r.Started.Before(v.Since) || r.Started.Before(v.excused[job.Name])
+	p.mayBeOver = r.Started.Before(v.Since) || r.Started.Before(v.excused[job.Name])
 	usesStores := job.Name != jobname.Health && job.Name != jobname.Defrag
 	switch {
 	case v.failedStores() > 0 && usesStores:
 		p.reason = reasonStore
 	case job.Name == jobname.Health && len(v.downMembers()) > 0:
 		p.delay = downDelay
-	case mayBeOver:
+	case p.mayBeOver:
 		p.delay = v.delayUntilRun(job)
 	case job.Name == jobname.Health: // the next observation may show a danger
 		p.delay = judgePeriod
@@ -241,7 +243,7 @@ func (v view) downMembers() (all []problem) {
 		if atLimit >= 0 {
 			f.Text = v.Findings[atLimit].Text
 		}
-		all = append(all, problem{reason: "down " + f.Member, isNews: true, delay: downDelay, Event: notify.Event{
+		all = append(all, problem{reason: reasonDown + f.Member, isNews: true, delay: downDelay, Event: notify.Event{
 			Kind: notify.Failure, Job: string(jobname.Health), Error: f.Text, Hint: f.Remedy,
 			Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, jobname.Health, f.Text, v.instance),
 		}})
