@@ -468,11 +468,15 @@ var troubles = []trouble{
 	}},
 	{"etcd 3.5, and a member was removed after the newest backup", func(_ *testing.T, o *observation) {
 		o.run("3.5.35")
-		o.inDatabase = database{at: now.Add(-time.Hour), members: []snapshot.StoredMember{{ID: "9f2c", Name: "m9"}}}
+		o.inDatabase = database{at: now.Add(-time.Hour), members: []snapshot.StoredMember{{ID: "9f2c", Name: "m9"}},
+			stale: []snapshot.StoredMember{{ID: "9f2c", Name: "m9", Learner: true}}}
 	}},
 	{"etcd 3.5, and a backup that does not name its members", func(_ *testing.T, o *observation) { o.run("3.5.35") }},
 	{"etcd 3.5 without v2 keys", func(_ *testing.T, o *observation) { o.run("3.5.35"); o.v2Keys = new(false) }},
 	{"a downgrade is under way", func(_ *testing.T, o *observation) { o.etcd.Members[0].Status.DowngradeTo = "3.5.0" }},
+	{"the apiserver's certificate for etcd has expired", func(_ *testing.T, o *observation) {
+		o.components[0].credentials[0].cert = certificate(-day, "")
+	}},
 	{"etcd is open", func(_ *testing.T, o *observation) {
 		o.etcdPorts[0].plain, o.etcdPorts[1].open = true, true
 		o.components[9].args = []string{"--listen-client-urls=http://0.0.0.0:2379", "--listen-peer-urls=https://192.0.2.1:2380"}

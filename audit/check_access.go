@@ -7,8 +7,10 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 const topicAccess = "API access"
@@ -247,6 +249,14 @@ func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate,
 	if f != nil {
 		f.on(host)
 	}
+}
+
+// renewalOfEtcd returns the remedy for a certificate of etcd, or of one of its clients.
+func renewalOfEtcd(cert *x509.Certificate, now time.Time) string {
+	if cert.NotAfter.After(now) {
+		return installer.Renew
+	}
+	return installer.RenewExpired
 }
 
 // serverOf returns the address of a server URL, with its port.

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
-
-	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // credential is a client certificate in a file of a component.
@@ -58,7 +56,7 @@ func judgeCredentials(o *observation, r *Result) {
 	judge := func(owner, host string, c credential) {
 		remedy := "kubeadm certs renew " + strings.TrimSuffix(path.Base(c.file), ".crt") + ", or renew it with your CA; then restart " + owner
 		if strings.Contains(path.Base(c.file), "etcd") {
-			remedy = installer.Renew
+			remedy = renewalOfEtcd(c.cert, o.at)
 		}
 		if owner == kubeletName {
 			remedy = "find out why kubelet has not renewed this certificate: journalctl -u kubelet"

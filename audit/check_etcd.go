@@ -239,7 +239,7 @@ func judgePortCertificates(o *observation, r *Result) {
 			r.needs("the certificate of %s at %s", p.member, p.url)
 		default:
 			judgeExpiry(o, r, o.placeOf(&membership.Member{Listed: membership.Listed{ClientURLs: []string{p.url}}}), p.cert,
-				"the certificate of "+p.member+" at "+p.url, installer.Renew)
+				"the certificate of "+p.member+" at "+p.url, renewalOfEtcd(p.cert, o.at))
 		}
 	}
 }

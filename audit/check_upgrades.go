@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 const topicUpgrades = "upgrades"
@@ -105,12 +106,15 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 	backup := status.Date(o.inDatabase.at)
 	for _, stored := range slices.Concat(o.inDatabase.members, o.inDatabase.stale) {
 		report, will, remedy := r.fail, "will", upgradeFirst
-		if !slices.Contains(o.inDatabase.stale, stored) { // the backup may be older than a planned change
+		isStale := slices.Contains(o.inDatabase.stale, stored)
+		if !isStale { // the backup may be older than a planned change
 			report, will = r.warn, "may"
 			remedy = "if the members have changed since that backup, take a new one: etcdha snapshot save\n" + remedy
 		}
 		i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return !m.Ghost && m.ID.String() == stored.ID })
+		wasPromoted := isStale && slices.ContainsFunc(o.inDatabase.members, func(m snapshot.StoredMember) bool { return m.ID == stored.ID })
 		switch {
+		case i < 0 && wasPromoted: // only its role was stale
 		case i < 0:
 			report(remedy,
 				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it %s be a member "+
