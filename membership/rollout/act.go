@@ -195,8 +195,9 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 			return nil, err
 		}
 	}
+	hasNewNode := slices.ContainsFunc(r.journal.Arrivals, func(a *arrival) bool { return a.IsNode && !a.IsKept })
 	for _, h := range r.staying {
-		if r.invitation.Token != "" && h.Etcd.NeedsGuard { // nodes have joined, so it can restart now
+		if hasNewNode && h.Etcd.NeedsGuard && r.arrivalAt(h) == nil { // it can restart now
 			r.leaveToUser("on %s: etcdha member guard", h)
 		}
 	}

@@ -30,6 +30,7 @@ type fakeHost struct {
 	hasProgram, hasCertificate bool
 	failsToStart, hasFirewall  bool
 	hasService, hasSecrets     bool
+	needsGuard                 bool
 	claims                     []string // further addresses that it reports
 
 	report                     *apiserver.Report // nil without an apiserver
@@ -161,6 +162,7 @@ func (h *fakeHost) look() provision.Report {
 		Name: h.name, NodeName: h.name, Time: h.site.Now(), Addresses: append([]string{h.address}, h.claims...), PeerURLs: []string{h.peerURL()},
 		HasSystemd: true, Kubeadm: "v1.33.4", IsNode: h.isNode, IsStacked: h.isNode, HasService: h.hasService,
 	}
+	r.Etcd.NeedsGuard = h.needsGuard
 	if r.Etcd.Owner = h.owner; h.flags != nil {
 		r.Etcd.File, r.Etcd.Flags, r.Etcd.Version, r.Etcd.Program = "etcd.service", h.flags, h.version, provision.Program
 	}

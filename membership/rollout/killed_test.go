@@ -130,6 +130,16 @@ func TestKilledChangeIsRepeated(t *testing.T) {
 	})
 }
 
+func TestRepeatedGrowthNamesTheUnguardedNode(t *testing.T) {
+	d := changes["add nodes"]
+	d.prepare = func(s *site) { s.host("m1").needsGuard = true }
+	d.killedAfterEachCall(t, func(s *site, _, _ string) {
+		if len(s.unfinished()) > 0 {
+			expect.Contains(t, fmt.Sprint(s.must(d.line).left), "on m1: etcdha member guard")
+		}
+	})
+}
+
 // A site that reports nothing unfinished is at the start or at the goal.
 func TestKilledChangeIsContinuedByThePrintedLine(t *testing.T) {
 	forEach(t, changes, func(t *testing.T, d drama) {
