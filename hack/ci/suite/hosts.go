@@ -31,7 +31,7 @@ func (s *sources) kubernetes() []Step {
 }
 
 // withoutAlerts has the stories that fail on any alert. Beside other stories, their members starve, which rightly raises one.
-var withoutAlerts = []string{"TestOneLineChanges", "TestOneLineNodes"}
+var withoutAlerts = []string{lives, "TestOneLineChanges", "TestOneLineNodes"}
 
 // nodes gives the machine to one life at the end, which plays every kind of event.
 func (s *sources) nodes() []Step {
@@ -47,7 +47,7 @@ func (s *sources) versions() []Step { return s.allOnNodes(s.tests[nodes], s.Vers
 
 func (s *sources) allOnNodes(tests []string, versions ...string) []Step {
 	quiet := s.onNodes(only(withoutAlerts, tests), versions...)
-	quiet.Title, quiet.Width, quiet.Extra = "the stories that allow no alert", len(withoutAlerts), 0
+	quiet.Title, quiet.Width, quiet.Extra = "the stories that allow no alert", 2, 0
 	return []Step{s.onNodes(without(tests, withoutAlerts), versions...), quiet}
 }
 
