@@ -109,7 +109,8 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 	t.since = since
 	for _, job := range c.Jobs {
 		isExplained := slices.ContainsFunc(t.problems, func(p problem) bool {
-			return p.Job == string(job.Name) && (p.isSymptom || p.isNews || p.reason == reasonStore)
+			hasKnownCause := p.isSymptom || p.isNews || p.reason == reasonStore
+			return p.Job == string(job.Name) && hasKnownCause
 		})
 		if isExplained || !c.Here || t.view.isDown() {
 			t.view.excused[job.Name] = now

@@ -40,7 +40,10 @@ func (o *oneLiners) change(line string, steps int, w *writer) (printed string) {
 	o.killedAt = ""
 	if *killSeed != 0 && steps > 0 {
 		said := o.at.must(fmt.Sprintf(`exec 3< <(exec %s 2>&1); left=%d
-while read -r -u 3 said; do echo "$said"; [[ $said != '-> '* ]] || ((--left)) || { sleep 0.%d; kill -9 $!; timeout 1 cat <&3 || true; exit; }; done
+while read -r -u 3 said; do
+  echo "$said"
+  [[ $said != '-> '* ]] || ((--left)) || { sleep 0.%d; kill -9 $!; timeout 1 cat <&3 || true; exit; }
+done
 exit 1`, line, 1+o.random.IntN(steps), o.random.IntN(10)))
 		o.logf("%s", said)
 		o.killedAt = strings.TrimSpace(said[strings.LastIndex(said, "-> "):])
