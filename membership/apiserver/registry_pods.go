@@ -19,6 +19,9 @@ import (
 // that runs, and kubeadm calls it kube-apiserver-NODE.
 const podsPrefix = "pods/kube-system/kube-apiserver-"
 
+// nodesPrefix begins the keys of Nodes.
+const nodesPrefix = "minions/"
+
 // addPods adds what the pods of apiservers show, in place of a report that is missing or of another cluster, or as a newer one
 // if the list is still that of the last report. While an agent or a user changes the list, only the report shows that the
 // apiserver is ready with it. The user may lack the right to read pods, so errors are ignored: the hosts then have to report.
@@ -60,11 +63,22 @@ func (r *EtcdRegistry) pods(ctx context.Context) (pods []*mvccpb.KeyValue) {
 func (r *EtcdRegistry) PodHosts(ctx context.Context) (addresses []string) {
 	for _, kv := range r.pods(ctx) {
 		var pod corev1.Pod
-		if kubeobject.Decode(kv.Value, &pod) == nil && pod.Name == "kube-apiserver-"+pod.Spec.NodeName && pod.Status.HostIP != "" {
+		isMirror := kubeobject.Decode(kv.Value, &pod) == nil && pod.Name == "kube-apiserver-"+pod.Spec.NodeName
+		if isMirror && pod.Status.HostIP != "" && !r.lacksNode(ctx, pod.Spec.NodeName) {
 			addresses = append(addresses, pod.Status.HostIP)
 		}
 	}
 	return addresses
+}
+
+// lacksNode reports whether a Node is known to be deleted. Kubernetes deletes its pods only about a minute later.
+func (r *EtcdRegistry) lacksNode(ctx context.Context, name string) (isDeleted bool) {
+	_ = r.do(ctx, func(ctx context.Context, kv clientv3.KV) error { // the user may lack the right
+		found, err := kv.Get(ctx, r.prefix+nodesPrefix+name, clientv3.WithCountOnly())
+		isDeleted = err == nil && found.Count == 0
+		return err
+	})
+	return isDeleted
 }
 
 func membersOf(list []*pb.Member) []Member {

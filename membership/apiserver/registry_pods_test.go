@@ -67,6 +67,20 @@ func TestRegistryReadsPods(t *testing.T) {
 	}
 }
 
+func TestPodOfADeletedNodeNamesNoHost(t *testing.T) {
+	e := startEtcd(t, "one")
+	r := NewRegistry(ways{e.endpoint: e}.conn, []string{e.endpoint}, "")
+	put(t, e, "/registry/"+podsPrefix+"cp1", string(stored(t, "pod.pb")))
+	put(t, e, "/registry/minions/cp10", "")
+	if hosts := r.PodHosts(t.Context()); len(hosts) > 0 {
+		t.Errorf("without the Node: %v", hosts)
+	}
+	put(t, e, "/registry/minions/cp1", "")
+	if hosts := r.PodHosts(t.Context()); !slices.Equal(hosts, []string{"192.0.2.10"}) {
+		t.Errorf("with the Node: %v", hosts)
+	}
+}
+
 // A pod also counts if the last report is of the cluster before a restore, or if somebody has once rewired the apiserver by
 // hand and the list is still the same. The topology is that of the report.
 func TestPodCountsBesideAReport(t *testing.T) {
