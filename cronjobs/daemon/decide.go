@@ -130,8 +130,8 @@ func (d *decision) raise(p problem) {
 	case p.reason == status.ReasonTampered && !d.hasSentTampering: // the attacker can write the record, too
 	case !about.isOfActive() && d.isOfOtherHost(a, p):
 		a.Confirmed = time.Time{}
-	case !p.mayBeOver && slices.ContainsFunc(a.Reasons, d.isBack): // Alertmanager would repeat that the member is down
-		a.Reasons = slices.DeleteFunc(slices.Clone(a.Reasons), d.isBack)
+	case !p.mayBeOver && slices.ContainsFunc(a.Reasons, d.isStaleDown): // Alertmanager would repeat that the member is down
+		a.Reasons = slices.DeleteFunc(slices.Clone(a.Reasons), d.isStaleDown)
 	case about.isOfActive() && !p.isNews, slices.Contains(a.Reasons, p.reason):
 		return
 	}
@@ -144,8 +144,8 @@ func (d *decision) raise(p problem) {
 	}
 }
 
-// isBack reports whether a reason is about a member that is no longer down.
-func (d *decision) isBack(reason string) bool {
+// isStaleDown reports whether reason names a member as down that has since recovered or been removed.
+func (d *decision) isStaleDown(reason string) bool {
 	return strings.HasPrefix(reason, reasonDown) && !slices.ContainsFunc(d.problems, func(p problem) bool { return p.reason == reason })
 }
 
