@@ -47,15 +47,16 @@ func kind(err error) string {
 }
 
 // final reports whether another attempt would fail as well. Of joined errors, all have to be final: a store
-// that was unavailable for a while gets another attempt. For a snapshot, only a usage error is final. What it
-// finds unsafe or damaged may pass, as when a new leader is elected. The findings of an audit are final.
+// that was unavailable for a while gets another attempt. Usage errors, permanent failures and the findings of an
+// audit are always final. What a snapshot finds unsafe or damaged is not: it may pass, as when a new leader is elected.
 //
 //nolint:errorlint // each error of the tree is checked by itself
 func final(job jobname.Name, err error) bool {
 	for ; err != nil; err = errors.Unwrap(err) {
 		if kind, ok := err.(interface{ Is(error) bool }); ok {
-			passes := job == jobname.Snapshot
-			if kind.Is(fail.ErrUsage) || kind.Is(fail.ErrFindings) || !passes && (kind.Is(fail.ErrVerification) || kind.Is(fail.ErrUnsafe)) {
+			always := kind.Is(fail.ErrUsage) || kind.Is(fail.ErrPermanent) || kind.Is(fail.ErrFindings)
+			refused := kind.Is(fail.ErrVerification) || kind.Is(fail.ErrUnsafe)
+			if always || refused && job != jobname.Snapshot {
 				return true
 			}
 		}

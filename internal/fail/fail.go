@@ -22,6 +22,10 @@ var (
 	ErrFindings = errors.New("findings")
 )
 
+// ErrPermanent marks a failure that only a person can end, such as a missing bucket or a refused key. A job does not retry it.
+// The mark is added to the kind of an error, and does not change the exit code.
+var ErrPermanent = errors.New("permanent failure")
+
 // As marks err as being of kind, without changing its message.
 func As(kind, err error) error {
 	if err == nil {
