@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
@@ -17,7 +18,6 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/runtime"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 
-	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
@@ -55,10 +55,24 @@ func failed(ctx context.Context, err error) error {
 		return storage.ErrNotExist
 	}
 	text, hint := explain(err)
-	if err = fmt.Errorf("%w: %s", storage.ErrUnavailable, text); hint != "" {
-		err = fail.WithHint(err, "%s", hint)
+	return bucket.Failure(fmt.Errorf("%w: %s", storage.ErrUnavailable, text), hint, isPermanent(err))
+}
+
+// wrongSetup are the error codes that only a person can end. InvalidAuthenticationInfo is not one: it is also the code
+// for a token that has expired, which the SDK renews.
+var wrongSetup = []string{
+	"ContainerNotFound", "AuthenticationFailed", "AuthorizationFailure", "AuthorizationPermissionMismatch",
+	"AuthorizationResourceTypeMismatch", "AuthorizationServiceMismatch", "AuthorizationSourceIPMismatch", "AuthorizationProtocolMismatch",
+	"InsufficientAccountPermissions", "KeyBasedAuthenticationNotPermitted", "AccountIsDisabled", "AccountRequiresHttps",
+}
+
+// isPermanent reports whether waiting cannot mend an error of the SDK. An unknown error may pass.
+func isPermanent(err error) bool {
+	if e, ok := errors.AsType[*tokenError](err); ok {
+		return e.isRefusal
 	}
-	return err
+	_, hasExpired := errors.AsType[expiredError](err)
+	return hasExpired || slices.Contains(wrongSetup, code(err)) || bucket.IsMisconfigured(err)
 }
 
 func explain(err error) (text, hint string) {
@@ -114,21 +128,31 @@ func (n namedTokens) GetToken(ctx context.Context, o policy.TokenRequestOptions)
 	if err == nil {
 		return token, nil
 	}
-	text := err.Error()
+	failure := &tokenError{method: n.method, text: firstLine(err.Error())}
 	if e, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok && e.RawResponse != nil {
 		var document struct {
+			Code        string `json:"error"`
 			Description string `json:"error_description"`
+			Numbers     []int  `json:"error_codes"`
 		}
 		body, _ := runtime.Payload(e.RawResponse)
 		_ = json.Unmarshal(body, &document) // without a description, the status remains
-		text = fmt.Sprintf("%s (HTTP status %d)", firstLine(document.Description), e.RawResponse.StatusCode)
+		failure.text = fmt.Sprintf("%s (HTTP status %d)", firstLine(document.Description), e.RawResponse.StatusCode)
+		failure.isRefusal = slices.Contains(refusedClient, document.Code) && !slices.Contains(document.Numbers, staleAssertion)
 	}
-	return token, &tokenError{n.method, firstLine(text)}
+	return token, failure
 }
 
+// refusedClient are the error codes of OAuth 2.0 for a wrong secret or certificate, and for an unknown application.
+var refusedClient = []string{"invalid_client", "unauthorized_client"}
+
+// staleAssertion is the number of Entra ID's error for a federated token that has expired. kubelet renews that token.
+const staleAssertion = 700024
+
 type tokenError struct {
-	method method
-	text   string
+	method    method
+	text      string
+	isRefusal bool // Entra ID has refused these credentials, and will do so again
 }
 
 func (e *tokenError) Error() string {

@@ -153,7 +153,8 @@ func (l *login) choose(ownSecrets bool) error {
 	for _, m := range allowed {
 		names = append(names, variableOf[m])
 	}
-	return fail.WithHint(fmt.Errorf("%w: no Azure credentials were found", storage.ErrUnavailable),
+	err := fail.As(fail.ErrPermanent, fmt.Errorf("%w: no Azure credentials were found", storage.ErrUnavailable))
+	return fail.WithHint(err,
 		"set %s. Alternatively, set auth=managed to use this host's identity, or auth=cli after az login. For the daemon, you can "+
 			"configure credentials for each store", strings.Join(names, " or "))
 }

@@ -49,6 +49,9 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 			o.HTTPClient = &http.Client{Transport: c.GetTransport(), CheckRedirect: followToTLS}
 		}
 		o.APIOptions = append(o.APIOptions, checkResponses, withoutAcceptEncoding, withoutLateAttempts)
+		if !aws.IsCredentialsProvider(cfg.Credentials, credentials.StaticCredentialsProvider{}) {
+			o.APIOptions = append(o.APIOptions, markRenewable)
+		}
 		if s.Endpoint != "" {
 			o.BaseEndpoint = &s.Endpoint
 		}
@@ -77,17 +80,9 @@ func loadConfig(ctx context.Context, options ...func(*config.LoadOptions) error)
 		config.WithLogger(logging.Nop{}),                // errors are returned
 	)...)
 	if err != nil {
-		return cfg, failed(ctx, fmt.Errorf("read the AWS configuration: %w", err))
+		return cfg, fail.As(fail.ErrPermanent, failed(ctx, fmt.Errorf("read the AWS configuration: %w", err)))
 	}
 	return cfg, nil
-}
-
-// credentials returns the given credentials, or nil.
-func (o Opener) credentials() aws.CredentialsProvider {
-	if o.AccessKey == "" {
-		return nil
-	}
-	return credentials.NewStaticCredentialsProvider(o.AccessKey, o.SecretKey, o.SessionToken)
 }
 
 // newHTTPClient returns a client of the SDK's own type: no other type supports

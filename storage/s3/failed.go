@@ -11,7 +11,6 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/smithy-go"
 
-	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
@@ -22,22 +21,24 @@ const (
 	codeNoSuchKey    = "NoSuchKey"
 	codeNoSuchUpload = "NoSuchUpload"
 	codeExists       = "PreconditionFailed"
+	codeNoSuchBucket = "NoSuchBucket"
+	codeForbidden    = "Forbidden" // for HEAD requests: the key is refused, or a right is missing
 	codeDenied       = "AccessDenied"
 	codeConflict     = "ConditionalRequestConflict" // another request was creating the same key
 	codeIsDirectory  = "ExistingObjectIsDirectory"  // of versitygw 1.8, also if a delete has just removed the key's empty directory
 )
 
-// code returns the server's error code, or "" if err does not come from a server.
+// code returns the server's error code, or "" if err does not come from the S3 server.
 func code(err error) string {
-	if e, ok := errors.AsType[smithy.APIError](err); ok {
+	if e, ok := errors.AsType[smithy.APIError](err); ok && !fromTokenService(err) {
 		return e.ErrorCode()
 	}
 	return ""
 }
 
-// status returns the HTTP status of an error, or 0 if there was no response.
+// status returns the HTTP status of an error, or 0 if the S3 server has not responded.
 func status(err error) int {
-	if e, ok := errors.AsType[*awshttp.ResponseError](err); ok {
+	if e, ok := errors.AsType[*awshttp.ResponseError](err); ok && !fromTokenService(err) {
 		return e.HTTPStatusCode()
 	}
 	return 0
@@ -55,11 +56,7 @@ func failed(ctx context.Context, err error) error {
 	case codeNotFound, codeNoSuchKey, "NoSuchVersion":
 		return storage.ErrNotExist
 	}
-	err, advice := fmt.Errorf("%w: %w", storage.ErrUnavailable, &answer{err}), hint(err)
-	if advice != "" {
-		err = fail.WithHint(err, "%s", advice)
-	}
-	return err
+	return bucket.Failure(fmt.Errorf("%w: %w", storage.ErrUnavailable, &answer{err}), hint(err), isPermanent(err))
 }
 
 // answer shortens an error of the SDK to the text of the server, the system or the
@@ -72,7 +69,18 @@ func (a *answer) Error() string {
 	if missing(a.err) {
 		return "no AWS credentials were found"
 	}
-	status := status(a.err)
+	if fromTokenService(a.err) {
+		return "the token service (STS) has not granted the role: " + a.cause()
+	}
+	return a.cause()
+}
+
+func (a *answer) cause() string {
+	status := 0
+	if e, ok := errors.AsType[*awshttp.ResponseError](a.err); ok {
+		status = e.HTTPStatusCode()
+	}
+
 	if e, ok := errors.AsType[smithy.APIError](a.err); ok {
 		return fmt.Sprintf("%s: %s (HTTP status %d)", e.ErrorCode(), e.ErrorMessage(), status)
 	}
@@ -90,23 +98,25 @@ func (a *answer) Error() string {
 
 // hints maps error codes of S3 servers to what a user can do.
 var hints = map[string]string{
-	"NoSuchBucket":       "etcdha does not create buckets: create it, or check its name, region and endpoint",
+	codeNoSuchBucket:     "etcdha does not create buckets: create it, or check its name, region and endpoint",
 	codeDenied:           "these credentials lack a required permission for this bucket or prefix",
-	"Forbidden":          "these credentials are wrong, or lack a required permission for this bucket or prefix",
+	codeForbidden:        "these credentials are wrong, or lack a required permission for this bucket or prefix",
 	"AllAccessDisabled":  "the owner has disabled access to this bucket",
 	"InvalidAccessKeyId": wrongCredentials,
 	"SignatureDoesNotMatch": wrongCredentials + "; if they are right, a proxy may be altering the request. The proxy must preserve the " +
 		"Host " +
 		"header (nginx: proxy_set_header Host $http_host)",
-	"InvalidToken":                 wrongCredentials,
-	"ExpiredToken":                 "these credentials have expired: get new ones",
-	"RequestTimeTooSkewed":         "this host's clock differs from the server's: synchronize the clocks",
-	"PermanentRedirect":            wrongRegion,
-	"TemporaryRedirect":            wrongRegion,
-	"AuthorizationHeaderMalformed": wrongRegion,
-	"InvalidObjectState":           "the object is archived: restore it from the archive storage class first",
-	"NotImplemented":               "this server does not support the request: run etcdha storage check",
-	"SlowDown":                     "the server is throttling requests: try again later, or set rate-limit",
+	"InvalidToken":                       wrongCredentials,
+	"ExpiredToken":                       "these credentials have expired: get new ones",
+	"RequestTimeTooSkewed":               "this host's clock differs from the server's: synchronize the clocks",
+	"PermanentRedirect":                  wrongRegion,
+	"TemporaryRedirect":                  wrongRegion,
+	"AuthorizationHeaderMalformed":       wrongRegion,
+	"IllegalLocationConstraintException": wrongRegion,
+	"InvalidBucketName":                  "check the name of the bucket",
+	"InvalidObjectState":                 "the object is archived: restore it from the archive storage class first",
+	"NotImplemented":                     "this server does not support the request: run etcdha storage check",
+	"SlowDown":                           "the server is throttling requests: try again later, or set rate-limit",
 }
 
 const (
@@ -123,15 +133,12 @@ var network = bucket.Advice{
 	Unknown:   "check the endpoint, or set path-style if the server does not support bucket names in host names",
 }
 
-// missing reports whether the SDK found no credentials in any place. The instance's role is the last place that it
-// tries. These errors have no type.
-func missing(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "get credentials:") && strings.Contains(err.Error(), "no EC2 IMDS role found")
-}
-
 func hint(err error) string {
 	if missing(err) {
 		return noCredentials
+	}
+	if fromTokenService(err) {
+		return tokenServiceHint(err)
 	}
 	if text, ok := hints[code(err)]; ok {
 		return text

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,6 +24,7 @@ func TestUnusableStores(t *testing.T) {
 	closed := server.URL(bucket, "prefix", "endpoint=https://127.0.0.1:1", "retries=1")
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
+	passing := []string{"nobody answers", "proxy is down"}
 	for _, c := range []struct {
 		name            string
 		env             [2]string
@@ -56,6 +58,7 @@ func TestUnusableStores(t *testing.T) {
 					t.Errorf("%s: %v; want %v", what, err, storage.ErrUnavailable)
 					continue
 				}
+				unavailable(t, err, !slices.Contains(passing, c.name))
 				if what != "delete" && (!strings.Contains(err.Error(), c.complaint) || !strings.Contains(fail.Hint(err), c.hint)) {
 					t.Errorf("%s: %v (hint %q); want %q (hint %q)", what, err, fail.Hint(err), c.complaint, c.hint)
 				}

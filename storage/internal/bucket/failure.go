@@ -1,0 +1,31 @@
+package bucket
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net/http"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// Failure completes the error of a request with a hint, which may be "", and with the mark [fail.ErrPermanent].
+func Failure(err error, hint string, isPermanent bool) error {
+	if hint != "" {
+		err = fail.WithHint(err, "%s", hint)
+	}
+	if isPermanent {
+		err = fail.As(fail.ErrPermanent, err)
+	}
+	return err
+}
+
+// IsMisconfigured reports whether a connection has failed because of the settings for TLS. A certificate that has expired
+// does not count: it may be about to be renewed, or this host's clock may not be set yet.
+func IsMisconfigured(err error) bool {
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		return false
+	}
+	_, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return isUntrusted || errors.Is(err, http.ErrSchemeMismatch)
+}
