@@ -52,6 +52,10 @@ func failed(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
+
+	if e, ok := errors.AsType[*endpointError](err); ok && e.isCertain {
+		return bucket.Failure(fmt.Errorf("%w: the endpoint contains the name of the bucket", storage.ErrUnavailable), e.hint(), true)
+	}
 	switch code(err) {
 	case codeNotFound, codeNoSuchKey, "NoSuchVersion":
 		return storage.ErrNotExist
@@ -134,6 +138,9 @@ var network = bucket.Advice{
 }
 
 func hint(err error) string {
+	if e, ok := errors.AsType[*endpointError](err); ok {
+		return e.hint()
+	}
 	if missing(err) {
 		return noCredentials
 	}

@@ -65,10 +65,13 @@ func followToTLS(r *http.Request, via []*http.Request) error {
 func (s *Store) listPage(ctx context.Context, in *s3.ListObjectsV2Input) (*s3.ListObjectsV2Output, error) {
 	in.Bucket = &s.Bucket
 	page, err := s.client.ListObjectsV2(ctx, in)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = s.checkBucket(page.Name)
 	}
-	return page, s.checkBucket(page.Name)
+	if err != nil {
+		return nil, s.blameEndpoint(err)
+	}
+	return page, nil
 }
 
 // checkBucket compares the bucket in a listing with the requested one. An access point may return
