@@ -73,7 +73,8 @@ const namedByReleases = `audit.md backup.md command-line.md control-plane-nodes.
 disasters.md#by-hand disasters.md#certificates-that-ran-out hosts.md install.md k0s.md k3s.md keys.md kubernetes.md kubespray.md
 loadbalancer.md locks.md membership.md#new-addresses metrics.md openshift.md power-cut.md restore.md storage.md store-format.md talos.md
 apiserver.md#the-agent daemon-config.md external-etcd.md#upgrade first-steps.md kubespray.md#new-hosts recover-by-hand.md
-recover.md#consent recover.md#new-addresses restarts.md#limits restore.md#salvage storage.md#keys-of-the-cluster verification.md`
+recover.md#consent recover.md#new-addresses restarts.md#limits restore.md#salvage storage.md#keys-of-the-cluster verification.md
+membership.md#a-removed-host-that-comes-back objects.md recover.md#new-hosts restore.md#restore-a-backup`
 
 func TestNamedPagesExist(t *testing.T) {
 	for target := range strings.FieldsSeq(namedByReleases) {
