@@ -43,6 +43,7 @@ stores:
   #   clientCertificateFile: secrets/etcdha/azure.pem  # these two with tenant-id and client-id in the URL
   local:
     url: /var/backups/etcd                     # has to exist; on a mounted disk, a directory inside it, not the mount point
+    keep: {last: 3}                            # in this store, these rules replace the whole keep of each cluster
 
 # Keys that clusters share. A cluster overrides them key by key.
 defaults:

@@ -4,9 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -53,33 +51,6 @@ func recipientOf(all *seal.Recipients) func(*reader, value) string {
 		}
 		return v.text
 	}
-}
-
-func keepShape(p *retention.Policy) *shape {
-	p.Location = time.UTC
-	return &shape{"keep", []key{
-		number("last", &p.Last), number("hourly", &p.Hourly), number("daily", &p.Daily),
-		number("weekly", &p.Weekly), number("monthly", &p.Monthly), number("yearly", &p.Yearly),
-		keepDuration("within", &p.Within), keepDuration("moments", &p.Moments), keepDuration("lineages", &p.Lineages),
-		zone("timeZone", &p.Location),
-	}}
-}
-
-func keepDuration(name string, field *time.Duration) key {
-	return scalar(name, aText, field, func(r *reader, v value) (time.Duration, bool) {
-		d, err := retention.ParseDuration(v.text)
-		if err != nil {
-			r.wrong(v, "invalid duration "+strconv.Quote(v.raw),
-				"use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported")
-		}
-		return d, err == nil
-	})
-}
-
-// keepIsUnknown reports whether a rule is a variable whose value is not known here.
-func (r *reader) keepIsUnknown(p *retention.Policy) bool {
-	return slices.ContainsFunc([]any{&p.Last, &p.Hourly, &p.Daily, &p.Weekly, &p.Monthly, &p.Yearly, &p.Within, &p.Moments},
-		func(rule any) bool { return r.at(rule).unknown() })
 }
 
 // Rehearsal configures how backups are rehearsed.

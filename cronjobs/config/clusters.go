@@ -34,8 +34,8 @@ type Cluster struct {
 	Encryption      Encryption
 	// WithFiles are files of this host to keep in each backup, as --with-files of snapshot save; "kubeadm" stands for several.
 	WithFiles   []string
-	Keep        retention.Policy // what the job prune keeps
-	ExtendLocks bool             // that job also renews the locks of what it keeps
+	Keep        retention.Policy // for the stores without rules of their own; see [Cluster.KeepIn]
+	ExtendLocks bool             // the job prune also renews the locks of what it keeps
 	Rehearsal   Rehearsal
 	Audit       Audit
 	Foreign     Foreign
@@ -108,6 +108,7 @@ func (r *reader) clusters(from section) ([]Cluster, bool) {
 			c.ReadFor = r.scope.job
 		}
 		r.fill(c.shape(), append(section{m}, shared...))
+		r.dropUnknownKeep(&c.Keep)
 		r.checkCluster(c)
 		r.checkForeign(c)
 		r.checkLocks(c)

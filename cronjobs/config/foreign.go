@@ -67,6 +67,8 @@ func (r *reader) checkForeign(c *Cluster) {
 	case store.given() && !scheduled:
 		r.wrong(store, "the verify-foreign job, which reads this store, has no schedule",
 			`in the jobs section, add verify-foreign: {schedule: "0 * * * *"}`)
+	case c.Foreign.Store.hasKeep():
+		r.wrong(store, "etcdha never removes another tool's snapshots", "remove keep from the store "+strconv.Quote(c.Foreign.Store.Name))
 	case c.IsOffline() && needsMembers:
 		r.fail(c.Line, "cluster "+c.Name+": without endpoints, only the verify-foreign job can run",
 			"add endpoints, or remove the other jobs and the \"local\" and \"capture\" settings")

@@ -133,10 +133,7 @@ func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 		}
 		switch job.Name {
 		case jobname.Prune:
-			if c.Keep.Check() != nil && !r.keepIsUnknown(&c.Keep) {
-				r.fail(e.line, e.path+": keep has no rules",
-					"add a retention policy, such as keep: {last: 3, daily: 14}, or set the schedule to off")
-			}
+			r.checkPrune(c, e)
 		case jobname.Verify, jobname.Rehearse:
 			if c.Encryption.Encrypts() && len(c.Encryption.IdentityFiles) == 0 {
 				r.fail(e.line, e.path+": the job cannot decrypt backups without a private key",

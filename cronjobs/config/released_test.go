@@ -22,6 +22,8 @@ func TestReleasedConfiguration(t *testing.T) {
 		"released-third.yaml":    "released-third-settings.txt",
 		"released-fourth.yaml":   "released-fourth-settings.txt",
 
+		"released-store-keep.yaml": "released-store-keep-settings.txt",
+
 		// The init of commit b5209023 wrote these files.
 		"released-init-bucket.yaml":    "released-init-bucket-settings.txt",
 		"released-init-directory.yaml": "released-init-directory-settings.txt",

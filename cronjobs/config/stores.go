@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
@@ -21,6 +22,8 @@ type Store struct {
 	SecretKey, SessionToken Secret
 	// Others has the secrets of other kinds of store, in one text, so that stores can be compared. See [Store.Secrets].
 	Others Secret
+	// Keep has the retention rules of the store, or the zero value if it has none. See [Cluster.KeepIn].
+	Keep retention.Policy
 }
 
 // Secrets returns the credentials of the store that are set, for [storage.OpenOptions].
@@ -39,10 +42,10 @@ func (s *Store) ownFields() map[string]*string {
 	return map[string]*string{"accessKey": &s.AccessKey, "secretKey": (*string)(&s.SecretKey), "sessionToken": (*string)(&s.SessionToken)}
 }
 
-// secretFields returns a field for each secret of each kind of store. [Store.keep] stores the fields that are copies.
+// secretFields returns a field for each secret of each kind of store. [Store.setOthers] stores the fields that are copies.
 func (s *Store) secretFields() map[string]*string {
 	fields := s.ownFields()
-	others, _ := url.ParseQuery(s.Others.Reveal()) // keep has encoded it
+	others, _ := url.ParseQuery(s.Others.Reveal()) // setOthers has encoded it
 	for _, secret := range storeSecrets() {
 		if fields[secret.Name] == nil {
 			fields[secret.Name] = new(others.Get(secret.Name))
@@ -51,7 +54,7 @@ func (s *Store) secretFields() map[string]*string {
 	return fields
 }
 
-func (s *Store) keep(fields map[string]*string) {
+func (s *Store) setOthers(fields map[string]*string) {
 	own, others := s.ownFields(), make(url.Values)
 	for name, field := range fields {
 		if own[name] == nil && *field != "" {
@@ -88,7 +91,7 @@ func (s *Store) shape() *shape { return s.shapeWith(s.secretFields()) }
 func (s *Store) shapeWith(secrets map[string]*string) *shape {
 	address := text("url", &s.URL, asWritten)
 	address.example = "s3://backups/etcd?region=eu-central-1"
-	keys := []key{address}
+	keys := []key{address, s.keepKey()}
 	for _, s := range storeSecrets() {
 		if s.File {
 			keys = append(keys, file(s.Name, secrets[s.Name]))
@@ -113,7 +116,7 @@ func (r *reader) storesByName(from section) []Store {
 		secrets := store.secretFields()
 		s := store.shapeWith(secrets)
 		r.fill(s, section{r.mapping(s, e.path, e)})
-		store.keep(secrets)
+		store.setOthers(secrets)
 		r.checkStore(store, func(name string) value { return r.at(secrets[name]) })
 		all = append(all, *store)
 	}

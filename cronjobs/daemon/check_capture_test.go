@@ -33,3 +33,23 @@ func TestCheckOfCapture(t *testing.T) {
 		}
 	}
 }
+
+// A small store beside one that keeps the moments is intended.
+func TestMomentsInOneStoreAreEnough(t *testing.T) {
+	c := config.Cluster{
+		Stores:  []config.Store{{Name: "local"}, {Name: "s3"}},
+		Capture: []string{"local", "s3"},
+		Jobs:    []config.Job{{Name: jobname.Prune}},
+	}
+	c.Keep.Moments = time.Hour
+
+	for i, wantsWarning := range []bool{false, true} {
+		c.Stores[i].Keep.Last = 3
+
+		var checked Checked
+		checked.capture(c)
+		if warns := len(checked.Checks) > 1; warns != wantsWarning {
+			t.Errorf("with the moments in %d stores, the checks are %+v", 1-i, checked.Checks)
+		}
+	}
+}

@@ -41,7 +41,8 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	if !c.Has(jobname.Snapshot) && !onlyForeign {
 		t.warn("jobs", "the snapshot job has no schedule: no backups are taken")
 	}
-	if c.Keep.Check() == nil && !c.Has(jobname.Prune) {
+	hasRules := slices.ContainsFunc(c.Stores, func(s config.Store) bool { return c.KeepIn(s.Name).Check() == nil })
+	if hasRules && !c.Has(jobname.Prune) {
 		t.warn("jobs", "keep is set, but the prune job has no schedule: old backups are never removed")
 	}
 	if c.Has(jobname.Prune) && !c.Has(jobname.Verify) && !c.Has(jobname.Rehearse) {
@@ -52,8 +53,10 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 
 // capture says where changes are captured, and warns of settings that do not fit.
 func (t *Checked) capture(c config.Cluster) {
+	keepsMoments := func(store string) bool { return c.KeepIn(store).Moments > 0 }
+
 	if len(c.Capture) == 0 {
-		if c.Keep.Moments > 0 {
+		if slices.ContainsFunc(c.Stores, func(s config.Store) bool { return keepsMoments(s.Name) }) {
 			t.warn("capture", "keep.moments is set, but capture is off: every backup in the keep.moments period is kept, "+
 				"but the changes between backups are not recorded")
 		}
@@ -64,8 +67,9 @@ func (t *Checked) capture(c config.Cluster) {
 	switch {
 	case !c.Has(jobname.Prune):
 		t.warn("capture", "the prune job has no schedule: captured changes are never removed")
-	case c.Keep.Moments == 0:
-		t.warn("capture", "keep.moments is not set: prune keeps only the changes captured since the second-newest backup")
+	case !slices.ContainsFunc(c.Capture, keepsMoments): // one store with the moments is enough
+		t.warn("capture", "keep.moments is not set for %s: prune keeps only the changes captured since the second-newest backup",
+			strings.Join(c.Capture, ", "))
 	}
 }
 

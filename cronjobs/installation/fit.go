@@ -72,20 +72,30 @@ func (in *Installation) fitAlerts(found *Installation) {
 	}
 }
 
-// fitStore keeps the parameters that the given URL lacks, such as a lock. A store at a new place replaces the only old one, or
-// is added to several.
+// fitStore keeps the retention rules, and the parameters that the given URL lacks, such as a lock. A store at a new place replaces
+// the only old one, or is added to several.
 func (in *Installation) fitStore(found *Installation, isGiven func(url string) bool) (omitted []string) {
 	given, stores := values(get(found.root(), "stores"))[0], get(in.root(), "stores")
 	names := items(get(in.cluster(), "stores"))
 	urlOf := func(name *yaml.Node) string { return textOf(get(stores, name.Value, "url")) }
+	keepLike := func(name *yaml.Node) { set(given, "keep", get(stores, name.Value, "keep")) }
+
 	switch i := slices.IndexFunc(names, func(name *yaml.Node) bool { return isGiven(urlOf(name)) }); {
 	case i >= 0:
 		addParams(get(given, "url"), urlOf(names[i]))
+		keepLike(names[i])
 		set(stores, names[i].Value, given)
 	case len(names) == 1:
 		omitted = []string{"the store " + urlOf(names[0])}
+		keepLike(names[0])
 		set(stores, names[0].Value, given)
 	default:
+		// It may be a copy of any old store, and a bucket usually keeps more than a directory.
+		bucket := slices.IndexFunc(names, func(name *yaml.Node) bool { return !kinds.IsDirectory(urlOf(name)) })
+		if len(names) > 0 {
+			keepLike(names[max(bucket, 0)])
+		}
+
 		name := "new"
 		for get(stores, name) != nil {
 			name += "-new"

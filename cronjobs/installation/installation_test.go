@@ -127,6 +127,38 @@ func TestAStoreAtANewPlace(t *testing.T) {
 	}
 }
 
+func TestEachStoreKeepsItsRetention(t *testing.T) {
+	h := newOldHost(t)
+	for _, test := range []struct{ bucket, stores, want string }{
+		{bucket: "s3://main", stores: "[far, main]", want: "far 3, main 90, "},
+		{bucket: "s3://lost", stores: "[main]", want: "main 90, "},
+		{bucket: "s3://lost", stores: "[far, main]", want: "far 3, main 90, new 90, "},
+	} {
+		m, err := h.seal(t,
+			`main: {url: "s3://main`, `main: {keep: {last: 90}, url: "`+test.bucket,
+			`"s3://far?ca-file=ca", accessKey: *id, secretKeyFile: secretKey`, "/srv/far, keep: {last: 3}",
+			"[main, far]", test.stores)
+		expect.NoError(t, err)
+
+		in, err := open(m, &h.recovery)
+		expect.NoError(t, err)
+		host := newHost
+		host.IsSigned = true
+		_, err = in.Fit(host)
+		expect.NoError(t, err)
+		_, f, err := in.Config()
+		expect.NoError(t, err)
+
+		var got strings.Builder
+		for _, s := range f.Clusters[0].Stores {
+			fmt.Fprintf(&got, "%s %d, ", s.Name, f.Clusters[0].KeepIn(s.Name).Last)
+		}
+		if got.String() != test.want {
+			t.Errorf("%+v became %s", test, &got)
+		}
+	}
+}
+
 func TestNothingIsKeptInDoubt(t *testing.T) {
 	h := newOldHost(t)
 	for want, change := range map[string][]string{

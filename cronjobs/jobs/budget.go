@@ -53,7 +53,7 @@ func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, passin
 		inputs = append(inputs, retention.Backup{ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Held: b.Held()})
 	}
 	stays := make(map[string]bool)
-	for _, d := range retention.Plan(inputs, e.cluster.Keep, e.Now()) {
+	for _, d := range retention.Plan(inputs, e.cluster.KeepIn(e.vault.name), e.Now()) {
 		stays[d.ID] = d.Keep
 	}
 	for _, b := range waiting {
@@ -86,7 +86,7 @@ func (e *examination) lastRead(b *snapshot.Backup) time.Time {
 
 // promisedBases returns the backups after which a run with a budget verifies the changes. In each lineage with a chosen backup,
 // it returns the backups that keep.moments needs, and at least the newest two. A lock can keep many more.
-func (w *Worker) promisedBases(all, chosen []*snapshot.Backup) (bases []*snapshot.Backup) {
+func (e *examination) promisedBases(all, chosen []*snapshot.Backup) (bases []*snapshot.Backup) {
 	isOpen := make(map[string]bool) // the lineage needs an older backup
 	for _, b := range chosen {
 		isOpen[b.Cluster.Lineage] = true
@@ -94,11 +94,11 @@ func (w *Worker) promisedBases(all, chosen []*snapshot.Backup) (bases []*snapsho
 	since := make(map[string]time.Time)
 	for _, b := range slices.Backward(all) {
 		lineage := b.Cluster.Lineage
-		if !isOpen[lineage] || b.Kind != snapshot.KindOrdinary || w.future(b.Started) {
+		if !isOpen[lineage] || b.Kind != snapshot.KindOrdinary || e.future(b.Started) {
 			continue
 		}
 		if since[lineage].IsZero() {
-			since[lineage] = b.Started.Add(-w.cluster.Keep.Moments)
+			since[lineage] = b.Started.Add(-e.cluster.KeepIn(e.vault.name).Moments)
 		}
 		bases, isOpen[lineage] = append(bases, b), !b.Started.Before(since[lineage])
 	}

@@ -96,7 +96,7 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 		chosen, bases := all, all
 		if w.cluster.Budget.Verify > 0 {
 			chosen = e.inTurn(ctx, all, run)
-			bases = w.promisedBases(all, chosen)
+			bases = e.promisedBases(all, chosen)
 		}
 		left := slices.DeleteFunc(slices.Clone(chosen), func(b *snapshot.Backup) bool { return e.climbed(ctx, b, run) })
 		e.longestFirst(left)

@@ -29,8 +29,10 @@ var _ = does(jobname.Prune, (*Worker).prune)
 
 // prune removes the backups that no rule keeps, the changes before them, the leftovers of killed runs, and old records.
 func (w *Worker) prune(ctx context.Context, run cronjobs.Run) (string, error) {
-	if err := w.cluster.Keep.Check(); err != nil {
-		return "", fail.As(fail.ErrUsage, fmt.Errorf("keep: %w", err))
+	for _, s := range w.cluster.Stores {
+		if err := w.cluster.KeepIn(s.Name).Check(); err != nil {
+			return "", fail.As(fail.ErrUsage, inNamed(s.Name, fmt.Errorf("keep: %w", err)))
+		}
 	}
 	if err := run.MayAct(); err != nil {
 		return "", err
@@ -62,7 +64,7 @@ type pruning struct {
 }
 
 func (p *pruning) backups(ctx context.Context) error {
-	plan, err := p.vault.PlanPrune(ctx, p.cluster.Keep, p.Now())
+	plan, err := p.vault.PlanPrune(ctx, p.cluster.KeepIn(p.vault.name), p.Now())
 	if err != nil {
 		return err
 	}

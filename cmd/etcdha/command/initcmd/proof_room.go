@@ -21,7 +21,7 @@ import (
 // reportRoom says what the retention will take in each store on etcd's disk. It leaves out a store that fails.
 func (p proof) reportRoom(ctx context.Context, service *daemon.Service) {
 	for _, c := range service.File().Clusters {
-		checks, _ := jobs.AskStores(ctx, c, service.Jobs, func(ctx context.Context, _ string, in *snapshot.Catalog) ([]snapshot.Check, error) {
+		checks, _ := jobs.AskStores(ctx, c, service.Jobs, func(ctx context.Context, name string, in *snapshot.Catalog) ([]snapshot.Check, error) {
 			if !kinds.IsDirectory(in.Store.String()) {
 				return nil, nil
 			}
@@ -35,7 +35,7 @@ func (p proof) reportRoom(ctx context.Context, service *daemon.Service) {
 				return nil, err
 			}
 			listed, err := in.Index(ctx)
-			return []snapshot.Check{roomCheck(c, disk, len(listed), found.Backup.Stored.Size)}, err
+			return []snapshot.Check{roomCheck(c, name, disk, len(listed), found.Backup.Stored.Size)}, err
 		})
 		for _, check := range slices.Concat(checks...) {
 			p.report(check)
@@ -44,15 +44,15 @@ func (p proof) reportRoom(ctx context.Context, service *daemon.Service) {
 }
 
 // roomCheck judges a store that has count backups, of which the newest has size bytes.
-func roomCheck(c config.Cluster, disk diskspace.Disk, count int, size int64) snapshot.Check {
+func roomCheck(c config.Cluster, store string, disk diskspace.Disk, count int, size int64) snapshot.Check {
 	check := snapshot.Check{Name: "disk", Verdict: snapshot.NotComparable}
 	if !c.Has(jobname.Prune) {
 		check.Detail = "warning: " + disk.Dir + " shares etcd's disk, and no job prunes it"
 		return check
 	}
-	most, room := mostBackups(c, cmdline.Now()), max(disk.Free-disk.Reserve, 0)
+	most, room := mostBackups(c, store, cmdline.Now()), max(disk.Free-disk.Reserve, 0)
 	changes := ""
-	if len(c.Capture) > 0 {
+	if slices.Contains(c.Capture, store) {
 		changes = " plus the captured changes"
 	}
 	check.Detail = fmt.Sprintf("%s shares etcd's disk: the retention keeps up to %d backups, about %s%s; there is room for %s more",
@@ -65,11 +65,11 @@ func roomCheck(c config.Cluster, disk diskspace.Disk, count int, size int64) sna
 	return check
 }
 
-// mostBackups returns how many backups a lineage can have just before a prune, if no backup counts for two rules.
-func mostBackups(c config.Cluster, now time.Time) int {
-	keep := c.Keep
+// mostBackups returns how many backups a lineage can have in a store just before a prune, if no backup counts for two rules.
+func mostBackups(c config.Cluster, store string, now time.Time) int {
+	keep := c.KeepIn(store)
 	most, period := keep.Last+keep.Hourly+keep.Daily+keep.Weekly+keep.Monthly+keep.Yearly, max(keep.Within, keep.Moments)
-	if len(c.Capture) > 0 { // one backup and the changes after it give every moment
+	if slices.Contains(c.Capture, store) { // one backup and the changes after it give every moment
 		most, period = most+1, keep.Within
 	}
 	for _, job := range c.Jobs {

@@ -1,8 +1,11 @@
 package option
 
 import (
+	"slices"
+
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
@@ -48,4 +51,22 @@ func (o *Keep) Flags() []cli.Flag {
 		number("keep-monthly", "keep the last `N` monthly backups", &o.Policy.Monthly),
 		number("keep-yearly", "keep the last `N` yearly backups", &o.Policy.Yearly),
 	}
+}
+
+// ConfiguredKeep returns the rules that the configuration has for the store at a URL, and reports whether it names that store.
+func (o *Store) ConfiguredKeep(rawURL string) (retention.Policy, bool) {
+	cluster := o.Settings.Cluster
+	if cluster == nil {
+		return retention.Policy{}, false
+	}
+
+	// An exact match comes first, because a URL without an endpoint can mean buckets of the same name on several servers.
+	i := slices.IndexFunc(cluster.Stores, func(s config.Store) bool { return SamePlace(o.WithParams(rawURL), s.URL) })
+	if i < 0 {
+		i = slices.IndexFunc(cluster.Stores, func(s config.Store) bool { return o.means(rawURL, s) })
+	}
+	if i < 0 {
+		return retention.Policy{}, false
+	}
+	return cluster.KeepIn(cluster.Stores[i].Name), true
 }

@@ -58,11 +58,11 @@ command connects as snapshot save does.`,
 
 func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	o.apply = o.apply && !c.DryRun
-	if err := o.complete(c); err != nil {
-		return err
-	}
 	url, err := o.source.Store.KeepOne(c)
 	if err != nil {
+		return err
+	}
+	if err := o.complete(c, url); err != nil {
 		return err
 	}
 	catalog, err := o.source.Store.OpenCatalog(ctx, c, url)
@@ -170,15 +170,15 @@ func applyPlan(ctx context.Context, w io.Writer, plan *snapshot.PrunePlan, f opt
 	return plan.ApplyAll(ctx, o)
 }
 
-// complete reads the rest of the policy, and checks it.
-func (o *pruneOptions) complete(c *cmdline.Call) (err error) {
+// complete reads the rest of the policy for the store at url, and checks it.
+func (o *pruneOptions) complete(c *cmdline.Call, url string) (err error) {
 	// The rules of the file count all together or not at all. --keep-lineages adds to them.
 	hasRule := c.IsTyped("keep-within", "keep-moments",
 		"keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly")
-	if cluster := o.source.Store.Settings.Cluster; cluster != nil && !hasRule {
-		o.keep.Policy = cluster.Keep
+	if configured, ok := o.source.Store.ConfiguredKeep(url); ok && !hasRule {
+		o.keep.Policy = configured
 		if !c.IsTyped("time-zone") {
-			o.keep.Zone = cluster.Keep.Location.String()
+			o.keep.Zone = configured.Location.String()
 		}
 	}
 	for _, rule := range []struct {

@@ -1,0 +1,95 @@
+package config
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/etcdha/etcdha/snapshot/retention"
+)
+
+// KeepIn returns the retention rules for the backups of the cluster in the named store. The rules of a store replace those of the
+// cluster as a whole: merged with them, a store could not keep fewer backups without repeating each rule with a 0.
+func (c *Cluster) KeepIn(store string) retention.Policy {
+	for _, s := range c.Stores {
+		if s.Name == store && s.hasKeep() {
+			return s.Keep
+		}
+	}
+	return c.Keep
+}
+
+func (s Store) hasKeep() bool { return s.Keep != retention.Policy{} }
+
+func keepShape(p *retention.Policy) *shape {
+	p.Location = time.UTC
+	return &shape{"keep", []key{
+		number("last", &p.Last), number("hourly", &p.Hourly), number("daily", &p.Daily),
+		number("weekly", &p.Weekly), number("monthly", &p.Monthly), number("yearly", &p.Yearly),
+		keepDuration("within", &p.Within), keepDuration("moments", &p.Moments), keepDuration("lineages", &p.Lineages),
+		zone("timeZone", &p.Location),
+	}}
+}
+
+func keepDuration(name string, field *time.Duration) key {
+	return scalar(name, aText, field, func(r *reader, v value) (time.Duration, bool) {
+		d, err := retention.ParseDuration(v.text)
+		if err != nil {
+			r.wrong(v, "invalid duration "+strconv.Quote(v.raw),
+				"use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported")
+		}
+		return d, err == nil
+	})
+}
+
+// keepIsUnknown reports whether a rule is a variable whose value is not known here.
+func (r *reader) keepIsUnknown(p *retention.Policy) bool {
+	return slices.ContainsFunc([]any{&p.Last, &p.Hourly, &p.Daily, &p.Weekly, &p.Monthly, &p.Yearly, &p.Within, &p.Moments},
+		func(rule any) bool { return r.at(rule).unknown() })
+}
+
+// keepKey returns the key keep of a store. A section without a rule is an error, because it could mean either the rules of the
+// cluster or no pruning at all.
+func (s *Store) keepKey() key {
+	return key{name: "keep", kind: aSection, below: keepShape(new(retention.Policy)), read: func(r *reader, from section) bool {
+		e, ok := from.entry("keep")
+		if !ok {
+			return false
+		}
+
+		known := len(r.errors)
+		rules := keepShape(&s.Keep)
+		r.fill(rules, r.below(from, "keep", rules))
+
+		isValid := len(r.errors) == known
+		if isValid && s.Keep.Check() != nil && !r.keepIsUnknown(&s.Keep) {
+			r.fail(e.line, e.path+": has no rules", "add a rule, such as last: 3, or remove the section to use the rules of the cluster")
+		}
+		r.dropUnknownKeep(&s.Keep)
+		return true
+	}}
+}
+
+// dropUnknownKeep removes all rules if one of them is unknown. The others alone would remove the backups that it keeps.
+func (r *reader) dropUnknownKeep(p *retention.Policy) {
+	if r.keepIsUnknown(p) {
+		*p = retention.Policy{Location: p.Location}
+	}
+}
+
+// checkPrune refuses the prune job, which is at e, unless there are rules for each store.
+func (r *reader) checkPrune(c *Cluster, e entry) {
+	if c.Keep.Check() == nil || r.keepIsUnknown(&c.Keep) {
+		return
+	}
+
+	lacking := slices.IndexFunc(c.Stores, func(s Store) bool { return !s.hasKeep() })
+	switch {
+	case !slices.ContainsFunc(c.Stores, Store.hasKeep):
+		r.fail(e.line, e.path+": keep has no rules",
+			"add a retention policy, such as keep: {last: 3, daily: 14}, or set the schedule to off")
+	case lacking >= 0:
+		r.fail(e.line, e.path+": keep has no rules for the store "+strconv.Quote(c.Stores[lacking].Name),
+			"add a retention policy, such as keep: {last: 3, daily: 14}, to that store or to the cluster")
+	}
+}
