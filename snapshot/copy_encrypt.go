@@ -129,7 +129,7 @@ func (c *Catalog) encryptData(ctx context.Context, b *Backup, to *Catalog, copie
 	copied.Stored.Sum = sealed.Sum()
 	if !sealed.ended {
 		err = errPutEarly
-	} else if _, err = to.readBack(ctx, copied); err != nil {
+	} else if _, err = to.readBack(ctx, copied, newPlainCheck(copied.DB)); err != nil {
 		err = fmt.Errorf("read back: %w", err)
 	}
 	if err != nil {

@@ -42,12 +42,22 @@ func (c *Catalog) fetchStored(ctx context.Context, b *Backup, w io.Writer) error
 			return c.copyPlain(ctx, b, to, from)
 		}
 	}
+	return c.decode(ctx, b, stored, w, newPlainCheck(b.DB))
+}
+
+// A snapshotCheck judges the plain snapshot that was written to it.
+type snapshotCheck interface {
+	io.Writer
+	check() error
+}
+
+// decode writes the plain snapshot of a stored object to w. It compares the object with the manifest, and lets plain judge the snapshot.
+func (c *Catalog) decode(ctx context.Context, b *Backup, stored io.Reader, w io.Writer, plain snapshotCheck) error {
 	opened, err := seal.Open(stored, b.format(), c.Identities)
 	if err != nil {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, err)
 	}
 	defer opened.Close()
-	plain := newPlainCheck(b.DB)
 	size := b.DB.Size + dbfile.DigestSize
 	r := progress.Reader(ctx, opened, size, c.Progress)
 	copyErr := copyAhead(io.MultiWriter(w, plain), io.LimitReader(r, size+1)) // one more byte shows that it is too long

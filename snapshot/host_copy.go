@@ -20,6 +20,8 @@ type hostCopy struct {
 	streamed
 	file  *dbcopy.File // nil until the size is known
 	proof []byte       // what the member sent after the copy: the db from headSize on
+
+	checksum io.Writer // see [save.startChecksum]
 }
 
 const (
@@ -65,6 +67,7 @@ func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time
 	size := headSize + held.unread()
 	c.size = size + dbfile.DigestSize
 	c.file = spool.hashed(hashing, c.size)
+	c.file.Tee = c.checksum
 	var copied atomic.Int64
 	pace := time.AfterFunc(paceCheck, func() {
 		if size >= largeDB && copied.Load() < size/int64(holdLimit/paceCheck) {
@@ -136,7 +139,7 @@ func (c *hostCopy) seal() (err error) {
 	if c.digest, err = c.file.Digest(); err != nil {
 		return err
 	}
-	_, err = c.file.Write(c.digest[:])
+	_, err = io.MultiWriter(c.checksum, c.file).Write(c.digest[:])
 	return err
 }
 

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdclient"
@@ -156,6 +158,7 @@ type save struct {
 	targets []*target
 
 	received *streamed
+	checksum *xxhash.Digest // see startChecksum
 	verified *Verification
 	live     liveResult
 	since    time.Time // when the history of the snapshot begins; zero if it is not known
@@ -210,7 +213,8 @@ func (s *save) cleanUp() {
 // stream receives the snapshot and verifies it.
 func (s *save) stream(ctx context.Context) error {
 	var err error
-	if s.received, err = receive(ctx, s.Member, s.spool, s.StallTimeout, s.Progress); err != nil {
+	to := io.MultiWriter(s.startChecksum(), s.spool)
+	if s.received, err = receive(ctx, s.Member, to, s.StallTimeout, s.Progress); err != nil {
 		return err
 	}
 	return s.verify(ctx)

@@ -33,11 +33,13 @@ func (s *save) readFile(ctx context.Context) error {
 	s.received = &streamed{size: fi.Size()}
 	file := s.spool.hashed(ctx, fi.Size())
 	defer file.Stop()
+	file.Tee = s.startChecksum()
 	if err := dbcopy.Copy(ctx, file, f, 0, fi.Size(), nil); err != nil {
 		return s.spool.explain(err)
 	}
 	if s.received.digest, err = file.CheckedDigest(); err != nil {
 		return err
 	}
+	_, _ = file.Tee.Write(s.received.digest[:]) // the trailer; a hash never fails
 	return s.verify(ctx)
 }

@@ -39,7 +39,7 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 // takeCopy starts the uploads after the copy, so that they do not slow it down: writers can
 // be waiting for its end.
 func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
-	c := new(hostCopy)
+	c := &hostCopy{checksum: s.startChecksum()}
 	defer c.stop()
 	if err := c.fill(ctx, s.Member, s.spool, min(s.StallTimeout, copyStall), s.Progress); err != nil {
 		return nil, err

@@ -247,7 +247,7 @@ func (s *save) keep(ctx context.Context, t *target) (err error) {
 	b := &Backup{Manifest: s.manifest(t), prefix: t.prefix}
 	b.Stored = StoredObject{Name: name, Sum: sealed.Sum()}
 	start := s.Now()
-	if t.Check, err = t.Catalog.readBack(ctx, b); err != nil {
+	if t.Check, err = t.Catalog.readBack(ctx, b, s.newChecksumCheck()); err != nil {
 		return fmt.Errorf("read back: %w", err)
 	}
 	if err := s.keepFiles(ctx, t.Catalog, b); err != nil {
@@ -290,9 +290,9 @@ func (s *sealedReader) Read(p []byte) (int, error) {
 }
 
 // readBack checks that a store returns the bytes that it was given. If it can decrypt
-// them, it also compares the plain snapshot with the digest of what the member has sent: the
-// spool, from which the object was made, can have changed since.
-func (c *Catalog) readBack(ctx context.Context, b *Backup) (Check, error) {
+// them, plain also compares the decoded snapshot with the original: the spool, from which
+// the object was made, can have changed since it was hashed.
+func (c *Catalog) readBack(ctx context.Context, b *Backup, plain snapshotCheck) (Check, error) {
 	quiet := *c
 	quiet.Progress = nil
 	opened, sealed := Check{Name: RungStored, Verdict: Match, Detail: "read back; the decoded data matches the snapshot"},
@@ -300,7 +300,14 @@ func (c *Catalog) readBack(ctx context.Context, b *Backup) (Check, error) {
 	if !quiet.CanOpen(b) {
 		return sealed, quiet.CheckStored(ctx, b)
 	}
-	err := quiet.Fetch(ctx, b, io.Discard)
+
+	stored, err := quiet.openStored(ctx, b)
+	if err != nil {
+		return opened, err
+	}
+	defer stored.Close()
+
+	err = quiet.decode(ctx, b, stored, io.Discard, plain)
 	if errors.Is(err, seal.ErrNoIdentity) { // the identities have other keys; the stored bytes were compared
 		return sealed, nil
 	}

@@ -3,6 +3,7 @@ package dbcopy
 import (
 	"context"
 	"crypto/sha256"
+	"io"
 	"os"
 	"sync/atomic"
 
@@ -14,6 +15,8 @@ import (
 // and hashes it. SHA-256 is slower than a copy, so the caller can check the pages of the complete file while the hash goes on.
 type File struct {
 	Meter *diskspace.Meter // may be nil
+	// Tee gets the very bytes that are hashed, until [File.Digest] returns. It can be set before the first write.
+	Tee io.Writer
 
 	f     *os.File
 	size  int64
@@ -31,7 +34,7 @@ type File struct {
 // with the size of the file after each change. The caller must call [File.Stop] before it closes or empties f.
 func NewFile(ctx context.Context, f *os.File, size, dbSize int64, grown func(size int64)) *File {
 	ctx, stop := context.WithCancel(ctx)
-	file := &File{f: f, size: size, grown: grown, changed: make(chan struct{}, 1), stop: stop, hashed: make(chan struct{})}
+	file := &File{Tee: io.Discard, f: f, size: size, grown: grown, changed: make(chan struct{}, 1), stop: stop, hashed: make(chan struct{})}
 	go func() {
 		defer close(file.hashed)
 		defer fail.Catch(&file.err)
@@ -75,7 +78,7 @@ func (f *File) hash(ctx context.Context, dbSize int64) error {
 			}
 			continue
 		}
-		if err := copyThrough(buffer[:n], sum, f.f, off); err != nil {
+		if err := copyThrough(buffer[:n], io.MultiWriter(sum, f.Tee), f.f, off); err != nil {
 			return err
 		}
 		off += n
