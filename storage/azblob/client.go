@@ -39,7 +39,7 @@ func (s *store) newClient(l login) (*container.Client, error) {
 		return nil, fmt.Errorf("setting ca-file: %w", err)
 	}
 	transport := &http.Transport{MaxIdleConnsPerHost: idleConnections, ExpectContinueTimeout: time.Second}
-	bucket.Configure(transport, roots, s.proxy, s.timeout)
+	bucket.Configure(transport, roots, s.proxy, s.timeout, s.rateLimit)
 	// Another server would receive the objects and the credentials, and its responses would count as those of the store.
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	retry := policy.RetryOptions{MaxRetries: cmp.Or(int32(s.retries-1), -1), RetryDelay: firstWait, MaxRetryDelay: s.retryWait} // 0 would mean the default

@@ -92,7 +92,8 @@ func newHTTPClient(s Settings) (*awshttp.BuildableClient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("S3 setting ca-file: %w", err)
 	}
-	return awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) { bucket.Configure(t, roots, s.Proxy, s.Timeout) }), nil
+	configure := func(t *http.Transport) { bucket.Configure(t, roots, s.Proxy, s.Timeout, s.RateLimit) }
+	return awshttp.NewBuildableClient().WithTransportOptions(configure), nil
 }
 
 // newRetryer returns the standard retryer, which also retries the errors of [retryable].

@@ -109,16 +109,18 @@ func TestLeftoversAreSwept(t *testing.T) {
 	}
 }
 
-// The limit applies to all uploads together. A Put that waits for it ends with its context.
+// The limit counts what is sent, also a second time. A Put that waits for it ends with its context.
 func TestRateLimit(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
-	s := open(t, server.URL(bucket, newPrefix(), "rate-limit=100KiB"))
+	proxy := server.NewProxy(t)
+	proxy.Plan(s3test.Fault{Kind: s3test.ResetAfter, Nth: 1, Times: 1, Match: create.match})
+	s := open(t, proxy.URL(bucket, newPrefix(), "rate-limit=100KiB"))
 	start := time.Now()
-	content := random(1, 60<<10)
+	content := random(1, 30<<10)
 	put(t, s, "object", content)
 	if took := time.Since(start); took < 450*time.Millisecond { // the bytes of the first 100 ms pass at once
-		t.Errorf("60 KiB were uploaded within %v", took)
+		t.Errorf("30 KiB were uploaded twice within %v", took)
 	}
 	holds(t, s, "object", content)
 
@@ -127,7 +129,7 @@ func TestRateLimit(t *testing.T) {
 	if err := s.Put(ctx, "cancelled", r); !errors.Is(err, context.Canceled) {
 		t.Errorf("put: %v; want %v", err, context.Canceled)
 	}
-	soon, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	soon, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	if err := s.Put(soon, "late", endless{}); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("put: %v; want %v", err, context.DeadlineExceeded)

@@ -1,5 +1,5 @@
-// Package bucket has what the stores behind HTTP share: connections that notice a stall, uploads in parts with bounded
-// memory, reads that resume, and the checks of responses. It knows no protocol and no SDK.
+// Package bucket has what the stores behind HTTP share: connections that notice a stall and keep a rate limit, uploads in parts
+// with bounded memory, reads that resume, and the checks of responses. It knows no protocol and no SDK.
 package bucket
 
 import (

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// watched returns a dial function whose connections fail after timeout without progress.
-func watched(dialer *net.Dialer, timeout time.Duration) func(ctx context.Context, network, addr string) (net.Conn, error) {
+// watched returns a dial function whose connections fail after timeout without progress. They share a limit, which may be nil.
+func watched(dialer *net.Dialer, timeout time.Duration, shared *limit) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dialer.DialContext(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
-		return watch(conn, timeout), nil
+		return shared.apply(watch(conn, timeout)), nil
 	}
 }
 

@@ -24,9 +24,9 @@ const MaxRetryWait = 20 * time.Second
 const maxDial = 30 * time.Second
 
 // Configure makes a transport trust roots, use a proxy, and close connections after timeout without progress. If proxy
-// is "", that of the environment applies.
-func Configure(t *http.Transport, roots *x509.CertPool, proxy string, timeout time.Duration) {
-	t.DialContext = watched(&net.Dialer{Timeout: min(maxDial, timeout)}, timeout)
+// is "", that of the environment applies. All its connections together send at most perSecond bytes a second, unless that is 0.
+func Configure(t *http.Transport, roots *x509.CertPool, proxy string, timeout time.Duration, perSecond int64) {
+	t.DialContext = watched(&net.Dialer{Timeout: min(maxDial, timeout)}, timeout, newLimit(perSecond))
 	t.DisableCompression = true
 	t.ResponseHeaderTimeout = max(timeout, maxDocumentTime) // ends headers that never end
 	if t.TLSClientConfig = t.TLSClientConfig.Clone(); t.TLSClientConfig == nil {

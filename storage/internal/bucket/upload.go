@@ -10,15 +10,17 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/time/rate"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/storage"
 )
 
 const (
-	// defaultPart allows objects of 80 GB. S3 needs parts of at least 5 MiB.
+	// defaultPart allows objects of 80 GB.
 	defaultPart = 8 << 20
+
+	// minPart is the smallest part that S3 accepts.
+	minPart = 5 << 20
 
 	// maxParts is the limit of S3. Azure allows more.
 	maxParts = 10_000
@@ -27,36 +29,45 @@ const (
 	// is being filled, and what the first one needs to grow.
 	maxBuffers = 48 << 20
 
-	// maxBurst is the most bytes that may pass a rate limit at once.
-	maxBurst = 1 << 20
+	// partSeconds is how long a rate limit should make a part take at most. Proxies limit the time of a whole request, often to a minute.
+	partSeconds = 10
 )
 
 // parts returns the size of a part and the number of buffers. An object may become
 // twice as large as maxSize, because a db can grow while it is streamed. Up to 40 GB
 // there are 5 buffers of 8 MiB. Up to 80 GB the buffers fit into maxBuffers. Above
 // that, even the fewest, 2, can be larger. maxSize 0 means that the size is not known.
-func parts(maxSize int64) (size int64, buffers int) {
-	size = max(defaultPart, maxSize/(maxParts/2)+1)
-	return size, int(max(maxBuffers/size-1, 2))
+//
+// Parts that are sent at the same time share the rate limit perSecond, which is 0 for none. Under a low limit
+// they are therefore sent one after the other, and are as small as possible.
+func parts(maxSize, perSecond int64) (size int64, buffers int) {
+	needed := maxSize/(maxParts/2) + 1
+	size = max(defaultPart, needed)
+	inMemory := max(maxBuffers/size-1, 2)
+	if perSecond == 0 {
+		return size, int(inMemory)
+	}
+
+	inTime := perSecond / (size / partSeconds)
+	if inTime == 0 {
+		return max(minPart, needed), 1
+	}
+	return size, int(min(inMemory, inTime))
 }
 
-// Uploader begins the uploads of one store, which share its rate limit. It is safe for concurrent use.
+// Uploader begins the uploads of one store. It is safe for concurrent use.
 type Uploader struct {
 	Part int64 // size of a part, for tests; 0 means what suits the size of the object
 
-	limit *rate.Limiter // nil for none
+	perSecond int64
 
 	mu     sync.Mutex
 	random io.Reader
 }
 
-// NewUploader returns an Uploader that takes ids from random. perSecond is the limit in bytes, or 0 for none.
+// NewUploader returns an Uploader that takes ids from random. Its parts suit the rate limit that was given to [Configure].
 func NewUploader(random io.Reader, perSecond int64) *Uploader {
-	u := &Uploader{random: random}
-	if perSecond > 0 {
-		u.limit = rate.NewLimiter(rate.Limit(perSecond), int(min(max(perSecond/10, 1), maxBurst))) // a tenth of a second
-	}
-	return u
+	return &Uploader{random: random, perSecond: perSecond}
 }
 
 // Upload is the content of one Put. Reading it fails once the context of the Put is done.
@@ -68,7 +79,6 @@ type Upload struct {
 
 	ctx      context.Context
 	r        io.Reader
-	limit    *rate.Limiter
 	part     int64 // size of a part
 	buffers  int
 	appended bool // see [storage.Appended]
@@ -82,14 +92,14 @@ func (u *Uploader) Begin(ctx context.Context, r io.Reader, sum io.Writer) (*Uplo
 	if _, err := io.ReadFull(u.random, id[:]); err != nil {
 		return nil, fmt.Errorf("random id: %w", err)
 	}
-	up := &Upload{ID: hex.EncodeToString(id[:]), ctx: ctx, r: io.TeeReader(r, sum), limit: u.limit}
+	up := &Upload{ID: hex.EncodeToString(id[:]), ctx: ctx, r: io.TeeReader(r, sum)}
 	var announced int64
 	if sized, ok := r.(storage.Sized); ok {
 		announced = sized.MaxSize()
 	}
 	_, up.Lasting = r.(storage.Lasting)
 	_, up.appended = r.(storage.Appended)
-	up.part, up.buffers = parts(announced)
+	up.part, up.buffers = parts(announced, u.perSecond)
 	up.part = cmp.Or(u.Part, up.part)
 	return up, nil
 }
@@ -101,21 +111,10 @@ func (u *Upload) Read(p []byte) (int, error) {
 	if u.Err != nil {
 		return 0, u.Err
 	}
-	if u.limit != nil {
-		p = p[:min(len(p), u.limit.Burst())]
-	}
 	n, err := u.r.Read(p)
 	u.Size += int64(n)
 	if err != nil && err != io.EOF {
 		u.Err = err
-		return n, err
-	}
-	if u.limit != nil {
-		if waitErr := u.limit.WaitN(u.ctx, n); waitErr != nil {
-			// The context is done, or its deadline ends before the limit allows these bytes.
-			u.Err = cmp.Or(u.ctx.Err(), fmt.Errorf("%w: %w", context.DeadlineExceeded, waitErr))
-			return n, u.Err
-		}
 	}
 	return n, err
 }
