@@ -62,10 +62,10 @@ type Credentials struct {
 	Resolve func(context.Context, *url.URL) (rawURL string, secrets map[string]string, _ error)
 }
 
-// Getenv returns what the environment has for a secret or a parameter, or "".
+// Getenv returns what the environment has for a secret or a parameter, without a line break at its end, or "".
 func (c Credentials) Getenv(name string) (value string) {
 	for _, variable := range c.From[name] {
-		value = cmp.Or(value, os.Getenv(variable))
+		value = cmp.Or(value, strings.TrimRight(os.Getenv(variable), "\r\n"))
 	}
 	return value
 }
@@ -106,6 +106,7 @@ func ParseURL(rawURL string) (*url.URL, error) {
 	if !strings.Contains(rawURL, "://") {
 		return &url.URL{Scheme: "file", Path: rawURL}, nil
 	}
+	rawURL = strings.TrimRight(rawURL, "\r\n") // as in the value of a Secret
 	host := ""
 	if parts := colonHost.FindStringSubmatch(rawURL); parts != nil {
 		rawURL, host = parts[1]+parts[3], parts[2]

@@ -31,6 +31,9 @@ func FirstLine(data []byte) string {
 	return strings.TrimSuffix(line, "\r")
 }
 
+// TrimLineBreak removes the line break that ends a value from a Secret that was made with echo or from a file.
+func TrimLineBreak(value string) string { return strings.TrimRight(value, "\r\n") }
+
 // Characters that web pages and word processors put in the place of those that programs expect.
 var (
 	pastedSpaces = map[rune]string{'\u00a0': "a no-break space", '\u202f': "a no-break space", '\u200b': "an invisible space"}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/internal/setting"
 )
@@ -62,13 +63,14 @@ func findLogin(s settings, secrets map[string]string) (login, error) {
 	if !own {
 		secrets = secretsOfEnvironment()
 	}
-	c, err := parseConnection(secrets[connectionString])
+	secret := func(name string) string { return textfile.TrimLineBreak(secrets[name]) }
+	c, err := parseConnection(secret(connectionString))
 	if err != nil {
 		return l, err
 	}
 	l.credentials = map[method]string{
-		byKey: cmp.Or(c.key, secrets[accountKey]), bySAS: cmp.Or(c.sas, secrets[sasToken]),
-		bySecret: secrets[clientSecret], byCertificate: secrets[clientCertificate], byWorkload: variable("AZURE_FEDERATED_TOKEN_FILE"),
+		byKey: cmp.Or(c.key, secret(accountKey)), bySAS: cmp.Or(c.sas, secret(sasToken)),
+		bySecret: secret(clientSecret), byCertificate: secret(clientCertificate), byWorkload: variable("AZURE_FEDERATED_TOKEN_FILE"),
 	}
 	if c.key == "" && c.sas != "" {
 		delete(l.credentials, byKey) // the connection string takes precedence

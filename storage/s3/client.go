@@ -71,6 +71,8 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 }
 
 func loadConfig(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.Config, error) {
+	trimVariables()
+
 	err := textfile.CheckSize(os.Getenv("AWS_CA_BUNDLE"), os.Getenv("AWS_CONFIG_FILE"), os.Getenv("AWS_SHARED_CREDENTIALS_FILE"))
 	if err != nil {
 		return aws.Config{}, err

@@ -3,12 +3,15 @@ package s3
 import (
 	"context"
 	"errors"
+	"os"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/smithy-go"
 	"github.com/aws/smithy-go/middleware"
+
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // credentials returns the given credentials, or nil.
@@ -16,7 +19,20 @@ func (o Opener) credentials() aws.CredentialsProvider {
 	if o.AccessKey == "" {
 		return nil
 	}
-	return credentials.NewStaticCredentialsProvider(o.AccessKey, o.SecretKey, o.SessionToken)
+	trim := textfile.TrimLineBreak
+	return credentials.NewStaticCredentialsProvider(trim(o.AccessKey), trim(o.SecretKey), trim(o.SessionToken))
+}
+
+// trimVariables removes a line break from the end of each variable of AWS tools. It changes the environment of the
+// process, because the SDK reads that itself, and has no option for some of the variables.
+func trimVariables() {
+	for _, variable := range os.Environ() {
+		name, value, _ := strings.Cut(variable, "=")
+		trimmed := textfile.TrimLineBreak(value)
+		if strings.HasPrefix(name, "AWS_") && trimmed != value {
+			_ = os.Setenv(name, trimmed) // fails only for names that no environment has
+		}
+	}
 }
 
 // missing reports whether the SDK found no credentials in any place. The instance's role is the last place that it

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3"
@@ -65,5 +66,29 @@ func TestNoCredentials(t *testing.T) {
 	}
 	if !strings.HasPrefix(fail.Hint(err), "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY") {
 		t.Errorf("hint: %s", fail.Hint(err))
+	}
+}
+
+// The values of a Secret that was made with echo or from a file end with a line break.
+func TestValuesEndWithALineBreak(t *testing.T) {
+	server := startServer(t)
+	for _, end := range []string{"\n", "\r\n"} {
+		for name, value := range map[string]string{
+			"AWS_ACCESS_KEY_ID": server.AccessKey, "AWS_SECRET_ACCESS_KEY": server.SecretKey, "AWS_SESSION_TOKEN": "",
+			"AWS_REGION": "us-east-1", "AWS_ENDPOINT_URL_S3": server.Endpoint, "AWS_CA_BUNDLE": server.CAFile,
+		} {
+			t.Setenv(name, value+end)
+		}
+		if key := s3.Kind.Credentials.Getenv("accessKey"); key != server.AccessKey {
+			t.Errorf("init would store the key %q", key)
+		}
+		u, err := storage.ParseURL("s3://backups/etcd?path-style=true" + end)
+		expect.NoError(t, err)
+		expect.NoError(t, listError(t, open(t, u)))
+
+		given := s3.Opener{Now: time.Now, AccessKey: server.AccessKey + end, SecretKey: server.SecretKey + end, SessionToken: end}
+		s, err := given.Open(t.Context(), server.URL(bucket, "etcd", "region=us-east-1"+end, "endpoint="+server.Endpoint+end), false)
+		expect.NoError(t, err)
+		expect.NoError(t, listError(t, s))
 	}
 }

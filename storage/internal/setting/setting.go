@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -61,7 +62,7 @@ func (q Query) set(name string, values []string) error {
 	case len(values) != 1:
 		return fail.Usagef("%s setting %s is given %d times", q.Kind, name, len(values))
 	}
-	s, given := q.Settings[i], values[0]
+	s, given := q.Settings[i], textfile.TrimLineBreak(values[0])
 	if s.Bool {
 		given = cmp.Or(given, "true") // ?path-style means path-style=true
 	}
