@@ -29,7 +29,7 @@ type ApplyOptions struct {
 // locked, accepted, verified or rehearsed since the plan was made stays, and its error is
 // [ErrChanged]. If a backup that has to stay is gone or no longer proven, no further
 // backup is removed, but for a few whose removal has begun. A store that is unavailable
-// ends the prune.
+// ends the prune. An abandoned upload that the credentials may not abort is skipped.
 //
 // ApplyAll checks all backups that stay once, before the first removal. Before each
 // removal it checks only the backup itself and the few that this removal relies on
@@ -98,6 +98,9 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 		err := mayAct()
 		if err == nil {
 			err = l.Remove(ctx)
+		}
+		if errors.Is(err, errors.ErrUnsupported) { // the store has warned
+			continue
 		}
 		if !done(l.Name, err) {
 			break

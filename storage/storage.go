@@ -93,8 +93,10 @@ type Sweeper interface {
 
 // Leftover is what a killed Put left behind.
 type Leftover struct {
-	Name   string
-	Since  time.Time // last change
+	Name  string
+	Since time.Time // last change
+
+	// Remove returns [errors.ErrUnsupported] if the credentials need not have the right for it, and lack it. The store has then warned.
 	Remove func(ctx context.Context) error
 }
 

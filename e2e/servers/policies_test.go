@@ -26,7 +26,7 @@ func (s server) policiesOnMinIO(t *testing.T) {
 	need.Built(t, "mc")
 	m := readManual(t, locked, "roles")
 	expect(t, "the policies of the manual", slices.Sorted(maps.Keys(m)),
-		"Bucket policy", "Lifecycle rule", "On Amazon", "On MinIO", "Pruner", "Reader", "Writer", "capture")
+		"Bucket policy", "Four rights", "Lifecycle rule", "On Amazon", "On MinIO", "Pruner", "Reader", "Writer", "capture")
 	setPolicy := func(policy string) error {
 		_, err := s.Client().PutBucketPolicy(t.Context(), &sdk.PutBucketPolicyInput{Bucket: new(locked), Policy: &policy})
 		return err
@@ -39,6 +39,7 @@ func (s server) policiesOnMinIO(t *testing.T) {
 	e2etest.ExpectAll(t, s.mc(t, "", "ilm", "rule", "export", "m/"+locked), `"NoncurrentDays":30`)
 	t.Run("roles", func(t *testing.T) { s.roles(t, m) })
 	t.Run("init", s.policyOfInit)
+	t.Run("four rights", s.fourRights)
 }
 
 // capture stores a change. A capture tests its right to delete segments when it starts.

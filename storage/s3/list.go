@@ -142,10 +142,13 @@ func nextPage(in *s3.ListObjectsV2Input, page *s3.ListObjectsV2Output) (more boo
 }
 
 // Leftovers returns the multipart uploads below the prefix that got no part since
-// before. A killed Put leaves them.
+// before. A killed Put leaves them. Without the rights to look for them, it warns and returns none.
 func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
 	var found []storage.Leftover
 	for u, err := range s.uploads(ctx, s.prefixed("")) {
+		if lacksRightToTidy(err) {
+			return nil, nil
+		}
 		if err != nil {
 			return nil, fmt.Errorf("list uploads: %w", err)
 		}
@@ -155,6 +158,8 @@ func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Left
 		}
 		switch since, err := s.lastPart(ctx, u); {
 		case code(err) == codeNoSuchUpload: // it ended since it was listed
+		case code(err) == codeDenied: // it may still get parts
+			_ = s.cannotTidy(rightToListParts)
 		case err != nil:
 			return nil, fmt.Errorf("list parts of %s: %w", key, failed(ctx, err))
 		case since.Before(before):
@@ -190,6 +195,10 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[types.Mult
 		in := &s3.ListMultipartUploadsInput{Bucket: &s.Bucket, Prefix: &prefix}
 		for more := true; more; {
 			page, err := s.uploadsPage(ctx, *in)
+			if code(err) == codeDenied {
+				yield(types.MultipartUpload{}, s.cannotTidy(rightToListUploads))
+				return
+			}
 			if err != nil {
 				yield(types.MultipartUpload{}, failed(ctx, err))
 				return
@@ -226,6 +235,9 @@ func (s *Store) abortUpload(ctx context.Context, name string, id *string) error 
 	_, err := s.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &s.Bucket, Key: &name, UploadId: id})
 	if code(err) == codeNoSuchUpload {
 		return nil
+	}
+	if code(err) == codeDenied {
+		return s.cannotTidy(rightToAbort)
 	}
 	if err != nil {
 		return fmt.Errorf("abort the upload of %s: %w", name, failed(ctx, err))

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,26 +105,41 @@ func (s *Store) probeCondition(ctx context.Context, key string) (string, error) 
 const withoutCondition = "instead, etcdha checks for an existing object before and after each write. " +
 	"A collision is unlikely, because backups have unique names"
 
-// probeAbort aborts an upload and checks that nothing is left of it.
+// probeAbort tests what the removal of abandoned uploads needs. The rights for that are optional.
 func (s *Store) probeAbort(ctx context.Context, key string) (string, error) {
-	u, content, err := s.smallUpload(ctx, key, "a part")
+	err := s.abortTestUpload(ctx, key)
+	if lacksRightToTidy(err) {
+		return "", bucket.Optional{Err: err}
+	}
 	if err != nil {
 		return "", err
 	}
+	return "an aborted upload leaves nothing behind", nil
+}
+
+// abortTestUpload aborts an upload and checks that nothing is left of it.
+func (s *Store) abortTestUpload(ctx context.Context, key string) error {
+	u, content, err := s.smallUpload(ctx, key, "a part")
+	if err != nil {
+		return err
+	}
 	if err := u.begin(ctx); err != nil {
-		return "", failed(ctx, err)
+		return failed(ctx, err)
 	}
-	err = u.sendPart(ctx, content, &types.CompletedPart{PartNumber: aws.Int32(1)})
-	if err := errors.Join(failed(ctx, err), s.abortUpload(ctx, u.name, u.multipart)); err != nil {
-		return "", err
+
+	sent := u.sendPart(ctx, content, &types.CompletedPart{PartNumber: aws.Int32(1)})
+	aborted := s.abortUpload(ctx, u.name, u.multipart)
+	if err := cmp.Or(failed(ctx, sent), aborted); err != nil {
+		return err
 	}
+
 	for left, err := range s.uploads(ctx, u.name) {
 		if err != nil {
-			return "", err
+			return err
 		}
-		return "", fmt.Errorf("upload %s is still there after it was aborted", aws.ToString(left.UploadId))
+		return fmt.Errorf("upload %s is still there after it was aborted", aws.ToString(left.UploadId))
 	}
-	return "an aborted upload leaves nothing behind", nil
+	return nil
 }
 
 func (s *Store) probeEncryption(ctx context.Context, key string) (string, error) {

@@ -14,6 +14,7 @@ import (
 	"io"
 	"log/slog"
 	"net/url"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -61,6 +62,8 @@ type Store struct {
 	log      *slog.Logger
 	now      func() time.Time
 	uploader *bucket.Uploader
+
+	tidyWarning sync.Once
 }
 
 var (
