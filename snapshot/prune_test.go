@@ -98,6 +98,18 @@ func TestPruneEndsWithItsTerm(t *testing.T) {
 	}
 }
 
+// An upload that the credentials may not abort is neither a failure, nor is it reported as removed.
+func TestPruneSkipsAnUploadThatItMayNotAbort(t *testing.T) {
+	p := plan(t, &snapshot.Catalog{Store: january(), Cluster: "prod"})
+	p.Leftovers = []storage.Leftover{{Name: "upload", Remove: func(context.Context) error { return errors.ErrUnsupported }}}
+
+	var done []string
+	err := p.ApplyAll(t.Context(), snapshot.ApplyOptions{Done: func(name string, _ error) { done = append(done, name) }})
+	if err != nil || len(done) != 3 {
+		t.Errorf("removed %q: %v", done, err)
+	}
+}
+
 func TestPruneRemovesWhatThePlanSays(t *testing.T) {
 	store := january()
 	c := &snapshot.Catalog{Store: store, Cluster: "prod"}

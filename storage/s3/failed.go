@@ -22,7 +22,8 @@ const (
 	codeNoSuchUpload = "NoSuchUpload"
 	codeExists       = "PreconditionFailed"
 	codeNoSuchBucket = "NoSuchBucket"
-	codeForbidden    = "Forbidden" // for HEAD requests: the key is refused, or a right is missing
+	codeForbidden    = "Forbidden"          // for HEAD requests: the key is refused, or a right is missing
+	codeUnknownUser  = "XAdminUserNotFound" // of versitygw, for an unknown access key
 	codeDenied       = "AccessDenied"
 	codeConflict     = "ConditionalRequestConflict" // another request was creating the same key
 	codeIsDirectory  = "ExistingObjectIsDirectory"  // of versitygw 1.8, also if a delete has just removed the key's empty directory
@@ -110,6 +111,9 @@ var hints = map[string]string{
 	"SignatureDoesNotMatch": wrongCredentials + "; if they are right, a proxy may be altering the request. The proxy must preserve the " +
 		"Host " +
 		"header (nginx: proxy_set_header Host $http_host)",
+	codeUnknownUser:                      wrongCredentials,
+	"Unauthorized":                       wrongCredentials,
+	"InvalidTokenId":                     wrongCredentials,
 	"InvalidToken":                       wrongCredentials,
 	"ExpiredToken":                       "these credentials have expired: get new ones",
 	"RequestTimeTooSkewed":               "this host's clock differs from the server's: synchronize the clocks",

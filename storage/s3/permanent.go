@@ -22,7 +22,9 @@ var (
 	}
 
 	// refusedKey are those for credentials that are unknown or have expired. They pass if the SDK renews the credentials.
-	refusedKey = []string{"InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "ExpiredToken", "Unauthorized", codeForbidden}
+	refusedKey = []string{
+		"InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "ExpiredToken", "Unauthorized", codeUnknownUser, codeForbidden,
+	}
 
 	// deniedRole are those of STS. InvalidIdentityToken and ExpiredTokenException are not among them: STS may have failed to
 	// reach the issuer of the token, and kubelet renews the token.

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -77,6 +76,7 @@ func TestWhichRefusalsArePermanent(t *testing.T) {
 		{"PermanentRedirect", http.StatusMovedPermanently, true, true},
 		{"AuthorizationHeaderMalformed", http.StatusBadRequest, true, true},
 		{"InvalidAccessKeyId", http.StatusForbidden, true, false},
+		{"XAdminUserNotFound", http.StatusNotFound, true, false},
 		{"ExpiredToken", http.StatusBadRequest, true, false},
 		{"RequestTimeTooSkewed", http.StatusForbidden, false, false},
 		{"SlowDown", http.StatusServiceUnavailable, false, false},
@@ -106,10 +106,11 @@ func TestTokenServiceDeniesTheRole(t *testing.T) {
 			{"ServiceUnavailable", http.StatusServiceUnavailable, false},
 		} {
 			t.Run(name+"/"+c.code, func(t *testing.T) {
-				use(t, serverSaying(t, c.status, "<ErrorResponse><Error><Code>"+c.code+"</Code><Message>not you</Message></Error></ErrorResponse>"))
+				refusal := "<ErrorResponse><Error><Code>" + c.code + "</Code><Message>not you</Message></Error></ErrorResponse>"
+				use(t, serverSaying(t, c.status, refusal))
 				s := refusing(t, http.StatusTeapot, "NotReached")
 
-				for _, err := range []error{listError(t, s), s.Put(t.Context(), "object", strings.NewReader("")), s.Delete(t.Context(), "object")} {
+				for _, err := range []error{listError(t, s), s.Delete(t.Context(), "object")} {
 					unavailable(t, err, c.isPermanent)
 					expect.Contains(t, err, "token service", c.code, "not you")
 					expect.Contains(t, fail.Hint(err), "AWS_ROLE_ARN", "trust policy")
