@@ -25,7 +25,7 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 		}
 	}
 	p.Decisions = slices.DeleteFunc(p.Decisions, func(d PruneDecision) bool { return d.Backup.ID != b.ID })
-	p.Changes, p.Leftovers = nil, nil
+	p.Changes = nil
 	switch {
 	case len(p.Decisions) == 0:
 		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: its metadata cannot be read", b.ID),

@@ -30,6 +30,7 @@ type PrunePlan struct {
 	ExpiredChanges []storage.Leftover // the logs of the earlier lineages that are removed
 
 	catalog    *Catalog
+	listed     []*entry             // of all lineages
 	keepsMoves bool                 // see beforeMoves; false if the user has named the backup that goes
 	isShared   bool                 // another cluster may still use the name
 	forked     time.Time            // earlier backups may belong to such a cluster; zero: none does
@@ -65,10 +66,15 @@ func (p *PrunePlan) Remove() []PruneDecision {
 //
 // For 30 days, it keeps the last backup before each change of the members' client addresses, and the log after that backup.
 func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now time.Time) (*PrunePlan, error) {
-	return c.planPrune(ctx, &PrunePlan{Lineage: c.Lineage, keepsMoves: true}, policy, now)
+	p, err := c.planPrune(ctx, &PrunePlan{Lineage: c.Lineage, keepsMoves: true}, policy, now)
+	if err != nil {
+		return nil, err
+	}
+	p.Leftovers, err = c.leftovers(ctx, p.listed, p.Lineage, now)
+	return p, err
 }
 
-// planPrune completes a plan.
+// planPrune completes a plan, except for its leftovers.
 func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.Policy, now time.Time) (*PrunePlan, error) {
 	everything := *c
 	everything.Lineage = ""
@@ -80,6 +86,7 @@ func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.
 	if err != nil {
 		return nil, err
 	}
+	p.listed = all
 	p.Problems = problems
 	if p.Lineage == "" && len(backups) > 0 {
 		if err := c.choosePruned(ctx, p, backups, now); err != nil {
@@ -93,8 +100,7 @@ func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.
 	if c.Lineage == "" && policy.Lineages > 0 && policy.Check() == nil {
 		p.expireLineages(ctx, backups, policy.Lineages, now)
 	}
-	p.Leftovers, err = c.leftovers(ctx, all, p.Lineage, now)
-	return p, err
+	return p, nil
 }
 
 // choosePruned sets the lineage of a plan: that of the live cluster, or else the newest one.

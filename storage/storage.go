@@ -121,7 +121,7 @@ type Finding struct {
 	Name   string
 	Asked  bool   // the ability is required, not just good to have
 	Detail string // for people
-	Err    error  // nil if the store has the ability
+	Err    error  // nil if the store has the ability; an [errors.ErrUnsupported] if only an optional right is missing
 	Took   time.Duration
 }
 

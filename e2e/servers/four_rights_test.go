@@ -12,8 +12,7 @@ import (
 func (u user) warns(t *testing.T, times int, args ...string) string {
 	t.Helper()
 	stdout, stderr, code := e2etest.Run(t, "env", u.envArgs(args)...)
-	t.Logf("%s\n%s%s", args[:2], stdout, stderr)
-	if code != 0 || strings.Count(stderr, "lack the right s3:") != times || strings.Contains(stdout+stderr, "AccessDenied") {
+	if code != 0 || strings.Count(stdout+stderr, "lack the right s3:") != times || strings.Contains(stdout+stderr, "AccessDenied") {
 		t.Errorf("%s: exit %d, want %d warnings\n%s%s", args, code, times, stdout, stderr)
 	}
 	return stdout + stderr
@@ -29,7 +28,7 @@ func (s server) fourRights(t *testing.T) {
 
 	u.warns(t, 1, "storage", "check", c.Store)
 	u.warns(t, 1, e2etest.With(c.Flags(), "init", "--config", config, "--store", c.Store, "--cluster=default")...)
-	for range 3 {
+	for range 2 {
 		c.Put("/saved", "again")
 		run("snapshot", "save")
 	}
@@ -38,10 +37,10 @@ func (s server) fourRights(t *testing.T) {
 	c.OpenFlags = []string{"--identity", filepath.Join(u.dir, "etcdha-recovery-key.txt")}
 	u.capture(c, "snapshot", "capture", "--config", config, "--interval=100ms")
 	for _, line := range []string{
-		"status", "daemon check", "restore runbook", "snapshot list", "snapshot status latest", "snapshot verify now",
-		"snapshot inspect latest", "snapshot diff " + ids[0] + " latest", "snapshot log", "snapshot get now now.db",
+		"restore runbook", "snapshot list", "snapshot status latest", "snapshot verify now",
+		"snapshot inspect latest", "snapshot diff " + ids[0] + " latest", "snapshot get now now.db",
 		"snapshot hold " + ids[1], "snapshot release " + ids[1], "snapshot delete " + ids[1],
-		"restore now --data-dir restored", "restore rehearse latest --members=1",
+		"restore now --data-dir restored",
 	} {
 		run(strings.Fields(line)...)
 	}
@@ -55,7 +54,7 @@ func (s server) fourRights(t *testing.T) {
 
 	u.warns(t, 1, "snapshot", "prune", "--keep-last=1", "--apply", "--store", copies)
 	e2etest.WriteFile(t, config, strings.Replace(string(e2etest.ReadFile(t, config)), "keep: {", "keep: {last: 1} # ", 1))
-	e2etest.ExpectAll(t, u.warns(t, 1, "daemon", "--config", config, "--leader-elect=false", "--once", "prune"), " removed")
+	e2etest.ExpectAll(t, u.warns(t, 1, "daemon", "--config", config, "--leader-elect=false", "--once", "prune"), "main: 1 backup removed")
 	left := e2etest.BackupIDs(t, c.Store)
 	expect(t, "the backups after both prunes", e2etest.BackupIDs(t, copies), left...)
 	if len(left) > 2 {

@@ -146,7 +146,8 @@ func nextPage(in *s3.ListObjectsV2Input, page *s3.ListObjectsV2Output) (more boo
 func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
 	var found []storage.Leftover
 	for u, err := range s.uploads(ctx, s.prefixed("")) {
-		if lacksRightToTidy(err) {
+		if errors.Is(err, errors.ErrUnsupported) {
+			s.warnOfRight(err)
 			return nil, nil
 		}
 		if err != nil {
@@ -159,11 +160,15 @@ func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Left
 		switch since, err := s.lastPart(ctx, u); {
 		case code(err) == codeNoSuchUpload: // it ended since it was listed
 		case code(err) == codeDenied: // it may still get parts
-			_ = s.cannotTidy(rightToListParts)
+			s.warnOfRight(cannotTidy(rightToListParts))
 		case err != nil:
 			return nil, fmt.Errorf("list parts of %s: %w", key, failed(ctx, err))
 		case since.Before(before):
-			remove := func(ctx context.Context) error { return s.abortUpload(ctx, *u.Key, u.UploadId) }
+			remove := func(ctx context.Context) error {
+				err := s.abortUpload(ctx, *u.Key, u.UploadId)
+				s.warnOfRight(err)
+				return err
+			}
 			found = append(found, storage.Leftover{Name: key, Since: since, Remove: remove})
 		}
 	}
@@ -196,7 +201,7 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[types.Mult
 		for more := true; more; {
 			page, err := s.uploadsPage(ctx, *in)
 			if code(err) == codeDenied {
-				yield(types.MultipartUpload{}, s.cannotTidy(rightToListUploads))
+				yield(types.MultipartUpload{}, cannotTidy(rightToListUploads))
 				return
 			}
 			if err != nil {
@@ -237,7 +242,7 @@ func (s *Store) abortUpload(ctx context.Context, name string, id *string) error 
 		return nil
 	}
 	if code(err) == codeDenied {
-		return s.cannotTidy(rightToAbort)
+		return cannotTidy(rightToAbort)
 	}
 	if err != nil {
 		return fmt.Errorf("abort the upload of %s: %w", name, failed(ctx, err))

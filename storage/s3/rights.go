@@ -2,7 +2,8 @@ package s3
 
 import (
 	"errors"
-	"fmt"
+
+	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // The rights that only the removal of abandoned uploads needs. Many policies lack them.
@@ -12,28 +13,17 @@ const (
 	rightToAbort       = "s3:AbortMultipartUpload"
 )
 
-// tidyError means that the credentials lack one of these rights.
-type tidyError struct{ right string }
-
-func (e tidyError) Error() string {
-	return fmt.Sprintf("cannot remove abandoned uploads: these credentials lack the right %s", e.right)
+// cannotTidy returns the error for credentials that lack one of these rights. It is an [errors.ErrUnsupported].
+func cannotTidy(right string) error {
+	err := errors.New("cannot remove abandoned uploads: these credentials lack the right " + right)
+	return fail.WithHint(fail.As(errors.ErrUnsupported, err),
+		"backups are not affected. Grant %s, %s and %s, or let a lifecycle rule abort incomplete uploads",
+		rightToListUploads, rightToListParts, rightToAbort)
 }
 
-// Is tells a caller of [storage.Leftover.Remove] that it may go on.
-func (tidyError) Is(target error) bool { return target == errors.ErrUnsupported }
-
-// cannotTidy returns the error for a missing right. The first one of a store is also a warning.
-func (s *Store) cannotTidy(right string) error {
-	err := tidyError{right}
-	s.tidyWarning.Do(func() {
-		s.log.Warn(err.Error(), "store", s.String(), "hint", fmt.Sprintf(
-			"backups are not affected. Grant %s, %s and %s, or let a lifecycle rule abort incomplete uploads",
-			rightToListUploads, rightToListParts, rightToAbort))
-	})
-	return err
-}
-
-func lacksRightToTidy(err error) bool {
-	_, ok := errors.AsType[tidyError](err)
-	return ok
+// warnOfRight logs the first error of [cannotTidy] that a store meets. It ignores other errors.
+func (s *Store) warnOfRight(err error) {
+	if errors.Is(err, errors.ErrUnsupported) {
+		s.rightWarning.Do(func() { s.log.Warn(err.Error(), "store", s.String(), "hint", fail.Hint(err)) })
+	}
 }

@@ -63,7 +63,7 @@ type Store struct {
 	now      func() time.Time
 	uploader *bucket.Uploader
 
-	tidyWarning sync.Once
+	rightWarning sync.Once
 }
 
 var (

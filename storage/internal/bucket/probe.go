@@ -23,6 +23,8 @@ type Optional struct{ Err error }
 
 func (o Optional) Error() string { return o.Err.Error() }
 
+func (o Optional) Unwrap() error { return o.Err }
+
 // Probe runs tests with keys below prefix.
 func Probe(ctx context.Context, prefix string, now func() time.Time, tests []Test) []storage.Finding {
 	var found []storage.Finding

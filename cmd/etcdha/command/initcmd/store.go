@@ -57,11 +57,13 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	if err := s.checkName(ctx, set, store); err != nil {
 		return err
 	}
-	var missing error
+	var missing, optionalRight error
 	stop := s.Waiting(func() string { return "check " + store.String() })
 	err = probe.Run(ctx, store, probe.Options{Now: cmdline.Now, Random: cmdline.Random, Found: func(f storage.Finding) {
 		if f.Asked {
 			missing = cmp.Or(missing, f.Err)
+		} else if errors.Is(f.Err, errors.ErrUnsupported) {
+			optionalRight = f.Err
 		}
 	}})
 	stop()
@@ -70,6 +72,9 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 			"to see the required S3 permissions: etcdha init --print policy")
 	}
 	s.ok("store", "%s", store)
+	if optionalRight != nil {
+		s.Log.Warn(optionalRight.Error(), "hint", fail.Hint(optionalRight))
+	}
 	s.warnOfStore(set)
 	return nil
 }
