@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"slices"
 	"strings"
 	"text/template"
 
@@ -26,7 +27,7 @@ type chart struct {
 
 // newChart parses the templates. They have the functions of Helm: those of sprig, and a few more. The values override
 // the defaults of the chart.
-func newChart(namespace string, values map[string]any) (*chart, error) {
+func newChart(namespace string, isOpenShift bool, values map[string]any) (*chart, error) {
 	defaults, err := helm.Chart.ReadFile("etcdha/values.yaml")
 	if err != nil {
 		return nil, err
@@ -38,7 +39,13 @@ func newChart(namespace string, values map[string]any) (*chart, error) {
 	maps.Copy(all, values)
 	// Helm has no ShowsWarnings. Without that key, the chart refuses capture in CronJobs.
 	release := map[string]any{"Namespace": namespace, "ShowsWarnings": true}
-	c := &chart{data: map[string]any{"Values": all, "Release": release, "Chart": map[string]any{}}}
+	var versions apiVersions
+	if isOpenShift {
+		versions = apiVersions{"security.openshift.io/v1"}
+	}
+	c := &chart{data: map[string]any{
+		"Values": all, "Release": release, "Chart": map[string]any{}, "Capabilities": map[string]any{"APIVersions": versions},
+	}}
 	functions := sprig.TxtFuncMap()
 	maps.Copy(functions, template.FuncMap{
 		"include": c.include, "toYaml": toYAML, "fromYaml": fromYAML,
@@ -48,6 +55,12 @@ func newChart(namespace string, values map[string]any) (*chart, error) {
 	c.templates, err = template.New("").Funcs(functions).ParseFS(helm.Chart, "etcdha/templates/*")
 	return c, err
 }
+
+// apiVersions stands for Helm's .Capabilities.APIVersions: the APIs that the cluster serves.
+type apiVersions []string
+
+// Has is called by the templates.
+func (v apiVersions) Has(version string) bool { return slices.Contains(v, version) }
 
 func (c *chart) include(name string, data any) (string, error) {
 	var text strings.Builder

@@ -14,7 +14,10 @@ package manifest
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"math"
 	"regexp"
+	"slices"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -63,6 +66,12 @@ type Options struct {
 	// Claim names a PersistentVolumeClaim, and NFS an export as SERVER:/PATH. At most one may be set. The pods mount it
 	// at the only store that is a directory.
 	Claim, NFS string
+	// Tolerations are further taints that the pods tolerate, each as KEY[=VALUE][:EFFECT].
+	Tolerations []string
+	// OpenShift leaves the user and the groups of pods that are not root to OpenShift.
+	OpenShift bool
+	// TTLSecondsAfterFinished and FailedJobsHistoryLimit are those fields of a Job and a CronJob. nil means the default of the chart.
+	TTLSecondsAfterFinished, FailedJobsHistoryLimit *int
 }
 
 // Daemon renders a daemon. text is the content of the file from which c was read. A configuration
@@ -95,15 +104,11 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 				"use a variable, ${NAME}, or a file path: secrets/NAME/KEY refers to key KEY in Secret NAME")
 		}
 	}
-	volumes, err := o.storeVolumes(c)
+	values, err := o.values(c, text)
 	if err != nil {
 		return nil, err
 	}
-	chart, err := newChart(o.Namespace, map[string]any{
-		"config": string(text), "name": o.Name, "kind": string(o.Kind), "serviceMonitor": o.ServiceMonitor,
-		"dbSizeGiB": footprint.GiB(o.DBSize), "image": map[string]any{"repository": o.Image},
-		"storeVolumes": volumes, "credentials": map[string]any{"secret": o.CredentialsSecret, "optional": o.CredentialsOptional},
-	})
+	chart, err := newChart(o.Namespace, o.OpenShift, values)
 	if err != nil {
 		return nil, fmt.Errorf("render objects: %w", err)
 	}
@@ -112,6 +117,37 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 		return nil, usage(err)
 	}
 	return m, nil
+}
+
+// values returns the values of the chart that differ from its defaults.
+func (o Options) values(c *config.File, text []byte) (map[string]any, error) {
+	volumes, err := o.storeVolumes(c)
+	if err != nil {
+		return nil, err
+	}
+	tolerations, err := o.tolerations()
+	if err != nil {
+		return nil, err
+	}
+
+	values := map[string]any{
+		"config": string(text), "name": o.Name, "kind": string(o.Kind), "serviceMonitor": o.ServiceMonitor,
+		"dbSizeGiB": footprint.GiB(o.DBSize), "image": map[string]any{"repository": o.Image},
+		"storeVolumes": volumes, "credentials": map[string]any{"secret": o.CredentialsSecret, "optional": o.CredentialsOptional},
+		"tolerations": tolerations,
+	}
+
+	numbers := map[string]*int{"ttlSecondsAfterFinished": o.TTLSecondsAfterFinished, "failedJobsHistoryLimit": o.FailedJobsHistoryLimit}
+	for _, name := range slices.Sorted(maps.Keys(numbers)) {
+		switch n := numbers[name]; {
+		case n == nil:
+		case *n < 0 || *n > math.MaxInt32:
+			return nil, fail.Usagef("%s must be between 0 and %d, got %d", name, math.MaxInt32, *n)
+		default:
+			values[name] = *n
+		}
+	}
+	return values, nil
 }
 
 var namespace = regexp.MustCompile(`^[a-z]([-a-z0-9]*[a-z0-9])?$`)

@@ -58,6 +58,7 @@ func TestChartValues_long(t *testing.T) {
 			"spec nodeSelector":                    `{"kubernetes.io/os":"linux"}`,
 			"spec affinity podAntiAffinity":        `"importer"`,
 			"spec tolerations":                     `"key":"dedicated"`,
+			"spec securityContext":                 `"supplementalGroups":[1000680000]`,
 			"spec priorityClassName":               "system-node-critical",
 			"spec containers 0 image":              `"registry.example:5000/etcdha:1.2.3"`,
 			"spec containers 0 imagePullPolicy":    "Always",
@@ -71,6 +72,30 @@ func TestChartValues_long(t *testing.T) {
 		}
 		if pinned := field(t, objects[form.object], form.pod+" spec affinity nodeAffinity") != "null"; pinned != (form.config == "stacked") {
 			t.Errorf("%s runs only on the control plane: %t", kind, pinned)
+		}
+	}
+}
+
+// The chart leaves the user to OpenShift, and the values of finished Jobs reach the CronJobs.
+func TestChartUserAndFinishedJobs_long(t *testing.T) {
+	const (
+		security = "spec jobTemplate spec template spec securityContext "
+		ttl      = "spec jobTemplate spec ttlSecondsAfterFinished"
+	)
+	for _, c := range []struct{ flag, path, want string }{
+		{"--set=kind=CronJob", security + "runAsUser", "65532"},
+		{"--api-versions=security.openshift.io/v1", security + "runAsUser", "null"},
+		{"--api-versions=security.openshift.io/v1", security + "fsGroup", "null"},
+		{"--set=podSecurityContext.runAsUser=1000680000", security + "runAsUser", "1000680000"},
+		{"--set=podSecurityContext.runAsUser=null", security + "runAsUser", "null"},
+		{everyValue, ttl, "31536000"},
+		{everyValue, "spec failedJobsHistoryLimit", "0"},
+		{"--set=ttlSecondsAfterFinished=null", ttl, "null"},
+	} {
+		rendered := e2etest.MustRun(t, e2etest.Tool("helm"), "template", "etcdha", chart, c.flag,
+			"--set-file=config="+configurations+"external.yaml", "--set=kind=CronJob,serviceMonitor=false,image.repository=r/etcdha")
+		if got := field(t, objectsIn(t, rendered)["CronJob etcdha-production-snapshot"], c.path); got != c.want {
+			t.Errorf("with %s, %s is %s, want %s", c.flag, c.path, got, c.want)
 		}
 	}
 }

@@ -60,11 +60,22 @@ dbSizeGiB: 2
 # Requests and limits of the containers. The chart sets those of cpu and of memory unless you name that resource here.
 resources: {}
 
+# Fields that replace those of the pods' securityContext, such as {runAsUser: 1000, fsGroup: 1000}. null removes a field. By default,
+# the user, the group and fsGroup are 65532. If the cluster is OpenShift, the chart leaves them to it. A pod that uses files of its
+# node is always root.
+podSecurityContext: {}
+
 # Pods that use their node run on the nodes of the control plane, unless affinity has a nodeAffinity. A DaemonSet tolerates every
-# taint, and CronJobs that of the control plane. tolerations adds others.
+# taint. CronJobs on those nodes tolerate the usual taints of kubeadm, k3s and RKE2. tolerations adds others.
 nodeSelector: {}
 affinity: {}
 tolerations: []
+
+# For CronJobs: Kubernetes deletes a finished Job and its log after this time, which ends an alert on a failed Job. null: never.
+ttlSecondsAfterFinished: 86400
+# How many finished Jobs each CronJob keeps until then.
+successfulJobsHistoryLimit: 3
+failedJobsHistoryLimit: 3
 
 # For all objects and pods.
 labels: {}

@@ -7,6 +7,10 @@ affinity:
     preferredDuringSchedulingIgnoredDuringExecution:
       - {weight: 1, podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: importer}}}}
 tolerations: [{key: dedicated, value: etcd, effect: NoSchedule}]
+podSecurityContext: {supplementalGroups: [1000680000]}
+ttlSecondsAfterFinished: 31536000
+successfulJobsHistoryLimit: 1
+failedJobsHistoryLimit: 0
 labels: {team: platform, release: other, app.kubernetes.io/name: ignored}
 annotations: {example.com/owner: platform}
 podLabels: {azure.workload.identity/use: "true"}

@@ -30,6 +30,8 @@ type manifestOptions struct {
 	format  option.Format
 	objects manifest.Options
 	kubeadm kubeadmOptions
+
+	tolerations cli.StringSlice
 }
 
 func daemonManifestCommand() *cli.Command {
@@ -90,7 +92,7 @@ With --config, each job of the file becomes a CronJob. The command lists the
 settings in the file that work only with a daemon.
 
 The command installs nothing and prints no secrets. See docs/kubernetes.md.`,
-		Flags:  append(o.flags(), o.kubeadm.flags()...),
+		Flags:  slices.Concat(o.flags(), o.finishedJobFlags(), o.kubeadm.flags()),
 		Action: cmdline.Action(printCronJobs, o),
 	}
 }
@@ -122,7 +124,42 @@ func (o *manifestOptions) flags() []cli.Flag {
 			Action:      cmdline.NotEmpty("nfs"),
 			Usage:       "NFS export that holds the backups, as `SERVER:/PATH`",
 		},
+		&cli.StringSliceFlag{
+			Name:        "toleration",
+			Destination: &o.tolerations,
+			Usage:       "`TAINT` that the pods also tolerate, as KEY[=VALUE][:EFFECT]; may be repeated",
+		},
+		&cli.BoolFlag{
+			Name:        "openshift",
+			Destination: &o.objects.OpenShift,
+			Usage:       "let OpenShift choose the user and the groups of the pods",
+		},
 		format,
+	}
+}
+
+// finishedJobFlags leave an option nil unless its flag is given, so that the chart alone has the defaults.
+func (o *manifestOptions) finishedJobFlags() []cli.Flag {
+	setting := func(option **int) func(*cli.Context, int) error {
+		return func(_ *cli.Context, n int) error {
+			*option = &n
+			return nil
+		}
+	}
+
+	return []cli.Flag{
+		&cli.IntFlag{
+			Name:        "ttl-seconds-after-finished",
+			Action:      setting(&o.objects.TTLSecondsAfterFinished),
+			DefaultText: "86400",
+			Usage:       "`SECONDS` after which Kubernetes deletes a finished Job and its log",
+		},
+		&cli.IntFlag{
+			Name:        "failed-jobs-history-limit",
+			Action:      setting(&o.objects.FailedJobsHistoryLimit),
+			DefaultText: "3",
+			Usage:       "`NUMBER` of failed Jobs that each CronJob keeps until then",
+		},
 	}
 }
 
@@ -190,6 +227,7 @@ type renderer func(*config.File, []byte, manifest.Options) (*manifest.Manifest, 
 func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) (input, error), render renderer) error {
 	var err error
 	o.objects.Kind = manifest.Kind(o.kind)
+	o.objects.Tolerations = o.tolerations.Value()
 	if o.objects.DBSize, err = parseSize("db-size", o.dbSize); err != nil {
 		return err
 	}

@@ -162,6 +162,12 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- $otherOwners := false -}}
 {{- range $config.clusters -}}{{- if and .installer $readable -}}{{- $otherOwners = true -}}{{- end -}}{{- end -}}
 
+{{- /* k3s and RKE2, which share the name of the CA, label the nodes that run etcd. */ -}}
+{{- $etcdNodes := false -}}
+{{- range $config.clusters -}}
+{{- if hasSuffix $tables.installers.k3s.ca (toString (.tls | default dict).caFile) -}}{{- $etcdNodes = true -}}{{- end -}}
+{{- end -}}
+
 {{- /* The job audit reads the Kubernetes in which the pod runs, unless the cluster has a kubeconfig. */ -}}
 {{- $api := false -}}
 {{- range $config.clusters -}}
@@ -180,5 +186,5 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- if ne $kind "CronJob" -}}{{- $server = include "etcdha.server" (list $config $hostNetwork) | fromJson -}}{{- end -}}
 {{- dict "kind" $kind "spool" $spool "variables" ($variables | uniq | sortAlpha) "secrets" $secrets "readable" $readable "writable" $writable "data" $data "files" $alone
       "stores" $stores "clusterDNS" $clusterDNS "nodeDNSFor" $nodeDNSFor "asRoot" $asRoot
-      "optional" $kept.optional "otherOwners" $otherOwners "hostNetwork" $hostNetwork "onHost" $onHost "api" $api "server" $server | toJson -}}
+      "optional" $kept.optional "otherOwners" $otherOwners "etcdNodes" $etcdNodes "hostNetwork" $hostNetwork "onHost" $onHost "api" $api "server" $server | toJson -}}
 {{- end -}}

@@ -34,33 +34,17 @@ dnsPolicy: Default
 {{- end }}
 {{- end }}
 {{- include "etcdha.placement" . }}
+{{- $security := include "etcdha.podSecurityContext" (list .root $needs) | fromJson }}
+{{- if $needs.readable }}
+# Only root can read the keys of etcd (mode 0600). Without capabilities, root cannot override the modes of other users' files.
+{{- else if $needs.asRoot }}
+# The backup directory belongs to root.
+{{- end }}
 securityContext:
-  {{- if $needs.asRoot }}
-  {{- if $needs.readable }}
-  # Only root can read the keys of etcd (mode 0600). Without capabilities, root cannot override the modes of other users' files.
-  {{- else }}
-  # The backup directory belongs to root.
+  {{- range $field, $value := $security }}
+  {{- /* JSON has no exponents in large ids, as YAML would. */}}
+  {{ $field }}: {{ toJson $value }}
   {{- end }}
-  runAsUser: 0
-  runAsGroup: 0
-  {{- with .root.Values.seLinuxType }}
-  # SELinux denies the files of the node to ordinary containers.
-  seLinuxOptions:
-    type: {{ toYaml . }}
-  {{- end }}
-  {{- else }}
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  # This group can read the files of Secrets.
-  fsGroup: 65532
-  {{- if $volumes }}
-  # Otherwise kubelet would make every backup writable for the group at each start.
-  fsGroupChangePolicy: OnRootMismatch
-  {{- end }}
-  {{- end }}
-  seccompProfile:
-    type: RuntimeDefault
 containers:
   - name: etcdha
     image: {{ include "etcdha.image" .root | quote }}
@@ -139,7 +123,7 @@ containers:
 volumes:
   - name: config
     projected:
-      defaultMode: {{ $needs.asRoot | ternary "0400" "0440" }}
+      defaultMode: {{ include "etcdha.secretMode" (list $needs $security) }}
       sources:
         - configMap:
             name: {{ .root.Values.existingConfigMap | default $name | toYaml }}
@@ -181,44 +165,6 @@ volumes:
       type: Directory
       {{- end }}
   {{- end }}
-{{- end -}}
-
-{{/* Of the dict of etcdha.pod: on which nodes the pod may run. */}}
-{{- define "etcdha.placement" -}}
-{{- $affinity := .root.Values.affinity | default dict -}}
-{{- $tolerations := .root.Values.tolerations | default list -}}
-{{- with .root.Values.nodeSelector }}
-nodeSelector:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- if or .pinned $affinity }}
-affinity:
-  {{- if and .pinned (not $affinity.nodeAffinity) }}
-  nodeAffinity:
-    requiredDuringSchedulingIgnoredDuringExecution:
-      nodeSelectorTerms:
-        - matchExpressions:
-            - key: node-role.kubernetes.io/control-plane
-              # kubeadm sets an empty value, other installers set true.
-              operator: Exists
-  {{- end }}
-  {{- with $affinity }}
-  {{- toYaml . | nindent 2 }}
-  {{- end }}
-{{- end }}
-{{- if or .pinned $tolerations }}
-tolerations:
-  {{- if eq .needs.kind "DaemonSet" }}
-  # etcd is a static pod, and runs in spite of any taint.
-  - operator: Exists
-  {{- else if .pinned }}
-  - key: node-role.kubernetes.io/control-plane
-    operator: Exists
-  {{- end }}
-  {{- with $tolerations }}
-  {{- toYaml . | nindent 2 }}
-  {{- end }}
-{{- end }}
 {{- end -}}
 
 {{/*

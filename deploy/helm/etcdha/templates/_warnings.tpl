@@ -2,7 +2,10 @@
 
 {{- define "etcdha.warnings" -}}
 {{- $needs := include "etcdha.needs" . | fromJson -}}
-{{- $lines := include "etcdha.storeWarnings" $needs -}}
+{{- $lines := include "etcdha.storeWarnings" (list . $needs) -}}
+{{- if and $needs.onHost (include "etcdha.openShift" .) -}}
+{{- $lines = printf "%s\nThe pods use their node. To allow that: oc -n %s adm policy add-scc-to-user privileged -z %s" $lines .Release.Namespace (include "etcdha.name" .) -}}
+{{- end -}}
 {{- with (.Values.credentials).secret -}}
 {{- $lines = printf "The pods read the store's credentials from the Secret %s/%s.%s" $.Release.Namespace . $lines -}}
 {{- end -}}
@@ -22,22 +25,26 @@
 {{- range splitList "\n" $lines | compact | uniq -}}# {{ . }}{{ "\n" }}{{- end -}}
 {{- end -}}
 
-{{/* Of the needs of all pods. */}}
+{{/* Of (list $ needs), with the needs of all pods. */}}
 {{- define "etcdha.storeWarnings" -}}
-{{- if eq .kind "CronJob" -}}
-{{- range .writable }}
+{{- $needs := index . 1 -}}
+{{- $user := (include "etcdha.podSecurityContext" . | fromJson).runAsUser -}}
+{{- if eq $needs.kind "CronJob" -}}
+{{- range $needs.writable }}
 {{ . }} is a different directory on each node. Create it on each control-plane node.
 A Job sees only the backups of its own node. With several nodes, use a bucket or a volume.
 {{- end -}}
 {{- end -}}
-{{- range $store, $_ := .stores.volumes }}
+{{- range $store, $_ := $needs.stores.volumes }}
 Store {{ $store }} is a volume. Make sure that you can read it while Kubernetes is down.
-The pods write to the volume as user {{ $.asRoot | ternary "0 (root)" "65532" }}.
-{{- if ne $.kind "CronJob" }}
+{{- if or $needs.asRoot $user }}
+The pods write to the volume as user {{ $needs.asRoot | ternary "0 (root)" (int $user) }}.
+{{- end }}
+{{- if ne $needs.kind "CronJob" }}
 Daemons on several nodes share the volume, so a claim must be ReadWriteMany.
 {{- end -}}
 {{- end -}}
-{{- range $store, $_ := .stores.services }}
+{{- range $store, $_ := $needs.stores.services }}
 Store {{ $store }} is behind a Service, and may go down with the cluster.
 Keep a copy of the backups outside the cluster.
 {{- end -}}

@@ -21,6 +21,7 @@
 {{- $own := include "etcdha.needsOf" (dict "root" $root "text" (include "etcdha.forRun" (list $config $cluster $job)) "single" true) | fromJson -}}
 {{- /* Only its owner can read a backup, so all pods that share a volume run as one user. */ -}}
 {{- if $own.stores.volumes -}}{{- $_ := set $own "asRoot" $needs.asRoot -}}{{- end -}}
+{{- $_ := set $own "etcdNodes" $needs.etcdNodes -}}
 {{- $_ := set $own "hostNetwork" $needs.hostNetwork }}
 ---
 apiVersion: batch/v1
@@ -33,14 +34,21 @@ spec:
   concurrencyPolicy: Forbid
   # After missed start times, Kubernetes starts one Job, for the latest of them.
   startingDeadlineSeconds: 604800
-  successfulJobsHistoryLimit: 3
-  failedJobsHistoryLimit: 3
+  {{- range $limit := list "successfulJobsHistoryLimit" "failedJobsHistoryLimit" }}
+  {{- if hasKey $root.Values $limit }}
+  {{ $limit }}: {{ get $root.Values $limit | int }}
+  {{- end }}
+  {{- end }}
   jobTemplate:
     metadata:
       {{- include "etcdha.marks" (list $root $job.name (dict)) | nindent 6 }}
     spec:
       # The run has its own deadline, for waiting and for working. This limit is for a pod that hangs.
       activeDeadlineSeconds: {{ include "etcdha.activeDeadline" $job.deadline }}
+      {{- if hasKey $root.Values "ttlSecondsAfterFinished" }}
+      # Monitoring alerts on a failed Job for as long as it exists.
+      ttlSecondsAfterFinished: {{ $root.Values.ttlSecondsAfterFinished | int }}
+      {{- end }}
       # etcdha retries by itself. Kubernetes only restarts a run that was killed, at most twice.
       backoffLimit: 2
       podFailurePolicy:

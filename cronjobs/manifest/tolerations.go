@@ -1,0 +1,48 @@
+package manifest
+
+import (
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// taintEffects has "" for a toleration of all effects.
+var taintEffects = []string{"", "NoSchedule", "PreferNoSchedule", "NoExecute"}
+
+// tolerations returns the chart's value of that name.
+func (o Options) tolerations() ([]any, error) {
+	var all []any
+	for _, taint := range o.Tolerations {
+		toleration, err := tolerationOf(taint)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, toleration)
+	}
+	return all, nil
+}
+
+// tolerationOf parses KEY[=VALUE][:EFFECT]. Without a value, the toleration matches every value.
+func tolerationOf(taint string) (map[string]any, error) {
+	pair, effect, _ := strings.Cut(taint, ":")
+	key, value, _ := strings.Cut(pair, "=")
+
+	problems := slices.Concat(validation.IsQualifiedName(key), validation.IsValidLabelValue(value))
+	if len(problems) > 0 || !slices.Contains(taintEffects, effect) {
+		return nil, fail.WithHint(fail.Usagef("invalid toleration %q", taint),
+			"write the taint as KEY, KEY=VALUE or KEY=VALUE:EFFECT. The effects are NoSchedule, PreferNoSchedule and NoExecute")
+	}
+
+	toleration := map[string]any{"key": key, "operator": "Exists"}
+	if value != "" {
+		toleration["operator"] = "Equal"
+		toleration["value"] = value
+	}
+	if effect != "" {
+		toleration["effect"] = effect
+	}
+	return toleration, nil
+}
