@@ -134,7 +134,8 @@ func (r *run) logRetry(ctx context.Context, pause time.Duration, err error) {
 		level = slog.LevelDebug
 	}
 	c.mu.Unlock()
-	c.log.Log(ctx, level, "a job failed and will be retried", "job", r.job.Name, "attempt", r.record.Attempts, "in", pause, "error", err)
+	c.log.Log(ctx, level, "a job failed and will be retried", "job", r.job.Name, "attempt", r.record.Attempts, "in", pause, "error", err,
+		"hint", fail.Hint(err))
 }
 
 // try makes one attempt. One that panics has failed like any other: it is repeated, recorded and reported.

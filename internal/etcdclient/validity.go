@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
@@ -68,12 +69,19 @@ func (c Config) outOfDate(endpoint string, err error) error {
 			}
 			last = p
 		}
-		if last.hint == installer.RenewExpired && file.name == c.CACert {
+		hasExpired := last.hint == installer.RenewExpired
+		if hasExpired && file.name == c.CACert {
 			last.hint = "kubeadm does not renew CAs: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 		}
-		if last.text != "" {
-			return because(endpoint, err, fmt.Sprintf("the %s %s %s", file.what, file.name, last.text), last.hint)
+		if last.text == "" {
+			continue
 		}
+
+		named := because(endpoint, err, fmt.Sprintf("the %s %s %s", file.what, file.name, last.text), last.hint)
+		if hasExpired {
+			return fail.As(fail.ErrPermanent, named)
+		}
+		return named
 	}
 	return nil
 }
