@@ -44,7 +44,8 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	if err == nil {
 		return
 	}
-	others := slices.DeleteFunc(slices.Concat(found.Endpoints, membersIn(ctx, log)), IsLocal)
+	stored := MembersIn(ctx, log, cmp.Or(etcdflags.OfHost("/").DataDir(), datadir.Default), found.Endpoints[own])
+	others := slices.DeleteFunc(slices.Concat(found.Endpoints, stored.URLs), IsLocal)
 	slices.Sort(others)
 	if others = slices.Compact(others); len(others) > 0 {
 		log.Warn("etcd on this host is not responding: using the other members", "error", err, "endpoints", strings.Join(others, ","))
@@ -124,15 +125,6 @@ func LoopbackURL(cluster, member uint64) string {
 		return ""
 	}
 	return ownURL(listening)
-}
-
-// membersIn returns the client URLs of the members that the etcd on this host knew, from its data directory.
-func membersIn(ctx context.Context, log *slog.Logger) (urls []string) {
-	dir := cmp.Or(etcdflags.OfHost("/").DataDir(), datadir.Default)
-	for _, m := range ReadDB(ctx, log, datadir.In(dir).DB).Members { // if there are none, the list of the apiserver is left
-		urls = append(urls, m.ClientURLs...)
-	}
-	return urls
 }
 
 // IsNotHTTPS reports whether an endpoint has another scheme than https, or none.
