@@ -47,6 +47,9 @@ type Options struct {
 	Ran func(status.Record)
 	// Tell is called with each event for webhooks: failures, recoveries and emergencies. May be nil.
 	Tell func(notify.Event)
+	// Deliver takes the place of Tell for the failure of a job, if the caller uses only [Daemon.Once]. It waits, and reports
+	// whether the event was delivered. May be nil.
+	Deliver func(notify.Event) bool
 	// Passed is called after each successful run. May be nil.
 	Passed func(cluster string, job config.Job)
 }

@@ -61,7 +61,9 @@ func (c *cluster) logRun(r status.Record, news bool) {
 // tell sends an event when a job begins to fail, and when it passes again. While the job keeps failing, it sends
 // one each day, and one from each instance that becomes active. before is the record of the previous run, or
 // nil if none is known. The service of package daemon replaces these events by alerts that its instances share.
-func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r status.Record) {
+//
+// tell reports whether a failure was sent and not delivered.
+func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r status.Record) (undelivered bool) {
 	failed := before != nil && !before.Passed
 	e := notify.Event{Cluster: c.config.Name, Job: string(r.Job)}
 	switch {
@@ -69,6 +71,8 @@ func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r statu
 		j.told = time.Time{}
 		e.Kind, e.Since = notify.Recovery, failing
 		e.Text = fmt.Sprintf("%s: %s succeeds again", e.Cluster, e.Job)
+		c.send(e)
+		return false
 	case !r.Passed && !failed:
 		j.told = r.Slot
 		e.Kind, e.Error, e.Hint = notify.Failure, r.Error, r.Hint
@@ -78,14 +82,28 @@ func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r statu
 		e.Kind, e.Error, e.Hint = notify.Failure, r.Error, r.Hint
 		e.Text = fmt.Sprintf("%s: %s still fails: %s", e.Cluster, e.Job, r.Error)
 	default:
-		return
+		return false
 	}
-	c.send(e)
+	return !c.sendFailure(e)
 }
 
-func (c *cluster) send(e notify.Event) {
-	e.Time, e.Instance, e.Cluster = c.o.Now(), c.o.Instance, c.config.Name
-	c.o.Tell(e)
+func (c *cluster) send(e notify.Event) { c.o.Tell(c.stamped(e)) }
+
+// sendFailure returns false if the event is known not to have been delivered.
+func (c *cluster) sendFailure(e notify.Event) bool {
+	if c.o.Deliver == nil {
+		c.send(e)
+		return true
+	}
+	return c.o.Deliver(c.stamped(e))
+}
+
+// stamped adds the time and the sender to an event.
+func (c *cluster) stamped(e notify.Event) notify.Event {
+	e.Time = c.o.Now()
+	e.Instance = c.o.Instance
+	e.Cluster = c.config.Name
+	return e
 }
 
 func (c *cluster) remedies() status.Remedies {

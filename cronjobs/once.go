@@ -29,6 +29,8 @@ import (
 // its own slot: a second that begins after the last run has ended. The run waits for that second, so that two
 // runs never share a slot.
 //
+// A job that keeps failing sends one event a day. A run whose event was not delivered does not count for that.
+//
 // A run that is interrupted, by the end of ctx or of the lock, leaves no record. There is no grace period.
 func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (status.Record, error) {
 	c, j, err := d.find(cluster, job)
@@ -37,8 +39,7 @@ func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (st
 	}
 	r, err := d.once(ctx, c, j)
 	if err != nil && r.Finished.IsZero() && ctx.Err() == nil && !errors.Is(err, errLeft) { // otherwise the run has sent its event
-		c.send(notify.Event{Kind: notify.Failure, Subject: notify.Election, Job: string(job), Error: err.Error(), Hint: fail.Hint(err),
-			Text: fmt.Sprintf("%s: %s was not run: %s", cluster, job, err)})
+		c.sendFailure(notify.NotRun(cluster, string(job), err))
 	}
 	return r, err
 }
@@ -179,8 +180,8 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 		return status.Record{}, fmt.Errorf("cannot read the history of the %s job: %w", j.Name, err)
 	}
 	now := c.o.Now()
-	if j.last == nil || !now.Truncate(againAfter).After(j.last.Finished) {
-		j.told = now // if the job keeps failing, the first run of the day has sent an event
+	if j.last == nil || wasReportedToday(j.last, now) {
+		j.told = now
 	}
 	if err == nil && !c.awaitSlot(ctx, j, slot(now)) {
 		return status.Record{}, fmt.Errorf("%w before it began", errInterrupted)
@@ -196,6 +197,11 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 		j.known = true // this process ends: it has no later chance to write the record
 	}
 	return t.complete(ctx, j, p, leave)
+}
+
+// wasReportedToday reports whether a job that keeps failing needs no further event on the day of now, in UTC.
+func wasReportedToday(last *status.Record, now time.Time) bool {
+	return !last.Undelivered && !now.Truncate(againAfter).After(last.Finished)
 }
 
 // awaitSlot waits until the slot of a requested run begins. It takes no turn, so that other jobs can run

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -310,6 +311,28 @@ func TestOnceFailsForDays(t *testing.T) {
 		}
 		w.same("told", w.told(), []string{"09:00:07 job failure: c: verify failed: refused",
 			"01:00:07 job failure: c: verify still fails: refused", "01:00:07 job failure: c: verify still fails: refused"})
+	})
+}
+
+// An event that was not delivered does not count: the next failed run sends another.
+func TestOnceRepeatsAnUndeliveredFailure(t *testing.T) {
+	tell(t, "2026-03-10T09:00:07Z", func(w *world) {
+		w.do = func(context.Context, string, Run) (string, error) { return "", errors.New("refused") }
+		job := w.job(jobname.Verify, "0 * * * *")
+		job.Deadline = time.Second
+
+		for run := range 5 {
+			n := w.node("job", named("c", job))
+			n.o.Deliver = func(e notify.Event) bool {
+				n.tell(e)
+				return run >= 2
+			}
+			_, _ = n.Once(context.Background(), "c", jobname.Verify)
+			time.Sleep(time.Hour)
+		}
+
+		w.same("told", w.told(), []string{"09:00:07 job failure: c: verify failed: refused",
+			"10:00:07 job failure: c: verify still fails: refused", "11:00:07 job failure: c: verify still fails: refused"})
 	})
 }
 

@@ -93,12 +93,13 @@ func (o *opened) ended(ctx context.Context, j *job, r status.Record) {
 		signal(c.look)
 	}
 	c.o.Ran(r)
-	c.tell(j, before, failing, r)
+	stored := r // the job points to r, which must not change
+	stored.Undelivered = c.tell(j, before, failing, r)
 	if r.Passed {
 		c.o.Passed(c.config.Name, j.Job)
 	}
 	if news {
-		o.keep(ctx, j, r)
+		o.keep(ctx, j, stored)
 	}
 }
 

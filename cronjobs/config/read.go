@@ -100,13 +100,19 @@ type parsed struct {
 	err      error
 }
 
-func read(path string, data []byte, o Options) (*File, error) {
+// withDefaults fills in the functions that read secrets.
+func (o Options) withDefaults() Options {
 	if o.ReadFile == nil {
 		o.ReadFile = textfile.Read
 	}
 	if o.LookupEnv == nil {
 		o.LookupEnv = os.LookupEnv
 	}
+	return o
+}
+
+func read(path string, data []byte, o Options) (*File, error) {
+	o = o.withDefaults()
 	if o.Run != nil {
 		return readRun(path, data, o)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // Run is a single run of one job. It needs only some of the variables and files of a configuration, so that its
@@ -57,7 +58,7 @@ func readRun(path string, data []byte, o Options) (*File, error) {
 		return nil, fail.WithHint(fail.Usagef("--once %q: there is no such job", o.Run.Job), "one of %s", jobList())
 	}
 	o.ReadFile = readOnce(o.ReadFile)
-	whole, err := readPart(path, data, o.orPlaceholders(), nil)
+	whole, err := readPart(path, data, o.OrPlaceholders(), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -84,22 +85,24 @@ func readOnce(read func(string) ([]byte, error)) func(string) ([]byte, error) {
 	}
 }
 
-// orPlaceholders returns options with which no variable and no file is missing.
-func (o Options) orPlaceholders() Options {
-	return Options{
-		ReadFile: func(name string) ([]byte, error) {
-			if data, err := o.ReadFile(name); err == nil {
-				return data, nil
-			}
-			return []byte(Placeholder), nil
-		},
-		LookupEnv: func(name string) (string, bool) {
-			if value, _ := o.LookupEnv(name); value != "" {
-				return value, true
-			}
-			return Placeholder, true
-		},
+// OrPlaceholders returns the same options, except that [Placeholder] replaces each secret file and each variable that is
+// missing or empty.
+func (o Options) OrPlaceholders() Options {
+	strict := o.withDefaults()
+
+	o.ReadFile = func(name string) ([]byte, error) {
+		if data, err := strict.ReadFile(name); err == nil && textfile.FirstLine(data) != "" {
+			return data, nil
+		}
+		return []byte(Placeholder), nil
 	}
+	o.LookupEnv = func(name string) (string, bool) {
+		if value, _ := strict.LookupEnv(name); value != "" {
+			return value, true
+		}
+		return Placeholder, true
+	}
+	return o
 }
 
 func (r *Run) scope(f *File) (*scope, error) {

@@ -67,6 +67,7 @@ type Service struct {
 
 	first   *config.File // the configuration at the start
 	current atomic.Pointer[config.File]
+	finders sync.Map // of a single run, by the name of their cluster
 
 	started  time.Time
 	alerters sync.Map      // by the name of their cluster
@@ -93,6 +94,9 @@ func New(o Options) (*Service, error) {
 		Instance: o.Jobs.Instance, Version: o.Jobs.Version,
 		Load: s.watch.read, Use: s.use, Try: s.try, Open: s.open, Grace: o.Grace,
 		Now: now, Log: log, Ran: s.metrics.Ran, Tell: s.report, Passed: s.notify.Ping,
+	}
+	if o.Single != nil {
+		c.Deliver = s.deliver
 	}
 	if o.Offline {
 		c.Load = func() (*config.File, error) { return config.Read(o.Config, config.WithoutSecrets()) }
@@ -167,6 +171,7 @@ func (s *Service) open(f *config.File, c config.Cluster) (cronjobs.Worker, error
 func (s *Service) worker(f *config.File, c config.Cluster) (*jobs.Worker, error) {
 	o := s.Jobs
 	o.Config, o.SpoolDir = f.Path, f.SpoolDir
+	o.Finder = s.fallbackFinder(c)
 	return jobs.New(c, o)
 }
 
@@ -179,6 +184,7 @@ func (s *Service) elect(c config.Cluster, of cronjobs.Candidate) cronjobs.Electo
 		Cluster: c.Name, Self: self, Idle: of.Idle, Fit: of.Fit, CutOff: of.CutOff, Due: of.Due, Taken: of.Taken, Alarmed: of.Alarmed,
 		Registry: jobs.NewRegistry(c, jobs.RegistryOptions{
 			Instance: self, LeaseDuration: s.Election.Lease, RetryPeriod: s.Election.Retry, Now: s.Jobs.Now, Log: s.log,
+			Finder: s.fallbackFinder(c),
 		}),
 		LeaseDuration: s.Election.Lease, RenewDeadline: s.Election.Renew, RetryPeriod: s.Election.Retry,
 		Now: s.Jobs.Now, Log: s.log,

@@ -1,7 +1,8 @@
 // Package endpoints finds the members of a configured cluster from this host, for the daemon and for the commands.
 //
 // The endpoints of the file come first. If none of them answers, the members that the daemon has seen are next, and then the endpoints
-// that the programs of this host use. A store is never a source: a clone would find the members of its original there.
+// that the programs of this host use. For a daemon, a store is never a source: a clone would find the members of its original there,
+// and follow them for good. A single run, such as that of a CronJob, has one more source: see [Finder.UseFallback].
 //
 // It is not offered to other programs: see docs/testing.md.
 package endpoints
@@ -32,8 +33,9 @@ const (
 
 // Finder finds the members of one cluster. It may be used concurrently.
 type Finder struct {
-	cluster *config.Cluster
-	log     *slog.Logger
+	cluster  *config.Cluster
+	log      *slog.Logger
+	fallback *fallback // nil without [Finder.UseFallback]
 
 	mu   sync.Mutex
 	seen record // by this process
@@ -53,7 +55,8 @@ func (f *Finder) Known() []string {
 // Complete returns the endpoints of a connection. If none of them answers, [Finder.Others] come before them.
 func (f *Finder) Complete(ctx context.Context, etcd etcdclient.Config) []string {
 	sources := f.sources(etcd)
-	if len(sources) == 0 || len(f.probe(ctx, etcd, record{URLs: etcd.Endpoints}).URLs) > 0 {
+	hasOthers := len(sources) > 0 || f.fallback != nil
+	if !hasOthers || len(f.probe(ctx, etcd, record{URLs: etcd.Endpoints}).URLs) > 0 {
 		return etcd.Endpoints
 	}
 	return slices.Concat(f.firstAnswering(ctx, etcd, sources).URLs, etcd.Endpoints)
@@ -81,6 +84,9 @@ func (f *Finder) firstAnswering(ctx context.Context, etcd etcdclient.Config, sou
 		if found := f.probe(ctx, etcd, r); len(found.URLs) > 0 {
 			return found
 		}
+	}
+	if f.fallback != nil {
+		return f.askFallback(ctx, etcd)
 	}
 	return record{}
 }

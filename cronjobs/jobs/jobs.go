@@ -10,6 +10,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -50,6 +51,9 @@ type Options struct {
 	// Now has to be monotonic, as time.Now is.
 	Now func() time.Time
 	Log *slog.Logger
+
+	// Finder finds the members of the cluster if its endpoints do not answer. If it is nil, the worker makes its own.
+	Finder *endpoints.Finder
 
 	// OnEncryption gets the check [snapshot.RungEncryption] of each rehearsal, in place of the log. It may be nil.
 	OnEncryption func(snapshot.Check)
@@ -98,7 +102,7 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 	diskspace.AddDataDir(c.DataDir)
 	o.Log = o.Log.With("cluster", c.Name)
 	w := &Worker{Options: o, cluster: c, etcd: connection(c), host: newHost(c, o.GuardCommand)}
-	w.finder = endpoints.NewFinder(&w.cluster, o.Log)
+	w.finder = cmp.Or(o.Finder, endpoints.NewFinder(&w.cluster, o.Log))
 	if _, err := reading(w, "keys", func() (struct{}, error) { return struct{}{}, w.readKeys(c.Encryption) }); err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
 	}

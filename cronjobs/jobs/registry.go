@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,8 @@ type RegistryOptions struct {
 	// Now has to be monotonic, as time.Now is.
 	Now func() time.Time
 	Log *slog.Logger
+	// Finder is as in [Options].
+	Finder *endpoints.Finder
 }
 
 // Registry is the [election.Registry] of a cluster, kept in its own etcd. It keeps the connections to the members
@@ -58,7 +61,7 @@ type Registry struct {
 func NewRegistry(c config.Cluster, o RegistryOptions) *Registry {
 	etcd := connection(c)
 	r := &Registry{
-		RegistryOptions: o, etcd: etcd, client: membership.Connect(etcd, o.Now), finder: endpoints.NewFinder(&c, o.Log),
+		RegistryOptions: o, etcd: etcd, client: membership.Connect(etcd, o.Now), finder: cmp.Or(o.Finder, endpoints.NewFinder(&c, o.Log)),
 		prefix: observed.ElectionPrefix + c.Name + "/", local: c.Local, endpoints: etcdclient.NewEndpoints(c.Endpoints),
 		keys: digestOfRecipients(c.Encryption),
 	}

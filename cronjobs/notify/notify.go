@@ -60,6 +60,14 @@ type Event struct {
 	Since    time.Time `json:"since,omitzero"` // in a recovery: when the failure began
 }
 
+// NotRun returns the event of a single run that has failed before its job began. The caller adds the time and the instance.
+func NotRun(cluster, job string, cause error) Event {
+	return Event{
+		Kind: Failure, Subject: Election, Cluster: cluster, Job: job, Error: cause.Error(), Hint: fail.Hint(cause),
+		Text: fmt.Sprintf("%s: %s was not run: %s", cluster, job, cause),
+	}
+}
+
 // Options configure a [Notifier].
 type Options struct {
 	Now func() time.Time
@@ -152,6 +160,33 @@ func (n *Notifier) Repeat(e Event) {
 			h.queue(e)
 		}
 	}
+}
+
+// Deliver sends an event to every webhook now, and reports whether there is a webhook and all have accepted the event. It retries
+// until patience has passed, and returns at most ten seconds later. It does not need [Notifier.Run].
+func (n *Notifier) Deliver(e Event, patience time.Duration) bool {
+	e.Text = text.Line(e.Text)
+	n.mu.Lock()
+	hooks := slices.Clone(n.hooks)
+	n.mu.Unlock()
+
+	soft, cancelSoft := context.WithTimeout(context.Background(), patience)
+	defer cancelSoft()
+	hard, cancelHard := context.WithTimeout(context.Background(), patience+tryTimeout)
+	defer cancelHard()
+
+	failures := make([]error, len(hooks))
+	var sending fail.Group
+	for i, h := range hooks {
+		sending.Go(func() {
+			w := &waiting{Event: e, told: n.o.Now()}
+			failures[i] = h.deliver(soft, hard, w)
+			h.ended(w, failures[i])
+		})
+	}
+	sending.Wait()
+
+	return len(hooks) > 0 && errors.Join(failures...) == nil
 }
 
 // Try sends an event to every webhook now, with one attempt.

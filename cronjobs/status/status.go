@@ -288,4 +288,7 @@ type Record struct {
 	Backup string `json:"-"`
 	// LastSuccess is set in the record of a failed run: the end of the last run that passed. Zero: not known.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
+	// Undelivered is set in the stored record of a failed single run whose event has not reached all webhooks. The next
+	// failed run then sends another event.
+	Undelivered bool `json:"undelivered,omitempty"`
 }

@@ -31,6 +31,7 @@ func TestPods(t *testing.T) {
 	operator{cp1, "service"}.savesThroughAService()
 	operator{cp1, "init"}.runsFileOfInit()
 	operator{cp1, "chart"}.installsChart()
+	operator{cp1, "outage"}.savesBesideAStoppedMember()
 	c.staysInside(cp1)
 }
 

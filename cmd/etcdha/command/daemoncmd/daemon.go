@@ -207,6 +207,9 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 	}
 	s, err := daemon.New(options)
 	if err != nil {
+		if once && !c.DryRun {
+			daemon.ReportNotRun(options, err)
+		}
 		return err
 	}
 	if c.Would("run %s for %s", cmp.Or(o.once, "the jobs"), english.Plural(len(s.File().Clusters), "cluster", "")) {

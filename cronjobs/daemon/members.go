@@ -1,0 +1,46 @@
+package daemon
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/endpoints"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/jobs"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// fallbackFinder returns the finder that the job and the election of a single run share. It returns nil for a daemon, which
+// remembers the members, and for defrag: on a copy of a machine, that job would disturb the members of the original.
+func (s *Service) fallbackFinder(c config.Cluster) *endpoints.Finder {
+	if s.Single == nil || s.Single.Job == jobname.Defrag {
+		return nil
+	}
+
+	finder := endpoints.NewFinder(&c, s.log.With("cluster", c.Name))
+	finder.UseFallback(func(ctx context.Context) (string, []string) { return s.membersInBackup(ctx, c) })
+
+	shared, _ := s.finders.LoadOrStore(c.Name, finder)
+	return shared.(*endpoints.Finder)
+}
+
+// membersInBackup implements [endpoints.FromBackup].
+func (s *Service) membersInBackup(ctx context.Context, c config.Cluster) (clusterID string, urls []string) {
+	latest := func(ctx context.Context, _ string, catalog *snapshot.Catalog) (*snapshot.Backup, error) {
+		found, err := catalog.Find(ctx, snapshot.Search{Ref: snapshot.Latest})
+		return found.Backup, err
+	}
+	backups, err := jobs.AskStores(ctx, c, s.Jobs, latest)
+	if len(backups) == 0 {
+		s.log.Debug("no backup names the members", "cluster", c.Name, "error", err)
+		return "", nil
+	}
+
+	newest := slices.MaxFunc(backups, func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) })
+	if newest.Origin == nil {
+		return "", nil
+	}
+	return newest.Cluster.ID, slices.Concat(slices.Collect(maps.Values(newest.Origin.ClientURLs))...)
+}

@@ -1,0 +1,58 @@
+package endpoints
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"go.etcd.io/etcd/server/v3/embed"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
+	"github.com/etcdha/etcdha/internal/throwaway"
+)
+
+// A backup can name any server. Only a member of the same cluster, with a certificate of its CA, is used.
+func TestFallbackTrustsOnlyTheCA(t *testing.T) {
+	const silent = "https://127.0.0.1:9"
+	t.Setenv(stateVariable, t.TempDir())
+	etcd := etcdtest.Cluster(t, throwaway.Options{Members: 1}).Config()
+	member, withoutTLS := etcd.Endpoints[0], etcdtest.Start(t, func(*embed.Config) {})
+
+	id, err := newFinder(t).clusterAt(t.Context(), etcd, member)
+	must(t, err)
+	idWithoutTLS, err := newFinder(t).clusterAt(t.Context(), plain, withoutTLS)
+	must(t, err)
+
+	for name, c := range map[string]struct {
+		change func(*config.Cluster)
+		backup record
+		want   []string
+	}{
+		"a member":              {backup: record{ClusterID: id, URLs: []string{member, silent}}, want: []string{member}},
+		"another cluster":       {backup: record{ClusterID: id + 1, URLs: []string{member}}},
+		"a server without TLS":  {backup: record{ClusterID: idWithoutTLS, URLs: []string{withoutTLS}}},
+		"another CA":            {change: func(c *config.Cluster) { c.CACert = pkitest.New(t).File }},
+		"no verification":       {change: func(c *config.Cluster) { c.InsecureSkipVerify = true }},
+		"an endpoint elsewhere": {change: func(c *config.Cluster) { c.Endpoints = []string{"https://etcd.example:2379"} }},
+	} {
+		cluster := &config.Cluster{Name: "production", Endpoints: []string{silent}}
+		cluster.CACert = etcd.CACert
+		if c.change != nil {
+			c.change(cluster)
+			c.backup = record{ClusterID: id, URLs: []string{member}}
+		}
+		f := NewFinder(cluster, slog.New(slog.DiscardHandler))
+		f.UseFallback(func(context.Context) (string, []string) { return fmt.Sprintf("%x", c.backup.ClusterID), c.backup.URLs })
+
+		connection := etcd
+		connection.Endpoints = cluster.Endpoints
+		connection.CACert = cluster.CACert
+		if got, _ := f.Others(t.Context(), connection); !slices.Equal(got, c.want) {
+			t.Errorf("%s: found %q, want %q", name, got, c.want)
+		}
+	}
+}
