@@ -14,7 +14,7 @@ import (
 func TestValuesEndWithALineBreak(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("sig") == "word" && r.URL.Path == "/account/backups" {
-			fmt.Fprint(w, `<EnumerationResults ContainerName="backups"><Blobs/></EnumerationResults>`)
+			_, _ = fmt.Fprint(w, `<EnumerationResults ContainerName="backups"><Blobs/></EnumerationResults>`)
 		}
 	}))
 	defer server.Close()
