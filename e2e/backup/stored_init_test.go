@@ -53,6 +53,15 @@ var initializedBefore = map[string]initializedStore{
 		verified: [3]string{"3 keys, revision 8", "8 keys, revision 31", "18 revisions up to 49"},
 		earlier:  hashKV{3384424290, 9, -1}, newest: hashKV{948243699, 49, -1},
 	},
+	"fd3e7400": {
+		dir: storedBefore + "/initialized-fd3e7400",
+		backups: []storedBackup{
+			{ID: "20270102T161639Z-r8-9e38", Kind: "ordinary", Revision: 8, Verification: passedReport, Rehearsal: passedReport},
+			{ID: "20270102T161716Z-r28-fecb", Kind: "ordinary", Revision: 28, Verification: passedReport, Rehearsal: passedReport},
+		},
+		verified: [3]string{"5 keys, revision 8", "10 keys, revision 28", "16 revisions up to 44"},
+		earlier:  hashKV{3750714685, 9, -1}, newest: hashKV{1797816064, 44, -1},
+	},
 }
 
 // This version lists, verifies, restores and prunes the stores that a released init has set up.
