@@ -28,13 +28,21 @@ type shell struct {
 // newShell returns a shell in an empty directory, with etcdha in its PATH.
 func newShell(t *testing.T, page string) *shell {
 	t.Helper()
-	s := &shell{t: t, dir: t.TempDir(), variables: filepath.Join(t.TempDir(), "variables"), left: manual.Examples(t, page)}
-	e2etest.WriteFile(t, s.variables, "")
+	s := newShellWithoutExamples(t)
+	s.left = manual.Examples(t, page)
 	t.Cleanup(func() {
 		if len(s.left) > 0 && !t.Failed() && !t.Skipped() {
 			t.Errorf("%s: the test has not typed %q", page, s.left[0].Command)
 		}
 	})
+	return s
+}
+
+// newShellWithoutExamples returns a shell for blocks of commands that the manual shows without their output.
+func newShellWithoutExamples(t *testing.T) *shell {
+	t.Helper()
+	s := &shell{t: t, dir: t.TempDir(), variables: filepath.Join(t.TempDir(), "variables")}
+	e2etest.WriteFile(t, s.variables, "")
 	return s
 }
 
