@@ -158,7 +158,7 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	notRaised := !o.kubernetes && o.member.BumpRevision == 0
 	warned := notRaised && src.HasKubernetes(ctx)
 	if warned {
-		c.Log.Warn(notRaisedText)
+		warnNotRaised(c, true)
 	}
 	if o.member.SkipHashCheck {
 		if err := option.CheckBareDB(ctx, c, src); err != nil {
@@ -176,8 +176,8 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	}
 	o.result.setContent(src, result.Report)
 	o.result.Member, o.result.OldData = newRestoredMember(o.member, result), oldDataOf(o.member)
-	if notRaised && !warned && result.Report.Values.HasKubernetes() {
-		c.Log.Warn(notRaisedText)
+	if notRaised && !warned {
+		warnNotRaised(c, result.Report.Values.HasKubernetes())
 	}
 	if o.render != "" {
 		return o.printRendered(c, src, result)
@@ -223,8 +223,18 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 	return nil
 }
 
-const notRaisedText = "this is Kubernetes data: without --kubernetes, the revision will decrease, so controllers and kubelets will " +
-	"miss changes"
+// warnNotRaised warns of a restore that keeps the revision of the snapshot. A client resumes its watch at the last revision that it
+// has seen, and etcd then waits for that revision without an error.
+func warnNotRaised(c *cmdline.Call, isKubernetes bool) {
+	if isKubernetes {
+		c.Log.Warn("this is Kubernetes data: without --kubernetes, the revision will decrease, so controllers and kubelets will miss changes")
+		return
+	}
+
+	c.Log.Warn("the revision was not raised, so clients that still watch the old cluster may silently miss writes", "hint",
+		fmt.Sprintf("restart these clients, or restore with --bump-revision %d --mark-compacted, which ends their watches with an error",
+			restore.KubernetesBump))
+}
 
 // complete sets the rest of the options for the member. With --kubernetes, it makes sure that no apiserver runs.
 func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err error) {
