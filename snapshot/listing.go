@@ -23,6 +23,9 @@ const maxDirs = 200
 // lineageDir matches the directory of a lineage; see [newLineage].
 var lineageDir = regexp.MustCompile(`^[^/]+/[0-9a-f]+-[0-9a-f]{8}/$`)
 
+// IsLineage reports whether a name has the form of a lineage, which is a directory below that of a cluster in a store.
+func IsLineage(name string) bool { return lineageDir.MatchString("cluster/" + name + "/") }
+
 // listBackups is List for a directory of the store. It may leave out whatever does not belong to a backup. It leaves out
 // stray files, which are therefore never verified, copied or deleted.
 func (c *Catalog) listBackups(ctx context.Context, dir string) iter.Seq2[storage.Object, error] {

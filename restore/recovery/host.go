@@ -45,7 +45,7 @@ type Host struct {
 
 	Backup     *Backup `json:"backup,omitempty"`     // what a restore would give there
 	BackupErr  string  `json:"backupErr,omitempty"`  // why it can read none
-	BackupHint string  `json:"backupHint,omitempty"` // if its stores lack the moment of a rollback
+	BackupHint string  `json:"backupHint,omitempty"` // if its stores lack the moment of a rollback, or have a wrong URL
 	// IsNameShared means that BackupErr lists several clusters with one name, of which the user has to choose.
 	IsNameShared bool `json:"isNameShared,omitempty"`
 

@@ -29,7 +29,8 @@ func (v *View) Obstacles() (all []error) {
 		all = append(all, fmt.Errorf("the clock on %s is %s ahead of the clock on %s", ahead.Name, apart.Round(time.Second), behind.Name))
 	}
 	if v.Backup == nil {
-		all = append(all, errors.New("no host can read a backup: "+v.Hosts[0].BackupErr))
+		h := v.BestInformed()
+		all = append(all, fail.WithHint(errors.New("no host can read a backup: "+h.BackupErr), "%s", h.BackupHint))
 	} else if v.lacksBackup(&s) {
 		all = append(all, fail.WithHint(fmt.Errorf("the newest backup, %s, was taken before this cluster was restored, "+
 			"or it belongs to a separately restored copy of the cluster", v.Backup.ID), "%s", v.saveByHand()))
@@ -38,6 +39,11 @@ func (v *View) Obstacles() (all []error) {
 		all = append(all, err)
 	}
 	return filter(all, func(err error) bool { return err != nil })
+}
+
+// BestInformed returns the host that knows the most about why there is no backup. A host without the store knows the least.
+func (v *View) BestInformed() *Host {
+	return v.Hosts[max(0, slices.IndexFunc(v.Hosts, func(h *Host) bool { return h.BackupHint != "" }))]
 }
 
 func (v *View) withoutData() *View {

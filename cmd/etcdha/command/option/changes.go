@@ -40,7 +40,7 @@ func (o *Source) Choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 	}
 	choice, err := stores.Choose(ctx, q)
 	if err != nil {
-		return nil, err
+		return nil, o.Store.WithNearby(ctx, c, err, stores.Open...)
 	}
 	WarnOfPassed(c, choice.Passed)
 	if (q.Ref == snapshot.Latest || q.Ref == source.Now) && !q.HasMoment() {

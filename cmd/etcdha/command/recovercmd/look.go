@@ -98,7 +98,8 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	if h.Backup = backup; backupErr != nil {
 		h.Backup, h.BackupErr = nil, backupErr.Error()
 		_, h.IsNameShared = errors.AsType[*snapshot.LineagesError](backupErr)
-		if q.At != "" && errors.Is(backupErr, fail.ErrUsage) {
+		lacksMoment := q.At != "" && errors.Is(backupErr, fail.ErrUsage)
+		if lacksMoment || errors.Is(backupErr, option.ErrNearby) {
 			h.BackupHint = fail.Hint(backupErr)
 		}
 	}
@@ -142,10 +143,11 @@ func readStores(ctx context.Context, c *cmdline.Call, o *option.Store, q recover
 			return nil, err
 		}
 		b, err := observe.Backup(ctx, stores, o.URLs.Value(), q)
-		if err == nil {
-			b.Installation = installationOf(ctx, stores, o.URLs.Value()[b.Store.Index], b)
+		if err != nil {
+			return nil, o.WithNearby(ctx, c, err, stores.Open...)
 		}
-		return b, err
+		b.Installation = installationOf(ctx, stores, o.URLs.Value()[b.Store.Index], b)
+		return b, nil
 	})
 }
 

@@ -242,7 +242,8 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 	}
 	plan, err := v.Plan()
 	isTrial := o.dryRun && err == nil && len(plan.Steps) == 0
-	switch why := cmp.Or(o.unusable, errors.New(v.Hosts[0].BackupErr)); {
+	informed := v.BestInformed()
+	switch why := cmp.Or(o.unusable, errors.New(informed.BackupErr)); {
 	case !o.hasStore() || v.Backup != nil:
 	case isTrial && o.unusable != nil:
 		return nil, o.unusable
@@ -250,6 +251,11 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 	case v.StoresAreImplied && !errors.Is(err, recovery.ErrNoData):
 		c.Log.Warn("using only the data on the hosts: the stores configured in "+o.store.Settings.File+" have no usable backup",
 			"error", why)
+		if informed.BackupHint != "" {
+			c.Log.Warn("the URL of the store may be wrong", "hint", informed.BackupHint)
+		}
+	case informed.BackupHint != "":
+		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", informed.BackupHint)
 	case v.StoresAreImplied:
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix the error, or give --store")
 	default: // an old disk could be taken for the newest data

@@ -101,12 +101,12 @@ func awaitCapture(ctx context.Context, r *recovery.Rollback, log recovery.Log) e
 	return timer.Sleep(ctx, min(captureDelay, at.Add(captureDelay).Sub(cmdline.Now())))
 }
 
-// checkReadable returns why no host has found a backup for a rollback. A host without the store knows the least.
+// checkReadable returns why no host has found a backup for a rollback.
 func (o *recoverOptions) checkReadable(v *recovery.View) error {
 	if o.at == "" || v.Backup != nil {
 		return nil
 	}
-	h := v.Hosts[max(0, slices.IndexFunc(v.Hosts, func(h *recovery.Host) bool { return h.BackupHint != "" }))]
+	h := v.BestInformed()
 	err := fail.Unsafef("cannot go back to %s: %v", o.wanted.At, cmp.Or(o.unusable, errors.New(h.BackupErr)))
 	return fail.WithHint(err, "%s", cmp.Or(h.BackupHint, "to list all restorable moments: etcdha snapshot list --history"))
 }

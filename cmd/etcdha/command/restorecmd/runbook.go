@@ -171,6 +171,7 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 	if len(slices.Concat(listed...))+len(stores.Failed) == 0 {
 		c.Log.Warn("the store has no backups, so the runbook will not explain how to restore one",
 			"store", stores.Open[0].Catalog.Store.String())
+		o.source.Store.WarnOfNearby(ctx, c, stores.Open...)
 		return nil
 	}
 	if o.newest, err = o.source.OpenBackup(ctx, c, snapshot.Latest); err != nil {

@@ -160,7 +160,7 @@ func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []store
 	option.WarnOfPassed(c, stores.Failed)
 	all, unreadable = firstCopies(stores.Open, contents)
 	if len(all) == 0 && unreadable == nil {
-		return nil, nil, noBackups(ctx, c, stores)
+		return nil, nil, noBackups(ctx, c, &o.source.Store, stores)
 	}
 	return all, unreadable, nil
 }

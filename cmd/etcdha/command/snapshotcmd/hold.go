@@ -156,7 +156,7 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id strin
 	catalog.Connect = o.source.Connector(c)
 	b, err := catalog.Resolve(ctx, id, o.source.Live(c))
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, o.source.Store.WithNearby(ctx, c, err, source.Store{URL: url, Catalog: catalog})
 	}
 	if h := hidden.Lookup(catalog.Store, b.ID); h != nil {
 		return nil, nil, fail.WithHint(fail.Unsafef("%s does not apply to backup %s, which exists only as an old object version "+

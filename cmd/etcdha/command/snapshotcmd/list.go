@@ -101,7 +101,7 @@ func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 		c.Log.Warn("entry not readable", "id", p.ID, "error", p.Err)
 	}
 	if len(whole.rows)+len(whole.problems) == 0 {
-		if err := noBackups(ctx, c, stores); err != nil {
+		if err := noBackups(ctx, c, &o.store, stores); err != nil {
 			return err
 		}
 	}

@@ -72,15 +72,17 @@ func merge(all []*content) *content {
 }
 
 // noBackups returns an error unless an empty list is the whole truth.
-func noBackups(ctx context.Context, c *cmdline.Call, stores *source.Stores) error {
+func noBackups(ctx context.Context, c *cmdline.Call, o *option.Store, stores *source.Stores) error {
 	if len(stores.Failed) > 0 {
 		return stores.Failed[0].Reason
 	}
 	for _, s := range stores.Open {
 		if err := option.NoBackups(ctx, c.Log, s.Catalog); err != nil {
-			return err
+			return o.WithNearby(ctx, c, err, stores.Open...)
 		}
 	}
+
+	o.WarnOfNearby(ctx, c, stores.Open...)
 	return nil
 }
 
