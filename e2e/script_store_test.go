@@ -23,9 +23,23 @@ func cmdResum(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// s3Command returns the command s3. All scripts share one server, which the first one starts.
-func s3Command(t *testing.T) func(*testscript.TestScript, bool, []string) {
-	server := sync.OnceValue(func() *s3test.Server { return s3test.Start(t, e2etest.Tool("versitygw")) })
+// sharedS3 returns the server that all scripts share, which the first one starts.
+func sharedS3(t *testing.T) func() *s3test.Server {
+	return sync.OnceValue(func() *s3test.Server { return s3test.Start(t, e2etest.Tool("versitygw")) })
+}
+
+// s3PutCommand returns the command s3put.
+func s3PutCommand(t *testing.T, server func() *s3test.Server) func(*testscript.TestScript, bool, []string) {
+	return func(ts *testscript.TestScript, neg bool, args []string) {
+		if neg || len(args) != 3 {
+			ts.Fatalf("usage: s3put BUCKET KEY FILE")
+		}
+		e2etest.Upload(t, server(), args[0], args[1], ts.MkAbs(args[2]))
+	}
+}
+
+// s3Command returns the command s3.
+func s3Command(t *testing.T, server func() *s3test.Server) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
 		lock := len(args) == 2 && args[1] == "lock"
 		if neg || len(args) == 0 || len(args) == 2 && !lock || len(args) > 2 {

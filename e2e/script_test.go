@@ -29,6 +29,7 @@ import (
 //	resum RECORD           correct the SHA-256 in a manifest, report or hold
 //	killmember MEMBER      end a member of the cluster at once
 //	s3 BUCKET [lock]       create a bucket, with or without Object Lock, and point etcdha's environment at its server
+//	s3put BUCKET KEY FILE  upload a file, as another tool would
 func TestScripts(t *testing.T) { runScripts(t, "testdata") }
 
 func TestFurtherScripts(t *testing.T) {
@@ -61,6 +62,7 @@ func runScripts(t *testing.T, dir string) {
 }
 
 func scriptParams(t *testing.T) testscript.Params {
+	s3 := sharedS3(t)
 	return testscript.Params{
 		RequireExplicitExec: true,
 		Setup:               setUpScript,
@@ -72,7 +74,8 @@ func scriptParams(t *testing.T) testscript.Params {
 			"truncate":   cmdTruncate,
 			"resum":      cmdResum,
 			"killmember": cmdKillMember,
-			"s3":         s3Command(t),
+			"s3":         s3Command(t, s3),
+			"s3put":      s3PutCommand(t, s3),
 		},
 	}
 }

@@ -26,6 +26,20 @@ func StartAzurite(t *testing.T) *azblobtest.Server {
 	return azblobtest.Start(t, need.Built(t, "azurite/azurite-blob"))
 }
 
+// Upload puts a file into a bucket, as another tool would.
+func Upload(t *testing.T, server *s3test.Server, bucket, key, file string) {
+	t.Helper()
+	f, err := os.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+
+	if _, err := server.Client().PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: f}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Download copies the objects below a prefix of a bucket into a directory, by
 // the plain SDK.
 func Download(t *testing.T, server *s3test.Server, bucket, prefix, dir string) {

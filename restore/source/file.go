@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/dbcopy"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/progress"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/foreign"
@@ -21,6 +22,7 @@ import (
 // file is a file with a snapshot, which another tool may have packed.
 type file struct {
 	name       string
+	download   *snapshot.Spool // the content of an object in a bucket; nil for a file of this host
 	packed     bool
 	identities *seal.Identities // for a packed one
 	kubernetes finder           // sees a packed one when it is unpacked
@@ -29,13 +31,22 @@ type file struct {
 // FromFile returns the source of a file. It calls identities only if the file is packed, because a private
 // key may have a passphrase.
 func FromFile(name string, identities func() (*seal.Identities, error), now func() time.Time) (*Source, error) {
-	f, err := os.Open(name)
+	return fromFile(&file{name: name}, identities, now)
+}
+
+// FromObject is [FromFile] for an object that was downloaded from a URL. The spool must stay open while the source is used.
+func FromObject(url string, download *snapshot.Spool, identities func() (*seal.Identities, error), now func() time.Time) (*Source, error) {
+	return fromFile(&file{name: url, download: download}, identities, now)
+}
+
+func fromFile(s *file, identities func() (*seal.Identities, error), now func() time.Time) (*Source, error) {
+	f, err := s.open()
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	s := &file{name: name}
-	if s.packed, err = foreign.IsPacked(f); err != nil {
+	defer f.close()
+
+	if s.packed, err = foreign.IsPacked(f.content); err != nil {
 		return nil, err
 	}
 	if s.packed {
@@ -43,7 +54,38 @@ func FromFile(name string, identities func() (*seal.Identities, error), now func
 			return nil, err
 		}
 	}
-	return &Source{Name: name, file: s, now: now}, nil
+	return &Source{Name: s.name, file: s, now: now}, nil
+}
+
+// IsObject reports whether the source was downloaded from the URL in its name.
+func (s *Source) IsObject() bool { return s.file != nil && s.file.download != nil }
+
+// CopyHint says how to get an object as a file, for a program that cannot read a bucket.
+func CopyHint(url string) string {
+	return "first copy the object to this host: etcdha snapshot get " + text.Quote(url) + " FILE"
+}
+
+// openFile is a file as it is stored, packed or not.
+type openFile struct {
+	content io.ReaderAt
+	size    int64
+	close   func() error
+}
+
+func (s *file) open() (openFile, error) {
+	if s.download != nil {
+		return openFile{content: s.download, size: s.download.Size(), close: func() error { return nil }}, nil
+	}
+
+	f, err := os.Open(s.name)
+	if err != nil {
+		return openFile{}, err
+	}
+	fi, err := f.Stat()
+	if err != nil {
+		return openFile{}, errors.Join(err, f.Close())
+	}
+	return openFile{content: f, size: fi.Size(), close: f.Close}, nil
 }
 
 // size returns the size of the unpacked snapshot in bytes. It unpacks a packed one, which
@@ -52,22 +94,29 @@ func (s *file) size(ctx context.Context) (int64, error) {
 	if s.packed {
 		var size int64
 		err := s.write(ctx, &s.kubernetes, 0, func(done, _ int64) { size = done })
-		return size, err
+		return size, s.withCopyHint(err)
 	}
-	f, err := os.Open(s.name)
+
+	f, err := s.open()
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close()
-	fi, err := f.Stat()
-	if err != nil {
-		return 0, err
-	}
-	_, err = dbfile.Open(f, fi.Size()) // detects other files and truncated ones at once
+	defer f.close()
+
+	_, err = dbfile.Open(f.content, f.size) // detects other files and truncated ones at once
 	if errors.Is(err, dbfile.ErrCorrupt) {
 		err = fail.As(fail.ErrVerification, err)
 	}
-	return fi.Size(), err
+	return f.size, err
+}
+
+// withCopyHint completes the advice to unpack an object by hand.
+func (s *file) withCopyHint(err error) error {
+	hasAdvice := errors.Is(err, fail.ErrVerification) && fail.Hint(err) != ""
+	if s.download == nil || !hasAdvice {
+		return err
+	}
+	return fail.ReplaceHint(err, "%s\n%s", CopyHint(s.name), fail.Hint(err))
 }
 
 // kubernetesPrefix begins the keys of kube-apiserver by default.
@@ -98,16 +147,12 @@ func (s *file) hasKubernetes(ctx context.Context) bool {
 	if s.packed {
 		return s.kubernetes.found
 	}
-	f, err := os.Open(s.name)
+	f, err := s.open()
 	if err != nil {
 		return false
 	}
-	defer f.Close()
-	fi, err := f.Stat()
-	if err != nil {
-		return false
-	}
-	db, err := dbfile.Open(f, fi.Size())
+	defer f.close()
+	db, err := dbfile.Open(f.content, f.size)
 	if err != nil {
 		return false
 	}
@@ -127,19 +172,15 @@ var errEnough = errors.New("enough was read")
 
 // write writes the unpacked snapshot. size is its size in bytes, or 0 if it is not known yet.
 func (s *file) write(ctx context.Context, w io.Writer, size int64, report progress.Report) error {
-	f, err := os.Open(s.name)
+	f, err := s.open()
 	if err != nil {
 		return err
 	}
-	defer f.Close()
+	defer f.close()
 	if !s.packed {
-		return dbcopy.Copy(ctx, w, f, 0, size, report)
+		return dbcopy.Copy(ctx, w, f.content, 0, size, report)
 	}
-	fi, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	return foreign.Unpack(ctx, f, fi.Size(), s.identities, progress.Writer(ctx, w, size, report))
+	return foreign.Unpack(ctx, f.content, f.size, s.identities, progress.Writer(ctx, w, size, report))
 }
 
 // verify runs all checks and returns the open snapshot.
@@ -147,15 +188,11 @@ func (s *file) verify(ctx context.Context, spoolDir string, now func() time.Time
 	if s.packed {
 		return s.verifyPacked(ctx, spoolDir, now)
 	}
-	f, err := os.Open(s.name)
+	f, err := s.open()
 	if err != nil {
 		return nil, err
 	}
-	fi, err := f.Stat()
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return verifyPlain(ctx, f, fi.Size(), f.Close, now)
+	return verifyPlain(ctx, f.content, f.size, f.close, now)
 }
 
 func verifyPlain(ctx context.Context, r io.ReaderAt, size int64, closeFile func() error, now func() time.Time) (*Opened, error) {

@@ -2,7 +2,6 @@ package source
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -31,15 +30,11 @@ func (s *Source) MemberDir(ctx context.Context) (dir string, packed bool) {
 }
 
 func (s *file) packedMember(ctx context.Context) string {
-	f, err := os.Open(s.name)
+	f, err := s.open()
 	if err != nil {
 		return ""
 	}
-	defer f.Close()
-	fi, err := f.Stat()
-	if err != nil {
-		return ""
-	}
-	dir, _ := foreign.MemberDir(ctx, f, fi.Size(), s.identities) // the file was unpacked before
+	defer f.close()
+	dir, _ := foreign.MemberDir(ctx, f.content, f.size, s.identities) // the file was unpacked before
 	return dir
 }

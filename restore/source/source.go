@@ -1,5 +1,5 @@
-// Package source reads the snapshot that a user names: a file, which another tool may have packed, a backup in
-// a store, or a backup with later changes. What is done with it does not depend on where it comes from.
+// Package source reads the snapshot that a user names: a file or an object, which another tool may have packed, a backup
+// in a store, or a backup with later changes. What is done with it does not depend on where it comes from.
 // [Stores.Choose] decides which backup and which changes a name means, for every command.
 //
 // It is not offered to other programs: see docs/testing.md.
@@ -19,7 +19,7 @@ import (
 
 // A Source is a snapshot in a file or in a store.
 type Source struct {
-	Name    string // the file, or the id of the backup
+	Name    string // the file, the URL of the object, or the id of the backup
 	Backup  *snapshot.Backup
 	Catalog *snapshot.Catalog // of the backup
 	Choice  *Choice           // that has led to the backup; may be nil

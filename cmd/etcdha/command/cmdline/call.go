@@ -19,8 +19,9 @@ import (
 type Call struct {
 	Line
 	console.Console
-	Version string // of etcdha
-	DryRun  bool   // see [Call.Would]
+	Version  string // of etcdha
+	DryRun   bool   // see [Call.Would]
+	SpoolDir string // of --spool-dir; "" means the temporary directory
 
 	Configured Configured
 	Commands   map[string]Takes  // all of the program, by names such as "snapshot save"
@@ -83,7 +84,7 @@ func NewCall(c *cli.Context) *Call {
 	configured, _ := c.App.Metadata[configuredKey].(Configured)
 	commands, _ := c.App.Metadata[commandsKey].(map[string]Takes)
 	return &Call{
-		Line: newLine(c), Console: newConsole(c), Version: c.App.Version, DryRun: c.Bool("dry-run"),
+		Line: newLine(c), Console: newConsole(c), Version: c.App.Version, DryRun: c.Bool("dry-run"), SpoolDir: c.String("spool-dir"),
 		Configured: configured, Commands: commands, Note: func(line string) { note(c, line) },
 	}
 }

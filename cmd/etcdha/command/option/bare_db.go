@@ -36,16 +36,17 @@ func refuseInUse(src *source.Source) error {
 // salvageLine returns how to use a db with the WAL that is beside it, or "".
 func salvageLine(ctx context.Context, src *source.Source) string {
 	dir, packed := src.MemberDir(ctx)
+	salvage := "make a snapshot that includes the newest writes from the WAL: etcdha restore salvage " + text.Quote(dir) + " --out FILE"
+
 	switch {
 	case dir == "":
 		return ""
+	case src.IsObject():
+		return fmt.Sprintf("%s\nunpack the whole archive (tar -xf FILE), and %s", source.CopyHint(src.Name), salvage)
 	case packed:
-		return fmt.Sprintf("unpack the whole archive (tar -xf %s), "+
-			"and make a snapshot that includes the newest writes from the WAL: etcdha restore salvage %s --out FILE",
-			text.Quote(src.Name), text.Quote(dir))
+		return fmt.Sprintf("unpack the whole archive (tar -xf %s), and %s", text.Quote(src.Name), salvage)
 	}
-	return fmt.Sprintf("make a snapshot that includes the newest writes from the WAL: etcdha restore salvage %s --out FILE",
-		text.Quote(dir))
+	return salvage
 }
 
 // WithWAL leads to the WAL that is beside a db without a digest, if a restore has refused that.

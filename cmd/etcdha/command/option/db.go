@@ -103,6 +103,10 @@ func SplitArguments(args []string) (from, what string, err error) {
 }
 
 func isSource(arg string) bool {
+	if IsObject(arg) {
+		return true
+	}
+
 	fi, err := os.Stat(arg)
 	isDataDir := IsDir(filepath.Join(arg, "member")) || IsDir(filepath.Join(arg, "snap"))
 	return err == nil && fi.Mode().IsRegular() || isDataDir || arg == snapshot.Latest || arg == snapshot.LatestRehearsed || arg == source.Now ||

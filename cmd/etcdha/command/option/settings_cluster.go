@@ -26,7 +26,7 @@ func Optional(*cmdline.Call) Need { return MayUseStore }
 
 // UnlessFiles is [Store.Need] of a command whose arguments are files or backups.
 func UnlessFiles(c *cmdline.Call) Need {
-	if len(c.Args) > 0 && len(readable(c.Args)) == len(c.Args) {
+	if len(c.Args) > 0 && countFiles(c.Args) == len(c.Args) {
 		return MayUseStore
 	}
 	return NeedsStore
@@ -34,11 +34,14 @@ func UnlessFiles(c *cmdline.Call) Need {
 
 // need allows for the name of an object behind a file.
 func (o *DB) need(c *cmdline.Call) Need {
-	if o.Now || len(readable(c.Args)) > 0 {
+	if o.Now || countFiles(c.Args) > 0 {
 		return MayUseStore
 	}
 	return NeedsStore
 }
+
+// countFiles returns how many arguments need no store: readable files, and objects.
+func countFiles(args []string) int { return len(readable(args)) + len(filter(args, IsObject)) }
 
 // A request is what the flags, the variables and the host say about the subject of a command.
 type request struct {

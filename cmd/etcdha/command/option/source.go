@@ -26,8 +26,8 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Source has the flags of a command whose argument is a snapshot: a backup in the store or, for most commands, a
-// file. The live cluster decides which lineage of backups is meant.
+// Source has the flags of a command whose argument is a snapshot: a backup in the store or, for most commands, a file or an
+// object. The live cluster decides which lineage of backups is meant.
 type Source struct {
 	Store Store
 	Etcd  Connection
@@ -60,7 +60,7 @@ func (o *Source) OpenOnly(ctx context.Context, c *cmdline.Call) (*source.Source,
 	return o.Open(ctx, c, arg)
 }
 
-// Open opens the file arg if it exists, and otherwise looks for a backup in the store.
+// Open opens the file arg if it exists, or the object that it names. Otherwise it looks for a backup in the store.
 func (o *Source) Open(ctx context.Context, c *cmdline.Call, arg string) (*source.Source, error) {
 	return o.open(ctx, c, source.Query{Ref: arg})
 }
@@ -68,6 +68,10 @@ func (o *Source) Open(ctx context.Context, c *cmdline.Call, arg string) (*source
 // open is [Source.Open] with a moment, which does not apply to a file.
 func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*source.Source, error) {
 	arg, urls := q.Ref, o.Store.URLs.Value()
+	if IsObject(arg) {
+		return o.Store.fromObject(ctx, c, arg)
+	}
+
 	fi, err := os.Stat(arg)
 	switch {
 	case err == nil && fi.IsDir():
@@ -79,10 +83,7 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 	case err == nil && !fi.Mode().IsRegular():
 		return nil, fail.Usagef("%s is not a file", arg)
 	case err == nil:
-		src, err := source.FromFile(arg, func() (*seal.Identities, error) {
-			c.Log.Info("unpacking", "file", arg)
-			return o.Store.identitiesForFile(ctx, c)
-		}, cmdline.Now)
+		src, err := source.FromFile(arg, o.Store.identitiesToUnpack(ctx, c, arg), cmdline.Now)
 		return src, WithPermission(err)
 	case errors.Is(err, fs.ErrPermission) && filepath.Base(arg) == arg && len(urls) > 0:
 		// The working directory is closed to this user, as /root is after runuser.
@@ -95,6 +96,14 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 	}
 	src, err := o.choose(ctx, c, q)
 	return src, withLineages(c, arg, err)
+}
+
+// identitiesToUnpack returns the function that a source calls if its file is packed.
+func (o *Store) identitiesToUnpack(ctx context.Context, c *cmdline.Call, name string) func() (*seal.Identities, error) {
+	return func() (*seal.Identities, error) {
+		c.Log.Info("unpacking", "file", name)
+		return o.identitiesForFile(ctx, c)
+	}
 }
 
 // WithPermission adds a hint to an error if this user may not read a snapshot file.

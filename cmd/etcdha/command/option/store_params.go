@@ -156,7 +156,7 @@ func CheckStoreParams(c *cli.Context) error {
 		for _, name := range p.names() {
 			if len(cmdline.Given(c, name)) > 0 && !slices.ContainsFunc(texts(c), func(text string) bool {
 				kind, _, _ := kinds.Find(text)
-				return kind.Scheme == p.Kind.Scheme
+				return kind.Scheme == p.Kind.Scheme || strings.HasPrefix(text, p.Kind.Scheme+"://") // a key need not be valid in a URL
 			}) {
 				return fail.WithHint(fail.Usagef("--%s needs a store on %s, but no such store was given", name, p.Kind.Name),
 					"omit the flag, or give a store such as %s", p.Kind.Example)
@@ -187,23 +187,45 @@ func IsCredential(kind storage.Kind, variable string) bool {
 	return slices.ContainsFunc(kind.Credentials.Variables, func(pattern string) bool { ok, _ := path.Match(pattern, variable); return ok })
 }
 
-// CheckFiles refuses a URL in place of a FILE, unless a file has that name.
+// CheckFiles refuses a URL in place of a FILE, unless a file has that name, or the command can read an object there.
 func CheckFiles(c *cli.Context) error {
-	files := []string{c.String("out")}
-	if strings.Contains(c.Command.ArgsUsage, "FILE") {
-		files = append(files, c.Args().Slice()...)
+	if isURL(c.String("out")) {
+		return refuseURL(c, c.String("out"))
 	}
-	for _, file := range files {
-		scheme, rest, _ := strings.Cut(file, ":")
-		isURL := strings.HasPrefix(rest, "//") || slices.ContainsFunc(kinds.All, func(k storage.Kind) bool { return k.Scheme == strings.ToLower(scheme) && rest != "" })
-		if _, err := os.Lstat(file); !isURL || strings.Contains(scheme, "/") || err == nil {
+	if !strings.Contains(c.Command.ArgsUsage, "FILE") {
+		return nil
+	}
+
+	forms := strings.Fields(c.Command.ArgsUsage)
+	for i, arg := range c.Args().Slice() {
+		form := forms[min(i, len(forms)-1)]
+		takesObject := strings.Contains(form, FileOrID) || strings.Contains(form, ObjectURL)
+		if takesObject && IsObject(arg) {
 			continue
 		}
-		return fail.WithHint(fail.Usagef("the argument that begins with \"%s:\" is a URL, but %s needs a FILE on this host",
-			scheme, c.Command.HelpName),
-			"for a backup in a store, use --store URL and the backup id or \"latest\"; for any other file, download it to this host first")
+		if isURL(arg) {
+			return refuseURL(c, arg)
+		}
 	}
 	return nil
+}
+
+// isURL reports whether an argument looks like a URL, and is not the name of a file.
+func isURL(arg string) bool {
+	scheme, rest, _ := strings.Cut(arg, ":")
+	if _, err := os.Lstat(arg); err == nil || strings.Contains(scheme, "/") {
+		return false
+	}
+
+	isOfStore := slices.ContainsFunc(kinds.All, func(k storage.Kind) bool { return k.Scheme == strings.ToLower(scheme) })
+	return strings.HasPrefix(rest, "//") || isOfStore && rest != ""
+}
+
+func refuseURL(c *cli.Context, url string) error {
+	scheme, _, _ := strings.Cut(url, ":")
+	err := fail.Usagef("the argument that begins with \"%s:\" is a URL, but %s needs a FILE on this host", scheme, c.Command.HelpName)
+	return fail.WithHint(err, "for a backup in a store, use --store URL and the backup id or \"latest\"\n"+
+		"to copy another tool's object from S3 to this host: etcdha snapshot get %s FILE", ObjectURL)
 }
 
 // texts returns the arguments and the values of all flags that are text.

@@ -28,9 +28,9 @@ func (o *recoverOptions) checkFile(c *cmdline.Call) error {
 			return fail.Usagef("--%s cannot be used with a snapshot file", flag)
 		}
 	}
-	if _, err := os.Stat(c.Args[0]); err != nil {
+	if _, err := os.Stat(c.Args[0]); err != nil && !option.IsObject(c.Args[0]) {
 		return fail.WithHint(option.WithPermission(fail.As(fail.ErrUsage, err)),
-			"name a snapshot file on this host; for a backup in a store, use --at ID")
+			"name a snapshot file on this host, or an object as %s; for a backup in a store, use --at ID", option.ObjectURL)
 	}
 	if err := option.NameSnapshots(c, c.Args[0]); err != nil {
 		return err
@@ -43,7 +43,7 @@ func (o *recoverOptions) checkFile(c *cmdline.Call) error {
 	return nil
 }
 
-// openFile verifies the snapshot file on this host. The caller closes it.
+// openFile verifies the snapshot file or object on this host. The caller closes it.
 func (o *recoverOptions) openFile(ctx context.Context, c *cmdline.Call) (*fleet.File, io.Closer, error) {
 	src, err := (&option.Source{Store: o.store}).Open(ctx, c, c.Args[0])
 	if err == nil {
@@ -82,7 +82,7 @@ func printUsesOfFile(c *cmdline.Call, v *recovery.View) {
 	if v.UnusedFile() == "" {
 		return
 	}
-	extract := "etcdha snapshot extract " + text.Quote(c.Args[0]) + c.Repeat("identity")
+	extract := "etcdha snapshot extract " + text.Quote(v.Backup.ID) + c.Repeat("identity")
 	if v.Backup.Content.UID != "" {
 		extract += " TYPE/NAME -n NAMESPACE | kubectl apply --server-side -f -"
 	} else {

@@ -60,12 +60,13 @@ func Command(steps ...*cli.Command) *cli.Command {
 		UsageText: `etcdha recover --store s3://backups/etcd --identity key.txt
 etcdha recover backup.db --hosts cp1,cp2,cp3 --dry-run
 etcdha recover --at 2026-11-20T02:40:00Z`,
-		ArgsUsage: "[FILE]",
+		ArgsUsage: "[FILE|" + option.ObjectURL + "]",
 		Description: `The command inspects every host over ssh, shows a diagnosis and a plan, and asks once for
 confirmation. It recovers the newest data that it finds. The data comes from any
 surviving members, or from the newest backup and its captured changes. Nothing is deleted.
 If the command is interrupted, run it again. With --at, the whole cluster is rolled back.
-FILE is a snapshot file, for example from etcdctl. It takes the place of a store.`,
+FILE is a snapshot file, for example from etcdctl. It takes the place of a store.
+An object that another tool has written to S3 works like a file.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringSliceFlag{
 				Name:        "hosts",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -21,14 +22,14 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// isFileName reports whether a value of --at names a file, and is neither an id nor a time.
+// isFileName reports whether a value of --at names a file or an object, and is neither an id nor a time.
 func isFileName(at string) bool {
 	_, isID := (snapshot.Listing{ID: at}).Began()
 	if _, err := cmdline.ParseTime("at", at); isID || err == nil {
 		return false
 	}
 	info, err := os.Stat(at)
-	return err == nil && info.Mode().IsRegular()
+	return option.IsObject(at) || err == nil && info.Mode().IsRegular()
 }
 
 // parseAt returns the rollback that --at asks for.

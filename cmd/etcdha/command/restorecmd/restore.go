@@ -104,8 +104,9 @@ func Command() *cli.Command {
 		UsageText: `etcdha restore latest --store /var/backups/etcd --preview
 etcdha restore now --store /var/backups/etcd --kubernetes --data-dir /var/lib/etcd
 etcdha restore backup.db --kubernetes --target cluster.yaml --data-dir /var/lib/etcd`,
-		ArgsUsage: fileIDOrDirs,
-		Flags:     o.flags(),
+		ArgsUsage:   fileIDOrDirs,
+		Description: "FILE can also be another tool's object in a bucket, as " + option.ObjectURL + ".",
+		Flags:       o.flags(),
 		Subcommands: []*cli.Command{
 			rehearseCommand(), standbyCommand(), salvageCommand(), restoreCheckCommand(new(restoreCheckOptions)),
 			restoreFilesCommand(), kubeadmConfigCommand(), runbookCommand(),

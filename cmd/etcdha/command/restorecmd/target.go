@@ -121,6 +121,10 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 	if src.LogRevision() > 0 { // of a standby
 		files = []string{filepath.Join(dataDirOf(o.member), datadir.Standby)}
 	}
+	if src.IsObject() {
+		files = o.source.Store.Identities.Value()
+		store = unlessTyped(c, "identity", files...)
+	}
 	if src.Choice != nil {
 		store, files = storeElsewhere(c, &o.source.Store, src.Choice)
 	}

@@ -30,11 +30,14 @@ type getOptions struct {
 
 func getCommand() *cli.Command {
 	o := &getOptions{source: option.Source{Restores: true}}
+	o.source.Store.Need = unlessObject
 	return &cli.Command{
 		Name:      "get",
 		Usage:     "write a backup to a file that etcdutl can restore",
 		UsageText: "etcdha snapshot get latest backup.db --store /var/backups/etcd",
-		ArgsUsage: "ID FILE",
+		ArgsUsage: "ID|" + option.ObjectURL + " FILE",
+		Description: `Another tool's object is copied as it is. With --kubernetes, --bump-revision, --at or --rev,
+it is unpacked and verified too.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes,
 				Usage: "raise the revision for Kubernetes; use this if k3s, RKE2, k0s or Talos will restore the file"},
@@ -46,11 +49,19 @@ func getCommand() *cli.Command {
 	}
 }
 
+// unlessObject is the [option.Store.Need] of snapshot get.
+func unlessObject(c *cmdline.Call) option.Need {
+	if len(c.Args) > 0 && option.IsObject(c.Args[0]) {
+		return option.MayUseStore
+	}
+	return option.UnlessFiles(c)
+}
+
 func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if o.kubernetes { // an installer will restore the file
 		ctx = diskspace.With(ctx, diskspace.Urgent)
 	}
-	if o.moment.IsGiven(c) && len(c.Args) == 1 {
+	if o.moment.IsGiven(c) && len(c.Args) == 1 && !option.IsObject(c.Args[0]) {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
 			return fail.WithHint(fail.Usagef("the output file %s already exists (a single argument is treated as the output file)",
 				c.Args[0]),
@@ -69,6 +80,9 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 			return fail.Usagef("%s is both the source and the output: choose another output FILE", file)
 		}
 		return getMoment(ctx, c, o, id, file)
+	}
+	if option.IsObject(id) {
+		return getObject(ctx, c, o, id, file)
 	}
 	src, err := o.source.OpenBackup(ctx, c, id)
 	if err != nil {
@@ -89,8 +103,8 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 
 // getMoment writes a backup as it was at another moment. Without an id, it is the backup that leads there.
 func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file string) error {
-	if fi, err := os.Lstat(file); err == nil && !fi.Mode().IsRegular() {
-		return fail.Usagef("%s is not a regular file", file)
+	if err := checkOutput(file); err != nil {
+		return err
 	}
 	src, err := o.moment.Open(ctx, c, &o.source, id)
 	if err != nil {
@@ -104,6 +118,16 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 	return o.source.TryCopies(c, src, func(src *source.Source) error { return o.write(ctx, c, src, file) })
 }
 
+// checkOutput refuses to replace anything but a regular file.
+func checkOutput(file string) error {
+	if fi, err := os.Lstat(file); err == nil && !fi.Mode().IsRegular() {
+		return fail.Usagef("%s is not a regular file", file)
+	}
+	return nil
+}
+
+const outputHint = "choose a FILE in a directory with more free space"
+
 // write builds the snapshot beside its file.
 func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Source, file string) error {
 	in, err := src.Input(ctx, c.Progress("fetch"))
@@ -116,7 +140,7 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 			"hint", "for a data directory, use etcdha restore salvage, which also reads the WAL")
 	}
 	dir := filepath.Dir(file)
-	if err := diskspace.Check(ctx, dir, 2*in.Size+in.Size/8, "choose a FILE in a directory with more free space"); err != nil {
+	if err := diskspace.Check(ctx, dir, 2*in.Size+in.Size/8, outputHint); err != nil {
 		return err
 	}
 	if c.Would("write %s to %s", src.Name, file) {

@@ -27,10 +27,11 @@ type statusOptions struct {
 func statusCommand() *cli.Command {
 	o := new(statusOptions)
 	return &cli.Command{
-		Name:      "status",
-		Usage:     "print the status of a snapshot, like etcdutl but with more fields",
-		UsageText: "etcdha snapshot status backup.db -w table",
-		ArgsUsage: "FILE|ID",
+		Name:  "status",
+		Usage: "print the status of a snapshot, like etcdutl but with more fields",
+		UsageText: `etcdha snapshot status backup.db -w table
+etcdha snapshot status s3://backups/k3s/etcd-snapshot-cp1-1734796800.zip`,
+		ArgsUsage: option.FileOrID,
 		Flags:     append([]cli.Flag{o.format.Flag(), option.SpoolFlag(&o.spoolDir)}, o.source.Flags()...),
 		Action:    cmdline.Action(status, o),
 	}

@@ -1,0 +1,129 @@
+package option
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/storage"
+)
+
+const (
+	// maxListed limits the search for the object that the user has meant: ten requests to S3.
+	maxListed = 10_000
+
+	// maxShown limits the objects in a hint.
+	maxShown = 10
+)
+
+// explainMissing returns the error for a key without an object. The host may have no other client for S3, so the hint shows
+// what the bucket has there.
+func (b bucket) explainMissing(ctx context.Context, key string) error {
+	dir := key
+	if key != "" && !strings.HasSuffix(key, "/") {
+		dir += "/"
+	}
+
+	problem := fail.Usagef("%s is a prefix, not an object", b.urlOf(key))
+	objects, err := b.listSome(ctx, dir)
+	if len(objects) == 0 && dir != key {
+		problem = fail.Usagef("no object %s", b.urlOf(key))
+		dir, _ = path.Split(key)
+		objects, err = b.listSome(ctx, dir)
+	}
+
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil:
+		return fail.WithHint(problem, "give the whole key of a snapshot; the bucket cannot be listed: %v", err)
+	}
+	return fail.WithHint(problem, "%s", b.describe(dir, objects))
+}
+
+// listSome returns the first [maxListed] objects below a prefix.
+func (b bucket) listSome(ctx context.Context, prefix string) (objects []storage.Object, _ error) {
+	for o, err := range b.ListForeign(ctx, prefix) {
+		if err != nil {
+			return nil, err
+		}
+
+		objects = append(objects, o)
+		if len(objects) == maxListed {
+			break
+		}
+	}
+	return objects, nil
+}
+
+// describe returns a hint with the newest objects of other tools below dir, and with a store of etcdha if there is one.
+func (b bucket) describe(dir string, objects []storage.Object) string {
+	var stores []source.Location
+	var others []storage.Object
+	for _, o := range objects {
+		isHidden := strings.Contains("/"+strings.TrimPrefix(o.Key, dir), "/.") // k3s keeps a namesake of each snapshot in .metadata
+		if l, isOurs := source.Locate(o.Key); isOurs {
+			stores = append(stores, l)
+		} else if !isHidden && o.Size > 0 {
+			others = append(others, o)
+		}
+	}
+
+	var lines []string
+	if len(stores) > 0 {
+		lines = append(lines, b.storeHint(stores[0]))
+		others = slices.DeleteFunc(others, func(o storage.Object) bool { // such as the records of jobs
+			return strings.HasPrefix("/"+o.Key, path.Join(stores[0].Store, stores[0].Cluster)+"/")
+		})
+	}
+	if len(others) > 0 {
+		lines = append(lines, "name one object; the newest is first:")
+		lines = append(lines, b.newest(others)...)
+	}
+	if len(objects) == maxListed {
+		lines = append(lines, fmt.Sprintf("only the first %d objects were listed, so there may be newer ones", maxListed))
+	}
+
+	if len(lines) == 0 {
+		return "there is no snapshot below " + text.Line(objectScheme+b.Bucket+"/"+dir) + ": check the bucket and the key"
+	}
+	return strings.Join(lines, "\n")
+}
+
+// newest returns a line for each of the newest objects.
+func (b bucket) newest(objects []storage.Object) (lines []string) {
+	slices.Reverse(objects) // of objects from the same second, the last name is first
+	slices.SortStableFunc(objects, func(a, b storage.Object) int { return b.Modified.Compare(a.Modified) })
+
+	for _, o := range objects[:min(len(objects), maxShown)] {
+		lines = append(lines, fmt.Sprintf("  %s  # %s, %s", text.Quote(b.urlOf(o.Key)), InUTC(o.Modified), console.Size(o.Size)))
+	}
+	return lines
+}
+
+// storeHint says how to use the backups of etcdha at a location.
+func (b bucket) storeHint(l source.Location) string {
+	return "etcdha's own backups are read with --store, and selected by an id or \"latest\". To list them:\n" +
+		"  etcdha snapshot list " + storeFlags(b.URL().String(), l, DefaultName)
+}
+
+// checkNotOurs refuses an object in a store of etcdha, unless it is the data of a backup, whose manifest may be lost.
+func (b bucket) checkNotOurs(c *cmdline.Call, key string) error {
+	l, isOurs := source.Locate(key)
+	if !isOurs || l.ID == "" {
+		return nil
+	}
+
+	if stem, _, _ := strings.Cut(path.Base(key), "."); stem != "db" {
+		return fail.WithHint(fail.Usagef("%s is a part of backup %s, but not its snapshot", b.urlOf(key), l.ID), "%s", b.storeHint(l))
+	}
+	c.Log.Warn("reading the data of backup "+l.ID+" without its manifest, signature and captured changes", "hint", b.storeHint(l))
+	return nil
+}
