@@ -43,7 +43,9 @@ func (s *slot) describe(ctx context.Context) (*runbook.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	etcd := controlplane.Open(s.etcd, "", s.observeOptions(s.finder.Complete(ctx, s.etcd)))
+	answering := s.etcd
+	answering.Endpoints = s.finder.Complete(ctx, s.etcd)
+	etcd := controlplane.Open(answering, "", s.observeOptions(answering.Endpoints))
 	defer etcd.Close()
 	book, err := runbook.Observe(ctx, seen, etcd.Registry)
 	if err != nil {

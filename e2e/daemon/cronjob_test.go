@@ -46,6 +46,7 @@ func TestCronJobOutlivesItsMember(t *testing.T) {
 	// The store is empty, so the data directory names the members.
 	passes("snapshot")
 	first := e2etest.BackupIDs(t, store)
+	e2etest.OnlyFile(t, store, "runbook.md")
 
 	// Without that directory, the backup names them.
 	if err := os.RemoveAll(own.DataDir); err != nil {

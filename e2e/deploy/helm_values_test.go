@@ -93,8 +93,9 @@ func TestChartUserAndFinishedJobs_long(t *testing.T) {
 		{"--set=ttlSecondsAfterFinished=null", ttl, "null"},
 	} {
 		rendered := e2etest.MustRun(t, e2etest.Tool("helm"), "template", "etcdha", chart, c.flag,
-			"--set-file=config="+configurations+"external.yaml", "--set=kind=CronJob,serviceMonitor=false,image.repository=r/etcdha")
-		if got := field(t, objectsIn(t, rendered)["CronJob etcdha-production-snapshot"], c.path); got != c.want {
+			"--set-file=config="+configurations+"external.yaml", "--set=kind=CronJob,image.repository=r/etcdha",
+			"--set=serviceMonitor=false,prometheusRule=false,dashboard=false")
+		if got := field(t, objectsIn(t, rendered)["CronJob etcdha-staging-snapshot"], c.path); got != c.want {
 			t.Errorf("with %s, %s is %s, want %s", c.flag, c.path, got, c.want)
 		}
 	}
