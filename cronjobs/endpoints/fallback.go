@@ -23,12 +23,12 @@ type fallback struct {
 	fromBackup FromBackup
 	warning    sync.Once
 
-	mu    sync.Mutex
-	found record // kept, because a store is slow and the election asks every few seconds
+	mu     sync.Mutex
+	backup record // kept, because a store is slow and the election asks every few seconds
 }
 
-// UseFallback lets the finder look into the data directory of this host's member and, if that has no members, into the
-// newest backup. Call it before any other method.
+// UseFallback lets the finder look into the data directory of this host's member and, if none of its members answers, into
+// the newest backup. Call it before any other method.
 //
 // Both may be copies from another machine, and others may write to a store. They count only if the configuration names nothing but
 // loopback, and only for servers that have the same cluster id and a certificate of the cluster's CA.
@@ -39,14 +39,17 @@ func (f *Finder) UseFallback(fromBackup FromBackup) {
 	}
 }
 
-// askFallback returns the members of the fallback that answer.
+// askFallback returns the members that answer, of the data directory or else of the newest backup.
 func (f *Finder) askFallback(ctx context.Context, etcd etcdclient.Config) record {
-	listed := f.readFallback(ctx)
-	listed.URLs = slices.DeleteFunc(slices.Clone(listed.URLs), func(url string) bool {
-		return host.IsNotHTTPS(url) || slices.Contains(etcd.Endpoints, url)
-	})
+	stored := f.readDataDir(ctx)
+	answering := f.probeWithTLS(ctx, etcd, stored)
 
-	answering := f.probe(ctx, etcd, listed)
+	if len(answering.URLs) == 0 {
+		backup := f.readBackup(ctx)
+		backup.ClusterID = cmp.Or(stored.ClusterID, backup.ClusterID) // another cluster may use the same name in the store
+		answering = f.probeWithTLS(ctx, etcd, backup)
+	}
+
 	if len(answering.URLs) > 0 {
 		f.fallback.warning.Do(func() {
 			f.log.Warn("etcd on this host is not responding: using the other members", "endpoints", strings.Join(answering.URLs, ","))
@@ -55,17 +58,12 @@ func (f *Finder) askFallback(ctx context.Context, etcd etcdclient.Config) record
 	return answering
 }
 
-func (f *Finder) readFallback(ctx context.Context) record {
-	f.fallback.mu.Lock()
-	defer f.fallback.mu.Unlock()
-
-	if len(f.fallback.found.URLs) == 0 {
-		f.fallback.found = f.readDataDir(ctx)
-	}
-	if len(f.fallback.found.URLs) == 0 {
-		f.fallback.found = f.readBackup(ctx)
-	}
-	return f.fallback.found
+// probeWithTLS is [Finder.probe] for the URLs that a connection lacks, and at which a server has to show a certificate.
+func (f *Finder) probeWithTLS(ctx context.Context, etcd etcdclient.Config, r record) record {
+	r.URLs = slices.DeleteFunc(slices.Clone(r.URLs), func(url string) bool {
+		return host.IsNotHTTPS(url) || slices.Contains(etcd.Endpoints, url)
+	})
+	return f.probe(ctx, etcd, r)
 }
 
 // readDataDir returns an empty record unless the configuration has a member on this host.
@@ -86,11 +84,19 @@ func (f *Finder) readDataDir(ctx context.Context) record {
 
 func port(endpoint string) string { return endpoint[strings.LastIndex(endpoint, ":")+1:] }
 
+// readBackup returns an empty record if no backup names the members.
 func (f *Finder) readBackup(ctx context.Context) record {
+	f.fallback.mu.Lock()
+	defer f.fallback.mu.Unlock()
+
+	if f.fallback.backup.ClusterID != 0 {
+		return f.fallback.backup
+	}
+
 	hex, urls := f.fallback.fromBackup(ctx)
 	id, err := strconv.ParseUint(hex, 16, 64)
-	if err != nil || id == 0 {
-		return record{}
+	if err == nil && id != 0 {
+		f.fallback.backup = record{ClusterID: id, URLs: urls}
 	}
-	return record{ClusterID: id, URLs: urls}
+	return f.fallback.backup
 }

@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,6 +14,9 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
+	"github.com/etcdha/etcdha/internal/throwaway"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // runJob runs a job as the pod of a CronJob does, and returns the log and the exit code.
@@ -41,6 +46,11 @@ func TestCronJobOutlivesItsMember(t *testing.T) {
 			t.Fatalf("%s: exit code %d\n%s", job, code, log)
 		}
 	}
+	wait.Until(t, "the member has committed the addresses of all members to its db", func(ctx context.Context) error {
+		stored := host.MembersIn(ctx, slog.New(slog.DiscardHandler), own.DataDir, own.ClientURL)
+		isMissing := func(m *throwaway.Server) bool { return !slices.Contains(stored.URLs, m.ClientURL) }
+		return wait.That(!slices.ContainsFunc(cluster.Members, isMissing), "it has %q", stored.URLs)
+	})
 	cluster.KillMember(own)
 
 	// The store is empty, so the data directory names the members.
