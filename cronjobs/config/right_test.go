@@ -270,7 +270,7 @@ func TestMissingFile(t *testing.T) {
 // Without options, variables and files are read from the process and its file system.
 func TestVariablesAndFilesOfTheProcess(t *testing.T) {
 	dir := t.TempDir()
-	t.Setenv("ETCDHA_TEST_BUCKET", "from-the-environment")
+	t.Setenv("ETCDHA_TEST_BUCKET", "from-the-environment\n") // as a Secret that was made with echo
 	write := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -97,7 +97,7 @@ func (o Options) OrPlaceholders() Options {
 		return []byte(Placeholder), nil
 	}
 	o.LookupEnv = func(name string) (string, bool) {
-		if value, _ := strict.LookupEnv(name); value != "" {
+		if value, _ := strict.LookupEnv(name); textfile.TrimLineBreak(value) != "" {
 			return value, true
 		}
 		return Placeholder, true

@@ -96,7 +96,8 @@ func Escape(text string) string { return strings.ReplaceAll(text, "$", "$$") }
 // Quote returns a YAML value that the configuration reads as exactly this text.
 func Quote(text string) string { return strconv.Quote(Escape(text)) }
 
-// expand replaces ${NAME} by the variable and $$ by $. The content of a variable is not expanded again.
+// expand replaces ${NAME} by the variable, without a final line break, and $$ by $.
+// The content of a variable is not expanded again.
 func (r *reader) expand(v value) string {
 	ok := true
 	text := reference.ReplaceAllStringFunc(v.raw, func(found string) string {
@@ -125,7 +126,10 @@ func (r *reader) variable(v value, name string, closed bool) (string, bool) {
 		return "", false
 	}
 	r.refer(Variable, name, v.line)
-	switch content, ok := r.o.LookupEnv(name); {
+
+	content, ok := r.o.LookupEnv(name)
+	content = textfile.TrimLineBreak(content)
+	switch {
 	case !ok:
 		r.wrong(v, "the variable "+name+" is not set", "set it in the daemon's environment"+literal)
 		return "", false
