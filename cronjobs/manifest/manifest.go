@@ -66,8 +66,8 @@ type Options struct {
 	// Claim names a PersistentVolumeClaim, and NFS an export as SERVER:/PATH. At most one may be set. The pods mount it
 	// at the only store that is a directory.
 	Claim, NFS string
-	// Tolerations are further taints that the pods tolerate, each as KEY[=VALUE][:EFFECT].
-	Tolerations []string
+	// Tolerations has further taints that the pods tolerate, each as KEY[=VALUE][:EFFECT], with commas between them.
+	Tolerations string
 	// OpenShift leaves the user and the groups of pods that are not root to OpenShift.
 	OpenShift bool
 	// TTLSecondsAfterFinished and FailedJobsHistoryLimit are those fields of a Job and a CronJob. nil means the default of the chart.

@@ -14,8 +14,12 @@ var taintEffects = []string{"", "NoSchedule", "PreferNoSchedule", "NoExecute"}
 
 // tolerations returns the chart's value of that name.
 func (o Options) tolerations() ([]any, error) {
+	if o.Tolerations == "" {
+		return nil, nil
+	}
+
 	var all []any
-	for _, taint := range o.Tolerations {
+	for taint := range strings.SplitSeq(o.Tolerations, ",") {
 		toleration, err := tolerationOf(taint)
 		if err != nil {
 			return nil, err
