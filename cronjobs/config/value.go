@@ -128,7 +128,9 @@ func (r *reader) variable(v value, name string, closed bool) (string, bool) {
 	r.refer(Variable, name, v.line)
 
 	content, ok := r.o.LookupEnv(name)
-	content = textfile.TrimLineBreak(content)
+	if !strings.HasSuffix(v.path, ".password") { // etcd's user may have been created from the same Secret
+		content = textfile.TrimLineBreak(content)
+	}
 	switch {
 	case !ok:
 		r.wrong(v, "the variable "+name+" is not set", "set it in the daemon's environment"+literal)
