@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
@@ -74,10 +75,12 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	if err != nil {
 		return err
 	}
-	if len(plan.Decisions)+len(plan.Problems)+len(plan.Leftovers) == 0 { // perhaps the cluster name is wrong
+	if len(plan.Decisions)+len(plan.Problems)+len(plan.Leftovers) == 0 { // perhaps the cluster name or the URL is wrong
+		store := source.Store{URL: url, Catalog: catalog}
 		if err := option.NoBackups(ctx, c.Log, catalog); err != nil {
-			return err
+			return o.source.Store.WithNearby(ctx, c, err, store)
 		}
+		o.source.Store.WarnOfNearby(ctx, c, store)
 	}
 	if len(plan.Decisions) > 0 {
 		if other := option.FindOtherName(ctx, c, catalog, plan.Decisions[0].Backup); other != nil {
