@@ -42,8 +42,9 @@ func (b bucket) explainMissing(ctx context.Context, key string) error {
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case err != nil:
-		return fail.WithHint(problem, "give the whole key of a snapshot; the bucket cannot be listed: %v", err)
+	case err != nil: // the listing may show the real cause, such as a wrong endpoint
+		hint := fmt.Sprintf("give the whole key of a snapshot; the bucket cannot be listed: %v\n%s", err, fail.Hint(err))
+		return fail.WithHint(problem, "%s", strings.TrimSpace(hint))
 	}
 	return fail.WithHint(problem, "%s", b.describe(dir, objects))
 }
