@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/etcdha/etcdha/internal/text"
 )
 
 // Disk is a file system on the host of this instance. Its sizes are in bytes.
@@ -73,7 +75,8 @@ func (j *judgement) disks() {
 		what, hint := "etcd's disk", "free up space on the disk of "+d.Dir+": etcd exits when it is full"
 		if d.Store != "" {
 			what = "the disk of the store " + d.Store
-			hint = "free up space on the disk of " + d.Dir + ", or keep fewer backups and run: etcdha snapshot prune --apply"
+			hint = "free up space on the disk of " + d.Dir + ", or give that store its own keep in the configuration, and run: " +
+				"etcdha snapshot prune --apply --store " + text.Quote(d.Dir)
 		}
 		figures := fmt.Sprintf("%s of %s are free", humanize.IBytes(uint64(d.Free)), humanize.IBytes(uint64(d.Size)))
 		if d.Store != "" && d.Reserve > 0 {
