@@ -96,8 +96,7 @@ func Escape(text string) string { return strings.ReplaceAll(text, "$", "$$") }
 // Quote returns a YAML value that the configuration reads as exactly this text.
 func Quote(text string) string { return strconv.Quote(Escape(text)) }
 
-// expand replaces ${NAME} by the variable, without a final line break, and $$ by $.
-// The content of a variable is not expanded again.
+// expand replaces ${NAME} by the variable and $$ by $. The content of a variable is not expanded again.
 func (r *reader) expand(v value) string {
 	ok := true
 	text := reference.ReplaceAllStringFunc(v.raw, func(found string) string {
@@ -115,6 +114,15 @@ func (r *reader) expand(v value) string {
 	return text
 }
 
+// VariableValue returns what a variable with some content stands for in the value of a key, such as url. That is the content
+// without the line break that ends many Secrets. A password stays as it is: etcd's user may have been created from the same Secret.
+func VariableValue(key, content string) string {
+	if key == "password" {
+		return content
+	}
+	return textfile.TrimLineBreak(content)
+}
+
 func (r *reader) variable(v value, name string, closed bool) (string, bool) {
 	const literal = "; a literal $ is written $$"
 	switch {
@@ -128,9 +136,7 @@ func (r *reader) variable(v value, name string, closed bool) (string, bool) {
 	r.refer(Variable, name, v.line)
 
 	content, ok := r.o.LookupEnv(name)
-	if !strings.HasSuffix(v.path, ".password") { // etcd's user may have been created from the same Secret
-		content = textfile.TrimLineBreak(content)
-	}
+	content = VariableValue(v.path[strings.LastIndex(v.path, ".")+1:], content)
 	switch {
 	case !ok:
 		r.wrong(v, "the variable "+name+" is not set", "set it in the daemon's environment"+literal)

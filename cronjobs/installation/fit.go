@@ -90,11 +90,7 @@ func (in *Installation) fitStore(found *Installation, isGiven func(url string) b
 		keepLike(names[0])
 		set(stores, names[0].Value, given)
 	default:
-		// It may be a copy of any old store, and a bucket usually keeps more than a directory.
-		bucket := slices.IndexFunc(names, func(name *yaml.Node) bool { return !kinds.IsDirectory(urlOf(name)) })
-		if len(names) > 0 {
-			keepLike(names[max(bucket, 0)])
-		}
+		set(given, "keep", in.widestKeep(names)) // it may be a copy of any old store
 
 		name := "new"
 		for get(stores, name) != nil {

@@ -50,7 +50,7 @@ type oldHost struct {
 
 func newOldHost(t *testing.T) *oldHost {
 	t.Chdir(t.TempDir())
-	t.Setenv("HOOK", "https://chat.invalid/${x}")
+	t.Setenv("HOOK", "https://chat.invalid/${x}\n") // as a Secret that was made with echo
 	for _, name := range []string{"bank", "secretKey", "password", "sign", "ca"} {
 		expect.NoError(t, os.WriteFile(name, []byte("kept "+name), 0o600))
 	}
@@ -129,13 +129,14 @@ func TestAStoreAtANewPlace(t *testing.T) {
 
 func TestEachStoreKeepsItsRetention(t *testing.T) {
 	h := newOldHost(t)
-	for _, test := range []struct{ bucket, stores, want string }{
-		{bucket: "s3://main", stores: "[far, main]", want: "far 3, main 90, "},
-		{bucket: "s3://lost", stores: "[main]", want: "main 90, "},
-		{bucket: "s3://lost", stores: "[far, main]", want: "far 3, main 90, new 90, "},
+	for _, test := range []struct{ bucket, last, stores, want string }{
+		{bucket: "s3://main", last: "90", stores: "[far, main]", want: "far 3, main 90, "},
+		{bucket: "s3://lost", last: "90", stores: "[main]", want: "main 90, "},
+		{bucket: "s3://lost", last: "90", stores: "[far, main]", want: "far 3, main 90, new 90, "},
+		{bucket: "s3://lost", last: "1", stores: "[far, main]", want: "far 3, main 1, new 3, "},
 	} {
 		m, err := h.seal(t,
-			`main: {url: "s3://main`, `main: {keep: {last: 90}, url: "`+test.bucket,
+			`main: {url: "s3://main`, `main: {keep: {last: `+test.last+`}, url: "`+test.bucket,
 			`"s3://far?ca-file=ca", accessKey: *id, secretKeyFile: secretKey`, "/srv/far, keep: {last: 3}",
 			"[main, far]", test.stores)
 		expect.NoError(t, err)

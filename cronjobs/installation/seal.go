@@ -74,7 +74,7 @@ func markedRecipient(content string, c config.Cluster) string {
 func checkOwnKeys(file string, content []byte, c config.Cluster, recovery string) error {
 	o := config.WithoutSecrets()
 	o.ReadConfig = func(string) ([]byte, error) { return content, nil }
-	o.LookupEnv = func(name string) (string, bool) { return cmp.Or(os.Getenv(name), config.Placeholder), true }
+	o.LookupEnv = config.Options{}.OrPlaceholders().LookupEnv
 	f, err := config.Read(file, o)
 	if err != nil {
 		return err
@@ -147,7 +147,11 @@ var variable = regexp.MustCompile(`\$\$|\$\{\w+\}`)
 // expand writes the values of variables into the document. It returns an error for each value that lacks one.
 func (in *Installation) expand() map[*yaml.Node]error {
 	unset := make(map[*yaml.Node]error)
+	keyOf := make(map[*yaml.Node]string)
 	walk(in.document, func(n *yaml.Node) {
+		for _, key := range keys(n) {
+			keyOf[get(n, key)] = key
+		}
 		if !strings.Contains(n.Value, "${") {
 			return
 		}
@@ -156,10 +160,11 @@ func (in *Installation) expand() map[*yaml.Node]error {
 			if name == "" {
 				return "$"
 			}
-			if os.Getenv(name) == "" {
+			value := config.VariableValue(keyOf[n], os.Getenv(name))
+			if value == "" {
 				unset[n] = fmt.Errorf("the variable %s is not set", name)
 			}
-			return os.Getenv(name)
+			return value
 		}))
 	})
 	return unset

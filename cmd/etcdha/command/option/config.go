@@ -1,7 +1,6 @@
 package option
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -36,15 +35,7 @@ func ReadConfig(path string) (*config.File, error) { return readConfig(path, pat
 
 // readConfig passes isOfService to [endpoints.Fit].
 func readConfig(path string, isOfService bool) (*config.File, error) {
-	f, err := config.Read(path, config.Options{
-		LookupEnv: func(name string) (string, bool) { return cmp.Or(os.Getenv(name), config.Placeholder), true },
-		ReadFile: func(name string) ([]byte, error) {
-			if content, err := textfile.Read(name); err == nil {
-				return content, nil
-			}
-			return []byte(config.Placeholder), nil
-		},
-	})
+	f, err := config.Read(path, config.Options{}.OrPlaceholders())
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, daemon.Titled(err))
 	}
