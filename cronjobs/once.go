@@ -111,18 +111,21 @@ const lockTimeout = 2 * time.Minute
 // giveUp ends the wait for a lock that can never be taken, for example because a file is missing.
 func giveUp(ctx context.Context, e Elector, stop func()) {
 	for timer.Sleep(ctx, time.Second) == nil {
-		if _, err := e.Trouble(); errors.Is(err, fail.ErrUsage) {
+		if _, err := e.Trouble(); isHopeless(err) {
 			stop()
 		}
 	}
 }
+
+// isHopeless reports whether waiting cannot end the trouble of an election. Like a snapshot, it outlasts what is only unsafe.
+func isHopeless(trouble error) bool { return final(jobname.Snapshot, trouble) }
 
 // whyNot returns why a job did not get the lock.
 func whyNot(e Elector, other string, j *job) error {
 	_, trouble := e.Trouble()
 	late := fmt.Errorf("this instance did not get the lock for running jobs within %s", j.Deadline)
 	switch {
-	case errors.Is(trouble, fail.ErrUsage):
+	case isHopeless(trouble):
 		return trouble
 	case trouble != nil:
 		return fmt.Errorf("%w: %w", late, trouble)

@@ -314,26 +314,31 @@ func TestOnceFailsForDays(t *testing.T) {
 	})
 }
 
-// An event that was not delivered does not count: the next failed run sends another.
+// An event that was not delivered does not count: the next failed run sends another. A watch has to store that it has caught up,
+// although its error is no news.
 func TestOnceRepeatsAnUndeliveredFailure(t *testing.T) {
-	tell(t, "2026-03-10T09:00:07Z", func(w *world) {
-		w.do = func(context.Context, string, Run) (string, error) { return "", errors.New("refused") }
-		job := w.job(jobname.Verify, "0 * * * *")
-		job.Deadline = time.Second
+	for _, name := range []jobname.Name{jobname.Verify, jobname.Health} {
+		tell(t, "2026-03-10T09:00:07Z", func(w *world) {
+			w.do = func(context.Context, string, Run) (string, error) { return "", errors.New("refused") }
+			job := w.job(name, "0 * * * *")
+			job.Deadline = time.Second
 
-		for run := range 5 {
-			n := w.node("job", named("c", job))
-			n.o.Deliver = func(e notify.Event) bool {
-				n.tell(e)
-				return run >= 2
+			var sentBy []int
+			for run := range 5 {
+				n := w.node("job", named("c", job))
+				n.o.Deliver = func(notify.Event) bool {
+					sentBy = append(sentBy, run)
+					return run >= 2
+				}
+				_, _ = n.Once(context.Background(), "c", name)
+				time.Sleep(time.Hour)
 			}
-			_, _ = n.Once(context.Background(), "c", jobname.Verify)
-			time.Sleep(time.Hour)
-		}
 
-		w.same("told", w.told(), []string{"09:00:07 job failure: c: verify failed: refused",
-			"10:00:07 job failure: c: verify still fails: refused", "11:00:07 job failure: c: verify still fails: refused"})
-	})
+			if fmt.Sprint(sentBy) != "[0 1 2]" {
+				t.Errorf("%s: the runs %v have sent an event", name, sentBy)
+			}
+		})
+	}
 }
 
 // A job that changes something does not wait while a daemon is active, and says what to do instead. If it is interrupted,

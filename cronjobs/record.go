@@ -98,7 +98,8 @@ func (o *opened) ended(ctx context.Context, j *job, r status.Record) {
 	if r.Passed {
 		c.o.Passed(c.config.Name, j.Job)
 	}
-	if news {
+	deliveryHasChanged := before != nil && before.Undelivered != stored.Undelivered
+	if news || deliveryHasChanged {
 		o.keep(ctx, j, stored)
 	}
 }

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -12,8 +13,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership/host"
@@ -124,6 +127,24 @@ func TestCronJobAlertsWithoutItsKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	e2etest.ExpectAll(t, strings.Join(hook.events, "\n"), "missing-key")
+}
+
+// Waiting does not renew a certificate, so neither job waits for the lock in etcd.
+func TestCronJobEndsAtAnExpiredCertificate(t *testing.T) {
+	t.Parallel()
+	cluster := e2etest.StartCluster(t, "37", 1)
+	cert, key := pkitest.New(t).Issue(t, "client", func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
+
+	config := fmt.Sprintf(`{stores: {s: {url: %q}}, clusters: [{name: prod, endpoints: %s, tls: {caFile: %q, certFile: %q, keyFile: %q},
+  stores: [s], keep: {last: 1}, jobs: {snapshot: {schedule: "@yearly", deadline: 1m}, prune: {schedule: "@yearly", deadline: 1m}}}]}`,
+		t.TempDir(), cluster.EndpointList(), cluster.Config().CACert, cert, key)
+	for _, job := range []string{"snapshot", "prune"} {
+		log, code := runJob(t, job, config)
+		if code != 1 || strings.Contains(log, "will be retried") || strings.Contains(log, "did not get the lock") {
+			t.Errorf("%s: exit code %d\n%s", job, code, log)
+		}
+		e2etest.ExpectAll(t, log, cert+" expired on")
+	}
 }
 
 // Waiting does not create a bucket.

@@ -15,7 +15,10 @@ import (
 const refusedAsExpired = "the client certificate has expired according to the server's clock"
 
 // period says why a certificate is not valid now.
-type period struct{ text, hint string }
+type period struct {
+	text, hint string
+	hasExpired bool // otherwise, it is not valid yet
+}
 
 // periodError matches what crypto/x509 says of the dates. Behind gRPC, the error has no other form.
 var periodError = regexp.MustCompile(`current time ([0-9TZ:+-]+) is (before|after) ([0-9TZ:+-]+)`)
@@ -26,11 +29,11 @@ func parsePeriod(text string) (p period, ok bool) {
 		return period{}, false
 	}
 	if found[2] == "after" {
-		return period{"expired on " + found[3], installer.RenewExpired}, true
+		return period{text: "expired on " + found[3], hint: installer.RenewExpired, hasExpired: true}, true
 	}
 	return period{
-		fmt.Sprintf("is not valid before %s, but this host's clock says %s", found[3], found[1]),
-		"compare the clocks of the hosts (date -u); if this host's clock is right, " +
+		text: fmt.Sprintf("is not valid before %s, but this host's clock says %s", found[3], found[1]),
+		hint: "compare the clocks of the hosts (date -u); if this host's clock is right, " +
 			"the certificate was issued on a host whose clock was ahead: renew the certificate",
 	}, true
 }
@@ -69,8 +72,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 			}
 			last = p
 		}
-		hasExpired := last.hint == installer.RenewExpired
-		if hasExpired && file.name == c.CACert {
+		if last.hasExpired && file.name == c.CACert {
 			last.hint = "kubeadm does not renew CAs: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 		}
 		if last.text == "" {
@@ -78,7 +80,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 		}
 
 		named := because(endpoint, err, fmt.Sprintf("the %s %s %s", file.what, file.name, last.text), last.hint)
-		if hasExpired {
+		if last.hasExpired {
 			return fail.As(fail.ErrPermanent, named)
 		}
 		return named
