@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
@@ -74,9 +75,10 @@ func maxSilence(c config.Store) time.Duration {
 
 func isBucket(c config.Store) bool { return !c.IsDirectory() }
 
-// unnamed removes the name, so that a store with two names is the same store.
+// unnamed removes the name and the retention rules, so that a store with two names is the same store.
 func unnamed(c config.Store) config.Store {
 	c.Name = ""
+	c.Keep = retention.Policy{}
 	return c
 }
 
