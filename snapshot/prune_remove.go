@@ -99,7 +99,7 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 		if err == nil {
 			err = l.Remove(ctx)
 		}
-		if errors.Is(err, errors.ErrUnsupported) { // the store has warned
+		if errors.Is(err, storage.ErrOptionalRight) { // the store has warned
 			continue
 		}
 		if !done(l.Name, err) {

@@ -101,7 +101,7 @@ func TestPruneEndsWithItsTerm(t *testing.T) {
 // An upload that the credentials may not abort is neither a failure, nor is it reported as removed.
 func TestPruneSkipsAnUploadThatItMayNotAbort(t *testing.T) {
 	p := plan(t, &snapshot.Catalog{Store: january(), Cluster: "prod"})
-	p.Leftovers = []storage.Leftover{{Name: "upload", Remove: func(context.Context) error { return errors.ErrUnsupported }}}
+	p.Leftovers = []storage.Leftover{{Name: "upload", Remove: func(context.Context) error { return storage.ErrOptionalRight }}}
 
 	var done []string
 	err := p.ApplyAll(t.Context(), snapshot.ApplyOptions{Done: func(name string, _ error) { done = append(done, name) }})

@@ -96,7 +96,7 @@ type Leftover struct {
 	Name  string
 	Since time.Time // last change
 
-	// Remove returns [errors.ErrUnsupported] if the credentials need not have the right for it, and lack it. The store has then warned.
+	// Remove returns [ErrOptionalRight] if the credentials lack the right for it. The store has then warned.
 	Remove func(ctx context.Context) error
 }
 
@@ -121,7 +121,7 @@ type Finding struct {
 	Name   string
 	Asked  bool   // the ability is required, not just good to have
 	Detail string // for people
-	Err    error  // nil if the store has the ability; an [errors.ErrUnsupported] if only an optional right is missing
+	Err    error  // nil if the store has the ability; can be an [ErrOptionalRight]
 	Took   time.Duration
 }
 
@@ -132,6 +132,9 @@ var (
 	ErrLocked      = errors.New("object is locked")
 	ErrUnavailable = fail.ErrUnavailable // it does not respond, or it is not a store
 	ErrInvalidKey  = errors.New("invalid object key")
+
+	// ErrOptionalRight means that the credentials lack a right that only the removal of leftovers needs.
+	ErrOptionalRight = errors.New("an optional right is missing")
 )
 
 // maxKey leaves room for a prefix in the 1024 bytes that S3 allows for a key.

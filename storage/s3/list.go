@@ -146,7 +146,7 @@ func nextPage(in *s3.ListObjectsV2Input, page *s3.ListObjectsV2Output) (more boo
 func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
 	var found []storage.Leftover
 	for u, err := range s.uploads(ctx, s.prefixed("")) {
-		if errors.Is(err, errors.ErrUnsupported) {
+		if errors.Is(err, storage.ErrOptionalRight) {
 			s.warnOfRight(err)
 			return nil, nil
 		}

@@ -108,7 +108,7 @@ const withoutCondition = "instead, etcdha checks for an existing object before a
 // probeAbort tests what the removal of abandoned uploads needs. The rights for that are optional.
 func (s *Store) probeAbort(ctx context.Context, key string) (string, error) {
 	err := s.abortTestUpload(ctx, key)
-	if errors.Is(err, errors.ErrUnsupported) {
+	if errors.Is(err, storage.ErrOptionalRight) {
 		return "", bucket.Optional{Err: err}
 	}
 	if err != nil {

@@ -45,7 +45,7 @@ func TestWithoutARightToTidy(t *testing.T) {
 			found, err := s.(storage.Sweeper).Leftovers(t.Context(), time.Now().Add(time.Hour))
 			expect.NoError(t, err)
 			for _, l := range found {
-				if err := l.Remove(t.Context()); !errors.Is(err, errors.ErrUnsupported) {
+				if err := l.Remove(t.Context()); !errors.Is(err, storage.ErrOptionalRight) {
 					t.Errorf("without %s, remove: %v", right, err)
 				}
 			}

@@ -62,7 +62,7 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	err = probe.Run(ctx, store, probe.Options{Now: cmdline.Now, Random: cmdline.Random, Found: func(f storage.Finding) {
 		if f.Asked {
 			missing = cmp.Or(missing, f.Err)
-		} else if errors.Is(f.Err, errors.ErrUnsupported) {
+		} else if errors.Is(f.Err, storage.ErrOptionalRight) {
 			optionalRight = f.Err
 		}
 	}})
