@@ -70,7 +70,7 @@ func (b bucket) describe(dir string, objects []storage.Object) string {
 	var others []storage.Object
 	for _, o := range objects {
 		isHidden := strings.Contains("/"+strings.TrimPrefix(o.Key, dir), "/.") // k3s keeps a namesake of each snapshot in .metadata
-		if l, isOurs := source.Locate(o.Key); isOurs {
+		if l, _ := source.Locate(o.Key); l.ID != "" {                          // a dated directory alone can look like a lineage
 			stores = append(stores, l)
 		} else if !isHidden && o.Size > 0 {
 			others = append(others, o)

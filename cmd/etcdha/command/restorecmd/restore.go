@@ -168,6 +168,9 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	}
 	warnOfInstaller(c, dataDirOf(o.member))
 	if c.DryRun {
+		if notRaised && !warned {
+			warnNotRaised(c, false)
+		}
 		return o.printDryRun(ctx, c, src)
 	}
 	result, err := restore.Restore(ctx, in, o.member)

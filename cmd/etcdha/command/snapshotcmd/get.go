@@ -44,6 +44,7 @@ it is unpacked and verified too.`,
 			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump,
 				Usage: "add `N` to the revision, instead of the amount that --kubernetes adds"},
 			cmdline.DryRunFlag(),
+			option.SpoolFlag(new(string)), // for the download of an object, which asks the call
 		}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(get, o),
 	}
