@@ -24,7 +24,7 @@ func (e *endpointError) Error() string { return e.err.Error() }
 func (e *endpointError) Unwrap() error { return e.err }
 
 func (e *endpointError) hint() string {
-	advice := fmt.Sprintf("remove the name of the bucket from the endpoint, because etcdha adds it: use %s", e.corrected)
+	advice := fmt.Sprintf("the bucket and the prefix belong in the URL s3://BUCKET/PREFIX. Remove them from the endpoint: use %s", e.corrected)
 	if other := hint(e.err); other != "" {
 		return advice + "\nif the endpoint is right: " + other
 	}
@@ -46,6 +46,8 @@ func (s *Store) blameEndpoint(err error) error {
 	corrected := url.URL{Scheme: endpoint.Scheme, Host: endpoint.Host, Path: path}
 	switch {
 	case endsWithBucket && !isUnrelated:
+	case path != "" && isCertain: // the server has taken a part of the path for the bucket
+		corrected.Path = ""
 	case beginsWithBucket && isCertain: // many servers are named like their bucket
 		corrected.Host = host
 	default:

@@ -13,7 +13,7 @@ import (
 
 func TestEndpointEndsWithTheBucket(t *testing.T) {
 	server := startServer(t)
-	for _, end := range []string{"/" + bucket, "/" + bucket + "/"} {
+	for _, end := range []string{"/" + bucket, "/" + bucket + "/", "/" + bucket + "/etcd"} {
 		s := open(t, server.URL(bucket, newPrefix(), "endpoint="+server.Endpoint+end))
 
 		for _, err := range []error{listError(t, s), s.Put(t.Context(), "object", strings.NewReader("content"))} {

@@ -104,7 +104,7 @@ func (a *answer) cause() string {
 // hints maps error codes of S3 servers to what a user can do.
 var hints = map[string]string{
 	codeNoSuchBucket:     "etcdha does not create buckets: create it, or check its name, region and endpoint",
-	codeDenied:           "these credentials lack a required permission for this bucket or prefix",
+	codeDenied:           "these credentials lack a required permission for this bucket or prefix, or its name is mistyped",
 	codeForbidden:        "these credentials are wrong, or lack a required permission for this bucket or prefix",
 	"AllAccessDisabled":  "the owner has disabled access to this bucket",
 	"InvalidAccessKeyId": wrongCredentials,
