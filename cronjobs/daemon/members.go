@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -20,27 +22,27 @@ func (s *Service) fallbackFinder(c config.Cluster) *endpoints.Finder {
 	}
 
 	finder := endpoints.NewFinder(&c, s.log.With("cluster", c.Name))
-	finder.UseFallback(func(ctx context.Context) (string, []string) { return s.membersInBackup(ctx, c) })
+	finder.UseFallback(func(ctx context.Context) (string, []string, error) { return s.membersInBackup(ctx, c) })
 
 	shared, _ := s.finders.LoadOrStore(c.Name, finder)
 	return shared.(*endpoints.Finder)
 }
 
 // membersInBackup implements [endpoints.FromBackup].
-func (s *Service) membersInBackup(ctx context.Context, c config.Cluster) (clusterID string, urls []string) {
+func (s *Service) membersInBackup(ctx context.Context, c config.Cluster) (clusterID string, urls []string, _ error) {
 	latest := func(ctx context.Context, _ string, catalog *snapshot.Catalog) (*snapshot.Backup, error) {
 		found, err := catalog.Find(ctx, snapshot.Search{Ref: snapshot.Latest})
+		if errors.Is(err, fail.ErrUsage) { // the store has no backup, or those of two clusters
+			return nil, nil
+		}
 		return found.Backup, err
 	}
 	backups, err := jobs.AskStores(ctx, c, s.Jobs, latest)
+	backups = slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return b == nil || b.Origin == nil })
 	if len(backups) == 0 {
-		s.log.Debug("no backup names the members", "cluster", c.Name, "error", err)
-		return "", nil
+		return "", nil, err
 	}
 
 	newest := slices.MaxFunc(backups, func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) })
-	if newest.Origin == nil {
-		return "", nil
-	}
-	return newest.Cluster.ID, slices.Concat(slices.Collect(maps.Values(newest.Origin.ClientURLs))...)
+	return newest.Cluster.ID, slices.Concat(slices.Collect(maps.Values(newest.Origin.ClientURLs))...), nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/server/v3/embed"
@@ -15,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
-// A backup can name any server. Only a member of the same cluster, with a certificate of its CA, is used.
+// A backup can name any server. Only one with a certificate of the cluster's CA is used.
 func TestFallbackTrustsOnlyTheCA(t *testing.T) {
 	const silent = "https://127.0.0.1:9"
 	t.Setenv(stateVariable, t.TempDir())
@@ -33,7 +34,7 @@ func TestFallbackTrustsOnlyTheCA(t *testing.T) {
 		want   []string
 	}{
 		"a member":              {backup: record{ClusterID: id, URLs: []string{member, silent}}, want: []string{member}},
-		"another cluster":       {backup: record{ClusterID: id + 1, URLs: []string{member}}},
+		"a restored cluster":    {backup: record{ClusterID: id + 1, URLs: []string{member}}, want: []string{member}},
 		"a server without TLS":  {backup: record{ClusterID: idWithoutTLS, URLs: []string{withoutTLS}}},
 		"another CA":            {change: func(c *config.Cluster) { c.CACert = pkitest.New(t).File }},
 		"no verification":       {change: func(c *config.Cluster) { c.InsecureSkipVerify = true }},
@@ -45,14 +46,20 @@ func TestFallbackTrustsOnlyTheCA(t *testing.T) {
 			c.change(cluster)
 			c.backup = record{ClusterID: id, URLs: []string{member}}
 		}
-		f := NewFinder(cluster, slog.New(slog.DiscardHandler))
-		f.UseFallback(func(context.Context) (string, []string) { return fmt.Sprintf("%x", c.backup.ClusterID), c.backup.URLs })
+		var log strings.Builder
+		f := NewFinder(cluster, slog.New(slog.NewTextHandler(&log, nil)))
+		f.UseFallback(func(context.Context) (string, []string, error) {
+			return fmt.Sprintf("%x", c.backup.ClusterID), c.backup.URLs, nil
+		})
 
 		connection := etcd
 		connection.Endpoints = cluster.Endpoints
 		connection.CACert = cluster.CACert
 		if got, _ := f.Others(t.Context(), connection); !slices.Equal(got, c.want) {
 			t.Errorf("%s: found %q, want %q", name, got, c.want)
+		}
+		if name == "another CA" && !strings.Contains(log.String(), "certificate") {
+			t.Errorf("the log lacks the reason: %s", &log)
 		}
 	}
 }

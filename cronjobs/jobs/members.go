@@ -61,6 +61,22 @@ func (w *Worker) connect(ctx context.Context) (*snapshot.Cluster, error) {
 	return c, err
 }
 
+// connectToVoter is [Worker.connect] for a backup. A learner can neither be its source nor list the members, so the others are
+// asked if the endpoints lead only to learners.
+func (w *Worker) connectToVoter(ctx context.Context) (*snapshot.Cluster, error) {
+	c, err := w.connect(ctx)
+	if err != nil || slices.ContainsFunc(c.Members, func(m *snapshot.Member) bool { return !m.Status.IsLearner }) {
+		return c, err
+	}
+
+	others, _ := w.finder.Others(ctx, w.etcd)
+	if len(others) == 0 {
+		return c, nil // the choice of a member refuses the learners
+	}
+	c.Close()
+	return w.connectTo(ctx, others, c.ID, w.Log)
+}
+
 // connectTo connects to the cluster with an id. 0 allows any.
 func (w *Worker) connectTo(ctx context.Context, endpoints []string, id uint64, log *slog.Logger) (*snapshot.Cluster, error) {
 	config := w.etcd

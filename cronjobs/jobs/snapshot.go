@@ -74,7 +74,7 @@ type slot struct {
 
 // newSlot connects to the cluster, which the caller closes, and reads the files to keep.
 func (w *Worker) newSlot(ctx context.Context, run cronjobs.Run) (*slot, error) {
-	cluster, err := w.connect(ctx)
+	cluster, err := w.connectToVoter(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -75,6 +76,31 @@ func TestCronJobOutlivesItsMember(t *testing.T) {
 	restored, _ := e2etest.RestoreAndServe(t, filepath.Join(t.TempDir(), "data"), "restore", "latest", "--store", store)
 	if got := e2etest.AllKeys(t, restored)["written"]; got != "before the member stops" {
 		t.Errorf("the restored value is %q", got)
+	}
+}
+
+// The member on the pod's node is being added, and has no vote yet.
+func TestCronJobBesideALearner(t *testing.T) {
+	t.Parallel()
+	cluster, store := e2etest.StartCluster(t, "37", 1), t.TempDir()
+	voter := cluster.Members[0]
+	e2etest.MustEtcdha(t, e2etest.With(cluster.Flags(), "snapshot", "save", "--store", store)...)
+	tls := cluster.TLSKeys()
+
+	learner, err := cluster.NewMember("learner")
+	expect.NoError(t, err)
+	_, err = cluster.Client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL})
+	expect.NoError(t, err)
+	expect.NoError(t, cluster.Join(learner, voter.Name+"="+voter.PeerURL+",learner="+learner.PeerURL))
+	wait.Until(t, "the learner answers", func(ctx context.Context) error {
+		_, err := cluster.Client.Status(ctx, learner.ClientURL)
+		return err
+	})
+
+	log, code := runJob(t, "snapshot", fmt.Sprintf(`{stores: {s: {url: %q}}, clusters: [{name: default, endpoints: [%q], tls: %s,
+  stores: [s], jobs: {snapshot: {schedule: "@every 1s", deadline: 1m}}}]}`, store, learner.ClientURL, tls))
+	if ids := e2etest.BackupIDs(t, store); code != 0 || len(ids) != 2 {
+		t.Errorf("exit code %d, backups %q\n%s", code, ids, log)
 	}
 }
 
