@@ -17,7 +17,7 @@ import (
 )
 
 // FromBackup returns the cluster id, in hex, and the client URLs of the members in the newest backup of a cluster.
-// It returns no URLs if there is no such backup, and an error if no store can be read.
+// It returns no URLs if the stores have no backup, and an error if no store can be read.
 type FromBackup func(context.Context) (clusterID string, urls []string, _ error)
 
 // fallback is the last source of members for a single run, which has seen none and usually has no saved record.

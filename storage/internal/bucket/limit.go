@@ -56,7 +56,7 @@ func (c *limitedConn) Write(p []byte) (written int, _ error) {
 	for written < len(p) {
 		size := min(len(p)-written, c.limit.turn)
 
-		c.stalled.Stop() // to wait for a turn is no stall; the write starts the timer again
+		c.stalled.Stop() // waiting for the rate limit is not a stall; the write restarts the timer
 		if c.limit.bytes.WaitN(c.open, size) != nil {
 			return written, net.ErrClosed
 		}
