@@ -199,6 +199,12 @@ func (s *setup) keepConfig() error {
 		}
 	}
 	s.ok("configuration", "%s already exists and was not changed", s.config)
+
+	for _, dir := range option.StoreDirs(f) {
+		if err := s.previewTakeover(dir); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

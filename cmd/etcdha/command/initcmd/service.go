@@ -8,12 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -75,7 +73,7 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 	}
 	dirs := option.StoreDirs(f)
 	for _, dir := range dirs {
-		if err := giveToService("etcdha", dir); err != nil {
+		if err := s.giveToService(serviceUser, dir); err != nil {
 			return err
 		}
 	}
@@ -255,9 +253,10 @@ func isHidden(path string) bool {
 // inUnit quotes a path as systemd.syntax(7) says.
 func inUnit(path string) string { return strconv.Quote(strings.ReplaceAll(path, "%", "%%")) }
 
-// giveToService makes the user of the service the owner of an empty store. Root gives each object to the owner of its directory.
+// giveToService makes the user of the service the owner of a store that is empty, or that only root has written.
+// Root gives each later object to the owner of its directory.
 // A share may refuse that, or map the users. The proof shows whether the service can write there.
-func giveToService(userName, dir string) error {
+func (s *setup) giveToService(userName, dir string) error {
 	if isHidden(dir) {
 		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", dir),
 			"set the store to a directory such as /var/backups/etcd in %s", option.DefaultConfig)
@@ -266,36 +265,41 @@ func giveToService(userName, dir string) error {
 		return fail.As(storage.ErrUnavailable, err)
 	}
 	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) { // the service could get any empty directory
-		if info, err := os.Lstat(above); err == nil && info.Mode()&fs.ModeSymlink != 0 && info.Sys().(*syscall.Stat_t).Uid != 0 {
+		if info, err := os.Lstat(above); err == nil && info.Mode()&fs.ModeSymlink != 0 && ownerOf(info) != 0 {
 			return fail.WithHint(fail.Unsafef("%s is a link that root does not own", above),
 				"if you have made it: chown -h root %s", text.Quote(above))
 		}
 	}
-	owner, err := user.Lookup(userName)
+
+	uid, gid, err := lookupIDs(userName)
 	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	uid, uidErr := strconv.Atoi(owner.Uid)
-	gid, gidErr := strconv.Atoi(owner.Gid)
-	info, statErr := os.Stat(dir)
-	entries, readErr := os.ReadDir(dir)
-	if errors.Is(readErr, fs.ErrPermission) { // root is squashed
-		return nil
-	}
-	if err := cmp.Or(uidErr, gidErr, statErr, readErr); err != nil {
-		return err
-	}
+
+	entries, err := os.ReadDir(dir)
 	hasFiles := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !clutter.Is(e.Name()) })
-	isOnlyForRoot := info.Sys().(*syscall.Stat_t).Uid == 0 && info.Mode()&0o022 == 0
 	switch {
+	case errors.Is(err, fs.ErrPermission): // root is squashed
+		return nil
+	case err != nil:
+		return err
 	case !hasFiles:
 		_ = os.Chown(dir, uid, gid)
-	case isOnlyForRoot && uid != 0:
-		return fail.WithHint(fail.Unsafef("%s is not empty and is not owned by the service's user", dir),
-			"if the directory contains only backups, run: chown -R etcdha: %s && etcdha init", text.Quote(dir))
+		return nil
 	}
-	return nil
+
+	store, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+
+	changed, err := takeover{store: store, uid: uid, gid: gid}.run()
+	if changed {
+		s.ok("service", "%s and its backups now belong to the user %s", dir, userName)
+	}
+	return err
 }

@@ -22,7 +22,7 @@ func TestAStoreThatOnlyTheShellCanReadIsRefused(t *testing.T) {
 
 func TestNoStoreIsMadeWithoutTheUserOfTheService(t *testing.T) {
 	t.Chdir(t.TempDir())
-	expect.Contains(t, giveToService("etcdha-missing", "store"), "unknown user etcdha-missing")
+	expect.Contains(t, new(setup).giveToService("etcdha-missing", "store"), "unknown user etcdha-missing")
 	if _, err := os.Stat("store"); err == nil {
 		t.Error("the directory was made")
 	}

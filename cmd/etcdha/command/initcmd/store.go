@@ -42,6 +42,11 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	kind, u, known := kinds.Find(set.URL)
 	set.Remote, set.Locked = !kinds.IsDirectory(set.URL), known && u.Query().Has("lock-mode")
 	set.addCredentials(kind.Credentials)
+	if !set.Remote {
+		if err := s.previewTakeover(u.Path); err != nil {
+			return err
+		}
+	}
 	if s.DryRun {
 		return s.previewName(ctx, set)
 	}
