@@ -174,3 +174,22 @@ func SyncDir(dir string) error {
 func tempName(path string) string {
 	return filepath.Join(filepath.Dir(path), "."+rand.Text()+".tmp")
 }
+
+// MakeParents creates the missing directories above a file. Every user can pass them, whatever the umask is.
+func MakeParents(name string) error {
+	dir := filepath.Dir(name)
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	if err := MakeParents(dir); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return err
+	}
+	if err := os.Chmod(dir, 0o755); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(dir))
+}

@@ -141,6 +141,13 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 			return fail.WithHint(fail.Usagef("this host has no static pod manifest or systemd unit for %s", p.Name),
 				"run the command as root on a host that runs %s", p.Name)
 		}
+
+		if p.setup != nil && hasWAL(p.setup) { // otherwise, a missing directory may be all that prevents a new, empty cluster
+			if err := c.makeDirectories(ctx, p); err != nil {
+				return err
+			}
+		}
+
 		again, err := p.manager.enable(ctx, c)
 		if err != nil {
 			return fmt.Errorf("start %s: %w", p.Name, err)

@@ -42,7 +42,7 @@ func CheckWritable(setup *etcdflags.Setup, dataDir, user string) error {
 func roomFor(user string, disk *unix.Statfs_t) uint64 {
 	const kept = 4096 // blocks that ext4 reports as free, and keeps for itself
 	blocks := disk.Bavail
-	if slices.Contains([]string{"", "root", "0"}, user) && disk.Bfree > kept {
+	if isRoot(user) && disk.Bfree > kept {
 		blocks = max(blocks, disk.Bfree-kept)
 	}
 	return blocks * uint64(disk.Bsize)

@@ -20,6 +20,9 @@ type Program struct {
 	optional bool          // a host may lack it
 	foreign  bool          // it is not of the control plane, so its faults do not fail a restart
 
+	// setup is how the host runs an etcd. It is nil for other programs.
+	setup *etcdflags.Setup
+
 	// client returns a static pod on this host that hangs without this program, or nil. It may be nil.
 	client func() *Program
 
@@ -81,7 +84,7 @@ func ProgramOf(setup *etcdflags.Setup) *Program {
 }
 
 func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
-	p := &Program{Name: cmp.Or(setup.Name, "etcd"), grace: etcdGrace, exact: true, sign: func() string {
+	p := &Program{Name: cmp.Or(setup.Name, "etcd"), setup: setup, grace: etcdGrace, exact: true, sign: func() string {
 		if datadir.InUse(datadir.In(dataDir).DB) {
 			return "data directory " + dataDir + " is in use by a running etcd"
 		}

@@ -89,6 +89,10 @@ func (s *Service) StartNew(ctx context.Context, cluster string) error {
 			return err
 		}
 	}
+	if err := s.prepareDirectories(ctx); err != nil {
+		return err
+	}
+
 	if !HasContent(s.guardNote()) {
 		return s.startLearner(ctx)
 	}

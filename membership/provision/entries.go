@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -64,7 +65,7 @@ func (e Entry) create() error {
 	case !e.Mode.IsDir():
 		return writeFile(e.Path, nil, e.Mode)
 	}
-	if err := makeParents(e.Path); err != nil {
+	if err := atomicfile.MakeParents(e.Path); err != nil {
 		return err
 	}
 	if err := os.Mkdir(e.Path, 0o700); err != nil {

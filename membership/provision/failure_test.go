@@ -94,30 +94,21 @@ func TestKeyIsNotInstalledWithoutItsCertificate(t *testing.T) {
 func TestFilesOfAMemberEndAtTheFirstFailure(t *testing.T) {
 	sound := Certificate{CertFile: "peer.crt", KeyFile: "peer.key", Issued: []byte("new")}
 	keyless := Certificate{CertFile: "server.crt", KeyFile: "server.key", Issued: []byte("new")}
-	flags := []string{"--data-dir=data"}
 	for message, m := range map[string]Member{
-		"mkdir lost":     {Setup: Setup{Flags: flags}, Shared: map[string][]byte{"lost/ca.crt": nil}, Certificates: []Certificate{sound}},
-		"server.key.new": {Setup: Setup{Flags: flags}, Certificates: []Certificate{keyless, sound}},
+		"mkdir lost":     {Shared: map[string][]byte{"lost/ca.crt": nil}, Certificates: []Certificate{sound}},
+		"server.key.new": {Certificates: []Certificate{keyless, sound}},
 	} {
 		inNewHost(t, map[string]string{"peer.key.new": "new"})
 		failsWithoutChange(t, message, func() error { return errorOf(m.writeFiles(".old")) })
 	}
 }
 
-func TestNoWALDirectoryIsMadeWithoutTheDataDirectory(t *testing.T) {
-	inNewHost(t, nil)
-	wal, err := filepath.Abs("disk/wal")
-	expect.NoError(t, err)
-	m := Member{Setup: Setup{Flags: []string{"--data-dir=lost/data", "--wal-dir=" + wal}}}
-	failsWithoutChange(t, "mkdir lost", func() error { return errorOf(m.writeFiles(".old")) })
-}
-
 func TestProgramStaysIfTheUserCannotGetItsFiles(t *testing.T) {
-	inNewHost(t, map[string]string{"etcd": "old", "etcd.new": "new", "data/lock": ""})
+	inNewHost(t, map[string]string{"etcd": "old", "etcd.new": "new"})
 	failingPrograms(t, "chown")
 	sum, err := sumOf("etcd.new")
 	expect.NoError(t, err)
-	m := Member{Setup: Setup{Flags: []string{"--data-dir=data"}, Binary: Program}, User: "2379", ProgramSum: sum}
+	m := Member{Setup: Setup{Binary: Program}, User: "2379", ProgramSum: sum, Certificates: []Certificate{{KeyFile: "peer.key"}}}
 	failsWithoutChange(t, "chown 2379", func() error { return errorOf(local.install(t.Context(), m)) })
 }
 

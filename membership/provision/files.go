@@ -28,24 +28,9 @@ func setAside(suffix string, names ...string) error {
 	return nil
 }
 
-// makeParents makes the directories above a file, so that etcd's user can pass them whatever the umask of root is.
-func makeParents(name string) error {
-	dir := filepath.Dir(name)
-	if exists(dir) {
-		return nil
-	}
-	if err := makeParents(dir); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		return err
-	}
-	return os.Chmod(dir, 0o755)
-}
-
 // writeFile writes a file whole or not at all.
 func writeFile(name string, data []byte, mode fs.FileMode) error {
-	if err := makeParents(name); err != nil {
+	if err := atomicfile.MakeParents(name); err != nil {
 		return err
 	}
 	f, err := atomicfile.Create(name)

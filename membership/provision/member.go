@@ -143,13 +143,13 @@ func (m Member) isRoot() bool { return m.User == "" || m.User == "root" }
 
 func (m Member) writeFilesFor(ctx context.Context, suffix string) error {
 	owned, err := m.writeFiles(suffix)
-	if err != nil || m.isRoot() {
+	if err != nil || m.isRoot() || len(owned) == 0 {
 		return err
 	}
 	return run(ctx, "chown", append([]string{m.User}, owned...)...)
 }
 
-// writeFiles returns the keys and the directories that have to belong to etcd's user.
+// writeFiles returns the keys that have to belong to etcd's user.
 func (m Member) writeFiles(suffix string) (owned []string, err error) {
 	for name, content := range m.Shared {
 		if !exists(name) {
@@ -168,22 +168,7 @@ func (m Member) writeFiles(suffix string) (owned []string, err error) {
 			owned = append(owned, c.KeyFile)
 		}
 	}
-	data, wal := m.directories()
-	dirs := []string{data}
-	for _, name := range append(etcdflags.Values(m.Flags, "log-outputs"), wal) { // etcd makes its WAL beside that name
-		if dir := filepath.Dir(name); filepath.IsAbs(dir) && !exists(dir) {
-			dirs = append(dirs, dir)
-		}
-	}
-	for _, dir := range dirs {
-		if err := makeParents(dir); err != nil {
-			return nil, err
-		}
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, err
-		}
-	}
-	return append(owned, dirs...), nil
+	return owned, nil
 }
 
 // createUser creates the user and the group of etcd, unless they exist or are numbers.

@@ -153,7 +153,6 @@ func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
 		m.program("getent", "exit 2")
 		m2 := provision.Member{
 			Setup: provision.Setup{
-				Flags: []string{"--data-dir=/var/lib/m2", "--wal-dir=/wal/m2/log"},
 				Files: []provision.Entry{{Path: host.UnitFile, Content: []byte(idleUnit), Mode: 0o600}},
 			},
 			User:         "etcd",
@@ -165,16 +164,13 @@ func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
 		expectEqual(t, "commands", m.commands(), []string{
 			"getent passwd etcd", "getent group etcd", "groupadd --system etcd",
 			"useradd --system --no-create-home --shell=/sbin/nologin --gid=etcd etcd",
-			"chown etcd /etc/etcd/peer.key /var/lib/m2 /wal/m2", reload,
+			"chown etcd /etc/etcd/peer.key", reload,
 		})
-		expectMode(t, "/wal", 0o755)
-		expectMode(t, "/wal/m2", 0o700)
 
 		m.program("getent", "")
-		m2.Flags = m2.Flags[:1]
 		do(m, provision.Install, m2)
 		expectEqual(t, "commands if the user exists", m.commands(),
-			[]string{"getent passwd etcd", "chown etcd /etc/etcd/peer.key /var/lib/m2", reload})
+			[]string{"getent passwd etcd", "chown etcd /etc/etcd/peer.key", reload})
 	})
 }
 

@@ -37,7 +37,7 @@ stop() { if [ $MainPID != 0 ]; then kill -KILL $MainPID; await active; fi; save 
 load
 case $1 in
 show)
-	echo ActiveState=$ActiveState; echo MainPID=$MainPID
+	echo ActiveState=$ActiveState; echo MainPID=$MainPID; grep -s ^User= $file
 	if [ -e $file ]; then echo LoadState=loaded; else echo LoadState=not-found; fi
 	if [ -e $link ]; then echo UnitFileState=enabled; fi ;;
 is-active) echo $ActiveState ;;

@@ -28,22 +28,56 @@ func (s *Setup) Binary() string {
 }
 
 // Paths returns the directories and the log files that have to exist on the host before etcd starts.
-func (s *Setup) Paths() (all []string) {
+func (s *Setup) Paths() []string {
+	all := slices.Concat(slices.Collect(maps.Values(s.volumes)), s.stateDirectories(), s.logFiles())
+	if s.Unit != nil {
+		all = append(all, s.Unit.List("ReadWritePaths")...)
+	}
+	return onlyAbsolute(all)
+}
+
+// Directories returns the directories on the host in which etcd runs, or creates its data, its WAL or a log. Parents come first.
+func (s *Setup) Directories() []string {
+	all := s.stateDirectories()
+	for _, file := range s.logFiles() {
+		all = append(all, path.Dir(file))
+	}
+
+	all = slices.DeleteFunc(onlyAbsolute(all), hasPlaceholder)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// stateDirectories returns the data directory, the working directory, and the parent of the WAL directory, which etcd replaces.
+func (s *Setup) stateDirectories() []string {
 	wal, _ := s.WALDir()
-	all = append(slices.Collect(maps.Values(s.volumes)), s.DataDir(), path.Dir(wal), s.workDir) // etcd replaces its WAL directory
+	return []string{path.Clean(s.DataDir()), path.Clean(s.workDir), path.Dir(path.Clean(wal))}
+}
+
+// logFiles returns the files to which etcd or systemd writes the log.
+func (s *Setup) logFiles() (all []string) {
 	for _, output := range Values(s.Flags, "log-outputs") {
 		if strings.Contains(output, "/") {
 			all = append(all, s.OnHost(output))
 		}
 	}
+
 	if s.Unit != nil {
 		for _, setting := range []string{"StandardOutput", "StandardError"} {
 			_, file, _ := strings.Cut(s.Unit.Setting(setting), ":")
 			all = append(all, file)
 		}
-		all = append(all, s.Unit.List("ReadWritePaths")...)
 	}
-	return slices.DeleteFunc(all, func(name string) bool { return !path.IsAbs(name) })
+	return all
+}
+
+func onlyAbsolute(names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return !path.IsAbs(name) })
+}
+
+// HasDynamicUser reports whether systemd creates etcd's user at each start, and the directories for it.
+func (s *Setup) HasDynamicUser() bool {
+	return s.Unit != nil && slices.Contains([]string{"1", "yes", "true", "on"}, strings.ToLower(s.Unit.Setting("DynamicUser")))
 }
 
 // ReplaceWord replaces the name or the address of a member in a path, as in member-cp1.pem. It leaves the words of kubeadm's paths

@@ -17,11 +17,14 @@ func (s *Setup) OnHost(name string) string {
 	if onHost, isMounted := s.volumes.OnHost(name); isMounted {
 		name = onHost
 	}
-	if !path.IsAbs(name) || strings.ContainsAny(name, "$%") {
+	if !path.IsAbs(name) || hasPlaceholder(name) {
 		return ""
 	}
 	return name
 }
+
+// hasPlaceholder reports whether a path still contains a variable or a specifier of systemd.
+func hasPlaceholder(name string) bool { return strings.ContainsAny(name, "$%") }
 
 // DataDir returns the data directory on the host, or "" if it is not known.
 func (s *Setup) DataDir() string {

@@ -1,0 +1,122 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+)
+
+// makeDirectories creates the missing directories of an etcd, for its user. That user can seldom create them, and systemd does not
+// start a unit without its working directory. Existing directories stay as they are.
+func (c *Control) makeDirectories(ctx context.Context, p *Program) error {
+	if p.setup.HasDynamicUser() {
+		return nil
+	}
+
+	for _, dir := range p.setup.Directories() {
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err := CheckDisk(dir); err != nil {
+			return err
+		}
+		if err := makeDirectory(ctx, dir, p.User(ctx)); err != nil {
+			return fmt.Errorf("create %s: %w", dir, err)
+		}
+		c.Did("created the directory " + dir)
+	}
+	return nil
+}
+
+// makeDirectory creates a directory that only a user can enter.
+func makeDirectory(ctx context.Context, dir, user string) error {
+	if err := atomicfile.MakeParents(dir); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+
+	if err := chown(ctx, user, dir); err != nil {
+		return errors.Join(err, os.Remove(dir)) // the next attempt would leave it to root
+	}
+	return atomicfile.SyncDir(filepath.Dir(dir))
+}
+
+// prepareDirectories makes sure that the etcd of a new member can write its data.
+//
+// A new disk belongs to root, so etcd's user takes over the data directory. etcd builds its WAL directory under another name and
+// renames it, so the user also takes over the directory above that, unless it holds other files.
+func (s *Service) prepareDirectories(ctx context.Context) error {
+	p := s.program()
+	if s.Setup.Path == "" || s.Setup.HasDynamicUser() {
+		return nil
+	}
+
+	dirs := []string{s.Setup.DataDir()}
+	wal, _ := s.Setup.WALDir() // an unknown directory is left alone
+	if wal != "" && isAloneInParent(filepath.Clean(wal)) {
+		dirs = append(dirs, filepath.Dir(filepath.Clean(wal)))
+	}
+
+	for _, dir := range dirs {
+		if !belongsToRoot(dir) {
+			continue
+		}
+		if err := chown(ctx, p.User(ctx), dir); err != nil {
+			return err
+		}
+	}
+	return s.makeDirectories(ctx, p)
+}
+
+// isAloneInParent reports whether the parent of a directory holds at most that directory, its copies that were set aside, and lost+found.
+func isAloneInParent(dir string) bool {
+	name := filepath.Base(dir)
+	isOther := func(e fs.DirEntry) bool {
+		return e.Name() != name && !strings.HasPrefix(e.Name(), name+".") && e.Name() != "lost+found"
+	}
+
+	entries, err := os.ReadDir(filepath.Dir(dir))
+	return err == nil && !slices.ContainsFunc(entries, isOther)
+}
+
+func belongsToRoot(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Sys().(*syscall.Stat_t).Uid == 0
+}
+
+// isRoot reports whether a result of [Program.User] stands for root.
+func isRoot(user string) bool { return slices.Contains([]string{"", "root", "0"}, user) }
+
+// chown gives a directory of root to a user. It runs the host's program, which also knows the users of a directory service.
+func chown(ctx context.Context, user, dir string) error {
+	if isRoot(user) {
+		return nil
+	}
+
+	out, err := exec.CommandContext(ctx, "chown", user, dir).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("chown %s %s: %w: %s", user, dir, err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
+// hasWAL reports whether the WAL directory of an etcd has files. Without them, etcd starts as a new member.
+func hasWAL(setup *etcdflags.Setup) bool {
+	wal, _ := setup.WALDir()
+	files, _ := os.ReadDir(cmp.Or(wal, datadir.In(setup.DataDir()).WAL)) // it may be missing
+	return len(files) > 0
+}
