@@ -97,6 +97,17 @@ func TestModelHasItsFilesButNoKeys(t *testing.T) {
 	})
 }
 
+func TestUnitThatNamesEtcdWithoutAPathIsCopied(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		m1 := m.startEtcd()
+		write(t, host.UnitFile, "[Service]\nExecStart=etcd --data-dir /var/lib/m1\n")
+
+		model := do(m, provision.Describe, m1.owner)
+		expectEqual(t, "unit", model.Setup.Path, host.UnitFile)
+		expectEqual(t, "binary", model.Setup.Binary, provision.Program)
+	})
+}
+
 func TestOnlyAHostWithTheKeyOfTheCASigns(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		ca := certifyM1(t)

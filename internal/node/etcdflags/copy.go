@@ -19,6 +19,10 @@ func (s *Setup) Text(file string) string { return s.texts[file] }
 
 // Binary returns the etcd that a unit starts, also through a shell. It returns "" for a container, and for a script with another name.
 func (s *Setup) Binary() string {
+	if program := s.Program(); program != "" {
+		return program
+	}
+
 	i := slices.IndexFunc(s.command, func(word string) bool { return path.IsAbs(word) && path.Base(word) == "etcd" })
 	isWrapped := i > 0 && !slices.ContainsFunc(s.command[:i], scriptOption.MatchString)
 	if s.volumes != nil || i < 0 || isWrapped {

@@ -20,11 +20,23 @@ func (s *Setup) Server() etcdversion.Server {
 
 // Program returns the path of the binary that a unit starts, or "" if a script or a container is in between.
 func (s *Setup) Program() string {
-	if s.unitImage != "" || !s.startsServer() || !path.IsAbs(s.command[0]) {
+	if s.unitImage != "" || !s.startsServer() {
 		return ""
 	}
-	return s.command[0]
+	if path.IsAbs(s.command[0]) {
+		return s.command[0]
+	}
+
+	for _, dir := range programDirs {
+		if program := path.Join(dir, s.command[0]); exists(s.host, program) {
+			return program
+		}
+	}
+	return ""
 }
+
+// programDirs are where systemd looks for a program that a unit names without a path; see systemd.service(5).
+var programDirs = []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"}
 
 // ProgramVersion returns the version of an etcd binary on this host, or "".
 func ProgramVersion(program string) string { return Empty("/").builtVersion(program) }
