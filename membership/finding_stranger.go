@@ -12,6 +12,10 @@ import (
 // nothing else is suggested before that is known.
 func (o *Observation) torn() bool { return o.Conflict != "" || len(o.Foreign)+len(o.forked) > 0 }
 
+// HasDiverged reports whether a member that has caught up with the leader lacks a revision that another member had reached before.
+// Such members have different data. Writes during the observation can hide a small difference; [AgreeHash] compares the content.
+func (o *Observation) HasDiverged() bool { return len(o.forked) > 0 }
+
 // Revision returns the revision of the leader. It is 0 if that is not known, without a quorum, and if members have
 // different data.
 func (o *Observation) Revision() int64 {

@@ -47,7 +47,7 @@ func (c Config) Diagnose(ctx context.Context, endpoint string, err error) error 
 		return fail.WithHint(&endpointError{endpoint, "the server's certificate is not valid for " + c.ServerName, err},
 			"use a certificate that is valid for the SRV discovery domain, or omit --insecure-discovery=false")
 	case hasReason(explained, notAccepted) && !c.certificateForClients():
-		return fail.WithHint(&endpointError{endpoint, "the client certificate is not valid for client authentication", err},
+		return fail.WithHint(&endpointError{endpoint, notForClients, err},
 			"the certificate needs the extended key usage clientAuth")
 	}
 	return explained

@@ -1,6 +1,8 @@
 package etcdclient
 
 import (
+	"errors"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/status"
@@ -24,7 +26,18 @@ const (
 	notAcceptedHint = "the certificate must be signed by the CA that etcd trusts for clients (--trusted-ca-file)"
 )
 
-const wrongPassword = "wrong user name or password"
+const (
+	wrongPassword    = "wrong user name or password"
+	needsUser        = "etcd authentication is enabled, but no user was specified"
+	needsCertificate = "the server requires a client certificate"
+	notForClients    = "the client certificate is not valid for client authentication"
+	unknownCA        = "the server's certificate is signed by a CA that is not trusted here"
+)
+
+// ErrAuthentication matches the error of a server that is up, if it and the client do not accept each other's certificate or password.
+var ErrAuthentication = errors.New("authentication has failed")
+
+var authenticationReasons = []string{wrongPassword, needsUser, needsCertificate, notAccepted, notForClients, notForHost, unknownCA}
 
 const notForHost = "the server's certificate does not match the endpoint's host"
 
@@ -38,13 +51,13 @@ const (
 var explanations = []struct{ fragment, reason, hint string }{
 	{"connection refused", "connection refused", "is etcd running and listening there? If it is down, start it; restore a backup only if its data is lost"},
 	{"no such host", "no such host", "check the host name in the endpoint"},
-	{"signed by unknown authority", "the server's certificate is signed by a CA that is not trusted here",
+	{"signed by unknown authority", unknownCA,
 		"specify the CA that signed etcd's server certificates; kubeadm keeps it in /etc/kubernetes/pki/etcd/ca.crt"},
 	{"cannot validate certificate", notForHost, "use a host name or address that is listed in the certificate"},
 	{"certificate is valid for", notForHost, "use a host name or address that is listed in the certificate"},
 	{"certificate is not valid for any names", notForHost, "use a host name or address that is listed in the certificate"},
 	{"expired certificate", refusedAsExpired, installer.RenewExpired},
-	{"certificate required", "the server requires a client certificate", "specify a client certificate and its key, signed by etcd's CA"},
+	{"certificate required", needsCertificate, "specify a client certificate and its key, signed by etcd's CA"},
 	{"bad certificate", notAccepted, notAcceptedHint},
 	{"unknown certificate authority", notAccepted, notAcceptedHint},
 	{"incompatible key usage", "the server's certificate is not valid for server authentication",
@@ -70,7 +83,7 @@ var explanations = []struct{ fragment, reason, hint string }{
 	{ErrLearnerLogin.Error(), "the member is a learner, which does not accept password logins",
 		"add the endpoint of a voter, or use a client certificate whose common name is an etcd user"},
 	{"invalid user ID or password", wrongPassword, "check the user name and password"},
-	{"user name is empty", "etcd authentication is enabled, but no user was specified",
+	{"user name is empty", needsUser,
 		"specify a user name and a password, or a client certificate whose common name is an etcd user"},
 	{"permission denied", "the etcd user does not have permission for this operation",
 		"taking snapshots and computing hashes require the root role"},
@@ -121,3 +134,7 @@ type endpointError struct {
 func (e *endpointError) Error() string { return e.endpoint + ": " + e.reason }
 
 func (e *endpointError) Unwrap() error { return e.err }
+
+func (e *endpointError) Is(target error) bool {
+	return target == ErrAuthentication && slices.Contains(authenticationReasons, e.reason)
+}

@@ -63,6 +63,9 @@ type Received struct {
 	dir string // of the request
 }
 
+// IsRequest reports whether a request has started this process, as a step of another command.
+func IsRequest() bool { return os.Getenv(settingsVariable) != "" }
+
 // Receive returns nil if no request has started this process.
 func Receive() (*Received, error) {
 	name := os.Getenv(settingsVariable)

@@ -120,6 +120,10 @@ func onHost(setup *etcdflags.Setup, flags []string) (settings []string) {
 	return settings
 }
 
+func (*Local) recordMembers(_ context.Context, r host.MemberRecord) (None, error) {
+	return None{}, host.WriteMemberRecord(host.MemberRecordFile, r)
+}
+
 // listMembers reads the members from the db, for a cluster that does not answer.
 func (*Local) listMembers(ctx context.Context, _ None) (all []membership.Listed, _ error) {
 	for _, m := range host.ReadDB(ctx, slog.Default(), datadir.In(etcdflags.OfHost("/").DataDir()).DB).Members {

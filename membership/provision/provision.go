@@ -53,6 +53,7 @@ var (
 	Install       = declare("install", (*Local).install)
 	Start         = declare("start", (*Local).start)
 	Retire        = declare("retire", (*Local).retire)
+	RecordMembers = declare("record-members", (*Local).recordMembers)
 	SetEndpoints  = declare("set-endpoints", (*Local).setEndpoints)
 	StopService   = declare("stop-service", (*Local).stopService)
 	DeleteSecrets = declare("delete-secrets", (*Local).deleteSecrets)

@@ -187,6 +187,8 @@ func (r *Rollout) voters() (urls []string) {
 // Finish does the rest after the last step, and returns what is left for the user to do.
 func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (left []string, _ error) {
 	r.seen = seen
+	r.RecordMembers(ctx, seen) // kubeadm or an interrupted command may have taken the last step
+
 	if err := r.follow(ctx, false); err != nil {
 		return nil, err
 	}
@@ -272,6 +274,11 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 		return r.deleteNode(ctx, d)
 	}
 	return nil
+}
+
+// LeavesHere reports whether the change removes the member of this host, and adds no other one here.
+func (r *Rollout) LeavesHere() bool {
+	return r.here != nil && r.departureFrom(r.here) != nil && r.arrivalAt(r.here) == nil
 }
 
 // HasRetiredHere reports whether [Rollout.Finish] has stopped the etcd of this host for good.

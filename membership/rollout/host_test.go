@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -31,6 +32,7 @@ type fakeHost struct {
 	failsToStart, hasFirewall  bool
 	hasService, hasSecrets     bool
 	needsGuard                 bool
+	record                     host.MemberRecord
 	claims                     []string // further addresses that it reports
 
 	report                     *apiserver.Report // nil without an apiserver
@@ -131,6 +133,8 @@ func (h *fakeHost) step(name string, request []byte) (any, error) {
 		h.flags, h.hasCertificate = decode[provision.Member](request).Flags, true
 	case "start":
 		return nil, h.start()
+	case "record-members":
+		h.record = decode[host.MemberRecord](request)
 	case "retire":
 		h.flags = nil
 	case "stop-service":

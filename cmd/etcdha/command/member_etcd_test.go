@@ -57,7 +57,7 @@ func TestApplyWithRealEtcd(t *testing.T) {
 		t.Errorf("the status is\n%s", status)
 	}
 
-	// A new peer URL for the only voter is allowed. It is a step, so a backup is taken first.
+	// A new peer URL for the only voter is allowed. It is a step, so a backup is taken before and after it.
 	target := "members:\n- {name: " + member.Name + ", peerURLs: ['https://127.0.0.1:1']}\n"
 	if err := os.WriteFile("target.yaml", []byte(target), 0o600); err != nil {
 		t.Fatal(err)
@@ -67,7 +67,7 @@ func TestApplyWithRealEtcd(t *testing.T) {
 		t.Errorf("no backup before the step:\n%s", said)
 	}
 	manifests, err := filepath.Glob(filepath.Join(dir, "store/default/*/snapshots/*/manifest.json"))
-	if err != nil || len(manifests) != 1 {
+	if err != nil || len(manifests) != 2 {
 		t.Fatalf("manifests %v, %v", manifests, err)
 	}
 	updated, _ := run("member", "list", "-w", "json")

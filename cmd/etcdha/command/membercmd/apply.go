@@ -34,8 +34,8 @@ func memberApplyCommand() *cli.Command {
 etcdha member apply --target cluster.yaml --ssh`,
 		Description: `The YAML file contains a list named members. Each entry has name and peerURLs, and
 optionally zone and learner. If a store is configured, a verified backup is taken before the
-first step. After a crash, a timeout or a change by another operator, repeat the command: it
-resumes from the current state.`,
+first step and after the last one. After a crash, a timeout or a change by another operator,
+repeat the command: it resumes from the current state.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			&cli.StringFlag{
 				Name:        "target",
@@ -55,7 +55,7 @@ func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
 	}
 	ch := &memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait,
-		goal: membership.Reach(target), shows: allKinds, zones: target.Zones(), target: true,
+		goal: membership.Reach(target), shows: allKinds, zones: target.Zones(), target: true, backups: &o.ssh.backup,
 	}
 	if o.ssh.isOn {
 		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) { return r.Reach(target), nil })

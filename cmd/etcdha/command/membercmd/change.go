@@ -31,24 +31,32 @@ func peerURLsFlag(urls *string, usage string) cli.Flag {
 	}}
 }
 
+// promoteOptions are the flags of member promote.
+type promoteOptions struct {
+	backup backupOptions
+	step   stepOptions
+}
+
 func promoteCommand() *cli.Command {
-	o := new(stepOptions)
+	o := new(promoteOptions)
 	return &cli.Command{
 		Name:      "promote",
 		Usage:     "promote a learner to a voter, if it is running and has caught up",
 		UsageText: "etcdha member promote m4",
 		ArgsUsage: idOrName,
-		Flags:     o.flags(),
+		Flags:     o.step.flags(o.backup.flags()...),
 		Action:    cmdline.Action(promoteMember, o),
 	}
 }
 
-func promoteMember(ctx context.Context, c *cmdline.Call, o *stepOptions) error {
+func promoteMember(ctx context.Context, c *cmdline.Call, o *promoteOptions) error {
 	name, err := c.OneArg(idOrName)
 	if err != nil {
 		return err
 	}
-	return (&memberChange{Call: c, stepOptions: o, goal: membership.Promote(name), shows: []quorum.Kind{quorum.Promote}}).run(ctx)
+	return (&memberChange{
+		Call: c, stepOptions: &o.step, backups: &o.backup, goal: membership.Promote(name), shows: []quorum.Kind{quorum.Promote},
+	}).run(ctx)
 }
 
 // removeOptions are the flags of member remove.
@@ -75,7 +83,7 @@ etcdha member remove m4 m5 --ssh`,
 }
 
 func removeMember(ctx context.Context, c *cmdline.Call, o *removeOptions) error {
-	if err := o.ssh.check(c, "store"); err != nil {
+	if err := o.ssh.check(c); err != nil {
 		return err
 	}
 	if o.ssh.isOn && areHosts(c.Args) {
@@ -89,7 +97,7 @@ func removeMember(ctx context.Context, c *cmdline.Call, o *removeOptions) error 
 		return err
 	}
 	return (&memberChange{
-		Call: c, stepOptions: &o.step, removal: &o.removal, wait: o.wait,
+		Call: c, stepOptions: &o.step, removal: &o.removal, wait: o.wait, backups: &o.ssh.backup,
 		goal: membership.Remove(name), shows: []quorum.Kind{quorum.Remove},
 	}).run(ctx)
 }
@@ -97,6 +105,7 @@ func removeMember(ctx context.Context, c *cmdline.Call, o *removeOptions) error 
 // updateOptions are the flags of member update.
 type updateOptions struct {
 	peerURLs string
+	backup   backupOptions
 	step     stepOptions
 }
 
@@ -107,8 +116,10 @@ func updateCommand() *cli.Command {
 		Usage:     "change the peer URLs of a member",
 		UsageText: "etcdha member update m3 --peer-urls https://10.0.0.3:2380",
 		ArgsUsage: idOrName,
-		Flags:     o.step.flags(peerURLsFlag(&o.peerURLs, "`URL`s at which the other members will reach this member, comma separated")),
-		Action:    cmdline.Action(updateMember, o),
+		Flags: o.step.flags(append([]cli.Flag{
+			peerURLsFlag(&o.peerURLs, "`URL`s at which the other members will reach this member, comma separated"),
+		}, o.backup.flags()...)...),
+		Action: cmdline.Action(updateMember, o),
 	}
 }
 
@@ -122,7 +133,7 @@ func updateMember(ctx context.Context, c *cmdline.Call, o *updateOptions) error 
 		return fail.Usagef("member update needs --peer-urls")
 	}
 	return (&memberChange{
-		Call: c, stepOptions: &o.step, goal: membership.Update(name, urls), shows: []quorum.Kind{quorum.Update},
+		Call: c, stepOptions: &o.step, backups: &o.backup, goal: membership.Update(name, urls), shows: []quorum.Kind{quorum.Update},
 	}).run(ctx)
 }
 
@@ -192,7 +203,7 @@ is 1. With --ssh, each NAME is a host, [USER@]HOST[:PORT], and etcdha sets it up
 }
 
 func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
-	if err := o.ssh.check(c, "store", "apiservers", "unconfirmed"); err != nil {
+	if err := o.ssh.check(c, "apiservers", "unconfirmed"); err != nil {
 		return err
 	}
 	urls := cmdline.SplitLists(o.peerURLs)
@@ -215,7 +226,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 		return fail.Usagef("--learner and --wait cannot be used together: --wait promotes the learner to a voter")
 	}
 	ch := &memberChange{
-		Call: c, stepOptions: &o.step, start: o.start, wait: o.wait, learner: o.learner,
+		Call: c, stepOptions: &o.step, start: o.start, wait: o.wait, learner: o.learner, backups: &o.ssh.backup,
 		name: name, goal: membership.Add(name, urls, promotes), shows: []quorum.Kind{quorum.AddLearner},
 	}
 	if promotes {
@@ -270,7 +281,7 @@ func replaceMember(ctx context.Context, c *cmdline.Call, o *replaceOptions) erro
 	if len(c.Args) != 2 || slices.ContainsFunc(c.Args, cmdline.IsBlank) {
 		return fail.WithHint(fail.Usagef("member replace takes two arguments: OLD NEW"), "%s --help", c.Name)
 	}
-	if err := o.ssh.check(c, "store"); err != nil {
+	if err := o.ssh.check(c); err != nil {
 		return err
 	}
 	if o.ssh.isOn {
@@ -282,5 +293,6 @@ func replaceMember(ctx context.Context, c *cmdline.Call, o *replaceOptions) erro
 	return (&memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait, dataDir: o.dataDir, walDir: o.walDir,
 		name: c.Args[1], goal: membership.Replace(c.Args[0], c.Args[1], cmdline.SplitLists(o.peerURLs)), shows: allKinds,
+		backups: &o.ssh.backup,
 	}).run(ctx)
 }

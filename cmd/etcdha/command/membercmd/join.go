@@ -1,6 +1,7 @@
 package membercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/text"
@@ -27,6 +30,7 @@ type joinOptions struct {
 	setAside                  bool
 	wait                      time.Duration
 	start                     startOptions
+	backup                    backupOptions
 	step                      stepOptions
 }
 
@@ -63,7 +67,7 @@ command waits and does not start etcd. You can repeat the command at any time.`,
 				Usage:       "if the member's data is unusable, move it aside and fetch a new copy from the cluster",
 			},
 			waitFlag(&o.wait, membership.DefaultWait, "maximum `TIME` to wait for quorum, or for the member to become ready"),
-		}, o.start.flags())...),
+		}, o.start.flags(), o.backup.flags())...),
 		Action: cmdline.Action(joinMember, o),
 	}
 }
@@ -166,15 +170,19 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	case host.Remove:
 		console.Printf(j.Stderr, "%s\n", d.Why)
 		j.removed = true
-		return true, j.change(ctx, membership.Remove(d.Member.String()), quorum.Remove)
+		return true, j.change(ctx, membership.Remove(d.Member.String()), nil, quorum.Remove)
 	case host.Join:
 		if seen.Data && !j.step.dryRun {
 			if err := j.resume(ctx); err != nil {
 				return false, err
 			}
 		}
-		return false, j.change(ctx, membership.Add(j.name, j.urls, true), quorum.AddLearner, quorum.Promote)
+		return false, j.change(ctx, membership.Add(j.name, j.urls, true), &j.backup, quorum.AddLearner, quorum.Promote)
 	default:
+		if errors.Is(j.silence, etcdclient.ErrAuthentication) || errors.Is(j.silence, fail.ErrPermanent) {
+			return false, j.errRejected()
+		}
+
 		err := errors.New(d.Why)
 		if j.silence != nil {
 			err = fmt.Errorf("%s: %w", d.Why, j.silence)
@@ -185,6 +193,16 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		}
 		return true, notYet{fail.WithHint(err, "%s", hint)}
 	}
+}
+
+// errRejected returns the error of a join whose certificates or password do not work. Waiting would not mend that.
+func (j *joiner) errRejected() error {
+	err := fmt.Errorf("cannot join the cluster: %w", j.silence)
+	if j.service.Setup.Path != "" {
+		return err
+	}
+	return fail.WithHint(err, "this host has no unit or manifest of etcd that names its certificates. To set it up like the others, "+
+		"run on the host of a member: %s", advice.Hosts.Add(cmp.Or(append(etcdclient.Hosts(j.urls...), advice.NewHost)...)))
 }
 
 // resume starts the etcd of a learner that has data: an earlier call has ended before it could promote it.
@@ -249,18 +267,20 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 	return j.service.Start(ctx)
 }
 
-// change takes the steps to a goal. A refusal may pass, as while another host joins.
-func (j *joiner) change(ctx context.Context, goal membership.Goal, shows ...quorum.Kind) error {
+// change takes the steps to a goal. A refusal may pass, as while another host joins. backups is nil if another
+// change follows.
+func (j *joiner) change(ctx context.Context, goal membership.Goal, backups *backupOptions, shows ...quorum.Kind) error {
 	err := (&memberChange{
-		Call: j.Call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows,
+		Call: j.Call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows, backups: backups,
 		name: j.name, dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service, rejoins: j.removed,
 	}).run(ctx)
 	_, locked := errors.AsType[*membership.LockedError](err)
+	_, needsPerson := errors.AsType[*membership.Hazard](err)
 	switch {
 	case errors.Is(err, host.ErrStartsLater):
 		console.Printf(j.Stderr, "systemd will start etcd after this command exits\n")
 		return nil
-	case locked, errors.Is(err, fail.ErrUnsafe):
+	case locked, errors.Is(err, fail.ErrUnsafe) && !needsPerson:
 		return notYet{err}
 	}
 	return err

@@ -37,8 +37,9 @@ type stepReporter struct {
 	at      time.Time          // when it was printed
 	toDo    map[string]bool    // printed lines of what the user has to do
 
-	left     []string // what --ssh leaves to the user
-	promoted bool     // the cluster has a new voter
+	left      []string // what --ssh leaves to the user
+	backupErr error    // of the backup after the change
+	promoted  bool     // the cluster has a new voter
 }
 
 func newStepReporter(ch *memberChange) *stepReporter {

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -41,7 +42,7 @@ func (o *sshOptions) flags() []cli.Flag {
 			if o.isOn {
 				return option.MayUseStore
 			}
-			return option.WantsNoStore
+			return option.TriesStore
 		}
 	}
 	return append([]cli.Flag{
@@ -76,6 +77,7 @@ func areHosts(args []string) bool {
 // runOverSSH is [memberChange.run] with the work on the hosts. goal returns the goal for the arguments of the command.
 func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshGoal) (err error) {
 	ch.ssh, ch.sshGoal, ch.shows, ch.wait = o, goal, allKinds, cmp.Or(ch.wait, membership.DefaultWait)
+	ch.backups = &o.backup
 	if !ch.dryRun {
 		if ch.backup, err = o.backup.prepare(ctx, ch.Call); err != nil {
 			return err
@@ -108,6 +110,9 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	}
 	switch {
 	case errors.Is(err, rollout.ErrTakenBack):
+		if r.promoted { // the earlier members stay
+			err = errors.Join(err, r.backups.saveChanged(ctx, r.Call, m.Config, r.seen))
+		}
 		printLeft(r.Stderr, r.left)
 		return err
 	case r.dryRun:
@@ -124,10 +129,10 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	if r.rollout.HasRetiredHere() && r.format.ForPeople() { // its certificates and its configuration may be gone
 		r.printCount(o)
 		console.Printf(r.Stderr, "\nThis host has left the cluster. Go on at a host that stays.\n")
-		return nil
+		return r.backupErr
 	}
 	r.repointNext(o)
-	return r.finish(o)
+	return errors.Join(r.finish(o), r.backupErr)
 }
 
 // repointNext lets the next command connect to the leader after a removal. This one may have connected to the removed member.
@@ -259,7 +264,8 @@ func printLeft(w io.Writer, left []string) {
 	}
 }
 
-// finishHosts does the work on the hosts after the last step. If an earlier command has taken that step, it asks first.
+// finishHosts does the work on the hosts after the last step, and takes a backup. If an earlier command has taken that step, it
+// asks first.
 func (r *stepReporter) finishHosts(ctx context.Context, o *membership.Observation) (err error) {
 	if r.plan == nil && !r.rollout.IsUnfinished() {
 		return nil
@@ -271,11 +277,22 @@ func (r *stepReporter) finishHosts(ctx context.Context, o *membership.Observatio
 			return err
 		}
 	}
-	r.left, err = r.rollout.Finish(ctx, o)
-	if err == nil && r.apiservers != nil {
+
+	// The backup comes last, so that it has the finished change. But a host that leaves loses the keys that a backup needs.
+	backUp := sync.OnceFunc(func() { r.backupErr = r.backups.saveChanged(ctx, r.Call, r.rollout.Etcd, o) })
+	if r.rollout.LeavesHere() {
+		backUp()
+	}
+
+	if r.left, err = r.rollout.Finish(ctx, o); err != nil {
+		return err
+	}
+	if r.apiservers != nil {
 		r.apiservers.Forget(ctx)
 	}
-	return err
+
+	backUp()
+	return nil
 }
 
 // stepCommand returns what --ssh runs on a host.

@@ -116,6 +116,8 @@ type memberChange struct {
 	zones  map[string]string // known without --zone
 	backup backupFunc        // before the first step; may be nil
 
+	backups *backupOptions // for the backup after the last step; nil if the command takes none
+
 	name    string           // of the new member; "" if there can be several
 	dataDir string           // of the old member on this host; may be ""
 	walDir  string           // of the old member, if its WAL is not in dataDir
@@ -135,6 +137,12 @@ type memberChange struct {
 
 // run takes the steps to the goal, or with --dry-run shows them.
 func (ch *memberChange) run(ctx context.Context) error {
+	if ch.backups != nil {
+		if err := ch.backups.check(ch.Call); err != nil {
+			return err
+		}
+	}
+
 	m, err := ch.cluster.Open(ctx, ch.Call)
 	if err != nil {
 		return err
@@ -187,11 +195,16 @@ func (ch *memberChange) run(ctx context.Context) error {
 		}
 		return err
 	}
+
+	if len(report.taken) > 0 {
+		report.backupErr = ch.backups.saveChanged(ctx, ch.Call, m.Config, o)
+	}
+
 	report.printService(ctx, o)
 	if report.promoted {
 		apiserversOf(m, ch.Stderr, nil).TellOutdated(ctx, o, ch.replaced == 0 && !ch.rejoins)
 	}
-	return report.finish(o)
+	return errors.Join(report.finish(o), report.backupErr)
 }
 
 // prepare finds and checks what a plan needs, and has it approved.
@@ -237,6 +250,10 @@ func (ch *memberChange) approvePlan(ctx context.Context, plan []membership.Plann
 
 // callOnStep tells the operator's automation what was done, or has to be done.
 func (r *stepReporter) callOnStep(ctx context.Context, event membership.Event) error {
+	if event.Step != membership.EventStart && event.Step != string(quorum.MoveLeader) {
+		r.recordMembers(ctx)
+	}
+
 	if event.Step == membership.EventStart && r.rollout != nil {
 		if err := r.rollout.Start(ctx, event); err != nil {
 			return err

@@ -18,6 +18,7 @@ type Need int
 const (
 	NeedsStore   Need = iota // it fails, unless the configuration has a store
 	MayUseStore              // it is about members, a host or a file, and uses the stores of their cluster
+	TriesStore               // as MayUseStore, and it only warns if the settings of those stores cannot be used
 	WantsNoStore             // it uses none
 )
 

@@ -44,6 +44,7 @@ func (o *Store) use(ctx context.Context, c *cmdline.Call, s Settings, saves bool
 	if o == nil {
 		return nil
 	}
+	s.isRequired = s.isRequired && o.need(c) != TriesStore
 	o.Settings = s
 	given := o.given(c)
 	if err := o.complete(given); err != nil {

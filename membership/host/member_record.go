@@ -1,0 +1,86 @@
+package host
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// MemberRecordFile has the [MemberRecord] of a host, in JSON. It is outside of etcd's data directory, so that it outlasts the loss of the
+// data. It is also outside of the service's directory, because only root may decide which hosts get the keys of a cluster.
+const MemberRecordFile = "/var/lib/etcdha-members.json"
+
+// A MemberRecord lists the members of a cluster after the last change that etcdha has made. A recovery needs it if its backup is older
+// than that change.
+type MemberRecord struct {
+	Cluster  uint64          `json:"cluster"`
+	Revision int64           `json:"revision"` // 0 if it is unknown
+	At       time.Time       `json:"at"`
+	Members  []dbfile.Member `json:"members"`
+
+	// Removed has the members that this change and earlier ones have removed, unless their address has a member again.
+	Removed []dbfile.Member `json:"removed,omitempty"`
+}
+
+// NewMemberRecord returns the record of an observed cluster. A leaving member counts as removed once its address has no member.
+func NewMemberRecord(o *membership.Observation, leaving ...membership.Listed) MemberRecord {
+	r := MemberRecord{Cluster: o.ClusterID, Revision: o.Revision(), At: o.At}
+	for _, m := range o.Listed() {
+		r.Members = append(r.Members, recorded(m.Listed))
+	}
+	for _, m := range leaving {
+		r.addRemoved(recorded(m))
+	}
+	return r
+}
+
+func recorded(m membership.Listed) dbfile.Member {
+	return dbfile.Member{ID: uint64(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.Learner}
+}
+
+// addRemoved adds the members whose address the record does not have yet.
+func (r *MemberRecord) addRemoved(removed ...dbfile.Member) {
+	for _, m := range removed {
+		if !slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), r.hasAddress) {
+			r.Removed = append(r.Removed, m)
+		}
+	}
+}
+
+func (r *MemberRecord) hasAddress(address string) bool {
+	return slices.ContainsFunc(slices.Concat(r.Members, r.Removed), func(m dbfile.Member) bool {
+		return slices.Contains(etcdclient.Hosts(m.PeerURLs...), address)
+	})
+}
+
+// ReadMemberRecord returns the record in a file, or nil if the file is missing or unreadable.
+func ReadMemberRecord(file string) *MemberRecord {
+	data, err := textfile.Read(file)
+	if err != nil {
+		return nil
+	}
+
+	r := new(MemberRecord)
+	if json.Unmarshal(data, r) != nil {
+		return nil
+	}
+	return r
+}
+
+// WriteMemberRecord replaces the record in a file atomically. It keeps the removed members of the earlier record.
+func WriteMemberRecord(file string, r MemberRecord) error {
+	if earlier := ReadMemberRecord(file); earlier != nil {
+		r.addRemoved(earlier.Removed...)
+	}
+
+	data, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return err
+	}
+	return WriteFile(file, string(data)+"\n")
+}

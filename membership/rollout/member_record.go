@@ -1,0 +1,32 @@
+package rollout
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+// RecordMembers writes a [host.MemberRecord] on the hosts that stay, arrive or leave. Call it after each step, because a disaster
+// need not wait for the end of a change. A failure is only reported: the record of one host is enough.
+func (r *Rollout) RecordMembers(ctx context.Context, seen *membership.Observation) {
+	var leaving []membership.Listed
+	for _, d := range r.journal.Departures {
+		leaving = append(leaving, membership.Listed{ID: d.ID, Name: d.Name, PeerURLs: d.PeerURLs, ClientURLs: d.ClientURLs})
+	}
+	record := host.NewMemberRecord(seen, leaving...)
+
+	for _, h := range r.hosts {
+		isInvolved := slices.Contains(r.staying, h) || r.arrivalAt(h) != nil || r.departureFrom(h) != nil
+		if !isInvolved {
+			continue
+		}
+
+		_, err := provision.RecordMembers.On(ctx, h, record)
+		if err != nil && ctx.Err() == nil {
+			r.Progress.Done("cannot record the members on " + err.Error())
+		}
+	}
+}
