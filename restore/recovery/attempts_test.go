@@ -46,16 +46,7 @@ func forced(revision int64, areNamed bool) func(*View) {
 	}
 }
 
-// served sets the highest revision of the observation before, and the present revision of each host.
-func served(earlier int64, now ...int64) func(*View) {
-	return func(v *View) {
-		v.earlier = []*State{new(*v.Hosts[0].Etcd.Serving)}
-		v.earlier[0].Revision = earlier
-		for i, h := range v.Hosts {
-			h.Etcd.Serving.Revision, h.Etcd.Serving.Keys = now[i], 1
-		}
-	}
-}
+func seeDivergence(v *View) { v.Hosts[1].Etcd.SeesDivergence = true }
 
 func TestAfterFirstAttempts(t *testing.T) {
 	needLogin := func(logins ...string) func(*View) {
@@ -123,8 +114,9 @@ func TestAfterFirstAttempts(t *testing.T) {
 		"a forced cluster":                  {"whole, whole off, whole off", forced(700, false), "no longer lists m2, m3"},
 		"a forced cluster, and named hosts": {"whole, whole off, whole off", forced(700, true), "Writes that only m3 has will be lost"},
 		"a forced cluster that is behind":   {"whole, whole off, whole off", forced(550, true), "to keep the data of m2"},
-		"a write between two answers":       {"whole, whole", served(590, 600, 610), "The cluster serves"},
-		"a log that was applied twice":      {"whole, whole", served(610, 600, 610), "the members serve different data"},
+		"a write between two answers":       {"whole, whole", func(v *View) { v.Hosts[1].Etcd.Serving.Revision++ }, "The cluster serves"},
+		"a log that was applied twice":      {"whole, whole", seeDivergence, "the members serve different data"},
+		"a difference to an empty etcd":     {"founded, whole, whole", seeDivergence, "etcdha member join"},
 		"a password, and one member":        {"empty", needLogin(), "etcdha restore backup "},
 		"a restore on each host":            {"whole, whole, whole", standAlone, "the hosts serve separate clusters"},
 		"a password":                        {"empty, empty", needLogin(), "add --user NAME"},

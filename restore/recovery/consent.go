@@ -145,6 +145,8 @@ func (p *Plan) has(step *Step, h *Host) bool {
 		return true
 	case step.Kind == Resume:
 		return h.Etcd.Enabled || p.does(isHost, Resume, Rejoin)
+	case step.Kind == Mark: // only the restored cluster shows which Nodes it lacks
+		return p.does(isHost, Mark, StartAPIServer)
 	case step.Kind == Remove:
 		return len(filter(step.removes, p.removes)) == len(step.removes)
 	case step.Kind == StopEtcd:

@@ -3,6 +3,7 @@ package recovery
 import (
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
@@ -36,16 +37,23 @@ func (v *View) etcdHasOwnHosts() bool {
 
 // externalServers returns the servers for a new manifest of kube-apiserver, or none if etcd is stacked.
 func (v *View) externalServers(s *source) []string {
-	if len(v.Target) == 0 || !s.state.isExternal() {
+	hasSameMembers := len(v.Target) == 0 && !v.namesRemoved(s.state.KubeadmServers)
+	if hasSameMembers || !s.state.isExternal() {
 		return s.state.KubeadmServers
 	}
 	return clientURLs(v.futureMembers(s))
 }
 
+// namesRemoved reports whether a list of servers has a member that etcdha has removed.
+func (v *View) namesRemoved(servers []string) bool {
+	return slices.ContainsFunc(etcdclient.Hosts(servers...), v.WasRemoved)
+}
+
 // kubeadmHasLostServers reports whether kubeadm upgrade would point the kube-apiserver of a new node at hosts outside the cluster.
 func (v *View) kubeadmHasLostServers(s *State, h *Host) bool {
 	isOther := func(server string) bool { return !slices.Contains(clientURLs(s.Members), server) }
-	isNew := (v.targetOf(h) != nil || v.isOld(s.KubeadmServers...)) && h.Kubeadm.Program
+	isOutdated := v.isOld(s.KubeadmServers...) || v.namesRemoved(s.KubeadmServers)
+	isNew := (v.targetOf(h) != nil || isOutdated) && h.Kubeadm.Program
 	return isNew && slices.ContainsFunc(s.KubeadmServers, isOther) && !slices.ContainsFunc(h.APIServer.Servers, isOther)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
@@ -42,6 +43,8 @@ type Host struct {
 	Roster  *Roster           `json:"roster,omitempty"`  // of a recovery that has not ended
 	Links   map[string]Link   `json:"links,omitempty"`   // by the peer URLs of the query
 	Serving map[string]*State `json:"serving,omitempty"` // by the client URLs of the query
+
+	MemberRecord *host.MemberRecord `json:"memberRecord,omitempty"`
 
 	Backup     *Backup `json:"backup,omitempty"`     // what a restore would give there
 	BackupErr  string  `json:"backupErr,omitempty"`  // why it can read none
@@ -95,7 +98,10 @@ type Etcd struct {
 	Alarm      string            `json:"alarm,omitempty"`      // of the cluster, such as NOSPACE
 	Unfinished []unfinished.Work `json:"unfinished,omitempty"` // with a record in the cluster
 
-	Unmarked bool `json:"unmarked,omitempty"` // it serves Kubernetes, which has no Node of this host with the label of the control plane
+	// Unmarked means that Kubernetes has no Node of this host with the label of the control plane.
+	Unmarked bool `json:"unmarked,omitempty"`
+	// SeesDivergence means that this host has found different data on the voters of its cluster.
+	SeesDivergence bool `json:"seesDivergence,omitempty"`
 
 	Data    *Data    `json:"data,omitempty"`
 	OldData []string `json:"oldData,omitempty"` // directories that were set aside
@@ -201,6 +207,11 @@ func (h *Host) state() *State {
 // isSetUp reports whether the host is or was a part of any control plane.
 func (h *Host) isSetUp() bool {
 	return h.Etcd.Service != "" || h.APIServer.File != "" || h.state() != nil
+}
+
+// isSetAside reports whether the etcd of the host is disabled, and its data are set aside, as after a removal.
+func (h *Host) isSetAside() bool {
+	return !h.Etcd.Enabled && h.Etcd.Data == nil && len(h.Etcd.OldData) > 0
 }
 
 // votes reports whether the host serves as a voter of a cluster.

@@ -132,7 +132,8 @@ func (v *View) strangerToBackup() (_ *Host, why string) {
 				return h, "different installations of Kubernetes"
 			}
 		}
-		placed = placed || s.Cluster == b.Cluster || slices.ContainsFunc(h.knownMembers(), b.lists)
+		hasItsID := s.Cluster == b.Cluster || h.MemberRecord != nil && h.MemberRecord.Cluster == b.Cluster
+		placed = placed || hasItsID || slices.ContainsFunc(h.knownMembers(), b.lists)
 	}
 	for _, h := range v.Hosts {
 		if h.isSetUp() && !placed {

@@ -15,12 +15,14 @@ type Node struct {
 	Heard     time.Time `json:"heard"` // when its kubelet last renewed its lease
 }
 
-// DeadNodes returns the names of the control-plane Nodes whose hosts were not reached, have no member, and were not heard since a time.
+// DeadNodes returns the names of the control-plane Nodes whose hosts are retired or were not reached, have no member, and were not
+// heard since a time.
 func (v *View) DeadNodes(nodes []Node, since time.Time) (names []string) {
 	members := v.source().state.Members
+	hosts := v.where(func(h *Host) bool { return !v.IsRetired(h) })
 	for _, n := range filter(nodes, func(n Node) bool { return !n.IsWorker }) {
 		addresses := append([]string{n.Name}, n.Addresses...)
-		isReached := slices.ContainsFunc(v.Hosts, func(h *Host) bool { return slices.ContainsFunc(addresses, h.Is) })
+		isReached := slices.ContainsFunc(hosts, func(h *Host) bool { return slices.ContainsFunc(addresses, h.Is) })
 		isMember := slices.ContainsFunc(members, func(m dbfile.Member) bool { return m.Name == n.Name || intersect(addresses, addressesOf(m)) })
 		if !isReached && !isMember && n.Heard.Before(since) {
 			names = append(names, n.Name)

@@ -94,6 +94,10 @@ func (v *View) after(step *Step) *View {
 				v.predictNode(k, &s, next.Hosts[i])
 			}
 		}
+		next.Hosts[i].Etcd.SeesDivergence = false // it may have been caused by an etcd that the step has stopped
+		if step.Kind == Restore && v.isNewerThanBackup(h, &s) {
+			next.Hosts[i].Etcd.Unmarked = true
+		}
 		if step.Kind == SavePresent {
 			next.Hosts[i].Roster = v.withSaved(&Saved{Revision: s.state.Revision})
 		}
@@ -117,6 +121,15 @@ func (v *View) after(step *Step) *View {
 		next.setMembers(s.state, members)
 	}
 	return next
+}
+
+// isNewerThanBackup reports whether a host has joined after the backup that is restored, which may therefore lack its Node.
+func (v *View) isNewerThanBackup(h *Host, s *source) bool {
+	if s.way != restores && !v.GoesBack() {
+		return false
+	}
+	_, isListed := h.in(v.Backup.state().Members)
+	return h.APIServer.Stacked && !isListed
 }
 
 func (v *View) predictEtcd(k Kind, s *source, h *Host) {

@@ -20,8 +20,15 @@ import (
 
 // Table returns a row for each host: its name, its etcd, and its kube-apiserver.
 func (v *View) Table() (rows [][3]string) {
+	s := v.source()
 	for _, h := range v.Hosts {
-		rows = append(rows, [3]string{h.Name, h.describeEtcd(), h.APIServer.describe()})
+		etcd := h.describeEtcd()
+		if h.state() == nil && v.hasLeft(h, &s) {
+			etcd = "removed from the cluster"
+		} else if v.hasLeft(h, &s) {
+			etcd = "removed from the cluster; " + etcd
+		}
+		rows = append(rows, [3]string{h.Name, etcd, h.APIServer.describe()})
 	}
 	for _, u := range v.shownUnreachable() {
 		etcd := "not seen"

@@ -34,7 +34,7 @@ func (v *View) roster(s *source) *Roster {
 			r.Loss = cmp.Or(r.Loss, h.Roster.Loss)
 		}
 	}
-	r.add(s.state.Cluster, s.state.Members, s.state.APIServers)
+	r.add(s.state.Cluster, v.lastMembers(s), s.state.APIServers)
 	if len(r.Members) == 0 { // damage has hit the list
 		r.add(0, filter(v.knownMembers(), func(m dbfile.Member) bool { return m.Name != "" }), nil)
 	}
@@ -69,6 +69,9 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 	}
 	if m, ok := h.in(v.roster(s).Members); ok {
 		return !m.IsLearner && h.Etcd.Name != ""
+	}
+	if v.hasLeft(h, s) {
+		return false
 	}
 	if d := h.Etcd.Data; d != nil {
 		isNamedAgain := h.Named && len(s.state.Members) == 1
@@ -107,6 +110,9 @@ func (v *View) knownMembers() (all []dbfile.Member) {
 	}
 	for _, s := range v.serving() {
 		all = append(all, s.Members...)
+	}
+	if r := v.newerRecord(new(v.source())); r != nil {
+		all = append(all, r.Members...)
 	}
 	return append(all, v.ownBackup().Members...)
 }

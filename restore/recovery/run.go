@@ -69,7 +69,7 @@ func (r *Recovery) Observe(ctx context.Context) (*View, error) {
 			return nil, err
 		}
 		p, err := v.Plan()
-		isPlain := err == nil && len(p.LeftOut) == 0 && v.haveEqualRevisions()
+		isPlain := err == nil && len(p.LeftOut) == 0
 		if confirmed || isPlain {
 			return v, nil
 		}
@@ -81,7 +81,6 @@ func (r *Recovery) observe(ctx context.Context) (*View, error) {
 	v, err := r.Executor.Observe(ctx)
 	if err == nil {
 		v.progress = r.progress
-		r.earlier = v.serving()
 	}
 	return v, err
 }
@@ -106,12 +105,11 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 	for confirmed := false; err == nil; {
 		r.recordRestored(ctx, v)
 		step, refusal := v.Next()
-		isCertain := confirmed || v.haveEqualRevisions()
 		switch isDone := refusal == nil && step == nil; {
 		case refusal == nil && step != nil && r.plan.covers(v, step):
 			v, err = r.take(ctx, v, step)
 			confirmed = false
-		case isDone && len(v.LeftOut()) == 0 && isCertain:
+		case isDone && len(v.LeftOut()) == 0:
 			return v, r.finish(ctx, v)
 		case isDone && confirmed: // the next call goes on with the roster
 			return v, nil

@@ -170,9 +170,16 @@ func (v *View) setUpAPIServers(s *source) (*Step, error) {
 	}), nil
 }
 
-// isUnmarked reports whether the Node of a host of the target lacks the label of the control plane.
+// isUnmarked reports whether the recovery has to give the Node of a host the label and the taint of the control plane. kubelet
+// registers a Node without them: on a host that was set up anew, and on a host that is newer than the restored data.
 func (v *View) isUnmarked(h *Host) bool {
-	return v.targetOf(h) != nil && h.Kubeadm.Program && h.Kubeadm.Kubelet && h.Etcd.Unmarked
+	if !h.Etcd.Unmarked || !h.Kubeadm.Program || !h.Kubeadm.Kubelet {
+		return false
+	}
+
+	// The embedded certificate shows a setup by an interrupted call.
+	isSetUpAnew := v.targetOf(h) != nil || v.hasDone(SetUpAPIServer) || h.Kubeadm.Embedded
+	return isSetUpAnew || v.hasRestored(new(v.source()))
 }
 
 // mark sets the label last, so that an interrupted step is repeated.

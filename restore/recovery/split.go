@@ -18,22 +18,11 @@ func (s *State) isApartFrom(other *State) bool {
 	return s != other && (areBothAlone || isUnlisted)
 }
 
-// haveEqualRevisions reports whether all hosts that serve the cluster have reported one revision. Otherwise they were asked between two
-// writes, or have different data, which only a second observation shows.
-func (v *View) haveEqualRevisions() bool {
-	s := v.source()
-	return s.way != serves || !slices.ContainsFunc(s.hosts, func(h *Host) bool { return h.Etcd.Serving.Revision != s.state.Revision })
-}
-
-// haveDiverged reports whether a host serves a lower revision than another one did in the observation before. Both reads are
-// linearizable, so one of them has other data: a member that was restored with its old id applies the leader's log a second time.
+// haveDiverged reports whether the members serve different data: a member that was restored with its old id applies the leader's log
+// a second time. An etcd that runs without the data of the cluster also differs. It is stopped first, and the rest is compared again.
 func (v *View) haveDiverged(s *source) bool {
-	var reached int64
-	for _, earlier := range filter(v.earlier, s.state.sameHistory) {
-		reached = max(reached, earlier.Revision)
-	}
-	isBehind := func(h *Host) bool { return h.Etcd.Serving.Keys > 0 && h.Etcd.Serving.Revision < reached }
-	return s.state.Revision >= reached && slices.ContainsFunc(s.hosts, isBehind)
+	hasStray := slices.ContainsFunc(v.serving(), func(other *State) bool { return !other.sameHistory(s.state) })
+	return !hasStray && slices.ContainsFunc(s.hosts, func(h *Host) bool { return h.Etcd.SeesDivergence })
 }
 
 // checkOneGroup refuses to choose among such clusters, because each may have writes that the others lack.

@@ -89,9 +89,14 @@ func (u *Unreachable) refusal(because string) error {
 func (v *View) missing(s *source) []*Unreachable {
 	r := v.roster(s)
 	members := slices.Concat(r.Members, v.mayHaveJoined(s))
+	isStacked := slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.APIServer.Stacked })
+
 	return filter(v.Unreachable, func(u *Unreachable) bool {
 		isMember := slices.ContainsFunc(members, func(m dbfile.Member) bool { return v.unreachableOf(m) == u })
 		hasAPIServer := slices.ContainsFunc(u.Addresses, func(address string) bool { return r.APIServers[address] })
+		if isStacked && slices.ContainsFunc(u.Addresses, v.WasRemoved) { // the kube-apiserver has left with its member
+			hasAPIServer = false
+		}
 		return u.Named || isMember || hasAPIServer
 	})
 }
@@ -102,13 +107,20 @@ func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 	if s.way >= starts || s.way == salvages && v.Salvage != nil && v.Salvage.isComplete() {
 		return nil
 	}
+
 	for _, h := range v.Hosts {
 		_, isListed := h.in(s.state.Members)
+		seemsRemoved := !isListed && s.state.Removed > 0 && h.isSetAside()
+		if seemsRemoved || v.hasLeft(h, s) {
+			continue
+		}
 		all = append(all, filter(h.Hints, func(m dbfile.Member) bool {
 			return !isListed || s.state.Removed == 0 || intersect(m.ClientURLs, h.APIServer.Servers)
 		})...)
 	}
-	return all
+
+	removed := v.removedMembers(s)
+	return filter(all, func(m dbfile.Member) bool { return !lists(removed, m) })
 }
 
 // Query returns which members the hosts are to ask. A host that is off costs a timeout, so it is not asked again while the cluster serves.

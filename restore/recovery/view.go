@@ -67,7 +67,6 @@ type progress struct {
 	done    []Kind
 	skipped []Kind           // they have failed, and the recovery does without them
 	failed  map[string]error // why the etcd of a host has not started, by its destination
-	earlier []*State         // what was served in the observation before
 }
 
 func (p *progress) hasDone(k Kind) bool { return slices.Contains(p.done, k) }

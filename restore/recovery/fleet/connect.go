@@ -25,6 +25,7 @@ type login struct {
 	target        remote.Target
 	machine       *remote.Machine
 	connected     *connected // nil unless it was the first to reach its machine
+	wasRemoved    bool       // by the records of other hosts
 	refuses       bool       // as in [recovery.Unreachable]
 }
 
@@ -68,7 +69,8 @@ func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 		t := remote.Target{Address: address, Name: v.NameAt(address), Check: func(m *remote.Machine, way remote.Destination) error {
 			return checkName(ctx, m, way, address)
 		}}
-		logins = append(logins, &login{Host: recovery.Host{Destination: address, Aliases: []string{address}}, target: t})
+		h := recovery.Host{Destination: address, Aliases: []string{address}}
+		logins = append(logins, &login{Host: h, target: t, wasRemoved: v.WasRemoved(address)})
 	}
 	return f.connect(ctx, logins)
 }
@@ -124,6 +126,7 @@ func (f *Fleet) login(ctx context.Context, l *login, taken *sync.Map) (err error
 		return nil
 	}
 	c := &connected{Machine: l.machine, report: l.Host, isConfigured: l.machine.IsHere && f.Configured != nil && f.Configured.IsHere}
+	c.isRetired = l.wasRemoved && !l.machine.IsHere
 	if err := f.report(ctx, c, recovery.Query{Prepare: true}); err != nil {
 		return err
 	}

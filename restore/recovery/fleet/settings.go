@@ -27,12 +27,30 @@ func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 	return hasNew
 }
 
+// readmit lets the hosts get the secrets that are not retired after all. It reports whether there are any, which have to report again.
+func (f *Fleet) readmit(v *recovery.View) (hasNew bool) {
+	for _, h := range v.Hosts {
+		if c := f.connection(h); c.isRetired && !v.IsRetired(h) {
+			c.isRetired = false
+			hasNew = true
+		}
+	}
+	return hasNew
+}
+
 func (f *Fleet) mayGetLogin(c *connected) bool { return f.Configured == nil || c.isConfigured }
 
-// mayGetStores reports whether a host may get the stores and the keys. Stores that the user has named are for all hosts.
-func (f *Fleet) mayGetStores(c *connected) bool { return !f.StoresAreImplied || f.mayGetLogin(c) }
+// mayGetStores reports whether a host may get the stores and the keys. Stores that the user has named are for all hosts
+// that are not retired.
+func (f *Fleet) mayGetStores(c *connected) bool {
+	return !c.isRetired && (!f.StoresAreImplied || f.mayGetLogin(c))
+}
 
 func (f *Fleet) withLogin(r remote.Request, c *connected) remote.Request {
+	if c.isRetired {
+		return r
+	}
+
 	if f.mayGetLogin(c) {
 		r.Settings.Login = f.Settings.Login
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -95,5 +96,24 @@ func TestTheSuspicionOfAnotherHostCounts(t *testing.T) {
 		v := s.observe()
 		equal(t, "backup", v.Backup.ID, want)
 		equal(t, "the other one is named", len(v.PassedOver()) == 1, isUnjudged)
+	}
+}
+
+func TestARetiredHostGetsNoSecrets(t *testing.T) {
+	s := newSite(t)
+	s.Settings.Login = new(remote.Login)
+
+	cp1, cp2, cp3 := s.nodes[0], s.nodes[1], s.nodes[2]
+	all := cp1.Etcd.Data.Members
+	cp1.Etcd.Data.Members, cp2.Etcd.Data.Members = all[:2], all[:2]
+	cp1.Hints = all
+	cp1.MemberRecord = &host.MemberRecord{Members: all[:2], Removed: all[2:]}
+	cp3.Etcd = recovery.Etcd{}
+
+	expect.NoError(t, s.connect("192.0.2.1"))
+	equal(t, "the hosts in view", len(s.observe().Hosts), 3)
+	for _, secret := range []string{"+store", "+login"} {
+		equal(t, "cp2 has "+secret, len(s.ran(cp2, secret)) > 0, true)
+		equal(t, "cp3 has "+secret, len(s.ran(cp3, secret)) > 0, false)
 	}
 }

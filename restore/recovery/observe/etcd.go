@@ -149,6 +149,18 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 	}
 }
 
+// lacksLabelAt is [lacksLabel] at the first of some servers that serves.
+func (all clients) lacksLabelAt(ctx context.Context, urls []string) (lacks bool) {
+	hasServed := false
+	for i := 0; i < len(urls) && !hasServed; i++ {
+		_ = all.withQuorum(ctx, urls[i], func(ctx context.Context, client *clientv3.Client, s *recovery.State) { // the next one may accept
+			hasServed = true
+			lacks = s.UID != "" && lacksLabel(ctx, client)
+		})
+	}
+	return lacks
+}
+
 // lacksLabel reports whether the Node of this host is missing, or lacks the label of the control plane. It reports false if that cannot be read.
 func lacksLabel(ctx context.Context, client clientv3.KV) bool {
 	name, err := host.NodeName()

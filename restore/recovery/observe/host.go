@@ -31,9 +31,9 @@ import (
 )
 
 // Host returns the report of this host, without its backup. login has the user and the certificates of the configuration, or is nil.
-func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now time.Time) (_ *recovery.Host, err error) {
-	h := &recovery.Host{Clock: now, Kubeadm: kubeadmOf()}
-	unfinished.ReadRoster(now, &h.Roster)
+func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now func() time.Time) (_ *recovery.Host, err error) {
+	h := &recovery.Host{Clock: now(), Kubeadm: kubeadmOf(), MemberRecord: host.ReadMemberRecord(host.MemberRecordFile)}
+	unfinished.ReadRoster(h.Clock, &h.Roster)
 	if h.Name, err = os.Hostname(); err != nil {
 		return nil, err
 	}
@@ -58,7 +58,13 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 		h.Links = askAll(q.PeerURLs, func(url string) recovery.Link { return askPeer(ctx, setup, url) })
 	})
 	parts.Wait()
-	h.Unfinished = unfinished.OnHost(now, false) // the recovery has the lock
+
+	h.Etcd.SeesDivergence = client.haveDiverged(ctx, runningVoters(h), now)
+	if h.Etcd.Serving == nil && h.APIServer.Ready && h.Kubeadm.Kubelet { // a node with an external etcd
+		h.Etcd.Unmarked = client.lacksLabelAt(ctx, h.APIServer.Servers)
+	}
+
+	h.Unfinished = unfinished.OnHost(h.Clock, false) // the recovery has the lock
 	if q.Prepare {
 		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}

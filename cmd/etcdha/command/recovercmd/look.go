@@ -90,7 +90,7 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 		return fail.Usagef("--query: %v", err)
 	}
 	backup, backupErr := readStores(ctx, c, &o.store, q) // before the members, which can then not be older
-	h, err := observe.Host(ctx, q, o.store.Settings.Client(), cmdline.Now())
+	h, err := observe.Host(ctx, q, o.store.Settings.Client(), cmdline.Now)
 	if err != nil {
 		return err
 	}

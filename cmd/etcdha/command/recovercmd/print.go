@@ -71,7 +71,7 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	for _, err := range plan.LeftOut {
 		console.Printf(c.Stdout, "Left out: %s\n", err.Error())
 	}
-	for _, line := range plan.Overwritten() {
+	for _, line := range append(v.ChangedMembers(), plan.Overwritten()...) {
 		console.Printf(c.Stdout, "%s\n", line)
 	}
 	for _, u := range plan.Abandoned {

@@ -57,7 +57,7 @@ func (o *recoverOptions) addTasks(c *cmdline.Call, tasks []recovery.Task) {
 
 // addKubernetesTasks adds the work on the machines that a recovery does not reach.
 func (o *recoverOptions) addKubernetesTasks(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress) {
-	hasSameHosts := len(v.Unreachable)+len(v.Target) == 0 && v.RolledBack() == nil
+	hasSameHosts := len(v.Unreachable)+len(v.Target) == 0 && v.RolledBack() == nil && !slices.ContainsFunc(v.Hosts, v.IsRetired)
 	if hasSameHosts && !v.HasStaleClients() {
 		return
 	}

@@ -1,0 +1,147 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// The members may have changed since a backup was taken, and the change log does not show that. The hosts do: see [host.MemberRecord].
+
+// lastMembers returns the members that the cluster had when it was lost, as far as they are known.
+func (v *View) lastMembers(s *source) []dbfile.Member {
+	if r := v.newerRecord(s); r != nil {
+		return r.Members
+	}
+	return s.state.Members
+}
+
+// newerRecord returns the newest record of members that is newer than the source, or nil. A cluster with a quorum of intact members
+// knows its members best.
+func (v *View) newerRecord(s *source) (newest *host.MemberRecord) {
+	if s.way >= starts || s.way == unclear {
+		return nil
+	}
+
+	for _, h := range v.Hosts {
+		r := h.MemberRecord
+		if r == nil || !h.hasRecordOf(s) || !v.isAfterSource(r, s) {
+			continue
+		}
+		if newest == nil || cmp.Or(cmp.Compare(r.Revision, newest.Revision), r.At.Compare(newest.At)) > 0 {
+			newest = r
+		}
+	}
+	return newest
+}
+
+// hasRecordOf reports whether the record of a host describes the cluster of the source. The host may be a clone, or may have been
+// part of another cluster.
+func (h *Host) hasRecordOf(s *source) bool {
+	r := h.MemberRecord
+	if s.way == lost { // the other members may have the data, or the store
+		return slices.ContainsFunc(r.Members, h.runs)
+	}
+
+	recorded := slices.Concat(r.Members, r.Removed)
+	sharesHost := slices.ContainsFunc(recorded, func(m dbfile.Member) bool { return lists(s.state.Members, m) })
+	return slices.ContainsFunc(recorded, h.runs) && (sharesHost || r.Cluster == s.state.Cluster)
+}
+
+// isAfterSource reports whether a record was written after the source. Both revision and time have to show that: a snapshot file may
+// have no time, and the revisions of a rebuilt cluster begin anew.
+func (v *View) isAfterSource(r *host.MemberRecord, s *source) bool {
+	revision, at := s.state.Revision, s.state.InstalledAt
+	if s.way == restores {
+		revision = v.Backup.Revision // without the change log
+	}
+	if v.Backup != nil {
+		at = later(at, v.Backup.began())
+	}
+	return r.Revision >= revision && !r.At.Before(at)
+}
+
+// removedMembers returns the members that etcdha has removed, and whose hosts are not known to have joined again.
+func (v *View) removedMembers(s *source) (removed []dbfile.Member) {
+	var recorded []dbfile.Member
+	for _, h := range v.where(func(h *Host) bool { return h.MemberRecord != nil }) {
+		recorded = append(recorded, h.MemberRecord.Removed...)
+	}
+	if len(recorded) == 0 {
+		return nil
+	}
+
+	current := v.roster(s).Members
+	for _, m := range recorded {
+		if !lists(current, m) && !lists(removed, m) {
+			removed = append(removed, m)
+		}
+	}
+	return removed
+}
+
+// hasLeft reports whether the member of a host was removed, and stays out. The user can overrule that with a target, or by naming
+// a host whose etcd is enabled.
+func (v *View) hasLeft(h *Host, s *source) bool {
+	_, isMember := h.in(v.roster(s).Members)
+	isRequested := v.targetOf(h) != nil || h.Named && h.Etcd.Enabled
+	if isMember || isRequested {
+		return false
+	}
+	return slices.ContainsFunc(v.removedMembers(s), h.runs) || v.hasDataFromBeforeBackup(h, s) && !h.Named
+}
+
+// hasDataFromBeforeBackup reports whether a host was a member before the backup that is restored. If the backup does not list the host,
+// this shows a removal by any program.
+func (v *View) hasDataFromBeforeBackup(h *Host, s *source) bool {
+	d := h.Etcd.Data
+	if s.way != restores || v.Backup.Content == nil || d == nil {
+		return false
+	}
+	return d.Cluster == s.state.Cluster && !d.Empty && d.isOlderThan(v.Backup)
+}
+
+// IsRetired reports whether a host has left the cluster, and runs no kube-apiserver that uses the other members.
+func (v *View) IsRetired(h *Host) bool {
+	usesOthers := h.APIServer.File != "" && !h.APIServer.Stacked
+	return !usesOthers && v.hasLeft(h, new(v.source()))
+}
+
+// WasRemoved reports whether etcdha has removed the member at an address.
+func (v *View) WasRemoved(address string) bool {
+	return slices.ContainsFunc(v.removedMembers(new(v.source())), func(m dbfile.Member) bool {
+		return slices.Contains(addressesOf(m), address)
+	})
+}
+
+// ChangedMembers describes how the recovered members differ from those in the restored data.
+func (v *View) ChangedMembers() (lines []string) {
+	s := v.source()
+	if v.newerRecord(&s) == nil || len(v.Target) > 0 {
+		return nil
+	}
+
+	members := v.approvedRoster().Members
+	for _, m := range members {
+		if !m.IsLearner && !lists(s.state.Members, m) {
+			lines = append(lines, fmt.Sprintf("%s has joined since these data were written, and counts as a member.", label(m)))
+		}
+	}
+	for _, m := range s.state.Members {
+		if !lists(members, m) && !v.isOld(m.PeerURLs...) {
+			lines = append(lines, fmt.Sprintf("%s has been removed since these data were written, and is left out.", label(m)))
+		}
+	}
+	return lines
+}
+
+// label names a member together with its address, because a successor can have the same name.
+func label(m dbfile.Member) string {
+	if m.Name == "" {
+		return first(addressesOf(m))
+	}
+	return m.Name + " at " + first(addressesOf(m))
+}

@@ -1,0 +1,81 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/restore/recovery"
+)
+
+// runningVoters returns the client URLs of the voters that answer at their peer URLs.
+func runningVoters(h *recovery.Host) (urls []string) {
+	if h.Etcd.Serving == nil {
+		return nil
+	}
+
+	answers := func(url string) bool { return h.Links[url].State == recovery.Answers }
+	for _, m := range h.Etcd.Serving.Members {
+		if !m.IsLearner && slices.ContainsFunc(m.PeerURLs, answers) {
+			urls = append(urls, m.ClientURLs...)
+		}
+	}
+	return urls
+}
+
+// haveDiverged reports whether the members at some client URLs are seen to have different data, as by etcdha member status.
+func (all clients) haveDiverged(ctx context.Context, urls []string, now func() time.Time) bool {
+	if len(urls) < 2 {
+		return false
+	}
+
+	for _, config := range all {
+		if seen, err := observeOnly(ctx, config, urls, now); err == nil {
+			return seen.HasDiverged()
+		}
+	}
+	return false
+}
+
+// observeOnly observes some members of a cluster. The comparison of their revisions has to be quick, because new writes hide a
+// difference. So it waits neither for logins nor for members that are down.
+func observeOnly(ctx context.Context, config etcdclient.Config, urls []string, now func() time.Time) (*membership.Observation, error) {
+	config.CommandTimeout = answerTimeout
+	client := membership.Connect(config, now)
+	defer client.Close()
+
+	errs := askAll(urls, func(url string) error {
+		ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
+		defer cancel()
+		_, err := client.Status(ctx, url)
+		return err
+	})
+	urls = slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return errs[url] != nil })
+
+	return membership.Observe(ctx, limitedReader{client, urls}, membership.ObserveOptions{Endpoints: urls, Timeout: connectTimeout, Now: now})
+}
+
+// A limitedReader asks only some endpoints.
+type limitedReader struct {
+	membership.Reader
+	endpoints []string
+}
+
+var errNotAsked = errors.New("the member was not asked")
+
+func (r limitedReader) Status(ctx context.Context, endpoint string) (membership.Status, error) {
+	if !slices.Contains(r.endpoints, endpoint) {
+		return membership.Status{}, errNotAsked
+	}
+	return r.Reader.Status(ctx, endpoint)
+}
+
+func (r limitedReader) Members(ctx context.Context, endpoint string, linearizable bool) (membership.List, error) {
+	if !slices.Contains(r.endpoints, endpoint) {
+		return membership.List{}, errNotAsked
+	}
+	return r.Reader.Members(ctx, endpoint, linearizable)
+}
