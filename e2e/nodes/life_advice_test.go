@@ -18,18 +18,6 @@ const deadNodeLimit = 90 * time.Second
 // upgradePlan fails while the Node of a lost host exists.
 const upgradePlan = "kubeadm upgrade plan $(kubeadm version -o short)" + ignoredInUpgrade
 
-// planned returns an event that must send no alert.
-func planned(play func(*life)) func(*life) {
-	return func(l *life) {
-		began := time.Now()
-		play(l)
-		l.isProtected()
-		for _, e := range l.alertsSince(began) {
-			l.t.Errorf("planned work has raised an alert on %s: %s (%s)", e.Instance, e.Text, e.Hint)
-		}
-	}
-}
-
 func (l *life) alertsSince(began time.Time) []notify.Event {
 	return slices.DeleteFunc(l.alerts(), func(e notify.Event) bool {
 		return e.Time.Before(began) || e.Kind == notify.Recovery || e.Kind == notify.Notice
@@ -117,8 +105,6 @@ func (l *life) nodeReturns() {
 		l.t.Errorf("want one notice and no alert, got %+v and %+v", sent, alerts)
 	}
 	n.hasRetired()
-	n.must("test ! -e " + caKey)
-	l.hasNoSecrets(n)
-	n.destroy()
+	l.retired = append(l.retired, n)
 	l.members[0].eventually(upgradePlan)
 }

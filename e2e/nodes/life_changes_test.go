@@ -44,8 +44,30 @@ func (l *life) removeNode() {
 	for i, on := range []*node{at, n, at, n, at} {
 		on.types(steps[i])
 	}
-	l.hasNoSecrets(n)
-	n.destroy()
+	l.retired = append(l.retired, n)
+}
+
+// replaceByOneLine replaces a healthy node, perhaps without the backups of that command.
+func (l *life) replaceByOneLine() {
+	successor, n := l.newHost(), l.takeMember()
+	line := fmt.Sprintf("etcdha member replace %s %s --ssh --control-plane", n.name, successor.name)
+	if l.perhaps() {
+		line += " --no-backup"
+	}
+
+	l.members[0].types(line)
+	l.members = append(l.members, successor)
+	l.retired = append(l.retired, n)
+}
+
+// destroyRetired checks that the nodes which have left have no secrets, also after a recovery.
+func (l *life) destroyRetired() {
+	for _, n := range l.retired {
+		n.must("test ! -e " + caKey)
+		l.hasNoSecrets(n)
+		n.destroy()
+	}
+	l.retired = nil
 }
 
 func (l *life) hasNoSecrets(n *node) {

@@ -112,6 +112,13 @@ func (l *life) loseQuorum() {
 	}
 }
 
+// loseAllData destroys the data of every member. The hosts keep everything else.
+func (l *life) loseAllData() {
+	disaster := time.Now()
+	l.cutPower(l.members, l.members...)
+	l.acceptLoss(l.recover("etcdha recover"), disaster)
+}
+
 // loseAll destroys every node. The operator has new hosts, the recovery key, the URL and the credentials.
 func (l *life) loseAll() {
 	disaster := time.Now()

@@ -19,6 +19,10 @@ import (
 const (
 	caKey   = "/etc/kubernetes/pki/ca.key"
 	metrics = "curl -skf --max-time 10 https://127.0.0.1:2391/metrics"
+
+	// markedNodes lists the Nodes that have both the label and the taint of the control plane.
+	markedNodes = "kubectl get --request-timeout=10s nodes -l node-role.kubernetes.io/control-plane " +
+		"-o custom-columns=:metadata.name,:spec.taints | grep control-plane | cut -d ' ' -f 1"
 )
 
 // isProtected waits until the cluster is as well off as on its first day.
@@ -30,6 +34,7 @@ func (l *life) isProtected() {
 		n.lists(memberNames, namesOf(l.members)...)
 	}
 	at.lists("kubectl get --request-timeout=10s nodes -o name | cut -d / -f 2", namesOf(l.members)...)
+	at.lists(markedNodes, namesOf(l.members)...)
 	for _, n := range l.members {
 		check(l.t, l.hasPromised(n.eventually("kubectl --server=https://"+n.address+":6443 --request-timeout=30s get configmaps")))
 	}

@@ -11,19 +11,22 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 var (
 	lives       = flag.Int("lives", 1, "how many random lives to play, all at once")
 	firstLife   = flag.Uint64("first-life", 374, "the seed of the first one")
-	lifeScript  = flag.String("life-script", "", "play these events in place of random ones, such as partition,rollback")
+	lifeScript  = flag.String("life-script", "", "play these events in place of random ones, such as partition,rollback+total loss")
 	losesActive = flag.Bool("lose-active", false, "each node that dies has the active daemon")
 	lifeEvents  = flag.Int("life-events", 2, "how many events each life has; 0 plays one of each kind")
+	lifeSequels = flag.Float64("life-sequels", 0.3, "the probability that a disaster follows an event at once")
 )
 
 // A cluster is set up by the tutorial, and goes through the events of a year in random order, while a client writes. Its operator types
-// each line with sudo into a new shell, and takes it from the manual or from etcdha. After each event, the cluster has to be protected
-// as on the first day. make test-nodes plays every kind of event, and make test-chaos further seeds.
+// each line with sudo into a new shell, and takes it from the manual or from etcdha. A disaster can follow each event at once.
+// Afterwards, the cluster has to be protected as on the first day. make test-nodes plays every kind of event, and
+// make test-chaos further seeds.
 func TestRandomLives(t *testing.T) {
 	t.Parallel()
 	var all sync.WaitGroup
@@ -35,9 +38,7 @@ func TestRandomLives(t *testing.T) {
 				l.isProtected()
 				for i, e := range drawEvents(seed, *lifeEvents) {
 					l.logf("event %d begins: %s", i+1, e.name)
-					l.random.Shuffle(len(l.members), func(i, j int) { l.members[i], l.members[j] = l.members[j], l.members[i] })
-					e.play(l)
-					l.isProtected()
+					l.play(e)
 					l.logf("event %d has passed: %s", i+1, e.name)
 				}
 				l.canUpgrade(l.members...)
@@ -52,6 +53,7 @@ type life struct {
 	*cluster
 	random  *rand.Rand
 	members []*node // the nodes of the control plane; the operator works on the first
+	retired []*node // they have left in this event, and are still on
 	outside *node   // has the store, the webhook and the safe
 
 	store, secret string   // the URL, and today's secret key
@@ -81,44 +83,87 @@ func newLife(t *testing.T, seed uint64) *life {
 }
 
 type event struct {
-	name string
-	play func(*life)
+	name      string
+	play      func(*life)
+	isPlanned bool   // it must send no alert
+	sequel    *event // a disaster that follows at once, or nil
+}
+
+// play plays an event, and its sequel if it has one.
+func (l *life) play(e event) {
+	l.random.Shuffle(len(l.members), func(i, j int) { l.members[i], l.members[j] = l.members[j], l.members[i] })
+	began := time.Now()
+	e.play(l)
+
+	if e.sequel == nil {
+		l.isProtected()
+		l.destroyRetired()
+	}
+	if e.isPlanned {
+		for _, alert := range l.alertsSince(began) {
+			l.t.Errorf("planned work has raised an alert on %s: %s (%s)", alert.Instance, alert.Text, alert.Hint)
+		}
+	}
+
+	if e.sequel != nil {
+		l.logf("a disaster follows: %s", e.sequel.name)
+		l.play(*e.sequel)
+	}
+}
+
+var eventKinds = []event{
+	{name: "a node is added", play: (*life).addNode, isPlanned: true},
+	{name: "a node is removed", play: (*life).removeNode, isPlanned: true},
+	{name: "a node is replaced", play: (*life).replaceNode},
+	{name: "reboot", play: (*life).reboot},
+	{name: "upgrade", play: (*life).upgrade},
+	{name: "renewed certificates", play: (*life).renewCertificates, isPlanned: true},
+	{name: "new credentials", play: (*life).changeCredentials},
+	{name: "a new key", play: (*life).changeKey},
+	{name: "a full disk", play: (*life).fillDisk},
+	{name: "rollback", play: (*life).rollBack},
+	{name: "lost quorum", play: (*life).loseQuorum},
+	{name: "total loss", play: (*life).loseAll},
+	{name: "partition", play: (*life).partition},
+	{name: "reverted VMs", play: (*life).revertVMs},
+	{name: "new addresses", play: (*life).renumber},
+	{name: "a dropped login", play: (*life).dropLogin},
+	{name: "a changed setting", play: (*life).changeSetting, isPlanned: true},
+	{name: "a renewal for etcd", play: (*life).renewEtcd, isPlanned: true},
+	{name: "a node dies", play: (*life).nodeDies},
+	{name: "a node returns", play: (*life).nodeReturns},
+	{name: "a replacement by one line", play: (*life).replaceByOneLine, isPlanned: true},
+	{name: "lost data", play: (*life).loseAllData},
+}
+
+// eventCalled returns the first kind whose name has some words. A sequel can follow after a plus sign.
+func eventCalled(words string) *event {
+	words, sequel, hasSequel := strings.Cut(words, "+")
+	e := eventKinds[slices.IndexFunc(eventKinds, func(e event) bool { return strings.Contains(e.name, words) })]
+	if hasSequel {
+		e.sequel = eventCalled(sequel)
+	}
+	return &e
 }
 
 // drawEvents shuffles all kinds of events, again and again.
 func drawEvents(seed uint64, count int) (drawn []event) {
-	kinds := []event{
-		{"a node is added", planned((*life).addNode)},
-		{"a node is removed", planned((*life).removeNode)},
-		{"a node is replaced", (*life).replaceNode},
-		{"reboot", (*life).reboot},
-		{"upgrade", (*life).upgrade},
-		{"renewed certificates", planned((*life).renewCertificates)},
-		{"new credentials", (*life).changeCredentials},
-		{"a new key", (*life).changeKey},
-		{"a full disk", (*life).fillDisk},
-		{"rollback", (*life).rollBack},
-		{"lost quorum", (*life).loseQuorum},
-		{"total loss", (*life).loseAll},
-		{"partition", (*life).partition},
-		{"reverted VMs", (*life).revertVMs},
-		{"new addresses", (*life).renumber},
-		{"a dropped login", (*life).dropLogin},
-		{"a changed setting", planned((*life).changeSetting)},
-		{"a renewal for etcd", planned((*life).renewEtcd)},
-		{"a node dies", (*life).nodeDies},
-		{"a node returns", (*life).nodeReturns},
-	}
 	if *lifeScript != "" {
-		for name := range strings.SplitSeq(*lifeScript, ",") {
-			drawn = append(drawn, kinds[slices.IndexFunc(kinds, func(e event) bool { return strings.Contains(e.name, name) })])
+		for words := range strings.SplitSeq(*lifeScript, ",") {
+			drawn = append(drawn, *eventCalled(words))
 		}
 		return drawn
 	}
-	count = cmp.Or(count, len(kinds))
+
+	disasters := []string{"lost data", "lost quorum", "total loss"}
+	count = cmp.Or(count, len(eventKinds))
 	for random := rand.New(rand.NewPCG(seed, 0)); len(drawn) < count; {
-		for _, i := range random.Perm(len(kinds)) {
-			drawn = append(drawn, kinds[i])
+		for _, i := range random.Perm(len(eventKinds)) {
+			e := eventKinds[i]
+			if random.Float64() < *lifeSequels {
+				e.sequel = eventCalled(disasters[random.IntN(len(disasters))])
+			}
+			drawn = append(drawn, e)
 		}
 	}
 	return drawn[:count]
