@@ -142,7 +142,11 @@ func (c copies) list() ([]string, error) {
 	if c.dir == earlierCopies {
 		entries = nil
 	}
-	entries = append(entries, c.listEarlier()...)
+	return c.namesIn(append(entries, c.listEarlier()...)), nil
+}
+
+// namesIn returns the names of the copies among the entries, newest first.
+func (c copies) namesIn(entries []fs.DirEntry) []string {
 	var names []string
 	for _, e := range entries {
 		at, ok := strings.CutPrefix(e.Name(), c.prefix())
@@ -152,13 +156,13 @@ func (c copies) list() ([]string, error) {
 	}
 	slices.Sort(names)
 	slices.Reverse(names)
-	return slices.Compact(names), nil
+	return slices.Compact(names)
 }
 
 func (c copies) read(name string) ([]byte, error) {
 	data, err := c.readFile(name)
 	if err != nil {
-		return nil, fmt.Errorf("read copy: %w", err)
+		return nil, c.nameUntrusted(fmt.Errorf("read copy: %w", err))
 	}
 	return data, nil
 }

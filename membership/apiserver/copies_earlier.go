@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
@@ -19,6 +20,7 @@ var earlierCopies = "/var/lib/etcdha/apiserver"
 // Tests change these, and earlierCopies.
 var (
 	presentCopies = DefaultCopies
+	removeEarlier = (*os.Root).Remove
 	ownerOf       = func(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
 )
 
@@ -38,10 +40,12 @@ func (c copies) checkEarlier() error {
 	return nil
 }
 
+func (c copies) includesEarlier() bool { return c.dir == earlierCopies || c.dir == presentCopies }
+
 // inEarlier calls use with [earlierCopies], if these copies include it and root owns it. Otherwise, it returns [fs.ErrNotExist].
 // The open directory stays the same one, whatever happens to its name.
 func (c copies) inEarlier(use func(*os.Root) error) error {
-	if c.dir != earlierCopies && c.dir != presentCopies {
+	if !c.includesEarlier() {
 		return fs.ErrNotExist
 	}
 	dir, err := os.OpenRoot(earlierCopies)
@@ -88,22 +92,50 @@ func (c copies) readFile(name string) (data []byte, err error) {
 	return data, err
 }
 
-// remove durably removes a copy or a record, if it exists.
+// pathOf returns where the file is that [copies.readFile] reads.
+func (c copies) pathOf(name string) string {
+	path := filepath.Join(c.dir, name)
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) && c.dir == presentCopies {
+		return filepath.Join(earlierCopies, name)
+	}
+	return path
+}
+
+// remove durably removes a copy or a record, if it exists. The file of an earlier release can stay, because an agent may write
+// only to its own directory.
 func (c copies) remove(name string) error {
 	err := os.Remove(filepath.Join(c.dir, name))
 	if err == nil {
 		err = atomicfile.SyncDir(c.dir)
 	}
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = c.inEarlier(func(dir *os.Root) error {
-			if !isFileOfRoot(dir, name) {
-				return nil
-			}
-			return errors.Join(dir.Remove(name), atomicfile.SyncDir(earlierCopies))
-		})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+
+	_ = c.inEarlier(func(dir *os.Root) error {
+		if !isFileOfRoot(dir, name) {
+			return nil
+		}
+		return errors.Join(removeEarlier(dir, name), atomicfile.SyncDir(earlierCopies))
+	})
+	return nil
+}
+
+// nameUntrusted adds a hint to the error about a missing copy, if [earlierCopies] has a copy that does not count.
+func (c copies) nameUntrusted(missing error) error {
+	if !c.includesEarlier() {
+		return missing
 	}
-	return err
+
+	entries, _ := os.ReadDir(earlierCopies) // most hosts lack it
+	trusted := c.namesIn(c.listEarlier())
+	untrusted := slices.DeleteFunc(c.namesIn(entries), func(name string) bool { return slices.Contains(trusted, name) })
+	if len(untrusted) == 0 {
+		return missing
+	}
+
+	return fail.WithHint(missing, "the copy of an earlier release is not used, because a user other than root could have changed it: %s\n"+
+		"check the server list in that file, then run: etcdha apiserver rewire --etcd-servers LIST",
+		filepath.Join(earlierCopies, untrusted[0]))
 }

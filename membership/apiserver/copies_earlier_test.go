@@ -4,9 +4,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
@@ -70,6 +73,73 @@ func TestWhatTheServiceHasWrittenIsIgnored(t *testing.T) {
 		}
 		if err := earlier.checkEarlier(); (err != nil) != isDirectory {
 			t.Errorf("an agent of that release, with %q: %v", planted, err)
+		}
+	}
+}
+
+// The unit of an agent can write only to its own directory.
+func TestAnAgentFinishesARecordThatItCannotDelete(t *testing.T) {
+	earlier, present, _ := afterUpgrade(t)
+	removeEarlier = func(*os.Root, string) error { return syscall.EROFS }
+	t.Cleanup(func() { removeEarlier = (*os.Root).Remove })
+	for i := range keptCopies {
+		_, err := present.keep([]byte{byte(i)}, time.Unix(2e9, 0))
+		expect.NoError(t, err)
+	}
+
+	for _, change := range []string{"of the earlier release", "of this agent"} {
+		if _, isLeft, err := present.record(); !isLeft {
+			t.Errorf("the change %s has no record: %v", change, err)
+		}
+		expect.NoError(t, present.forget())
+		expect.NoError(t, present.prune())
+		if _, isLeft, err := present.record(); isLeft || err != nil {
+			t.Errorf("a record is left after the change %s: %v", change, err)
+		}
+		expect.NoError(t, present.write(record{File: present.file}))
+	}
+
+	expect.NoError(t, present.forget())
+	expect.NoError(t, earlier.write(record{File: earlier.file, Stage: stageRestoring}))
+	if _, isLeft, err := present.record(); !isLeft {
+		t.Errorf("another record of the earlier release is ignored: %v", err)
+	}
+}
+
+func TestADamagedRecordOfAnEarlierReleaseIsNamed(t *testing.T) {
+	earlier, present, _ := afterUpgrade(t)
+	expect.NoError(t, os.WriteFile(earlier.journal(), []byte("{"), 0o600))
+
+	_, _, err := present.record()
+	expect.Contains(t, err, earlier.journal())
+}
+
+func TestAnUntrustedCopyIsNamed(t *testing.T) {
+	for _, isDirectory := range []bool{true, false} {
+		earlier, present, _ := afterUpgrade(t)
+		n := newNode(t, three)
+		earlier.file, present.file = n.path(), n.path()
+		copied, err := earlier.keep(n.file().Data(), time.Unix(1e9, 0))
+		expect.NoError(t, err)
+
+		site := &Site{Copies: present.dir}
+		if _, err := site.Previous(n.file()); fail.Hint(err) != "" {
+			t.Errorf("with a trusted copy: %s", fail.Hint(err))
+		}
+
+		path := filepath.Join(earlier.dir, copied)
+		foreign := path
+		if isDirectory {
+			foreign = earlier.dir
+		}
+		expect.NoError(t, os.Chmod(foreign, foreignMode))
+
+		_, rollbackErr := site.Previous(n.file())
+		_, readErr := present.read(copied)
+		for _, err := range []error{rollbackErr, readErr} {
+			if !strings.Contains(fail.Hint(err), path) {
+				t.Errorf("%v: the hint %q lacks %s", err, fail.Hint(err), path)
+			}
 		}
 	}
 }

@@ -42,6 +42,9 @@ const (
 // journal returns the path of the record.
 func (c copies) journal() string { return filepath.Join(c.dir, c.prefix()+"change.json") }
 
+// finished returns the path of a file with the SHA-256 of a record that is finished, but could not be deleted.
+func (c copies) finished() string { return filepath.Join(c.dir, c.prefix()+"finished") }
+
 // owner returns the path of the local lock of the file. That of an earlier release stays in use, so that the lock in etcd of a killed
 // process can be taken over.
 func (c copies) owner() string {
@@ -69,9 +72,23 @@ func (c copies) write(r record) error {
 	return nil
 }
 
+// readJournal returns the content of the record. It returns [fs.ErrNotExist] for a finished record too.
+func (c copies) readJournal() ([]byte, error) {
+	data, err := c.readFile(filepath.Base(c.journal()))
+	if err != nil {
+		return nil, err
+	}
+
+	finished, _ := c.readFile(filepath.Base(c.finished())) // most hosts have none
+	if string(finished) == sum(data) {
+		return nil, fs.ErrNotExist
+	}
+	return data, nil
+}
+
 // record reads the record; ok is false if there is none.
 func (c copies) record() (r record, ok bool, err error) {
-	data, err := c.readFile(filepath.Base(c.journal()))
+	data, err := c.readJournal()
 	if errors.Is(err, fs.ErrNotExist) {
 		return record{}, false, nil
 	}
@@ -86,17 +103,28 @@ func (c copies) record() (r record, ok bool, err error) {
 	}
 	if err != nil {
 		return record{}, false, fail.WithHint(fmt.Errorf("cannot read journal file %s, left by an interrupted change: %w",
-			c.journal(), err),
+			c.pathOf(filepath.Base(c.journal())), err),
 			"check that kube-apiserver is ready and has the right server list, then delete the journal file")
 	}
 	return r, true, nil
 }
 
 // forget durably removes the record. If it came back, a later change could be mistaken
-// for this one.
+// for this one. If the record of an earlier release stays, forget marks it as finished.
 func (c copies) forget() error {
 	if err := c.remove(filepath.Base(c.journal())); err != nil {
 		return fmt.Errorf("cannot delete the journal file for this change: %w", err)
+	}
+
+	left, err := c.readJournal()
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = write(c.finished(), []byte(sum(left)), (*atomicfile.File).Commit)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot mark the journal file in %s as finished: %w", earlierCopies, err)
 	}
 	return nil
 }

@@ -224,8 +224,9 @@ func (s *Site) Previous(f *etcdservers.File) ([]string, error) {
 			return old.Servers, nil
 		}
 	}
-	return nil, fail.Usagef("cannot find the previous server list: "+
+	err = fail.Usagef("cannot find the previous server list: "+
 		"directory %s has no copy of %s whose server list differs from the current one", c.Copies, f.Path)
+	return nil, c.copies.nameUntrusted(err)
 }
 
 // Resume completes a change whose Rewire was killed. If the apiserver is ready with the

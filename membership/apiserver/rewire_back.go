@@ -53,7 +53,7 @@ func (c *rewrite) putBack() error {
 	}
 	if sum(old) != c.record.Old {
 		return fmt.Errorf("the old version of %s was not restored: its saved copy %s has changed since it was written",
-			c.path, filepath.Join(c.Copies, c.record.Copy))
+			c.path, c.copies.pathOf(c.record.Copy))
 	}
 	return replace(c.path, old)
 }

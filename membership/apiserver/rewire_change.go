@@ -161,7 +161,7 @@ func (c *rewrite) note(before []Process) error {
 	if err := c.copies.write(c.record); err != nil {
 		return err
 	}
-	c.Reporter.Done(filepath.Join(c.Copies, name))
+	c.Reporter.Done(c.copies.pathOf(name))
 	return nil
 }
 
