@@ -59,6 +59,7 @@ type cluster struct {
 	lostSince time.Time // since when this instance has told that the cluster has lost its data; zero: it has not
 	lostTold  time.Time // when the last event about it was sent
 	absence   absence
+	change    voterChange
 	failed    time.Time // first of the latest failed snapshots in a row of this instance; zero: the last one passed
 	unfit     time.Time // until then another instance should take snapshots
 	jobs      []*job    // in the order of the configuration

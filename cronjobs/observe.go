@@ -64,6 +64,7 @@ func (o *opened) observeOnce(look func(context.Context) status.Observation) {
 		return
 	}
 	before := o.cluster.saw(seen)
+	o.cluster.noteVoters()
 	o.cluster.tellLost()
 	o.cluster.tellLineage(before)
 	o.cluster.tellSuspicious(before)

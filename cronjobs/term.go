@@ -129,6 +129,8 @@ func (c *cluster) decide(j *job, now time.Time) (p plan, ready bool) {
 	if j.isExtraDue(j.plan, now) {
 		j.plan = ownSlot(j.last, now)
 		j.plan.isExtra = true
+	} else if c.isChangeDue(j, now) {
+		j.plan = ownSlot(j.last, now)
 	}
 	return j.plan, j.known || j.Name.Traits().Urgent
 }

@@ -131,6 +131,9 @@ func (wk *worker) members() status.Observation {
 	if seen.Quorum {
 		seen.Revision = 1
 	}
+	if wk.w.sees != nil {
+		wk.w.sees(&seen)
+	}
 	return seen
 }
 

@@ -44,6 +44,7 @@ type world struct {
 	member  func() (*LocalMember, error)
 	quorum  func() bool // as it is observed; nil: there is one
 	lost    *status.Lost
+	sees    func(*status.Observation) // completes an observation; mu is held
 	capture func(ctx context.Context, instance string, r CaptureRun) error
 	save    func(ctx context.Context) (string, error)
 

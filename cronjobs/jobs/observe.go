@@ -143,6 +143,7 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		seen.Margin = min(seen.Margin, -1)
 	}
 	seen.Revision = o.Revision()
+	seen.HasPlannedWork = o.HasPlannedWork() || isRecovering(work)
 	local := w.localID(ctx)
 	for _, listed := range o.Listed() { // there are findings for others
 		m := seeMember(o, listed)

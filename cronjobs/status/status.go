@@ -61,6 +61,7 @@ type Observation struct {
 	Remedies Remedies
 	Daemons  Daemons // see [Cluster.KnownDaemons]
 
+	HasPlannedWork  bool // a command of etcdha is working on the members
 	LacksKubeSystem bool // that namespace is known to be missing, as in every etcd without Kubernetes
 
 	Stores       []Store // all stores of the configuration, in its order
@@ -175,6 +176,7 @@ type Backup struct {
 	StoredSize        int64
 	Member            string // name of the member that the snapshot came from
 	Members           []string
+	Voters            []string `json:"-"` // sorted ids in hex; nil if the manifest has no members
 	Rung              Rung
 	Verified          time.Time // again, after its save; zero: never
 	Rehearsed         time.Time // zero: never

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
@@ -26,7 +27,11 @@ func Backup(b *snapshot.Backup) status.Backup {
 	}
 	for _, m := range b.Members {
 		seen.Members = append(seen.Members, m.Name)
+		if !m.Learner {
+			seen.Voters = append(seen.Voters, m.ID)
+		}
 	}
+	slices.Sort(seen.Voters)
 	seen.Members = append(seen.Members, b.Member.Name)
 	seen.Kubernetes, seen.HostKeys = b.Values.HasKubernetes(), string(clusterkeys.None)
 	if b.Files != nil {

@@ -1,0 +1,38 @@
+package status
+
+import "slices"
+
+// SettledVoters returns the sorted ids of the voters. It returns nil unless the cluster serves its data, and also while a change
+// is under way: a command works on the members, or a new voter has not started.
+func (c *Cluster) SettledVoters() []string {
+	serves := c.Err == "" && c.Quorum && c.Lost == nil
+	if !serves || c.HasPlannedWork {
+		return nil
+	}
+
+	var ids []string
+	for _, m := range c.Members {
+		switch {
+		case m.Learner:
+		case m.Name == "": // a member publishes its name when it first starts
+			return nil
+		default:
+			ids = append(ids, m.ID)
+		}
+	}
+
+	slices.Sort(ids)
+	return ids
+}
+
+// StoresWithOtherVoters returns the stores whose newest backup is known to have other voters than these sorted ids.
+// A suspicious backup counts, because the next one would be suspicious too.
+func (c *Cluster) StoresWithOtherVoters(ids []string) (stores []Store) {
+	for _, s := range c.Stores {
+		b := c.newest(&s)
+		if b != nil && len(b.Voters) > 0 && !slices.Equal(b.Voters, ids) {
+			stores = append(stores, s)
+		}
+	}
+	return stores
+}

@@ -1,0 +1,4 @@
+package membership
+
+// HasPlannedWork reports whether a command of etcdha holds a lock on the members, and so may change, restart or defragment them.
+func (o *Observation) HasPlannedWork() bool { return o.intent != intent{} }
