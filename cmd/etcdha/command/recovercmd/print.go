@@ -41,7 +41,7 @@ func printStores(c *cmdline.Call, v *recovery.View, stores int) {
 		passed = v.PassedOver()
 	}
 	for _, what := range passed {
-		console.Printf(c.Stdout, "Passed over: %s\n", what)
+		console.Printf(c.Stdout, "Passed over: %s\n", option.AddTypedFlags(c, what))
 	}
 	if stores > 1 {
 		console.Printf(c.Stdout, "Using the store %s.\n", v.Backup.Store.Place)

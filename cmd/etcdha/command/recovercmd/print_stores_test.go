@@ -1,0 +1,23 @@
+package recovercmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/restore/recovery"
+)
+
+func TestTheLineForAPassedOverBackupHasTheTypedStore(t *testing.T) {
+	var screen strings.Builder
+	c := &cmdline.Call{Commands: map[string]cmdline.Takes{"snapshot get": {Store: true}, "recover": {Store: true}}}
+	c.Stdout, c.Flags, c.Typed = &screen, []string{"store"}, map[string][]string{"store": {"/backups"}}
+
+	v := new(recovery.View)
+	v.Backup = &recovery.Backup{Passed: []string{"etcdha snapshot get ID backup.db && etcdha recover backup.db"}}
+	v.Hosts = []*recovery.Host{{Backup: v.Backup}}
+	printStores(c, v, 1)
+
+	expect.Contains(t, screen.String(), "etcdha snapshot get --store /backups ID backup.db && etcdha recover backup.db")
+}
