@@ -59,7 +59,8 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 		return "", err
 	}
 	if several := c.candidates(ctx, current); len(several) > 1 {
-		return "", fail.WithHint(c.askWhich(several), "specify a backup id instead of latest; "+lineageHint)
+		return "", fail.WithHint(c.askWhich(several), "specify a backup id instead of latest; "+lineageHint+
+			"\nif one cluster has replaced the others, accept its newest backup: etcdha snapshot accept ID")
 	}
 	return newest.name, nil
 }
@@ -76,6 +77,9 @@ func askLive(ctx context.Context, live func(context.Context) *pb.StatusResponse,
 type LineagesError struct {
 	Cluster string
 	Newest  []*Backup // the newest one of each lineage, oldest first
+
+	// InOneStore means that lineages compete within a store, so that [Catalog.RetireOthers] can end the question.
+	InOneStore bool
 }
 
 func (e *LineagesError) Error() string {

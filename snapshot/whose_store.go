@@ -201,7 +201,7 @@ func dropUnlessAll(all []*line, drop func(*line) bool) []*line {
 
 // askWhich returns the error that leaves the choice among contenders to the user.
 func (c *Catalog) askWhich(contenders []*line) error {
-	several := &LineagesError{Cluster: c.Cluster}
+	several := &LineagesError{Cluster: c.Cluster, InOneStore: true}
 	for _, l := range contenders {
 		several.Newest = append(several.Newest, l.trusted)
 	}

@@ -180,7 +180,7 @@ func TestOnlyASilentOriginalIsAwaited_long(t *testing.T) {
 			if c.originalDies {
 				s.expectLineGives(s.refusal(), "etcdha restore "+silent.last.id, silent.last)
 				if c.isAccepted {
-					s.must("etcdha snapshot accept %s --store %s", survivor.last.id, s.store)
+					s.must("%s", s.printedLine(s.refusal(), "etcdha snapshot accept "+survivor.last.id))
 				} else {
 					s.now = s.now.Add(2 * day)
 					s.runCrontab(survivor)

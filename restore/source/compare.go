@@ -158,16 +158,17 @@ func (s *Stores) continued(ctx context.Context, q Query, found []*answer) *answe
 
 // severalLineages returns the error that names the lineages of all stores.
 func severalLineages(all []*answer) error {
+	several := &snapshot.LineagesError{Cluster: all[0].Catalog.Cluster}
 	var backups []*snapshot.Backup
 	for _, a := range all {
 		if own, ok := errors.AsType[*snapshot.LineagesError](a.err); ok {
 			backups = append(backups, own.Newest...)
+			several.InOneStore = true
 		} else if a.err == nil {
 			backups = append(backups, a.Backup)
 		}
 	}
 	slices.SortStableFunc(backups, func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) })
-	several := &snapshot.LineagesError{Cluster: all[0].Catalog.Cluster}
 	for _, b := range backups {
 		others := slices.DeleteFunc(several.Newest, func(older *snapshot.Backup) bool { return older.Cluster.Lineage == b.Cluster.Lineage })
 		several.Newest = append(others, b)

@@ -95,7 +95,7 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 		return nil, fail.WithHint(fail.Usagef("no file %s", arg), "to select a backup by its id, give --store or set ETCDHA_STORE")
 	}
 	src, err := o.choose(ctx, c, q)
-	return src, withLineages(c, arg, err)
+	return src, o.withLineages(c, arg, err)
 }
 
 // identitiesToUnpack returns the function that a source calls if its file is packed.
@@ -115,20 +115,37 @@ func WithPermission(err error) error {
 }
 
 // withLineages adds the command for each lineage to an error that asks the user to choose one.
-func withLineages(c *cmdline.Call, arg string, err error) error {
-	if several, ok := errors.AsType[*snapshot.LineagesError](err); ok && len(c.Args) == 1 && c.Args[0] == arg {
-		var lines []string
-		for _, b := range slices.Backward(several.Newest) {
-			line := Retype(c, b.ID)
-			if arg != snapshot.Latest { // only latest means the newest backup
-				line = Retype(c, arg) + " --cluster " + text.Quote(several.Cluster+"/"+b.Cluster.Lineage)
-			}
-			lines = append(lines, "from "+text.Line(b.Writer())+":", "  "+line)
-		}
-		return fail.ReplaceHint(err, "cannot determine which lineage belongs to the live cluster. "+
-			"Run the command for the lineage that you want; the newest is first:\n%s", strings.Join(lines, "\n"))
+func (o *Source) withLineages(c *cmdline.Call, arg string, err error) error {
+	several, asks := errors.AsType[*snapshot.LineagesError](err)
+	if !asks {
+		return err
 	}
-	return err
+
+	hint := "specify a backup id, or select a lineage with --cluster NAME/LINEAGE"
+	if len(c.Args) == 1 && c.Args[0] == arg {
+		hint = "cannot determine which lineage belongs to the live cluster. " +
+			"Run the command for the lineage that you want; the newest is first:\n" + linesForLineages(c, arg, several)
+	}
+
+	if several.InOneStore {
+		newest := several.Newest[len(several.Newest)-1]
+		hint += fmt.Sprintf("\nif the cluster with the newest backup has replaced the others, make %q select it from now on:\n"+
+			"  etcdha snapshot accept %s%s", arg, newest.ID, o.Store.Repeat(c))
+	}
+	return fail.ReplaceHint(err, "%s", hint)
+}
+
+// linesForLineages returns the typed command for each lineage, the newest first.
+func linesForLineages(c *cmdline.Call, arg string, several *snapshot.LineagesError) string {
+	var lines []string
+	for _, b := range slices.Backward(several.Newest) {
+		line := Retype(c, b.ID)
+		if arg != snapshot.Latest { // only latest means the newest backup
+			line = Retype(c, arg) + " --cluster " + text.Quote(several.Cluster+"/"+b.Cluster.Lineage)
+		}
+		lines = append(lines, "from "+text.Line(b.Writer())+":", "  "+line)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // OpenBackup opens the backup that an argument names, such as "latest", even if a file has that name.
