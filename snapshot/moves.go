@@ -3,51 +3,67 @@ package snapshot
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
-// A move is a change of the members' client addresses between two backups. A copy of a machine that saves while the original is off
-// looks the same. So the last backup before a move is kept, and a restore names it.
+// A move means that two backups have members in common, and none of these has kept its client address. A copy of a machine that saves
+// while the original is off looks the same. So the last backup before a move is kept, and a restore names it.
 
 // maxDoubt is how long the backups of a silent machine may still be those of production.
 const maxDoubt = 30 * 24 * time.Hour
 
-// addresses returns the client URLs of all members, or "" if they are not known.
-func (m *Manifest) addresses() string {
-	urls := slices.Concat(slices.Collect(maps.Values(m.origin().ClientURLs))...)
-	slices.Sort(urls)
-	return strings.Join(slices.Compact(urls), ",")
-}
+// placement says what the common members of two backups show about their machines.
+type placement int
 
-// HasOtherAddresses reports whether the members of two backups are known to have different client URLs.
-func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
-	ours, theirs := m.addresses(), other.addresses()
-	return ours != "" && theirs != "" && ours != theirs
-}
+const (
+	unknownPlace placement = iota // no member has its addresses in both backups, as after a restore with new ids
+	samePlace
+	otherPlace // a move
+)
 
-// WriterBefore is [Manifest.Writer] for a backup before a move. If the member that saved has not moved itself, it adds what differs in
-// the later backup.
-func (m *Manifest) WriterBefore(later *Manifest) string {
-	kept := strings.Split(later.addresses(), ",")
-	gone := slices.DeleteFunc(strings.Split(m.addresses(), ","), func(url string) bool { return slices.Contains(kept, url) })
-	switch {
-	case slices.ContainsFunc(m.origin().ClientURLs[m.Member.ID], func(url string) bool { return slices.Contains(gone, url) }):
-		return m.Writer()
-	case len(gone) == 0:
-		return m.Writer() + ", with fewer addresses"
+// comparePlace is the only test for a move. The order of the backups does not matter.
+func (m *Manifest) comparePlace(other *Manifest) placement {
+	place := unknownPlace
+	for id, ours := range m.origin().ClientURLs {
+		theirs := other.origin().ClientURLs[id]
+		if len(theirs) == 0 {
+			continue
+		}
+
+		kept := slices.DeleteFunc(slices.Clone(ours), func(url string) bool { return !slices.Contains(theirs, url) })
+		switch {
+		case slices.ContainsFunc(kept, func(url string) bool { return !etcdclient.OnLoopback(url) }):
+			return samePlace
+		case len(kept) < min(len(ours), len(theirs)): // an address was exchanged for another one
+			place = otherPlace
+		default: // a copy keeps loopback addresses too, so the other members decide
+			place = cmp.Or(place, samePlace)
+		}
 	}
-	return m.Writer() + ", with a member at " + strings.Join(gone, ",")
+	return place
 }
+
+// hasAddresses is false for a backup of an earlier version.
+func (m *Manifest) hasAddresses() bool { return len(m.origin().ClientURLs) > 0 }
+
+// HasOtherAddresses reports whether there is a move between two backups: they have members in common, the client URLs of these have
+// changed, and none has kept a URL other than on loopback. Adding, removing or replacing members is not a move.
+func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
+	return m.comparePlace(other) == otherPlace
+}
+
+// WriterBefore is [Manifest.Writer] for a backup before a move.
+func (m *Manifest) WriterBefore(*Manifest) string { return m.Writer() }
 
 // beforeMoves returns the backups of a lineage that are the last before a move, and no older than maxDoubt. Both lists have the
 // oldest first. The backup next, which may be nil, counts as following them all. As in retention, suspicious backups count separately.
 func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup) {
 	following := map[bool]*Backup{false: next, true: next} // by trust
 	for _, b := range slices.Backward(lineage) {
-		if b.Kind != KindOrdinary || b.addresses() == "" {
+		if b.Kind != KindOrdinary || !b.hasAddresses() {
 			continue
 		}
 		later := following[b.Trusted()]
@@ -60,9 +76,31 @@ func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup
 	return last
 }
 
+// neededForMoves returns the backups of beforeMoves, and those that the next prune needs to find the same moves. If all members were
+// replaced after a move, only a backup from before that replacement still shows it.
+func neededForMoves(lineage []*Backup, next *Backup, now time.Time) (needed []*Backup) {
+	for _, before := range beforeMoves(lineage, next, now) {
+		needed = append(needed, before)
+
+		later := slices.Clone(lineage[slices.Index(lineage, before)+1:])
+		later = slices.DeleteFunc(later, func(b *Backup) bool {
+			return b.Kind != KindOrdinary || !b.hasAddresses() || b.Trusted() != before.Trusted()
+		})
+		if next != nil {
+			later = append(later, next)
+		}
+
+		end := slices.IndexFunc(later, func(b *Backup) bool { return !before.HasOtherAddresses(b.Manifest) })
+		if end > 0 {
+			needed = append(needed, later[end-1])
+		}
+	}
+	return needed
+}
+
 // BeforeMoves returns the listed backups that a prune keeps because the members' client addresses changed after them, at most 30 days
 // before b. Each may be the last backup of another machine. It returns the newest one for each set of addresses, the newest first.
-// Backups that cannot be read are left out.
+// Backups that cannot be read, and suspicious ones that lack kube-system, are left out.
 func (c *Catalog) BeforeMoves(ctx context.Context, listed []Listing, b *Backup) (last []*Backup) {
 	recent := make(map[string][]Listing)
 	for _, l := range listed {
@@ -81,7 +119,9 @@ func (c *Catalog) BeforeMoves(ctx context.Context, listed []Listing, b *Backup) 
 	all = append(all, beforeMoves(skipped, nil, b.Started)...)
 	slices.SortFunc(all, byStart)
 	for _, older := range slices.Backward(all) {
-		if !slices.ContainsFunc(last, func(newer *Backup) bool { return !newer.HasOtherAddresses(older.Manifest) }) {
+		isSuperseded := slices.ContainsFunc(last, func(newer *Backup) bool { return newer.comparePlace(older.Manifest) == samePlace })
+		isWiped := !older.Trusted() && older.lacksKubeSystemOf(b.Manifest)
+		if !isSuperseded && !isWiped {
 			last = append(last, older)
 		}
 	}
@@ -103,7 +143,7 @@ func (c *Catalog) readMoves(ctx context.Context, listed []Listing) (_ []*Backup,
 	}
 	backups, problems, _ := c.readManifests(ctx, sample) // its error is that of the context
 	for i := len(backups) - 1; i > 0 && len(between) < maxSampled; i-- {
-		if from, to := backups[i-1], backups[i]; from.addresses() != to.addresses() {
+		if from, to := backups[i-1], backups[i]; to.hasAddresses() && from.comparePlace(to.Manifest) != samePlace {
 			isOutside := func(l Listing) bool { return l.ID <= from.ID || l.ID >= to.ID }
 			between = append(between, slices.DeleteFunc(slices.Clone(listed), isOutside)...)
 		}

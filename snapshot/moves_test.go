@@ -3,10 +3,12 @@ package snapshot_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
@@ -35,18 +37,112 @@ func moving(addresses string, change func(day int, m *snapshot.Manifest)) *memor
 
 func inJanuary(day int) time.Time { return time.Date(2026, 1, day, 0, 0, 0, 0, time.UTC) }
 
-func TestAMoveNamesTheAddressThatChanged(t *testing.T) {
-	with := func(urls ...string) *snapshot.Manifest {
-		m := manifestAt("20260101T000000Z")
-		m.Origin = &snapshot.Origin{ClientURLs: map[string][]string{m.Member.ID: urls[:1], "other": urls[1:]}}
-		return m
-	}
-	for end, later := range map[string]*snapshot.Manifest{
-		" at a": with("c", "b"), " at a, with a member at b": with("a", "c"), " at a, with fewer addresses": with("a", "b", "c"),
-	} {
-		if got := with("a", "b").WriterBefore(later); !strings.HasSuffix(got, end) {
-			t.Errorf("%q does not end with %q", got, end)
+// withMembers sets the members of a backup from a list such as "1=a 2=b,localhost".
+func withMembers(m *snapshot.Manifest, members string) *snapshot.Manifest {
+	m.Origin = &snapshot.Origin{Since: m.Started, ClientURLs: make(map[string][]string)}
+	for member := range strings.FieldsSeq(members) {
+		id, hosts, _ := strings.Cut(member, "=")
+		for host := range strings.SplitSeq(hosts, ",") {
+			m.Origin.ClientURLs[id] = append(m.Origin.ClientURLs[id], "https://"+host)
 		}
+	}
+	return m
+}
+
+// storeOfMembers returns a store with a backup for each list of members, from the 1st of January on.
+func storeOfMembers(members ...string) *memory {
+	return moving(strings.Repeat("?", len(members)), func(day int, m *snapshot.Manifest) {
+		withMembers(m, members[day-1]).Origin.Since = inJanuary(1)
+	})
+}
+
+// namedDays returns the days of the backups that a restore of latest names because of a move.
+func namedDays(t *testing.T, c *snapshot.Catalog) string {
+	latest := must1(c.Find(t.Context(), snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})).Backup
+
+	var named []string
+	for _, b := range c.BeforeMoves(t.Context(), must1(c.Index(t.Context())), latest) {
+		named = append(named, b.Started.Format("02"))
+	}
+	return strings.Join(named, " ")
+}
+
+func TestWhatCountsAsAMove(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after string
+		isMove        bool
+	}{
+		"an added member":             {"1=a", "1=a 2=b", false},
+		"a replaced member":           {"1=a 2=b", "1=a 3=c", false},
+		"new ids":                     {"1=a", "2=b", false},
+		"one new address of two":      {"1=a 2=b", "1=a 2=c", false},
+		"one new network of two":      {"1=a,b", "1=a,c", false},
+		"unknown addresses":           {"", "1=a", false},
+		"only loopback":               {"1=127.0.0.1", "1=127.0.0.1 2=127.0.0.1", false},
+		"an address beside loopback":  {"1=localhost", "1=localhost,a", false},
+		"a copy":                      {"1=a 2=b", "1=c 2=d", true},
+		"a copy of one member":        {"1=a 2=b", "1=c", true},
+		"a copy with a new member":    {"1=a", "1=b 2=a", true},
+		"a copy that keeps loopback":  {"1=a,[::1] 2=localhost", "1=b,[::1] 2=localhost", true},
+		"a copy on another port here": {"1=localhost:1", "1=localhost:2", true},
+	} {
+		before, after := withMembers(new(snapshot.Manifest), c.before), withMembers(new(snapshot.Manifest), c.after)
+		if before.HasOtherAddresses(after) != c.isMove || after.HasOtherAddresses(before) != c.isMove {
+			t.Errorf("%s: want a move: %t", name, c.isMove)
+		}
+	}
+}
+
+func TestChangesOfMembersNeitherMakeNorHideAMove(t *testing.T) {
+	for name, c := range map[string]struct {
+		members     []string
+		kept, named string
+	}{
+		"replaced one by one":   {[]string{"1=a 2=b", "1=a 2=b 3=c", "2=b 3=c", "3=c 4=d"}, "04", ""},
+		"replaced at once":      {[]string{"1=a", "2=b"}, "02", ""},
+		"moved, then grown":     {[]string{"1=a", "1=b", "1=b 2=c"}, "03 01", "01"},
+		"moved, then replaced":  {[]string{"1=a", "1=b", "1=b 2=c", "2=c", "2=c"}, "05 03 01", "01"},
+		"two members that move": {[]string{"1=a", "1=b", "2=c", "2=d"}, "04 03 02 01", "03 01"},
+	} {
+		catalog := &snapshot.Catalog{Store: storeOfMembers(c.members...), Cluster: "prod"}
+		for day := 10; day <= 11; day++ {
+			p := must1(catalog.PlanPrune(t.Context(), lastOne, inJanuary(day)))
+			carryOut(t, p)
+
+			if kept, named := days(p, true), namedDays(t, catalog); kept != c.kept || named != c.named {
+				t.Errorf("%s, on day %d: %q stay and %q are named, want %q and %q", name, day, kept, named, c.kept, c.named)
+			}
+		}
+	}
+}
+
+// On the second day, a member saves from an empty disk.
+func TestTheBackupOfAWipedMemberIsNotOffered(t *testing.T) {
+	for last, want := range map[string]string{"1=a 2=b": "", "1=c 2=d": "01"} {
+		store := moving("???", func(day int, m *snapshot.Manifest) {
+			withMembers(m, []string{"1=a 2=b", "1=a", last}[day-1]).KubeSystem = day != 2
+			m.Events = new(int64)
+			if day == 2 {
+				m.Suspicious, m.Cluster.Lineage = "empty", "c1-bbbbbbbb"
+			}
+		})
+
+		if got := namedDays(t, &snapshot.Catalog{Store: store, Cluster: "prod"}); got != want {
+			t.Errorf("with %s in the end, %q are named, want %q", last, got, want)
+		}
+	}
+}
+
+// The copy saved first. Then the original gained a member, and the copy replaced its only one.
+func TestASilentOriginalIsAwaitedAfterChangesOfMembers(t *testing.T) {
+	store := storeOfMembers(append([]string{"1=a", "1=b"}, slices.Repeat([]string{"3=d"}, 10)...)...)
+	original := withMembers(manifestAt("20260103T120000Z"), "1=a 2=c")
+	original.Cluster.Lineage, original.Origin.Replaces = "c1-bbbbbbbb", life
+	store.commitWhole(original)
+
+	_, err := (&snapshot.Catalog{Store: store, Cluster: "prod"}).Resolve(t.Context(), snapshot.Latest, nil)
+	if !strings.Contains(fail.Hint(err), "snapshot accept") {
+		t.Errorf("latest should ask, and name snapshot accept: %v", err)
 	}
 }
 
@@ -96,7 +192,7 @@ func TestTheLastBackupBeforeAMoveStays(t *testing.T) {
 	}
 }
 
-func TestChangesAfterTheLastBackupBeforeAMoveStay(t *testing.T) {
+func TestTheLastBackupBeforeAMoveHoldsNoChanges(t *testing.T) {
 	store := moving("abbb", func(day int, m *snapshot.Manifest) { m.Revision = int64(10 * day) })
 	log := &changelog.Log{Store: store, Cluster: "prod", Lineage: life}
 	for day := 1; day <= 4; day++ {
@@ -104,12 +200,12 @@ func TestChangesAfterTheLastBackupBeforeAMoveStay(t *testing.T) {
 		must(log.Append(t.Context(), must1(log.Index(t.Context())).End, &changelog.Segment{Header: h}, seal.Options{}, nil))
 	}
 	catalog, policy := &snapshot.Catalog{Store: store, Cluster: "prod"}, lastOne
-	policy.Last = 2
-	if p := must1(catalog.PlanPrune(t.Context(), policy, inJanuary(10))); p.Changes != nil {
-		t.Errorf("%s goes", p.Changes.Name)
-	}
-	if p := must1(catalog.PlanPrune(t.Context(), policy, inJanuary(40))); p.Changes == nil {
-		t.Error("all changes stay after a month")
+	for _, policy.Last = range []int{1, 2} {
+		got := must1(catalog.PlanPrune(t.Context(), policy, inJanuary(10))).Changes
+		afterAMonth := must1(catalog.PlanPrune(t.Context(), policy, inJanuary(40))).Changes
+		if got == nil || got.Name != afterAMonth.Name {
+			t.Errorf("with the last %d, %v goes, want %s", policy.Last, got, afterAMonth.Name)
+		}
 	}
 }
 
@@ -121,7 +217,7 @@ func TestAnExpiredLineageKeepsItsLastBackupAfterAMove(t *testing.T) {
 	r.commit(atAddress(r.successor, 'b'))
 	p := must1(r.catalog.PlanPrune(t.Context(), r.policy, inJanuary(21)))
 	carryOut(t, p)
-	if r.left() != "log 04" || !strings.Contains(p.Others[0].Reason, "addresses changed") {
+	if r.left() != "04" || !strings.Contains(p.Others[0].Reason, "addresses changed") {
 		t.Errorf("%q is left: %+v", r.left(), p.Others)
 	}
 	if carryOut(t, must1(r.catalog.PlanPrune(t.Context(), r.policy, inJanuary(40)))); r.left() != "" {

@@ -64,7 +64,7 @@ func (p *PrunePlan) Remove() []PruneDecision {
 // [retention.Policy.Lineages], it also removes earlier lineages. While several clusters write in turn, the
 // live cluster has to show which one is meant; see [Catalog.Connect] and [ErrOtherCluster].
 //
-// For 30 days, it keeps the last backup before each change of the members' client addresses, and the log after that backup.
+// For 30 days, it keeps the last backup before each move; see [Manifest.HasOtherAddresses].
 func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now time.Time) (*PrunePlan, error) {
 	p, err := c.planPrune(ctx, &PrunePlan{Lineage: c.Lineage, keepsMoves: true}, policy, now)
 	if err != nil {
@@ -211,7 +211,7 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 	}
 	byID := make(map[string]*Backup)
 	var readable []retention.Backup
-	moved := beforeMoves(backups, nil, now)
+	moved := neededForMoves(backups, nil, now)
 	for i, b := range backups {
 		if problems[i] != nil {
 			p.Problems = append(p.Problems, Problem{ID: b.ID, Lineage: b.Cluster.Lineage, Err: problems[i]})

@@ -64,7 +64,7 @@ func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, newest
 	return new(log.Whole(index)), nil
 }
 
-// expire removes a lineage, except for the backups that are held, locked or before a move. Its changes go only if no backup stays.
+// expire removes a lineage, except for the backups that are held, locked or before a move. Its changes stay with a held or locked one.
 func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Backup, changes *storage.Leftover, now time.Time) error {
 	inputs, problems, err := p.catalog.retentionInputs(ctx, own)
 	if err := cmp.Or(err, cmp.Or(problems...)); err != nil {
@@ -72,10 +72,11 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 	}
 	*other = OtherLineage{Lineage: other.Lineage}
 	moved := keptForMoves(own, inputs, p.proven, now)
+	keepsLog := false
 	for i, b := range slices.Backward(own) {
 		switch {
 		case inputs[i].Held || inputs[i].Locked != "":
-			other.Reason = "held or locked"
+			other.Reason, keepsLog = "held or locked", true
 		case moved[b.ID]:
 			other.Reason = cmp.Or(other.Reason, retention.BeforeMove)
 		default:
@@ -85,7 +86,7 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 		}
 		other.Backups, other.Newest = other.Backups+1, cmp.Or(other.Newest, b.Started)
 	}
-	if other.Backups == 0 && changes != nil {
+	if !keepsLog && changes != nil {
 		checked := *changes
 		checked.Remove = func(ctx context.Context) error {
 			if err := p.catalog.checkAllRemovable(ctx, own); err != nil {
@@ -100,7 +101,7 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 
 // keptForMoves returns the ids of the backups that retention keeps because of a move, which includes the move to the backup next.
 func keptForMoves(own []*Backup, inputs []retention.Backup, next *Backup, now time.Time) map[string]bool {
-	moved, kept := beforeMoves(own, next, now), make(map[string]bool)
+	moved, kept := neededForMoves(own, next, now), make(map[string]bool)
 	for i, b := range own {
 		inputs[i].IsBeforeMove = slices.Contains(moved, b)
 	}

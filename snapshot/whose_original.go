@@ -35,13 +35,14 @@ func (c *Catalog) original(ctx context.Context, elder, younger *line) *line {
 	if younger.since.Before(elder.since) {
 		elder, younger = younger, elder
 	}
-	if !younger.hasLeft(elder) || !younger.head.HasOtherAddresses(elder.head.Manifest) {
+	isAtYounger := func(b *Backup) bool { return b.comparePlace(younger.head.Manifest) == samePlace }
+	if !younger.hasLeft(elder) || isAtYounger(elder.head) {
 		return elder
 	}
 	before := slices.DeleteFunc(slices.Clone(elder.listed), func(l Listing) bool { return l.began().After(younger.since) })
 	backups, isComplete := c.readMoves(ctx, before)
 	switch {
-	case slices.ContainsFunc(backups, func(b *Backup) bool { return b.addresses() == younger.head.addresses() }):
+	case slices.ContainsFunc(backups, isAtYounger):
 		return younger
 	case isComplete:
 		return elder

@@ -50,7 +50,7 @@ func TestSavesThroughAProxy(t *testing.T) {
 	for range 3 {
 		s.expectLatest(s.night(s.member), settleNights)
 	}
-	s.expectBackups(3 + 1) // the proxy lists the member with its own address
+	s.expectBackups(3)
 }
 
 // The original and its clone write in turn. Then the original falls silent.
@@ -171,6 +171,18 @@ func TestNewerBackupsUnderAnotherName(t *testing.T) {
 	s.expectLineGives(s.refusal(), "etcdha restore latest", newest)
 	s.must("%s --apply", s.printedLine(s.must(pruneLine+" --quiet", s.store), "etcdha snapshot prune"))
 	s.expectBackups(1 + 4 + 3)
+}
+
+// The saves move to another name, whose backups all have one more member.
+func TestAnotherNameAfterAChangeOfMembers(t *testing.T) {
+	rounds.FullOnly(t)
+	s := newSite(t, 1)
+	s.night(s.member)
+	s.addMember()
+
+	s.now = s.now.Add(2 * month)
+	newest := s.save(s.member, "--cluster=production")
+	s.expectLineGives(s.refusal(), "etcdha restore latest", newest)
 }
 
 // Commit 970e4329 wrote this store for one member whose address changed before each of four saves.

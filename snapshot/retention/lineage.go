@@ -39,7 +39,6 @@ func (l lineage) decide(p Policy, now time.Time) {
 	ordinary.keepNewest("rehearsed", (*Decision).rehearsed)
 	l.keepHighestRevision()
 	l.where(func(d *Decision) bool { return d.flaw() == "" }).keepHighestRevision()
-	l.keepBeforeMoves()
 	dated.keepUntilBetter(better)
 	for _, r := range p.rules() {
 		sound.keepByRule(r)
@@ -54,11 +53,15 @@ func (l lineage) decide(p Policy, now time.Time) {
 	if p.Moments > 0 && len(sound) > 0 {
 		sound.keepMoments(p.Moments)
 	}
-	l.keepTwins()
+
 	staying := sound.where(func(d *Decision) bool { return d.Keep })
 	for _, d := range staying[:min(2, len(staying))] {
 		d.KeepLog = true
 	}
+
+	// A log can be cut only at its start. A backup before a move therefore holds none: it would hold all changes of 30 days.
+	l.keepBeforeMoves()
+	l.keepTwins()
 	l.explain(better)
 }
 
@@ -107,7 +110,7 @@ func (l lineage) keepHighestRevision() {
 	}
 }
 
-// keepBeforeMoves keeps the last backup before each change of addresses, and its change log.
+// keepBeforeMoves keeps the last backup before each change of addresses.
 // If that backup is flawed, it also keeps the newest sound backup before it.
 func (l lineage) keepBeforeMoves() {
 	for i, d := range l {
@@ -118,7 +121,6 @@ func (l lineage) keepBeforeMoves() {
 		for _, kept := range []*Decision{d, sound} {
 			if kept != nil {
 				kept.keep(BeforeMove)
-				kept.KeepLog = true
 			}
 		}
 	}

@@ -80,8 +80,8 @@ type Decision struct {
 // If one of these has failed, as the newest of all or in the other kind of proof, the
 // newest one that has not failed is protected as well.
 //
-// The log is kept after a backup before a move, after the backups that [Policy.Moments] selects, and after the newest two that
-// stay and have not failed: if the newest one turns out to be damaged, the other one leads to the same moments.
+// The log is kept after the backups that [Policy.Moments] selects, and after the newest two that stay and have not failed: if the
+// newest one turns out to be damaged, the other one leads to the same moments. A backup that stays only for a move does not count.
 func Plan(backups []Backup, p Policy, now time.Time) []Decision {
 	plan := make([]Decision, len(backups))
 	for i, b := range backups {

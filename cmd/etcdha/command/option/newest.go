@@ -42,7 +42,7 @@ func (o *Source) checkNewest(ctx context.Context, c *cmdline.Call, ref string, c
 			isNamed := named != nil && b.ID == named.ID
 			return isNamed || isChosen && b.Cluster.Lineage != choice.Backup.Cluster.Lineage
 		})
-		warnOfAlternatives(c, choice.Backup, found)
+		warnOfAlternatives(c, found)
 	}
 	return nil
 }
@@ -62,14 +62,14 @@ func (o *Source) logOtherLineage(ctx context.Context, c *cmdline.Call, choice *s
 }
 
 // warnOfAlternatives logs one line for each kind.
-func warnOfAlternatives(c *cmdline.Call, chosen *snapshot.Backup, found source.Alternatives) {
+func warnOfAlternatives(c *cmdline.Call, found source.Alternatives) {
 	if found.Higher != "" {
 		c.Log.Warn("not using a backup with a HIGHER revision, because its date is earlier: a clock was wrong",
 			"id", found.Higher, "hint", "to use the newest data, give that id")
 	}
 	var moved []string
 	for _, b := range found.Moved {
-		moved = append(moved, b.ID+" from "+b.WriterBefore(chosen.Manifest))
+		moved = append(moved, b.ID+" from "+b.Writer())
 	}
 	if len(moved) > 0 {
 		c.Log.Warn("not using the last backup from before the members' addresses changed", "id", strings.Join(moved, "; "),
