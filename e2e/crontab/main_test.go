@@ -42,6 +42,10 @@ type site struct {
 	member     *member
 	writes     int
 	prefix     string // of all keys
+
+	pruneOutput string // of the last night
+	isCapturing bool
+	segments    [][]string // the files of the logs before each day with a capture
 }
 
 const nowhere = "http://127.0.0.1:1"
@@ -132,7 +136,7 @@ func (s *site) night(m *member) backup {
 	s.Helper()
 	s.now = s.now.Truncate(day).Add(day + 2*time.Hour + time.Duration(s.random.IntN(60))*time.Second)
 	b := s.save(m)
-	s.must(pruneLine, s.store)
+	s.pruneOutput = s.must(pruneLine+" --quiet", s.store)
 	return b
 }
 
@@ -204,6 +208,9 @@ func (s *site) work(m *member) string {
 		var err error
 		last, err = m.Do(s.Context(), op)
 		s.check(err)
+	}
+	if s.isCapturing {
+		s.capture(m, last.Put().Header.Revision)
 	}
 	e2etest.Compact(s.T, m.Client, last.Put().Header.Revision)
 	return key

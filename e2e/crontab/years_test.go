@@ -1,7 +1,6 @@
 package crontab
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 var seed = flag.Uint64("crontab-seed", 1, "the seed of the random stories")
@@ -26,8 +24,8 @@ var events = []struct {
 	lineages int // that it may begin
 	play     func(*site)
 }{
-	{"a new address", 0, (*site).changeAddress},
-	{"a replaced member", 0, (*site).replaceMember},
+	{"a new address", 0, (*site).changeAddressWithCapture},
+	{"changes of members", 0, (*site).changeMembers},
 	{"a cleanup", 0, (*site).cleanUp},
 	{"a rollback", 1, (*site).rollBack},
 	{"a restore with etcdutl", 1, (*site).restoreWithEtcdutl},
@@ -46,6 +44,8 @@ func TestThreeYearsOfACrontab_long(t *testing.T) {
 	for range settleNights {
 		s.night(s.member)
 	}
+	s.changeMembers() // no earlier event excuses a warning yet
+
 	for end := s.now.AddDate(3, 0, 0); s.now.Before(end); {
 		for _, i := range s.random.Perm(len(events)) {
 			e, before := events[i], len(s.find("snapshots"))
@@ -101,26 +101,13 @@ func (s *site) changeAddress() {
 	s.start(s.member)
 }
 
-func (s *site) addMember() *member {
-	old, m := s.member, s.newMember()
-	_, err := old.MemberAdd(s.Context(), []string{m.peer})
-	s.check(err)
-	s.start(m, "--initial-cluster-state=existing", fmt.Sprintf("--initial-cluster=%s=%s,%s=%s", old.name, old.peer, m.name, m.peer))
-	return m
-}
-
-func (s *site) replaceMember() {
-	old, m := s.member, s.addMember()
-	status, err := old.Status(s.Context(), old.url)
-	s.check(err)
-	wait.Until(s.T, "the old member is removed", func(ctx context.Context) error {
-		_, _ = m.MemberRemove(ctx, status.Header.MemberId) // the answer may be lost with the leader
-		list, err := m.MemberList(ctx)
-		return wait.That(err == nil && len(list.Members) == 1, "%v, %v", list, err)
-	})
-	old.stop()
-	e2etest.UntilHealthy(s.T, m.url)
-	s.member = m
+// changeAddressWithCapture shows that the backup before a move holds no changes.
+func (s *site) changeAddressWithCapture() {
+	s.trustCluster()
+	s.changeAddress()
+	for range settleNights {
+		s.capturedNight()
+	}
 }
 
 func (s *site) cleanUp() {
