@@ -45,6 +45,9 @@ func TestRunbook_long(t *testing.T) {
 			t.Errorf("no %q in the check:\n%s", want, out)
 		}
 	}
+	if backups, _ := filepath.Glob(filepath.Join(store, "*/*/snapshots/*")); len(backups) != 1 {
+		t.Errorf("the check has saved its temporary cluster: %v", backups)
+	}
 	if left, err := os.ReadDir(spool); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}

@@ -1,8 +1,6 @@
 package etcdclient
 
 import (
-	"errors"
-	"slices"
 	"strings"
 
 	"google.golang.org/grpc/status"
@@ -33,11 +31,6 @@ const (
 	notForClients    = "the client certificate is not valid for client authentication"
 	unknownCA        = "the server's certificate is signed by a CA that is not trusted here"
 )
-
-// ErrAuthentication matches the error of a server that is up, if it and the client do not accept each other's certificate or password.
-var ErrAuthentication = errors.New("authentication has failed")
-
-var authenticationReasons = []string{wrongPassword, needsUser, needsCertificate, notAccepted, notForClients, notForHost, unknownCA}
 
 const notForHost = "the server's certificate does not match the endpoint's host"
 
@@ -134,7 +127,3 @@ type endpointError struct {
 func (e *endpointError) Error() string { return e.endpoint + ": " + e.reason }
 
 func (e *endpointError) Unwrap() error { return e.err }
-
-func (e *endpointError) Is(target error) bool {
-	return target == ErrAuthentication && slices.Contains(authenticationReasons, e.reason)
-}

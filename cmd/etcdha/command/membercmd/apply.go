@@ -61,7 +61,7 @@ func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
 		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) { return r.Reach(target), nil })
 	}
 	if !o.step.dryRun {
-		if ch.backup, err = o.ssh.backup.prepare(ctx, c); err != nil {
+		if ch.backupBefore, err = o.ssh.backup.prepare(ctx, c); err != nil {
 			return err
 		}
 	}

@@ -67,10 +67,26 @@ func (o *backupOptions) prepare(ctx context.Context, c *cmdline.Call) (backupFun
 	}, nil
 }
 
+var errBackupAfter = errors.New("the members were changed, but the backup after the change has failed")
+
+// isMeantForChange reports whether the stores may get the backup after a change. Scripts and runbooks export ETCDHA_STORE for other
+// commands, and pass the keys only to those. A backup by this command would then be unencrypted, or of another cluster.
+func (o *backupOptions) isMeantForChange(c *cmdline.Call) bool {
+	s := o.store.Settings
+	isConfigured := s.Cluster != nil && s.Cluster == s.Live
+	hasBackupBefore := o.store.Need(c) != option.TriesStore
+	return isConfigured || hasBackupBefore || o.store.IsTyped(c)
+}
+
 // saveChanged takes the backup that ends a change, so that a recovery finds the new members. The change is complete by then, so a
 // failure is only a warning, unless the command line names the store. o may be nil.
 func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config etcdclient.Config, seen *membership.Observation) error {
 	if o == nil || o.noBackup || len(o.store.URLs.Value()) == 0 {
+		return nil
+	}
+
+	if !o.isMeantForChange(c) {
+		fmt.Fprintln(c.Stderr, "no backup was taken: run etcdha snapshot save with your usual flags, so that a backup has the new members")
 		return nil
 	}
 
@@ -95,11 +111,10 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 		hint += c.Repeat(flag.Names()[0])
 	}
 
-	const what = "the members were changed, but the backup after the change has failed"
 	if o.store.IsTyped(c) || ctx.Err() != nil {
-		return fail.WithHint(fmt.Errorf("%s: %w", what, err), "%s", hint)
+		return fail.WithHint(fmt.Errorf("%w: %w", errBackupAfter, err), "%s", hint)
 	}
-	c.Log.Warn(what, "error", err, "hint", option.AddTypedFlags(c, hint))
+	c.Log.Warn(errBackupAfter.Error(), "error", err, "hint", option.AddTypedFlags(c, hint))
 	return nil
 }
 

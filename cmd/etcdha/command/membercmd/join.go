@@ -101,6 +101,10 @@ const joinPause = 5 * time.Second
 const startPauses = 12
 
 func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
+	if err := o.backup.check(c); err != nil {
+		return err
+	}
+
 	j, err := newJoiner(c, o)
 	if err != nil {
 		return err
@@ -179,7 +183,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		}
 		return false, j.change(ctx, membership.Add(j.name, j.urls, true), &j.backup, quorum.AddLearner, quorum.Promote)
 	default:
-		if errors.Is(j.silence, etcdclient.ErrAuthentication) || errors.Is(j.silence, fail.ErrPermanent) {
+		if etcdclient.IsRejected(j.silence) || errors.Is(j.silence, fail.ErrPermanent) {
 			return false, j.errRejected()
 		}
 
@@ -195,7 +199,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	}
 }
 
-// errRejected returns the error of a join whose certificates or password do not work. Waiting would not mend that.
+// errRejected returns the error of a join whose certificates or password do not work. Waiting would not fix that.
 func (j *joiner) errRejected() error {
 	err := fmt.Errorf("cannot join the cluster: %w", j.silence)
 	if j.service.Setup.Path != "" {
@@ -275,12 +279,14 @@ func (j *joiner) change(ctx context.Context, goal membership.Goal, backups *back
 		name: j.name, dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service, rejoins: j.removed,
 	}).run(ctx)
 	_, locked := errors.AsType[*membership.LockedError](err)
-	_, needsPerson := errors.AsType[*membership.Hazard](err)
+	_, isHazard := errors.AsType[*membership.Hazard](err)
 	switch {
 	case errors.Is(err, host.ErrStartsLater):
 		console.Printf(j.Stderr, "systemd will start etcd after this command exits\n")
 		return nil
-	case locked, errors.Is(err, fail.ErrUnsafe) && !needsPerson:
+	case isHazard, errors.Is(err, errBackupAfter): // a second attempt would not help
+		return err
+	case locked, errors.Is(err, fail.ErrUnsafe):
 		return notYet{err}
 	}
 	return err

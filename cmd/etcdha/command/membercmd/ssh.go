@@ -79,7 +79,7 @@ func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshG
 	ch.ssh, ch.sshGoal, ch.shows, ch.wait = o, goal, allKinds, cmp.Or(ch.wait, membership.DefaultWait)
 	ch.backups = &o.backup
 	if !ch.dryRun {
-		if ch.backup, err = o.backup.prepare(ctx, ch.Call); err != nil {
+		if ch.backupBefore, err = o.backup.prepare(ctx, ch.Call); err != nil {
 			return err
 		}
 	}
@@ -225,8 +225,8 @@ func (ch *memberChange) approveHosts(ctx context.Context, seen *membership.Obser
 		return err
 	}
 	ch.rollout.Session.Approved()
-	if len(plan) > 0 && ch.backup != nil {
-		if err := ch.backup(ctx, ch.rollout.Etcd); err != nil {
+	if len(plan) > 0 && ch.backupBefore != nil {
+		if err := ch.backupBefore(ctx, ch.rollout.Etcd); err != nil {
 			return fmt.Errorf("cannot take a backup before the first step: %w", err)
 		}
 	}

@@ -111,12 +111,12 @@ type memberChange struct {
 	removal *removalOptions // nil if the command removes no member
 	wait    time.Duration
 
-	goal   membership.Goal
-	shows  []quorum.Kind     // steps for which stdout gets etcdctl's line
-	zones  map[string]string // known without --zone
-	backup backupFunc        // before the first step; may be nil
+	goal  membership.Goal
+	shows []quorum.Kind     // steps for which stdout gets etcdctl's line
+	zones map[string]string // known without --zone
 
-	backups *backupOptions // for the backup after the last step; nil if the command takes none
+	backupBefore backupFunc     // may be nil
+	backups      *backupOptions // for the backup after the last step; nil if the command takes none
 
 	name    string           // of the new member; "" if there can be several
 	dataDir string           // of the old member on this host; may be ""
@@ -175,8 +175,8 @@ func (ch *memberChange) run(ctx context.Context) error {
 	if ch.ssh != nil {
 		return report.runWithHosts(ctx, m, e)
 	}
-	if ch.backup != nil {
-		e.Backup = func(ctx context.Context) error { return ch.backup(ctx, m.Config) }
+	if ch.backupBefore != nil {
+		e.Backup = func(ctx context.Context) error { return ch.backupBefore(ctx, m.Config) }
 	}
 	o, err := e.Run(ctx, ch.goal)
 	if o != nil {
