@@ -56,6 +56,8 @@ func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
 }
 
 // WriterBefore is [Manifest.Writer] for a backup before a move.
+//
+// Deprecated: Use [Manifest.Writer].
 func (m *Manifest) WriterBefore(*Manifest) string { return m.Writer() }
 
 // beforeMoves returns the backups of a lineage that are the last before a move, and no older than maxDoubt. Both lists have the

@@ -19,7 +19,7 @@ const MemberRecordFile = "/var/lib/etcdha-members.json"
 // than that change.
 type MemberRecord struct {
 	Cluster  uint64          `json:"cluster"`
-	Revision int64           `json:"revision"` // 0 if it is unknown
+	Revision int64           `json:"revision"`
 	At       time.Time       `json:"at"`
 	Members  []dbfile.Member `json:"members"`
 
@@ -29,9 +29,12 @@ type MemberRecord struct {
 
 // NewMemberRecord returns the record of an observed cluster. A leaving member counts as removed once its address has no member.
 func NewMemberRecord(o *membership.Observation, leaving ...membership.Listed) MemberRecord {
-	r := MemberRecord{Cluster: o.ClusterID, Revision: o.Revision(), At: o.At}
+	r := MemberRecord{Cluster: o.ClusterID, At: o.At}
 	for _, m := range o.Listed() {
 		r.Members = append(r.Members, recorded(m.Listed))
+		if m.Status != nil {
+			r.Revision = max(r.Revision, m.Status.Revision)
+		}
 	}
 	for _, m := range leaving {
 		r.addRemoved(recorded(m))

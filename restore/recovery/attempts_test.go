@@ -117,11 +117,14 @@ func TestAfterFirstAttempts(t *testing.T) {
 		"a write between two answers":       {"whole, whole", func(v *View) { v.Hosts[1].Etcd.Serving.Revision++ }, "The cluster serves"},
 		"a log that was applied twice":      {"whole, whole", seeDivergence, "the members serve different data"},
 		"a difference to an empty etcd":     {"founded, whole, whole", seeDivergence, "etcdha member join"},
-		"a password, and one member":        {"empty", needLogin(), "etcdha restore backup "},
-		"a restore on each host":            {"whole, whole, whole", standAlone, "the hosts serve separate clusters"},
-		"a password":                        {"empty, empty", needLogin(), "add --user NAME"},
-		"the login of a stranger":           {"empty, empty", needLogin("backup"), "add --user NAME"},
-		"a password, with a login":          {"empty, empty", needLogin("root"), "etcdha restore backup "},
+		"closed client ports": {"whole, whole", func(v *View) {
+			v.Hosts[0].Etcd.CannotCompare, v.Hosts[1].Etcd.CannotCompare = true, true
+		}, "not all members were compared"},
+		"a password, and one member": {"empty", needLogin(), "etcdha restore backup "},
+		"a restore on each host":     {"whole, whole, whole", standAlone, "the hosts serve separate clusters"},
+		"a password":                 {"empty, empty", needLogin(), "add --user NAME"},
+		"the login of a stranger":    {"empty, empty", needLogin("backup"), "add --user NAME"},
+		"a password, with a login":   {"empty, empty", needLogin("root"), "etcdha restore backup "},
 	} {
 		v := world(c.hosts)
 		c.change(v)

@@ -13,10 +13,17 @@ import (
 
 // lastMembers returns the members that the cluster had when it was lost, as far as they are known.
 func (v *View) lastMembers(s *source) []dbfile.Member {
-	if r := v.newerRecord(s); r != nil {
-		return r.Members
+	r := v.newerRecord(s)
+	if r == nil {
+		return s.state.Members
 	}
-	return s.state.Members
+
+	// Another program may have promoted a new learner. If the user names its host, that counts as any other new host.
+	return filter(r.Members, func(m dbfile.Member) bool {
+		h := v.hostOf(m)
+		isNewLearner := m.IsLearner && !lists(s.state.Members, m)
+		return !isNewLearner || h == nil || !h.Named
+	})
 }
 
 // newerRecord returns the newest record of members that is newer than the source, or nil. A cluster with a quorum of intact members
@@ -42,7 +49,7 @@ func (v *View) newerRecord(s *source) (newest *host.MemberRecord) {
 // part of another cluster.
 func (h *Host) hasRecordOf(s *source) bool {
 	r := h.MemberRecord
-	if s.way == lost { // the other members may have the data, or the store
+	if s.way == lost { // nothing can be compared yet, and the record may lead to a host with the data or the store
 		return slices.ContainsFunc(r.Members, h.runs)
 	}
 
@@ -56,7 +63,7 @@ func (h *Host) hasRecordOf(s *source) bool {
 func (v *View) isAfterSource(r *host.MemberRecord, s *source) bool {
 	revision, at := s.state.Revision, s.state.InstalledAt
 	if s.way == restores {
-		revision = v.Backup.Revision // without the change log
+		revision = v.Backup.Revision // a replay of the change log raises the revision, but keeps the members
 	}
 	if v.Backup != nil {
 		at = later(at, v.Backup.began())
@@ -91,17 +98,22 @@ func (v *View) hasLeft(h *Host, s *source) bool {
 	if isMember || isRequested {
 		return false
 	}
-	return slices.ContainsFunc(v.removedMembers(s), h.runs) || v.hasDataFromBeforeBackup(h, s) && !h.Named
+	return slices.ContainsFunc(v.removedMembers(s), h.runs) || v.seemsRemoved(h, s) && !h.Named
 }
 
-// hasDataFromBeforeBackup reports whether a host was a member before the backup that is restored. If the backup does not list the host,
-// this shows a removal by any program.
-func (v *View) hasDataFromBeforeBackup(h *Host, s *source) bool {
+// seemsRemoved reports whether a host that the restored data do not list shows its removal without a record: its data were set aside,
+// or are older than the backup.
+func (v *View) seemsRemoved(h *Host, s *source) bool {
 	d := h.Etcd.Data
-	if s.way != restores || v.Backup.Content == nil || d == nil {
+	switch {
+	case s.way >= starts, s.state.Removed == 0:
 		return false
+	case d == nil:
+		return !h.Etcd.Enabled && len(h.Etcd.OldData) > 0
 	}
-	return d.Cluster == s.state.Cluster && !d.Empty && d.isOlderThan(v.Backup)
+
+	isOfCluster := d.Cluster == s.state.Cluster && !d.Empty
+	return s.way == restores && isOfCluster && d.isOlderThan(v.Backup)
 }
 
 // IsRetired reports whether a host has left the cluster, and runs no kube-apiserver that uses the other members.
@@ -110,8 +122,8 @@ func (v *View) IsRetired(h *Host) bool {
 	return !usesOthers && v.hasLeft(h, new(v.source()))
 }
 
-// WasRemoved reports whether etcdha has removed the member at an address.
-func (v *View) WasRemoved(address string) bool {
+// wasRemoved reports whether etcdha has removed the member at an address.
+func (v *View) wasRemoved(address string) bool {
 	return slices.ContainsFunc(v.removedMembers(new(v.source())), func(m dbfile.Member) bool {
 		return slices.Contains(addressesOf(m), address)
 	})

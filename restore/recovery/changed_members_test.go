@@ -109,6 +109,10 @@ func TestARecoveryHasTheMembersFromBeforeTheLoss(t *testing.T) {
 			v.forgetRecords()
 			v.giveM3("behind")
 		}, present},
+		"a learner that etcdctl has promoted": {func(v *View) {
+			v.Hosts[0].MemberRecord.Members[2].IsLearner = true
+			v.Hosts[3].Named = true
+		}, present},
 		"kubeadm has undone the change": {func(v *View) { v.backUpAgain(1, 2, 3) }, earlier},
 		"a record from before a rebuild": {func(v *View) {
 			v.backUpAgain(1, 2, 3)

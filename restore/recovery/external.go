@@ -46,7 +46,7 @@ func (v *View) externalServers(s *source) []string {
 
 // namesRemoved reports whether a list of servers has a member that etcdha has removed.
 func (v *View) namesRemoved(servers []string) bool {
-	return slices.ContainsFunc(etcdclient.Hosts(servers...), v.WasRemoved)
+	return slices.ContainsFunc(etcdclient.Hosts(servers...), v.wasRemoved)
 }
 
 // kubeadmHasLostServers reports whether kubeadm upgrade would point the kube-apiserver of a new node at hosts outside the cluster.

@@ -102,6 +102,8 @@ type Etcd struct {
 	Unmarked bool `json:"unmarked,omitempty"`
 	// SeesDivergence means that this host has found different data on the voters of its cluster.
 	SeesDivergence bool `json:"seesDivergence,omitempty"`
+	// CannotCompare means that a voter runs, and does not answer this host at its client URL.
+	CannotCompare bool `json:"cannotCompare,omitempty"`
 
 	Data    *Data    `json:"data,omitempty"`
 	OldData []string `json:"oldData,omitempty"` // directories that were set aside
@@ -207,11 +209,6 @@ func (h *Host) state() *State {
 // isSetUp reports whether the host is or was a part of any control plane.
 func (h *Host) isSetUp() bool {
 	return h.Etcd.Service != "" || h.APIServer.File != "" || h.state() != nil
-}
-
-// isSetAside reports whether the etcd of the host is disabled, and its data are set aside, as after a removal.
-func (h *Host) isSetAside() bool {
-	return !h.Etcd.Enabled && h.Etcd.Data == nil && len(h.Etcd.OldData) > 0
 }
 
 // votes reports whether the host serves as a voter of a cluster.

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -64,6 +66,9 @@ func (v *View) Faults() (all []error) {
 				h.Name, strings.Join(old, ", ")),
 				"if that is the newest data, stop etcd and rename the directory back to its original name"))
 		}
+		if s := v.source(); h.Etcd.Data != nil && v.hasRestored(&s) && v.hasLeft(h, &s) { // otherwise [View.Tasks] has the line
+			all = append(all, fail.WithHint(fmt.Errorf("%s has left the cluster, and still has its old data", h.Name), advice.CleanUp))
+		}
 		for _, c := range h.Certificates {
 			all = append(all, fmt.Errorf("%s: %s %s", h.Name, c.File, c.Fault))
 		}
@@ -72,6 +77,9 @@ func (v *View) Faults() (all []error) {
 		all = append(all, fail.WithHint(fmt.Errorf("the data on %s may contain writes that are missing from the backups",
 			names(s.hosts)),
 			"instead of this recovery, you can %s", takeWhatIsLeft(s.hosts[0])))
+	}
+	if s := v.source(); len(s.hosts) > 1 && !slices.ContainsFunc(s.hosts, func(h *Host) bool { return !h.Etcd.CannotCompare }) {
+		all = append(all, errors.New("not all members were compared with each other: no host gets an answer at all their client URLs"))
 	}
 	for _, u := range v.shownUnreachable() {
 		if !v.isDeclaredGone(u) {

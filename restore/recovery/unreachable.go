@@ -94,7 +94,7 @@ func (v *View) missing(s *source) []*Unreachable {
 	return filter(v.Unreachable, func(u *Unreachable) bool {
 		isMember := slices.ContainsFunc(members, func(m dbfile.Member) bool { return v.unreachableOf(m) == u })
 		hasAPIServer := slices.ContainsFunc(u.Addresses, func(address string) bool { return r.APIServers[address] })
-		if isStacked && slices.ContainsFunc(u.Addresses, v.WasRemoved) { // the kube-apiserver has left with its member
+		if isStacked && slices.ContainsFunc(u.Addresses, v.wasRemoved) { // the kube-apiserver has left with its member
 			hasAPIServer = false
 		}
 		return u.Named || isMember || hasAPIServer
@@ -109,11 +109,10 @@ func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 	}
 
 	for _, h := range v.Hosts {
-		_, isListed := h.in(s.state.Members)
-		seemsRemoved := !isListed && s.state.Removed > 0 && h.isSetAside()
-		if seemsRemoved || v.hasLeft(h, s) {
+		if v.hasLeft(h, s) {
 			continue
 		}
+		_, isListed := h.in(s.state.Members)
 		all = append(all, filter(h.Hints, func(m dbfile.Member) bool {
 			return !isListed || s.state.Removed == 0 || intersect(m.ClientURLs, h.APIServer.Servers)
 		})...)

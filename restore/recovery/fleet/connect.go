@@ -25,7 +25,6 @@ type login struct {
 	target        remote.Target
 	machine       *remote.Machine
 	connected     *connected // nil unless it was the first to reach its machine
-	wasRemoved    bool       // by the records of other hosts
 	refuses       bool       // as in [recovery.Unreachable]
 }
 
@@ -70,7 +69,7 @@ func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 			return checkName(ctx, m, way, address)
 		}}
 		h := recovery.Host{Destination: address, Aliases: []string{address}}
-		logins = append(logins, &login{Host: h, target: t, wasRemoved: v.WasRemoved(address)})
+		logins = append(logins, &login{Host: h, target: t})
 	}
 	return f.connect(ctx, logins)
 }
@@ -126,7 +125,7 @@ func (f *Fleet) login(ctx context.Context, l *login, taken *sync.Map) (err error
 		return nil
 	}
 	c := &connected{Machine: l.machine, report: l.Host, isConfigured: l.machine.IsHere && f.Configured != nil && f.Configured.IsHere}
-	c.isRetired = l.wasRemoved && !l.machine.IsHere
+	c.mayBeRetired = !l.Named && !l.machine.IsHere
 	if err := f.report(ctx, c, recovery.Query{Prepare: true}); err != nil {
 		return err
 	}

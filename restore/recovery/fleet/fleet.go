@@ -65,7 +65,7 @@ type connected struct {
 	move   provision.Move
 
 	isConfigured  bool // it may get the settings of Fleet.Configured
-	isRetired     bool // it has left the cluster, and gets no secrets
+	mayBeRetired  bool // it gets no secrets; see [Fleet.confirmMembers]
 	hasReadStores bool
 	isResolved    bool   // it gets the result of Fleet.Resolve
 	cacheDir      string // may have the verified backup, so that a restore does not fetch it again
@@ -83,7 +83,7 @@ func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 		switch v := f.view(); {
 		case len(v.Undiscovered()) > 0:
 			isFresh, err = false, f.discover(ctx, v)
-		case f.admit(ctx, v) || f.readmit(v) || !isFresh:
+		case f.admit(ctx, v) || !isFresh:
 			isFresh, err = true, f.refresh(ctx, v.Query())
 		case slices.ContainsFunc(f.hosts, func(c *connected) bool { return !maps.Equal(c.move.Moves, v.Moves) }):
 			f.prepareMoves(ctx, v.Moves)
@@ -176,7 +176,7 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 		h.Backup, h.BackupErr, h.BackupHint, h.IsNameShared = old.Backup, old.BackupErr, old.BackupHint, old.IsNameShared
 	case f.mayGetStores(c):
 		r = f.withStores(r, c, f.allStores()...)
-	case c.isRetired:
+	case c.mayBeRetired:
 		h.BackupErr = "a host that has left the cluster does not read the stores, unless --hosts names it"
 	default:
 		h.BackupErr = f.Configured.Withheld()

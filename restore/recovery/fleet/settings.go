@@ -11,9 +11,11 @@ import (
 
 // admit lets the hosts of the configured cluster get its settings. It reports whether there are new ones, which have to report again.
 func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
+	hasNew = f.confirmMembers(v)
 	if f.Configured == nil {
-		return false
+		return hasNew
 	}
+
 	isAdmitted := func(h *recovery.Host) bool { return f.connection(h).isConfigured }
 	isUnidentified := len(f.Configured.Endpoints) == 0 && len(v.HostsOf(f.Configured, isAdmitted)) == 0
 	if isUnidentified && f.ReadHere != nil { // the file may be a copy from a member, with an endpoint on loopback
@@ -27,11 +29,12 @@ func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 	return hasNew
 }
 
-// readmit lets the hosts get the secrets that are not retired after all. It reports whether there are any, which have to report again.
-func (f *Fleet) readmit(v *recovery.View) (hasNew bool) {
+// confirmMembers allows secrets for the discovered hosts that are not retired, and reports whether there are new ones. It needs the
+// reports of all hosts, because only one of them may have the record of a removal.
+func (f *Fleet) confirmMembers(v *recovery.View) (hasNew bool) {
 	for _, h := range v.Hosts {
-		if c := f.connection(h); c.isRetired && !v.IsRetired(h) {
-			c.isRetired = false
+		if c := f.connection(h); c.mayBeRetired && !v.IsRetired(h) {
+			c.mayBeRetired = false
 			hasNew = true
 		}
 	}
@@ -43,11 +46,11 @@ func (f *Fleet) mayGetLogin(c *connected) bool { return f.Configured == nil || c
 // mayGetStores reports whether a host may get the stores and the keys. Stores that the user has named are for all hosts
 // that are not retired.
 func (f *Fleet) mayGetStores(c *connected) bool {
-	return !c.isRetired && (!f.StoresAreImplied || f.mayGetLogin(c))
+	return !c.mayBeRetired && (!f.StoresAreImplied || f.mayGetLogin(c))
 }
 
 func (f *Fleet) withLogin(r remote.Request, c *connected) remote.Request {
-	if c.isRetired {
+	if c.mayBeRetired {
 		return r
 	}
 

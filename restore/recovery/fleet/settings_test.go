@@ -107,7 +107,7 @@ func TestARetiredHostGetsNoSecrets(t *testing.T) {
 	all := cp1.Etcd.Data.Members
 	cp1.Etcd.Data.Members, cp2.Etcd.Data.Members = all[:2], all[:2]
 	cp1.Hints = all
-	cp1.MemberRecord = &host.MemberRecord{Members: all[:2], Removed: all[2:]}
+	cp2.MemberRecord = &host.MemberRecord{Members: all[:2], Removed: all[2:]}
 	cp3.Etcd = recovery.Etcd{}
 
 	expect.NoError(t, s.connect("192.0.2.1"))

@@ -86,7 +86,7 @@ func alternatives(ctx context.Context, choice *source.Choice) (all []string) {
 			b.ID, b.Writer(), b.Cluster.Name, b.Cluster.Lineage))
 	}
 	for _, b := range found.Moved {
-		from := b.WriterBefore(choice.Backup.Manifest)
+		from := b.Writer()
 		all = append(all, fmt.Sprintf("backup %[1]s from %[2]s, the last before the addresses changed. "+byFile, b.ID, from))
 	}
 	if found.Higher != "" {

@@ -9,10 +9,37 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// runningVoters returns the client URLs of the voters that answer at their peer URLs.
-func runningVoters(h *recovery.Host) (urls []string) {
+// compareVoters adds whether the voters that run have different data, by the comparison of etcdha member status.
+func (all clients) compareVoters(ctx context.Context, h *recovery.Host, now func() time.Time) {
+	voters := runningVoters(h)
+	if len(voters) < 2 {
+		return
+	}
+
+	var urls []string
+	for _, m := range voters {
+		urls = append(urls, m.ClientURLs...)
+	}
+
+	for _, config := range all {
+		seen, err := observeOnly(ctx, config, urls, now)
+		if err != nil {
+			continue
+		}
+
+		answering := slices.DeleteFunc(seen.Listed(), func(m *membership.Member) bool { return m.Status == nil })
+		h.Etcd.SeesDivergence = seen.HasDiverged()
+		h.Etcd.CannotCompare = len(answering) < len(voters)
+		return
+	}
+	h.Etcd.CannotCompare = true
+}
+
+// runningVoters returns the voters of the host's cluster that answer at their peer URLs.
+func runningVoters(h *recovery.Host) (voters []dbfile.Member) {
 	if h.Etcd.Serving == nil {
 		return nil
 	}
@@ -20,24 +47,10 @@ func runningVoters(h *recovery.Host) (urls []string) {
 	answers := func(url string) bool { return h.Links[url].State == recovery.Answers }
 	for _, m := range h.Etcd.Serving.Members {
 		if !m.IsLearner && slices.ContainsFunc(m.PeerURLs, answers) {
-			urls = append(urls, m.ClientURLs...)
+			voters = append(voters, m)
 		}
 	}
-	return urls
-}
-
-// haveDiverged reports whether the members at some client URLs are seen to have different data, as by etcdha member status.
-func (all clients) haveDiverged(ctx context.Context, urls []string, now func() time.Time) bool {
-	if len(urls) < 2 {
-		return false
-	}
-
-	for _, config := range all {
-		if seen, err := observeOnly(ctx, config, urls, now); err == nil {
-			return seen.HasDiverged()
-		}
-	}
-	return false
+	return voters
 }
 
 // observeOnly observes some members of a cluster. The comparison of their revisions has to be quick, because new writes hide a

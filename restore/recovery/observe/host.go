@@ -59,7 +59,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now f
 	})
 	parts.Wait()
 
-	h.Etcd.SeesDivergence = client.haveDiverged(ctx, runningVoters(h), now)
+	client.compareVoters(ctx, h, now)
 	if h.Etcd.Serving == nil && h.APIServer.Ready && h.Kubeadm.Kubelet { // a node with an external etcd
 		h.Etcd.Unmarked = client.lacksLabelAt(ctx, h.APIServer.Servers)
 	}
