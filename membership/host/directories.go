@@ -55,10 +55,13 @@ func makeDirectory(ctx context.Context, dir, user string) error {
 	return atomicfile.SyncDir(filepath.Dir(dir))
 }
 
+// systemDirectories are empty on many hosts, but are meant for all programs.
+var systemDirectories = []string{"/home", "/media", "/mnt", "/opt", "/srv", "/var/local", "/var/opt"}
+
 // prepareDirectories makes sure that the etcd of a new member can write its data.
 //
 // A new disk belongs to root, so etcd's user takes over the data directory. etcd builds its WAL directory under another name and
-// renames it, so the user also takes over the directory above that, unless it holds other files.
+// renames it, so the user also takes over the directory above that, unless it holds other files or belongs to the system.
 func (s *Service) prepareDirectories(ctx context.Context) error {
 	p := s.program()
 	if s.Setup.Path == "" || s.Setup.HasDynamicUser() {
@@ -71,13 +74,15 @@ func (s *Service) prepareDirectories(ctx context.Context) error {
 		dirs = append(dirs, filepath.Dir(filepath.Clean(wal)))
 	}
 
+	user := p.User(ctx)
 	for _, dir := range dirs {
-		if !belongsToRoot(dir) {
+		if isRoot(user) || !belongsToRoot(dir) || slices.Contains(systemDirectories, dir) {
 			continue
 		}
-		if err := chown(ctx, p.User(ctx), dir); err != nil {
+		if err := chown(ctx, user, dir); err != nil {
 			return err
 		}
+		s.Did(dir + " now belongs to the user " + user)
 	}
 	return s.makeDirectories(ctx, p)
 }

@@ -184,7 +184,8 @@ func (o *outcome) err() error {
 	}
 	hints := []string{cmp.Or(o.Failure.Hint, "fix the error, then repeat the command")}
 	for _, dir := range o.Unwritable {
-		hints = append(hints, fmt.Sprintf("the service cannot write to %s; to fix that, run: chown -R etcdha: %s", dir, text.Quote(dir)),
+		hints = append(hints,
+			fmt.Sprintf("the service cannot write to %s; if that holds only backups, run: chown -R etcdha: %s", dir, text.Quote(dir)),
 			"on shared storage, such as NFS with root_squash, set the owner on the file server. To see the ids, run: id etcdha")
 	}
 	missing := slices.DeleteFunc(networkVariables(), func(name string) bool { return slices.Contains(o.Variables, name) })
