@@ -135,6 +135,11 @@ func (c copies) nameUntrusted(missing error) error {
 		return missing
 	}
 
+	record := filepath.Base(c.journal())
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == record }) {
+		missing = fail.WithHint(missing, "%s shows that a rewiring by an earlier release was interrupted", filepath.Join(earlierCopies, record))
+	}
+
 	return fail.WithHint(missing, "the copy of an earlier release is not used, because a user other than root could have changed it: %s\n"+
 		"check the server list in that file, then run: etcdha apiserver rewire --etcd-servers LIST",
 		filepath.Join(earlierCopies, untrusted[0]))

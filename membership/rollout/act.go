@@ -291,6 +291,7 @@ func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
 		return err
 	}
 	if d.isUndone() && !d.IsSetUp {
+		r.nameKeptSetup(d.host)
 		return nil
 	}
 	_, err := provision.Retire.On(ctx, d.host, d.isUndone())
@@ -299,4 +300,12 @@ func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
 		return nil
 	}
 	return err
+}
+
+// nameKeptSetup names the unit or manifest that stays on a host whose change is given up. The host may have had it before: the journal
+// of release 7ea32ac5 does not show who wrote it.
+func (r *Rollout) nameKeptSetup(h *machine) {
+	if h.Etcd.File != "" {
+		r.leaveToUser("%s keeps %s and its certificates: delete them unless you need them", h, h.Etcd.File)
+	}
 }

@@ -134,6 +134,8 @@ func (r *Rollout) checkPrepared(_ context.Context, _ *Work) error {
 	r.journal.Departures = slices.DeleteFunc(r.journal.Departures, func(d *departure) bool {
 		if d.ID == 0 && d.host == nil {
 			r.leaveToUser("if %s returns, remove the unit or manifest of etcd that was written for it (%v)", d.Name, d.err)
+		} else if d.ID == 0 && !d.IsSetUp && d.host.Etcd.Owner.Member == 0 {
+			r.nameKeptSetup(d.host)
 		}
 		return d.ID == 0 && (d.host == nil || !r.isStillOf(d))
 	})
