@@ -86,7 +86,7 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 	if err != nil {
 		return err
 	}
-	if shown, err := s.showKeptFiles(f); err != nil || !changed && !shown {
+	if shown, err := s.showHomeFiles(f); err != nil || !changed && !shown {
 		return err
 	}
 	return cmdline.RunShell(ctx, applyUnit, nil, s.Stderr)

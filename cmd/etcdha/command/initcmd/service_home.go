@@ -11,19 +11,15 @@ import (
 )
 
 // showHomes is added to the drop-in. A bind mount of the file alone would miss a new version of it, with a new key.
-const showHomes = "\n[Service]\n# Backups include a file from a home directory.\nProtectHome=read-only\n"
+const showHomes = "\n[Service]\n# The service needs a file from a home directory.\nProtectHome=read-only\n"
 
-// showKeptFiles lets the service read the home directories if backups keep a file there.
-func (s *setup) showKeptFiles(f *config.File) (changed bool, err error) {
-	var kept []string
-	for _, c := range f.Clusters {
-		names, _, _ := host.KeptFiles(c.WithFiles) // the proof reports an error
-		kept = append(kept, names...)
-	}
-	at := slices.IndexFunc(kept, isInHome)
-	if at < 0 {
+// showHomeFiles lets the service read the home directories if it needs a file there.
+func (s *setup) showHomeFiles(f *config.File) (changed bool, err error) {
+	reason := whyHomesAreNeeded(f)
+	if reason == "" {
 		return false, nil
 	}
+
 	content, err := textfile.Read(dropInFile)
 	if err != nil || strings.Contains(string(content), "\nProtectHome=") {
 		return false, err
@@ -31,8 +27,24 @@ func (s *setup) showKeptFiles(f *config.File) (changed bool, err error) {
 	if err := host.WriteFile(dropInFile, string(content)+showHomes); err != nil {
 		return false, err
 	}
-	s.ok("service", "%s now lets the service read /root and /home, because backups include %s", dropInFile, kept[at])
+	s.ok("service", "%s now lets the service read /root and /home, because %s", dropInFile, reason)
 	return true, nil
+}
+
+// whyHomesAreNeeded names a file in a home directory that backups keep or that the connection to etcd uses. It returns "" without one.
+func whyHomesAreNeeded(f *config.File) string {
+	for _, c := range f.Clusters {
+		kept, _, _ := host.KeptFiles(c.WithFiles) // the proof reports an error
+		if at := slices.IndexFunc(kept, isInHome); at >= 0 {
+			return "backups include " + kept[at]
+		}
+
+		tls := []string{c.CACert, c.Cert, c.Key}
+		if at := slices.IndexFunc(tls, isInHome); at >= 0 {
+			return "it connects to etcd with " + tls[at]
+		}
+	}
+	return ""
 }
 
 // isInHome reports whether ProtectHome hides a file, or the target of a link.
