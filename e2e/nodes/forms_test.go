@@ -4,142 +4,172 @@ package nodes
 
 import (
 	"encoding/json"
-	"path"
-	"path/filepath"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/rogpeppe/go-internal/txtar"
 )
 
-func TestThreeFormsOfAMember(t *testing.T) { playForms(t, "3.7", "centos", "sample", "hard-way") }
+var (
+	// gateForms run for every change. Like singleForms, they start with one member.
+	gateForms   = []string{"centos", "sample"}
+	singleForms = []string{"hard-way", "loopback", "cfssl", "debian", "playbook", "pigsty", "kubeadm"}
 
-func TestFormsOfEtcd37(t *testing.T) {
-	playForms(t, "3.7", "loopback", "cfssl", "debian", "playbook", "pigsty", "kubeadm")
-}
+	// clusterForms start with several members.
+	clusterForms = []string{"etcdadm", "autobase", "percona", "ocean", "blog", "contrib", "chef", "kubeasz", "follow-me"}
+)
 
-func TestFormsOfEtcd35(t *testing.T) {
-	playForms(t, "3.5", "hard-way", "loopback", "cfssl", "debian", "centos", "playbook", "sample", "pigsty", "kubeadm")
-}
+func TestTwoFormsOfAMember(t *testing.T) { playForms(t, "3.7", gateForms) }
 
-// A form is a way in which a public guide sets up a member; see testdata/forms. An archive has the files of the first host, those of
-// a package on every host, and these parts, which are all optional:
-//
-//	package  a script for every host
-//	setup    a script for the first host, before etcd starts
-//	started  a script for the first host, after etcd has started
-//	flags    for each command
-//	check    a script for each new host
-type form struct {
-	*cluster
-	name  string
-	parts map[string]string
-}
+func TestFormsOfEtcd37(t *testing.T) { playForms(t, "3.7", singleForms) }
 
-// Each form gets a member, two settings, new certificates, and a member in place of the second one.
-func playForms(t *testing.T, version string, names ...string) {
+func TestFormsOfEtcd35(t *testing.T) { playForms(t, "3.5", slices.Concat(gateForms, singleForms)) }
+
+func TestClusterFormsOfEtcd37(t *testing.T) { playForms(t, "3.7", clusterForms) }
+
+func TestClusterFormsOfEtcd35(t *testing.T) { playForms(t, "3.5", clusterForms) }
+
+// playForms plays a whole life on each form. No step waits for a job of the service, and no command gets a second try.
+func playForms(t *testing.T, version string, names []string) {
 	t.Parallel()
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := readForm(t, name)
-			w1, w2, w3 := f.bootHost("w1"), f.bootHost("w2"), f.bootHost("w3")
-			f.startFirst(w1)
-			run := func(line string, code int) string {
-				return w1.prints("etcdha member "+line+" --ssh "+strings.TrimSpace(f.part(w1, "flags")), code)
-			}
-			if name == "debian" || name == "loopback" {
-				lines := regexp.MustCompile(`(?m)etcdha member (update|restart) .*`).FindAllString(run("add w2", 11), -1)
-				w1.must(strings.Join(lines, "\n"))
-			}
-			run("add w2", 0)
-			f.isCopy(w2, w1)
+			f.startMembers()
+			added, successor := f.bootHost(), f.bootHost()
 
-			run("restart --set quota-backend-bytes=3000000000 --set auto-compaction-retention=2h", 0)
-			want := map[string]any{"quota-backend-bytes": 3e9, "auto-compaction-retention": "2h0m0s", "etcd-version": version}
-			got := w2.effectiveSettings()
-			got["etcd-version"] = got["etcd-version"].(string)[:len(version)]
-			for key := range want {
-				if got[key] != want[key] {
-					t.Errorf("%s is %v, want %v", key, got[key], want[key])
-				}
-			}
-			if strings.Contains(w1.must("etcdha member list "+f.part(w1, "flags")), "https:") {
-				run("restart --renew-certificates", 0)
-			}
-			run("replace w2 w3", 0)
-			f.isCopy(w3, w1)
-			w2.must(`test -z "$(pgrep -x etcd)"`)
+			f.protect()
+			f.add(added)
+			f.changeSettings(version)
+			f.replaceSecond(successor)
+			f.loseDataAndRecover()
 		})
 	}
 }
 
-func readForm(t *testing.T, name string) *form {
-	archive, err := txtar.ParseFile(filepath.Join("testdata/forms", name+".txtar"))
-	check(t, err)
-	f := &form{cluster: newLab(t), name: name, parts: make(map[string]string)}
-	for _, file := range archive.Files {
-		f.parts[file.Name] = string(file.Data)
+// etcdha runs a command on the first host, and returns what it has printed.
+func (f *form) etcdha(line string, code int) string {
+	f.t.Helper()
+	first := f.members[0]
+	if strings.HasPrefix(line, "member ") {
+		line += " " + f.line(first, "member-flags")
 	}
-	return f
+	return first.prints("etcdha "+line+" "+f.line(first, "flags"), code)
 }
 
-func lastNumber(n *node) string { return path.Ext(n.address)[1:] }
-
-func (f *form) part(n *node, name string) string {
-	return strings.NewReplacer("@NAME", n.name, "@ADDRESS", n.address, "@NUMBER", lastNumber(n)).Replace(f.parts[name])
+// put writes a key that the recovery has to bring back.
+func (f *form) put(key string) {
+	f.t.Helper()
+	f.etcdctl(f.members[0], "put /life/"+key+" "+key)
 }
 
-// write writes the files whose names have a prefix.
-func (f *form) write(n *node, prefix string) {
-	for name := range f.parts {
-		if file, isFile := strings.CutPrefix(name, prefix+"/"); isFile {
-			n.write("/"+file, f.part(n, name))
-			n.must("chmod 644 /" + file + "; chmod a+rx " + path.Dir("/"+file))
+// protect takes the backup of the README, and then starts the service with the same store.
+func (f *form) protect() {
+	var hosts []string
+	for _, n := range f.members {
+		hosts = append(hosts, n.name)
+	}
+
+	f.put("before-save")
+	f.etcdha("snapshot save --store /var/backups/etcd", 0)
+	f.etcdha("init --store /var/backups/etcd --hosts "+strings.Join(hosts, ","), 0)
+}
+
+func (f *form) add(n *node) {
+	line := "member add " + n.name + " --ssh"
+	if f.name == "debian" || f.name == "loopback" { // a member at localhost first needs an address
+		advice := regexp.MustCompile(`(?m)etcdha member (update|restart) .*`).FindAllString(f.etcdha(line, 11), -1)
+		f.members[0].must(strings.Join(advice, "\n"))
+	}
+
+	f.put("before-add")
+	f.etcdha(line, 0)
+	f.members = append(f.members, n)
+	f.isCopy(n, f.members[0])
+}
+
+// changeSettings changes two settings. It also renews the certificates, if a host has the key of the CA.
+func (f *form) changeSettings(version string) {
+	f.put("before-set")
+	f.etcdha("member restart --ssh --set quota-backend-bytes=3000000000 --set auto-compaction-retention=2h", 0)
+
+	want := map[string]any{"quota-backend-bytes": 3e9, "auto-compaction-retention": "2h0m0s", "etcd-version": version}
+	for _, n := range f.members {
+		got := n.effectiveSettings()
+		got["etcd-version"] = got["etcd-version"].(string)[:len(version)]
+		for key := range want {
+			if got[key] != want[key] {
+				f.t.Errorf("%s: %s is %v, want %v", n.name, key, got[key], want[key])
+			}
+		}
+	}
+
+	if strings.Contains(f.listMembers(f.members[0]), "https:") && f.parts["certificates"] == "" {
+		f.etcdha("member restart --ssh --renew-certificates", 0)
+	}
+}
+
+func (f *form) replaceSecond(successor *node) {
+	old := f.members[1]
+	f.put("before-replace")
+	f.etcdha("member replace "+old.memberName()+" "+successor.name+" --ssh", 0)
+	f.members[1] = successor
+
+	f.isCopy(successor, f.members[0])
+	old.must(`test -z "$(pgrep -x etcd)"`)
+}
+
+// loseDataAndRecover removes the directories of all members. After one recovery, each member has the same peers and keys as before.
+func (f *form) loseDataAndRecover() {
+	stateOf := func(n *node) string { return f.listMembers(n) + f.etcdctl(n, "get --prefix /life/") }
+	want := stateOf(f.members[0])
+
+	stop := "systemctl kill --signal=KILL $(own-unit); systemctl stop $(own-unit)"
+	if f.name == "kubeadm" {
+		stop = "etcdha host stop etcd"
+	}
+	for _, n := range f.members {
+		n.must(stop + "; rm -r " + f.line(n, "data"))
+	}
+
+	f.members[0].prints("etcdha recover --yes"+anyLoss, 0)
+
+	for _, n := range f.nodes {
+		if !slices.Contains(f.members, n) {
+			n.must(`test -z "$(pgrep -x etcd)"`)
+			continue
+		}
+		if diff := cmp.Diff(want, stateOf(n)); diff != "" {
+			f.t.Errorf("members and keys of %s (-before the loss +after the recovery):\n%s", n.name, diff)
 		}
 	}
 }
 
-func (f *form) bootHost(name string) *node {
-	n := f.boot(name)
-	if f.name == "kubeadm" {
-		n.runKubeletAlone()
-		return n
+// listMembers returns the names, the URLs and the roles of the members. It omits their ids, which a recovery changes.
+// It resolves the names of hosts, because a recovered member spells its peer URL as its own unit does.
+func (f *form) listMembers(n *node) string {
+	f.t.Helper()
+	list := f.etcdctl(n, "member list | cut -d , -f 2- | sort")
+	for _, host := range f.nodes {
+		list = strings.ReplaceAll(list, "//"+host.name+":", "//"+host.address+":")
 	}
-	n.must("systemctl disable --now kubelet containerd; cp /usr/bin/etcd /var/tmp; rm -r /etc/kubernetes /usr/bin/etcd /usr/local/bin/etcd")
-	f.write(n, "package:")
-	n.must("systemctl daemon-reload\n" + f.part(n, "package"))
-	return n
+	return list
 }
 
-// certificates makes a CA, and defines the function issue CERT KEY [MORE NAMES].
-const certificates = `key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 900'
-mkdir ca; openssl req -x509 $key -keyout ca/ca-key.pem -out ca/ca.pem -subj /CN=ca
-issue() {
-  openssl req -x509 $key -CA /root/ca/ca.pem -CAkey /root/ca/ca-key.pem -keyout $2 -out $1 -subj /O=etcd -addext basicConstraints=CA:FALSE \
-    -addext extendedKeyUsage=serverAuth,clientAuth -addext subjectAltName=IP:127.0.0.1,IP:$address${3:+,$3}
-}
-`
-
-func (f *form) startFirst(n *node) {
-	if f.name == "kubeadm" {
-		n.kubeadmPhases("", "certs etcd-ca", "certs etcd-server", "certs etcd-peer", "certs etcd-healthcheck-client", "etcd local")
-	} else {
-		f.write(n, "")
-		n.must("address=" + n.address + "\n" + certificates + f.part(n, "setup") + "systemctl daemon-reload; systemctl enable --now etcd")
-	}
-	n.eventually("etcdha endpoint health " + regexp.MustCompile(`--user=\S+`).ReplaceAllString(f.part(n, "flags"), ""))
-	n.must(f.part(n, "started"))
+func (n *node) memberName() string {
+	n.t.Helper()
+	return find(n.t, `"name":"(.*?)"`, n.must("start-record"))
 }
 
 // effectiveSettings returns what etcd has logged at its last start, without what belongs to its host or to its first start.
 func (n *node) effectiveSettings() (settings map[string]any) {
 	n.t.Helper()
-	const logs = `{ journalctl -u etcd -o cat; cat /dev/null $(ls -tr /var/log/etcd/*.log /var/log/pods/*etcd*/etcd/*.log); } 2>/dev/null`
-	record := n.must(logs + ` | grep 'starting an etcd server' | tail -1 | grep -o '{.*'`)
-	record = regexp.MustCompile(`\.`+lastNumber(n)+`:|\b(`+n.name+`|controller)\b`).ReplaceAllString(record, "HOST")
+	own := regexp.MustCompile(`\b(` + n.name + `|` + n.memberName() + `|` + n.address + `)\b|\.` + lastNumber(n) + `:`)
+	record := own.ReplaceAllString(n.must("start-record"), "HOST")
 	check(n.t, json.Unmarshal([]byte(record), &settings))
 	for _, key := range []string{"ts", "initial-cluster", "initial-cluster-state", "initial-cluster-token", "member-initialized"} {
 		delete(settings, key)
@@ -153,10 +183,12 @@ func (f *form) isCopy(n, model *node) {
 	if diff := cmp.Diff(model.effectiveSettings(), n.effectiveSettings()); diff != "" {
 		f.t.Errorf("the settings differ (-%s +%s):\n%s", model.name, n.name, diff)
 	}
+
 	line := "ps -o user= -C etcd"
-	for name := range f.parts {
+	for _, name := range slices.Sorted(maps.Keys(f.parts)) {
 		if strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "/usr/lib") {
-			line += "; stat -c '%n %U:%G %a' " + name
+			file := strings.Replace(name, strings.TrimSpace(f.parts["unit"])+".service", "$(own-unit)", 1)
+			line += "; stat -c '" + name + " %U:%G %a' " + file
 		}
 	}
 	if want, got := model.must(line), n.must(line); got != want {
@@ -169,8 +201,8 @@ func (f *form) isCopy(n, model *node) {
 func TestFaultsOfANewHost(t *testing.T) {
 	t.Parallel()
 	f := readForm(t, "pigsty")
-	w1, w2 := f.bootHost("w1"), f.bootHost("w2")
-	f.startFirst(w1)
+	f.startMembers()
+	w1, w2 := f.members[0], f.bootHost()
 	const add, firewall = "etcdha member add w2 --ssh", " pref 1 iif eth0 ipproto tcp dport 2380 prohibit"
 
 	w2.must("ip rule add pref 2 lookup local; ip rule del pref 0; ip rule add" + firewall)

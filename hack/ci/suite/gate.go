@@ -48,7 +48,7 @@ var gateNodes = []string{
 	"TestRewiring",       // a change of members, beside the service
 	"TestOneNode",        // a save and recoveries, with etcd 3.5
 	"TestMembersOverSSH", // without Kubernetes
-	"TestThreeFormsOfAMember",
+	"TestTwoFormsOfAMember",
 	"TestPods", // CronJobs and the chart
 }
 

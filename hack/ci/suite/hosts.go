@@ -11,7 +11,8 @@ import (
 var longestOnHosts = []string{
 	"TestThreeDaemons", "TestCauses", "TestAudit", "TestRestoredTwice", "TestAuditOfKeysAndDisks",
 
-	lives, "TestOneLineChanges", "TestOneLineNodes", "TestRecoverWithOnlyAFile", "TestRestartsOfAnExternalEtcd", "TestQuotaOfAStackedEtcd",
+	lives, "TestClusterFormsOfEtcd35", "TestClusterFormsOfEtcd37", "TestFormsOfEtcd35", "TestFormsOfEtcd37",
+	"TestOneLineChanges", "TestOneLineNodes", "TestRecoverWithOnlyAFile", "TestRestartsOfAnExternalEtcd", "TestQuotaOfAStackedEtcd",
 	"TestPowerCutsOfThreeNodes", "TestRewiring", "TestOneNode", "TestCertificatesAndNewHosts", "TestRunbookOfAnExternalEtcd",
 	"TestRecoverAnExternalEtcd", "TestUpgrade", "TestRandomDisasters", "TestPods", "TestStackedToExternalAndBack",
 	"TestFromOneNodeToThreeAndBack", "TestDistributions", "TestSecondSite", "TestHostsJoinByOneLine", "TestKubespray",
