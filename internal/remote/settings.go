@@ -33,6 +33,7 @@ type Backups struct {
 // A Store is a store with its own credentials. Without any, it uses those of the [Environment].
 type Store struct {
 	URL         string
+	IsDirectory bool
 	Secrets     map[string]string // by the names in [storage.Credentials]
 	SecretFiles map[string][]byte // the secrets that name a file
 }

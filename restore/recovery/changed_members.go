@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -102,18 +104,43 @@ func (v *View) hasLeft(h *Host, s *source) bool {
 }
 
 // seemsRemoved reports whether a host that the restored data do not list shows its removal without a record: its data were set aside,
-// or are older than the backup.
+// or are outdated.
 func (v *View) seemsRemoved(h *Host, s *source) bool {
-	d := h.Etcd.Data
-	switch {
-	case s.way >= starts, s.state.Removed == 0:
+	// A restore forgets the removed members.
+	mayHaveRemoved := s.state.Removed > 0 || s.state.Revision >= RestoredRevision
+	if s.way >= starts || len(s.state.Members) == 0 || !mayHaveRemoved {
 		return false
-	case d == nil:
-		return !h.Etcd.Enabled && len(h.Etcd.OldData) > 0
 	}
 
-	isOfCluster := d.Cluster == s.state.Cluster && !d.Empty
-	return s.way == restores && isOfCluster && d.isOlderThan(v.Backup)
+	d := h.Etcd.Data
+	switch {
+	case d == nil:
+		return !h.Etcd.Enabled && len(h.Etcd.OldData) > 0
+	case d.Empty, len(filter(d.Members, h.runs)) == len(d.Members): // a new member may have bootstrapped them on an empty disk
+		return false
+	}
+
+	isFromBeforeRestore := s.state.Revision-d.Revision >= RestoredRevision
+	return isFromBeforeRestore || s.way == restores && d.isOlderThan(v.Backup)
+}
+
+// CheckNoStrandedBackup refuses a restore while a retired host has a newer backup than the members can read.
+func (v *View) CheckNoStrandedBackup() error {
+	s := v.source()
+	if s.way >= starts || v.Rollback != nil {
+		return nil
+	}
+
+	for _, h := range v.where(func(h *Host) bool { return h.StrandedBackup != nil }) {
+		b := h.StrandedBackup
+		isNewest := v.Backup == nil || b.ID != v.Backup.ID && b.IsNewer(v.Backup)
+		if isNewest && b.Log.Revision > s.state.Revision {
+			return fail.WithHint(fail.Unsafef("the newest backup, %s, is only on %s, which has left the cluster", b.ID, h.Name),
+				"copy the content of %s from that host into the same directory on a member, and repeat the command\n"+
+					"to do without that backup, add --gone %s", b.Store.Place, text.Quote(h.Destination))
+		}
+	}
+	return nil
 }
 
 // IsRetired reports whether a host has left the cluster, and runs no kube-apiserver that uses the other members.

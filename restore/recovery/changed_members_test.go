@@ -113,6 +113,14 @@ func TestARecoveryHasTheMembersFromBeforeTheLoss(t *testing.T) {
 			v.Hosts[0].MemberRecord.Members[2].IsLearner = true
 			v.Hosts[3].Named = true
 		}, present},
+		"a removal by etcdctl before an earlier recovery": {func(v *View) {
+			v.giveM3("behind off")
+			v.backUpAgain(1, 2, 4)
+			v.forgetRecords()
+			const restored = 2 * RestoredRevision
+			v.Backup.Revision, v.Backup.Log.Revision, v.Backup.Content.Revision = restored, restored, restored
+			v.Backup.Cluster, v.Backup.Content.Removed = 8, 0
+		}, present},
 		"kubeadm has undone the change": {func(v *View) { v.backUpAgain(1, 2, 3) }, earlier},
 		"a record from before a rebuild": {func(v *View) {
 			v.backUpAgain(1, 2, 3)
@@ -170,4 +178,14 @@ func TestNodesThatTheBackupLacksOrThatAreSetUpGetTheirMarks(t *testing.T) {
 	if got := hostsWith(plan, Mark); got != "m3" {
 		t.Errorf("after kubeadm reset, the plan marks %q", got)
 	}
+}
+
+func TestANewerBackupOnARetiredHostIsNotSkipped(t *testing.T) {
+	v := replacedWorld().observed()
+	stranded := *v.Backup
+	v.Hosts[2].StrandedBackup = &stranded
+	expect.NoError(t, v.CheckNoStrandedBackup())
+
+	stranded.ID, stranded.Log.Revision = "later", 511
+	expect.Contains(t, v.CheckNoStrandedBackup(), "later, is only on m3")
 }

@@ -45,6 +45,8 @@ type Host struct {
 	Serving map[string]*State `json:"serving,omitempty"` // by the client URLs of the query
 
 	MemberRecord *host.MemberRecord `json:"memberRecord,omitempty"`
+	// StrandedBackup is the newest backup in the directories of a retired host, or nil.
+	StrandedBackup *Backup `json:"-"`
 
 	Backup     *Backup `json:"backup,omitempty"`     // what a restore would give there
 	BackupErr  string  `json:"backupErr,omitempty"`  // why it can read none

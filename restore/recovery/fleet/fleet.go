@@ -66,6 +66,7 @@ type connected struct {
 
 	isConfigured  bool // it may get the settings of Fleet.Configured
 	mayBeRetired  bool // it gets no secrets; see [Fleet.confirmMembers]
+	isSearched    bool // see [Fleet.searchRetired]
 	hasReadStores bool
 	isResolved    bool   // it gets the result of Fleet.Resolve
 	cacheDir      string // may have the verified backup, so that a restore does not fetch it again
@@ -91,6 +92,8 @@ func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 			err = f.inspect(ctx, v)
 		case f.StoresAreImplied && v.CheckStore() != nil:
 			f.dropStores(v.CheckStore())
+		case slices.ContainsFunc(f.hosts, (*connected).isUnsearched):
+			f.searchRetired(ctx)
 		case f.witnesses == nil && v.NeedsWitnesses():
 			f.askWitnesses(ctx, v)
 			isFresh = false
@@ -171,6 +174,7 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	r := f.withLogin(etcdha(reportLimit, "recover", "look", "--query="+string(query)), c)
 	h := recovery.Host{Destination: old.Destination, Aliases: old.Aliases, Named: old.Named, Unprepared: old.Unprepared}
 	h.Unmovable = old.Unmovable
+	h.StrandedBackup = old.StrandedBackup
 	switch {
 	case c.hasReadStores:
 		h.Backup, h.BackupErr, h.BackupHint, h.IsNameShared = old.Backup, old.BackupErr, old.BackupHint, old.IsNameShared

@@ -29,18 +29,6 @@ func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 	return hasNew
 }
 
-// confirmMembers allows secrets for the discovered hosts that are not retired, and reports whether there are new ones. It needs the
-// reports of all hosts, because only one of them may have the record of a removal.
-func (f *Fleet) confirmMembers(v *recovery.View) (hasNew bool) {
-	for _, h := range v.Hosts {
-		if c := f.connection(h); c.mayBeRetired && !v.IsRetired(h) {
-			c.mayBeRetired = false
-			hasNew = true
-		}
-	}
-	return hasNew
-}
-
 func (f *Fleet) mayGetLogin(c *connected) bool { return f.Configured == nil || c.isConfigured }
 
 // mayGetStores reports whether a host may get the stores and the keys. Stores that the user has named are for all hosts

@@ -183,8 +183,8 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		}
 		return false, j.change(ctx, membership.Add(j.name, j.urls, true), &j.backup, quorum.AddLearner, quorum.Promote)
 	default:
-		if etcdclient.IsRejected(j.silence) || errors.Is(j.silence, fail.ErrPermanent) {
-			return false, j.errRejected()
+		if err := j.checkCredentials(); err != nil {
+			return false, err
 		}
 
 		err := errors.New(d.Why)
@@ -199,9 +199,19 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	}
 }
 
-// errRejected returns the error of a join whose certificates or password do not work. Waiting would not fix that.
-func (j *joiner) errRejected() error {
-	err := fmt.Errorf("cannot join the cluster: %w", j.silence)
+// checkCredentials returns an error if no member answers because of the certificates or the password. Waiting would not fix that.
+func (j *joiner) checkCredentials() error {
+	var cause error
+	if etcdclient.IsRejected(j.silence) || errors.Is(j.silence, fail.ErrPermanent) {
+		cause = j.silence
+	} else if j.silence != nil && j.members != nil {
+		_, cause = j.members.Config.TLS() // a file may be missing
+	}
+	if cause == nil {
+		return nil
+	}
+
+	err := fmt.Errorf("cannot join the cluster: %w", cause)
 	if j.service.Setup.Path != "" {
 		return err
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/rollout"
+	"github.com/etcdha/etcdha/storage/kinds"
 )
 
 // sshOptions are for a command that can also do the work on the hosts.
@@ -282,6 +283,9 @@ func (r *stepReporter) finishHosts(ctx context.Context, o *membership.Observatio
 	backUp := sync.OnceFunc(func() { r.backupErr = r.backups.saveChanged(ctx, r.Call, r.rollout.Etcd, o) })
 	if r.rollout.LeavesHere() {
 		backUp()
+		if !r.backups.noBackup && slices.ContainsFunc(r.backups.store.URLs.Value(), kinds.IsDirectory) {
+			console.Printf(r.Stderr, "   this host leaves: unless the directory is shared, take the next backup on a host that stays\n")
+		}
 	}
 
 	if r.left, err = r.rollout.Finish(ctx, o); err != nil {

@@ -82,6 +82,18 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	printLoss(c, plan.Loss, v.GoesBack())
 }
 
+// printUnreadStores warns that a plan without a store may lose writes that a backup has.
+func printUnreadStores(c *cmdline.Call, v *recovery.View) {
+	console.Printf(c.Stdout, "No store was read, and a backup may have those writes. If you have backups, add --store URL.\n")
+
+	for _, h := range v.Hosts {
+		if h.Service == recovery.ServiceRuns && !v.IsRetired(h) {
+			console.Printf(c.Stdout, "%s runs the etcdha service. To use its stores, run etcdha recover there.\n", h.Name)
+			return
+		}
+	}
+}
+
 func printMissingKeys(c *cmdline.Call, v *recovery.View, plan *recovery.Plan) {
 	for _, err := range v.MissingKeys(plan) {
 		console.Printf(c.Stdout, "  %s  %s\n", console.Paint(c.Stdout, console.Red, "RISK"), strings.ReplaceAll(err.Error(), "\n", "; "))

@@ -238,6 +238,9 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 	if err := checkOneName(v); err != nil {
 		return nil, err
 	}
+	if err := v.CheckNoStrandedBackup(); err != nil {
+		return nil, err
+	}
 	if err := o.checkReadable(v); err != nil {
 		return nil, err
 	}
@@ -267,11 +270,16 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 		return nil, err
 	}
 	preview, err := previewOf(ctx, v, hosts)
-	if err == nil {
-		o.result.setPlan(v, plan)
-		printPlan(c, v, plan, preview)
+	if err != nil {
+		return plan, err
 	}
-	return plan, err
+
+	o.result.setPlan(v, plan)
+	printPlan(c, v, plan, preview)
+	if !o.hasStore() && hosts.File == nil && plan.Loss != nil {
+		printUnreadStores(c, v)
+	}
+	return plan, nil
 }
 
 // checkOneName refuses stores in which several clusters use the name.

@@ -186,7 +186,9 @@ func resolveStores(ctx context.Context, r *remote.Request) (hasChanged bool) {
 
 // portable returns a store that does not depend on the working directory, or on files of this host.
 func portable(rawURL string, secrets map[string]string) (s remote.Store, err error) {
-	s = remote.Store{URL: rawURL, Secrets: maps.Clone(secrets), SecretFiles: make(map[string][]byte)}
+	s = remote.Store{
+		URL: rawURL, IsDirectory: kinds.IsDirectory(rawURL), Secrets: maps.Clone(secrets), SecretFiles: make(map[string][]byte),
+	}
 	if !strings.Contains(rawURL, "://") {
 		s.URL, err = filepath.Abs(rawURL)
 		return s, err
