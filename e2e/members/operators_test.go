@@ -94,7 +94,15 @@ func applyGoesOnAfterACrash(t *testing.T) {
 		t.Errorf("voters: %s", got)
 	}
 	endsInOrder(t, s.host(goes))
-	if out := e2etest.MustEtcdha(t, args...); strings.Contains(out, "added") || len(e2etest.BackupIDs(t, store)) > 2 {
+
+	// Both runs have saved before their first step, and the second one after its last.
+	const backups = 3
+	if ids := e2etest.BackupIDs(t, store); len(ids) != backups {
+		t.Errorf("backups after the change: %v", ids)
+	}
+
+	out := e2etest.MustEtcdha(t, args...)
+	if strings.Contains(out, "added") || len(e2etest.BackupIDs(t, store)) != backups {
 		t.Errorf("with nothing left to do:\n%s", out)
 	}
 	w.flows(t)
