@@ -188,8 +188,7 @@ func (d *defrag) one(ctx context.Context, o *Observation, m *Member) error {
 		return err
 	}
 	d.options.Progress(p)
-	d.announce(ctx, intent{Stops: m.ID})
-	if err := d.Client.Defragment(ctx, m.Endpoint); err != nil {
+	if err := d.rewrite(ctx, m); err != nil {
 		return fmt.Errorf("%s: %w", m.Label(), err)
 	}
 	d.done[m.ID] = true

@@ -108,7 +108,7 @@ func (e *Executor) Run(ctx context.Context, goal Goal) (*Observation, error) {
 				plan, err = r.plan(ctx)
 			}
 		} else if err = r.ensureLock(ctx, plan[0].Step); err == nil {
-			r.announce(ctx, intent{Resizes: true})
+			r.announceStep(ctx, plan[0].Step)
 			plan, err = r.advance(ctx)
 		}
 	}
@@ -136,6 +136,7 @@ type run struct {
 	verdict  *verdict               // of the last comparison under a CORRUPT alarm
 	updated  *updated               // nil: no member has to be restarted before the next step
 
+	announced attempt // the step that the lock announces
 	departure departure
 }
 

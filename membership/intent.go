@@ -1,8 +1,10 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -14,13 +16,25 @@ import (
 // RunningKey is the key of a lock that a change of members holds while it works on their hosts.
 const RunningKey = "etcdha/rollout-running"
 
-// intent is what the holder of the membership lock causes for a while. It is part of the lock's value, and so ends with the lock.
+// intent is what the holder of the membership lock causes for a while. It is part of the lock's value.
 type intent struct {
 	Stops    quorum.ID `json:"stops,omitempty"`    // this member is out of service
 	Settings bool      `json:"settings,omitempty"` // the members get a setting in turn
 	Resizes  bool      `json:"resizes,omitempty"`  // members come and go
 
+	// Until is when the intent ends, by the clock of the holder. The end of the lock is not enough: a command that hangs keeps
+	// its lock, and etcd ends no lease during a CORRUPT alarm.
+	Until time.Time `json:"until,omitzero"`
+
 	who string
+}
+
+// announceStep announces a change of members. Each step gets the time that a new member has for its start.
+func (r *run) announceStep(ctx context.Context, s Step) {
+	if !sameSteps([]Step{r.announced.step}, []Step{s}) {
+		r.announced = attempt{step: s, since: r.Now()}
+	}
+	r.announce(ctx, intent{Resizes: true, Until: r.announced.since.Add(r.Wait)})
 }
 
 // announce adds an intent to the lock. Without it, the work only looks like a failure, so an error is ignored.
@@ -39,24 +53,39 @@ func (r *run) announce(ctx context.Context, i intent) {
 	})
 }
 
-// readIntent returns the intent of the commands that hold a lock. A key without a lease does not count: it would never end.
-func readIntent(ctx context.Context, kv pb.KVClient) (all intent, isRollingOut bool) {
+// readIntent returns the intent of the commands that hold a lock. If one of them is overdue, the intent is empty. A key without a
+// lease does not count, because no command has written it.
+func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent, isRollingOut bool) {
 	get := func(key string) *pb.RequestOp {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key), Serializable: true}}}
 	}
 	found, _ := kv.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{get(LockKey), get(RunningKey)}}) // the user may lack the right
+
+	isOverdue := false
 	for _, r := range found.GetResponses() {
 		for _, key := range r.GetResponseRange().GetKvs() {
 			var v lockValue
-			switch {
-			case key.Lease == 0 || json.Unmarshal(key.Value, &v) != nil:
-			case string(key.Key) == RunningKey:
-				all.Resizes, isRollingOut = true, true
-			default:
+			err := json.Unmarshal(key.Value, &v)
+			if err != nil || key.Lease == 0 {
+				continue
+			}
+
+			// Release fd3e7400 announces no end.
+			v.Intent.Until = cmp.Or(v.Intent.Until, v.Since.Add(DefaultWait))
+			isOverdue = isOverdue || now.After(v.Intent.Until)
+
+			if string(key.Key) == RunningKey {
+				all.Resizes = true
+				isRollingOut = true
+			} else {
 				all = v.Intent
 				all.who = text.Line(v.Who)
 			}
 		}
+	}
+
+	if isOverdue {
+		return intent{}, isRollingOut
 	}
 	return all, isRollingOut
 }
@@ -104,7 +133,7 @@ func (o *Observation) markPlanned(found []Finding) {
 			f.Planned = i.Settings
 		}
 		if f.Planned && !i.Resizes {
-			f.Remedy = "this is planned: wait for the command of " + i.who
+			f.Remedy = "this is planned: wait for the command of " + i.who + ", at most until " + i.Until.UTC().Format("15:04:05 MST")
 		}
 	}
 }

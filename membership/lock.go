@@ -70,6 +70,8 @@ type LockOptions struct {
 	Host string
 	// Keys is a digest of the public keys that the holder encrypts to, for others. It may be "".
 	Keys string
+	// PlannedUntil is when the work under [RunningKey] stops counting as planned. Default: after [DefaultWait].
+	PlannedUntil time.Time
 }
 
 // etcdLock is a key with a lease. It is created only if it does not exist, so that only one holder is possible until
@@ -106,6 +108,8 @@ func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 		client: c, key: o.Key, ttl: o.TTL, renewal: cmp.Or(o.Renewal, lockRenewal), limit: lockRequest, endpoints: etcdclient.NewEndpoints(o.Endpoints),
 		value: lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys},
 	}
+	l.value.Intent.Until = o.PlannedUntil
+
 	// Read first: waiting for a lock must not cause writes, and a holder from before an alarm
 	// is still active.
 	if err := l.try(ctx, l.look); err != nil {

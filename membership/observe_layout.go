@@ -38,7 +38,7 @@ func (l *look) readKeys(ctx context.Context, o *Observation) {
 	if err != nil {
 		return
 	}
-	o.intent, o.IsRollingOut = readIntent(ctx, kv)
+	o.intent, o.IsRollingOut = readIntent(ctx, kv, l.options.Now())
 	pods, _ := kv.Range(ctx, &pb.RangeRequest{ // the user may lack the right
 		Key: []byte(stackedPods), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(stackedPods)), KeysOnly: true, Serializable: true, Limit: 1000,
 	})

@@ -151,7 +151,7 @@ func (r *restart) allow(ctx context.Context) error {
 				err = r.take(ctx, p)
 			}
 		default:
-			r.announce(ctx, intent{Stops: r.options.Member, Settings: r.options.ChangesSettings})
+			r.announce(ctx, intent{Stops: r.options.Member, Settings: r.options.ChangesSettings, Until: r.Now().Add(r.options.Wait)})
 			return nil
 		}
 		if err != nil {

@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
@@ -33,7 +35,7 @@ func plannedFindings(t *testing.T, endpoint string) string {
 	return strings.Join(all, " ")
 }
 
-// A restart excuses the member that it stops, and no other. The excuse ends with its lock.
+// A restart excuses the member that it stops, and no other. The excuse ends with its time, or with its lock.
 func TestARestartExcusesOnlyItsMember(t *testing.T) {
 	t.Parallel()
 	processes, endpoints := e2etest.StartWithoutTLS(t, 3)
@@ -72,6 +74,10 @@ func TestARestartExcusesOnlyItsMember(t *testing.T) {
 	restart("m3", func() {
 		kill(processes[2])
 		becomes("quorum-at-limit::true member-down:m3:true")
+
+		if hasPlannedWorkAfter(t, endpoints[0], time.Minute) {
+			t.Error("the restart is still planned after its time")
+		}
 	})
 	becomes("quorum-at-limit::false member-down:m3:false")
 
@@ -79,6 +85,69 @@ func TestARestartExcusesOnlyItsMember(t *testing.T) {
 	_, err = e2etest.Connect(t, endpoints[0]).Put(t.Context(), membership.LockKey, fmt.Sprintf(`{"intent": {"stops": %d}}`, uint64(m3.ID)))
 	expect.NoError(t, err)
 	becomes("quorum-at-limit::false member-down:m3:false") // a key without a lease would never end
+}
+
+// hasPlannedWorkAfter observes a cluster with a clock that is ahead.
+func hasPlannedWorkAfter(t *testing.T, endpoint string, ahead time.Duration) bool {
+	t.Helper()
+	now := func() time.Time { return time.Now().Add(ahead) }
+	client := membership.Connect(membership.EtcdConfig{Endpoints: []string{endpoint}}, now)
+	defer client.Close()
+
+	seen, err := membership.Observe(t.Context(), client, membership.ObserveOptions{Endpoints: []string{endpoint}, Now: now})
+	expect.NoError(t, err)
+
+	return seen.HasPlannedWork() || slices.ContainsFunc(membership.Findings(seen), func(f membership.Finding) bool { return f.Planned })
+}
+
+// Each kind of work stops being planned while its lock still exists.
+func TestEachExcuseHasAnEnd(t *testing.T) {
+	t.Parallel()
+	_, endpoints := e2etest.StartWithoutTLS(t, 1)
+	client := membership.Connect(membership.EtcdConfig{Endpoints: endpoints}, time.Now)
+	defer client.Close()
+
+	var checked []string
+	endsWithin := func(work string, limit time.Duration) {
+		checked = append(checked, work)
+		if !hasPlannedWorkAfter(t, endpoints[0], 0) || hasPlannedWorkAfter(t, endpoints[0], limit) {
+			t.Errorf("%s is not planned, or for more than %s", work, limit)
+		}
+	}
+
+	expect.NoError(t, membership.Defrag(t.Context(), membership.DefragOptions{
+		Client: client, Observe: membership.ObserveOptions{Endpoints: endpoints, Now: time.Now},
+		Progress: func(p membership.DefragProgress) {
+			if p.Done {
+				endsWithin("defrag", 30*time.Second)
+			}
+		},
+	}))
+
+	e := membership.Executor{Client: client, Endpoints: endpoints, Now: time.Now, Wait: time.Minute}
+	e.OnStep = func(context.Context, membership.Event) error {
+		endsWithin("add", time.Minute)
+		return nil
+	}
+	_, err := e.Run(t.Context(), membership.Add("m2", []string{"http://" + e2etest.FreeAddress(t)}, false))
+	expect.NoError(t, err)
+
+	// The command dies during an alarm, so that etcd keeps its key.
+	ctx, kill := context.WithCancel(t.Context())
+	defer kill()
+	_, err = client.LockAt(ctx, membership.LockOptions{
+		Key: membership.RunningKey, Endpoints: endpoints, TTL: membership.LockTTL, PlannedUntil: time.Now().Add(time.Minute),
+	})
+	expect.NoError(t, err)
+
+	conn, err := client.Conn(endpoints[0])
+	expect.NoError(t, err)
+	_, err = pb.NewMaintenanceClient(conn).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_CORRUPT})
+	expect.NoError(t, err)
+	kill()
+	endsWithin("ssh", time.Minute)
+
+	expect.Contains(t, fmt.Sprint(checked), "defrag", "add", "ssh")
 }
 
 // A learner with only its WAL joins with the flags of a guarded member, as a new node of kubeadm does.

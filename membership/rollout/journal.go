@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -126,7 +127,11 @@ func (r *Rollout) writeJournal(ctx context.Context) (err error) {
 	case !r.IsUnfinished():
 		return r.Store.Write(ctx, leader.Endpoint, nil)
 	case r.unmark == nil:
-		if r.unmark, err = r.Store.Mark(ctx, append([]string{leader.Endpoint}, r.voters()...), r.Session.Holder.Operator); err != nil {
+		hosts := len(r.journal.Arrivals) + len(r.journal.Departures)
+		until := r.Now().Add(time.Duration(hosts) * max(r.Wait, membership.DefaultWait))
+
+		r.unmark, err = r.Store.Mark(ctx, append([]string{leader.Endpoint}, r.voters()...), r.Session.Holder.Operator, until)
+		if err != nil {
 			return err
 		}
 	}

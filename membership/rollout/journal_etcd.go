@@ -19,7 +19,8 @@ type Store interface {
 	// Write deletes the journal if data is nil.
 	Write(ctx context.Context, endpoint string, data []byte) error
 	// Mark shows others that the command runs, until release is called or ctx ends. It replaces the mark of a killed command.
-	Mark(ctx context.Context, endpoints []string, who string) (release func(), _ error)
+	// After until, the mark no longer keeps alerts back.
+	Mark(ctx context.Context, endpoints []string, who string, until time.Time) (release func(), _ error)
 }
 
 // NewStore returns the store of a real cluster.
@@ -62,8 +63,10 @@ func (s etcdStore) Write(ctx context.Context, endpoint string, data []byte) erro
 }
 
 // Mark gives all commands one owner, because the locks of the hosts keep them apart.
-func (s etcdStore) Mark(ctx context.Context, endpoints []string, who string) (release func(), _ error) {
+func (s etcdStore) Mark(ctx context.Context, endpoints []string, who string, until time.Time) (release func(), _ error) {
 	o := membership.LockOptions{Key: membership.RunningKey, Endpoints: endpoints, Who: who, Owner: "ssh", TTL: membership.LockTTL}
+	o.PlannedUntil = until
+
 	client := membership.Connect(s.config, s.now)
 	lock, err := client.LockAt(ctx, o)
 	if err != nil {

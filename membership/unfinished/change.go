@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
@@ -72,9 +73,19 @@ func InCluster(ctx context.Context, conn *grpc.ClientConn) []Work {
 	}
 	all := OfChange(found.Kvs[0].Value, list.Header.ClusterId, members)
 	for i := range all {
-		all[i].IsRunning = string(found.Kvs[len(found.Kvs)-1].Key) == membership.RunningKey
+		all[i].IsRunning = isLiveMark(ctx, conn, found.Kvs[len(found.Kvs)-1])
 	}
 	return all
+}
+
+// isLiveMark reports whether a key shows that a command runs. During a CORRUPT alarm, the key outlives its lease.
+func isLiveMark(ctx context.Context, conn *grpc.ClientConn, key *mvccpb.KeyValue) bool {
+	if string(key.Key) != membership.RunningKey {
+		return false
+	}
+
+	isOver, _ := membership.LeaseOver(ctx, conn, key.Lease) // without a leader, only the key is known
+	return !isOver
 }
 
 // Observed is [InCluster] at the leader of an observation, or else at any voter that has answered.
