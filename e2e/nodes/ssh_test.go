@@ -58,12 +58,16 @@ func (n *node) advised(purpose string) string {
 	return strings.TrimSpace(n.must(fmt.Sprintf(line, purpose)))
 }
 
-// losesLoginAt sends a command the signal of a lost terminal when it prints these words, and closes its output. It has to succeed.
+// losesLoginAt ends the login of a command when it prints these words: its process group gets SIGHUP, its output is closed, and the
+// agent with the only ssh key ends. ssh shares its connections. The command has to succeed.
 func (n *node) losesLoginAt(words, line string) {
 	n.t.Helper()
-	n.must(fmt.Sprintf(`exec 3< <(exec env --default-signal %s 2>&1)
+	n.must(fmt.Sprintf(`eval "$(ssh-agent -s)"; ssh-add; cp -a .ssh .ssh.whole; rm .ssh/id_*
+printf 'Host *\nControlMaster auto\nControlPath /run/ssh-%%%%C\nControlPersist 1\n' >>.ssh/config
+exec 3< <(exec setsid env --default-signal %s 2>&1)
 while read -r -u 3 said && [[ $said != *'%s'* ]]; do echo "$said"; done
-kill -HUP $!; exec 3<&-; wait $!`, line, words))
+ssh-agent -k; rm -f /run/ssh-*; kill -HUP -- -$!; exec 3<&-; wait $!
+rm -r .ssh; mv .ssh.whole .ssh`, line, words))
 }
 
 // An etcd without Kubernetes, whose members run the service, changes its hosts. Each fault of a host is found before anything changes.
@@ -100,7 +104,8 @@ func TestMembersOverSSH(t *testing.T) {
 	atOnce("test ! -e "+etcdUnitFile, w2, w3)
 
 	w1.killAt("-> wait until w3", add)
-	w1.prints(w1.advised(toContinue), 0, "backup 2", "3 voters, 3 healthy")
+	w1.losesLoginAt("backup 2", w1.advised(toContinue))
+	w1.prints("etcdha member status", 0, "3 voters, 3 healthy")
 	for _, n := range []*node{w2, w3} {
 		n.hasOwnEtcd()
 		n.must("systemctl is-active etcdha")

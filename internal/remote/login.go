@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -35,13 +36,17 @@ func (d Destination) arguments() (args []string) {
 // command returns the command that runs a script of sh. It notices within 20 seconds that a host is gone. The script passes the login shell,
 // and for tcsh it must have neither line ends nor exclamation marks.
 func (d Destination) command(script string) *exec.Cmd {
-	const outlastTerminal = `trap "" HUP; ` // the connection ends with this process
 	if d.Host == "" {
-		return exec.Command("/bin/sh", "-c", outlastTerminal+script)
+		return exec.Command("/bin/sh", "-c", `trap "" HUP; `+script) // it stays at the terminal, for which sudo remembers a password
 	}
+
 	args := []string{"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5", "-o", "ServerAliveCountMax=3"}
-	args = slices.Concat([]string{"-c", outlastTerminal + `exec ssh "$@"`, "sh"}, args, d.arguments())
-	return d.caller.own(exec.Command("/bin/sh", append(args, "exec sh -c "+text.Quote(script))...))
+	cmd := exec.Command("ssh", slices.Concat(args, d.arguments(), []string{"exec sh -c " + text.Quote(script)})...)
+
+	// ssh must end with this process, not with the terminal. Ignoring SIGHUP is not enough, because the client of a ControlMaster
+	// installs its own handler (mux.c).
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return d.caller.own(cmd)
 }
 
 // Program is what runs at the other end.
@@ -155,7 +160,7 @@ func login(ctx context.Context, d Destination, script string, input io.Reader, l
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the login did not finish within %s", limit))
 	defer cancel()
-	defer context.AfterFunc(ctx, p.hangUp)()
+	defer context.AfterFunc(ctx, p.abort)()
 	if input != nil {
 		_, _ = io.Copy(p.stdin, input) // the script says why it has not read
 	}
@@ -226,6 +231,12 @@ func (p *process) readStatus() (status, printed string) {
 			return "", printed
 		}
 	}
+}
+
+// abort ends a login that has not finished. While ssh connects, it does not notice the end of its input.
+func (p *process) abort() {
+	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	p.end()
 }
 
 // hangUp is end without waiting.

@@ -176,7 +176,8 @@ func (s *Session) release(m *Machine) {
 	}
 }
 
-// Approved lets the command outlive the user's login. Half of a change is worse than all of it.
+// Approved lets the command outlive the user's login. Half of a change is worse than all of it. Reach all hosts first,
+// because the user's ssh agent may end with that login.
 func (*Session) Approved() { signal.Ignore(unix.SIGHUP, unix.SIGPIPE) }
 
 // Close ends all logins, which releases the locks.

@@ -37,7 +37,9 @@ func sudoCaller() *caller {
 // own lets a command run as the caller. c may be nil.
 func (c *caller) own(cmd *exec.Cmd) *exec.Cmd {
 	if c != nil {
-		cmd.SysProcAttr, cmd.Env, cmd.Dir = &syscall.SysProcAttr{Credential: &c.Credential}, c.variables, "/"
+		cmd.SysProcAttr.Credential = &c.Credential
+		cmd.Env = c.variables
+		cmd.Dir = "/"
 	}
 	return cmd
 }

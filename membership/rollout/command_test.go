@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -27,6 +28,7 @@ type command struct {
 	kill     context.CancelFunc
 	dies     int // after so many remote calls; 0: never
 	calls    int
+	running  sync.Mutex // the simulation takes one request of a host at a time
 
 	work *Work
 	left []string
@@ -68,6 +70,10 @@ func (client) Conn(string) (*grpc.ClientConn, error) { return nil, errors.ErrUns
 func (client) Close()                                {}
 
 func (c *command) dial(_ context.Context, d remote.Destination) (remote.Host, error) {
+	if c.work != nil {
+		c.t.Errorf("a login to %s follows the plan, when the user's ssh agent may have ended", d)
+	}
+
 	h := c.host(d.Host)
 	if d.Host == "" {
 		h = c.host("m1")
@@ -88,16 +94,7 @@ func (c *command) options() Options {
 			return membership.Observe(ctx, connection, membership.ObserveOptions{Endpoints: endpoints, Now: c.Now, Sleep: c.Sleep})
 		},
 		Apiservers: controlplane.NewApiservers(controlplane.Options{Registry: keys, Now: c.Now, Tell: func(string) {}}),
-		InstallService: func(_ context.Context, destinations []string) error {
-			return c.call(func() error {
-				for _, d := range destinations {
-					h := c.host(remote.ParseDestination(d).Host)
-					h.hasService, h.hasSecrets = true, true
-				}
-				return nil
-			})
-		},
-		Wait: time.Minute, Progress: onWait(func() {}), Now: c.Now, Sleep: c.Sleep,
+		Wait:       time.Minute, Progress: onWait(func() {}), Now: c.Now, Sleep: c.Sleep,
 	}
 }
 

@@ -86,6 +86,9 @@ func (l *login) Write(context.Context, remote.Chunk) error {
 }
 
 func (l *login) Run(_ context.Context, r remote.Request, _ func(string)) (string, error) {
+	l.command.running.Lock()
+	defer l.command.running.Unlock()
+
 	line := strings.Join(r.Commands[0].Args, " ")
 	l.ran = append(l.ran, l.user+": "+line)
 	var result any
@@ -255,6 +258,10 @@ func (h *fakeHost) program(line string) any {
 			h.site.Stop(quorum.ID(h.owner.Member).String())
 		}
 		h.owner = datadir.Owner{}
+	case has("etcdha init --step pack") && h.hasSecrets:
+	case has("etcdha init --step join"):
+		h.hasService = true
+		h.hasSecrets = true
 	case has("etcdha host st"):
 		h.isAPIServerStopped = words[2] == "stop"
 	case has(kubectl + " drain"), has(kubectl + " uncordon"):

@@ -37,7 +37,7 @@ type machine struct {
 // Run implements [provision.Runner]. Its error names the host.
 func (h *machine) Run(ctx context.Context, request remote.Request) (string, error) {
 	r := h.rollout
-	request.Limit = r.Wait + extraLimit
+	request.Limit = cmp.Or(request.Limit, r.Wait+extraLimit)
 	out, err := h.Host.Run(ctx, request, func(line string) {
 		if why, isWaiting := strings.CutPrefix(line, "waiting: "); isWaiting {
 			r.Progress.Waiting(why)

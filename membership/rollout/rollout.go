@@ -44,9 +44,6 @@ type Options struct {
 	Gone       []string // hosts that the user has declared lost for good
 	Wait       time.Duration
 
-	// InstallService copies the service of this host to the hosts with these destinations.
-	InstallService func(ctx context.Context, destinations []string) error
-
 	Progress Progress
 	Now      func() time.Time
 	Sleep    func(context.Context, time.Duration) error // default: a timer

@@ -2,9 +2,12 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
@@ -131,17 +134,45 @@ func (r *Rollout) setEndpoints(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// installService copies the service of this host to the hosts of new voters. It works on all of them at once: none has a service that
+// could be disturbed, and the service of this host has proved the installation.
 func (r *Rollout) installService(ctx context.Context) error {
-	var destinations []string
+	var hosts []*machine
+	var names []string
 	for _, a := range r.serviceArrivals() {
 		if m := r.memberAt(a.PeerURLs); m != nil && !m.Learner {
 			a.host.HasService = true
-			destinations = append(destinations, a.host.Destination.String())
+			hosts = append(hosts, a.host)
+			names = append(names, a.host.String())
 		}
 	}
-	if len(destinations) == 0 {
+	if len(hosts) == 0 {
 		return nil
 	}
-	r.Progress.Doing("set up the etcdha service on " + strings.Join(destinations, ", "))
-	return r.InstallService(ctx, destinations)
+
+	r.Progress.Doing("set up the etcdha service on " + strings.Join(names, ", "))
+	installation, err := r.here.command(ctx, "etcdha", "init", "--step", provision.PackStep)
+	if err != nil {
+		return err
+	}
+
+	defer time.AfterFunc(10*time.Second, func() { r.Progress.Waiting("each new service proves that it works") }).Stop()
+
+	printed := make([]string, len(hosts))
+	errs := make([]error, len(hosts))
+	var all fail.Group
+	for i, h := range hosts {
+		all.Go(func() { printed[i], errs[i] = h.Run(ctx, provision.JoinService([]byte(installation))) })
+	}
+	all.Wait()
+
+	for i, err := range errs {
+		if err == nil {
+			continue
+		}
+		for line := range strings.Lines(printed[i]) {
+			r.Progress.Done(names[i] + ": " + strings.TrimSuffix(line, "\n"))
+		}
+	}
+	return errors.Join(errs...)
 }

@@ -122,7 +122,9 @@ func (s store) Write(_ context.Context, _ string, data []byte) error {
 	return s.call(func() error { s.journal = data; return nil })
 }
 
-func (s store) Mark(context.Context, []string, string, time.Time) (func(), error) { return func() {}, nil }
+func (s store) Mark(context.Context, []string, string, time.Time) (func(), error) {
+	return func() {}, nil
+}
 
 func (s store) Withdraw(_ context.Context, marks ...apiserver.Withdrawal) error {
 	return s.call(func() error {

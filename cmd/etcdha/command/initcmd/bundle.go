@@ -19,12 +19,8 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-const (
-	// installationVariable names the file in which stepJoin gets a [bundle].
-	installationVariable = "ETCDHA_SENT_INSTALLATION"
-	// retiredName is a file beside the configuration. It lists the recipients that were removed on purpose.
-	retiredName = "retired-recipients"
-)
+// retiredName is a file beside the configuration. It lists the recipients that were removed on purpose.
+const retiredName = "retired-recipients"
 
 // A bundle has the part of an installation that all nodes have in common.
 type bundle struct {

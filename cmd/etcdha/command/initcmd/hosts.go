@@ -22,6 +22,7 @@ import (
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -33,25 +34,22 @@ const listLimit = 10 * time.Second
 
 func (s *setup) namedHosts() []string { return cmdline.SplitLists(s.hosts.Value()...) }
 
-func (s *setup) beginSending(ctx context.Context, f *config.File) (*remote.Session, *bundle, error) {
-	sent, err := s.pack(ctx, f)
-	if err != nil {
-		return nil, nil, err
-	}
-	session, err := option.NewSession(s.Call)
-	if err == nil {
-		session.Approved()
-	}
-	return session, sent, err
-}
-
 // setUpHosts starts the service with the proved installation: here, and then on one host after the other.
 func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
-	session, sent, err := s.beginSending(ctx, f)
+	sent, err := s.pack(ctx, f)
+	if err != nil {
+		return err
+	}
+
+	session, err := option.NewSession(s.Call)
 	if err != nil {
 		return err
 	}
 	defer session.Close()
+
+	hosts := s.logIn(ctx, session)
+	session.Approved()
+
 	if err := s.restartService(ctx); err != nil {
 		return err
 	}
@@ -62,8 +60,9 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	}
 	var failed, hints []string
 	var errs []error
-	for _, name := range s.namedHosts() {
-		if err := s.setUpHost(ctx, session, name, sent); ctx.Err() != nil {
+	for _, h := range hosts {
+		name := h.name
+		if err := s.setUpHost(ctx, h, sent); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
 			console.PrintCheck(s.out, snapshot.Check{Name: "host", Verdict: snapshot.Mismatch, Detail: "could not be set up"})
@@ -80,56 +79,63 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	return fail.ReplaceHint(errors.Join(errs...), "%s", strings.Join(hints, "\n"))
 }
 
-// setUpNewMembers works on all hosts at once. None has a service that could be disturbed, and the service of this host has proved
-// the installation.
-func (s *setup) setUpNewMembers(ctx context.Context) error {
-	f, err := option.ReadConfig(s.config)
-	if err != nil {
-		return err
-	}
-	session, sent, err := s.beginSending(ctx, f)
-	if err != nil {
-		return err
-	}
-	defer session.Close()
-	session.Holder = remote.Holder{}
-	errs := make([]error, len(s.namedHosts()))
-	var all fail.Group
-	for i, name := range s.namedHosts() {
-		all.Go(func() {
-			if err := s.setUpHost(ctx, session, name, sent); err != nil {
-				errs[i] = fmt.Errorf("%s: %w", name, err)
-			}
-		})
-	}
-	all.Wait()
-	return errors.Join(errs...)
+// An otherHost is a host of --hosts.
+type otherHost struct {
+	name     string
+	machine  *remote.Machine
+	loginErr error
 }
 
-func (s *setup) setUpHost(ctx context.Context, session *remote.Session, name string, sent *bundle) error {
-	d := session.Parse(name)
-	if d.Port == "" && session.IsHere(ctx, d.Host) {
-		return nil
+// logIn logs in to the hosts of --hosts, except this host.
+func (s *setup) logIn(ctx context.Context, session *remote.Session) []otherHost {
+	var hosts []otherHost
+	for _, name := range s.namedHosts() {
+		d := session.Parse(name)
+		if d.Port == "" && session.IsHere(ctx, d.Host) {
+			continue
+		}
+
+		stop := s.Waiting(func() string { return "log in to " + name })
+		machine, err := session.Reach(ctx, remote.Target{Typed: d})
+		stop()
+
+		hosts = append(hosts, otherHost{name, machine, err})
 	}
-	console.Printf(s.out, "\n%s:\n", name)
+	return hosts
+}
+
+func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *bundle) error {
+	console.Printf(s.out, "\n%s:\n", h.name)
+	if h.loginErr != nil {
+		return h.loginErr
+	}
+
 	data, err := json.Marshal(sent)
 	if err != nil {
 		return err
 	}
-	stop := s.Waiting(func() string { return "set up " + name })
-	defer stop()
-	machine, err := session.Reach(ctx, remote.Target{Typed: d})
+
+	stop := s.Waiting(func() string { return "set up " + h.name })
+	printed, err := h.machine.Run(ctx, provision.JoinService(data), nil)
+	stop()
+
+	console.PrintIndented(s.out, "", printed)
+	return err
+}
+
+// printInstallation implements [provision.PackStep].
+func (s *setup) printInstallation(ctx context.Context) error {
+	f, err := option.ReadConfig(s.config)
 	if err != nil {
 		return err
 	}
-	printed, err := machine.Run(ctx, remote.Request{
-		Commands:    []remote.Command{{Args: []string{"etcdha", "init", "--step", stepJoin}}},
-		Environment: remote.Environment{Files: map[string][]byte{installationVariable: data}},
-		Limit:       proofLimit + 2*unitLimit,
-	}, nil)
-	stop()
-	console.PrintIndented(s.out, "", printed)
-	return err
+
+	s.out = s.Stderr
+	sent, err := s.pack(ctx, f)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(s.Stdout).Encode(sent)
 }
 
 // nameUnfinished prints the work that other commands have left on this host, and in the clusters of a configuration.

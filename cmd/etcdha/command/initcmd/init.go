@@ -23,6 +23,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -47,9 +48,9 @@ const (
 
 // Values of the hidden --step, with which init runs its parts elsewhere.
 const (
-	stepProof  = "proof"  // as the service
-	stepJoin   = "join"   // on another host
-	stepLocked = "locked" // only the hosts of new members, for a command that has their locks
+	stepProof = "proof"            // as the service
+	stepJoin  = provision.JoinStep // on another host
+	stepPack  = provision.PackStep // for the hosts of new members
 )
 
 // Command returns etcdha init.
@@ -109,7 +110,7 @@ them and on this host. After you change the configuration, run init with --hosts
 				Action:      cmdline.NoneEmpty("hosts"),
 				Usage:       "`HOST`s to set up over ssh, as [USER@]HOST[:PORT], comma separated",
 			},
-			&cli.StringFlag{Name: "step", Destination: &o.step, Action: cmdline.OneOf("step", stepProof, stepJoin, stepLocked), Hidden: true},
+			&cli.StringFlag{Name: "step", Destination: &o.step, Action: cmdline.OneOf("step", stepProof, stepJoin, stepPack), Hidden: true},
 			cmdline.DryRunFlag(),
 		}, o.store.PlaceFlags("`URL` or directory for the backups"), option.WithoutSettings(o.etcd.Flags())),
 		Action: cmdline.Action(initialize, o),
@@ -137,8 +138,8 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 		return err
 	case o.step == stepJoin:
 		return s.join(ctx)
-	case o.step == stepLocked:
-		return s.setUpNewMembers(ctx)
+	case o.step == stepPack:
+		return s.printInstallation(ctx)
 	case o.step == stepProof:
 		return s.printOutcome(ctx)
 	case len(s.namedHosts()) > 0 && !s.wantsService():

@@ -26,6 +26,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
 )
 
 // installedProgram is where a host without etcdha gets it.
@@ -36,7 +37,7 @@ func (s *setup) join(ctx context.Context) error {
 	if !s.wantsService() {
 		return fail.WithHint(fail.Usagef("systemd is not running on that host"), "run the daemon in pods instead; see docs/kubernetes.md")
 	}
-	name, in := os.Getenv(installationVariable), new(bundle)
+	name, in := os.Getenv(provision.InstallationVariable), new(bundle)
 	data, err := textfile.Read(name)
 	if err == nil {
 		err = json.Unmarshal(data, in)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
@@ -23,7 +22,6 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/internal/tied"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/rollout"
@@ -174,28 +172,8 @@ func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) err
 		m.Endpoints = endpoints
 		return m.Observe(ctx)
 	}
-	o.InstallService = func(ctx context.Context, hosts []string) error {
-		return ch.initHosts(ctx, o.Session.Program.File, hosts)
-	}
 	ch.rollout, err = rollout.Begin(ctx, o, seen)
 	return err
-}
-
-// initHosts runs etcdha init --hosts, which uses the user's ssh as this process does. Only a failure shows its output.
-func (ch *memberChange) initHosts(ctx context.Context, self string, hosts []string) error {
-	defer ch.Waiting(func() string { return "etcdha init --hosts" })()
-	var printed strings.Builder
-	cmd := exec.CommandContext(ctx, self, "init", "--step=locked", "--config="+option.DefaultConfig, "--hosts="+strings.Join(hosts, ","))
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &printed, &printed, time.Second
-	ended, err := tied.Start(cmd)
-	if err != nil {
-		return err
-	}
-	if <-ended; !cmd.ProcessState.Success() {
-		console.PrintIndented(ch.Stderr, "   ", printed.String())
-		return errors.New("the etcdha service could not be set up")
-	}
-	return nil
 }
 
 // approveHosts checks the hosts of a plan, shows the work on them, asks, takes the backup, and prepares the new hosts.

@@ -1,0 +1,28 @@
+package provision
+
+import (
+	"time"
+
+	"github.com/etcdha/etcdha/internal/remote"
+)
+
+// These hidden steps of etcdha init copy the service from one host to another.
+const (
+	// PackStep prints the installation of its host, with the secrets.
+	PackStep = "pack"
+	// JoinStep sets up the service from the file that InstallationVariable names.
+	JoinStep             = "join"
+	InstallationVariable = "ETCDHA_SENT_INSTALLATION"
+)
+
+// joinServiceLimit allows two hours for the first backup and its rehearsal, and ten minutes for systemd.
+const joinServiceLimit = 2*time.Hour + 10*time.Minute
+
+// JoinService returns the request that sets up the service from the output of [PackStep].
+func JoinService(installation []byte) remote.Request {
+	return remote.Request{
+		Commands:    []remote.Command{{Args: []string{"etcdha", "init", "--step", JoinStep}}},
+		Environment: remote.Environment{Files: map[string][]byte{InstallationVariable: installation}},
+		Limit:       joinServiceLimit,
+	}
+}
