@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -276,3 +278,26 @@ func (l *losingLock) Defragment(ctx context.Context, endpoint string) error {
 type lostLock struct{ membership.Lock }
 
 func (lostLock) Held(time.Duration) error { return membership.ErrLockLost }
+
+// hangingDefrag is a cluster whose defragmentation never ends.
+type hangingDefrag struct{ *membershiptest.Cluster }
+
+func (hangingDefrag) Defragment(ctx context.Context, _ string) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestDefragThatHangsWarnsAndEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := membershiptest.New(t, "m1 leader\nm2\nm3")
+		warnings := ""
+		err := membership.Defrag(t.Context(), membership.DefragOptions{
+			Client: hangingDefrag{cluster}, Observe: lookAt(cluster),
+			Progress: func(p membership.DefragProgress) { warnings += p.Warning },
+		})
+
+		expect.Contains(t, warnings, "m2 has not finished after 31s")
+		expect.Contains(t, err, "m2", "after 10m20s")
+		expect.Contains(t, fail.Hint(err), "snapshot")
+	})
+}

@@ -2,6 +2,7 @@ package host
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
@@ -25,18 +26,40 @@ func FindDeparture(s *etcdflags.Setup, o *membership.Observation) []membership.F
 		Text: fmt.Sprintf("%s has left the cluster, which serves without it. Its host still has the data of etcd", name)}}
 }
 
-// cleanUp names the host by its address, because a new member may have its name.
+// cleanUp names the host by the address that it has now, because a new member may have its name and its old address.
 func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
-	addresses := etcdclient.Hosts(etcdflags.Values(s.Flags, "initial-advertise-peer-urls")...)
+	address := unlistedAddress(o)
 	switch {
 	case s.Installer != nil:
 		return s.Installer.Members
 	case len(o.Listed()) == 1: // as after --force-new-cluster
 		return "to add it again, " + installer.Recover
-	case o.Layout() == advice.ByHand || len(addresses) == 0:
+	case o.Layout() == advice.ByHand || address == "":
 		return "to stop its etcd for good, run on this host: " + installer.Stop
 	}
 	f := FindAPIServer()
 	isNode := s.Image != "" && f != nil && IsStacked(f)
-	return "to clean it up, run on a host of the cluster: " + advice.OfHost(isNode).Remove(addresses[0])
+	return "to clean it up, run on a host of the cluster: " + advice.OfHost(isNode).Remove(address)
+}
+
+// unlistedAddress returns the address from which this host reaches the cluster. It returns "" if there is no route, or if a member
+// has that address, so that a removal would hit that member.
+func unlistedAddress(o *membership.Observation) string {
+	var peerURLs []string
+	for _, m := range o.Listed() {
+		peerURLs = append(peerURLs, m.PeerURLs...)
+	}
+
+	for _, peerURL := range peerURLs {
+		own, err := PeerURLLike(peerURL)
+		if err != nil {
+			continue
+		}
+
+		address := etcdclient.Hosts(own...)[0]
+		if !slices.Contains(etcdclient.Hosts(peerURLs...), address) {
+			return address
+		}
+	}
+	return ""
 }

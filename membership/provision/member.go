@@ -51,7 +51,7 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	files.WAL = cmp.Or(wal, files.WAL)
 	owner, _ := files.Owner()
 	needs.HasOldData = exists(files.DB)
-	isUnfinished := owner == datadir.Owner{} && lookAtEtcd().HasOwnSetup() && len(m.Replaces) > 0
+	isUnfinished := owner == datadir.Owner{} && lookAtEtcd().IsForCluster() && len(m.Replaces) > 0
 	if needs.HasOldData && !isUnfinished && !slices.Contains(m.Replaces, owner) {
 		return needs, errOtherData(data)
 	}

@@ -49,8 +49,8 @@ type SetupPlan struct {
 	HasIdleEtcd bool
 }
 
-// HasOwnSetup reports whether etcd is set up for a cluster, unlike that of a new package.
-func (e Etcd) HasOwnSetup() bool {
+// IsForCluster reports whether etcd is set up for a cluster, unlike that of a new package.
+func (e Etcd) IsForCluster() bool {
 	urls := etcdflags.Values(e.Flags, "initial-advertise-peer-urls")
 	return len(urls) > 0 && !etcdclient.OnLoopback(urls[0])
 }
@@ -86,15 +86,31 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 
 // isIdle refuses an etcd that has keys, and would be stopped for the new one.
 func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
-	if own.Path == "" || lookAtEtcd().HasOwnSetup() { // an earlier attempt has written it
+	if own.Path == "" || lookAtEtcd().IsForCluster() { // an earlier attempt has written it
 		return false, nil
 	}
 	if _, _, err := host.Directories(own); err != nil {
 		return false, err
 	}
-	name := datadir.In(own.DataDir()).DB
-	if db := host.ReadDB(ctx, slog.Default(), name); exists(name) && (db.Revision > 1 || len(db.Members) != 1) {
+
+	files := datadir.In(own.DataDir())
+	if !exists(files.DB) {
+		return true, nil
+	}
+	wal, _ := own.WALDir()
+	files.WAL = cmp.Or(wal, files.WAL)
+
+	db := host.ReadDB(ctx, slog.Default(), files.DB)
+	if db.Revision > 1 || len(db.Members) != 1 {
 		return false, errOtherData(own.DataDir())
+	}
+
+	// The db does not have the keys of the v2 API.
+	switch hasKeys, err := files.HasV2Keys(); {
+	case err != nil:
+		return false, fmt.Errorf("%w, which cannot be read: %w", errOtherData(own.DataDir()), err)
+	case hasKeys:
+		return false, fmt.Errorf("%w, which is used through the v2 API", errOtherData(own.DataDir()))
 	}
 	return true, nil
 }

@@ -45,7 +45,7 @@ func (r *Rollout) Prepare(ctx context.Context) error {
 }
 
 func (r *Rollout) prepareMember(ctx context.Context, a *arrival) (err error) {
-	if a.hasIdleEtcd {
+	if a.hasIdleEtcd || a.isClone {
 		if _, err := a.host.command(ctx, "etcdha", "host", "set-aside"); err != nil {
 			return err
 		}
@@ -251,8 +251,8 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 	case r.seen.Member(d.ID) != nil, h != nil && r.arrivalAt(h) != nil:
 		return nil
 	case h == nil:
-		r.leaveToUser("if the host of %s returns, run: %s; if it had the service, see docs/keys.md", d.Name,
-			advice.OfHost(d.IsNode || r.seen.HasStackedPod(d.Name)).Remove(d.Address()))
+		// No command is printed: by then, the name and the address may belong to another member.
+		r.leaveToUser("if the host of %s returns, %s; if it had the service, see docs/keys.md", d.Name, advice.CleanUp)
 	case !r.isStillOf(d):
 		r.leaveToUser("make sure that nothing starts %s on %s again", d.Name, h)
 	default:

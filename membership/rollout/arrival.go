@@ -96,7 +96,7 @@ func (r *Rollout) checkArrivals(ctx context.Context, w *Work) (failed error) {
 
 func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err error) {
 	h := a.host
-	a.IsSetUp = a.IsSetUp || !h.Etcd.HasOwnSetup()
+	a.IsSetUp = a.IsSetUp || !h.hasOwnSetup(ctx)
 	if err := r.checkNotLocal(h); err != nil {
 		return err
 	}
@@ -128,6 +128,10 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	if a.hasIdleEtcd {
 		a.member.Replaces = append(a.member.Replaces, h.Etcd.Owner)
 		w.add(h, "stop its etcd at localhost, which has no keys, and set the data aside")
+	}
+	a.isClone = h.Etcd.IsForCluster() && !h.hasOwnSetup(ctx)
+	if a.isClone {
+		w.add(h, "stop its etcd, which is set up for another host (%s)", addressOf(h.peerURLs()))
 	}
 	if a.needs, err = provision.Check.On(ctx, h, a.member); err != nil {
 		return err

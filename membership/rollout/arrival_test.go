@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
@@ -43,5 +44,26 @@ func TestAddressBehindTheNameOfAMemberIsNotShared(t *testing.T) {
 	c := r.memberWith(t.Context(), a, r.model.Model, provision.Setup{Flags: flags}).Certificates[0]
 	if !slices.Contains(c.Others, "192.0.2.1") {
 		t.Errorf("the addresses of other members are %q", c.Others)
+	}
+}
+
+func TestACloneOfAMemberIsANewHost(t *testing.T) {
+	for _, line := range []string{"add m4", "replace m3 m4"} {
+		bare := newSite(t, three)
+		bare.must(line)
+
+		s := newSite(t, three)
+		clone := s.host("m4")
+		clone.flags = s.host("m1").flags
+		clone.owner = s.host("m1").owner
+		before := s.state()
+
+		_, err := s.do(line)
+		expect.Contains(t, err, "the data of another etcd")
+		s.isAt(before)
+
+		clone.owner = datadir.Owner{}
+		s.must(line)
+		s.isAt(bare.state())
 	}
 }

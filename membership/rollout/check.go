@@ -153,9 +153,10 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 				w.Unreachable = append(w.Unreachable, d.Name)
 			}
 			d.IsGone = true
+			isReused := slices.ContainsFunc(r.journal.Arrivals, func(a *arrival) bool { return a.Name == d.Name })
 			if w.add(d.Name, "give up the host (%v)", d.err); d.IsNode {
 				w.add(d.Name, "delete the Node")
-			} else if r.seen.HasStackedPod(d.Name) {
+			} else if r.seen.HasStackedPod(d.Name) && !isReused {
 				r.leaveToUser("kubeadm upgrade refuses while the Node %s exists; to delete it: %s", d.Name, advice.Nodes.RemoveLost(d.Name))
 			}
 		case r.arrivalAt(h) != nil:

@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -68,9 +67,16 @@ func (r *Rollout) findLeftover(ctx context.Context, argument string) bool {
 	}
 	switch {
 	case h != nil && h.Etcd.Owner.Cluster == r.seen.ClusterID:
-		at.ID, at.Name = quorum.ID(h.Etcd.Owner.Member), cmp.Or(h.setting("name"), at.Name)
-		if urls := etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls"); len(urls) > 0 {
-			at.PeerURLs = urls
+		at.ID = quorum.ID(h.Etcd.Owner.Member)
+
+		// A successor may have taken over the name and the address that the host had.
+		if _, err := r.seen.Named(h.setting("name")); err != nil {
+			at.Name = cmp.Or(h.setting("name"), at.Name)
+		}
+		if h.hasOwnSetup(ctx) {
+			at.PeerURLs = h.peerURLs()
+		} else if len(h.PeerURLs) > 0 {
+			at.PeerURLs = h.PeerURLs
 		}
 	case !r.WholeNodes || !r.seen.HasStackedPod(typed.Host):
 		return false
@@ -116,8 +122,9 @@ func (r *Rollout) newcomer(ctx context.Context, d remote.Destination, peerURLs [
 	if net.ParseIP(name) != nil || r.WholeNodes {
 		name = h.NodeName
 	}
-	if h.Etcd.HasOwnSetup() {
-		name, peerURLs = cmp.Or(h.setting("name"), name), etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls")
+	if h.hasOwnSetup(ctx) {
+		name = cmp.Or(h.setting("name"), name)
+		peerURLs = h.peerURLs()
 	}
 	if len(peerURLs) == 0 {
 		return "", nil, fail.WithHint(fmt.Errorf("%s has no route to the members", d.Host), "check its network, or give --peer-urls")

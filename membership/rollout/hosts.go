@@ -90,6 +90,17 @@ func (h *machine) has(ctx context.Context, address string) bool {
 	return h.Has(ctx, address)
 }
 
+// peerURLs returns the peer URLs in the unit or manifest of the host.
+func (h *machine) peerURLs() []string {
+	return etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls")
+}
+
+// hasOwnSetup reports whether the unit or manifest of the host runs a member at an address of that host. The clone of a virtual
+// machine has the unit of the original.
+func (h *machine) hasOwnSetup(ctx context.Context) bool {
+	return h.Etcd.IsForCluster() && h.has(ctx, addressOf(h.peerURLs()))
+}
+
 func (h *machine) look(ctx context.Context) error {
 	r, before := h.rollout, h.rollout.Now()
 	near := ""

@@ -49,6 +49,7 @@ type arrival struct {
 	place
 	isPending   bool // its etcd does not run yet
 	hasIdleEtcd bool // as in [provision.SetupPlan]
+	isClone     bool // the host has the unit or manifest of another host
 	member      provision.Member
 	needs       provision.Needs
 	signers     map[string]*machine // by the file of the certificate

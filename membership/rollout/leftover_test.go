@@ -31,3 +31,19 @@ func TestAHostThatReturnsIsCleanedUp(t *testing.T) {
 		}
 	}
 }
+
+// The lost m3 returns at the address of m5, after another machine has taken over its name and its address.
+func TestCleaningUpAHostKeepsItsSuccessor(t *testing.T) {
+	s := newSite(t, oneDead)
+	successor := s.host("m3")
+	lost := *successor
+	*successor = fakeHost{site: s, name: lost.name, address: lost.address}
+	s.must("replace m3 m3")
+	before := s.state()
+
+	returned := s.host("m5")
+	returned.flags = lost.flags
+	returned.owner = lost.owner
+	s.must("remove " + returned.address)
+	s.isAt(before)
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -81,9 +82,16 @@ func (v *View) Tasks() (all []Task) {
 // cleanUp returns the task for a host whose member was removed.
 func (h *Host) cleanUp() Task {
 	layout := advice.OfHost(h.APIServer.Stacked && h.Kubeadm.Kubelet)
+
+	// A successor may have the name of the host, or its old address.
 	own, _ := h.in(h.Etcd.Data.Members)
+	isCurrent := func(address string) bool {
+		return slices.Contains(h.Addresses, address) && !etcdclient.IsLoopback(address)
+	}
+	address := first(filter(slices.Concat(addressesOf(own), h.Aliases, h.Addresses), isCurrent))
+
 	return Task{Why: h.Name + " has left the cluster. To clean it up, run on a host of the cluster",
-		Command: layout.Remove(cmp.Or(first(addressesOf(own)), h.Name))}
+		Command: layout.Remove(cmp.Or(address, h.Name))}
 }
 
 // saveByHand returns a command whose backup is protected as the old ones are.

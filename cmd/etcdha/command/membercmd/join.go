@@ -172,6 +172,10 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	case host.Mistaken:
 		return false, fail.WithHint(fail.Usagef("%s %s", d.Why, j.service.DataDir), "pass the member's data directory with --data-dir")
 	case host.Remove:
+		if err := host.CheckAddresses(j.service.Setup); err != nil { // on a clone, the member belongs to the original
+			return false, err
+		}
+
 		console.Printf(j.Stderr, "%s\n", d.Why)
 		j.removed = true
 		return true, j.change(ctx, membership.Remove(d.Member.String()), nil, quorum.Remove)
