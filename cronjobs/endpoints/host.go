@@ -1,6 +1,7 @@
 package endpoints
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -20,6 +21,7 @@ const ServiceConfig = "/etc/etcdha/config.yaml"
 type node struct {
 	client     etcdclient.Config // how its programs connect
 	runsEtcd   bool
+	dataDir    string
 	listening  []string
 	advertised []string
 }
@@ -30,6 +32,7 @@ func Fit(f *config.File, isOfService bool) {
 	setup := etcdflags.OfHost("/")
 	n := node{
 		runsEtcd:   setup.Path != "" || setup.Err != nil,
+		dataDir:    setup.DataDir(),
 		listening:  etcdflags.Values(setup.Flags, "listen-client-urls"),
 		advertised: etcdflags.Values(setup.Flags, "advertise-client-urls"),
 	}
@@ -55,6 +58,11 @@ func (n node) fit(c *config.Cluster, isDeclared bool) {
 		c.Endpoints, c.Local = n.client.Endpoints, ""
 	case c.Local == "" && c.User == "": // a password cannot be checked without quorum
 		c.Local = n.member()
+	}
+
+	isOfOtherHost := c.DataDir != "" && isMissing(c.DataDir) // etcd's default has the name of the member
+	if isOfOtherHost && c.OfHost && n.member() != "" {
+		c.DataDir = cmp.Or(n.dataDir, c.DataDir)
 	}
 }
 

@@ -78,10 +78,10 @@ func (s *Setup) withText(file, text string) *Setup {
 
 func upper(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "-", "_")) }
 
-// withDropIn adds a variable to a packaged unit, or returns nil if that would not have the effect. etcd refuses a variable beside
+// withDropIn adds a variable to a unit, or returns nil if that would not have the effect. etcd refuses a variable beside
 // the same flag. s may be nil.
 func (s *Setup) withDropIn(name, value string) *Setup {
-	if s == nil || !IsPackaged(s.Path) || Map(s.command)[name] != "" {
+	if s == nil || !s.takesDropIn() || Map(s.command)[name] != "" {
 		return nil
 	}
 	text := cmp.Or(s.texts[s.ownDropIn()], "[Service]\n") + "Environment=ETCD_" + upper(name) + "=" + value + "\n"
@@ -89,6 +89,12 @@ func (s *Setup) withDropIn(name, value string) *Setup {
 		return after
 	}
 	return nil
+}
+
+// takesDropIn reports whether new settings belong in a drop-in: the unit is a package's, or it leaves even the name of the
+// member to etcd or to variables, and so may have no flag beside which they could stand.
+func (s *Setup) takesDropIn() bool {
+	return IsPackaged(s.Path) || s.showsCommandLine() && Map(s.command)["name"] == ""
 }
 
 // without returns the setup without a setting, or nil if this file is not the place of it.

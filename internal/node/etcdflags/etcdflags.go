@@ -126,7 +126,13 @@ func OfProcess(pid int) []string {
 	if !ok {
 		return append([]string{"--name=default"}, flags...)
 	}
-	flags, err = fromFile(filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(pid), "root", file))
+
+	base := "cwd"
+	if filepath.IsAbs(file) {
+		base = "root"
+	}
+	base = filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(pid), base)
+	flags, err = fromFile(base + "/" + file) // Join would resolve ".." without following the link
 	if err != nil {
 		return nil
 	}

@@ -34,7 +34,7 @@ type Setup struct {
 	host    fs.FS
 	texts   map[string]string // the files with the settings, by path
 	command []string          // of a unit
-	workDir string            // of a unit; "": not known
+	workDir string            // WorkingDirectory= of a unit
 	volumes staticpod.Mounts  // of a container
 	probes  []url.URL         // of a static pod
 

@@ -39,6 +39,17 @@ func TestDataOnTheHostAreFoundOrUnknown(t *testing.T) {
 		{files: unit("etcd", "ExecStart=/bin/etcd \\\n# a comment\n  --data-dir /d"), data: "/d"},
 		{files: unit("etcd", "WorkingDirectory=/w\nExecStart=/bin/etcd --name=m1"), data: "/w/m1.etcd"},
 		{files: unit("etcd", "WorkingDirectory=/w\nExecStart=/bin/start.sh")},
+		{files: unit("etcd", "WorkingDirectory=/w\nExecStart=/bin/etcd --data-dir=./d"), data: "/w/d"},
+		{files: unit("etcd", "WorkingDirectory=~\nExecStart=/bin/etcd")},
+		{files: unit("etcd", "ExecStart=/bin/etcd"), data: "/default.etcd"},
+		{files: unit("etcd", "ExecStart=/bin/etcd --name m1"), data: "/m1.etcd"},
+		{files: unit("etcd", "ExecStart=/bin/etcd --data-dir=d"), data: "/d"},
+		{files: unit("etcd", "ExecStart=/bin/etcd --config-file=c") + "-- c --\nname: m1", data: "/m1.etcd"},
+		{files: unit("etcd", `ExecStart=/bin/bash -c "GOMAXPROCS=$(nproc) /bin/etcd --name=m1"`), data: "/m1.etcd"},
+		{files: unit("etcd", `ExecStart=/bin/bash -c "ETCD_DATA_DIR=/d /bin/etcd"`)},
+		{files: unit("etcd", `ExecStart=/bin/bash -c "cd /w && /bin/etcd --data-dir=d"`)},
+		{files: unit("etcd", "ExecStart=/bin/start.sh --data-dir=d")},
+		{files: unit("etcd", "ExecStart=/bin/docker run -v /srv:/d example.com/etcd:v3 --data-dir d")},
 		{files: unit("etcd", "ExecStart=/bin/etcd --config-file=/c") + "-- c --\ndata-dir: /d\nwal-dir:", data: "/d"},
 		{files: unit("etcd", "WorkingDirectory=/w\nExecStart=/bin/etcd --config-file=/missing")},
 		{files: unit("etcd", "ExecStart=/bin/docker run --rm --name etcd -v /srv/e:/d:Z example.com/etcd:v3 etcd --data-dir /d/m"), data: "/srv/e/m"},
@@ -96,5 +107,18 @@ func TestAHostWithAnInvalidManifestIsNotNew(t *testing.T) {
 	s := etcdflags.OfHost(hostWith(t, "-- etc/kubernetes/manifests/etcd.yaml --\nspec: [", "\n"))
 	if !strings.Contains(fmt.Sprint(s.Unknown), etcdflags.Manifest+" is not a valid manifest") {
 		t.Error(s.Unknown)
+	}
+}
+
+func TestAUnitWithoutFlagsGetsADropIn(t *testing.T) {
+	before := etcdflags.OfHost(hostWith(t, unit("etcd", "ExecStart=/bin/etcd"), "\n"))
+	after, err := before.Set("snapshot-count", "5")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	edits := after.EditsSince(before)
+	if len(edits) != 1 || edits["/etc/systemd/system/etcd.service.d/etcdha.conf"] != "[Service]\nEnvironment=ETCD_SNAPSHOT_COUNT=5\n" {
+		t.Errorf("edits: %q", edits)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // file in a named volume, or a name with a variable.
 func (s *Setup) OnHost(name string) string {
 	if name != "" && !path.IsAbs(name) {
-		name = path.Join(s.workDir, name)
+		name = path.Join(s.currentDir(), name)
 	}
 	if onHost, isMounted := s.volumes.OnHost(name); isMounted {
 		name = onHost
@@ -21,6 +21,17 @@ func (s *Setup) OnHost(name string) string {
 		return ""
 	}
 	return name
+}
+
+// currentDir returns the directory at which etcd's relative paths begin, or "" if it is not known.
+//
+// Without WorkingDirectory=, systemd starts a service in the root directory. A script or the image of a container can choose another one.
+func (s *Setup) currentDir() string {
+	isOnHost := s.volumes == nil
+	if isOnHost && s.showsCommandLine() {
+		return cmp.Or(s.workDir, "/")
+	}
+	return s.workDir
 }
 
 // hasPlaceholder reports whether a path still contains a variable or a specifier of systemd.
@@ -32,7 +43,7 @@ func (s *Setup) DataDir() string {
 		return ""
 	}
 	dir := s.Value("data-dir")
-	if dir == "" && s.startsServer() && s.Value("config-file") == "" { // a script could add the flag
+	if dir == "" && s.showsCommandLine() && s.Value("config-file") == "" { // a script could add the flag
 		dir = cmp.Or(s.Value("name"), "default") + ".etcd"
 	}
 	return s.OnHost(dir)

@@ -122,6 +122,15 @@ func (s *Setup) startsServer() bool {
 	return path.Base(s.command[0]) == "etcd"
 }
 
+// plainShell matches a shell that only sets variables before it starts etcd, as in bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd".
+var plainShell = regexp.MustCompile(`^\S*sh -e?c (\w+=\S* )*(exec )?(\S*/)?etcd( -[^$]*)?$`)
+
+// showsCommandLine reports whether a unit starts etcd without a script that could add a setting or change the directory.
+func (s *Setup) showsCommandLine() bool {
+	line := strings.Join(s.command, " ")
+	return s.startsServer() || plainShell.MatchString(line) && !strings.Contains(line, " ETCD_")
+}
+
 // serviceUnits returns the paths of all service units, by name. It omits aliases and templates.
 func serviceUnits(host fs.FS) map[string]string {
 	paths := make(map[string]string)
@@ -147,5 +156,5 @@ func IsPackaged(file string) bool {
 	return strings.HasPrefix(file, "/usr/lib/") || strings.HasPrefix(file, "/lib/")
 }
 
-// ownDropIn returns the file for settings that a packaged unit lacks.
+// ownDropIn returns the file for settings that have no place in the unit.
 func (s *Setup) ownDropIn() string { return path.Join(unitDirs[0], s.Name+".service.d", "etcdha.conf") }
