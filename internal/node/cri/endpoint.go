@@ -8,13 +8,13 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// settings are the files that can name the socket, by descending priority: a flag of kubelet overrides its configuration.
+// settings are the files of kubeadm that can name the socket, by descending priority. They override the configuration of kubelet.
 var settings = []string{
-	"etc/default/kubelet", "etc/sysconfig/kubelet", "var/lib/kubelet/kubeadm-flags.env",
-	kubeadmversion.SocketFile, "var/lib/kubelet/config.yaml", "etc/crictl.yaml",
+	"etc/default/kubelet", "etc/sysconfig/kubelet", "var/lib/kubelet/kubeadm-flags.env", kubeadmversion.SocketFile,
 }
 
 // setting matches --container-runtime-endpoint, containerRuntimeEndpoint and crictl's runtime-endpoint, outside of comments.
@@ -66,8 +66,17 @@ func Choose(root fs.FS, runtimes []string) (string, error) {
 		"find out which socket kubelet uses, and set it in /etc/crictl.yaml, for example: runtime-endpoint: unix://%s", present[0])
 }
 
-func namedSockets(root fs.FS) (sockets []string) {
-	for _, name := range settings {
+// namedSockets returns the sockets in the settings of kubelet, and then that of crictl.
+func namedSockets(root fs.FS) []string {
+	sockets := socketsIn(root, settings...)
+	if socket := strings.TrimPrefix(staticpod.ReadKubelet(root).Runtime, "unix://"); strings.HasPrefix(socket, "/") {
+		sockets = append(sockets, socket)
+	}
+	return append(sockets, socketsIn(root, "etc/crictl.yaml")...)
+}
+
+func socketsIn(root fs.FS, files ...string) (sockets []string) {
+	for _, name := range files {
 		text, _ := textfile.ReadFS(root, name) // most hosts have only some of them
 		if found := setting.FindSubmatch(text); found != nil {
 			sockets = append(sockets, string(found[1]))

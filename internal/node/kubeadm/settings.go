@@ -19,7 +19,7 @@ const (
 	// PKI is the default of [CertificatesDir].
 	PKI = dir + "/pki"
 	// KubeletSettings is the configuration that kubeadm writes for kubelet.
-	KubeletSettings = "/var/lib/kubelet/config.yaml"
+	KubeletSettings = staticpod.KubeletSettings
 )
 
 // signedWith has the certificates that kubeadm makes with the key of each CA. ca.key also signs those in the [Kubeconfigs].

@@ -10,8 +10,6 @@ import (
 	"path"
 	"strings"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
@@ -64,7 +62,7 @@ func All(host fs.FS) (pods []*Pod, err error) {
 // Files returns the paths of the files that kubelet may run: those in [Dir], and in the staticPodPath of its configuration.
 func Files(host fs.FS) ([]string, error) {
 	names, err := filesIn(host, Dir)
-	if dir := configuredPath(host); err == nil && !isSame(host, dir, Dir) {
+	if dir := cmp.Or(ReadKubelet(host).PodPath, Dir); err == nil && !isSame(host, dir, Dir) {
 		var more []string
 		more, err = filesIn(host, dir)
 		names = append(names, more...)
@@ -77,16 +75,6 @@ func isSame(host fs.FS, a, b string) bool {
 	first, firstErr := fs.Stat(host, path.Join(".", a))
 	second, secondErr := fs.Stat(host, path.Join(".", b))
 	return a == b || cmp.Or(firstErr, secondErr) == nil && os.SameFile(first, second)
-}
-
-// configuredPath returns the staticPodPath of kubelet, or [Dir].
-func configuredPath(host fs.FS) string {
-	var config struct{ StaticPodPath string }
-	data, err := readFile(host, "/var/lib/kubelet/config.yaml")
-	if err != nil || yaml.Unmarshal(data, &config) != nil || !path.IsAbs(config.StaticPodPath) {
-		return Dir
-	}
-	return path.Clean(config.StaticPodPath)
 }
 
 // filesIn ignores directories and hidden files, as kubelet does. dir may also be a single file, or missing.
