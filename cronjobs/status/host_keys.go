@@ -24,7 +24,7 @@ func (c *Cluster) lackedKeys() string {
 func (c *Cluster) KeysNote() string {
 	lacks := c.lackedKeys()
 	if lacks == "" {
-		return ""
+		return c.etcdCANote()
 	}
 	note := "new hosts would need " + lacks + ", which the newest backup lacks"
 	for i := range c.Stores {
@@ -33,4 +33,20 @@ func (c *Cluster) KeysNote() string {
 		}
 	}
 	return note + "; keep a copy, or see docs/storage.md#keys-of-the-cluster"
+}
+
+// etcdCANote names a backup with the key of etcd's CA if the newest backup lacks that key, and otherwise returns "".
+func (c *Cluster) etcdCANote() string {
+	hasKey := func(b *Backup) bool { return clusterkeys.Set(b.HostKeys).Has(clusterkeys.EtcdCA) }
+	if newest := c.Latest(Listed); newest == nil || newest.HostKeys == "" || hasKey(newest) {
+		return ""
+	}
+
+	for i := range c.Stores {
+		b := c.Stores[i].last(func(b *Backup) bool { return b.Suspicious == "" && b.Rung > Failed && hasKey(b) })
+		if b != nil {
+			return "the newest backup lacks the key of etcd's CA; backup " + b.ID + " has a copy"
+		}
+	}
+	return ""
 }

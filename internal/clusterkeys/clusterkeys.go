@@ -33,12 +33,15 @@ var titles = map[Set]string{
 	CA: "the CA of Kubernetes", ServiceAccounts: "the service account key", FrontProxyCA: "the front-proxy CA", EtcdCA: "the CA of etcd",
 }
 
+// Has reports whether the set is known to have a key.
+func (s Set) Has(key Set) bool { return slices.Contains(strings.Split(string(s), ","), string(key)) }
+
 // Lacks names what a new control plane needs and the set does not have, or returns "". Nodes and Pods depend on [CA] and
 // [ServiceAccounts]. An installer may need more.
 func (s Set) Lacks(more ...Set) string {
 	var missing []string
 	for _, key := range append([]Set{CA, ServiceAccounts}, more...) {
-		if !slices.Contains(strings.Split(string(s), ","), string(key)) {
+		if !s.Has(key) {
 			missing = append(missing, titles[key])
 		}
 	}

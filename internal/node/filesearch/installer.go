@@ -1,6 +1,8 @@
 package filesearch
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -33,7 +35,7 @@ func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted 
 	for _, value := range i.SharedSettings() {
 		s.Read(value, "", s.seeHost)
 	}
-	files = slices.Clone(i.Keep)
+	files = s.required(i)
 	for _, name := range slices.Concat(i.Server.Configs, essential, s.Found) {
 		if !slices.Contains(files, name) && s.checkReadable(name) {
 			files = append(files, name)
@@ -43,6 +45,19 @@ func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted 
 		s.Omit("files referenced by the configuration of "+i.Name, err.Error())
 	}
 	return files, s.Omitted
+}
+
+// required returns the files without which a backup is incomplete. The key of etcd's CA is one of them only on a host that has it.
+func (s *Search) required(i *installer.Installer) (files []string) {
+	for _, name := range i.Keep {
+		_, err := os.Lstat(filepath.Join(s.root, name))
+		if name == i.CAKey && errors.Is(err, fs.ErrNotExist) {
+			s.Omit(name, "missing here")
+			continue
+		}
+		files = append(files, name)
+	}
+	return files
 }
 
 // essentialOf returns the files of the [EssentialFlags].

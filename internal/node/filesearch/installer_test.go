@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/filesearch"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
@@ -28,6 +29,25 @@ func TestFilesOfInstallers(t *testing.T) {
 		files, omitted := filesearch.OfInstaller(root, i)
 		if got := strings.Join(slices.Concat(files[len(i.Keep):], omitted), "\n") + "\n"; got != string(archive.Comment) {
 			t.Errorf("%s:\n%s\nwant:\n%s", name, got, archive.Comment)
+		}
+	}
+}
+
+func TestAHostWithoutTheKeyOfEtcdsCANamesIt(t *testing.T) {
+	const ca, key = "/etc/ssl/etcd/ssl/ca.pem", "/etc/ssl/etcd/ssl/ca-key.pem"
+	root := t.TempDir()
+	expect.NoError(t, os.MkdirAll(filepath.Dir(root+ca), 0o700))
+
+	for _, step := range []struct{ written, want, lacked string }{
+		{ca, ca + " " + key + ": missing here", key},
+		{key, ca + " " + key, ""},
+	} {
+		expect.NoError(t, os.WriteFile(root+step.written, nil, 0o600))
+
+		files, omitted := filesearch.OfInstaller(root, etcdflags.OfHost(root).Installer)
+		lacked := installer.LackedCAKey(func(name string) bool { return slices.Contains(files, name) })
+		if got := strings.Join(slices.Concat(files, omitted), " "); got != step.want || lacked != step.lacked {
+			t.Errorf("%+v: got %q, and %q is lacked", step, got, lacked)
 		}
 	}
 }

@@ -37,3 +37,13 @@ func (i *Installer) Reissues(name string) bool {
 	matches, _ := path.Match(i.Reissued, name) // the pattern is a constant
 	return matches
 }
+
+// LackedCAKey returns the [Installer.CAKey] that is missing among the files of an installer in a backup, or "".
+func LackedCAKey(has func(name string) bool) string {
+	for _, row := range Table {
+		if i := row("", ""); i.CAKey != "" && has(i.Mark) && !has(i.CAKey) {
+			return i.CAKey
+		}
+	}
+	return ""
+}

@@ -27,6 +27,7 @@ type Installer struct {
 	CACert, Cert, Key string   // for a client on loopback
 	Kubeconfig        string   // of an administrator
 	Keep              []string // files that a restore on new hosts needs
+	CAKey             string   // the key of etcd's CA among Keep, if hosts that etcdha has added lack it
 	KeepIfPresent     []string // files that it reads although no setting names them
 	Unshared          []string // prefixes of the settings whose files are output, or belong to one host or to pods
 	Reissued          string   // pattern for [Installer.Reissues]

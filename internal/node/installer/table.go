@@ -99,12 +99,12 @@ func openShift(_, _ string) *Installer {
 	}
 }
 
-// kubespray follows roles/etcd of Kubespray. Its etcd is an ordinary unit.
+// kubespray follows roles/etcd of Kubespray. Its etcd is an ordinary unit. KubeKey has the same files.
 func kubespray(_, _ string) *Installer {
 	const ssl = "/etc/ssl/etcd/ssl"
 	return &Installer{
 		Name: "Kubespray", Page: "docs/kubespray.md", Mark: ssl + "/ca.pem",
-		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"}, Reissued: ssl + "/node-*.pem",
+		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"}, CAKey: ssl + "/ca-key.pem", Reissued: ssl + "/node-*.pem",
 
 		Members: "Kubespray generates the member list (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) from the etcd " +
 			"group in its inventory. Update that group too, and set etcd_member_name for each host",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -90,7 +92,18 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	if lacks := clusterkeys.Set(kept.Keys()).Lacks(); lacks != "" && b.Values.HasKubernetes() {
 		c.Log.Warn("the files of this backup lack "+lacks, "hint", elsewhere())
 	}
+	warnOfLackedCAKey(c, files)
 	return o.placeAll(ctx, c, files, b.ID)
+}
+
+// warnOfLackedCAKey warns if a host without the key of etcd's CA has taken the backup. An installer would create a new CA.
+func warnOfLackedCAKey(c *cmdline.Call, files []snapshot.HostFile) {
+	key := installer.LackedCAKey(func(name string) bool {
+		return slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name })
+	})
+	if key != "" {
+		c.Log.Warn("the files of this backup lack "+key, "hint", "use your own copy, or a backup from a host that had this key")
+	}
 }
 
 func (o *restoreFilesOptions) printFile(c *cmdline.Call, files []snapshot.HostFile, id string) error {
