@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -248,11 +249,11 @@ func (n StartedMember) unit() string {
 	flags, variables := n.forAnyVersion()
 	words := []string{"/usr/local/bin/etcd"}
 	for _, f := range flags {
-		words = append(words, systemdQuote(f))
+		words = append(words, systemdunit.Quote(f))
 	}
 	more := ""
 	for _, v := range slices.Concat(n.variables, variables) {
-		more += "Environment=" + strings.ReplaceAll(systemdQuote(v), "$$", "$") + "\n" // it expands no variables
+		more += "Environment=" + strings.ReplaceAll(systemdunit.Quote(v), "$$", "$") + "\n" // it expands no variables
 	}
 	for _, directive := range n.directives {
 		more += directive + "\n"

@@ -106,12 +106,3 @@ func shellQuote(s string) string {
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
-
-// systemdQuote quotes s as one word for ExecStart (systemd.service(5), "Command
-// lines"): C escapes in quotes, and $ and % doubled.
-func systemdQuote(s string) string {
-	if isPlain(s) {
-		return s
-	}
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, `$`, `$$`, `%`, `%%`).Replace(s) + `"`
-}

@@ -35,6 +35,15 @@ func Fields(text string) []string {
 	return all
 }
 
+// Quote returns a text as one word of ExecStart=, in which systemd replaces nothing.
+func Quote(text string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=/:.,@+"
+	if text != "" && strings.Trim(text, plain) == "" {
+		return text
+	}
+	return strings.NewReplacer("$", "$$", "%", "%%").Replace(strconv.Quote(text))
+}
+
 // words splits a text. After an error it also returns the words before the mistake.
 func words(text string, rules wordRules) ([]string, error) {
 	var all []string

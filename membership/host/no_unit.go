@@ -1,0 +1,153 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/user"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// CheckHasUnit refuses a host that has neither a unit nor a manifest of etcd. If the member was started by hand, the hint has the
+// commands that move it into a unit.
+func CheckHasUnit(ctx context.Context, member datadir.Owner) error {
+	if setup := etcdflags.OfHost("/"); setup.Path != "" || setup.Unknown != nil {
+		return setup.Unknown
+	}
+
+	pid := Process(member.Cluster, quorum.ID(member.Member))
+	p, err := readEtcdProcess(pid)
+	if err != nil || !p.canMoveToUnit(ctx) {
+		return fail.WithHint(fail.Unsafef("found no systemd unit or static pod of etcd that etcdha can use"),
+			"change and restart the member with the tool that starts it; docs/hosts.md lists the setups that etcdha reads")
+	}
+
+	return fail.WithHint(fail.Unsafef("etcd (process %d) has no systemd unit, so etcdha could not start it again", pid),
+		"the lines below restart it in a unit, with the same settings and data. Run them as root on that host, on one member at a time.\n"+
+			"First disable any script or supervisor that starts etcd. Afterwards, repeat the command.\n%s &&\n%s",
+		p.linesToWriteUnit(UnitFile, "/etc/etcd.service.env"), p.lineToRestart())
+}
+
+// An etcdProcess is a running etcd, as far as a unit has to repeat it.
+type etcdProcess struct {
+	procfs.Proc
+	program, workDir  string
+	user, group       string
+	args, environment []string
+}
+
+func readEtcdProcess(pid int) (*etcdProcess, error) {
+	proc, err := procfs.NewProc(pid)
+	if err != nil {
+		return nil, err
+	}
+
+	program, programErr := proc.Executable()
+	workDir, dirErr := proc.Cwd()
+	args, argsErr := proc.CmdLine()
+	environment, environmentErr := proc.Environ()
+	status, statusErr := proc.NewStatus()
+	if err := cmp.Or(programErr, dirErr, argsErr, environmentErr, statusErr); err != nil {
+		return nil, err
+	}
+
+	p := &etcdProcess{Proc: proc, program: program, workDir: workDir, args: args, environment: environment}
+	p.user, p.group = fmt.Sprint(status.UIDs[1]), fmt.Sprint(status.GIDs[1]) // the effective ones
+	if u, err := user.LookupId(p.user); err == nil {
+		p.user = u.Username
+	}
+	if g, err := user.LookupGroupId(p.group); err == nil {
+		p.group = g.Name
+	}
+	return p, nil
+}
+
+// canMoveToUnit reports whether systemd could run the process, and does not yet. A container has its own root directory.
+func (p *etcdProcess) canMoveToUnit(ctx context.Context) bool {
+	ourRoot, _ := os.Stat("/") // SameFile takes nil
+	itsRoot, _ := os.Stat(fmt.Sprintf("/proc/%d/root", p.PID))
+	isPlainEtcd := os.SameFile(ourRoot, itsRoot) && path.Base(p.program) == "etcd"
+
+	groups, _ := p.Cgroups() // without them, it is in no service
+	isService := slices.ContainsFunc(groups, func(g procfs.Cgroup) bool {
+		return path.Ext(g.Path) == ".service" && properties(ctx, path.Base(g.Path))["MainPID"] == strconv.Itoa(p.PID)
+	})
+	if !isPlainEtcd || isService {
+		return false
+	}
+
+	// WorkingDirectory= has no quotes, so a line break in it would begin another setting.
+	fitsInLine := text.Line(p.workDir) == p.workDir && !strings.Contains(p.workDir, `\`)
+	return fitsInLine && properties(ctx, "etcd")["LoadState"] == "not-found"
+}
+
+var (
+	// bootstrapSetting matches the flags and variables that a member with data does not need. They include all of etcd's flags that
+	// can hold a secret, and the flag that would remove the other members.
+	bootstrapSetting = regexp.MustCompile(`(?i)^(ETCD_)?(discovery($|.[^s])|initial.cluster.token|force.new.cluster)`)
+
+	// etcdVariable matches the names of the variables that configure etcd or its runtime.
+	etcdVariable = regexp.MustCompile(`^(ETCD_\w+|GO(MAXPROCS|GC|MEMLIMIT|DEBUG))$`)
+)
+
+// linesToWriteUnit returns shell commands that write a unit for the process. They still work if they are indented.
+//
+// A variable can hold a secret, so the commands copy the values from the process into a file that only root can read.
+func (p *etcdProcess) linesToWriteUnit(unitFile, environmentFile string) string {
+	var script strings.Builder
+	unit := []string{"[Unit]", "Description=etcd", "Wants=network-online.target", "After=network-online.target", "[Service]"}
+
+	if names := p.variableNames(); len(names) > 0 {
+		fmt.Fprintf(&script, "(umask 077; grep -zE '^(%s)=' /proc/%d/environ | tr '\\0' '\\n' >%s) &&\n",
+			strings.Join(names, "|"), p.PID, environmentFile)
+		unit = append(unit, "EnvironmentFile="+environmentFile)
+	}
+	unit = append(unit,
+		"User="+p.user, "Group="+p.group, "WorkingDirectory="+strings.ReplaceAll(p.workDir, "%", "%%"), "ExecStart="+p.commandLine(),
+		"Type=notify", "Restart=always", "RestartSec=5", "LimitNOFILE=65536", "[Install]", "WantedBy=multi-user.target")
+
+	script.WriteString("printf '%s\\n' \\\n")
+	for _, line := range unit {
+		script.WriteString("  " + text.Quote(line) + " \\\n")
+	}
+	return script.String() + "  >" + unitFile
+}
+
+// lineToRestart returns a shell command that ends the process, and starts the unit in its place.
+func (p *etcdProcess) lineToRestart() string {
+	return fmt.Sprintf("systemctl enable etcd && kill %d && timeout 60 tail --pid=%[1]d -f /dev/null && systemctl start etcd", p.PID)
+}
+
+func (p *etcdProcess) commandLine() string {
+	words := []string{systemdunit.Quote(p.program)}
+	for name, value := range etcdflags.Each(p.args) {
+		if !bootstrapSetting.MatchString(name) {
+			words = append(words, systemdunit.Quote("--"+name+"="+value))
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func (p *etcdProcess) variableNames() (names []string) {
+	for _, variable := range p.environment {
+		name, _, _ := strings.Cut(variable, "=")
+		if etcdVariable.MatchString(name) && !bootstrapSetting.MatchString(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
