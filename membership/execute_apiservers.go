@@ -96,7 +96,7 @@ func (r *run) withdrawn(ctx context.Context, plan []Planned) (bool, error) {
 	}
 	d.failures++
 	if d.failures >= lockAttempts || ctx.Err() != nil || errors.Is(err, fail.ErrUnsafe) {
-		return false, fmt.Errorf("cannot tell the kube-apiservers to stop using %s: %w", removal.Name, err)
+		return false, fmt.Errorf("cannot prepare the removal of %s: %w", removal.Name, err)
 	}
 	r.Reporter.Waiting(removal, err.Error())
 	return false, r.Sleep(ctx, pause)

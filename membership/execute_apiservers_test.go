@@ -287,7 +287,7 @@ func TestApiserversCannotBeAsked(t *testing.T) {
 			continue
 		}
 		if !errors.Is(err, s.want) || len(c.Changes()) > 0 ||
-			!strings.HasPrefix(err.Error(), "cannot tell the kube-apiservers to stop using m3: ") {
+			!strings.HasPrefix(err.Error(), "cannot prepare the removal of m3: ") {
 			t.Errorf("%s: error %v, changes %q", name, err, c.Changes())
 		}
 	}

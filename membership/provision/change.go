@@ -117,6 +117,10 @@ func hasRead(pid int, file string) bool {
 	return cmp.Or(statErr, startErr, err) == nil && float64(info.ModTime().Unix()) <= started+1
 }
 
+func (*Local) checkUnit(ctx context.Context, member datadir.Owner) (None, error) {
+	return None{}, host.CheckHasUnit(ctx, member)
+}
+
 func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error) {
 	next, edits, err := c.edit()
 	if err != nil {

@@ -47,6 +47,7 @@ type Report struct {
 	Secrets    []string // the SHA-256 of its other files
 	HasService bool     // it is enabled
 	StoreDirs  []string // as in [Service]
+	KeptCAKey  string   // the file among CAKeys that its backups include, or ""
 
 	Unfinished []unfinished.Work
 }
@@ -83,7 +84,7 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	r.Name, _ = os.Hostname()
 	r.NodeName, _ = host.NodeName()
 	r.HasSystemd, r.IsNode = exists("/run/systemd/system"), exists(host.KubeletKubeconfig)
-	r.RunsStaticPods = exists(staticpod.Dir) && exists(host.KubeletSettings) && !host.IsStopped(ctx, "kubelet")
+	r.RunsStaticPods = staticpod.IsWatched(os.DirFS("/")) && !host.IsStopped(ctx, "kubelet")
 	if f := host.FindAPIServer(); f != nil {
 		r.Servers, r.IsStacked = f.Servers, host.IsStacked(f) && !strings.HasSuffix(r.Etcd.File, ".service")
 	}
@@ -91,6 +92,7 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	r.HasService = r.Clusters > 0 && host.IsEnabled(ctx, serviceUnit)
 	ca, _ := etcdflags.Value(r.Etcd.Flags, "trusted-ca-file")
 	r.CAKeys, r.StoreDirs = keysOfCA(ca), l.Service.StoreDirs
+	r.KeptCAKey = l.Service.firstKept(r.CAKeys)
 	r.Unfinished = unfinished.OnHost(l.Control.Now(), false) // the caller has the lock
 	r.Addresses, err = host.Addresses()
 	r.Time = l.Control.Now()

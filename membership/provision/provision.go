@@ -44,6 +44,7 @@ var (
 	FindRenewable = declare("find-renewable", (*Local).findRenewable)
 	Reissue       = declare("reissue", (*Local).reissue)
 	PlanChange    = declare("plan-change", (*Local).planChange)
+	CheckUnit     = declare("check-unit", (*Local).checkUnit)
 	DescribeNode  = declare("describe-node", (*Local).describeNode)
 )
 
@@ -112,6 +113,7 @@ type Service struct {
 	Config    string              // its secrets are below the directory of this file
 	Clusters  int                 // in the configuration; 0 without one
 	StoreDirs []string            // its stores that are directories
+	Files     []string            // the paths and presets that its backups include
 	Clients   []etcdclient.Config // its connections
 	// SetEndpoints changes the configuration, and reports whether that was necessary.
 	SetEndpoints func(removed, current []string) (bool, error)

@@ -20,6 +20,17 @@ func (l *Local) setEndpoints(_ context.Context, e Endpoints) (hasChanged bool, _
 	return l.Service.SetEndpoints(e.Removed, e.Current)
 }
 
+// firstKept returns the first of some files that the backups of this host include, or "".
+func (s Service) firstKept(names []string) string {
+	kept, _, _ := host.KeptFiles(s.Files) // the service reports an error
+	for _, name := range names {
+		if slices.Contains(kept, name) {
+			return name
+		}
+	}
+	return ""
+}
+
 // secrets returns the SHA-256 of each file of the service but its configuration, by path.
 func (s Service) secrets() map[string]string {
 	sums := make(map[string]string)

@@ -31,6 +31,8 @@ type fakeHost struct {
 	hasProgram, hasCertificate bool
 	failsToStart, hasFirewall  bool
 	hasService, hasSecrets     bool
+	refusesService             bool
+	keptCAKey                  string
 	needsGuard                 bool
 	record                     host.MemberRecord
 	claims                     []string // further addresses that it reports
@@ -93,6 +95,9 @@ func (l *login) Run(_ context.Context, r remote.Request, _ func(string)) (string
 	l.ran = append(l.ran, l.user+": "+line)
 	var result any
 	err := l.command.call(func() (err error) {
+		if l.refusesService && strings.HasPrefix(line, "etcdha init") {
+			return errors.New("a file is missing")
+		}
 		if step, isStep := strings.CutPrefix(line, "etcdha member step "); isStep {
 			result, err = l.step(step, slices.Concat(slices.Collect(maps.Values(r.Files))...))
 		} else {
@@ -114,7 +119,11 @@ func decode[T any](data []byte) (request T) {
 func (h *fakeHost) step(name string, request []byte) (any, error) {
 	switch name {
 	case "look":
-		return h.look(), nil
+		report := h.look()
+		report.KeptCAKey = h.keptCAKey
+		return report, nil
+	case "check-unit":
+		return nil, errors.New("etcd has no unit")
 	case "describe":
 		public := map[string][]byte{"trusted-ca-file": []byte("ca"), "cert-file": []byte("certificate")}
 		m := provision.Model{Flags: h.flags, Setup: provision.Setup{Path: "etcd.service"}, ProgramSum: "sum", Public: public}

@@ -53,6 +53,9 @@ type arrival struct {
 	member      provision.Member
 	needs       provision.Needs
 	signers     map[string]*machine // by the file of the certificate
+
+	mayLackService   bool // see [Rollout.isLeftOver]
+	hasFailedService bool // this command does not try it again
 }
 
 // A departure is a member that is removed, or a host that was prepared for a member which has not come.

@@ -179,8 +179,7 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 			return fail.ReplaceHint(fail.As(fail.ErrUnsafe, fmt.Errorf("%s: %w", h, h.Etcd.Refusal.Err())), "%s",
 				cmp.Or(h.Etcd.Configure, fail.Hint(h.Etcd.Refusal.Err())))
 		case h.Etcd.Owner != r.owner(m.ID):
-			return fail.WithHint(fail.Unsafef("the main unit or manifest of etcd on %s does not lead to the data of %s", h, m.Label()),
-				"check its --data-dir; if the data is lost, %s", installer.Recover)
+			return r.whyNotMain(ctx, h, m)
 		}
 		r.turns = append(r.turns, &turn{host: h, member: m.Listed, change: provision.Change{
 			Member: r.owner(m.ID), Settings: r.Settings, Upgrades: r.upgrades(), Image: r.Image,
@@ -192,18 +191,44 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 	return nil
 }
 
+// whyNotMain returns the refusal for a member that the main unit or manifest of a host does not run.
+func (r *Restarts) whyNotMain(ctx context.Context, h *machine, m *membership.Member) error {
+	if _, err := provision.CheckUnit.On(ctx, h, r.owner(m.ID)); err != nil {
+		return err
+	}
+	return fail.WithHint(fail.Unsafef("the main unit or manifest of etcd on %s does not lead to the data of %s", h, m.Label()),
+		"check its --data-dir; if the data is lost, %s", installer.Recover)
+}
+
 // hostOfMember also tries the client URLs, because the peer URL may be the thing to mend.
 func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *machine, err error) {
 	if r.here != nil && r.here.Etcd.Owner == r.owner(m.ID) {
 		return r.here, nil
 	}
 	addresses := slices.Compact(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...))
-	for _, address := range slices.DeleteFunc(addresses, etcdclient.IsLoopback) {
+	addresses = slices.DeleteFunc(addresses, etcdclient.IsLoopback)
+	if len(addresses) == 0 {
+		return r.hostOfLocalMember(m)
+	}
+
+	for _, address := range addresses {
 		if h, err = r.hostOf(ctx, address, m.Name); err == nil || remote.IsLockedOut(err) {
 			return h, err
 		}
 	}
-	return nil, cmp.Or(err, errElsewhere)
+	return nil, err
+}
+
+// hostOfLocalMember returns this host for a member that has only loopback addresses, unless its main etcd is another member.
+func (r *Restarts) hostOfLocalMember(m *membership.Member) (*machine, error) {
+	switch {
+	case r.here == nil:
+		return nil, fail.WithHint(fail.Usagef("%s has only loopback addresses, so ssh cannot reach it", m.Label()),
+			"run the command as root on its host")
+	case r.here.Etcd.Owner.Cluster == r.seen.ClusterID:
+		return nil, fail.WithHint(fail.Usagef("%s is not the main etcd of this host", m.Label()), "restart it by hand")
+	}
+	return r.here, nil
 }
 
 func (t *turn) plan(ctx context.Context) (err error) {

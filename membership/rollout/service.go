@@ -1,8 +1,10 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -65,7 +67,9 @@ func (r *Rollout) serviceDepartures(hasHeir bool) (all []*departure) {
 func (r *Rollout) planService(w *Work) {
 	arrivals := r.serviceArrivals()
 	for _, a := range arrivals {
+		a.mayLackService = r.isLeftOver(a)
 		w.add(a.host, "set up the etcdha service")
+		r.nameUnkeptCAKey(a)
 		for _, dir := range r.here.StoreDirs {
 			w.warn("unless " + dir + " is on shared storage, each host will see only its own backups and change log")
 		}
@@ -78,6 +82,28 @@ func (r *Rollout) planService(w *Work) {
 	}
 	for _, line := range r.left {
 		w.warn("left to you: " + line)
+	}
+}
+
+// isLeftOver reports whether an earlier command has added a member, and this one has another member to add or to remove.
+// A host that cannot run the service must not block every later change, as long as another host keeps taking backups.
+func (r *Rollout) isLeftOver(a *arrival) bool {
+	isComing := func(a *arrival) bool { return !r.hasArrived(a) }
+	hasOtherWork := len(r.journal.Departures) > 0 || slices.ContainsFunc(r.journal.Arrivals, isComing)
+	return r.hasArrived(a) && hasOtherWork && len(r.heirs()) > 0
+}
+
+func (r *Rollout) hasArrived(a *arrival) bool {
+	m := r.memberAt(a.PeerURLs)
+	return m != nil && !m.Learner
+}
+
+// nameUnkeptCAKey tells the user if the backups of this host include the key of etcd's CA, and those of a new host will not.
+func (r *Rollout) nameUnkeptCAKey(a *arrival) {
+	key := r.here.KeptCAKey
+	if key != "" && !a.IsNode && !slices.Contains(a.host.CAKeys, key) { // kubeadm copies it to each node
+		r.leaveToUser("%s does not get the key of etcd's CA, so its backups will lack it: copy %s of %s there, or to a safe place",
+			a.host, key, r.here)
 	}
 }
 
@@ -137,16 +163,15 @@ func (r *Rollout) setEndpoints(ctx context.Context) error {
 // installService copies the service of this host to the hosts of new voters. It works on all of them at once: none has a service that
 // could be disturbed, and the service of this host has proved the installation.
 func (r *Rollout) installService(ctx context.Context) error {
-	var hosts []*machine
+	var due []*arrival
 	var names []string
 	for _, a := range r.serviceArrivals() {
-		if m := r.memberAt(a.PeerURLs); m != nil && !m.Learner {
-			a.host.HasService = true
-			hosts = append(hosts, a.host)
+		if r.hasArrived(a) && !a.hasFailedService {
+			due = append(due, a)
 			names = append(names, a.host.String())
 		}
 	}
-	if len(hosts) == 0 {
+	if len(due) == 0 {
 		return nil
 	}
 
@@ -158,21 +183,35 @@ func (r *Rollout) installService(ctx context.Context) error {
 
 	defer time.AfterFunc(10*time.Second, func() { r.Progress.Waiting("each new service proves that it works") }).Stop()
 
-	printed := make([]string, len(hosts))
-	errs := make([]error, len(hosts))
+	printed := make([]string, len(due))
+	errs := make([]error, len(due))
 	var all fail.Group
-	for i, h := range hosts {
-		all.Go(func() { printed[i], errs[i] = h.Run(ctx, provision.JoinService([]byte(installation))) })
+	for i, a := range due {
+		all.Go(func() { printed[i], errs[i] = a.host.Run(ctx, provision.JoinService([]byte(installation))) })
 	}
 	all.Wait()
 
-	for i, err := range errs {
-		if err == nil {
-			continue
-		}
-		for line := range strings.Lines(printed[i]) {
-			r.Progress.Done(names[i] + ": " + strings.TrimSuffix(line, "\n"))
-		}
+	for i, a := range due {
+		errs[i] = r.noteService(a, printed[i], errs[i])
 	}
-	return errors.Join(errs...)
+	return cmp.Or(errors.Join(errs...), ctx.Err())
+}
+
+// noteService records the result of setting up the service on a host. It returns a failure that has to end the command.
+func (r *Rollout) noteService(a *arrival, printed string, err error) error {
+	if err == nil {
+		a.host.HasService = true
+		return nil
+	}
+
+	for line := range strings.Lines(printed) {
+		r.Progress.Done(a.host.String() + ": " + strings.TrimSuffix(line, "\n"))
+	}
+	if !a.mayLackService {
+		return fmt.Errorf("set up the etcdha service on %w", err) // it begins with the host
+	}
+
+	a.hasFailedService = true
+	r.leaveToUser("%s takes no backups; on a host with the service, run: etcdha init --hosts %s (%v)", a.host, a.Address(), err)
+	return nil
 }

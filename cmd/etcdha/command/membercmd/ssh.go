@@ -292,6 +292,7 @@ func runStep(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	if f, err := option.ReadConfig(option.DefaultConfig); err == nil && option.HasDefaultConfig() {
 		service.Clusters, service.StoreDirs = len(f.Clusters), option.StoreDirs(f)
 		for _, cluster := range f.Clusters {
+			service.Files = append(service.Files, cluster.WithFiles...)
 			service.Clients = append(service.Clients, etcdclient.Config{CACert: cluster.CACert, Cert: cluster.Cert, Key: cluster.Key})
 		}
 	}

@@ -1,0 +1,45 @@
+package rollout
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
+)
+
+func TestAHostWithoutTheServiceBlocksNoLaterChange(t *testing.T) {
+	for _, next := range []string{"add m5", "remove m3", "replace m3 m5"} {
+		s := newSite(t, three)
+		s.host("m4").refusesService = true
+		for range 2 {
+			_, err := s.do("add m4")
+			expect.Contains(t, err, "set up the etcdha service on m4: a file is missing")
+		}
+
+		expect.Contains(t, strings.Join(s.must(next).left, "\n"), "m4 takes no backups", "etcdha init --hosts 192.0.2.4")
+		if len(s.unfinished()) > 0 {
+			t.Errorf("%s leaves %v", next, s.unfinished())
+		}
+	}
+}
+
+func TestTheLastServiceStaysIfItsSuccessorFails(t *testing.T) {
+	s := newSite(t, "m1 leader")
+	s.host("m4").refusesService = true
+	for range 2 {
+		_, err := s.do("replace m1 m4")
+		expect.Contains(t, err, "cannot prepare the removal of m1: set up the etcdha service")
+	}
+
+	expect.Contains(t, s.host("m1").state(), "service=true secrets=true")
+}
+
+func TestTheKeyThatNewBackupsLackIsNamed(t *testing.T) {
+	s := newSite(t, three)
+	s.host("m1").keptCAKey = "/pki/ca-key.pem"
+
+	c := s.must("add m4")
+	for _, lines := range [][]string{c.work.Warnings, c.left} {
+		expect.Contains(t, strings.Join(lines, "\n"), "its backups will lack it: copy /pki/ca-key.pem of m1 there")
+	}
+}
