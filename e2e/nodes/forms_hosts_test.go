@@ -19,7 +19,8 @@ import (
 //
 //	members       how many members there are at first; the default is 1
 //	grows         the flags of etcdctl member add, if the guide starts one member at a time
-//	unit          the name of the unit; the default is etcd
+//	unit          the name of the unit; the default is etcd. If it is empty, setup starts etcd.
+//	extra-args    for the static pod that kubeadm writes
 //	data          the directories that a disaster removes; the default is /var/lib/etcd
 //	package       a script for every host
 //	certificates  a script for every host, if etcdha cannot reach the key of the CA
@@ -27,6 +28,7 @@ import (
 //	started       a script for the first host, after etcd has started
 //	flags         for each command that connects to etcd
 //	member-flags  for each etcdha member command
+//	add-prints    a text that etcdha member add has to print
 //	check         a script for each new host
 //
 // @NAME, @ADDRESS and @NUMBER stand for the name of a host, its address, and the last number of that. @STATE is "new" on the first
@@ -129,8 +131,9 @@ func (f *form) prepare(n *node) *node {
 		n.must("chmod +x /usr/local/bin/" + name)
 	}
 
-	if f.name == "kubeadm" {
+	if f.hasStaticPods() {
 		n.runKubeletAlone()
+		n.must(f.part(n, "package"))
 		return n
 	}
 
@@ -170,15 +173,35 @@ func (f *form) startMembers() {
 	first.must(f.part(first, "started"))
 }
 
+// hasStaticPods reports whether kubeadm writes the members of the form.
+func (f *form) hasStaticPods() bool { return strings.HasPrefix(f.name, "kubeadm") }
+
 func (f *form) startEtcd(n *node) {
-	if f.name == "kubeadm" {
-		n.kubeadmPhases("", "certs etcd-ca", "certs etcd-server", "certs etcd-peer", "certs etcd-healthcheck-client", "etcd local")
-		n.must("cd " + etcdPKI + "; install -D ca.crt /share/ca/ca.pem; cp peer.crt /share/client.pem; cp peer.key /share/client-key.pem")
+	if f.hasStaticPods() {
+		f.startStaticPod(n)
 		return
 	}
 
 	f.write(n, "")
-	n.must(f.expand(n, certificates+f.parts["setup"]+"systemctl daemon-reload; systemctl enable --now --no-block "+f.parts["unit"]))
+	n.must(f.expand(n, certificates+f.parts["setup"]))
+	if unit := f.line(n, "unit"); unit != "" {
+		n.must("systemctl daemon-reload; systemctl enable --now --no-block " + unit)
+	}
+}
+
+// startStaticPod lets kubeadm write the certificates and the manifest. Only the first host keeps the key of the CA.
+func (f *form) startStaticPod(n *node) {
+	first, args := f.members[0], f.line(n, "extra-args")
+	phases := []string{"certs etcd-ca", "certs etcd-server", "certs etcd-peer", "certs etcd-healthcheck-client", "etcd local"}
+	if n == first {
+		n.kubeadmPhases(args, phases...)
+		n.must("cd " + etcdPKI + "; install -D ca.crt /share/ca/ca.pem; cp peer.crt /share/client.pem; cp peer.key /share/client-key.pem")
+		return
+	}
+
+	n.must(fmt.Sprintf(`mkdir -p %s; scp "%s:%[1]s/ca.*" %[1]s`, etcdPKI, first.name))
+	n.kubeadmPhases(args, phases...)
+	n.must("rm " + etcdPKI + "/ca.key")
 }
 
 // etcdctl runs a command of etcdctl at the member of a host, and returns its output.

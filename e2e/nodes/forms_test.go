@@ -16,10 +16,13 @@ import (
 var (
 	// gateForms run for every change. Like singleForms, they start with one member.
 	gateForms   = []string{"centos", "sample"}
-	singleForms = []string{"hard-way", "loopback", "cfssl", "debian", "playbook", "pigsty", "kubeadm"}
+	singleForms = []string{"hard-way", "loopback", "cfssl", "debian", "playbook", "pigsty", "kubeadm", "nohup"}
 
 	// clusterForms start with several members.
-	clusterForms = []string{"etcdadm", "autobase", "percona", "ocean", "blog", "contrib", "chef", "kubeasz", "follow-me"}
+	clusterForms = []string{
+		"etcdadm", "autobase", "percona", "ocean", "blog", "contrib", "chef", "kubeasz", "follow-me",
+		"kubekey", "no-data-dir", "kubeadm-external",
+	}
 )
 
 func TestTwoFormsOfAMember(t *testing.T) { playForms(t, "3.7", gateForms) }
@@ -52,13 +55,13 @@ func playForms(t *testing.T, version string, names []string) {
 }
 
 // etcdha runs a command on the first host, and returns what it has printed.
-func (f *form) etcdha(line string, code int) string {
+func (f *form) etcdha(line string, code int, parts ...string) string {
 	f.t.Helper()
 	first := f.members[0]
 	if strings.HasPrefix(line, "member ") {
 		line += " " + f.line(first, "member-flags")
 	}
-	return first.prints("etcdha "+line+" "+f.line(first, "flags"), code)
+	return first.prints("etcdha "+line+" "+f.line(first, "flags"), code, parts...)
 }
 
 // put writes a key that the recovery has to bring back.
@@ -81,13 +84,13 @@ func (f *form) protect() {
 
 func (f *form) add(n *node) {
 	line := "member add " + n.name + " --ssh"
-	if f.name == "debian" || f.name == "loopback" { // a member at localhost first needs an address
+	if slices.Contains([]string{"debian", "loopback", "nohup"}, f.name) { // a member at localhost first needs an address
 		advice := regexp.MustCompile(`(?m)etcdha member (update|restart) .*`).FindAllString(f.etcdha(line, 11), -1)
 		f.members[0].must(strings.Join(advice, "\n"))
 	}
 
 	f.put("before-add")
-	f.etcdha(line, 0)
+	f.etcdha(line, 0, f.line(n, "add-prints"))
 	f.members = append(f.members, n)
 	f.isCopy(n, f.members[0])
 }
@@ -129,7 +132,7 @@ func (f *form) loseDataAndRecover() {
 	want := stateOf(f.members[0])
 
 	stop := "systemctl kill --signal=KILL $(own-unit); systemctl stop $(own-unit)"
-	if f.name == "kubeadm" {
+	if f.hasStaticPods() {
 		stop = "etcdha host stop etcd"
 	}
 	for _, n := range f.members {
