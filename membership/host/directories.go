@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -58,27 +59,50 @@ func makeDirectory(ctx context.Context, dir, user string) error {
 // systemDirectories are empty on many hosts, but are meant for all programs.
 var systemDirectories = []string{"/home", "/media", "/mnt", "/opt", "/srv", "/var/local", "/var/opt"}
 
-// prepareDirectories makes sure that the etcd of a new member can write its data.
+var wordEtcd = regexp.MustCompile(`(^|[^a-z])etcd($|[^a-z])`)
+
+// IsNamedAfterEtcd reports whether a path has the word "etcd", as /opt/etcd/ssl and /etc/etcd3.env do.
+func IsNamedAfterEtcd(name string) bool { return wordEtcd.MatchString(name) }
+
+// IsOfEtcd reports whether an existing directory or log is there only for an etcd, so that etcdha may change its owner and mode.
+// That is so if it is named after etcd, or if it is the place for the data or the WAL and holds nothing else.
+func IsOfEtcd(setup *etcdflags.Setup, name string) bool {
+	target, err := filepath.EvalSymlinks(name)
+	if err != nil || slices.Contains(systemDirectories, target) {
+		return false
+	}
+
+	holdsOnly := func(dir string) bool { return filepath.Dir(dir) == name && isAloneInParent(dir) }
+	wal, _ := setup.WALDir() // an unknown directory is left alone
+	return IsNamedAfterEtcd(target) || holdsOnly(filepath.Join(setup.DataDir(), "member")) || holdsOnly(filepath.Clean(wal))
+}
+
+// DisksToTakeOver returns the existing directories that a new member's user gets at its start.
 //
 // A new disk belongs to root, so etcd's user takes over the data directory. etcd builds its WAL directory under another name and
-// renames it, so the user also takes over the directory above that, unless it holds other files or belongs to the system.
-func (s *Service) prepareDirectories(ctx context.Context) error {
-	p := s.program()
-	if s.Setup.Path == "" || s.Setup.HasDynamicUser() {
+// renames it, so the user also takes over the directory above that, unless it holds other files.
+func DisksToTakeOver(setup *etcdflags.Setup, user string) []string {
+	if isRoot(user) || setup.HasDynamicUser() || setup.DataDir() == "" {
 		return nil
 	}
 
-	dirs := []string{s.Setup.DataDir()}
-	wal, _ := s.Setup.WALDir() // an unknown directory is left alone
+	dirs := []string{filepath.Clean(setup.DataDir())}
+	wal, _ := setup.WALDir() // an unknown directory is left alone
 	if wal != "" && isAloneInParent(filepath.Clean(wal)) {
 		dirs = append(dirs, filepath.Dir(filepath.Clean(wal)))
 	}
+	return slices.DeleteFunc(slices.Compact(dirs), func(dir string) bool { return !belongsToRoot(dir) || !IsOfEtcd(setup, dir) })
+}
+
+// prepareDirectories makes sure that the etcd of a new member can write its data.
+func (s *Service) prepareDirectories(ctx context.Context) error {
+	p := s.program()
+	if s.Setup.Path == "" {
+		return nil
+	}
 
 	user := p.User(ctx)
-	for _, dir := range dirs {
-		if isRoot(user) || !belongsToRoot(dir) || slices.Contains(systemDirectories, dir) {
-			continue
-		}
+	for _, dir := range DisksToTakeOver(s.Setup, user) {
 		if err := chown(ctx, user, dir); err != nil {
 			return err
 		}

@@ -16,6 +16,9 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
+// BootTarget is the unit that starts the services of a server at boot.
+const BootTarget = "multi-user.target"
+
 // unit is the [manager] of a program that systemd runs.
 type unit string
 
@@ -42,6 +45,11 @@ func (u unit) enable(ctx context.Context, _ *Control) (reread bool, err error) {
 	_ = systemctl(ctx, "reset-failed", string(u)) // of its start limit; it fails if systemd has forgotten the unit
 	if err := systemctl(ctx, "enable", "--now", "--no-block", string(u)); err != nil {
 		return false, err // --no-block: etcd is ready only when its cluster is
+	}
+	if properties(ctx, string(u))["UnitFileState"] == "static" { // without [Install], enable makes no link, and succeeds
+		if err := systemctl(ctx, "add-wants", BootTarget, string(u)); err != nil {
+			return false, err
+		}
 	}
 	if err := syncUnitLinks(); err != nil {
 		return false, err
@@ -132,6 +140,12 @@ func IsEnabled(ctx context.Context, unit string) bool {
 // IsBeforeStart reports whether systemd runs the ExecStartPre= of etcd's unit: it starts etcd when those commands have ended.
 func IsBeforeStart(ctx context.Context, unit string) bool {
 	return properties(ctx, unit)["SubState"] == "start-pre"
+}
+
+// IsUnavailable reports whether systemd cannot load a unit. It is false if systemd does not answer.
+func IsUnavailable(ctx context.Context, unit string) bool {
+	state := properties(ctx, unit)["LoadState"]
+	return state != "" && state != "loaded"
 }
 
 func isLoaded(ctx context.Context, unit string) bool {

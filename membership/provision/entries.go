@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io/fs"
@@ -25,13 +26,10 @@ func written() []string {
 	return strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
 }
 
-// create creates the entries and sets their owners. It skips an existing parent directory unless its path contains "etcd".
-func (m Member) create(ctx context.Context, entries []Entry) error {
+// create creates the entries, and sets their owners and modes. suffix is as for [Entry.replace].
+func (m Member) create(ctx context.Context, entries []Entry, suffix string) error {
 	for _, e := range entries {
-		if e.IsParent && exists(e.Path) && !isOfEtcd(e.Path) {
-			continue
-		}
-		if err := e.create(); err != nil {
+		if err := e.create(suffix); err != nil {
 			return err
 		}
 		owner := ""
@@ -51,17 +49,14 @@ func (m Member) create(ctx context.Context, entries []Entry) error {
 	return nil
 }
 
-func (e Entry) create() error {
-	info, missing := os.Stat(e.Path)
+func (e Entry) create(suffix string) error {
 	switch {
 	case e.Mode == 0:
 		return host.WriteFile(e.Path, string(e.Content))
 	case e.Content != nil:
-		return e.replace()
-	case missing == nil && isOfEtcd(e.Path): // its mode may be all that hides a password
-		return os.Chmod(e.Path, info.Mode()&^(0o007&^e.Mode))
-	case missing == nil:
-		return nil
+		return e.replace(suffix)
+	case exists(e.Path):
+		return os.Chmod(e.Path, e.Mode)
 	case !e.Mode.IsDir():
 		return writeFile(e.Path, nil, e.Mode)
 	}
@@ -74,16 +69,36 @@ func (e Entry) create() error {
 	return os.Chmod(e.Path, e.Mode)
 }
 
-func (e Entry) replace() error {
-	if list := written(); !slices.Contains(list, e.Path) {
-		if err := setAside(originalSuffix, e.Path); err != nil {
-			return err
-		}
-		if err := writeFile(writtenList, []byte(strings.Join(append(list, e.Path), "\n")), 0o600); err != nil {
+// replace writes a file, and keeps that of the host for [Local.takeBack]. A file that an earlier command has left in the way gets suffix.
+func (e Entry) replace(suffix string) error {
+	list := written()
+	there, _ := textfile.Read(e.Path) // it may be missing
+
+	var err error
+	switch {
+	case !slices.Contains(list, e.Path):
+		err = keepOriginal(e.Path, list, suffix)
+	case !bytes.Equal(there, e.Content): // a person may have edited it since
+		err = setAside(suffix, e.Path)
+	}
+	if err != nil {
+		return err
+	}
+	return writeFile(e.Path, e.Content, e.Mode)
+}
+
+// keepOriginal renames the file of the host, if it has one, and adds the name to the list of written files.
+func keepOriginal(name string, list []string, suffix string) error {
+	if exists(name) {
+		if err := setAside(suffix, name+originalSuffix); err != nil {
 			return err
 		}
 	}
-	return writeFile(e.Path, e.Content, e.Mode)
+
+	if err := setAside(originalSuffix, name); err != nil {
+		return err
+	}
+	return writeFile(writtenList, []byte(strings.Join(append(list, name), "\n")), 0o600)
 }
 
 // takeBack renames the files that were written for a new member, and restores the host's original files.

@@ -99,7 +99,7 @@ func TestFilesOfAMemberEndAtTheFirstFailure(t *testing.T) {
 		"server.key.new": {Certificates: []Certificate{keyless, sound}},
 	} {
 		inNewHost(t, map[string]string{"peer.key.new": "new"})
-		failsWithoutChange(t, message, func() error { return errorOf(m.writeFiles(".old")) })
+		failsWithoutChange(t, message, func() error { return m.writeFiles(".old") })
 	}
 }
 
@@ -116,7 +116,7 @@ func TestPendingProgramIsRemovedEvenAfterAFailure(t *testing.T) {
 	inNewHost(t, map[string]string{"etcd.new": "new"})
 	sum, err := sumOf("etcd.new")
 	expect.NoError(t, err)
-	expect.Contains(t, Member{Setup: Setup{Binary: "lost/etcd"}, ProgramSum: sum}.installProgram(), "mkdir lost")
+	expect.Contains(t, Member{Setup: Setup{Binary: "lost/etcd"}, ProgramSum: sum}.installProgram(".old"), "mkdir lost")
 	if exists("etcd.new") {
 		t.Error("the copy is still there")
 	}

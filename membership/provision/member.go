@@ -26,7 +26,7 @@ var (
 	// Program is the etcd of a unit that etcdha writes.
 	Program = "/usr/local/bin/etcd"
 	// PendingProgram is where [Install] expects a binary that the host lacks.
-	PendingProgram = "/usr/local/bin/.etcd.new"
+	PendingProgram = "/var/lib/etcdha-new-etcd"
 )
 
 // Needs are what a host lacks for a member.
@@ -35,6 +35,11 @@ type Needs struct {
 	Certificates map[string]string // why each file cannot be used
 	HasOldData   bool              // of a member in [Member.Replaces]
 	Warnings     []string
+
+	User, Group string   // to create; "" if the host has it
+	Shared      []string // the missing files of [Member.Shared]
+	Keys        []string // that the host has, and that etcd's user gets
+	Occupied    []string // the existing files in the places of the needed program, certificates and keys
 }
 
 func (m Member) directories() (data, wal string) {
@@ -75,7 +80,37 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 			needs.Warnings = append(needs.Warnings, c.CertFile+" lacks "+strings.Join(lacked, ", ")+", which clients of the others may use")
 		}
 	}
+
+	m.withOwnUser(ctx).nameChanges(ctx, &needs)
 	return needs, err
+}
+
+// nameChanges adds what [Install] does to the accounts, the program and the certificates of this host.
+func (m Member) nameChanges(ctx context.Context, needs *Needs) {
+	needs.User, needs.Group = m.missingAccounts(ctx)
+	needs.Shared = m.missingShared()
+
+	var replaced []string
+	if needs.Program {
+		replaced = append(replaced, m.Binary)
+	}
+	for _, c := range m.Certificates {
+		if needs.Certificates[c.CertFile] != "" {
+			replaced = append(replaced, c.CertFile, c.KeyFile)
+		}
+	}
+
+	needs.Keys = slices.DeleteFunc(m.keysForUser(ctx), func(key string) bool { return slices.Contains(replaced, key) })
+	needs.Occupied = slices.DeleteFunc(replaced, func(name string) bool { return !exists(name) })
+}
+
+func (m Member) missingShared() (names []string) {
+	for name := range m.Shared {
+		if !exists(name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func errOtherData(dir string) error {
@@ -119,15 +154,16 @@ func (m Member) checkFiles() error {
 
 // install starts nothing. It writes the unit or the manifest last, so that a host which has one is complete.
 func (l *Local) install(ctx context.Context, m Member) (None, error) {
-	if m.IsOwn {
-		m.User, m.Group = host.Etcd().User(ctx), ""
-	}
+	m = m.withOwnUser(ctx)
+	suffix, restricted := l.suffix(), m.restrictedNewFiles()
+
 	for _, step := range []func() error{
 		func() error { return m.createUser(ctx) },
-		func() error { return m.create(ctx, m.Directories) },
-		func() error { return m.writeFilesFor(ctx, l.suffix()) },
-		m.installProgram,
-		func() error { return m.create(ctx, m.Files) },
+		func() error { return m.create(ctx, m.Directories, suffix) },
+		func() error { return m.writeFilesFor(ctx, suffix) },
+		func() error { return m.installProgram(suffix) },
+		func() error { return m.create(ctx, restricted, suffix) },
+		func() error { return m.create(ctx, m.Files, suffix) },
 	} {
 		if err := step(); err != nil {
 			return None{}, err
@@ -139,60 +175,52 @@ func (l *Local) install(ctx context.Context, m Member) (None, error) {
 	return None{}, host.Etcd().Prepare(ctx)
 }
 
-func (m Member) isRoot() bool { return m.User == "" || m.User == "root" }
-
-func (m Member) writeFilesFor(ctx context.Context, suffix string) error {
-	owned, err := m.writeFiles(suffix)
-	if err != nil || m.isRoot() || len(owned) == 0 {
-		return err
-	}
-	return run(ctx, "chown", append([]string{m.User}, owned...)...)
-}
-
-// writeFiles returns the keys that have to belong to etcd's user.
-func (m Member) writeFiles(suffix string) (owned []string, err error) {
-	for name, content := range m.Shared {
-		if !exists(name) {
-			if err := writeFile(name, content, 0o644); err != nil {
-				return nil, err
-			}
-		}
+// restrictedNewFiles returns [Setup.Restricted] without the files that the host keeps.
+func (m Member) restrictedNewFiles() []Entry {
+	names := m.missingShared()
+	if m.lacksProgram() {
+		names = append(names, m.Binary)
 	}
 	for _, c := range m.Certificates {
 		if c.Issued != nil {
-			if err := c.install(suffix); err != nil {
-				return nil, err
-			}
-		}
-		if !c.IsOptional {
-			owned = append(owned, c.KeyFile)
+			names = append(names, c.CertFile)
 		}
 	}
-	return owned, nil
+
+	return slices.DeleteFunc(slices.Clone(m.Restricted), func(e Entry) bool { return !slices.Contains(names, e.Path) })
 }
 
-// createUser creates the user and the group of etcd, unless they exist or are numbers.
-func (m Member) createUser(ctx context.Context) error {
-	if m.isRoot() {
+func (m Member) writeFilesFor(ctx context.Context, suffix string) error {
+	if err := m.writeFiles(suffix); err != nil {
+		return err
+	}
+
+	keys := m.keysForUser(ctx)
+	if len(keys) == 0 {
 		return nil
 	}
-	isMissing := func(database, name string) bool {
-		return strings.Trim(name, "0123456789") != "" && run(ctx, "getent", database, name) != nil
-	}
-	group := cmp.Or(m.Group, m.User)
-	needsUser := isMissing("passwd", m.User)
-	if (needsUser || m.Group != "") && isMissing("group", group) {
-		if err := run(ctx, "groupadd", "--system", group); err != nil {
+	return run(ctx, "chown", append([]string{m.User}, keys...)...)
+}
+
+// writeFiles writes the missing CAs and revocation lists, and the issued certificates.
+func (m Member) writeFiles(suffix string) error {
+	for _, name := range m.missingShared() {
+		if err := writeFile(name, m.Shared[name], 0o644); err != nil {
 			return err
 		}
 	}
-	if !needsUser {
-		return nil
+
+	for _, c := range m.Certificates {
+		if c.Issued != nil {
+			if err := c.install(suffix); err != nil {
+				return err
+			}
+		}
 	}
-	return run(ctx, "useradd", "--system", "--no-create-home", "--shell=/sbin/nologin", "--gid="+group, m.User)
+	return nil
 }
 
-func (m Member) installProgram() error {
+func (m Member) installProgram(suffix string) error {
 	if !m.lacksProgram() {
 		return nil
 	}
@@ -200,7 +228,11 @@ func (m Member) installProgram() error {
 		return cmp.Or(err, errors.New("the copy of etcd differs from the original"))
 	}
 	data, err := os.ReadFile(PendingProgram) //nolint:forbidigo // a binary of a known sum
-	if err == nil {
+	switch {
+	case err != nil:
+	case exists(m.Binary):
+		err = Entry{Path: m.Binary, Content: data, Mode: 0o755}.replace(suffix)
+	default: // it stays if the member is taken back, and the next attempt needs no copy
 		err = writeFile(m.Binary, data, 0o755)
 	}
 	removeErr := os.Remove(PendingProgram) // also after a failure: the next attempt brings a new copy

@@ -73,7 +73,7 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 	}
 	uid, gid := status.UIDs[1], status.GIDs[1] // the effective ones
 	m.Addresses, m.User, m.Group = addresses, nameOf(ctx, "passwd", uid), nameOf(ctx, "group", gid)
-	m.readFiles(setup, uid)
+	m.readFiles(setup, accountOf(pid, uid, gid))
 	return m, m.readPublic()
 }
 

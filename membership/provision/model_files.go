@@ -2,6 +2,7 @@ package provision
 
 import (
 	"cmp"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // An Entry is a file or a directory of a member.
@@ -18,11 +20,26 @@ type Entry struct {
 	Content             []byte      // nil for a directory or a log
 	Mode                fs.FileMode // 0: the host has its own file, which is edited in place
 	IsParent            bool        // etcd only passes through it
-	IsOfUser, IsOfGroup bool        // of etcd. Another user becomes root, and another group that of etcd.
+	IsHidden            bool        // a directory above it keeps other users out
+	IsOfUser, IsOfGroup bool        // of etcd. Other users and groups become root.
 }
 
-// entriesOf returns what exists of some paths and of the directories above them, parents first. uid is that of etcd.
-func entriesOf(uid uint64, paths []string) (all []Entry) {
+// An account is the user of a running etcd, with all its groups.
+type account struct {
+	uid  uint64
+	gids []string
+}
+
+// accountOf adds the supplementary groups of a process to its effective ids.
+func accountOf(pid int, uid, gid uint64) account {
+	status, _ := textfile.Read(fmt.Sprintf("/proc/%d/status", pid)) // it was just read
+	_, rest, _ := strings.Cut(string(status), "\nGroups:")
+	groups, _, _ := strings.Cut(rest, "\n")
+	return account{uid: uid, gids: append(strings.Fields(groups), fmt.Sprint(gid))}
+}
+
+// entriesOf returns what exists of some paths and of the directories above them, parents first.
+func (a account) entriesOf(paths []string) (all []Entry) {
 	for _, named := range paths {
 		for name := filepath.Clean(named); name != "/"; name = filepath.Dir(name) {
 			info, err := os.Stat(name)
@@ -32,16 +49,23 @@ func entriesOf(uid uint64, paths []string) (all []Entry) {
 			owner := info.Sys().(*syscall.Stat_t)
 			all = append(all, Entry{
 				Path: name, Mode: info.Mode(), IsParent: !slices.Contains(paths, name),
-				IsOfUser: uid != 0 && uint64(owner.Uid) == uid, IsOfGroup: uid != 0 && owner.Gid != 0,
+				IsHidden:  isHidden(name),
+				IsOfUser:  a.uid != 0 && uint64(owner.Uid) == a.uid,
+				IsOfGroup: a.uid != 0 && owner.Gid != 0 && slices.Contains(a.gids, fmt.Sprint(owner.Gid)),
 			})
 		}
 	}
-	slices.SortFunc(all, func(a, b Entry) int { return cmp.Compare(a.Path, b.Path) })
+	return sortedOnce(all)
+}
+
+// sortedOnce sorts entries, and keeps the first one of each path.
+func sortedOnce(all []Entry) []Entry {
+	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(a.Path, b.Path) })
 	return slices.CompactFunc(all, func(a, b Entry) bool { return a.Path == b.Path })
 }
 
 // readFiles takes the files of a setup, unless a new host could not start etcd from them alone.
-func (m *Model) readFiles(setup *etcdflags.Setup, uid uint64) {
+func (m *Model) readFiles(setup *etcdflags.Setup, etcd account) {
 	binary := setup.Binary()
 	isScript := !sameContent(binary, m.Program) && etcdflags.ProgramVersion(binary) == ""
 	if setup.DataDir() == "" || setup.Image == "" && isScript {
@@ -49,18 +73,38 @@ func (m *Model) readFiles(setup *etcdflags.Setup, uid uint64) {
 	}
 	isOfOneBoot := func(name string) bool { return strings.HasPrefix(name, "/run/systemd/") }
 	m.Setup = Setup{Name: setup.Name, Path: setup.Path, Flags: setup.Flags, Binary: binary}
-	var keys []string
-	for name, file := range etcdflags.Each(m.Flags) {
-		if strings.HasSuffix(name, "key-file") && filepath.IsAbs(file) {
-			keys = append(keys, filepath.Clean(file))
-		}
+
+	isFile := func(e Entry) bool { return !e.IsParent }
+	parentsOf := func(files []string) []Entry { return slices.DeleteFunc(etcd.entriesOf(files), isFile) }
+	keys, certificates := m.filesOfFlags("key-file"), m.filesOfFlags("cert-file", "ca-file", "crl-file")
+	m.Setup.Directories = sortedOnce(slices.Concat(etcd.entriesOf(setup.Paths()), parentsOf(keys), parentsOf(certificates)))
+
+	var programs []string
+	if filepath.IsAbs(binary) {
+		programs = []string{filepath.Clean(binary)}
 	}
-	isKey := func(e Entry) bool { return slices.Contains(keys, e.Path) } // only its directories are copied
-	m.Setup.Directories = slices.DeleteFunc(entriesOf(uid, append(setup.Paths(), keys...)), isKey)
-	m.Setup.Files = entriesOf(uid, slices.DeleteFunc(setup.Files(), isOfOneBoot))
+	m.Setup.Files = append(parentsOf(programs), etcd.entriesOf(slices.DeleteFunc(setup.Files(), isOfOneBoot))...)
 	for i, e := range m.Setup.Files {
 		if e.Mode.IsRegular() {
 			m.Setup.Files[i].Content = []byte(setup.Text(e.Path))
 		}
 	}
+
+	for _, e := range etcd.entriesOf(slices.Concat(certificates, programs)) {
+		if isFile(e) && e.Mode&othersRead == 0 && !slices.Contains(keys, e.Path) {
+			e.IsOfUser = e.IsOfUser || !e.IsOfGroup // etcd may read it through an ACL, which is not copied
+			m.Setup.Restricted = append(m.Setup.Restricted, e)
+		}
+	}
+}
+
+// filesOfFlags returns the files in the flags whose names have one of some suffixes.
+func (m *Model) filesOfFlags(suffixes ...string) (files []string) {
+	for name, file := range etcdflags.Each(m.Flags) {
+		hasSuffix := slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+		if hasSuffix && filepath.IsAbs(file) {
+			files = append(files, filepath.Clean(file))
+		}
+	}
+	return files
 }

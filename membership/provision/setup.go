@@ -6,18 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"os/exec"
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
-	"github.com/etcdha/etcdha/internal/node/staticpod"
-	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -28,6 +24,9 @@ type Setup struct {
 	Files       []Entry  // with the directories above them
 	Directories []Entry  // that the files name, and their logs
 	Binary      string   // where the unit expects the program of the model; "" if it needs none
+
+	// Restricted has the owners and modes of the binary and the certificates, unless every user can read them.
+	Restricted []Entry
 }
 
 // A Newcomer is the request for [PlanSetup].
@@ -47,6 +46,11 @@ type SetupPlan struct {
 	Warnings  []string
 	// HasIdleEtcd means that the host has an etcd without keys at localhost, as a package starts it.
 	HasIdleEtcd bool
+
+	Created   []string // directories and logs that the host lacks
+	Changed   []string // directories and logs that get another owner or mode
+	Replaced  []string // files that are set aside
+	NotAtBoot string   // why the host may not start etcd at boot, or ""
 }
 
 // IsForCluster reports whether etcd is set up for a cluster, unlike that of a new package.
@@ -77,11 +81,26 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 		}
 		p.Corrected = append(p.Corrected, "--"+name+"="+want[name])
 	}
-	p.Setup = n.filesOf(setup)
+
+	p.Setup = Setup{Name: setup.Name, Path: setup.Path, Flags: onHost(setup, setup.Flags), Binary: n.Model.Setup.Binary}
+	if setup.Value("data-dir") == "" {
+		p.Flags = append(p.Flags, "--data-dir="+setup.DataDir())
+	}
 	if isOfPackage := path.Dir(p.Binary) == "/usr/bin" && exists(p.Binary); n.KeepsOwn || isOfPackage {
 		p.Version, p.Binary = cmp.Or(setup.Server().Version, etcdflags.ProgramVersion(p.Binary)), ""
 	}
-	return p, checkHelpers(setup)
+
+	if err := n.planFiles(setup, &p); err != nil {
+		return p, err
+	}
+	if !n.KeepsOwn {
+		n.planDirectories(ctx, setup, &p)
+		p.Restricted = n.restricted()
+	}
+	p.nameLaterChanges(setup)
+
+	p.NotAtBoot = whyNotAtBoot(ctx, setup, p.Files)
+	return p, checkUnit(ctx, setup.Unit)
 }
 
 // isIdle refuses an etcd that has keys, and would be stopped for the new one.
@@ -119,8 +138,7 @@ func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
 func (n Newcomer) overlay() *etcdflags.Setup {
 	m, texts := n.Model.Setup, make(map[string]string)
 	for _, e := range m.Files {
-		isOfHost := exists(e.Path) && !isOfEtcd(e.Path)
-		if e.Content != nil && !isOfHost && !etcdflags.IsPackaged(e.Path) {
+		if e.Content != nil && !isOfHost(e.Path) && !etcdflags.IsPackaged(e.Path) {
 			texts[n.pathOf(e)] = n.withOwnNames(string(e.Content))
 		}
 	}
@@ -129,21 +147,6 @@ func (n Newcomer) overlay() *etcdflags.Setup {
 		texts[n.pathOf(unit)] = n.withOwnNames(string(unit.Content))
 	}
 	return etcdflags.With("/", m.Name, texts)
-}
-
-// isOfEtcd is false for a file that other units share, such as /etc/environment.
-func isOfEtcd(name string) bool { return strings.Contains(name, "etcd") }
-
-// pathOf returns the place of a file of the model on the new host. kubelet must not see a manifest before the member is added, and
-// only a package may write to its directories.
-func (n Newcomer) pathOf(e Entry) string {
-	switch m := n.Model.Setup; {
-	case e.Path != m.Path:
-		return e.Path
-	case path.Ext(m.Path) != ".service":
-		return staticpod.Aside(m.Name)
-	}
-	return path.Join(path.Dir(host.UnitFile), path.Base(e.Path))
 }
 
 var unitPaths = regexp.MustCompile(`(?m)^(WorkingDirectory|ReadWritePaths|StandardOutput|StandardError)=.*`)
@@ -158,48 +161,4 @@ func (n Newcomer) withOwnNames(text string) string {
 		text = variable.ReplaceAllString(text, "${1}"+pair[1]+"${2}")
 	}
 	return text
-}
-
-// filesOf returns the files of a setup that are not on this host yet. The unit or manifest is last, so that a host with one is complete.
-func (n Newcomer) filesOf(setup *etcdflags.Setup) Setup {
-	s := Setup{Name: setup.Name, Path: setup.Path, Flags: onHost(setup, setup.Flags), Binary: n.Model.Setup.Binary}
-	if setup.Value("data-dir") == "" {
-		s.Flags = append(s.Flags, "--data-dir="+setup.DataDir())
-	}
-	like := make(map[string]Entry)
-	if !n.KeepsOwn {
-		for _, e := range n.Model.Setup.Files {
-			if like[n.pathOf(e)] = e; e.Mode.IsDir() && isOfEtcd(e.Path) && !etcdflags.IsPackaged(e.Path) {
-				s.Directories = append(s.Directories, e)
-			}
-		}
-		for _, e := range n.Model.Setup.Directories {
-			if setup.Image == "" { // the volumes of a pod stay
-				e.Path = n.ownPath(e.Path)
-			}
-			s.Directories = append(s.Directories, e)
-		}
-	}
-	names := slices.DeleteFunc(setup.Files(), func(name string) bool { return name == setup.Path })
-	for _, name := range append(names, setup.Path) {
-		if there, err := textfile.Read(name); err == nil && string(there) == setup.Text(name) {
-			continue
-		}
-		e := like[name]
-		e.Path, e.Content = name, []byte(setup.Text(name))
-		s.Files = append(s.Files, e)
-	}
-	return s
-}
-
-func checkHelpers(setup *etcdflags.Setup) error {
-	if setup.Unit == nil {
-		return nil
-	}
-	for _, program := range setup.Unit.Helpers() {
-		if _, err := exec.LookPath(program); err != nil {
-			return fail.WithHint(fmt.Errorf("%s is missing, which the unit of etcd runs", program), "install it on that host")
-		}
-	}
-	return nil
 }

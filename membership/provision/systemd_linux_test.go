@@ -11,8 +11,9 @@ import (
 const unitsDir = "/run/units"
 
 // systemctl stands in for systemd. It runs the ExecStart= of a unit in /etc with its Environment=, and never restarts it by itself.
+// A unit counts as one without [Install] if it has the line "# static".
 const systemctl = `
-for unit; do case $unit in -*) ;; *) name=$unit ;; esac; done
+for unit; do case $unit in -*) ;; *) name=${unit%.service} ;; esac; done
 file=/etc/systemd/system/$name.service link=/etc/systemd/system/multi-user.target.wants/$name.service state=/run/units/$name
 ActiveState=inactive MainPID=0
 load() { if [ -e $state ]; then . $state; fi; }
@@ -34,15 +35,18 @@ supervise() {
 await() { load; while [ $ActiveState = $1 ]; do sleep 0.01; load; done; }
 start() { mkdir -p /run/units; save activating 0; supervise & await activating; }
 stop() { if [ $MainPID != 0 ]; then kill -KILL $MainPID; await active; fi; save inactive 0; }
+is_static() { grep -qsx "# static" $file; }
+add_link() { mkdir -p ${link%/*}; ln -sf $file $link; }
 load
 case $1 in
 show)
 	echo ActiveState=$ActiveState; echo MainPID=$MainPID; grep -s ^User= $file
 	if [ -e $file ]; then echo LoadState=loaded; else echo LoadState=not-found; fi
-	if [ -e $link ]; then echo UnitFileState=enabled; fi ;;
+	if [ -e $link ]; then echo UnitFileState=enabled; elif is_static; then echo UnitFileState=static; fi ;;
 is-active) echo $ActiveState ;;
 cat) cat $file $file.d/*.conf 2>/dev/null; [ -e $file ] ;;
-enable) mkdir -p ${link%/*}; ln -sf $file $link; [ $MainPID != 0 ] || start ;;
+add-wants) add_link ;;
+enable) is_static || add_link; [ $MainPID != 0 ] || start ;;
 disable) rm -f $link; if [ $2 = --now ]; then stop; fi ;;
 restart) stop; start ;;
 stop) stop ;;

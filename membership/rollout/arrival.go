@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -142,9 +141,9 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	if a.needs.Program && h.Arch != r.model.host.Arch {
 		return fail.WithHint(fail.Usagef("%s is an %s host, so it cannot run the %s etcd of %s", h, h.Arch, r.model.host.Arch, r.model.host),
 			"install etcd %s and a unit for it on %s, and repeat the command", r.model.member.Status.Version, h)
-	} else if a.needs.Program {
-		w.add(h, "copy the etcd of %s to %s", r.model.host, a.member.Binary)
 	}
+
+	r.describeNeeds(a, w)
 	return nil
 }
 
@@ -153,7 +152,6 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 	var missing []string
 	for _, a := range r.journal.Arrivals {
 		a.signers = make(map[string]*machine)
-		var files, signers []string
 		for i := range a.member.Certificates {
 			c := &a.member.Certificates[i]
 			why, isNeeded := a.needs.Certificates[c.CertFile]
@@ -165,13 +163,11 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 				return err
 			case signer != nil:
 				a.signers[c.CertFile] = signer
-				files, signers = append(files, path.Base(c.CertFile)), append(signers, signer.String())
+				w.addPaths(a.host, setAsideLine, a.occupied(c.CertFile, c.KeyFile))
+				w.add(a.host, "make %s and %s, signed on %s", c.KeyFile, c.CertFile, signer)
 			case !c.IsOptional:
 				missing = append(missing, fmt.Sprintf("%s needs %s and %s for %s (%s)", a.host, c.CertFile, c.KeyFile, a.Address(), why))
 			}
-		}
-		if len(files) > 0 {
-			w.add(a.host, "make keys for %s, signed on %s", strings.Join(files, ", "), strings.Join(slices.Compact(signers), ", "))
 		}
 	}
 	if len(missing) == 0 {

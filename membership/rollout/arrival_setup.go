@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
@@ -55,8 +56,16 @@ func (r *Rollout) describeSetup(a *arrival, plan provision.SetupPlan, w *Work) {
 	}
 	var files []string
 	for _, e := range plan.Files {
+		if e.Path == staticpod.Aside(plan.Name) { // the start moves it
+			e.Path = staticpod.InPlace(plan.Name)
+		}
 		files = append(files, e.Path)
 	}
+
+	w.addPaths(a.host, "create %s", plan.Created)
+	w.addPaths(a.host, "change the owner or narrow the mode of %s", plan.Changed)
+	w.addPaths(a.host, setAsideLine, plan.Replaced)
+
 	switch {
 	case a.IsSetUp:
 		w.add(a.host, "run etcd as on %s, from %s", r.model.host, cmp.Or(strings.Join(files, ", "), plan.Path))
@@ -65,11 +74,49 @@ func (r *Rollout) describeSetup(a *arrival, plan provision.SetupPlan, w *Work) {
 	default:
 		w.add(a.host, "start etcd from its own %s", plan.Path)
 	}
+	if plan.NotAtBoot == "" {
+		w.add(a.host, "start etcd at each boot")
+	} else {
+		w.warn(fmt.Sprintf("%s may not start etcd at boot: %s", a.host, plan.NotAtBoot))
+	}
+
 	if a.IsSetUp && net.ParseIP(addressOf(r.model.PeerURLs)) == nil && net.ParseIP(a.Address()) != nil {
 		w.warn(fmt.Sprintf("%s has a name in its URLs, but %s gets an IP address; --peer-urls gives it a name", r.model.host, a.host))
 	}
 	if a.IsSetUp && r.model.host.keepsOwnMember() {
 		w.warn("the new hosts get only etcd; for whole control-plane nodes, add --control-plane")
+	}
+}
+
+const setAsideLine = "set aside its own %s"
+
+// describeNeeds names the accounts and the files that a host gets besides its setup and its certificates.
+func (r *Rollout) describeNeeds(a *arrival, w *Work) {
+	if a.needs.User != "" {
+		w.add(a.host, "create the user %s", a.needs.User)
+	}
+	if a.needs.Group != "" {
+		w.add(a.host, "create the group %s", a.needs.Group)
+	}
+
+	if a.needs.Program {
+		w.addPaths(a.host, setAsideLine, a.occupied(a.member.Binary))
+		w.add(a.host, "copy the etcd of %s to %s", r.model.host, a.member.Binary)
+	}
+	w.addPaths(a.host, "copy %s", a.needs.Shared)
+	w.addPaths(a.host, "give %s to the user of etcd", a.needs.Keys)
+	w.add(a.host, "keep a lock file, and records in /var/lib/etcdha-*")
+}
+
+// occupied returns the needed files in whose places the host has others.
+func (a *arrival) occupied(needed ...string) []string {
+	return slices.DeleteFunc(slices.Clone(needed), func(name string) bool { return !slices.Contains(a.needs.Occupied, name) })
+}
+
+// addPaths adds a line with a list of paths, unless that is empty.
+func (w *Work) addPaths(h *machine, format string, paths []string) {
+	if len(paths) > 0 {
+		w.add(h, format, strings.Join(slices.Compact(slices.Sorted(slices.Values(paths))), ", "))
 	}
 }
 

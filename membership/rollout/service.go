@@ -68,8 +68,9 @@ func (r *Rollout) planService(w *Work) {
 	arrivals := r.serviceArrivals()
 	for _, a := range arrivals {
 		a.mayLackService = r.isLeftOver(a)
-		w.add(a.host, "set up the etcdha service")
 		r.nameUnkeptCAKey(a)
+		w.add(a.host, "set up the etcdha service, with its own user")
+		w.addPaths(a.host, "give that user the store %s", r.here.StoreDirs)
 		for _, dir := range r.here.StoreDirs {
 			w.warn("unless " + dir + " is on shared storage, each host will see only its own backups and change log")
 		}

@@ -1,0 +1,74 @@
+package provision
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// withOwnUser returns the member with the user of the host's own unit, if it keeps that.
+func (m Member) withOwnUser(ctx context.Context) Member {
+	if m.IsOwn {
+		m.User, m.Group = host.Etcd().User(ctx), ""
+	}
+	return m
+}
+
+func (m Member) isRoot() bool { return m.User == "" || m.User == "root" }
+
+// missingAccounts returns the user and the group of etcd. Each is "" if it exists or is a number.
+func (m Member) missingAccounts(ctx context.Context) (user, group string) {
+	if m.isRoot() {
+		return "", ""
+	}
+	isMissing := func(database, name string) bool {
+		return strings.Trim(name, "0123456789") != "" && run(ctx, "getent", database, name) != nil
+	}
+
+	if isMissing("passwd", m.User) {
+		user = m.User
+	}
+	if isMissing("group", cmp.Or(m.Group, user)) {
+		group = cmp.Or(m.Group, user)
+	}
+	return user, group
+}
+
+// createUser creates the missing user and group of etcd.
+func (m Member) createUser(ctx context.Context) error {
+	user, group := m.missingAccounts(ctx)
+	if group != "" {
+		if err := run(ctx, "groupadd", "--system", group); err != nil {
+			return err
+		}
+	}
+
+	if user == "" {
+		return nil
+	}
+	return run(ctx, "useradd", "--system", "--no-create-home", "--shell=/sbin/nologin", "--gid="+cmp.Or(m.Group, user), user)
+}
+
+// keysForUser returns the keys that etcd's user has to get. A key that another program may share keeps its owner.
+func (m Member) keysForUser(ctx context.Context) (keys []string) {
+	for _, c := range m.Certificates {
+		if m.isRoot() || c.IsOptional || slices.Contains(keys, c.KeyFile) {
+			continue
+		}
+
+		var user, group string
+		if info, err := os.Stat(c.KeyFile); err == nil && c.Issued == nil {
+			user, group = ownersOf(ctx, info)
+		}
+
+		isOfRoot := user == "" && group == ""
+		if user != m.User && (isOfRoot || host.IsNamedAfterEtcd(c.KeyFile)) {
+			keys = append(keys, c.KeyFile)
+		}
+	}
+	return keys
+}

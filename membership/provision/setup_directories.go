@@ -1,0 +1,109 @@
+package provision
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// planDirectories adds the directories and logs that this host lacks, and those of etcd whose owner or mode has to change.
+// All others stay as they are.
+//
+// On the model, the mode of a directory may be all that hides a password. If that directory is open here, the files get closer modes.
+func (n Newcomer) planDirectories(ctx context.Context, setup *etcdflags.Setup, p *SetupPlan) {
+	var closed []string
+	isExposed := func(e Entry) bool {
+		return e.IsHidden && !slices.ContainsFunc(closed, func(dir string) bool { return isBelow(e.Path, dir) })
+	}
+
+	for _, e := range n.directoriesOfModel(setup, p) {
+		if isExposed(e) && !e.IsParent {
+			e.narrow(ownerOnly, true)
+		}
+
+		isClosed := e.Mode&othersEnter == 0
+		there, err := os.Stat(e.Path)
+		switch {
+		case err != nil:
+			p.Directories, p.Created = append(p.Directories, e), append(p.Created, e.Path)
+		case host.IsOfEtcd(setup, e.Path):
+			n.planOwnDirectory(ctx, e, there, p)
+		default:
+			isClosed = there.Mode()&(groupEnters|othersEnter) == 0
+			if n.mayLackAccess(ctx, e, there) {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("%s on %s is not etcd's, so it stays as it is: make sure that the user %s can use it",
+					e.Path, n.Name, n.Model.User))
+			}
+		}
+
+		if isClosed {
+			closed = append(closed, e.Path)
+		}
+	}
+
+	for i, e := range p.Files {
+		if isExposed(e) {
+			p.Files[i].narrow(ownerOnly, e.Path == setup.ConfigFile)
+		}
+	}
+}
+
+// directoriesOfModel returns the directories and logs that the new member needs, with the paths of this host. Parents come first.
+func (n Newcomer) directoriesOfModel(setup *etcdflags.Setup, p *SetupPlan) (all []Entry) {
+	for _, e := range n.Model.Setup.Directories {
+		if setup.Image == "" { // the volumes of a pod stay
+			e.Path = n.ownPath(e.Path)
+		}
+		all = append(all, e)
+	}
+
+	for _, e := range n.Model.Setup.Files {
+		getsFile := slices.ContainsFunc(p.Files, func(file Entry) bool { return isBelow(file.Path, e.Path) })
+		if getsFile || isBelow(p.Binary, e.Path) {
+			all = append(all, e)
+		}
+	}
+	return sortedOnce(all)
+}
+
+// planOwnDirectory gives an existing directory of etcd the owners of the model. Its mode can only lose permissions.
+func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, there fs.FileInfo, p *SetupPlan) {
+	e.Mode = withinMode(there.Mode(), e.Mode)
+
+	user, group := ownersOf(ctx, there)
+	getsUser := e.IsOfUser && user != n.Model.User
+	getsGroup := e.IsOfGroup && group != n.Model.Group
+	if getsUser || getsGroup || e.Mode != there.Mode() {
+		p.Directories, p.Changed = append(p.Directories, e), append(p.Changed, e.Path)
+	}
+}
+
+// mayLackAccess reports whether etcd's user may be unable to use a directory of this host as it does on the model.
+func (n Newcomer) mayLackAccess(ctx context.Context, e Entry, there fs.FileInfo) bool {
+	user, group := ownersOf(ctx, there)
+	if n.Model.User == "" || user == n.Model.User {
+		return false
+	}
+
+	writes := e.IsOfUser && !e.IsParent
+	entersAsGroup := group == n.Model.Group && there.Mode()&groupEnters != 0
+	isLockedOut := there.IsDir() && there.Mode()&othersEnter == 0 && !entersAsGroup
+	return writes || isLockedOut
+}
+
+// nameLaterChanges adds what [Start] does to the directories.
+func (p *SetupPlan) nameLaterChanges(setup *etcdflags.Setup) {
+	p.Created = append(p.Created, slices.DeleteFunc(setup.Directories(), exists)...)
+
+	if setup.Unit != nil {
+		p.Changed = append(p.Changed, host.DisksToTakeOver(setup, setup.Unit.Setting("User"))...)
+	}
+}
+
+func isBelow(name, dir string) bool { return strings.HasPrefix(name, dir+"/") }

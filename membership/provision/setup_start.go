@@ -1,0 +1,76 @@
+package provision
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// checkUnit refuses a unit that needs a program or another unit that this host lacks. unit is nil for a static pod.
+func checkUnit(ctx context.Context, unit *systemdunit.Service) error {
+	if unit == nil {
+		return nil
+	}
+
+	for _, program := range unit.Helpers() {
+		if _, err := exec.LookPath(program); err != nil {
+			return fail.WithHint(fmt.Errorf("%s is missing, which the unit of etcd runs", program), "install it on that host")
+		}
+	}
+
+	for _, setting := range []string{"Requires", "BindsTo", "Requisite"} {
+		for _, other := range unit.Related("Unit", setting) {
+			if why := whyUnmet(ctx, setting, other); why != "" {
+				return fail.WithHint(fmt.Errorf("the unit of etcd has %s=%s, which is %s on this host", setting, other, why),
+					"set up and start %s on that host, or give the host its own unit for etcd without that line", other)
+			}
+		}
+	}
+	return nil
+}
+
+// whyUnmet returns the state of a unit if that keeps etcd from starting, or "".
+func whyUnmet(ctx context.Context, setting, unit string) string {
+	mustBeActive := setting == "Requisite" || path.Ext(unit) == ".device" // systemd does not start these
+
+	switch {
+	case strings.HasPrefix(unit, "-"), strings.Contains(unit, "%"): // the root mount or slice, or a name that only systemd knows
+		return ""
+	case host.IsUnavailable(ctx, unit):
+		return "missing, masked or invalid"
+	case mustBeActive && host.IsStopped(ctx, unit):
+		return "not active"
+	}
+	return ""
+}
+
+// whyNotAtBoot returns why this host may not start an etcd at boot, or "". A unit without [Install] gets its link when it is started.
+func whyNotAtBoot(ctx context.Context, setup *etcdflags.Setup, written []Entry) string {
+	if setup.Unit == nil {
+		if host.IsEnabled(ctx, "kubelet") {
+			return ""
+		}
+		return "kubelet is not enabled; run there: systemctl enable kubelet"
+	}
+
+	for _, e := range written {
+		if isBelow(e.Path, "/run") || isBelow(e.Path, "/var/run") {
+			return "a reboot deletes " + e.Path
+		}
+	}
+
+	starters := setup.Unit.Related("Install", "WantedBy", "RequiredBy", "UpheldBy")
+	isStatic := len(starters) == 0 && len(setup.Unit.Related("Install", "Alias", "Also")) == 0
+	if isStatic || slices.Contains(starters, host.BootTarget) || slices.Contains(starters, "default.target") {
+		return ""
+	}
+	return fmt.Sprintf("its unit lacks WantedBy=%s; afterwards, run there: systemctl add-wants %[1]s %s", host.BootTarget, setup.Name)
+}
