@@ -90,7 +90,10 @@ func (f *form) add(n *node) {
 	}
 
 	f.put("before-add")
-	f.etcdha(line, 0, f.line(n, "add-prints"))
+	before := n.listFiles()
+	printed := f.etcdha(line, 0, f.line(n, "add-prints"))
+	n.hasChangedAsPlanned(before, printed)
+
 	f.members = append(f.members, n)
 	f.isCopy(n, f.members[0])
 }
