@@ -94,7 +94,7 @@ func TestKubeadm(t *testing.T) {
 			}
 			if is, ok := etcdclient.Kubeadm(pki); ok != (c.want != "") {
 				t.Errorf("found %+v, %t; want %+v", is, ok, want)
-			} else if diff := cmp.Diff(want, is); diff != "" {
+			} else if diff := cmp.Diff(want, is, cmp.AllowUnexported(want)); diff != "" {
 				t.Errorf("configuration (-want +got):\n%s", diff)
 			}
 		})

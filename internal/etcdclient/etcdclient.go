@@ -37,6 +37,9 @@ type Config struct {
 	KeepAliveTimeout time.Duration
 
 	MaxReply int // bytes of one reply; default: 4 MiB, enough for every reply but large ranges
+
+	// kept replaces the files CACert, Cert and Key. See [KeepCertificates].
+	kept *keptCertificates
 }
 
 const (
@@ -118,6 +121,10 @@ func (c Config) load(endpoint string) (*clientv3.Config, error) {
 
 // missing returns an error that names every missing file, so that all can be fixed at once.
 func (c Config) missing() error {
+	if c.usesKept() {
+		return nil
+	}
+
 	var err error
 	for _, f := range []struct{ what, name string }{{"CA", c.CACert}, {"client certificate", c.Cert}, {"key of the client certificate", c.Key}} {
 		if f.name == "" {

@@ -17,6 +17,11 @@ func (c Config) TLS() (*tls.Config, error) {
 		return nil, nil
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: c.ServerName, InsecureSkipVerify: c.InsecureSkipVerify}
+	if c.usesKept() {
+		c.kept.applyTo(config)
+		return config, nil
+	}
+
 	if c.CACert != "" {
 		cas, err := CertificatesIn(c.CACert)
 		if err != nil {

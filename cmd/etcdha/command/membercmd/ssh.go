@@ -77,6 +77,7 @@ func areHosts(args []string) bool {
 func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshGoal) (err error) {
 	ch.ssh, ch.sshGoal, ch.shows, ch.wait = o, goal, allKinds, cmp.Or(ch.wait, membership.DefaultWait)
 	ch.backups = &o.backup
+	ch.cluster.KeepsCertificates = true // this host may leave
 	if !ch.dryRun {
 		if ch.backupBefore, err = o.backup.prepare(ctx, ch.Call); err != nil {
 			return err

@@ -53,6 +53,9 @@ type Members struct {
 	Etcd   Connection
 	Joins  bool     // the etcd on this host may be of another cluster: it is asked last
 	Others []string // more endpoints
+
+	// KeepsCertificates lets the command connect after it has deleted its own certificates.
+	KeepsCertificates bool
 }
 
 // ZoneFlag returns --zone.
@@ -75,6 +78,9 @@ func (o *Members) Open(ctx context.Context, c *cmdline.Call) (*Cluster, error) {
 	if o.Joins {
 		here := slices.DeleteFunc(slices.Clone(config.Endpoints), func(url string) bool { return !host.IsLocal(url) })
 		config.Endpoints = append(slices.DeleteFunc(config.Endpoints, host.IsLocal), here...)
+	}
+	if o.KeepsCertificates {
+		config = etcdclient.KeepCertificates(config)
 	}
 	return &Cluster{Client: ConnectMembers(config), Config: config, Endpoints: config.Endpoints, Zones: zones, configured: o.Etcd.zones}, nil
 }
