@@ -46,6 +46,7 @@ type Observation struct {
 
 	intent            intent
 	nodes             []string // see [Observation.HasStackedPod]
+	changingNodes     []string // see [readChangingNodes]
 	promotesOnOldEtcd bool     // as in [Executor]
 
 	forked    []Finding              // that members of this cluster have different histories

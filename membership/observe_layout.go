@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -14,6 +15,9 @@ import (
 
 // stackedPods begins the key of each mirror pod of an etcd that kubeadm has stacked. The name of its node follows.
 const stackedPods = "/registry/pods/kube-system/etcd-"
+
+// changeKey has the record of an unfinished change of members. Package unfinished defines its format.
+const changeKey = "etcdha/rollout"
 
 // keyReader is a [Reader] of a real cluster.
 type keyReader interface {
@@ -45,6 +49,39 @@ func (l *look) readKeys(ctx context.Context, o *Observation) {
 	for _, pod := range pods.GetKvs() {
 		o.nodes = append(o.nodes, strings.TrimPrefix(string(pod.Key), stackedPods))
 	}
+	o.changingNodes = readChangingNodes(ctx, kv, o.ClusterID)
+}
+
+// readChangingNodes returns the names of the control-plane nodes that an unfinished change adds or removes.
+func readChangingNodes(ctx context.Context, kv pb.KVClient, clusterID uint64) (names []string) {
+	found, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(changeKey), Serializable: true})
+	if err != nil || len(found.Kvs) == 0 {
+		return nil
+	}
+
+	var change struct {
+		ClusterID            uint64 `json:"clusterID,string"`
+		Arrivals, Departures []struct {
+			Name   string
+			IsNode bool `json:"controlPlane"`
+		}
+	}
+	err = json.Unmarshal(found.Kvs[0].Value, &change)
+	if err != nil || change.ClusterID != clusterID {
+		return nil
+	}
+
+	for _, place := range slices.Concat(change.Arrivals, change.Departures) {
+		if place.IsNode {
+			names = append(names, place.Name)
+		}
+	}
+	return names
+}
+
+// isNode reports whether a member belongs to a control-plane node. Kubernetes does not list the pod of a node that is still joining.
+func (o *Observation) isNode(name string) bool {
+	return o.HasStackedPod(name) || slices.Contains(o.changingNodes, name)
 }
 
 // HasStackedPod reports whether Kubernetes lists the pod of an etcd on a node. The pod stays until the Node is deleted.
@@ -58,7 +95,7 @@ func (o *Observation) Layout() advice.Layout {
 	}
 	isLocal := len(hosts) > 1 && slices.ContainsFunc(hosts, etcdclient.IsLoopback)
 	switch slices.Sort(hosts); {
-	case o.has(func(m *Member) bool { return o.HasStackedPod(m.Name) }):
+	case o.has(func(m *Member) bool { return o.isNode(m.Name) }):
 		return advice.Nodes
 	case isLocal, len(slices.Compact(hosts)) < len(o.Listed()):
 		return advice.ByHand
@@ -68,7 +105,7 @@ func (o *Observation) Layout() advice.Layout {
 
 // layoutOf returns where one member runs. During a move to an external etcd, only some are stacked.
 func (o *Observation) layoutOf(name string) advice.Layout {
-	if layout := o.Layout(); layout != advice.Nodes || o.HasStackedPod(name) {
+	if layout := o.Layout(); layout != advice.Nodes || o.isNode(name) {
 		return layout
 	}
 	return advice.Hosts
