@@ -55,6 +55,9 @@ func (v Version) HasEtcdProbe() bool { return v.minor >= 31 }
 // HasSchedulerProbe reports whether kubeadm gives kube-scheduler a readiness probe.
 func (v Version) HasSchedulerProbe() bool { return v.minor > 31 }
 
+// JoinWaitsForAPI reports whether kubeadm join fails if the new control plane does not come up.
+func (v Version) JoinWaitsForAPI() bool { return v.minor >= 33 }
+
 // ForgetsPromotions reports whether etcd has the bug for which etcdha refuses to promote a learner.
 func (v Version) ForgetsPromotions() bool { return v.Etcd == "etcd3510" }
 

@@ -34,6 +34,8 @@ var stories = map[string]struct {
 	"TestStackedToExternalAndBack": {version: "1.29"},
 	"TestRecoverARebuiltCluster":   {"1.29", onEtcd},
 
+	"TestTheOnlyNodeReplacesItself": {version: "1.31"}, // the oldest kubeadm of the lab that takes over a learner
+
 	"TestANodeWithoutAMember":   {version: "1.33"},
 	"TestHostsJoinByOneLine":    {version: "1.33"},
 	"TestOneNode":               {version: "1.33"},

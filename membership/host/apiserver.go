@@ -62,6 +62,20 @@ func (c *Control) AwaitAPIServer(ctx context.Context, f *etcdservers.File) error
 	})
 }
 
+// AwaitControllers waits until kube-controller-manager and kube-scheduler run, if this host has them.
+func (c *Control) AwaitControllers(ctx context.Context) error {
+	for _, p := range APIServer(ctx)[1:] {
+		s, _ := p.manager.state(ctx) // without a runtime that answers, only the manifest is known
+		if !s.exists {
+			continue
+		}
+		if err := c.awaitStart(ctx, p, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // ReadServers reads a file by its absolute path. An error of a refusal gets a hint.
 func ReadServers(name string) (*etcdservers.File, error) {
 	f, err := etcdservers.Read(Root, name)

@@ -204,7 +204,7 @@ func TestUnitsAreNotReloadedIfTheGuardCannotBeWritten(t *testing.T) {
 func TestFileOfANodeStaysIfItCannotBeSetAside(t *testing.T) {
 	inNewHost(t, map[string]string{"keys.yaml": "the only key", "keys.yaml" + local.suffix() + "/other": "in the way"})
 	failingPrograms(t)
-	j := Join{Node: Node{Files: map[string][]byte{"keys.yaml": []byte("another key")}}}
+	j := Join{Node: Node{Files: []NodeFile{{Path: "keys.yaml", Content: []byte("another key")}}}}
 	failsWithoutChange(t, "rename keys.yaml", func() error { return errorOf(local.prepareNode(t.Context(), j)) })
 }
 

@@ -1,15 +1,12 @@
 package provision
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net"
 	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +19,6 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
-	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -38,27 +34,27 @@ const (
 
 var joinConfig = "/run/etcdha-kubeadm-join.yaml" // tests change it
 
+var errNoAPIServer = errors.New("it has no kube-apiserver")
+
 // Node has what a further control-plane node takes from an existing one.
 type Node struct {
 	API      string // the apiVersion of kubeadm's configuration
 	Endpoint string // the controlPlaneEndpoint as HOST:PORT; "" without one
 	Port     int    // of kube-apiserver
-	// Files are kubeadm's patches, and the files of kube-apiserver that kubeadm does not make. They can be secret.
-	Files map[string][]byte
+	// Files are those of [kubeadm.JoinFiles]. They can be secret.
+	Files []NodeFile
+	// Omitted lists the files that are named but not copied, each with the reason.
+	Omitted []string
 	// OmitsEncryption means that the apiserver of a new node could not read the Secrets.
 	OmitsEncryption bool
 	// EtcdDir is where a new node will have the db and the WAL of etcd; "" if kubeadm's configuration does not tell that.
 	EtcdDir string
 }
 
-// byKubeadm matches the flags of kube-apiserver whose files kubeadm makes or copies, and that of a log.
-var byKubeadm = regexp.MustCompile(`^(etcd-|tls-(cert|private-key)-|kubelet-client-|proxy-client-|service-account-|` +
-	`(requestheader-)?client-ca-file|audit-log-path)`)
-
 func (*Local) describeNode(ctx context.Context, _ None) (n Node, _ error) {
 	f := host.FindAPIServer()
 	if f == nil {
-		return n, errors.New("it has no kube-apiserver")
+		return n, errNoAPIServer
 	}
 	text, err := clusterConfiguration(ctx)
 	if err != nil {
@@ -76,26 +72,14 @@ func (*Local) describeNode(ctx context.Context, _ None) (n Node, _ error) {
 	if err := yaml.Unmarshal([]byte(text), &header); err != nil {
 		return n, err
 	}
-	n.API, n.Files = header.APIVersion, make(map[string][]byte)
+	n.API = header.APIVersion
 	n.OmitsEncryption = host.KubeadmOmitsEncryption(f, text, kubeadm.Patches)
 	if setup := etcdflags.OfHost("/"); setup.DataDir() == header.Etcd.Local.DataDir && setup.Value("wal-dir") == "" {
 		n.EtcdDir = setup.DataDir()
 	}
 	n.Port, _ = strconv.Atoi(port)
-	names, _ := filepath.Glob(kubeadm.Patches + "/*")
-	for flag, value := range etcdflags.Each(f.Args) {
-		if filepath.IsAbs(value) && !byKubeadm.MatchString(flag) {
-			names = append(names, f.HostPath(value))
-		}
-	}
-	for _, name := range names {
-		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-			if n.Files[name], err = textfile.Read(name); err != nil {
-				return n, err
-			}
-		}
-	}
-	return n, nil
+	n.Files, n.Omitted, err = readNodeFiles()
+	return n, err
 }
 
 func clusterConfiguration(ctx context.Context) (string, error) {
@@ -161,20 +145,14 @@ func (j Join) configuration(patches string) ([]byte, error) {
 	return yaml.Marshal(config)
 }
 
-// prepareNode writes the files, and lets kubeadm check the host and pull the images. A host keeps its own patches, but no old keys.
+// prepareNode writes the files, and lets kubeadm check the host and pull the images.
 func (l *Local) prepareNode(ctx context.Context, j Join) (None, error) {
-	for name, content := range j.Files {
-		there, err := textfile.Read(name)
-		if isPatch := filepath.Dir(name) == kubeadm.Patches; err == nil && (isPatch || bytes.Equal(there, content)) {
-			continue
-		}
-		if err := setAside(l.suffix(), name); err != nil {
-			return None{}, err
-		}
-		if err := writeFile(name, content, 0o600); err != nil {
+	for _, f := range j.Files {
+		if err := f.install(l.suffix()); err != nil {
 			return None{}, err
 		}
 	}
+
 	const name = "join.yaml" // in the directory of the request
 	config, err := j.configuration(kubeadm.Patches)
 	if err != nil {
@@ -223,8 +201,32 @@ func (l *Local) isVoter(ctx context.Context) bool {
 	return err == nil && !status.Learner
 }
 
-func (l *Local) awaitNode(ctx context.Context, _ None) (None, error) {
-	return None{}, l.followJoin(ctx, nil)
+// awaitNode waits for the end of kubeadm join, and then for the control plane of this host. Up to 1.32, kubeadm does not wait for that.
+func (l *Local) awaitNode(ctx context.Context, wait time.Duration) (None, error) {
+	if err := l.followJoin(ctx, nil); err != nil {
+		return None{}, err
+	}
+
+	f := host.FindAPIServer()
+	if f == nil {
+		return None{}, errNoAPIServer
+	}
+
+	control := *l.Control
+	control.Wait = wait
+	if err := control.AwaitAPIServer(ctx, f); err != nil {
+		return None{}, fmt.Errorf("kube-apiserver is not ready: %w", err)
+	}
+	return None{}, control.AwaitControllers(ctx)
+}
+
+// probeAPI returns the local address of the apiserver of this host, or an error unless that is ready.
+func (*Local) probeAPI(ctx context.Context, _ None) (string, error) {
+	f := host.FindAPIServer()
+	if f == nil {
+		return "", errNoAPIServer
+	}
+	return apiserver.OwnAddress(f), host.APIServerReady(ctx, f)
 }
 
 // followJoin is [Local.awaitJoin] with an error for a failure.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -26,7 +27,8 @@ func (j Join) guardFirstStart() (patches string, _ error) {
 	isCertain := j.EtcdDir != ""
 	for _, name := range names {
 		content, err := textfile.Read(name)
-		isCopied := bytes.Equal(content, j.Files[name]) || !strings.HasPrefix(filepath.Base(name), "etcd")
+		isSame := func(f NodeFile) bool { return f.Path == name && bytes.Equal(content, f.Content) }
+		isCopied := slices.ContainsFunc(j.Files, isSame) || !strings.HasPrefix(filepath.Base(name), "etcd")
 		files[filepath.Base(name)], isCertain = content, isCertain && err == nil && isCopied
 	}
 	if !isCertain {

@@ -1,12 +1,14 @@
 package provision_test
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/node/datadir"
@@ -66,9 +68,11 @@ func TestExistingNodeDescribesItselfAndInvites(t *testing.T) {
 		write(t, encryptionKeys, "keys")
 		write(t, patch, "patch")
 
-		expectEqual(t, "node", do(m, provision.DescribeNode, none), provision.Node{
+		node := do(m, provision.DescribeNode, none)
+		expectEqual(t, "files", pathsOf(node.Files), []string{encryptionKeys, patch})
+		node.Files = nil
+		expectEqual(t, "node", node, provision.Node{
 			API: "kubeadm.k8s.io/v1beta4", Endpoint: "api.example.org:7443", Port: 7443, OmitsEncryption: true,
-			Files: map[string][]byte{encryptionKeys: []byte("keys"), patch: []byte("patch")},
 		})
 		expectEqual(t, "invitation", do(m, provision.Invite, none),
 			provision.Invitation{Token: "abc.def", CAHash: "sha256:12", CertificateKey: "c0ffee"})
@@ -80,7 +84,10 @@ func TestExistingNodeDescribesItselfAndInvites(t *testing.T) {
 var join = provision.Join{
 	Node: provision.Node{
 		API: "kubeadm.k8s.io/v1beta4", Endpoint: "api.example.org:7443", Port: 7443,
-		Files: map[string][]byte{encryptionKeys: []byte("keys"), patch: []byte("patch")},
+		Files: []provision.NodeFile{
+			{Path: encryptionKeys, Content: []byte("keys"), Sum: fmt.Sprintf("%x", sha256.Sum256([]byte("keys"))), Mode: 0o600},
+			{Path: patch, Content: []byte("patch"), Mode: 0o600, IsPerHost: true},
+		},
 	},
 	Invitation: provision.Invitation{Token: "abc.def", CAHash: "sha256:12", CertificateKey: "c0ffee"},
 	Name:       "cp2", Address: otherAddress, DataDir: "/var/lib/etcd", HasSameKernel: true,
@@ -148,15 +155,36 @@ func TestNewNodeStartsGuarded(t *testing.T) {
 		do(m, provision.JoinNode, guarded)
 		guarded.Learner.Member++ // that attempt was given up before its etcd ran
 		do(m, provision.JoinNode, guarded)
-		do(m, provision.AwaitNode, none)
 
 		const patches = "/run/etcdha-kubeadm-join.yaml.d"
 		expect.Contains(t, read(t, givenConfig), "directory: "+patches)
 		expect.Contains(t, read(t, patches+"/etcd!guard+json.json"), `"--initial-cluster=cp2=https://`+join.Address+`:2380"`)
-		expectEqual(t, "the patch of the model", read(t, patches+"/"+filepath.Base(patch)), string(join.Files[patch]))
+		expectEqual(t, "the patch of the model", read(t, patches+"/"+filepath.Base(patch)), "patch")
 		owner, err := datadir.In(guarded.EtcdDir).Owner()
 		expect.NoError(t, err)
 		expectEqual(t, "owner of the WAL", owner, guarded.Learner)
+	})
+}
+
+func TestNewNodeIsAwaitedUntilItsApiserverIsReady(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		refusal(m, provision.AwaitNode, 0, "it has no kube-apiserver")
+
+		var probes atomic.Int32
+		ca := newCA(t, "/etc/kubernetes/pki")
+		server := http2test.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if probes.Add(1) <= 3 {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+			fmt.Fprintln(w, "[+]etcd ok")
+		}), ca.Pair(t, "apiserver"))
+		port := server.URL[strings.LastIndexByte(server.URL, ':')+1:]
+		write(t, apiserverManifest, manifestOf("kube-apiserver", "--etcd-servers="+clientURL, "--secure-port="+port, "--client-ca-file="+ca.File))
+
+		refusal(m, provision.ProbeAPI, none, "status 503")
+		refusal(m, provision.AwaitNode, 0, "kube-apiserver is not ready: after 0s")
+		do(m, provision.AwaitNode, m.Control.Wait)
+		expectEqual(t, "address", do(m, provision.ProbeAPI, none), "127.0.0.1:"+port)
 	})
 }
 

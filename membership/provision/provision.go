@@ -46,6 +46,8 @@ var (
 	PlanChange    = declare("plan-change", (*Local).planChange)
 	CheckUnit     = declare("check-unit", (*Local).checkUnit)
 	DescribeNode  = declare("describe-node", (*Local).describeNode)
+	PlanNodeFiles = declare("plan-node-files", (*Local).planNodeFiles)
+	ProbeAPI      = declare("probe-api", (*Local).probeAPI)
 )
 
 // The steps that change their host.

@@ -156,10 +156,13 @@ func (r *Rollout) Readmit(ctx context.Context, ids []quorum.ID) error {
 
 // follow lets the apiservers and the service use the voters that stay. With all, stacked apiservers confirm their lists, too.
 func (r *Rollout) follow(ctx context.Context, all bool) error {
+	if err := r.awaitNodes(ctx); err != nil {
+		return err
+	}
 	if err := r.rewire(ctx, all); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{r.setEndpoints, r.installService, r.awaitNodes, r.drainNodes, r.stopServices} {
+	for _, step := range []func(context.Context) error{r.setEndpoints, r.installService, r.drainNodes, r.stopServices} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -227,14 +230,10 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 
 // settle guards a new member, unless its start has done so. For a node, kubeadm's configuration needs the guard, too.
 func (r *Rollout) settle(ctx context.Context, a *arrival) error {
-	if a.IsNode && a.IsKept {
-		if err := r.reviveNode(ctx, a); err != nil {
-			return err
-		}
-	} else if a.IsNode {
+	isNewNode := a.IsNode && !a.IsKept
+	if isNewNode {
 		r.leaveToUser("add %s (%s) to the load balancer", a.host, a.Address())
 	}
-	isNewNode := a.IsNode && !a.IsKept
 	if err := a.host.look(ctx); err != nil || !a.host.Etcd.NeedsGuard && !isNewNode {
 		return err
 	}
@@ -256,6 +255,10 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 	case !r.isStillOf(d):
 		r.leaveToUser("make sure that nothing starts %s on %s again", d.Name, h)
 	default:
+		if err := r.awaitOtherAPI(ctx, d); err != nil {
+			return err
+		}
+
 		r.Progress.Doing("stop etcd on " + h.String() + " for good")
 		out, err := h.command(ctx, "etcdha", "host", "set-aside")
 		if err != nil {

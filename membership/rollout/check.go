@@ -47,7 +47,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	w := new(Work)
 	for _, check := range []func(context.Context, *Work) error{
 		r.reachMembers, r.checkPrepared, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.checkPorts, r.planRewiring,
-		r.checkCertificates,
+		r.checkCertificates, r.checkRemainingAPI,
 	} {
 		if err := check(ctx, w); err != nil {
 			return nil, err

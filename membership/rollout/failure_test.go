@@ -51,7 +51,8 @@ func TestDeletionOfReportsEndsAtTheFirstFailure(t *testing.T) {
 	r, h := onOneHost(t)
 	registry := new(fullRegistry)
 	r.Apiservers = &controlplane.Apiservers{Options: controlplane.Options{Registry: registry}}
-	r.journal.Arrivals = []*arrival{{place: place{host: h}}}
+	h.Host.(*login).becomeNode()
+	r.journal.Arrivals = []*arrival{{place: place{Place: unfinished.Place{IsNode: true}, host: h}}}
 	d := &departure{place: place{Place: unfinished.Place{Name: "cp2", PeerURLs: []string{"https://cp2:2380"}}}}
 	expect.Contains(t, r.deleteNode(t.Context(), d), "space exceeded")
 	if !slices.Equal(registry.tried, []string{"a"}) {

@@ -39,6 +39,7 @@ type fakeHost struct {
 
 	report                     *apiserver.Report // nil without an apiserver
 	isNode, isAPIServerStopped bool
+	isAPIServerBroken          bool
 
 	restarting
 }
@@ -156,16 +157,23 @@ func (h *fakeHost) step(name string, request []byte) (any, error) {
 	case "set-endpoints":
 		return true, nil
 	case "describe-node":
-		return provision.Node{Endpoint: "192.0.2.100:6443", Files: map[string][]byte{"/keys.yaml": nil}}, nil
+		return provision.Node{Endpoint: "192.0.2.100:6443", Files: []provision.NodeFile{{Path: "/keys.yaml", Content: []byte("key")}}}, nil
+	case "plan-node-files":
+		return h.planNodeFiles(decode[[]provision.NodeFile](request)), nil
+	case "probe-api":
+		return "127.0.0.1:6443", h.probeAPI()
+	case "await-node":
+		return nil, h.probeAPI()
 	case "invite":
 		return provision.Invitation{Token: "id.secret"}, nil
-	case "prepare-node", "await-node":
+	case "prepare-node":
 	case "join-node":
 		h.flags = []string{"--name=" + h.name, "--initial-advertise-peer-urls=" + h.peerURL()}
 		err := h.start()
 		h.becomeNode()
 		return nil, err
 	case "reset-node":
+		h.expectOtherAPI(name)
 		h.flags, h.isNode, h.report, h.isAPIServerStopped = nil, false, nil, false
 	default:
 		return h.restartStep(name, request)
@@ -256,6 +264,11 @@ func (h *fakeHost) rewire() {
 }
 
 func (h *fakeHost) program(line string) any {
+	line = strings.Replace(line, " --server=https://127.0.0.1:6443 --tls-server-name=kubernetes", "", 1)
+	if line == "etcdha host stop apiserver" {
+		h.expectOtherAPI(line)
+	}
+
 	words := strings.Fields(line)
 	has := func(prefix string) bool { return strings.HasPrefix(line, prefix) }
 	switch kubectl := "kubectl --kubeconfig=" + provision.AdminConfig; {

@@ -48,6 +48,7 @@ func (r *Rollout) target(p *place) remote.Target {
 type arrival struct {
 	place
 	isPending   bool // its etcd does not run yet
+	isNodeUp    bool // [Rollout.awaitNodes] is done with it
 	hasIdleEtcd bool // as in [provision.SetupPlan]
 	isClone     bool // the host has the unit or manifest of another host
 	member      provision.Member

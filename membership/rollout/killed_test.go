@@ -104,6 +104,10 @@ var changes = map[string]drama{
 	"remove a node": {
 		cluster: three, isStacked: true, line: "remove m3 --control-plane", goal: []string{"m3 " + bare, "map[m1:false m2:false]"},
 	},
+	"replace the only node": {
+		cluster: "m1 leader", isStacked: true, line: "replace m1 m2 --control-plane", goal: []string{"m1 " + bare, "Nodes map[m2:false]"},
+		prepare: func(s *site) { s.host("m1").hasService, s.host("m1").hasSecrets = false, false },
+	},
 	"replace a node": {
 		cluster: three, isStacked: true, line: "replace m3 m4 --control-plane", goal: []string{"m3 " + bare, "map[m1:false m2:false m4:false]"},
 	},

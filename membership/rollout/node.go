@@ -2,9 +2,7 @@ package rollout
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -67,10 +65,34 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	}
 	template := membership.Template{Flags: m.Flags, CommandLine: m.CommandLine}
 	a.member.Flags = template.NewMember(r.seen, m.member.ID, a.Name, a.PeerURLs).Settings()
-	if len(node.Files) > 0 {
-		w.add(h, "copy from %s: %s", m.host, strings.Join(slices.Sorted(maps.Keys(node.Files)), " "))
+	if err := r.planNodeFiles(ctx, h, w); err != nil {
+		return err
 	}
 	w.add(h, "run kubeadm join as a control-plane node, with a guarded etcd")
+	return nil
+}
+
+// planNodeFiles names the files that a new node gets from the model.
+func (r *Rollout) planNodeFiles(ctx context.Context, h *machine, w *Work) error {
+	m := r.model
+	files := slices.Clone(m.node.Files)
+	for i := range files {
+		files[i].Content = nil
+	}
+	plan, err := provision.PlanNodeFiles.On(ctx, h, files)
+	if err != nil {
+		return err
+	}
+
+	if len(plan.Replaced) > 0 {
+		w.add(h, "set aside its own %s", strings.Join(plan.Replaced, " "))
+	}
+	if len(plan.Written) > 0 {
+		w.add(h, "copy from %s: %s", m.host, strings.Join(plan.Written, " "))
+	}
+	for _, omitted := range m.node.Omitted {
+		w.warn(fmt.Sprintf("not copied from %s: %s", m.host, omitted))
+	}
 	return nil
 }
 
@@ -97,19 +119,6 @@ func (r *Rollout) revokeInvitation(ctx context.Context) {
 	}
 }
 
-// awaitNodes waits for the rest of kubeadm join, which starts the apiserver.
-func (r *Rollout) awaitNodes(ctx context.Context) error {
-	for _, a := range r.journal.Arrivals {
-		if !a.IsNode || a.IsKept {
-			continue
-		}
-		if _, err := provision.AwaitNode.On(ctx, a.host, provision.None{}); err != nil {
-			return failedJoin(a, err)
-		}
-	}
-	return nil
-}
-
 // failedJoin adds the way back to an error, which may be nil.
 func failedJoin(a *arrival, err error) error {
 	return fail.WithHint(err, "to see the cause, run on %s: journalctl -u %s\n"+
@@ -130,19 +139,6 @@ func (r *Rollout) checkLeavingNode(ctx context.Context, d *departure) error {
 	return nil
 }
 
-// kubectl runs on a node that stays.
-func (r *Rollout) kubectl(ctx context.Context, args ...string) error {
-	nodes := slices.DeleteFunc(slices.Clone(r.staying), func(h *machine) bool { return h.Servers == nil })
-	for _, a := range r.journal.Arrivals {
-		nodes = append(nodes, a.host)
-	}
-	if len(nodes) == 0 {
-		return errors.New("no control-plane node would be left")
-	}
-	_, err := nodes[0].insist(ctx, append([]string{"kubectl", "--kubeconfig=" + provision.AdminConfig}, args...)...)
-	return err
-}
-
 // drainNodes empties the nodes whose members are about to be removed, and stops their apiservers.
 func (r *Rollout) drainNodes(ctx context.Context) error {
 	for _, d := range r.journal.Departures {
@@ -155,6 +151,9 @@ func (r *Rollout) drainNodes(ctx context.Context) error {
 			if err := r.kubectl(ctx, "drain", d.Name, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout="+r.Wait.String()); err != nil {
 				return err
 			}
+		}
+		if err := r.awaitOtherAPI(ctx, d); err != nil { // a drain can take minutes
+			return err
 		}
 		if _, err := d.host.command(ctx, "etcdha", "host", "stop", "apiserver"); err != nil {
 			return err

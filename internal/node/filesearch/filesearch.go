@@ -136,6 +136,11 @@ func (s *Search) Omit(host, reason string) {
 	}
 }
 
+// Retract undoes [Search.Omit] for a file that the caller takes anyway.
+func (s *Search) Retract(host string) {
+	s.Omitted = slices.DeleteFunc(s.Omitted, func(entry string) bool { return strings.HasPrefix(entry, host+": ") })
+}
+
 func isVolatile(name string) bool {
 	return strings.HasSuffix(name, ".log") || slices.ContainsFunc(volatile, func(dir string) bool { return within(name, dir) })
 }

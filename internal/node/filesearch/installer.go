@@ -12,8 +12,8 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
-// ofSystem are files that settings often name, and of which each host has its own.
-var ofSystem = []string{
+// OfSystem are files that settings often name, and of which each host has its own.
+var OfSystem = []string{
 	"/etc/hosts", "/etc/localtime", "/etc/resolv.conf", "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
 }
 
@@ -25,7 +25,7 @@ func OfInstaller(root string, i *installer.Installer) (files, omitted []string) 
 
 func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted []string) {
 	apiServer := installer.Server{Args: i.Server.APIServerFlags()}
-	skipped := slices.Concat(i.Server.Configs, apiServer.Values(LogFlags...), []string{i.CACert, i.Cert, i.Key, i.Kubeconfig}, ofSystem)
+	skipped := slices.Concat(i.Server.Configs, apiServer.Values(LogFlags...), []string{i.CACert, i.Cert, i.Key, i.Kubeconfig}, OfSystem)
 	s := New(root, func(name string) bool { return slices.Contains(skipped, name) })
 	s.users = u
 	essential := essentialOf(i)

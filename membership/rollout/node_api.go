@@ -1,0 +1,150 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+// This file keeps the Kubernetes API up while nodes come and go: a node is drained, stopped and reset only while another one serves it.
+
+const (
+	// probePause is the time between two rounds of probes of the apiservers.
+	probePause = 2 * time.Second
+	// planPatience is how long the plan waits for a ready apiserver. It outlasts an election in etcd.
+	planPatience = 30 * time.Second
+)
+
+// checkRemainingAPI refuses to take a node away if no other one serves the API, and none is about to.
+func (r *Rollout) checkRemainingAPI(ctx context.Context, w *Work) error {
+	isTakenAway := func(d *departure) bool { return d.IsNode && d.host != nil }
+	if !slices.ContainsFunc(r.journal.Departures, isTakenAway) {
+		return nil
+	}
+
+	if !slices.ContainsFunc(r.journal.Arrivals, func(a *arrival) bool { return a.IsNode }) {
+		_, _, err := r.awaitAPI(ctx, min(r.Wait, planPatience))
+		return err
+	}
+
+	isOld := func(h *machine) bool {
+		a := r.arrivalAt(h)
+		return a == nil || a.IsKept
+	}
+	if !slices.ContainsFunc(r.remainingNodes(), isOld) {
+		w.warn("none of the old nodes stays: clients lose the API unless " + r.model.node.Endpoint + " leads to a new node")
+	}
+	return nil
+}
+
+// awaitNodes brings back the nodes whose removal was given up, and waits until the nodes that have joined serve the API.
+func (r *Rollout) awaitNodes(ctx context.Context) error {
+	for _, a := range r.journal.Arrivals {
+		m := r.memberAt(a.PeerURLs)
+		isVoter := m != nil && !m.Learner
+		if !a.IsNode || !isVoter || a.isNodeUp {
+			continue
+		}
+
+		await := r.awaitNewNode
+		if a.IsKept {
+			await = r.reviveNode
+		}
+		if err := await(ctx, a); err != nil {
+			return err
+		}
+		a.isNodeUp = true
+	}
+	return nil
+}
+
+func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
+	r.Progress.Doing("wait until " + a.Name + " serves the API")
+	_, err := provision.AwaitNode.On(ctx, a.host, r.Wait)
+	if err == nil {
+		return nil
+	}
+
+	back := advice.Change{Verb: "remove"}
+	for _, other := range r.journal.Arrivals { // a removal would wait for each one that it leaves in place
+		isNewNode := other.IsNode && !other.IsKept
+		if isNewNode && !other.isNodeUp {
+			back.Names = append(back.Names, other.Address())
+		}
+	}
+	return fail.ReplaceHint(err, "fix the error on %s, and repeat the command\nto give it up, run: %s", a.host, advice.Nodes.Line(back))
+}
+
+// remainingNodes returns the hosts that have a member and an apiserver after the change.
+func (r *Rollout) remainingNodes() []*machine {
+	nodes := slices.DeleteFunc(slices.Clone(r.staying), func(h *machine) bool { return h.Servers == nil })
+	for _, a := range r.journal.Arrivals {
+		if a.IsNode && !slices.Contains(nodes, a.host) {
+			nodes = append(nodes, a.host)
+		}
+	}
+	return nodes
+}
+
+// awaitAPI waits until the apiserver of a remaining node is ready. It returns that node, and the address of the apiserver there.
+func (r *Rollout) awaitAPI(ctx context.Context, limit time.Duration) (*machine, string, error) {
+	const problem = "no node that stays has a ready kube-apiserver"
+	nodes := r.remainingNodes()
+	if len(nodes) == 0 {
+		return nil, "", fail.WithHint(fail.Unsafef("no control-plane node would be left"), "first add one: %s", advice.Nodes.Add(advice.NewHost))
+	}
+
+	for began := r.Now(); ; {
+		var causes error
+		for _, h := range nodes {
+			address, err := provision.ProbeAPI.On(ctx, h, provision.None{})
+			if err == nil {
+				return h, address, nil
+			}
+			causes = errors.Join(causes, err)
+		}
+
+		waited := r.Now().Sub(began)
+		if waited >= limit {
+			err := fail.Unsafef("%s:\n%v", problem, causes)
+			return nil, "", fail.WithHint(err, "repair one, and repeat the command; to start it, run there: etcdha host start apiserver")
+		}
+		r.Progress.Waiting(timer.Reason(problem, causes, waited))
+		if err := r.Sleep(ctx, probePause); err != nil {
+			return nil, "", err
+		}
+	}
+}
+
+// awaitOtherAPI waits until the API can do without the host of a departure.
+func (r *Rollout) awaitOtherAPI(ctx context.Context, d *departure) error {
+	if !d.IsNode {
+		return nil
+	}
+
+	_, _, err := r.awaitAPI(ctx, r.Wait)
+	if err != nil {
+		return fmt.Errorf("%s is still needed: %w", d.Name, err)
+	}
+	return nil
+}
+
+// kubectl runs on a remaining node that is ready, and uses the apiserver there. The load balancer may not know a new node yet.
+func (r *Rollout) kubectl(ctx context.Context, args ...string) error {
+	h, address, err := r.awaitAPI(ctx, r.Wait)
+	if err != nil {
+		return err
+	}
+
+	// kubeadm's certificate of an apiserver has the name of the Service, but no loopback address.
+	line := []string{"kubectl", "--kubeconfig=" + provision.AdminConfig, "--server=https://" + address, "--tls-server-name=kubernetes"}
+	_, err = h.insist(ctx, append(line, args...)...)
+	return err
+}
