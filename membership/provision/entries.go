@@ -6,10 +6,12 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -52,7 +54,7 @@ func (m Member) create(ctx context.Context, entries []Entry, suffix string) erro
 func (e Entry) create(suffix string) error {
 	switch {
 	case e.Mode == 0:
-		return host.WriteFile(e.Path, string(e.Content))
+		return e.correct(suffix)
 	case e.Content != nil:
 		return e.replace(suffix)
 	case exists(e.Path):
@@ -67,6 +69,30 @@ func (e Entry) create(suffix string) error {
 		return err
 	}
 	return os.Chmod(e.Path, e.Mode)
+}
+
+// correct edits a file of the host, which keeps its owner and its mode. The old text stays in a copy that only root can read.
+func (e Entry) correct(suffix string) error {
+	old, err := textfile.Read(e.Path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return host.WriteFile(e.Path, string(e.Content))
+	}
+	if err != nil {
+		return err
+	}
+
+	original := e.Path + originalSuffix
+	if dir := path.Dir(e.Path); dir == staticpod.Dir { // kubelet would run the copy
+		original = path.Join(path.Dir(dir), path.Base(original))
+	}
+
+	if err := setAside(suffix, original); err != nil {
+		return err
+	}
+	if err := writeFile(original, old, 0o600); err != nil {
+		return err
+	}
+	return host.WriteFile(e.Path, string(e.Content))
 }
 
 // replace writes a file, and keeps that of the host for [Local.takeBack]. A file that an earlier command has left in the way gets suffix.

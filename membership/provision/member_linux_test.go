@@ -144,6 +144,11 @@ func TestOwnUnitGetsTheSharedSettings(t *testing.T) {
 		plan := do(m, provision.PlanSetup, provision.Newcomer{Name: "m2", PeerURLs: []string{otherPeerURL}, Model: model, KeepsOwn: true})
 		expectEqual(t, "corrected", plan.Corrected, []string{"--quota-backend-bytes=3000000000"})
 		expectEqual(t, "unit", string(plan.Files[0].Content), unitOf(append(flagsOf("m2", otherAddress), "--quota-backend-bytes=3000000000")))
+
+		before := read(t, host.UnitFile)
+		do(m, provision.Install, model.MemberWith(plan.Setup, nil, nil))
+		expectEqual(t, "corrected unit", read(t, host.UnitFile), string(plan.Files[0].Content))
+		expectEqual(t, "old unit", read(t, host.UnitFile+".before-etcdha"), before)
 	})
 }
 
