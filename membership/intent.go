@@ -53,7 +53,7 @@ func (r *run) announce(ctx context.Context, i intent) {
 	})
 }
 
-// readIntent returns the intent of the commands that hold a lock. If one of them is overdue, the intent is empty. A key without a
+// readIntent returns the intent of the commands that hold a lock. If one of them is overdue, neither counts. A key without a
 // lease does not count, because no command has written it.
 func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent, isRollingOut bool) {
 	get := func(key string) *pb.RequestOp {
@@ -85,7 +85,7 @@ func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent,
 	}
 
 	if isOverdue {
-		return intent{}, isRollingOut
+		return intent{}, false
 	}
 	return all, isRollingOut
 }

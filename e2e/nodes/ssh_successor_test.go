@@ -30,7 +30,7 @@ func TestTheOnlyNodeReplacesItself(t *testing.T) {
 
 	cp1.must("mkdir -p /etc/kubernetes/pki; openssl ecparam -name prime256v1 -genkey -noout | openssl pkey -pubout -out " + secondKey)
 	key := cp1.read(secondKey)
-	cp1.addFlag("--service-account-key-file="+secondKey)
+	cp1.addFlag("--service-account-key-file=" + secondKey)
 	c.kubeadm.Init = "patches: {directory: " + patchesDir + "}"
 	c.init(cp1)
 	c.protect(cp1)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
 // LookupHost resolves a host name. Tests replace it.
@@ -33,6 +34,21 @@ func IsLocal(endpoint string) bool {
 	own, _ := Addresses()
 	isOwn := func(host string) bool { return slices.Contains(own, host) }
 	return etcdclient.OnLoopback(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), isOwn)
+}
+
+// IsOfAnotherHost reports whether etcd neither advertises nor listens at an address of this host, as on the clone of a member.
+// It gives a DNS name the benefit of the doubt.
+func IsOfAnotherHost(flags []string) bool {
+	advertised := etcdflags.Values(flags, "initial-advertise-peer-urls")
+	own, _ := Addresses()
+
+	for _, name := range etcdclient.Hosts(slices.Concat(advertised, etcdflags.Values(flags, "listen-peer-urls"))...) {
+		ip := net.ParseIP(name)
+		if ip == nil || ip.IsLoopback() || slices.Contains(own, ip.String()) {
+			return false
+		}
+	}
+	return len(advertised) > 0
 }
 
 // IsNamed reports whether a name or an address is that of this host.

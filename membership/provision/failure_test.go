@@ -116,7 +116,7 @@ func TestPendingProgramIsRemovedEvenAfterAFailure(t *testing.T) {
 	inNewHost(t, map[string]string{"etcd.new": "new"})
 	sum, err := sumOf("etcd.new")
 	expect.NoError(t, err)
-	expect.Contains(t, Member{Setup: Setup{Binary: "lost/etcd"}, ProgramSum: sum}.installProgram(".old"), "mkdir lost")
+	expect.Contains(t, Member{Setup: Setup{Binary: "lost/etcd"}, ProgramSum: sum}.installProgram(t.Context(), ".old"), "mkdir lost")
 	if exists("etcd.new") {
 		t.Error("the copy is still there")
 	}

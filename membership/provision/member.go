@@ -161,7 +161,7 @@ func (l *Local) install(ctx context.Context, m Member) (None, error) {
 		func() error { return m.createUser(ctx) },
 		func() error { return m.create(ctx, m.Directories, suffix) },
 		func() error { return m.writeFilesFor(ctx, suffix) },
-		func() error { return m.installProgram(suffix) },
+		func() error { return m.installProgram(ctx, suffix) },
 		func() error { return m.create(ctx, restricted, suffix) },
 		func() error { return m.create(ctx, m.Files, suffix) },
 	} {
@@ -220,7 +220,7 @@ func (m Member) writeFiles(suffix string) error {
 	return nil
 }
 
-func (m Member) installProgram(suffix string) error {
+func (m Member) installProgram(ctx context.Context, suffix string) error {
 	if !m.lacksProgram() {
 		return nil
 	}
@@ -228,10 +228,13 @@ func (m Member) installProgram(suffix string) error {
 		return cmp.Or(err, errors.New("the copy of etcd differs from the original"))
 	}
 	data, err := os.ReadFile(PendingProgram) //nolint:forbidigo // a binary of a known sum
+	old, statErr := os.Stat(m.Binary)
 	switch {
 	case err != nil:
-	case exists(m.Binary):
-		err = Entry{Path: m.Binary, Content: data, Mode: 0o755}.replace(suffix)
+	case statErr == nil:
+		program := Entry{Path: m.Binary, Content: data, Mode: withinMode(0o755, old.Mode())}
+		program.IsOfGroup = program.Mode&othersRead == 0 && !m.isRoot() // so that etcd's user can run it
+		err = m.create(ctx, []Entry{program}, suffix)
 	default: // it stays if the member is taken back, and the next attempt needs no copy
 		err = writeFile(m.Binary, data, 0o755)
 	}

@@ -128,9 +128,8 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 		a.member.Replaces = append(a.member.Replaces, h.Etcd.Owner)
 		w.add(h, "stop its etcd at localhost, which has no keys, and set the data aside")
 	}
-	a.isClone = h.Etcd.IsForCluster() && !h.hasOwnSetup(ctx)
-	if a.isClone {
-		w.add(h, "stop its etcd, which is set up for another host (%s)", addressOf(h.peerURLs()))
+	if err := a.planClone(ctx, w); err != nil {
+		return err
 	}
 	if a.needs, err = provision.Check.On(ctx, h, a.member); err != nil {
 		return err
@@ -144,6 +143,29 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	}
 
 	r.describeNeeds(a, w)
+	return nil
+}
+
+// planClone plans to stop an etcd that is set up for an address which its host does not have. With data, that etcd may be in use
+// behind NAT.
+func (a *arrival) planClone(ctx context.Context, w *Work) error {
+	h := a.host
+	a.isClone = h.Etcd.IsForCluster() && !h.hasOwnSetup(ctx)
+	if !a.isClone {
+		return nil
+	}
+
+	other := addressOf(h.peerURLs())
+	if h.Etcd.Owner.Member != 0 && !slices.Contains(a.member.Replaces, h.Etcd.Owner) {
+		return fail.WithHint(fail.Unsafef("%s has the data of another etcd, which is set up for %s", h, other),
+			"if that host is a clone, or you no longer need its etcd, run there: etcdha host set-aside")
+	}
+	if h.Etcd.File == etcdflags.Manifest { // kubelet would start the corrected manifest before the member is added
+		return fail.WithHint(fail.Unsafef("the kubelet of %s runs an etcd that is set up for %s", h, other),
+			"move %s out of its directory on that host", h.Etcd.File)
+	}
+
+	w.add(h, "stop its etcd, which is set up for another host (%s)", other)
 	return nil
 }
 

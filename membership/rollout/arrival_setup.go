@@ -23,7 +23,7 @@ func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 	h, m := a.host, r.model
 	n := provision.Newcomer{Name: a.Name, PeerURLs: a.PeerURLs, Model: m.Model, KeepsOwn: !a.IsSetUp, IsOnlyHeir: len(r.staying) == 0}
 	hint := fmt.Sprintf("correct that file, or remove it from %s, so that etcdha writes one", h)
-	isOwn := h.setting("name") == a.Name && slices.Equal(etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls"), a.PeerURLs)
+	isOwn := h.setting("name") == a.Name && slices.Equal(h.peerURLs(), a.PeerURLs)
 	switch isPod := m.Image != "" && h.RunsStaticPods; {
 	case n.KeepsOwn && !isOwn:
 		return fail.WithHint(fail.Usagef("%s: %s does not run etcd as %s at %s", h, h.Etcd.File, a.Name, a.PeerURLs[0]), "%s", hint)

@@ -59,7 +59,7 @@ func TestACloneOfAMemberIsANewHost(t *testing.T) {
 		before := s.state()
 
 		_, err := s.do(line)
-		expect.Contains(t, err, "the data of another etcd")
+		expect.Contains(t, err, "the data of another etcd", "192.0.2.1")
 		s.isAt(before)
 
 		clone.owner = datadir.Owner{}

@@ -9,7 +9,6 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
-	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -213,5 +212,5 @@ func (r *Rollout) isStillOf(d *departure) bool {
 	} else if hasData {
 		return e.Owner == r.owner(d.ID)
 	}
-	return d.host.JoinFailed || e.File != "" && slices.Equal(etcdflags.Values(e.Flags, "initial-advertise-peer-urls"), d.PeerURLs)
+	return d.host.JoinFailed || e.File != "" && slices.Equal(d.host.peerURLs(), d.PeerURLs)
 }

@@ -53,7 +53,8 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	case r.departureFrom(h) != nil:
 		return fail.WithHint(fail.Usagef("a node cannot be replaced on its own host in one step"), "remove %s first, and then add it", a.Name)
 	case h.IsNode, h.Etcd.File != "":
-		return fail.WithHint(fail.Unsafef("%s is already a node, or has an etcd", h), "if it is no longer in use, run there: kubeadm reset")
+		return fail.WithHint(fail.Unsafef("%s is already a node, or has an etcd", h), // on a clone, the phase removes the original
+			"if it is no longer in use, run there: kubeadm reset --skip-phases=remove-etcd-member")
 	case own == "", etcdversion.Older(own, wanted), etcdversion.Older(wanted, own):
 		return fail.WithHint(fmt.Errorf("%s does not have kubeadm %s", h, m.host.Kubeadm),
 			"install a container runtime, kubelet, kubeadm and kubectl there, in the versions of %s", m.host)
@@ -84,11 +85,9 @@ func (r *Rollout) planNodeFiles(ctx context.Context, h *machine, w *Work) error 
 		return err
 	}
 
-	if len(plan.Replaced) > 0 {
-		w.add(h, "set aside its own %s", strings.Join(plan.Replaced, " "))
-	}
+	w.addPaths(h, setAsideLine, plan.Replaced)
 	if len(plan.Written) > 0 {
-		w.add(h, "copy from %s: %s", m.host, strings.Join(plan.Written, " "))
+		w.add(h, "copy from %s: %s", m.host, strings.Join(plan.Written, ", "))
 	}
 	for _, omitted := range m.node.Omitted {
 		w.warn(fmt.Sprintf("not copied from %s: %s", m.host, omitted))

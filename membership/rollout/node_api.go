@@ -47,9 +47,7 @@ func (r *Rollout) checkRemainingAPI(ctx context.Context, w *Work) error {
 // awaitNodes brings back the nodes whose removal was given up, and waits until the nodes that have joined serve the API.
 func (r *Rollout) awaitNodes(ctx context.Context) error {
 	for _, a := range r.journal.Arrivals {
-		m := r.memberAt(a.PeerURLs)
-		isVoter := m != nil && !m.Learner
-		if !a.IsNode || !isVoter || a.isNodeUp {
+		if !a.IsNode || !r.hasArrived(a) || a.isNodeUp {
 			continue
 		}
 
@@ -70,6 +68,11 @@ func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 	_, err := provision.AwaitNode.On(ctx, a.host, r.Wait)
 	if err == nil {
 		return nil
+	}
+
+	lookErr := a.host.look(ctx)
+	if lookErr == nil && a.host.JoinFailed {
+		return failedJoin(a, err)
 	}
 
 	back := advice.Change{Verb: "remove"}

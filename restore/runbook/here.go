@@ -76,6 +76,9 @@ func (c *Cluster) addDirectories(s *etcdflags.Setup, other string) {
 	if s.Owner().Cluster == c.ID || c.Installer != nil {
 		c.DataDir = s.DataDir()
 		c.WALDir, _ = s.WALDir()
+		if s.Value("data-dir") == "" && c.Installer == nil {
+			c.Assumed = append(c.Assumed, "the data directories of the other hosts (without --data-dir, each has the name of its member)")
+		}
 		return
 	}
 	for _, files := range datadir.Running() {

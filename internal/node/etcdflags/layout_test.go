@@ -42,6 +42,7 @@ func TestDataOnTheHostAreFoundOrUnknown(t *testing.T) {
 		{files: unit("etcd", "WorkingDirectory=/w\nExecStart=/bin/etcd --data-dir=./d"), data: "/w/d"},
 		{files: unit("etcd", "WorkingDirectory=~\nExecStart=/bin/etcd")},
 		{files: unit("etcd", "ExecStart=/bin/etcd"), data: "/default.etcd"},
+		{files: unit("etcd", "ExecStart=/bin/etcd") + "-- bin/etcd --\n#!/bin/sh"},
 		{files: unit("etcd", "ExecStart=/bin/etcd --name m1"), data: "/m1.etcd"},
 		{files: unit("etcd", "ExecStart=/bin/etcd --data-dir=d"), data: "/d"},
 		{files: unit("etcd", "ExecStart=/bin/etcd --config-file=c") + "-- c --\nname: m1", data: "/m1.etcd"},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // OnHost returns the absolute path on the host of a file that etcd knows by a name. It returns "" if that is not known, as for a
@@ -28,7 +29,7 @@ func (s *Setup) OnHost(name string) string {
 // Without WorkingDirectory=, systemd starts a service in the root directory. A script or the image of a container can choose another one.
 func (s *Setup) currentDir() string {
 	isOnHost := s.volumes == nil
-	if isOnHost && s.showsCommandLine() {
+	if isOnHost && s.showsCommandLine() && !textfile.IsScript(s.host, s.Binary()) {
 		return cmp.Or(s.workDir, "/")
 	}
 	return s.workDir

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // Files without an end, and FIFOs, are not read. Errors have the name that was given.
@@ -40,7 +41,7 @@ func TestNotRegularFiles(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	find(t, host, "/etc/kubernetes/manifests/kube-apiserver.yaml", unitPath)
-	if isScript(host, "/etc/fifo") {
+	if textfile.IsScript(host, "/etc/fifo") {
 		t.Error("a FIFO was read")
 	}
 }

@@ -1,7 +1,6 @@
 package etcdservers
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io/fs"
@@ -12,6 +11,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 func isUnitName(name string) bool {
@@ -183,7 +183,7 @@ func containerMounts(wrapper []string) []mount {
 // refuseHidden returns a refusal if a script or an unknown variable may contain the flag, and nil
 // otherwise.
 func (s service) refuseHidden(c systemdunit.Command, all []string) error {
-	if script := s.Root() + c.Program; path.IsAbs(script) && isScript(s.fsys, script) {
+	if script := s.Root() + c.Program; path.IsAbs(script) && textfile.IsScript(s.fsys, script) {
 		return sourceOf(c.File).refuse(c.Line, "runs "+c.Program+", which is a script",
 			"change the server list by hand, in the script or in the file that it reads")
 	}
@@ -193,10 +193,4 @@ func (s service) refuseHidden(c systemdunit.Command, all []string) error {
 		}
 	}
 	return nil
-}
-
-// isScript reports whether a program begins with "#!". No script is too large for [readFile].
-func isScript(fsys fs.FS, name string) bool {
-	data, err := readFile(fsys, name)
-	return err == nil && bytes.HasPrefix(data, []byte("#!"))
 }

@@ -172,8 +172,10 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	case host.Mistaken:
 		return false, fail.WithHint(fail.Usagef("%s %s", d.Why, j.service.DataDir), "pass the member's data directory with --data-dir")
 	case host.Remove:
-		if err := host.CheckAddresses(j.service.Setup); err != nil { // on a clone, the member belongs to the original
-			return false, err
+		isConfirmed := j.peerURLs != "" || j.setAside
+		if !isConfirmed && host.IsOfAnotherHost(j.service.Setup.Flags) {
+			return false, fail.WithHint(fail.Unsafef("%s is for %s, but this host does not have that address", j.service.Setup.Path, j.urls[0]),
+				"on a clone, correct that file; behind NAT, add --peer-urls %s", text.Quote(j.urls[0]))
 		}
 
 		console.Printf(j.Stderr, "%s\n", d.Why)
