@@ -176,7 +176,7 @@ func TestNewNodeIsAwaitedUntilItsApiserverIsReady(t *testing.T) {
 			if probes.Add(1) <= 3 {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
-			fmt.Fprintln(w, "[+]etcd ok")
+			_, _ = fmt.Fprintln(w, "[+]etcd ok")
 		}), ca.Pair(t, "apiserver"))
 		port := server.URL[strings.LastIndexByte(server.URL, ':')+1:]
 		write(t, apiserverManifest, manifestOf("kube-apiserver", "--etcd-servers="+clientURL, "--secure-port="+port, "--client-ca-file="+ca.File))
