@@ -43,6 +43,7 @@ type Report struct {
 	Servers   []string // of its kube-apiserver; nil without one
 	IsStacked bool     // that uses only the static pod of this host
 
+	Etcdha     string   // what the installed etcdha prints as its version; "" without one
 	Clusters   int      // in the configuration of the service
 	Secrets    []string // the SHA-256 of its other files
 	HasService bool     // it is enabled
@@ -79,6 +80,7 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	}
 	r.Arch, r.Etcd = runtime.GOARCH, lookAtEtcd()
 	r.Kernel, _ = output(ctx, "uname", "-r")
+	r.Etcdha, _ = output(ctx, "etcdha", "version")
 	r.Kubeadm, _ = kubeadm.Version(ctx)
 	r.PeerURLs, _ = host.PeerURLLike(near)
 	r.Name, _ = os.Hostname()

@@ -151,11 +151,18 @@ func (n Newcomer) overlay() *etcdflags.Setup {
 
 var unitPaths = regexp.MustCompile(`(?m)^(WorkingDirectory|ReadWritePaths|StandardOutput|StandardError)=.*`)
 
+// helperLines matches the commands that a unit runs around etcd, such as a chown of its data.
+var helperLines = regexp.MustCompile(`(?m)^Exec(StartPre|StartPost|StopPost)=.*`)
+
 // withOwnNames changes what is not a flag: the paths of a unit, and the variables from which it builds several flags, such as THIS_IP.
 func (n Newcomer) withOwnNames(text string) string {
 	text = unitPaths.ReplaceAllStringFunc(text, func(line string) string {
 		return regexp.MustCompile(`/\S+`).ReplaceAllStringFunc(line, n.ownPath)
 	})
+	text = helperLines.ReplaceAllStringFunc(text, func(line string) string {
+		return regexp.MustCompile(`[ "']/\S+`).ReplaceAllStringFunc(line, n.ownPath) // the program keeps its path
+	})
+
 	for _, pair := range n.renames() {
 		variable := regexp.MustCompile(`(\b\w*(?:NAME|HOST|NODE|IP|ADDR)\w*=["']?)` + regexp.QuoteMeta(pair[0]) + `(["'\s]|$)`)
 		text = variable.ReplaceAllString(text, "${1}"+pair[1]+"${2}")

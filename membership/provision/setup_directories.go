@@ -74,6 +74,10 @@ func (n Newcomer) directoriesOfModel(setup *etcdflags.Setup, p *SetupPlan) (all 
 
 // planOwnDirectory gives an existing directory of etcd the owners of the model. Its mode can only lose permissions.
 func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, there fs.FileInfo, p *SetupPlan) {
+	isClosedHere := there.IsDir() && withinMode(e.Mode, there.Mode()) != e.Mode
+	if isClosedHere && n.mayLackAccess(ctx, e, there) { // etcd's user gets in as the owner instead
+		e.IsOfUser = true
+	}
 	e.Mode = withinMode(there.Mode(), e.Mode)
 
 	user, group := ownersOf(ctx, there)

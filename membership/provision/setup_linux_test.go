@@ -192,3 +192,22 @@ func TestNewMemberStartsAtBootOrThePlanSaysWhyNot(t *testing.T) {
 		expectEqual(t, "is enabled", host.IsEnabled(t.Context(), "etcd"), true)
 	})
 }
+
+func TestAClosedDirectoryOfEtcdGoesToItsUser(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		n := newcomerWith("")
+		n.Model.Setup.Directories = []provision.Entry{{Path: "/etc/etcd", Mode: fs.ModeDir | 0o755, IsParent: true}}
+		makeDir(t, "/etc/etcd", 0o750)
+
+		m.copyModel(n)
+		m.expectChowned("/etc/etcd")
+		expectMode(t, "/etc/etcd", 0o750)
+	})
+}
+
+func TestHelpersOfAUnitGetTheNewPaths(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		m.copyModel(newcomerWith("ExecStartPre=+chown -R etcd /var/lib/m1.etcd\n"))
+		expect.Contains(t, read(t, host.UnitFile), "chown -R etcd /var/lib/m2.etcd")
+	})
+}

@@ -34,7 +34,7 @@ func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 		if err := r.render(a, &n.Model, isPod); err != nil {
 			return err
 		}
-		w.warn(fmt.Sprintf("%s cannot use the files of %s, so it gets only the settings of etcd, in a %s",
+		w.warn(fmt.Sprintf("%s cannot use the files of %s, so it gets only the settings of etcd, in a new %s",
 			h, m.host, path.Base(n.Model.Setup.Path)))
 	}
 	plan, err := provision.PlanSetup.On(ctx, h, n)

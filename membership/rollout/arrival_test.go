@@ -54,16 +54,27 @@ func TestACloneOfAMemberIsANewHost(t *testing.T) {
 
 		s := newSite(t, three)
 		clone := s.host("m4")
+		clone.hostname = "m1"
 		clone.flags = s.host("m1").flags
 		clone.owner = s.host("m1").owner
 		before := s.state()
 
 		_, err := s.do(line)
-		expect.Contains(t, err, "the data of another etcd", "192.0.2.1")
+		expect.Contains(t, err, "m4 has the data of another etcd", "192.0.2.1")
 		s.isAt(before)
 
 		clone.owner = datadir.Owner{}
 		s.must(line)
 		s.isAt(bare.state())
 	}
+}
+
+func TestAnotherVersionOfEtcdhaIsFoundBeforeAnyChange(t *testing.T) {
+	s := newSite(t, three)
+	s.host("m4").etcdha = "etcdha v0.1"
+	before := s.state()
+
+	_, err := s.do("add m4")
+	expect.Contains(t, err, "m4 has etcdha v0.1")
+	s.isAt(before)
 }

@@ -46,7 +46,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	w := new(Work)
 	for _, check := range []func(context.Context, *Work) error{
 		r.reachMembers, r.checkPrepared, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.checkPorts, r.planRewiring,
-		r.checkCertificates, r.checkRemainingAPI,
+		r.checkCertificates, r.checkServiceVersions, r.checkRemainingAPI,
 	} {
 		if err := check(ctx, w); err != nil {
 			return nil, err

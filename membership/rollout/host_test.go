@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,6 +24,8 @@ type fakeHost struct {
 	site          *site
 	name, address string
 	isDown        bool
+	hostname      string // "": its name
+	etcdha        string // the installed version
 	holder        *remote.Holder
 	ran           []string // its commands, each with the user of the login
 
@@ -186,6 +189,8 @@ func (h *fakeHost) look() provision.Report {
 		Name: h.name, NodeName: h.name, Time: h.site.Now(), Addresses: append([]string{h.address}, h.claims...), PeerURLs: []string{h.peerURL()},
 		HasSystemd: true, Kubeadm: "v1.33.4", IsNode: h.isNode, IsStacked: h.isNode, HasService: h.hasService,
 	}
+	r.Name = cmp.Or(h.hostname, h.name)
+	r.Etcdha = h.etcdha
 	r.Etcd.NeedsGuard = h.needsGuard
 	if r.Etcd.Owner = h.owner; h.flags != nil {
 		r.Etcd.File, r.Etcd.Flags, r.Etcd.Version, r.Etcd.Program = "etcd.service", h.flags, h.version, provision.Program

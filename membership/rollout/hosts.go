@@ -49,7 +49,18 @@ func (h *machine) Run(ctx context.Context, request remote.Request) (string, erro
 	return out, err
 }
 
-func (h *machine) String() string { return cmp.Or(h.Name, h.Destination.Host) }
+// String returns the host name, unless that is ambiguous. A message about a clone must not name the original.
+func (h *machine) String() string {
+	if h.sharesName() && !h.IsHere {
+		return h.Destination.Host
+	}
+	return cmp.Or(h.Name, h.Destination.Host)
+}
+
+// sharesName reports whether another host of this change has the same host name.
+func (h *machine) sharesName() bool {
+	return slices.ContainsFunc(h.rollout.hosts, func(other *machine) bool { return other != h && other.Name == h.Name })
+}
 
 // command runs a program. Only a command that connects to etcd gets the login, so a host that leaves never does.
 func (h *machine) command(ctx context.Context, args ...string) (string, error) {

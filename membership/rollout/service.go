@@ -64,11 +64,26 @@ func (r *Rollout) serviceDepartures(hasHeir bool) (all []*departure) {
 	return all
 }
 
+// checkServiceVersions refuses a new host whose own etcdha could not run the service. That would show only after the promotion.
+func (r *Rollout) checkServiceVersions(context.Context, *Work) error {
+	wanted := r.Session.Program.Version
+	for _, a := range r.serviceArrivals() {
+		if own := a.host.Etcdha; a.isPending && own != "" && own != wanted {
+			return fail.WithHint(fmt.Errorf("%s has %s, but its service needs %s", a.host, own, wanted),
+				"install that version there, or remove etcdha from that host, so that it gets a copy")
+		}
+	}
+	return nil
+}
+
 func (r *Rollout) planService(w *Work) {
 	arrivals := r.serviceArrivals()
 	for _, a := range arrivals {
 		a.mayLackService = r.isLeftOver(a)
 		r.nameUnkeptCAKey(a)
+		if a.host.sharesName() {
+			w.warn(fmt.Sprintf("%s has the host name %s, as another host has: change it, or their daemons count as one", a.host, a.host.Name))
+		}
 		w.add(a.host, "set up the etcdha service, with its own user")
 		w.addPaths(a.host, "give that user the store %s", r.here.StoreDirs)
 		for _, dir := range r.here.StoreDirs {
