@@ -40,11 +40,10 @@ func IsLocal(endpoint string) bool {
 // It gives a DNS name the benefit of the doubt.
 func IsOfAnotherHost(flags []string) bool {
 	advertised := etcdflags.Values(flags, "initial-advertise-peer-urls")
-	own, _ := Addresses()
 
 	for _, name := range etcdclient.Hosts(slices.Concat(advertised, etcdflags.Values(flags, "listen-peer-urls"))...) {
 		ip := net.ParseIP(name)
-		if ip == nil || ip.IsLoopback() || slices.Contains(own, ip.String()) {
+		if ip == nil || !ip.IsUnspecified() && checkAddress(name) == nil {
 			return false
 		}
 	}

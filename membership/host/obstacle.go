@@ -90,10 +90,15 @@ func CheckPorts(flags []string) error {
 	return nil
 }
 
+// checkAddress returns an error if etcd could not listen at an address. No interface needs to have it: a local route is enough.
+func checkAddress(address string) error {
+	return CheckPorts([]string{"--listen-peer-urls=http://" + net.JoinHostPort(address, "0")})
+}
+
 // CheckAddresses returns an error if the host has lost an address at which its etcd listens for peers. It takes none of etcd's ports.
 func CheckAddresses(setup *etcdflags.Setup) error {
 	for _, address := range etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-peer-urls")...) {
-		if err := CheckPorts([]string{"--listen-peer-urls=http://" + net.JoinHostPort(address, "0")}); err != nil {
+		if err := checkAddress(address); err != nil {
 			if !slices.Contains(etcdclient.Hosts(etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")...), address) {
 				return err
 			}
