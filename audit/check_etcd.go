@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -77,11 +78,11 @@ var etcdChecks = []Check{
 // findingChecks assigns the findings of [membership.Findings] to checks, by the beginning of their codes. All others
 // belong to etcd-members.
 var findingChecks = []struct{ code, check string }{
-	{"quorum-", "etcd-quorum"}, {"zone-quorum", "etcd-quorum"}, {"even-voters", "etcd-voters"},
-	{"alarm-", "etcd-alarms"}, {"hash-", "etcd-alarms"}, {"db-", "etcd-space"},
-	{"version-", "etcd-versions"}, {"bug-", "etcd-versions"},
-	{"settings-", "etcd-settings"},
-	{"two-clusters", "etcd-cluster"}, {"other-cluster", "etcd-cluster"}, {"histories-differ", "etcd-cluster"},
+	{finding.QuorumPrefix, "etcd-quorum"}, {finding.ZoneQuorum, "etcd-quorum"}, {finding.EvenVoters, "etcd-voters"},
+	{finding.AlarmPrefix, "etcd-alarms"}, {finding.HashPrefix, "etcd-alarms"}, {finding.DBPrefix, "etcd-space"},
+	{finding.VersionPrefix, "etcd-versions"}, {finding.BugPrefix, "etcd-versions"},
+	{finding.SettingsDiffer, "etcd-settings"},
+	{finding.TwoClusters, "etcd-cluster"}, {finding.OtherCluster, "etcd-cluster"}, {finding.HistoriesDiffer, "etcd-cluster"},
 }
 
 func findingCheck(code string) string {
@@ -132,7 +133,7 @@ func judgeMembers(o *observation, r *Result) {
 	for _, f := range membership.Findings(o.etcd) {
 		switch {
 		case findingCheck(f.Code) != r.ID:
-		case f.Code == "quorum-not-seen", f.Code == "client-url-loopback" && f.ByChoice: // the others may be sound
+		case f.Code == finding.QuorumNotSeen, f.Code == finding.ClientURLLoopback && f.ByChoice: // the others may be sound
 			r.needs("a connection to every voter: %s", f.Text)
 		case f.Planned:
 			r.needs("the end of a planned change: %s", f.Text)

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -19,10 +20,7 @@ import (
 
 // Open connections hide what the next restart will break. This file answers whether a running member would come back.
 
-const (
-	forceNewCluster    = "force-new-cluster"
-	peerCertificateBad = "peer-certificate-invalid"
-)
+const forceNewCluster = "force-new-cluster"
 
 // A peerPort is what a new connection to a peer URL has found. The zero value means that nothing is known.
 type peerPort struct {
@@ -117,7 +115,7 @@ func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 		flags = m.Status.Flags
 	}
 	if etcdflags.IsOn(flags, forceNewCluster) {
-		add(forceNewCluster, installer.Set(m.Label(), forceNewCluster+"="),
+		add(finding.ForceNewCluster, installer.Set(m.Label(), forceNewCluster+"="),
 			"%s has --force-new-cluster: its next start would remove all other members", m.Label())
 	}
 	if fault := m.peer.certificateFault(); fault != "" {
@@ -125,7 +123,7 @@ func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 		if m.peer.cannotLoadCertificate {
 			remedy = "check that both files match, and that etcd's user can read them; " + readLog
 		}
-		add(peerCertificateBad, remedy, "the peer certificate of %s %s: no member can connect to it again", m.Label(), fault)
+		add(finding.PeerCertificateInvalid, remedy, "the peer certificate of %s %s: no member can connect to it again", m.Label(), fault)
 	}
 	// Peers may have a network of their own, so a closed port needs a second sign.
 	listens := etcdflags.Values(m.Status.Flags, "listen-peer-urls")
@@ -140,7 +138,7 @@ func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 	case m.movedTo != "":
 		found = append(found, moved(o, m))
 	case isClosed && o.able(m.ID):
-		add("peer-url-closed", fmt.Sprintf("if the URL is right: %s\notherwise: %s\n%s",
+		add(finding.PeerURLClosed, fmt.Sprintf("if the URL is right: %s\notherwise: %s\n%s",
 			restartAt(m.Label(), m.PeerURLs), advice.Update(m.Label(), advice.AnyURL), outOfReach),
 			"%s does not listen at its peer URL %s: no member can connect to it again", m.Label(), strings.Join(m.PeerURLs, ","))
 	}

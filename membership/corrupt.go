@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -109,7 +110,7 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 	wrong := o.which(o.corrupt)
 	unknown := o.which(o.unjudged)
 	const effect = "the cluster accepts no writes, but still serves reads"
-	f := Finding{Severity: Critical, Code: "alarm-corrupt", Remedy: o.dataRemedy()}
+	f := Finding{Severity: Critical, Code: finding.AlarmCorrupt, Remedy: o.dataRemedy()}
 	switch {
 	case o.agree():
 		f.Text = "all voters have the same data, but the CORRUPT alarm still blocks writes"

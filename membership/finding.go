@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -75,17 +76,17 @@ func findQuorum(o *Observation) []Finding {
 	case o.torn(): // the members that are missing are in another cluster
 		return nil
 	case count.Tolerates() < 0:
-		return []Finding{{Severity: Warning, Code: "quorum-not-seen",
+		return []Finding{{Severity: Warning, Code: finding.QuorumNotSeen,
 			Text: fmt.Sprintf("the cluster has quorum, but only %d of %d voters look healthy from this host (quorum is %d)", count.Able,
 				count.Voters, count.Quorum()),
 			Remedy: "wait until the other voters have caught up, or run " + installer.AskElsewhere}}
 	case count.Voters == 1:
-		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: "etcd has only one voter. If it fails, the cluster stops",
+		return []Finding{{Severity: Warning, Code: finding.QuorumAtLimit, Text: "etcd has only one voter. If it fails, the cluster stops",
 			Remedy: hadOthers + o.oneMore(count), ByChoice: true}}
 	case count.Tolerates() == 0:
-		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: o.atLimit(count), Remedy: o.oneMore(count)}}
+		return []Finding{{Severity: Warning, Code: finding.QuorumAtLimit, Text: o.atLimit(count), Remedy: o.oneMore(count)}}
 	case count.EvenCost() != "":
-		return []Finding{{Severity: Notice, Code: "even-voters", Text: count.EvenCost(),
+		return []Finding{{Severity: Notice, Code: finding.EvenVoters, Text: count.EvenCost(),
 			Remedy: o.makeOdd(count)}}
 	}
 	return nil
@@ -135,7 +136,7 @@ func noLeaderYet(o *Observation) []Finding {
 	if !o.electing() || o.torn() || o.has(func(m *Member) bool { return m.movedTo != "" }) {
 		return nil
 	}
-	return []Finding{{Severity: Critical, Code: "quorum-no-leader", Text: "a majority of the voters answers, but has no leader yet",
+	return []Finding{{Severity: Critical, Code: finding.QuorumNoLeader, Text: "a majority of the voters answers, but has no leader yet",
 		Remedy: installer.CheckPeers + "\nafter a partition, wait a moment for the election, and look again: etcdha member status"}}
 }
 
@@ -157,7 +158,7 @@ func quorumLost(o *Observation) []Finding {
 	slices.SortStableFunc(left, func(a, b *Member) int {
 		return cmp.Or(cmp.Compare(b.Status.RaftTerm, a.Status.RaftTerm), cmp.Compare(b.Status.RaftIndex, a.Status.RaftIndex))
 	})
-	f := Finding{Severity: Critical, Code: "quorum-lost"}
+	f := Finding{Severity: Critical, Code: finding.QuorumLost}
 	if len(left) == 0 {
 		f.Text = "quorum is lost and no member is responding"
 		f.Remedy = installer.QuorumHint(installer.Recover)
@@ -196,7 +197,7 @@ func findLists(o *Observation) []Finding {
 			continue
 		}
 		if differs := difference(l, own); differs != "" {
-			found = append(found, Finding{Severity: severity, Code: "lists-differ", Member: m.Label(),
+			found = append(found, Finding{Severity: severity, Code: finding.ListsDiffer, Member: m.Label(),
 				Text: fmt.Sprintf("%s has a different member list: %s", m.Label(), differs), Remedy: remedy})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
@@ -39,7 +40,7 @@ func (o *Observation) AlarmFinding(a Alarm) Finding {
 		return o.corruptFinding(a)
 	}
 	label := o.Label(a.MemberID)
-	f := Finding{Severity: Critical, Code: "alarm-" + strings.ToLower(string(a.Type)), Member: label}
+	f := Finding{Severity: Critical, Code: finding.AlarmPrefix + strings.ToLower(string(a.Type)), Member: label}
 	switch {
 	case o.Outlived(a):
 		f.Text = fmt.Sprintf("the %s alarm raised by removed member %s is still blocking writes", a.Type, label)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
@@ -39,7 +40,7 @@ func complaints(m *Member) []Finding {
 		if m.Status.Leader == 0 && strings.Contains(text, "no leader") {
 			continue
 		}
-		found = append(found, Finding{Severity: Warning, Code: "member-error", Member: m.Label(),
+		found = append(found, Finding{Severity: Warning, Code: finding.MemberError, Member: m.Label(),
 			Text: fmt.Sprintf("%s says: %s", m.Label(), text), Remedy: readLog})
 	}
 	return found
@@ -51,26 +52,26 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 		return neverStarted(o, m), true
 	case WrongMember:
 		other, _ := errors.AsType[*OtherMemberError](m.Err)
-		return Finding{Severity: Warning, Code: "wrong-member",
+		return Finding{Severity: Warning, Code: finding.WrongMember,
 			Text:   fmt.Sprintf("%s cannot be reached: its client URL %s points to %s", m.Label(), other.Endpoint, o.labelOf(other)),
 			Remedy: "pass the member's own address as an endpoint, or run " + installer.AskElsewhere}, true
 	case LeaderUnreachable:
-		return Finding{Severity: Warning, Code: "leader-unreachable",
+		return Finding{Severity: Warning, Code: finding.LeaderUnreachable,
 			Text:   fmt.Sprintf("%s is the leader, but is unreachable from this host: %v", m.Label(), m.Err),
 			Remedy: installer.AskElsewhere}, true
 	case Down:
 		return down(o, m), true
 	case CutOff:
-		return Finding{Severity: Warning, Code: "member-cut-off",
+		return Finding{Severity: Warning, Code: finding.MemberCutOff,
 			Text:   fmt.Sprintf("%s is responding, but cannot reach the leader: it does not count toward quorum", m.Label()),
 			Remedy: installer.CheckPeers + "; " + readLog}, true
 	case Behind:
-		return Finding{Severity: Warning, Code: "member-behind",
+		return Finding{Severity: Warning, Code: finding.MemberBehind,
 			Text:   fmt.Sprintf("%s is behind by %d raft log entries", m.Label(), o.Lag(m)),
 			Remedy: "check its disk and its load; " + readLog}, true
 	case Healthy:
 		if m.Learner && !o.torn() {
-			return Finding{Severity: Notice, Code: "learner-ready",
+			return Finding{Severity: Notice, Code: finding.LearnerReady,
 				Text:   fmt.Sprintf("%s has caught up, but is still a learner", m.Label()),
 				Remedy: advice.Promote(m.Label())}, true
 		}
@@ -81,7 +82,7 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 // down suggests only what is possible: without quorum, no change is, and while there are two clusters, that has to be solved
 // first. Other findings describe what to do then.
 func down(o *Observation, m *Member) Finding {
-	f := Finding{Severity: Warning, Code: "member-down",
+	f := Finding{Severity: Warning, Code: finding.MemberDown,
 		Text: fmt.Sprintf("%s does not answer: %v", m.Label(), m.Err), Remedy: "start its etcd"}
 	switch {
 	case o.torn():
@@ -103,7 +104,7 @@ func (o *Observation) downRemedy(m *Member) string {
 }
 
 func neverStarted(o *Observation, m *Member) Finding {
-	f := Finding{Severity: Notice, Code: "never-started",
+	f := Finding{Severity: Notice, Code: finding.NeverStarted,
 		Text:   fmt.Sprintf("the %s %s was added with peer URL %s, but has never started", m.role(), m.ID, strings.Join(m.PeerURLs, ",")),
 		Remedy: "start its etcd"}
 	switch {
@@ -138,7 +139,7 @@ func findZones(o *Observation) []Finding {
 		if z.Left.Tolerates() >= 0 {
 			continue
 		}
-		f := Finding{Severity: Warning, Code: "zone-quorum",
+		f := Finding{Severity: Warning, Code: finding.ZoneQuorum,
 			Text:   fmt.Sprintf("if zone %s fails, quorum is lost: %s", z.Zone, z.Left),
 			Remedy: "spread the voters over three zones or more: " + o.Layout().Replace(advice.AnyMember)}
 		if len(zones) == 1 {

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
@@ -20,13 +21,13 @@ import (
 func findVersions(o *Observation) []Finding {
 	var found []Finding
 	if m := o.find(func(m *Member) bool { return m.Status != nil && isOldVersion(m.Status.Version) }); m != nil {
-		found = append(found, Finding{Severity: Warning, Code: "version-old", ByChoice: true,
+		found = append(found, Finding{Severity: Warning, Code: finding.VersionOld, ByChoice: true,
 			Text: fmt.Sprintf("%s runs etcd %s, and etcdha is only partly tested with that version: docs/hosts.md", m.Label(),
 				m.Status.Version),
 			Remedy: "upgrade to etcd 3.5 or later" + installer.Upgrade})
 	}
 	for _, bug := range bugs {
-		if bug.code == "bug-update" && !o.has(func(m *Member) bool { return m.Learner }) {
+		if bug.code == finding.BugUpdate && !o.has(func(m *Member) bool { return m.Learner }) {
 			continue
 		}
 		var who []string
@@ -37,7 +38,7 @@ func findVersions(o *Observation) []Finding {
 		}
 		if len(who) > 0 {
 			// kubeadm 1.29 installs a version with the bug of promotions. A lasting alert for it would hide real failures.
-			found = append(found, Finding{Severity: Warning, Code: bug.code, ByChoice: bug.code == "bug-promotion",
+			found = append(found, Finding{Severity: Warning, Code: bug.code, ByChoice: bug.code == finding.BugPromotion,
 				Text: fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text), Remedy: bug.remedy + installer.Upgrade})
 		}
 	}
@@ -55,7 +56,7 @@ func findVersions(o *Observation) []Finding {
 		}
 	}
 	if oldest != nil && areFarApart(oldest, newest) {
-		found = append(found, Finding{Severity: Warning, Code: "version-skew",
+		found = append(found, Finding{Severity: Warning, Code: finding.VersionSkew,
 			Text:   fmt.Sprintf("members run versions from %s to %s, more than one minor version apart", oldest, newest),
 			Remedy: "upgrade the oldest members first, one minor version at a time" + installer.Upgrade})
 	}
@@ -77,7 +78,7 @@ func isOldVersion(version string) bool {
 // are accepted.
 func findURLs(o *Observation) []Finding {
 	if o.localOnly {
-		return []Finding{{Severity: Notice, Code: "client-url-loopback", Text: localOnlyText, ByChoice: true}}
+		return []Finding{{Severity: Notice, Code: finding.ClientURLLoopback, Text: localOnlyText, ByChoice: true}}
 	}
 	members := o.Listed()
 	remote := slices.ContainsFunc(members, func(m *Member) bool {
@@ -93,12 +94,12 @@ func findURLs(o *Observation) []Finding {
 			for _, host := range etcdclient.Hosts(u) {
 				switch ip := net.ParseIP(host); {
 				case ip != nil && ip.IsUnspecified():
-					add("client-url-unspecified", "%s tells clients to use %s, which is not an address that they can connect to",
+					add(finding.ClientURLUnspecified, "%s tells clients to use %s, which is not an address that they can connect to",
 						m.Label(), u)
 				case etcdclient.IsLoopback(host) && remote && len(members) > 1:
-					add("client-url-loopback", "%s tells clients to use %s, which works only on the member's own host", m.Label(), u)
+					add(finding.ClientURLLoopback, "%s tells clients to use %s, which works only on the member's own host", m.Label(), u)
 				case slices.Contains(m.Unresolved, host):
-					add("client-url-unresolved", "%s tells clients to use %s, which does not resolve on this host", m.Label(), u)
+					add(finding.ClientURLUnresolved, "%s tells clients to use %s, which does not resolve on this host", m.Label(), u)
 				}
 			}
 		}
@@ -111,7 +112,7 @@ func moved(o *Observation, m *Member) Finding {
 	if !o.HasQuorum {
 		command = "list the members with their new addresses, and run etcdha recover --target FILE: docs/recover.md#new-addresses"
 	}
-	return Finding{Severity: Warning, Code: "member-moved", Member: m.Label(), Text: what, Remedy: command + "\n" + outOfReach}
+	return Finding{Severity: Warning, Code: finding.MemberMoved, Member: m.Label(), Text: what, Remedy: command + "\n" + outOfReach}
 }
 
 // clockSkew is the largest acceptable difference of two clocks. clockDoubt is the error of the measured difference:
@@ -139,7 +140,7 @@ func findClocks(o *Observation) []Finding {
 	if apart <= clockSkew+clockDoubt {
 		return nil
 	}
-	return []Finding{{Severity: Warning, Code: "clock-skew", Member: fast.Label(),
+	return []Finding{{Severity: Warning, Code: finding.ClockSkew, Member: fast.Label(),
 		Text: fmt.Sprintf("the clock on %s is ahead of the clock on %s by about %s", fast.Label(), slow.Label(),
 			apart.Round(time.Second)),
 		Remedy: "check time synchronization (NTP) on both hosts: timedatectl status"}}
@@ -166,7 +167,7 @@ func findSizes(o *Observation) []Finding {
 		size, inUse := humanize.IBytes(uint64(s.DBSize)), humanize.IBytes(uint64(s.DBSizeInUse))
 		switch {
 		case near:
-			f := Finding{Severity: Warning, Code: "db-near-quota", Member: m.Label(),
+			f := Finding{Severity: Warning, Code: finding.DBNearQuota, Member: m.Label(),
 				Text: fmt.Sprintf("the db on %s is %s (quota %s), of which %s are in use", m.Label(), size,
 					humanize.IBytes(uint64(s.DBSizeQuota)), inUse),
 				Remedy: installer.NearQuota + "\n" + installer.NeverCompacted}
@@ -178,7 +179,7 @@ func findSizes(o *Observation) []Finding {
 			f.Remedy = o.later(f.Remedy)
 			found = append(found, f)
 		case free && s.DBSize >= worthSpaceFrom:
-			found = append(found, Finding{Severity: Notice, Code: "db-fragmented", Member: m.Label(),
+			found = append(found, Finding{Severity: Notice, Code: finding.DBFragmented, Member: m.Label(),
 				Text:   fmt.Sprintf("the db on %s is %s, of which %s are in use", m.Label(), size, inUse),
 				Remedy: o.later("etcdha member defrag")})
 		}

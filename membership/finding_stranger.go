@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
@@ -31,7 +32,7 @@ const stopThere = "on its host: " + installer.Stop
 func findStrangers(o *Observation) []Finding {
 	found := slices.Clone(o.forked)
 	if o.Conflict != "" {
-		f := Finding{Severity: Critical, Code: "two-clusters", Text: o.Conflict,
+		f := Finding{Severity: Critical, Code: finding.TwoClusters, Text: o.Conflict,
 			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + stopThere}
 		if m := o.find(isStranger); m != nil {
 			f.Member, f.Remedy = m.Label(), o.stopFounder(m)
@@ -47,7 +48,7 @@ func findStrangers(o *Observation) []Finding {
 	}
 	for i := range o.Members {
 		if m := &o.Members[i]; m.Ghost && o.HasQuorum && !o.torn() {
-			found = append(found, Finding{Severity: Warning, Code: "ghost", Member: m.Label(),
+			found = append(found, Finding{Severity: Warning, Code: finding.Ghost, Member: m.Label(),
 				Text:   fmt.Sprintf("%s is still running at %s, but is no longer a member", m.Label(), m.Endpoint),
 				Remedy: "stop its etcd, and remove its URL from your clients' endpoint lists\n" + stopThere})
 		}
@@ -58,7 +59,7 @@ func findStrangers(o *Observation) []Finding {
 // otherCluster describes another cluster. If it answers in place of a member, and is behind this one, that member has bootstrapped it.
 func (o *Observation) otherCluster(f Foreign) Finding {
 	newest := o.newest()
-	found := Finding{Severity: Critical, Code: "other-cluster",
+	found := Finding{Severity: Critical, Code: finding.OtherCluster,
 		Text: fmt.Sprintf("%s belongs to another cluster, %x, with revision %d in raft term %d. This cluster is %x", f.Endpoint,
 			f.ClusterID, f.Revision, f.RaftTerm, o.ClusterID),
 		Remedy: "pass the endpoints of only one cluster. If an etcd with old flags and an empty disk bootstrapped the other cluster, " +

@@ -7,6 +7,7 @@ import (
 	"github.com/coreos/go-semver/semver"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -77,7 +78,7 @@ var bugs = []bug{
 	{
 		// The promotion was written to only one of two stores. After an upgrade to 3.6, which reads the other
 		// one, the voter is a learner again.
-		code: "bug-promotion",
+		code: finding.BugPromotion,
 		in: func(_ *Observation, m *Member) bool {
 			return m.forgetsPromotions()
 		},
@@ -87,7 +88,7 @@ var bugs = []bug{
 	},
 	{
 		// The store that 3.6 reads still has members that were removed long ago.
-		code: "bug-zombies",
+		code: finding.BugZombies,
 		in: func(o *Observation, m *Member) bool {
 			return m.between("0.0.0", "3.5.26") && o.has(func(other *Member) bool { return other.atLeast("3.6.0") })
 		},
@@ -100,7 +101,7 @@ var bugs = []bug{
 	{
 		// MemberUpdate stores the member without the learner flag, so that a learner
 		// votes without a promotion.
-		code: "bug-update",
+		code: finding.BugUpdate,
 		in: func(_ *Observation, m *Member) bool {
 			return m.between("0.0.0", "3.5.31") || m.between("3.6.0", "3.6.12")
 		},
@@ -113,7 +114,7 @@ var bugs = []bug{
 	},
 	{
 		// The upgrade guide of etcd 3.7 requires it.
-		code: "bug-upgrade",
+		code: finding.BugUpgrade,
 		in: func(o *Observation, m *Member) bool {
 			return m.between("3.6.0", ReleaseBefore37) && o.has(func(other *Member) bool { return other.atLeast("3.7.0") })
 		},

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -102,11 +103,11 @@ const (
 
 // plannedCauses has the codes of the findings that planned work can cause.
 var plannedCauses = map[string]plannedCause{
-	"member-down": memberIsOut, "member-behind": memberIsOut, "member-cut-off": memberIsOut, "never-started": memberIsOut,
-	"peer-url-closed": memberIsOut,
-	"quorum-at-limit": fewerVoters, "zone-quorum": fewerVoters,
-	"lists-differ": stepBetweenReads, "ghost": stepBetweenReads,
-	"settings-differ": settingInTurn,
+	finding.MemberDown: memberIsOut, finding.MemberBehind: memberIsOut, finding.MemberCutOff: memberIsOut, finding.NeverStarted: memberIsOut,
+	finding.PeerURLClosed: memberIsOut,
+	finding.QuorumAtLimit: fewerVoters, finding.ZoneQuorum: fewerVoters,
+	finding.ListsDiffer: stepBetweenReads, finding.Ghost: stepBetweenReads,
+	finding.SettingsDiffer: settingInTurn,
 }
 
 // MayBePlanned reports whether a finding with this code can ever be [Finding.Planned].

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -45,11 +46,11 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 			if first == nil {
 				first = err
 			}
-			found = append(found, Finding{Severity: Notice, Code: "hash-missing", Member: m.Label(),
+			found = append(found, Finding{Severity: Notice, Code: finding.HashMissing, Member: m.Label(),
 				Text: fmt.Sprintf("%s did not return a hash: %v", m.Label(), err)})
 			if mayStillHash(err) {
 				for _, next := range members[i+1:] {
-					found = append(found, Finding{Severity: Notice, Code: "hash-missing", Member: next.Label(),
+					found = append(found, Finding{Severity: Notice, Code: finding.HashMissing, Member: next.Label(),
 						Text: fmt.Sprintf("%s was skipped, because %s may still be computing its hash. A member pauses writes while it "+
 							"computes a hash, so only one member is asked at a time", next.Label(), m.Label())})
 				}
@@ -97,7 +98,7 @@ func toCompare(o *Observation) (members []*Member, others []Finding) {
 		switch {
 		case m.Status == nil || m.Learner:
 		case o.Leader != 0 && (!o.follows(m) || !m.CaughtUp), o.Alarmed(Corrupt) && !m.Status.alarmed(Corrupt):
-			others = append(others, Finding{Severity: Notice, Code: "hash-missing", Member: m.Label(),
+			others = append(others, Finding{Severity: Notice, Code: finding.HashMissing, Member: m.Label(),
 				Text: fmt.Sprintf("%s was not compared: it has not caught up with the leader", m.Label())})
 		default:
 			members = append(members, m)
@@ -132,7 +133,7 @@ func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 		}
 		if len(byCompaction) > 1 {
 			for _, h := range differing {
-				found = append(found, Finding{Severity: Notice, Code: "hash-not-comparable", Member: labels(hashes[h], ","),
+				found = append(found, Finding{Severity: Notice, Code: finding.HashNotComparable, Member: labels(hashes[h], ","),
 					Text: fmt.Sprintf("cannot compare the hash of %s: it was compacted at a different revision (%d) than the other "+
 						"members", labels(hashes[h], " and "), compacted),
 					Remedy: "try again in a minute"})
@@ -154,7 +155,7 @@ func (o *Observation) differ(differing []Hash, hashes map[Hash][]*Member) Findin
 		words = append(words, has)
 	}
 	slices.Sort(words)
-	return Finding{Severity: Critical, Code: "hash-differs",
+	return Finding{Severity: Critical, Code: finding.HashDiffers,
 		Text:   fmt.Sprintf("members have different data at revision %d: %s", newest, strings.Join(words, ", ")),
 		Remedy: o.dataRemedy()}
 }

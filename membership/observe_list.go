@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/finding"
 )
 
 // chooseList returns the current member list. It reads the linearizable list through each voter, and prefers that of the
@@ -108,7 +110,7 @@ func (l *look) forked(ctx context.Context, before answer) []Finding {
 	if len(lack) == 0 {
 		return nil
 	}
-	return []Finding{{Severity: Critical, Code: "histories-differ",
+	return []Finding{{Severity: Critical, Code: finding.HistoriesDiffer,
 		Text: fmt.Sprintf("members have different data: %s had reached revision %d, but %s", before.endpoint, before.status.Revision,
 			strings.Join(lack, ", ")),
 		Remedy: "1. back up the member with the newest revision: etcdha snapshot save FILE --emergency " +

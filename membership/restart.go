@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -229,7 +230,7 @@ func (r RestartOptions) Check(o *Observation) (warning string, err error) {
 
 // checkComeback also refuses the certificates of other members, because the restarted one has to connect to them.
 func (o *Observation) checkComeback(m *Member, next []string) error {
-	others := slices.DeleteFunc(findNoComeback(o), func(f Finding) bool { return f.Code != peerCertificateBad })
+	others := slices.DeleteFunc(findNoComeback(o), func(f Finding) bool { return f.Code != finding.PeerCertificateInvalid })
 	found := append(o.whyNotBack(m, next), others...)
 	if len(found) == 0 || len(o.Listed()) == 1 {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
@@ -84,14 +85,14 @@ func findSettings(o *Observation) []Finding {
 		if len(own) == 0 {
 			continue
 		}
-		finding := Finding{Severity: Warning, Code: "settings-differ", Member: m.Label(),
+		differs := Finding{Severity: Warning, Code: finding.SettingsDiffer, Member: m.Label(),
 			Text: fmt.Sprintf("%s is running with %s, but other members use %s", m.Label(), strings.Join(own, " "),
 				strings.Join(others, " ")),
 			Remedy: installer.Set(m.Label(), others...)}
 		if strings.HasPrefix(own[0], "--"+etcdflags.Quota) {
-			finding.Text += ": all writes stop when the lowest quota is reached"
+			differs.Text += ": all writes stop when the lowest quota is reached"
 		}
-		found = append(found, finding)
+		found = append(found, differs)
 	}
 	return found
 }

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
 	shown "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -130,7 +130,7 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 		t.add("tls", "", fail.WithHint(err, "check tls.caFile, tls.certFile and tls.keyFile"))
 		return
 	}
-	stale := slices.IndexFunc(seen.Findings, func(f shown.Finding) bool { return f.Code == endpoints.StaleCode })
+	stale := slices.IndexFunc(seen.Findings, func(f shown.Finding) bool { return f.Code == finding.EndpointStale })
 	if stale >= 0 && cluster.OfHost { // this host knows the members
 		t.warn("endpoints", "%s (%s)", seen.Findings[stale].Text, strings.ReplaceAll(seen.Findings[stale].Remedy, "\n", "; "))
 	} else {

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -136,7 +137,7 @@ func (v view) dangerEvent(r status.Reason) notify.Event {
 
 func (v view) downProblem(r status.Reason, inOutage bool) problem {
 	isQuorumTheCause := v.Lost == nil && !slices.ContainsFunc(v.Findings, func(f status.Finding) bool {
-		return f.Code == r.Kind && f.Code != "quorum-lost"
+		return f.Code == r.Kind && f.Code != finding.QuorumLost
 	})
 	if v.QuorumLost(v.now) && isQuorumTheCause { // its finding is for a recovery by hand
 		r.Summary, r.Hint = v.Remedies.Outage(), v.Remedies.Quorum()
@@ -144,7 +145,7 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 			r.Summary += v.silentMembers()
 		}
 	}
-	if r.Kind == "quorum-no-leader" {
+	if r.Kind == finding.QuorumNoLeader {
 		r.Hint += "\nif that lasts: " + v.Remedies.Quorum()
 	}
 	if v.Err != "" && !v.IsDown {
@@ -235,9 +236,9 @@ func (v view) downMembers() (all []problem) {
 	if v.isDown() || v.hasCriticalFinding() {
 		return nil
 	}
-	atLimit := slices.IndexFunc(v.Findings, func(f status.Finding) bool { return f.Code == "quorum-at-limit" })
+	atLimit := slices.IndexFunc(v.Findings, func(f status.Finding) bool { return f.Code == finding.QuorumAtLimit })
 	for _, f := range v.Findings {
-		if f.Code != "member-down" || f.Planned {
+		if f.Code != finding.MemberDown || f.Planned {
 			continue
 		}
 		if atLimit >= 0 {

@@ -9,9 +9,6 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// StaleCode is the code of the finding about [Finder.Stale].
-const StaleCode = "endpoint-stale"
-
 // Stale returns the endpoints of the file that lead to no member. It returns none while a member does not answer, because any
 // endpoint may be another address of that member. An endpoint at which another cluster answers has its own finding.
 func (f *Finder) Stale(ctx context.Context, etcd etcdclient.Config, o *membership.Observation) []string {

@@ -9,9 +9,9 @@ import (
 	"github.com/dustin/go-humanize/english"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -53,8 +53,8 @@ func (w *Worker) staleFindings(ctx context.Context, o *membership.Observation) (
 	}
 	text := fmt.Sprintf("no member is responding at the configured %s %s", english.PluralWord(len(stale), "endpoint", ""),
 		strings.Join(stale, ", "))
-	finding := membership.Finding{Severity: membership.Warning, Code: endpoints.StaleCode, Text: text, Remedy: remedy}
-	return []membership.Finding{finding}, len(stale) == len(w.cluster.Endpoints)
+	f := membership.Finding{Severity: membership.Warning, Code: finding.EndpointStale, Text: text, Remedy: remedy}
+	return []membership.Finding{f}, len(stale) == len(w.cluster.Endpoints)
 }
 
 // findMembers adds other members to the endpoints of the election, unless its last request has succeeded.

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
@@ -138,7 +139,7 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	}
 	var bad []membership.Finding
 	for _, f := range findings(o, w.remedies()) {
-		isTold := len(bad) > 0 && bad[0].Code == "quorum-at-limit" && f.Code == "member-down"
+		isTold := len(bad) > 0 && bad[0].Code == finding.QuorumAtLimit && f.Code == finding.MemberDown
 		isExpected := f.ByChoice || f.Planned
 		if f.Severity != membership.Notice && !isExpected && !isTold {
 			bad = append(bad, f)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -106,14 +107,14 @@ func (w *Worker) findDeparture(o *membership.Observation) []membership.Finding {
 }
 
 func isRecovering(all []unfinished.Work) bool {
-	return slices.ContainsFunc(all, func(w unfinished.Work) bool { return w.Code == unfinished.CodeRecovery && w.IsRunning })
+	return slices.ContainsFunc(all, func(w unfinished.Work) bool { return w.Code == finding.RecoveryUnfinished && w.IsRunning })
 }
 
 // findUnfinished omits the work that is running.
 func findUnfinished(all []unfinished.Work) []membership.Finding {
 	found := unfinished.Findings(slices.DeleteFunc(all, func(w unfinished.Work) bool { return w.IsRunning })...)
 	for i, f := range found {
-		if a := host.FindAPIServer(); f.Code == unfinished.CodeRecovery && a != nil && a.Path == host.StoppedAPIServer {
+		if a := host.FindAPIServer(); f.Code == finding.RecoveryUnfinished && a != nil && a.Path == host.StoppedAPIServer {
 			found[i].Severity, found[i].Text = membership.Critical, f.Text+", and kube-apiserver is stopped"
 		}
 	}
@@ -127,9 +128,9 @@ func findings(o *membership.Observation, r status.Remedies) []membership.Finding
 		f := &all[i]
 		f.Remedy = manager.Remedy(f.Code, f.Remedy)
 		switch {
-		case r.CutOff != "" && f.Code == "quorum-lost":
+		case r.CutOff != "" && f.Code == finding.QuorumLost:
 			f.Text, f.Remedy = r.Outage(), r.Quorum()
-		case r.CutOff != "" && f.Code == "member-down":
+		case r.CutOff != "" && f.Code == finding.MemberDown:
 			f.Remedy = installer.CheckPeers
 		case r.Recover != "":
 			f.Remedy = strings.ReplaceAll(f.Remedy, installer.Recover, r.Recover)

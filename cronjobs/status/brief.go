@@ -1,47 +1,51 @@
 package status
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/finding"
+)
 
 // briefFindings has a sentence for each code of a finding whose text is too long for a headline.
 var briefFindings = map[string]string{
-	"alarm-corrupt":            "a CORRUPT alarm blocks writes",
-	"alarm-nospace":            "a NOSPACE alarm blocks writes",
-	"change-unfinished":        "a change of members has not finished",
-	"client-url-loopback":      "MEMBER advertises a loopback address",
-	"client-url-unresolved":    "MEMBER's client URL does not resolve",
-	"client-url-unspecified":   "MEMBER advertises an invalid client URL",
-	"clock-skew":               "member clocks are out of sync",
-	"db-near-quota":            "MEMBER's db is near its quota",
-	"endpoint-stale":           "the configuration has outdated endpoints",
-	"force-new-cluster":        "MEMBER still has --force-new-cluster",
-	"ghost":                    "removed member MEMBER is still up",
-	"hash-differs":             "the members have different data",
-	"histories-differ":         "the members have different histories",
-	"host-left":                "MEMBER has left the cluster",
-	"leader-unreachable":       "the leader is unreachable from here",
-	"lists-differ":             "MEMBER's member list differs",
-	"member-behind":            "MEMBER lags behind the leader",
-	"member-cut-off":           "MEMBER cannot reach the leader",
-	"member-down":              "etcd member MEMBER is down",
-	"member-error":             "MEMBER reports an error",
-	"member-moved":             "MEMBER's address has changed",
-	"never-started":            "a new member has never started",
-	"other-cluster":            "an endpoint belongs to another cluster",
-	"peer-certificate-invalid": "MEMBER's peer certificate is not valid",
-	"peer-url-closed":          "MEMBER does not listen at its peer URL",
-	"quorum-at-limit":          "the next failure will stop the cluster",
-	"quorum-lost":              "quorum is lost",
-	"quorum-no-leader":         "etcd has no leader yet",
-	"quorum-not-seen":          tooFewSeen,
-	"recovery-unfinished":      "a recovery has not finished",
-	"restart-unfinished":       "a restart of members has not finished",
-	"rewiring-unfinished":      "the rewiring of an apiserver has not finished",
-	"settings-differ":          "the members have different settings",
-	"two-clusters":             "the endpoints belong to different clusters",
-	"version-old":              "a member runs an old version of etcd",
-	"version-skew":             "the members' etcd versions are too far apart",
-	"wrong-member":             "MEMBER's client URL leads to another member",
-	"zone-quorum":              "the failure of one zone would stop the cluster",
+	finding.AlarmCorrupt:           "a CORRUPT alarm blocks writes",
+	finding.AlarmNoSpace:           "a NOSPACE alarm blocks writes",
+	finding.ChangeUnfinished:       "a change of members has not finished",
+	finding.ClientURLLoopback:      "MEMBER advertises a loopback address",
+	finding.ClientURLUnresolved:    "MEMBER's client URL does not resolve",
+	finding.ClientURLUnspecified:   "MEMBER advertises an invalid client URL",
+	finding.ClockSkew:              "member clocks are out of sync",
+	finding.DBNearQuota:            "MEMBER's db is near its quota",
+	finding.EndpointStale:          "the configuration has outdated endpoints",
+	finding.ForceNewCluster:        "MEMBER still has --force-new-cluster",
+	finding.Ghost:                  "removed member MEMBER is still up",
+	finding.HashDiffers:            "the members have different data",
+	finding.HistoriesDiffer:        "the members have different histories",
+	finding.HostLeft:               "MEMBER has left the cluster",
+	finding.LeaderUnreachable:      "the leader is unreachable from here",
+	finding.ListsDiffer:            "MEMBER's member list differs",
+	finding.MemberBehind:           "MEMBER lags behind the leader",
+	finding.MemberCutOff:           "MEMBER cannot reach the leader",
+	finding.MemberDown:             "etcd member MEMBER is down",
+	finding.MemberError:            "MEMBER reports an error",
+	finding.MemberMoved:            "MEMBER's address has changed",
+	finding.NeverStarted:           "a new member has never started",
+	finding.OtherCluster:           "an endpoint belongs to another cluster",
+	finding.PeerCertificateInvalid: "MEMBER's peer certificate is not valid",
+	finding.PeerURLClosed:          "MEMBER does not listen at its peer URL",
+	finding.QuorumAtLimit:          "the next failure will stop the cluster",
+	finding.QuorumLost:             "quorum is lost",
+	finding.QuorumNoLeader:         "etcd has no leader yet",
+	finding.QuorumNotSeen:          tooFewSeen,
+	finding.RecoveryUnfinished:     "a recovery has not finished",
+	finding.RestartUnfinished:      "a restart of members has not finished",
+	finding.RewiringUnfinished:     "the rewiring of an apiserver has not finished",
+	finding.SettingsDiffer:         "the members have different settings",
+	finding.TwoClusters:            "the endpoints belong to different clusters",
+	finding.VersionOld:             "a member runs an old version of etcd",
+	finding.VersionSkew:            "the members' etcd versions are too far apart",
+	finding.WrongMember:            "MEMBER's client URL leads to another member",
+	finding.ZoneQuorum:             "the failure of one zone would stop the cluster",
 }
 
 const tooFewSeen = "too few members look healthy from here"
@@ -50,7 +54,7 @@ func (f Finding) brief() string {
 	if sentence, ok := briefFindings[f.Code]; ok {
 		return strings.ReplaceAll(sentence, "MEMBER", f.Member)
 	}
-	if strings.HasPrefix(f.Code, "bug-") {
+	if strings.HasPrefix(f.Code, finding.BugPrefix) {
 		return "this version of etcd has a known bug"
 	}
 	return f.Text
@@ -58,11 +62,11 @@ func (f Finding) brief() string {
 
 // briefOf prefers the member that is down to its consequence for the quorum.
 func (j *judgement) briefOf(f Finding) string {
-	if f.Code == "quorum-lost" && j.Remedies.CutOff != "" {
+	if f.Code == finding.QuorumLost && j.Remedies.CutOff != "" {
 		return "this host is cut off"
 	}
 	for _, cause := range j.Findings {
-		if f.Code == "quorum-at-limit" && cause.Code == "member-down" {
+		if f.Code == finding.QuorumAtLimit && cause.Code == finding.MemberDown {
 			return cause.brief()
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
@@ -183,7 +184,7 @@ func (j *judgement) members() {
 		j.quorum()
 	}
 	for _, a := range j.Alarms {
-		if !j.found("alarm-") {
+		if !j.found(finding.AlarmPrefix) {
 			j.add(Danger, askMembers, "there is an alarm: %s", a)
 			j.setBrief("etcd has raised an alarm")
 		}
@@ -191,7 +192,7 @@ func (j *judgement) members() {
 	for _, f := range j.Findings {
 		switch {
 		case j.Notice(f):
-		case f.Code == "db-near-quota" && j.full(f.Member): // sizes adds a reason with level Danger
+		case f.Code == finding.DBNearQuota && j.full(f.Member): // sizes adds a reason with level Danger
 		case f.Severity == "critical":
 			j.add(Danger, f.Remedy, "%s", f.Text)
 			j.setBrief(j.briefOf(f))
@@ -211,14 +212,14 @@ func (j *judgement) members() {
 // quorum adds problems of the quorum, unless a finding describes them better.
 func (j *judgement) quorum() {
 	switch {
-	case !j.Quorum && !j.found("quorum-lost"):
+	case !j.Quorum && !j.found(finding.QuorumLost):
 		j.add(Danger, j.Remedies.Quorum(), "quorum is lost: the cluster accepts no writes")
-		j.setBrief(briefFindings["quorum-lost"])
+		j.setBrief(briefFindings[finding.QuorumLost])
 	case j.torn(): // the cause
-	case j.Quorum && j.Margin < 0 && !j.found("quorum-"):
+	case j.Quorum && j.Margin < 0 && !j.found(finding.QuorumPrefix):
 		j.add(Warning, installer.AskElsewhere, "the cluster has quorum, but too few members appear healthy")
 		j.setBrief(tooFewSeen)
-	case j.Quorum && j.Margin == 0 && j.voters() > 1 && !j.found("quorum-"):
+	case j.Quorum && j.Margin == 0 && j.voters() > 1 && !j.found(finding.QuorumPrefix):
 		j.add(Warning, askMembers, "one more failure will stop the cluster")
 	}
 }
@@ -237,7 +238,7 @@ func (j *judgement) sizes() {
 		case level == Danger:
 			j.add(level, hint, "the db on %s uses %.0f %% of its quota: at 100 %% the cluster will reject writes", m.label(), 100*m.share())
 			j.setBrief("the db on " + m.label() + " is almost full")
-		case level == Warning && !j.found("db-near-quota"):
+		case level == Warning && !j.found(finding.DBNearQuota):
 			j.add(level, hint, "the db on %s uses %.0f %% of its quota", m.label(), 100*m.share())
 		}
 	}
@@ -307,7 +308,7 @@ func ByHand(job jobname.Name) string {
 
 // torn reports whether a finding says that members have different data.
 func (j *judgement) torn() bool {
-	return j.found("two-clusters") || j.found("other-cluster") || j.found("histories-differ")
+	return j.found(finding.TwoClusters) || j.found(finding.OtherCluster) || j.found(finding.HistoriesDiffer)
 }
 
 // found reports whether there is a finding whose code starts with prefix.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/finding"
 )
 
 // Fleet is the state of all clusters, as one instance knows it.
@@ -112,7 +113,7 @@ type Finding struct {
 
 // Departure returns the finding that the host of this instance has left the cluster, or nil.
 func (o *Observation) Departure() *Finding {
-	if i := slices.IndexFunc(o.Findings, func(f Finding) bool { return f.Code == "host-left" }); i >= 0 {
+	if i := slices.IndexFunc(o.Findings, func(f Finding) bool { return f.Code == finding.HostLeft }); i >= 0 {
 		return &o.Findings[i]
 	}
 	return nil

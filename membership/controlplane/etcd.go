@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
@@ -83,7 +84,7 @@ func (e *Etcd) oneHistory(o *membership.Observation) error {
 	o.Foreign = slices.DeleteFunc(o.Foreign, func(f membership.Foreign) bool { return !slices.Contains(e.observe.Endpoints, f.Endpoint) })
 	for _, f := range membership.Findings(o) {
 		switch f.Code {
-		case "two-clusters", "other-cluster", "histories-differ":
+		case finding.TwoClusters, finding.OtherCluster, finding.HistoriesDiffer:
 			return fail.WithHint(fail.Unsafef("%s", f.Text), "%s", f.Remedy)
 		}
 	}

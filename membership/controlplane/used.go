@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -140,7 +141,7 @@ func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membersh
 			continue
 		}
 		found = append(found, membership.Finding{
-			Severity: membership.Notice, Code: "withdrawn", Member: m.Label(),
+			Severity: membership.Notice, Code: finding.Withdrawn, Member: m.Label(),
 			Text: fmt.Sprintf("%s was marked for removal by %s at %s. The mark tells kube-apiservers to stop using the member",
 				m.Label(), mark.Who, mark.Since.UTC().Format(time.RFC3339)),
 			Remedy: "if that removal has stopped, resume it: " + advice.ByHand.Remove(m.Label()) + "; to keep the member, " +

@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
@@ -22,7 +23,7 @@ func FindDeparture(s *etcdflags.Setup, o *membership.Observation) []membership.F
 		return nil
 	}
 	name := s.Value("name")
-	return []membership.Finding{{Severity: membership.Warning, Code: "host-left", Member: name, Remedy: cleanUp(s, o),
+	return []membership.Finding{{Severity: membership.Warning, Code: finding.HostLeft, Member: name, Remedy: cleanUp(s, o),
 		Text: fmt.Sprintf("%s has left the cluster, which serves without it. Its host still has the data of etcd", name)}}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -121,7 +122,7 @@ func (s Seen) isAhead() bool {
 // hasBootstrapped reports whether an etcd with the ids of the member answers that has another history.
 func hasBootstrapped(o *membership.Observation, m *membership.Member) bool {
 	return m.Status == nil && slices.ContainsFunc(membership.Findings(o), func(f membership.Finding) bool {
-		return f.Member == m.Label() && (f.Code == "two-clusters" || f.Code == "other-cluster")
+		return f.Member == m.Label() && (f.Code == finding.TwoClusters || f.Code == finding.OtherCluster)
 	})
 }
 

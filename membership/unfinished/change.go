@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -113,7 +114,7 @@ func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work
 	if len(c.Arrivals)+len(c.Departures) == 0 {
 		return nil
 	}
-	w := Work{Code: CodeChange, What: "a change of members", Since: c.Since}
+	w := Work{Code: finding.ChangeUnfinished, What: "a change of members", Since: c.Since}
 	isOdd := func(p Place) bool { return !p.destination().IsPlain() }
 	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isOdd) { // its text could be a flag
 		w.Continue, w.GiveUp = repeatLine, "run: "+DeleteChange

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -66,7 +67,7 @@ func findRecovery(now time.Time) []Work {
 	if !ok {
 		return nil
 	}
-	w := Work{Code: CodeRecovery, What: "a recovery", Since: since, StopsEtcd: true, Continue: installer.Recover}
+	w := Work{Code: finding.RecoveryUnfinished, What: "a recovery", Since: since, StopsEtcd: true, Continue: installer.Recover}
 	w.GiveUp = "repair the cluster by hand, and run on each host: rm " + RosterFile
 	if r := roster.Rollback; r != nil {
 		w.What, w.Continue = "the rollback to "+r.At, installer.Recover+" --at "+text.Quote(r.At)
@@ -88,7 +89,7 @@ func findRestart(hostname string) []Work {
 		forget = "etcdha member restart"
 	}
 	return []Work{{
-		Code: CodeRestart, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen,
+		Code: finding.RestartUnfinished, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen,
 		Continue: cmp.Or(r.Continue, repeatLine), GiveUp: cmp.Or(r.GiveUp, "run on "+hostname+": "+forget),
 	}}
 }
@@ -106,7 +107,7 @@ func findRewiring(hostname string) []Work {
 		return "run on " + hostname + ": etcdha apiserver rewire --etcd-servers " + text.Quote(strings.Join(servers, ","))
 	}
 	return []Work{{
-		Code: CodeRewiring, What: "the rewiring of kube-apiserver on " + hostname, Since: r.Since, IsRunning: r.IsRunning,
+		Code: finding.RewiringUnfinished, What: "the rewiring of kube-apiserver on " + hostname, Since: r.Since, IsRunning: r.IsRunning,
 		Continue: line(r.To), GiveUp: line(r.From),
 	}}
 }

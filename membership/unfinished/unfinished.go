@@ -13,14 +13,6 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// The codes of the findings.
-const (
-	CodeChange   = "change-unfinished"
-	CodeRestart  = "restart-unfinished"
-	CodeRecovery = "recovery-unfinished"
-	CodeRewiring = "rewiring-unfinished"
-)
-
 // repeatLine stands for a line that the record does not show.
 const repeatLine = "repeat its line"
 

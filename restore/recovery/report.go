@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/unfinished"
@@ -199,7 +200,9 @@ func (v *View) EarlierWork() []membership.Finding {
 	for _, h := range v.Hosts {
 		all = slices.Concat(all, h.Unfinished, h.Etcd.Unfinished)
 	}
-	isRollback := func(w unfinished.Work) bool { return w.Code == unfinished.CodeRecovery && v.CurrentRollback() != nil }
+	isRollback := func(w unfinished.Work) bool {
+		return w.Code == finding.RecoveryUnfinished && v.CurrentRollback() != nil
+	}
 	return unfinished.Findings(slices.DeleteFunc(all, isRollback)...)
 }
 

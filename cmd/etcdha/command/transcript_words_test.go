@@ -35,7 +35,7 @@ var told = map[string]string{
 	"LosesQuorum":   "would be left with 1 healthy, quorum is 2",
 
 	// Codes of findings.
-	"alarm-":                 "has reached its quota",
+	"alarm-nospace":          "has reached its quota",
 	"alarm-corrupt":          "differs from the majority",
 	"bug-promotion":          "which can forget a promotion",
 	"bug-update":             "which turns a learner into a voter",
@@ -74,7 +74,21 @@ var told = map[string]string{
 	"version-skew":           "more than one minor version apart",
 	"wrong-member":           "cannot be reached: its client URL",
 	"zone-quorum":            "fails, quorum is lost",
+
+	"apiservers-use-few":       needsHosts,
+	"change-unfinished":        needsHosts,
+	"data-lost":                needsHosts,
+	"endpoint-stale":           needsHosts,
+	"force-new-cluster":        needsHosts,
+	"host-left":                needsHosts,
+	"peer-certificate-invalid": needsHosts,
+	"recovery-unfinished":      needsHosts,
+	"restart-unfinished":       needsHosts,
+	"rewiring-unfinished":      needsHosts,
+	"withdrawn":                needsHosts,
 }
+
+var needsHosts = untold("it depends on hosts, keys or stores, and has tests of its own")
 
 // untold gives the reason why no transcript has a word.
 func untold(why string) string { return "-" + why }
@@ -93,7 +107,7 @@ func TestTranscriptsHaveAllFindings(t *testing.T) {
 		}
 		stories.Write(data)
 	}
-	known := append(reasons(t, "../../../membership/quorum/refusal.go"), codes(t, "../../../membership")...)
+	known := append(reasons(t, "../../../membership/quorum/refusal.go"), codes(t, "../../../internal/finding/codes.go")...)
 	if len(known) < len(told) {
 		t.Errorf("%d reasons and codes, and %d entries", len(known), len(told))
 	}
@@ -123,37 +137,12 @@ func reasons(t *testing.T, file string) []string {
 	return names
 }
 
-// codes returns the codes of findings: literals at the key Code or code, and the first argument of add, which
-// makes findings of URLs.
-func codes(t *testing.T, dir string) []string {
-	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var codes []string
-	for _, file := range files {
-		if strings.HasSuffix(file, "_test.go") {
-			continue
-		}
-		ast.Inspect(parse(t, file), func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.KeyValueExpr:
-				if key, ok := n.Key.(*ast.Ident); ok && strings.EqualFold(key.Name, "code") {
-					codes = append(codes, literals(t, n.Value)...)
-				}
-			case *ast.CallExpr:
-				if f, ok := n.Fun.(*ast.Ident); ok && f.Name == "add" && len(n.Args) > 1 {
-					codes = append(codes, literals(t, n.Args[0])...)
-				}
-			}
-			return true
-		})
-	}
-	slices.Sort(codes)
-	return slices.Compact(codes)
+// codes returns the codes of the findings, without the prefixes of their families.
+func codes(t *testing.T, file string) []string {
+	return slices.DeleteFunc(literals(t, parse(t, file)), func(code string) bool { return strings.HasSuffix(code, "-") })
 }
 
-func literals(t *testing.T, e ast.Expr) []string {
+func literals(t *testing.T, e ast.Node) []string {
 	var found []string
 	ast.Inspect(e, func(n ast.Node) bool {
 		if lit, ok := n.(*ast.BasicLit); ok && lit.Kind == token.STRING {

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -81,13 +82,13 @@ func (i *Installer) Remedy(code, usual string) string {
 		return usual
 	}
 	switch code {
-	case "quorum-lost":
+	case finding.QuorumLost:
 		return QuorumHint(i.RecoverHint())
-	case "quorum-at-limit", "member-down", "never-started":
+	case finding.QuorumAtLimit, finding.MemberDown, finding.NeverStarted:
 		return i.MemberHint()
-	case "even-voters", "learner-ready":
+	case finding.EvenVoters, finding.LearnerReady:
 		return i.Members
-	case "alarm-corrupt", "hash-differs", "two-clusters", "other-cluster", "zone-quorum":
+	case finding.AlarmCorrupt, finding.HashDiffers, finding.TwoClusters, finding.OtherCluster, finding.ZoneQuorum:
 		usual += "\netcdha does not replace or remove members in this kind of cluster; " + i.Members
 	}
 	stop := "see " + i.Page

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -245,7 +246,7 @@ func (r *stepReporter) next(o *membership.Observation) (first, command string) {
 		}
 	}
 	findings := slices.DeleteFunc(membership.Findings(o), func(f membership.Finding) bool {
-		return r.target && f.Code == "learner-ready"
+		return r.target && f.Code == finding.LearnerReady
 	})
 	return "", cmp.Or(option.NextAfter(findings), "etcdha member status")
 }

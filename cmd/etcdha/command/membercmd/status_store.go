@@ -11,6 +11,7 @@ import (
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/source"
@@ -88,7 +89,7 @@ func findLost(ctx context.Context, m *option.Cluster, o *membership.Observation,
 	}
 	if lost := clusterstatus.FindLost(&seen, before); lost != nil {
 		remedies := clusterstatus.Remedies{Recover: etcdflags.OfHost("/").ManagerOf(o.ClusterID).RecoverHint()}
-		return []membership.Finding{{Severity: membership.Critical, Code: "data-lost", Text: lost.String(), Remedy: remedies.Lost()}}
+		return []membership.Finding{{Severity: membership.Critical, Code: finding.DataLost, Text: lost.String(), Remedy: remedies.Lost()}}
 	}
 	return nil
 }
