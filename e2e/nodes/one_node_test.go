@@ -76,7 +76,7 @@ etcdha snapshot save --store=` + store)
 
 	c.logf("manifests are deleted while their containers run")
 	cp1.must("systemctl stop kubelet; rm /etc/kubernetes/manifests/{etcd,kube-apiserver}.yaml; etcdha host stop etcd apiserver")
-	cp1.recovers("", "the data is intact on 1 of 1 member", "kubeadm init phase etcd local")
+	cp1.recovers("", "the data is intact on 1 of 1 member", "cp1: write the manifest of etcd")
 	c.isWhole(all, "kept", "later")
 
 	c.logf("a power cut damages the db: the lines of restore.md bring back every write, and so does recover")

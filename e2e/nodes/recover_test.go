@@ -85,7 +85,7 @@ func (r *recovery) fromTheLog() {
 	away.powerOff()
 	done := recovering.wait()
 	check(r.t, done.err())
-	for _, want := range []string{"No host has the cluster's data", "with its changes up to", " --rev " + last + " ",
+	for _, want := range []string{"No host has the cluster's data", "with its changes up to .*revision " + last + `\b`,
 		"When " + away.name + " is back:"} {
 		find(r.t, want, done.stdout)
 	}

@@ -58,11 +58,20 @@ type Backup struct {
 	Passed       []string `json:"passed,omitempty"`       // backups with a later date that are unreadable or misdated, each with its reason
 	Unavailable  string   `json:"unavailable,omitempty"`  // why a newer backup, which may be sound, could not be read
 
+	// Alternatives has the sound backups that the operator may want instead, the most likely one first.
+	Alternatives []Alternative `json:"alternatives,omitempty"`
+
 	IsFile      bool `json:"-"` // see [FileBackup]; ID is its name
 	LacksDigest bool `json:"-"` // the file is a db from a data directory
 
 	Content    *Content `json:"-"` // nil: it was not read
 	ContentErr error    `json:"-"` // why it cannot be restored with its changes
+}
+
+// An Alternative is a backup that a recovery could use, but does not.
+type Alternative struct {
+	Brief  string `json:"brief"`  // names it in a few words
+	Detail string `json:"detail"` // also says how to use it
 }
 
 // A Store is one of the stores of a recovery.
@@ -160,6 +169,18 @@ func (v *View) PassedOver() []string {
 	}
 	slices.Sort(backups)
 	return slices.Concat(v.Backup.FailedStores, slices.Compact(backups))
+}
+
+// Alternatives returns the [Backup.Alternatives] that any host has found.
+func (v *View) Alternatives() (all []Alternative) {
+	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
+		for _, a := range h.Backup.Alternatives {
+			if !slices.Contains(all, a) {
+				all = append(all, a)
+			}
+		}
+	}
+	return all
 }
 
 // NeedsContent reports whether a plan depends on the content of the backup. It does not if its own cluster only has to go on.

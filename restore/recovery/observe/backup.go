@@ -56,7 +56,7 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 	if q.At != "" {
 		endAt(found, choice, q.At)
 	} else {
-		found.Passed = append(found.Passed, alternatives(ctx, choice)...)
+		found.Alternatives = alternatives(ctx, choice)
 	}
 	return found, nil
 }
@@ -73,28 +73,38 @@ func withoutMiddle(all []status.Backup) (kept []status.Backup) {
 }
 
 // alternatives describes the backups that the operator may want in place of the newest state.
-func alternatives(ctx context.Context, choice *source.Choice) (all []string) {
-	if b := choice.Outlived(); b != nil && !b.HasLostKubernetes(choice.Backup) {
-		all = append(all, fmt.Sprintf("suspicious backups of more than a day: the newest is %[1]s, which %[2]s. "+
-			"To use it, first run: etcdha snapshot accept %[1]s", b.ID, b.Suspicious))
+func alternatives(ctx context.Context, choice *source.Choice) (all []recovery.Alternative) {
+	add := func(brief, format string, args ...any) {
+		all = append(all, recovery.Alternative{Brief: brief, Detail: fmt.Sprintf(format, args...)})
 	}
-	const byFile = "To use it, run: etcdha snapshot get %[1]s backup.db && etcdha recover backup.db"
+
+	if b := choice.Outlived(); b != nil && !b.HasLostKubernetes(choice.Backup) {
+		add("the newer, suspicious backup "+b.ID, "suspicious backups of more than a day: the newest is %[1]s, which %[2]s. "+
+			"To use it, first run: etcdha snapshot accept %[1]s", b.ID, b.Suspicious)
+	}
+
+	other, _ := source.FindOtherName(ctx, choice.Catalog, choice.Backup) // credentials may be limited to one name
+	if other != nil && other.Newest.Started.After(choice.Until) {
+		add("the newer backup "+other.Newest.ID+" under the name "+other.Name,
+			"the newer backup %s under the name %[2]s. To use it, add --cluster %[2]s", other.Newest.ID, other.Name)
+	}
+
 	found := choice.Alternatives(ctx)
 	if b := choice.OtherLineage(ctx); b != nil && b.IsRivalOf(choice.Backup) {
 		found.Moved = slices.DeleteFunc(found.Moved, func(moved *snapshot.Backup) bool { return moved.ID == b.ID })
-		all = append(all, fmt.Sprintf("backup %s of another cluster with this name, from %s. To use it, add --cluster %s/%s",
-			b.ID, b.Writer(), b.Cluster.Name, b.Cluster.Lineage))
+		add("backup "+b.ID+" of another cluster", "backup %s of another cluster with this name, from %s. To use it, add --cluster %s/%s",
+			b.ID, b.Writer(), b.Cluster.Name, b.Cluster.Lineage)
 	}
+
+	const byFile = "To use it, run: etcdha snapshot get %[1]s backup.db && etcdha recover backup.db"
+	if id := found.Higher; id != "" {
+		add("backup "+id+" with a higher revision", "backup %[1]s, which has a higher revision but an earlier date. "+byFile, id)
+	}
+
+	slices.SortFunc(found.Moved, func(a, b *snapshot.Backup) int { return b.Started.Compare(a.Started) })
 	for _, b := range found.Moved {
-		from := b.Writer()
-		all = append(all, fmt.Sprintf("backup %[1]s from %[2]s, the last before the addresses changed. "+byFile, b.ID, from))
-	}
-	if found.Higher != "" {
-		all = append(all, fmt.Sprintf("backup %[1]s, which has a higher revision but an earlier date. "+byFile, found.Higher))
-	}
-	other, _ := source.FindOtherName(ctx, choice.Catalog, choice.Backup) // credentials may be limited to one name
-	if other != nil && other.Newest.Started.After(choice.Until) {
-		all = append(all, fmt.Sprintf("the newer backup %s under the name %[2]s. To use it, add --cluster %[2]s", other.Newest.ID, other.Name))
+		add("backup "+b.ID+" from other addresses",
+			"backup %[1]s from %[2]s, the last before the addresses changed. "+byFile, b.ID, b.Writer())
 	}
 	return all
 }

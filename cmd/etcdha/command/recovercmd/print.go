@@ -37,18 +37,35 @@ func printStores(c *cmdline.Call, v *recovery.View, stores int) {
 		return
 	}
 	passed := v.Backup.FailedStores
-	if v.NeedsContent() { // otherwise the line that restores another backup would only mislead
+	if v.NeedsContent() { // otherwise another backup would only mislead
 		passed = v.PassedOver()
 	}
 	for _, what := range passed {
 		console.Printf(c.Stdout, "Passed over: %s\n", option.AddTypedFlags(c, what))
+	}
+	if v.NeedsContent() {
+		printAlternatives(c, v.Alternatives())
 	}
 	if stores > 1 {
 		console.Printf(c.Stdout, "Using the store %s.\n", v.Backup.Store.Place)
 	}
 }
 
-// printPlan prints the commands, and then the risks, so that these are next to the question.
+// printAlternatives names the other backups that could be used in one line. A dry run describes each of them.
+func printAlternatives(c *cmdline.Call, all []recovery.Alternative) {
+	switch {
+	case c.DryRun:
+		for _, a := range all {
+			console.Printf(c.Stdout, "Passed over: %s\n", option.AddTypedFlags(c, a.Detail))
+		}
+	case len(all) == 1:
+		console.Printf(c.Stdout, "Passed over: %s; see --dry-run\n", all[0].Brief)
+	case len(all) > 1:
+		console.Printf(c.Stdout, "Passed over: %s, and %d more; see --dry-run\n", all[0].Brief, len(all)-1)
+	}
+}
+
+// printPlan prints the steps, and then the risks, so that these are next to the question.
 func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview string) {
 	console.Printf(c.Stdout, "%s\n", v.Diagnosis())
 	if note := cmp.Or(v.Unfinished(), v.UnusedFile()); note != "" {
@@ -60,9 +77,7 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	if v.UnusedFile() != "" {
 		console.Printf(c.Stdout, "To restore it anyway and lose the later writes, add:%s\n", v.ReplaceFlag())
 	}
-	for _, step := range plan.Steps {
-		printCommands(c, step)
-	}
+	printSteps(c, plan.Steps)
 	fmt.Fprintln(c.Stdout, preview)
 	if unknown := v.UnknownVersions(plan); unknown != "" {
 		console.Printf(c.Stdout, "%s\n", unknown)
@@ -101,6 +116,20 @@ func printMissingKeys(c *cmdline.Call, v *recovery.View, plan *recovery.Plan) {
 	}
 }
 
+// printSteps prints one line for each step. A dry run adds the commands.
+func printSteps(c *cmdline.Call, steps []*recovery.Step) {
+	for i, step := range steps {
+		if i == 0 || c.DryRun {
+			fmt.Fprintln(c.Stdout)
+		}
+
+		console.Printf(c.Stdout, "On %s\n", step.Label())
+		if c.DryRun {
+			printCommands(c, step)
+		}
+	}
+}
+
 // printCommands prints the commands of a step, once for all hosts that share them.
 func printCommands(c *cmdline.Call, step *recovery.Step) {
 	hosts := make(map[string][]string)
@@ -116,7 +145,9 @@ func printCommands(c *cmdline.Call, step *recovery.Step) {
 		}
 	}
 	for _, script := range scripts {
-		console.Printf(c.Stdout, "\nOn %s: %s\n", strings.Join(hosts[script], ", "), string(step.Kind))
+		if len(scripts) > 1 {
+			console.Printf(c.Stdout, "  %s:\n", strings.Join(hosts[script], ", "))
+		}
 		fmt.Fprint(console.Verbatim(c.Stdout), script)
 	}
 }

@@ -13,9 +13,11 @@ func TestTheLineForAPassedOverBackupHasTheTypedStore(t *testing.T) {
 	var screen strings.Builder
 	c := &cmdline.Call{Commands: map[string]cmdline.Takes{"snapshot get": {Store: true}, "recover": {Store: true}}}
 	c.Stdout, c.Flags, c.Typed = &screen, []string{"store"}, map[string][]string{"store": {"/backups"}}
+	c.DryRun = true
 
 	v := new(recovery.View)
-	v.Backup = &recovery.Backup{Passed: []string{"etcdha snapshot get ID backup.db && etcdha recover backup.db"}}
+	other := recovery.Alternative{Detail: "etcdha snapshot get ID backup.db && etcdha recover backup.db"}
+	v.Backup = &recovery.Backup{Alternatives: []recovery.Alternative{other}}
 	v.Hosts = []*recovery.Host{{Backup: v.Backup}}
 	printStores(c, v, 1)
 
