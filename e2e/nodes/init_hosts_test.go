@@ -20,7 +20,7 @@ func TestInitOnSeveralHosts(t *testing.T) {
 	initBehindProxy(cp1, outside)
 
 	cp1.prints("etcdha init --hosts w9,cp1,w1,cp2,root@cp3:22", 11,
-		"/usr/local/bin/etcdha is installed",
+		"passed on this host at", "/usr/local/bin/etcdha is installed",
 		"w1: on the host being set up, the etcd endpoints lead to another cluster", "etcdha init --hosts w9,w1")
 	outside.must("test ! -e /etc/etcdha")
 	for _, n := range []*node{cp1, cp2, cp3} {

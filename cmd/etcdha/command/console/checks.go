@@ -34,6 +34,11 @@ func PrintCheck(w io.Writer, check snapshot.Check) {
 	}
 }
 
+// PrintWarning prints a line among checks about a protection that is missing.
+func PrintWarning(w io.Writer, name, detail string) {
+	fmt.Fprintf(w, "  %s  %-15s %s\n", Paint(w, Yellow, "warn"), name, text.Line(detail))
+}
+
 // PrintChecks prints one line for each check.
 func PrintChecks(w io.Writer, checks snapshot.Checks) {
 	for _, check := range checks {

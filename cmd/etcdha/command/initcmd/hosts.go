@@ -36,11 +36,6 @@ func (s *setup) namedHosts() []string { return cmdline.SplitLists(s.hosts.Value(
 
 // setUpHosts starts the service with the proved installation: here, and then on one host after the other.
 func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
-	sent, err := s.pack(ctx, f)
-	if err != nil {
-		return err
-	}
-
 	session, err := option.NewSession(s.Call)
 	if err != nil {
 		return err
@@ -48,6 +43,14 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	defer session.Close()
 
 	hosts := s.logIn(ctx, session)
+	if len(hosts) == 0 {
+		return s.restartService(ctx)
+	}
+
+	sent, err := s.pack(ctx, f)
+	if err != nil {
+		return err
+	}
 	session.Approved()
 
 	if err := s.restartService(ctx); err != nil {

@@ -20,9 +20,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/etcdflags"
-	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -79,7 +76,7 @@ them and on this host. After you change the configuration, run init with --hosts
 				Name:        "webhook-template",
 				Destination: &o.template,
 				Action:      cmdline.OneOf("webhook-template", "slack", "teams", "alertmanager"),
-				Usage:       "webhook message format: `slack`, teams or alertmanager (default: plain JSON)",
+				Usage:       "`FORM` of the webhook's messages: slack, teams or alertmanager (default: plain JSON)",
 			},
 			&cli.StringFlag{
 				Name:        "ping-url",
@@ -101,14 +98,14 @@ them and on this host. After you change the configuration, run init with --hosts
 				Name:        "print",
 				Destination: &o.print,
 				Action:      cmdline.OneOf("print", printValues, printPolicy),
-				Usage:       "what to print instead of installing the service: `values` (Helm values) or policy (only the IAM policy)",
+				Usage:       "`DOCUMENT` to print instead of installing the service: values (Helm values) or policy (only the IAM policy)",
 			},
 			o.store.VerifyKeyFlag(),
 			&cli.StringSliceFlag{
 				Name:        "hosts",
 				Destination: &o.hosts,
 				Action:      cmdline.NoneEmpty("hosts"),
-				Usage:       "`HOST`s to set up over ssh, as [USER@]HOST[:PORT], comma separated",
+				Usage:       "`HOST`s to set up over ssh, as [USER@]HOST[:PORT], comma separated; localhost if this is the only node",
 			},
 			&cli.StringFlag{Name: "step", Destination: &o.step, Action: cmdline.OneOf("step", stepProof, stepJoin, stepPack), Hidden: true},
 			cmdline.DryRunFlag(),
@@ -238,7 +235,7 @@ func (s *setup) finish(ctx context.Context) error {
 	if len(s.namedHosts()) > 0 {
 		err = s.setUpHosts(ctx, f)
 	}
-	s.printReminders(f)
+	s.printReminders(f, needsGuard())
 	if err != nil {
 		return err
 	}
@@ -254,17 +251,29 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if host.NeedsGuard(etcdflags.OfHost("/")) {
-		s.doubt("guard", "if this host's etcd loses its data, it could start a new, empty cluster; "+
-			"to prevent that, run: etcdha member guard")
+
+	if needsGuard() {
+		s.warnOfGuard()
 	}
 	s.nameUnfinished(ctx, f)
-	if err := s.prove(ctx); err != nil {
+
+	if !s.wantsService() || s.step == stepJoin {
+		_, err := s.proveAndRead(ctx, f)
 		return f, err
 	}
+
+	record := proofRecord{file: proofRecordFile, digest: s.digestOf(ctx, f, loadUnit())}
+	return f, s.proveOnce(record, func() (bool, error) { return s.proveAndRead(ctx, f) })
+}
+
+// proveAndRead runs the proof, and reports whether a recovery could also read its backup.
+func (s *setup) proveAndRead(ctx context.Context, f *config.File) (bool, error) {
+	if err := s.prove(ctx); err != nil {
+		return false, err
+	}
+
 	s.reportKeys(ctx, f)
-	s.readAsRecover(ctx, f)
-	return f, nil
+	return s.readAsRecover(ctx, f), nil
 }
 
 func (s *setup) ok(step, format string, args ...any) {
@@ -280,37 +289,4 @@ func (s *setup) hasKeyFile() bool {
 func (s *setup) hasRecoveryKey(f *config.File) bool {
 	k, err := loadKey(s.recoveryKey)
 	return err == nil && slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return slices.Contains(c.Encryption.Recipients, k.recipient) })
-}
-
-func (s *setup) printReminders(f *config.File) {
-	if len(pingURLs(f)) == 0 {
-		console.Printf(s.out, "\nIf all daemons are down, no webhook is called. To be alerted anyway, use a dead man's switch: set a "+
-			"job's pingUrlFile in %s.\n", s.config)
-	}
-	if s.hasRecoveryKey(f) {
-		console.Printf(s.out, "\nSave %s in your password manager, then delete it from this host. "+
-			"If all nodes are lost, only that key can decrypt the backups.\n", s.recoveryKey)
-	}
-}
-
-func (s *setup) printNext(ctx context.Context, f *config.File) error {
-	switch {
-	case s.print == printValues:
-		return s.printValues(f)
-	case len(s.namedHosts()) > 0:
-		console.PrintNext(s.out, "etcdha status")
-	case s.wantsService() && len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // instances could not elect one
-		console.PrintNext(s.out, "%s", nextForService(ctx))
-	case s.wantsService():
-		if others := otherHosts(ctx, f); len(others) > 0 {
-			console.Printf(s.out, "\nTo start the service here and set up the other nodes over ssh:")
-			console.PrintNext(s.out, "etcdha init --hosts %s", text.Quote(strings.Join(others, ",")))
-			break
-		}
-		console.Printf(s.out, "\nTo set up each additional control-plane node, run here: %s\n", joinNode)
-		console.PrintNext(s.out, "%s", nextForService(ctx))
-	default:
-		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))
-	}
-	return nil
 }

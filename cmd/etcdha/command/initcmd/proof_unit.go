@@ -88,9 +88,10 @@ func (s *setup) prove(ctx context.Context) error {
 }
 
 // readAsRecover reads the backup as root in a new shell, which has neither the user nor the variables of the service.
-func (s *setup) readAsRecover(ctx context.Context, f *config.File) {
+// It returns false if that has failed.
+func (s *setup) readAsRecover(ctx context.Context, f *config.File) bool {
 	if os.Geteuid() != 0 || !s.wantsService() {
-		return
+		return true
 	}
 	for _, c := range f.Clusters {
 		cmd := exec.CommandContext(ctx, s.program, "recover", "read", "--config="+s.config, "--cluster="+c.Name)
@@ -103,10 +104,11 @@ func (s *setup) readAsRecover(ctx context.Context, f *config.File) {
 		stop()
 		if err != nil {
 			s.doubt("recover", "etcdha recover could not read the backup in a new shell of root: %s", strings.TrimSpace(string(said)))
-			return
+			return false
 		}
 	}
 	s.ok("recover", "root can read the backup in a new shell")
+	return true
 }
 
 // runAsService runs the proof in a temporary copy of the unit.

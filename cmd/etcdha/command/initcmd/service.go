@@ -33,7 +33,6 @@ import (
 const (
 	unitFile     = "/etc/systemd/system/etcdha.service"
 	dropInFile   = systemd.InitDropIn
-	startService = "systemctl enable --now etcdha"
 	applyUnit    = "systemctl daemon-reload && systemctl try-restart etcdha"
 	runtimeUnits = "/run/systemd/system"
 
@@ -111,12 +110,9 @@ func (s *setup) restartService(ctx context.Context) error {
 	return nil
 }
 
-// nextForService returns the command that starts the service, or that checks it if it is enabled and runs.
-func nextForService(ctx context.Context) string {
-	if systemctl(ctx, unitLimit, "is-active", "etcdha") == nil && systemctl(ctx, unitLimit, "is-enabled", "etcdha") == nil {
-		return "etcdha status"
-	}
-	return startService
+// isServiceUp reports whether the service is enabled and runs.
+func isServiceUp(ctx context.Context) bool {
+	return systemctl(ctx, unitLimit, "is-active", "etcdha") == nil && systemctl(ctx, unitLimit, "is-enabled", "etcdha") == nil
 }
 
 func systemctl(ctx context.Context, limit time.Duration, args ...string) error {

@@ -1,0 +1,75 @@
+package initcmd
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// This file prints what is left to do after init. The steps and their order are those of docs/tutorial.md.
+
+const guardMember = "etcdha member guard"
+
+func needsGuard() bool { return host.NeedsGuard(etcdflags.OfHost("/")) }
+
+func (s *setup) warnOfGuard() {
+	detail := "is missing: if this host's etcd loses its data, it could start a new, empty cluster"
+	if s.step == stepJoin { // the reminders are only about the host of the command
+		detail += "; to prevent that, run there: " + guardMember
+	}
+	console.PrintWarning(s.out, "guard", detail)
+}
+
+func (s *setup) printReminders(f *config.File, isUnguarded bool) {
+	if len(pingURLs(f)) == 0 {
+		console.Printf(s.out, "\nIf all daemons are down, no webhook is called. To be alerted anyway, use a dead man's switch: set a "+
+			"job's pingUrlFile in %s.\n", s.config)
+	}
+	if s.hasRecoveryKey(f) {
+		console.Printf(s.out, "\nSave %s in your password manager, then delete it from this host. "+
+			"If all nodes are lost, only that key can decrypt the backups.\n", s.recoveryKey)
+	}
+	if isUnguarded {
+		console.Printf(s.out, "\nTo guard etcd against an empty disk, run on each node in turn:\n      %s\n", guardMember)
+	}
+}
+
+func (s *setup) printNext(ctx context.Context, f *config.File) error {
+	switch {
+	case s.print == printValues:
+		return s.printValues(f)
+	case !s.wantsService():
+		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))
+	case len(s.namedHosts()) > 0:
+		console.PrintNext(s.out, "etcdha status")
+	case len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // several instances could not elect one
+		s.printStart(nil, isServiceUp(ctx))
+	default:
+		others := otherHosts(ctx, f)
+		if len(others) == 0 { // with an external etcd, the members do not show the nodes
+			console.Printf(s.out, "\nIf there are more control-plane nodes, list them in: %s\n", joinNode)
+		}
+		s.printStart(others, isServiceUp(ctx))
+	}
+	return nil
+}
+
+// printStart prints the command that starts the service on all nodes, or that checks it if nothing is left to start.
+func (s *setup) printStart(others []string, isUpHere bool) {
+	start := "etcdha init --hosts " + text.Quote(cmp.Or(strings.Join(others, ","), "localhost"))
+
+	switch {
+	case len(others) > 0:
+		console.PrintThen(s.out, "To start the service here and set up the other nodes over ssh:", start)
+	case isUpHere:
+		console.PrintNext(s.out, "etcdha status")
+	default:
+		console.PrintThen(s.out, "To start the service here:", start)
+	}
+}

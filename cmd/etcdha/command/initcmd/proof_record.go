@@ -1,0 +1,78 @@
+package initcmd
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
+	"github.com/etcdha/etcdha/internal/textfile"
+)
+
+const (
+	// proofRecordFile ends with a reboot, and only root can write it.
+	proofRecordFile = "/run/etcdha-init.proved"
+
+	// proofLifetime is how long a proof counts. It is enough to put the recovery key away and to guard each node.
+	proofLifetime = time.Hour
+)
+
+// A proofRecord is a file with the digest of the installation that has last passed the proof on this host.
+type proofRecord struct {
+	file   string
+	digest string // of the present installation
+}
+
+// isFresh reports whether the present installation has passed within [proofLifetime].
+func (r proofRecord) isFresh() bool {
+	recorded, err := textfile.Read(r.file)
+	age := cmdline.Now().Sub(modified(r.file))
+	return err == nil && string(recorded) == r.digest && age.Abs() < proofLifetime
+}
+
+// proveOnce calls prove, unless init --hosts follows a proof that has just passed. Without --hosts, the proof is what the user asks for.
+func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error)) error {
+	if len(s.namedHosts()) > 0 && r.isFresh() {
+		s.ok("proof", "passed on this host at %s UTC, with the same settings", modified(r.file).UTC().Format(time.TimeOnly))
+		return nil
+	}
+
+	_ = os.Remove(r.file) // it may not exist
+	hasPassed, err := prove()
+	if hasPassed {
+		_ = os.WriteFile(r.file, []byte(r.digest), secret) // without it, the proof is only repeated
+	}
+	return err
+}
+
+// digestOf identifies an installation: the version of etcdha, the unit, the clusters, and the configuration with the files that it names.
+// unit may be nil.
+func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.Service) string {
+	digest := sha256.New()
+	fmt.Fprintln(digest, s.Version)
+
+	if unit != nil {
+		for _, part := range unit.Files {
+			fmt.Fprintf(digest, "%q\n", part.Text)
+		}
+	}
+
+	for _, c := range f.Clusters {
+		fmt.Fprintln(digest, clusterID(ctx, c))
+	}
+
+	names := []string{f.Path, environmentFile}
+	for _, ref := range f.References() {
+		names = append(names, ref.Name)
+	}
+	for _, name := range names {
+		content, _ := textfile.Read(name) // a directory or a missing file counts as empty
+		fmt.Fprintf(digest, "%q\n", content)
+	}
+	return hex.EncodeToString(digest.Sum(nil))
+}
