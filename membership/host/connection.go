@@ -32,7 +32,7 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	if source == "" {
 		return
 	}
-	log.Info("using this host's etcd connection settings", "from", source, "endpoints", strings.Join(found.Endpoints, ","),
+	log.Debug("using this host's etcd connection settings", "from", source, "endpoints", strings.Join(found.Endpoints, ","),
 		"cert", found.Cert)
 	config.Endpoints, config.CACert, config.Cert, config.Key = found.Endpoints, found.CACert, found.Cert, found.Key
 	own := slices.IndexFunc(found.Endpoints, IsLocal)

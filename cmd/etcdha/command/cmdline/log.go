@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -39,7 +40,8 @@ etcdha daemon --config etcdha.yaml --log-format json`,
 		Description: `With --quiet, a command that succeeds prints only warnings, and data such as JSON or
 manifests. A command that fails prints its full output.
 
-On a terminal, messages are plain sentences, unless --log-format or --log-level is given.
+On a terminal, and for the member commands, messages are plain sentences, unless
+--log-format or --log-level is given.
 The variables ETCDHA_LOG_FORMAT and ETCDHA_LOG_LEVEL set these two flags.`,
 		Flags: LogFlags(),
 	}
@@ -72,11 +74,13 @@ func NewLog(c *cli.Context) *slog.Logger {
 // services run until they are stopped. Their log is their output.
 var services = []string{"etcdha daemon", "etcdha snapshot capture", "etcdha restore follow", "etcdha apiserver follow"}
 
-// logsPlain reports whether a person waits at a terminal for a result, and has not asked for a log.
+// logsPlain reports whether a person reads the output, and has not asked for a log.
+// The member commands print their plans and steps to stderr, so their log is plain in a file, too.
 func logsPlain(c *cli.Context) bool {
 	isService := slices.Contains(services, c.Command.HelpName) && !c.IsSet(OnceFlag)
 	wantsLog := c.IsSet("log-level") || c.IsSet("log-format")
-	return console.IsTerminal(c.App.ErrWriter) && !isService && !wantsLog
+	isForPeople := console.IsTerminal(c.App.ErrWriter) || strings.HasPrefix(c.Command.HelpName, "etcdha member ")
+	return isForPeople && !isService && !wantsLog
 }
 
 // PrintError prints the error with which a command has ended, and its hint.

@@ -39,6 +39,7 @@ type Connection struct {
 	// These are set from the configuration.
 	zones           map[string]string
 	cluster         *config.Cluster // nil if the user has given endpoints
+	isConfigured    bool            // the configuration file describes this cluster
 	isOfHost        bool            // its cluster is that of this host
 	hasFileIdentity bool            // Client has its certificates or its user
 	undecided       error           // it has several clusters, and nothing else names members
@@ -209,13 +210,16 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 				return config, err
 			}
 			host.Connection(ctx, c.Log, &config)
+			if !slices.Equal(config.Endpoints, []string{host.DefaultEndpoint}) {
+				o.announce(c, "Using etcd at "+strings.Join(config.Endpoints, ","))
+			}
 		}
 	case !identified && !slices.ContainsFunc(config.Endpoints, host.IsNotHTTPS):
 		if found, ok := etcdclient.Kubeadm(host.CertificatesDir()); ok {
-			c.Log.Info("using kubeadm's certificate", "cert", found.Cert)
+			o.announce(c, "Using the certificate "+found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
-		} else if found, source := host.OwnConnection(); found.Cert != "" {
-			c.Log.Info("using this host's client certificate", "from", source, "cert", found.Cert)
+		} else if found, _ := host.OwnConnection(); found.Cert != "" {
+			o.announce(c, "Using the certificate "+found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		}
 	}
@@ -224,6 +228,15 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 		config.Endpoints = withOtherMembers(ctx, c.Log, o.cluster, config)
 	}
 	return config, err
+}
+
+// announce says what etcdha has found on this host, unless the line about the configuration file has already named the cluster.
+func (o *Connection) announce(c *cmdline.Call, line string) {
+	if o.isConfigured {
+		c.Log.Debug(line)
+		return
+	}
+	c.Log.Info(line)
 }
 
 // isIdentified reports whether the user has selected a user or a CA.

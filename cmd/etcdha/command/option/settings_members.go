@@ -134,7 +134,7 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 	if o == nil || s.Live == nil {
 		return nil
 	}
-	o.zones = s.Live.Zones
+	o.isConfigured, o.zones = true, s.Live.Zones
 	file, own, endpoints := clientOf(s.Live), hostConnection(), o.Endpoints()
 	if !o.givesMembers() {
 		// The connection of a host falls back on the other members, and is therefore better than the same endpoints.
