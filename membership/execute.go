@@ -254,6 +254,7 @@ func (r *run) plan(ctx context.Context) ([]Planned, error) {
 			return nil, err
 		}
 	}
+	o.nextLeader = nextLeaderIn(r.told)
 	steps, err := r.goal.Steps(o)
 	if err != nil {
 		return nil, err
@@ -274,6 +275,16 @@ func (r *run) plan(ctx context.Context) ([]Planned, error) {
 	}
 	r.told = steps
 	return plan, nil
+}
+
+// nextLeaderIn returns the peer URLs of the member to which the steps first move the leader, or nil.
+func nextLeaderIn(steps []Step) []string {
+	for _, s := range steps {
+		if s.Kind == quorum.MoveLeader {
+			return s.PeerURLs
+		}
+	}
+	return nil
 }
 
 // annotate adds to the plan what only the run knows: notes on the goal, the members to keep, and

@@ -114,8 +114,8 @@ const (
 )
 
 // healthiest returns the best voter to lead instead of the current leader, or nil if no other voter is healthy. It
-// prefers, in this order: members that stay, the smallest lag, the lowest latency, a known zone, and the order
-// of the list.
+// prefers, in this order: members that stay, the smallest lag, the member that the plan has named, the lowest latency,
+// a known zone, and the order of the list.
 func (o *Observation) healthiest(stays func(*Member) bool) *Member {
 	var voters []*Member
 	for i := range o.Members {
@@ -130,6 +130,7 @@ func (o *Observation) healthiest(stays func(*Member) bool) *Member {
 		return cmp.Or(
 			first(stays(a), stays(b)),
 			cmp.Compare(o.Lag(a)/lagGrain, o.Lag(b)/lagGrain),
+			first(sameURLs(a.PeerURLs, o.nextLeader), sameURLs(b.PeerURLs, o.nextLeader)),
 			cmp.Compare(a.Latency/latencyGrain, b.Latency/latencyGrain),
 			first(a.Zone != "", b.Zone != ""),
 		)

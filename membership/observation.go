@@ -47,6 +47,7 @@ type Observation struct {
 	intent            intent
 	nodes             []string // see [Observation.HasStackedPod]
 	changingNodes     []string // see [readChangingNodes]
+	nextLeader        []string // peer URLs of the member to which the shown plan moves the leader
 	promotesOnOldEtcd bool     // as in [Executor]
 
 	forked    []Finding              // that members of this cluster have different histories

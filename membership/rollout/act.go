@@ -32,7 +32,7 @@ func (r *Rollout) Prepare(ctx context.Context) error {
 		if !a.isPending {
 			continue
 		}
-		r.Progress.Doing("prepare " + a.host.String())
+		r.Progress.Doing(stagePrepare.of(a.host))
 		prepare := r.prepareMember
 		if a.IsNode {
 			prepare = r.prepareNode
@@ -207,14 +207,9 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 		}
 	}
 	r.revokeInvitation(ctx)
-	for _, isLast := range []bool{false, true} { // without its data, this host would no longer find the cluster
-		for _, d := range r.journal.Departures {
-			if isLast != (d.host == r.here) {
-				continue
-			}
-			if err := r.retire(ctx, d); err != nil {
-				return nil, err
-			}
+	for _, d := range r.departuresHereLast() {
+		if err := r.retire(ctx, d); err != nil {
+			return nil, err
 		}
 	}
 	if err := r.deleteSecrets(ctx); err != nil {
@@ -237,7 +232,7 @@ func (r *Rollout) settle(ctx context.Context, a *arrival) error {
 	if err := a.host.look(ctx); err != nil || !a.host.Etcd.NeedsGuard && !isNewNode {
 		return err
 	}
-	r.Progress.Doing("guard " + a.Name + " against an empty disk")
+	r.Progress.Doing(stageGuard.of(a.Name))
 	if _, err := a.host.command(ctx, "etcdha", "member", "guard", "--yes"); err != nil { // for example, two voters cannot spare one
 		r.Progress.Done(err.Error())
 		r.leaveToUser("on %s: etcdha member guard", a.host)
@@ -245,9 +240,27 @@ func (r *Rollout) settle(ctx context.Context, a *arrival) error {
 	return ctx.Err()
 }
 
+// departuresHereLast returns the departures with that of this host last. Without its data, this host would no longer find the cluster.
+func (r *Rollout) departuresHereLast() []*departure {
+	var others, own []*departure
+	for _, d := range r.journal.Departures {
+		if d.host == r.here {
+			own = append(own, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+	return append(others, own...)
+}
+
+// keepsHost reports whether the host of a departure still runs a member: the old one, or its successor.
+func (r *Rollout) keepsHost(d *departure) bool {
+	return r.seen.Member(d.ID) != nil || d.host != nil && r.arrivalAt(d.host) != nil
+}
+
 func (r *Rollout) retire(ctx context.Context, d *departure) error {
 	switch h := d.host; {
-	case r.seen.Member(d.ID) != nil, h != nil && r.arrivalAt(h) != nil:
+	case r.keepsHost(d):
 		return nil
 	case h == nil:
 		// No command is printed: by then, the name and the address may belong to another member.
@@ -259,7 +272,7 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 			return err
 		}
 
-		r.Progress.Doing("stop etcd on " + h.String() + " for good")
+		r.Progress.Doing(stageRetire.of(h))
 		out, err := h.command(ctx, "etcdha", "host", "set-aside")
 		if err != nil {
 			return err

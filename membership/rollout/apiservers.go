@@ -118,7 +118,11 @@ func (r *Rollout) rewire(ctx context.Context, all bool) error {
 		if slices.Equal(h.rewiredTo, voters) && !all {
 			continue
 		}
-		r.Progress.Doing("rewire kube-apiserver on " + h.String())
+		if h.keepsOwnMember() {
+			r.Progress.Waiting("kube-apiserver on " + h.String() + " has to confirm its list of servers")
+		} else {
+			r.Progress.Doing(stageRewire.of(h))
+		}
 		if hasRestarted {
 			_ = r.awaitBalancer(ctx) // the command reports an interrupt
 		}

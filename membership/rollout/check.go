@@ -17,6 +17,7 @@ import (
 
 // Work is what a change does on the hosts.
 type Work struct {
+	Steps    Steps // only for a change of members
 	Lines    []Line
 	Warnings []string
 	// Unreachable has the hosts of dead members that the change would give up. Unlike [Options.Gone], they still need consent.
@@ -54,6 +55,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	}
 	r.checkCAKey()
 	r.planService(w)
+	w.Steps = r.foresee(plan)
 	if len(seen.Alarms) > 0 {
 		w.warn("during an alarm, etcd cannot note the hosts: if the command is interrupted, run etcdha host set-aside on removed ones")
 	}

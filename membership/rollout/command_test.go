@@ -32,6 +32,8 @@ type command struct {
 
 	work *Work
 	left []string
+
+	planned, printed stepList
 }
 
 func (s *site) newCommand(dies int) *command {
@@ -94,7 +96,7 @@ func (c *command) options() Options {
 			return membership.Observe(ctx, connection, membership.ObserveOptions{Endpoints: endpoints, Now: c.Now, Sleep: c.Sleep})
 		},
 		Apiservers: controlplane.NewApiservers(controlplane.Options{Registry: keys, Now: c.Now, Tell: func(string) {}}),
-		Wait:       time.Minute, Progress: onWait(func() {}), Now: c.Now, Sleep: c.Sleep,
+		Wait:       time.Minute, Progress: &c.printed, Now: c.Now, Sleep: c.Sleep,
 	}
 }
 
@@ -136,7 +138,7 @@ func (c *command) run(line string) error {
 }
 
 func (c *command) change(r *Rollout, goal membership.Goal) error {
-	observer := new(observer)
+	observer := &observer{printed: &c.printed}
 	approve := func(plan []membership.Planned) (err error) {
 		if c.work, err = r.Check(c.ctx, observer.seen, plan); err != nil {
 			return err
@@ -144,6 +146,7 @@ func (c *command) change(r *Rollout, goal membership.Goal) error {
 		if len(c.work.Unreachable) > 0 {
 			return errors.New("cannot log in to " + c.work.Unreachable[0])
 		}
+		c.planned = listSteps(plan, c.work.Steps)
 		return r.Prepare(c.ctx)
 	}
 	e := membership.Executor{
@@ -169,11 +172,14 @@ func (c *command) change(r *Rollout, goal membership.Goal) error {
 	return err
 }
 
-// An observer keeps the observation of the plan.
-type observer struct{ seen *membership.Observation }
+// An observer keeps the observation of the plan, and notes the steps.
+type observer struct {
+	seen    *membership.Observation
+	printed *stepList
+}
 
 func (o *observer) Observed(seen *membership.Observation, _ []membership.Planned) { o.seen = seen }
-func (*observer) Doing(membership.Planned)                                        {}
+func (o *observer) Doing(p membership.Planned)                                    { o.printed.Doing(describeStep(p)) }
 func (*observer) Waiting(membership.Step, string)                                 {}
 func (*observer) Done(membership.Planned, *membership.Observation)                {}
 

@@ -149,7 +149,7 @@ func TestKilledChangeIsContinuedByThePrintedLine(t *testing.T) {
 	forEach(t, changes, func(t *testing.T, d drama) {
 		d.killedAfterEachCall(t, func(s *site, start, goal string) {
 			if work := s.unfinished(); len(work) > 0 {
-				s.must(work[0].Continue)
+				s.must(work[0].Continue).hasPrintedItsPlan()
 			} else if s.state() == start {
 				return
 			}
@@ -172,7 +172,7 @@ func TestKilledChangeIsGivenUpByThePrintedLine(t *testing.T) {
 				start = other.state()
 			}
 			givenUp++
-			s.must(work[0].GiveUp)
+			s.must(work[0].GiveUp).hasPrintedItsPlan()
 			s.isAt(start)
 		})
 		if givenUp == 0 {

@@ -141,11 +141,10 @@ func (r *Rollout) checkLeavingNode(ctx context.Context, d *departure) error {
 // drainNodes empties the nodes whose members are about to be removed, and stops their apiservers.
 func (r *Rollout) drainNodes(ctx context.Context) error {
 	for _, d := range r.journal.Departures {
-		switch {
-		case !d.IsNode, !r.isDue(d), d.host == nil, d.host.Servers == nil, d.host.JoinFailed, !r.isStillOf(d):
+		if !r.needsDrain(d) {
 			continue
 		}
-		r.Progress.Doing("drain " + d.Name + ", and stop its apiserver")
+		r.Progress.Doing(stageDrain.of(d.Name))
 		if d.host.IsNode && r.seen.Member(d.ID) != nil { // the kubelet beside a dead member may not end its pods
 			if err := r.kubectl(ctx, "drain", d.Name, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout="+r.Wait.String()); err != nil {
 				return err
@@ -162,20 +161,33 @@ func (r *Rollout) drainNodes(ctx context.Context) error {
 	return nil
 }
 
+// needsDrain reports whether a node is about to leave, and still has its apiserver.
+func (r *Rollout) needsDrain(d *departure) bool {
+	if !d.IsNode || !r.isDue(d) || d.host == nil {
+		return false
+	}
+	return d.host.Servers != nil && !d.host.JoinFailed && r.isStillOf(d)
+}
+
 // reviveNode takes back [Rollout.drainNodes].
 func (r *Rollout) reviveNode(ctx context.Context, a *arrival) error {
-	r.Progress.Doing("start the apiserver on " + a.Name + ", and uncordon it")
+	r.Progress.Doing(stageRevive.of(a.Name))
 	if _, err := a.host.command(ctx, "etcdha", "host", "start", "apiserver"); err != nil {
 		return err
 	}
 	return r.kubectl(ctx, "uncordon", a.Name)
 }
 
+// hasRejoined reports whether the host of a removed node has joined a cluster again.
+func (r *Rollout) hasRejoined(d *departure) bool {
+	isNewNode := d.host != nil && d.host.IsNode && !r.isStillOf(d)
+	return r.memberAt(d.PeerURLs) != nil || isNewNode
+}
+
 // deleteNode also deletes the report of its apiserver, for which each later removal would wait.
 func (r *Rollout) deleteNode(ctx context.Context, d *departure) error {
-	isNewNode := d.host != nil && d.host.IsNode && !r.isStillOf(d)
-	if r.memberAt(d.PeerURLs) != nil || isNewNode {
-		return nil // it has joined again
+	if r.hasRejoined(d) {
+		return nil
 	}
 	r.leaveToUser("remove %s from the load balancer", strings.Join(slices.Compact([]string{d.Name, d.Address()}), " at "))
 	if d.host != nil {
@@ -184,7 +196,7 @@ func (r *Rollout) deleteNode(ctx context.Context, d *departure) error {
 	if _, err := r.seen.Named(d.Name); err == nil {
 		return nil // a new host has its name
 	}
-	r.Progress.Doing("delete the Node " + d.Name)
+	r.Progress.Doing(stageDeleteNode.of(d.Name))
 	if err := r.kubectl(ctx, "delete", "node", "--ignore-not-found", "--", d.Name); err != nil || r.Apiservers == nil {
 		return err
 	}

@@ -64,7 +64,7 @@ func (r *Rollout) awaitNodes(ctx context.Context) error {
 }
 
 func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
-	r.Progress.Doing("wait until " + a.Name + " serves the API")
+	r.Progress.Doing(stageAwaitNode.of(a.Name))
 	_, err := provision.AwaitNode.On(ctx, a.host, r.Wait)
 	if err == nil {
 		return nil

@@ -130,7 +130,7 @@ func (r *Rollout) stopServices(ctx context.Context) error {
 			continue
 		}
 		if d.host.HasService {
-			r.Progress.Doing("stop the etcdha service on " + d.host.String())
+			r.Progress.Doing(stageStopService.of(d.host))
 		}
 		if _, err := provision.StopService.On(ctx, d.host, provision.None{}); err != nil {
 			return err
@@ -191,7 +191,7 @@ func (r *Rollout) installService(ctx context.Context) error {
 		return nil
 	}
 
-	r.Progress.Doing("set up the etcdha service on " + strings.Join(names, ", "))
+	r.Progress.Doing(stageSetUpService.of(strings.Join(names, ", ")))
 	installation, err := r.here.command(ctx, "etcdha", "init", "--step", provision.PackStep)
 	if err != nil {
 		return err

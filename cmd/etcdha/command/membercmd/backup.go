@@ -24,8 +24,11 @@ type backupOptions struct {
 	seal     option.Seal
 	store    option.Store
 
-	save backupFunc // nil until the stores are open
+	save          backupFunc // nil until the stores are open
+	hasTriedFirst bool       // the backup before the first step was taken, or has failed
 }
+
+const backupStep = "take a backup"
 
 func (o *backupOptions) flags() []cli.Flag {
 	if o.store.Need == nil {
@@ -60,12 +63,25 @@ func (o *backupOptions) prepare(ctx context.Context, c *cmdline.Call) (backupFun
 		}, nil
 	}
 	if err := o.open(ctx, c); err != nil {
+		o.hasTriedFirst = true
 		return nil, o.tolerate(ctx, c, "continuing without a backup", err)
 	}
 	return func(ctx context.Context, config etcdclient.Config) error {
+		o.hasTriedFirst = true
 		return o.tolerate(ctx, c, "the backup has failed", fail.WithHint(o.save(ctx, config), "--no-backup skips the backup"))
 	}, nil
 }
+
+// isOn reports whether the command has a store, and may take backups. o may be nil.
+func (o *backupOptions) isOn() bool { return o != nil && !o.noBackup && len(o.store.URLs.Value()) > 0 }
+
+// isDueBefore reports whether a backup will precede the next step.
+func (o *backupOptions) isDueBefore(c *cmdline.Call) bool {
+	return o.isOn() && o.store.Need(c) != option.TriesStore && !o.hasTriedFirst
+}
+
+// isDueAfter reports whether a backup will follow the last step.
+func (o *backupOptions) isDueAfter(c *cmdline.Call) bool { return o.isOn() && o.isMeantForChange(c) }
 
 var errBackupAfter = errors.New("the members were changed, but the backup after the change has failed")
 
@@ -81,7 +97,7 @@ func (o *backupOptions) isMeantForChange(c *cmdline.Call) bool {
 // saveChanged takes the backup that ends a change, so that a recovery finds the new members. The change is complete by then, so a
 // failure is only a warning, unless the command line names the store. o may be nil.
 func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config etcdclient.Config, seen *membership.Observation) error {
-	if o == nil || o.noBackup || len(o.store.URLs.Value()) == 0 {
+	if !o.isOn() {
 		return nil
 	}
 
@@ -153,7 +169,7 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 	}
 	writer, _ := o.store.Settings.NewWriter(c, nil) // only typed files are refused
 	o.save = func(ctx context.Context, config etcdclient.Config) error {
-		fmt.Fprintln(c.Stderr, "-> take a backup")
+		fmt.Fprintln(c.Stderr, "-> "+backupStep)
 		kept, err := TakeBackup(ctx, writer, config, s)
 		for _, backup := range kept {
 			fmt.Fprintf(c.Stderr, "   backup %s\n", backup)

@@ -12,24 +12,72 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/rollout"
 )
 
-// printSteps prints a plan: each step, and which failures the cluster survives before, during and
-// after it. The refusal of the first step is the error of the command, and not printed here.
-func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan []membership.Planned) {
+// A planRow is one step of a printed plan.
+type planRow struct {
+	text   string
+	change *membership.Planned // nil for a backup, and for a step on a host
+}
+
+// planRows returns all steps of the command, in the order in which it takes them.
+func (ch *memberChange) planRows(o *membership.Observation, plan []membership.Planned, onHosts rollout.Steps) (rows []planRow) {
+	add := func(texts ...string) {
+		for _, text := range texts {
+			rows = append(rows, planRow{text: text})
+		}
+	}
+
+	if len(plan) > 0 && ch.backups.isDueBefore(ch.Call) {
+		add(backupStep)
+	}
+
+	for i, p := range plan {
+		add(onHosts.Before[i]...)
+		rows = append(rows, planRow{stepText(o, p.Step), &plan[i]})
+	}
+
+	switch {
+	case !ch.backups.isDueAfter(ch.Call):
+		add(onHosts.After...)
+	case ch.rollout != nil && ch.rollout.LeavesHere(): // see [stepReporter.finishHosts]
+		add(backupStep)
+		add(onHosts.After...)
+	default:
+		add(onHosts.After...)
+		add(backupStep)
+	}
+	return rows
+}
+
+// printSteps prints a plan: each step, and which failures the cluster survives before, during and after each change of
+// the members. The refusal of the first change is the error of the command, and not printed here.
+func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan []membership.Planned, onHosts rollout.Steps) {
+	rows := ch.planRows(o, plan, onHosts)
+	if len(rows) == 0 {
+		return
+	}
+
 	fmt.Fprintf(w, "%s\n\n", paintSummary(w, o))
-	lines := planLines(o, plan)
+	lines := planLines(rows)
 	isTooWide := console.IsTerminal(w) && slices.ContainsFunc(lines, func(line string) bool { return text.Width(line) > console.Width(w) })
-	if !isTooWide {
+	if !isTooWide && len(plan) > 0 {
 		fmt.Fprintln(console.Verbatim(w), console.Paint(w, console.Faint, lines[0]))
 	}
-	for i, p := range plan {
+
+	for i, row := range rows {
 		if isTooWide {
-			printNarrowStep(w, o, i+1, p)
+			printNarrowStep(w, i+1, row)
 		} else {
-			fmt.Fprintln(console.Verbatim(w), lines[i+1])
+			fmt.Fprintln(console.Verbatim(w), strings.TrimRight(lines[i+1], " "))
 		}
-		if err := p.Refused(); err != nil && i > 0 && ch.forceUnsafe == "" {
+
+		p := row.change
+		if p == nil {
+			continue
+		}
+		if err := p.Refused(); err != nil && p != &plan[0] && ch.forceUnsafe == "" {
 			console.Printf(w, "     %s  %v\n", console.Paint(w, console.Red, "REFUSED"), err)
 		}
 		ch.printWarnings(w, p.Warnings)
@@ -43,21 +91,30 @@ func (ch *memberChange) printWarnings(w io.Writer, warnings []string) {
 }
 
 // printNarrowStep prints the cells of a step below each other.
-func printNarrowStep(w io.Writer, o *membership.Observation, number int, p membership.Planned) {
-	console.Printf(w, "  %d  %s\n", number, stepText(o, p.Step))
+func printNarrowStep(w io.Writer, number int, row planRow) {
+	console.Printf(w, "%3d  %s\n", number, row.text)
+
+	p := row.change
+	if p == nil {
+		return
+	}
 	fmt.Fprintf(w, "     healthy before  %s\n", healthy(p.Before))
 	fmt.Fprintf(w, "     during          %s\n", canLose(p.During))
 	fmt.Fprintf(w, "     healthy after   %s\n", healthy(p.After))
 }
 
 // planLines returns a header and a line for each step, in columns.
-func planLines(o *membership.Observation, plan []membership.Planned) []string {
+func planLines(rows []planRow) []string {
 	var table bytes.Buffer
 	tab := console.NewColumns(&table)
 	fmt.Fprintln(tab, "\tSTEP\tHEALTHY BEFORE\tDURING\tHEALTHY AFTER")
-	for i, p := range plan {
-		fmt.Fprintf(tab, "  %d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(strings.Fields(stepText(o, p.Step)), " "),
-			healthy(p.Before), canLose(p.During), healthy(p.After))
+	for i, row := range rows {
+		var before, during, after string
+		if p := row.change; p != nil {
+			before, during, after = healthy(p.Before), canLose(p.During), healthy(p.After)
+		}
+		step := strings.Join(strings.Fields(row.text), " ")
+		fmt.Fprintf(tab, "%3d\t%s\t%s\t%s\t%s\n", i+1, step, before, during, after)
 	}
 	_ = tab.Flush() // into memory
 	return strings.Split(strings.TrimSuffix(table.String(), "\n"), "\n")

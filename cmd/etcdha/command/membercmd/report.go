@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/rollout"
 )
 
 // stepReporter prints the progress of a change to stderr, and to stdout what etcdctl
@@ -38,9 +39,10 @@ type stepReporter struct {
 	at      time.Time          // when it was printed
 	toDo    map[string]bool    // printed lines of what the user has to do
 
-	left      []string // what --ssh leaves to the user
-	backupErr error    // of the backup after the change
-	promoted  bool     // the cluster has a new voter
+	left         []string // what --ssh leaves to the user
+	backupErr    error    // of the backup after the change
+	hasShownPlan bool     // see [stepReporter.showPlan]
+	promoted     bool     // the cluster has a new voter
 }
 
 func newStepReporter(ch *memberChange) *stepReporter {
@@ -57,9 +59,23 @@ func (r *stepReporter) Observed(o *membership.Observation, plan []membership.Pla
 	first := r.plan == nil
 	known := !first && r.remains(plan)
 	r.plan = plan
-	if known {
+
+	awaitsHosts := first && r.rollout != nil // [stepReporter.approveHosts] prints it, with the steps on the hosts
+	if known || awaitsHosts {
 		return
 	}
+
+	if !first {
+		fmt.Fprintln(r.Stderr, "\nThe cluster has changed, so the plan was updated.")
+	}
+	r.showPlan(o, plan, rollout.Steps{})
+}
+
+// showPlan prints a plan with its warnings.
+func (r *stepReporter) showPlan(o *membership.Observation, plan []membership.Planned, onHosts rollout.Steps) {
+	first := !r.hasShownPlan
+	r.hasShownPlan = true
+
 	w := r.Stderr
 	if r.dryRun {
 		if !r.format.ForPeople() {
@@ -67,10 +83,8 @@ func (r *stepReporter) Observed(o *membership.Observation, plan []membership.Pla
 		}
 		w = r.Stdout
 	}
-	if !first {
-		fmt.Fprintln(w, "\nThe cluster has changed, so the plan was updated.")
-	}
-	r.printSteps(w, o, plan)
+
+	r.printSteps(w, o, plan, onHosts)
 	if first {
 		r.printWarnings(w, r.unknownZones(o, plan))
 	}
@@ -179,6 +193,8 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 		r.gone = s
 	case quorum.Promote:
 		r.promoted = true
+	case quorum.Heal:
+		r.printForeignPromotion(o, s)
 	}
 	line := stepLine(o, s, leader, r.learner)
 	switch {
@@ -195,6 +211,19 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 			r.replaced = r.gone.ID
 		}
 		r.printStart(o, s)
+	}
+}
+
+// printForeignPromotion prints the planned promotion of a member if another program, such as kubeadm join, has done it during the wait.
+func (r *stepReporter) printForeignPromotion(o *membership.Observation, wait membership.Step) {
+	if m := o.Member(wait.ID); m == nil || m.Learner {
+		return
+	}
+
+	for _, p := range r.plan {
+		if p.Step.Kind == quorum.Promote && idAt(o, p.Step.PeerURLs) == wait.ID {
+			console.Printf(r.Stderr, "-> %s\n   it was promoted while it joined\n", stepText(o, p.Step))
+		}
 	}
 }
 

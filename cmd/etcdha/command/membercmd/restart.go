@@ -3,6 +3,7 @@ package membercmd
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,7 +57,7 @@ command stops. After an interruption, repeat the command.`,
 			waitFlag(&o.wait, restartWait, "`TIME` to wait for each member before its old files return"),
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the plan"},
 			cmdline.YesFlag(&o.yes), o.format.Flag(),
-		}, o.apiservers.flagsFor("`auto` (renew the certificates of all kube-apiservers that etcd lists) or none"),
+		}, o.apiservers.flagsFor("`MODE`: auto (renew the certificates of all kube-apiservers that etcd lists) or none"),
 			o.backup.flags(), o.cluster.Etcd.Flags()),
 		Action: cmdline.Action(restartMembers, o),
 	}
@@ -165,9 +166,16 @@ func (o *restartOptions) approve(ctx context.Context, c *cmdline.Call, work *rol
 	if err != nil {
 		return nil, err
 	}
-	printWork(c.Stderr, work)
+	o.printSteps(c, c.Stderr, work)
 	fmt.Fprintln(c.Stderr)
 	return backup, console.Approve(ctx, o.yes, "Make this change?")
+}
+
+func (o *restartOptions) printSteps(c *cmdline.Call, w io.Writer, work *rollout.Work) {
+	if o.backup.isDueBefore(c) {
+		fmt.Fprintln(w, "  "+backupStep)
+	}
+	printWork(w, work)
 }
 
 // restartJSON is the output of member restart. A dry run has only the plan.
@@ -183,7 +191,7 @@ func (o *restartOptions) printPlan(c *cmdline.Call, work *rollout.Work) error {
 	if !isDone && len(work.Lines) == 0 {
 		console.Printf(c.Stdout, alreadyRuns)
 	} else if !isDone {
-		printWork(c.Stdout, work)
+		o.printSteps(c, c.Stdout, work)
 	}
 	return err
 }

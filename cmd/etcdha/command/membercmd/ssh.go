@@ -102,7 +102,12 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	}
 	e.Apiservers = r.rollout
 	e.PromotesOnOldEtcd = true // as member join and kubeadm do; the plan warns
+
 	o, err := e.Run(ctx, r.goal)
+	if r.plan != nil && !r.hasShownPlan { // it was refused before the steps on the hosts were known
+		r.showPlan(r.seen, r.plan, rollout.Steps{})
+	}
+
 	if err == nil {
 		err = r.finishHosts(ctx, o)
 	} else {
@@ -178,39 +183,41 @@ func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) err
 }
 
 // approveHosts checks the hosts of a plan, shows the work on them, asks, takes the backup, and prepares the new hosts.
-func (ch *memberChange) approveHosts(ctx context.Context, seen *membership.Observation, plan []membership.Planned) error {
-	if ch.apiservers != nil {
-		if err := ch.apiservers.CheckExcused(ctx); err != nil {
+func (r *stepReporter) approveHosts(ctx context.Context, seen *membership.Observation, plan []membership.Planned) error {
+	if r.apiservers != nil {
+		if err := r.apiservers.CheckExcused(ctx); err != nil {
 			return err
 		}
 	}
-	work, err := ch.rollout.Check(ctx, seen, plan)
-	option.PrintUnfinished(ch.Call, ch.Stderr, ch.rollout.Unfinished())
+	work, err := r.rollout.Check(ctx, seen, plan)
+	option.PrintUnfinished(r.Call, r.Stderr, r.rollout.Unfinished())
 	if err != nil {
 		return err
 	}
-	ch.printWork(work)
-	if ch.dryRun {
+
+	r.showPlan(seen, plan, work.Steps)
+	r.printWork(work)
+	if r.dryRun {
 		return errDryRun
 	}
 	question := "Make this change?"
 	if hosts := strings.Join(work.Unreachable, ","); hosts != "" {
-		if ch.yes || !console.CanAsk() {
+		if r.yes || !console.CanAsk() {
 			return fail.WithHint(fail.Unsafef("cannot log in to %s, so its etcd cannot be stopped", hosts),
 				"repair the login; if the host is permanently lost, add --gone %s", text.Quote(hosts))
 		}
 		question = "Give up " + hosts + " for good, and make this change?"
 	}
-	if err := console.Approve(ctx, ch.yes, question); err != nil {
+	if err := console.Approve(ctx, r.yes, question); err != nil {
 		return err
 	}
-	ch.rollout.Session.Approved()
-	if len(plan) > 0 && ch.backupBefore != nil {
-		if err := ch.backupBefore(ctx, ch.rollout.Etcd); err != nil {
+	r.rollout.Session.Approved()
+	if len(plan) > 0 && r.backupBefore != nil {
+		if err := r.backupBefore(ctx, r.rollout.Etcd); err != nil {
 			return fmt.Errorf("cannot take a backup before the first step: %w", err)
 		}
 	}
-	return ch.rollout.Prepare(ctx)
+	return r.rollout.Prepare(ctx)
 }
 
 func (ch *memberChange) printWork(work *rollout.Work) {
@@ -218,6 +225,9 @@ func (ch *memberChange) printWork(work *rollout.Work) {
 	if ch.dryRun && ch.format.ForPeople() {
 		w = ch.Stdout
 		fmt.Fprintln(w)
+	}
+	if len(work.Lines) > 0 {
+		fmt.Fprintln(w, "What these steps change on the hosts:")
 	}
 	slices.SortStableFunc(work.Lines, func(a, b rollout.Line) int { return strings.Compare(a.Host, b.Host) })
 	printWork(w, work)

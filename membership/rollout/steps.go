@@ -1,0 +1,178 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// A stage is the text of a step on a host. The plan and the progress both use it.
+type stage string
+
+const (
+	stagePrepare      stage = "prepare %s"
+	stageAwaitNode    stage = "wait until %s serves the API"
+	stageRevive       stage = "start the apiserver on %s, and uncordon it"
+	stageRewire       stage = "rewire kube-apiserver on %s"
+	stageSetUpService stage = "set up the etcdha service on %s"
+	stageDrain        stage = "drain %s, and stop its apiserver"
+	stageStopService  stage = "stop the etcdha service on %s"
+	stageGuard        stage = "guard %s against an empty disk"
+	stageRetire       stage = "stop etcd on %s for good"
+	stageDeleteNode   stage = "delete the Node %s"
+)
+
+func (s stage) of(host any) string { return fmt.Sprintf(string(s), host) }
+
+// Steps are the steps on the hosts, in the order and in the words in which [Progress.Doing] will get them.
+type Steps struct {
+	Before map[int][]string // by the index of the planned step that they precede
+	After  []string         // the steps of [Rollout.Finish]
+}
+
+// A forecast plays a plan on a copy of a rollout. It changes neither the hosts nor the journal.
+type forecast struct {
+	Rollout
+	listed  map[string]bool // steps that will not be needed again
+	pending []string        // steps since the last planned one
+	served  []*arrival      // their hosts have got the service
+}
+
+// foresee returns the steps on the hosts for a plan that was checked.
+func (r *Rollout) foresee(plan []membership.Planned) Steps {
+	f := &forecast{Rollout: *r, listed: make(map[string]bool)}
+	f.left, f.withdrawn = nil, slices.Clone(r.withdrawn)
+
+	for _, a := range f.journal.Arrivals {
+		if a.isPending {
+			f.add(stagePrepare.of(a.host))
+		}
+	}
+
+	steps := Steps{Before: make(map[int][]string)}
+	for i, p := range plan {
+		f.listWithdrawal(plan[i:])
+		steps.Before[i], f.pending = f.pending, nil
+		f.play(p.Step)
+	}
+
+	f.listFinish()
+	steps.After = f.pending
+	return steps
+}
+
+func (f *forecast) add(step string) {
+	if !f.listed[step] {
+		f.listed[step] = true
+		f.pending = append(f.pending, step)
+	}
+}
+
+// play applies a planned step to the observation.
+func (f *forecast) play(s membership.Step) {
+	if m := f.memberAt(s.PeerURLs); m != nil && s.ID == 0 {
+		s.ID = m.ID // the plan has added it
+	}
+	f.seen = f.seen.After(s)
+
+	if s.Kind == quorum.Promote { // the list of each apiserver is outdated again
+		for _, h := range f.apiservers {
+			delete(f.listed, stageRewire.of(h))
+		}
+	}
+}
+
+// listWithdrawal lists the steps of [Rollout.Withdraw], if the rest of a plan begins with removals.
+func (f *forecast) listWithdrawal(rest []membership.Planned) {
+	var leaving []quorum.ID
+	for _, p := range rest {
+		if p.Destructive() && f.seen.NeedsWithdrawal(p.Step.ID, rest) {
+			leaving = append(leaving, p.Step.ID)
+		} else if p.Step.Kind != quorum.MoveLeader {
+			break
+		}
+	}
+
+	isLive := func(id quorum.ID) bool { return f.seen.Health(f.seen.Member(id)) != membership.Down }
+	canWithdraw := f.Apiservers == nil || len(f.seen.Alarms) == 0
+	if canWithdraw && slices.ContainsFunc(leaving, isLive) {
+		f.withdrawn = append(f.withdrawn, leaving...)
+		f.listFollow()
+	}
+}
+
+// listFollow lists the steps of [Rollout.follow].
+func (f *forecast) listFollow() {
+	for _, a := range f.journal.Arrivals {
+		switch {
+		case !a.IsNode, !f.hasArrived(a), a.isNodeUp:
+		case a.IsKept:
+			f.add(stageRevive.of(a.Name))
+		default:
+			f.add(stageAwaitNode.of(a.Name))
+		}
+	}
+
+	for _, h := range f.apiservers {
+		if !h.keepsOwnMember() {
+			f.add(stageRewire.of(h))
+		}
+	}
+
+	hasNewService := f.listNewServices()
+
+	for _, d := range f.journal.Departures {
+		if f.needsDrain(d) {
+			f.add(stageDrain.of(d.Name))
+		}
+	}
+
+	for _, d := range f.serviceDepartures(hasNewService) {
+		if f.isDue(d) && d.host.HasService {
+			f.add(stageStopService.of(d.host))
+		}
+	}
+}
+
+// listNewServices lists the step of [Rollout.installService], and reports whether a new host has the service after it.
+func (f *forecast) listNewServices() bool {
+	var names []string
+	for _, a := range f.serviceArrivals() {
+		if f.hasArrived(a) && !slices.Contains(f.served, a) {
+			f.served = append(f.served, a)
+			names = append(names, a.host.String())
+		}
+	}
+
+	if len(names) > 0 {
+		f.add(stageSetUpService.of(strings.Join(names, ", ")))
+	}
+	return len(f.served) > 0
+}
+
+// listFinish lists the steps of [Rollout.Finish].
+func (f *forecast) listFinish() {
+	f.listFollow()
+
+	for _, a := range f.journal.Arrivals {
+		isNewNode := a.IsNode && !a.IsKept
+		staysUnguarded := a.host.Etcd.NeedsGuard && !a.isPending // a start by etcdha guards it
+		if isNewNode || staysUnguarded {
+			f.add(stageGuard.of(a.Name))
+		}
+	}
+
+	for _, d := range slices.DeleteFunc(f.departuresHereLast(), f.keepsHost) {
+		if d.host != nil && f.isStillOf(d) {
+			f.add(stageRetire.of(d.host))
+		}
+
+		successor, _ := f.seen.Named(d.Name) // a new host can have the name of the Node
+		if d.IsNode && !f.hasRejoined(d) && successor == nil {
+			f.add(stageDeleteNode.of(d.Name))
+		}
+	}
+}
