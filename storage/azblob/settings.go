@@ -69,7 +69,7 @@ func (s *settings) query() setting.Query {
 		setting.LockFor(&s.lockFor),
 		{Name: "tier", Usage: "access `TIER`: Hot, Cool or Cold", Want: "Hot, Cool or Cold",
 			Value: oneOf(&s.tier, blob.AccessTierHot, blob.AccessTierCool, blob.AccessTierCold, blob.AccessTierArchive)},
-		{Name: "checksum", Usage: "`md5` or none (default: md5)", Want: "md5 or none", Value: oneOf(&s.checksum, "md5", "none")},
+		{Name: "checksum", Usage: "`KIND`: md5 or none (default: md5)", Want: "md5 or none", Value: oneOf(&s.checksum, "md5", "none")},
 		setting.Retries(&s.retries),
 		setting.Timeout(&s.timeout),
 		setting.RateLimit(&s.rateLimit),

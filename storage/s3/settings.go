@@ -82,7 +82,7 @@ func (s *Settings) query() setting.Query {
 			Value: setting.Text(&s.LockMode, setting.OneOf(types.ObjectLockModeGovernance, types.ObjectLockModeCompliance))},
 		setting.LockFor(&s.LockFor),
 		{Name: "storage-class", Usage: "storage `CLASS`, such as STANDARD_IA", Want: "a class such as STANDARD_IA", Value: setting.Text(&s.StorageClass, class.MatchString)},
-		{Name: "checksum", Usage: "`crc32` to require a checksum, or none (default: crc32 if the server supports it)",
+		{Name: "checksum", Usage: "`KIND`: crc32 to require a checksum, or none (default: crc32 if the server supports it)",
 			Want: "crc32 or none", Value: checksum(s)},
 		setting.Retries(&s.Retries),
 		setting.Timeout(&s.Timeout),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 )
 
@@ -138,7 +139,9 @@ func flagRow(f cli.Flag, topic string) helpRow {
 			names += ", -" + alias
 		}
 	}
-	names = strings.TrimSpace(names + " " + placeholder)
+	if cmdline.TakesValue(f) { // the library also gives a placeholder to a switch with an optional value
+		names += " " + placeholder
+	}
 	if topic != "" {
 		usage, _, _ = strings.Cut(usage, " [$")
 	}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -75,6 +76,21 @@ func TestHelpHasEveryFlag(t *testing.T) {
 		for _, f := range c.VisibleFlags() {
 			if !strings.Contains(strings.NewReplacer(",", " ", "\n", " ").Replace(page), "--"+f.Names()[0]+" ") {
 				t.Errorf("etcdha %s --help does not lead to --%s", line, f.Names()[0])
+			}
+		}
+	})
+}
+
+// A placeholder such as "slack" would read as the only value of its flag.
+func TestPlaceholdersAreNames(t *testing.T) {
+	isName := regexp.MustCompile(`^[^a-z]*$`).MatchString
+
+	eachPath(slices.Concat(newApp("").Commands, helpTopics()), nil, func(path []string, c *cli.Command) {
+		for _, f := range c.VisibleFlags() {
+			words := strings.Fields(flagRow(f, "").Name)
+			last := words[len(words)-1]
+			if !strings.HasPrefix(last, "-") && !isName(last) {
+				t.Errorf("etcdha %s %s: the placeholder %q is not a name in capitals", strings.Join(path, " "), words[0], last)
 			}
 		}
 	})

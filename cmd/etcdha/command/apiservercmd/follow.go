@@ -172,7 +172,12 @@ func installCommand() *cli.Command {
 prints to stdout and installs nothing.`,
 		// It has no connection flags, because the agent connects to etcd like the apiserver.
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", renderPod, renderUnit), Usage: "`static-pod` or systemd"},
+			&cli.StringFlag{
+				Name:        "render",
+				Destination: &o.render,
+				Action:      cmdline.OneOf("render", renderPod, renderUnit),
+				Usage:       "`FORM` in which the agent runs: static-pod or systemd",
+			},
 			&cli.StringFlag{Name: "image", Destination: &o.image, Usage: "etcdha container `IMAGE` for the static pod"},
 			fileFlag(&o.follow.site.file),
 		}, o.follow.agentFlags(), o.follow.site.restartFlags()),

@@ -47,7 +47,7 @@ list is restored. With --offline, only the apiserver's file is changed.`,
 			},
 			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External),
 				string(apiserver.Stacked)),
-				Usage: "members to use: `external` for all of them, or stacked for only this host's member (default: unchanged)"},
+				Usage: "`KIND` of topology: external uses all members, and stacked only this host's member (default: unchanged)"},
 			&cli.BoolFlag{
 				Name:        "offline",
 				Destination: &o.offline,

@@ -38,7 +38,12 @@ certificates of this host's apiserver. With --topology stacked, it fills etcd.lo
 settings that the members share. It edits no manifest and restarts nothing.`,
 		Flags: append([]cli.Flag{
 			fileFlag(&o.file),
-			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (etcd.external) or stacked (etcd.local)"},
+			&cli.StringFlag{
+				Name:        "topology",
+				Destination: &o.topology,
+				Action:      cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)),
+				Usage:       "`KIND` of topology: external (etcd.external) or stacked (etcd.local)",
+			},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the change"},
 			cmdline.YesFlag(&o.yes),
 			o.kubeconfig.Flag("used to update the kubeadm-config ConfigMap"),

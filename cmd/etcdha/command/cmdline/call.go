@@ -106,7 +106,7 @@ func newLine(c *cli.Context) Line {
 	for _, flag := range c.Command.Flags {
 		name := flag.Names()[0]
 		l.Flags = append(l.Flags, name)
-		l.switches[name] = !takesValue(flag)
+		l.switches[name] = !TakesValue(flag)
 		for _, alias := range flag.Names() {
 			l.Typed[name] = append(l.Typed[name], Given(c, alias)...)
 		}

@@ -23,15 +23,15 @@ func FlagsBelow(c *cli.Command) map[string]bool {
 	Walk([]*cli.Command{c}, func(c *cli.Command) {
 		for _, f := range c.Flags {
 			for _, name := range f.Names() {
-				flags[name] = flags[name] || takesValue(f)
+				flags[name] = flags[name] || TakesValue(f)
 			}
 		}
 	})
 	return flags
 }
 
-// takesValue reports whether the next argument is the value of a flag. The parser does not ask a generic one.
-func takesValue(f cli.Flag) bool {
+// TakesValue reports whether the next argument is the value of a flag. The parser does not ask a generic one.
+func TakesValue(f cli.Flag) bool {
 	if g, ok := f.(*cli.GenericFlag); ok {
 		b, ok := g.Value.(interface{ IsBoolFlag() bool })
 		return !ok || !b.IsBoolFlag()

@@ -48,7 +48,7 @@ explains where files have to be, and the reasons for the settings.`,
 			&cli.StringFlag{
 				Name:        "kind",
 				Destination: &o.kind,
-				Usage: "`DaemonSet` (on the control-plane nodes) or Deployment " +
+				Usage: "`KIND` of workload: DaemonSet (on the control-plane nodes) or Deployment " +
 					"(default: DaemonSet if the configuration uses the node's files or its local etcd member)",
 			},
 			&cli.BoolFlag{

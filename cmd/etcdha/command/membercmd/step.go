@@ -71,7 +71,7 @@ const (
 )
 
 func (o *removalOptions) flags() []cli.Flag {
-	return o.flagsFor("`auto` (remove a member only after all kube-apiservers stop using it) or none (skip this check)")
+	return o.flagsFor("`MODE`: auto (remove a member only after all kube-apiservers stop using it) or none (skip this check)")
 }
 
 func (o *removalOptions) flagsFor(usage string) []cli.Flag {

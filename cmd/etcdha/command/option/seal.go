@@ -25,7 +25,13 @@ type Seal struct {
 // Flags returns the flags for compression, encryption and signatures.
 func (o *Seal) Flags() []cli.Flag {
 	return append(o.KeyFlags(),
-		&cli.StringFlag{Name: "compress", Destination: &o.compression, Value: string(seal.Zstd), Usage: "zstd or none", EnvVars: []string{"ETCDHA_COMPRESS"}},
+		&cli.StringFlag{
+			Name:        "compress",
+			Destination: &o.compression,
+			Value:       string(seal.Zstd),
+			Usage:       "`METHOD` of compression: zstd or none",
+			EnvVars:     []string{"ETCDHA_COMPRESS"},
+		},
 		&cli.IntFlag{Name: "compress-level", Destination: &o.level, Value: 1, Usage: "zstd compression `LEVEL`, 1 to 22; higher levels " +
 			"are slower and save little space", EnvVars: []string{"ETCDHA_COMPRESS_LEVEL"}},
 	)

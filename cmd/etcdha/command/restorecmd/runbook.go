@@ -48,7 +48,12 @@ With --check, the runbook's commands are tested on a temporary cluster with the 
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "check", Destination: &o.check,
 				Usage: "test the runbook: simulate member failures in a temporary cluster, and run the recovery commands"},
-			&cli.StringFlag{Name: "service", Destination: &o.service, Action: cmdline.OneOf("service", membership.RenderStaticPod, membership.RenderSystemd), Usage: "how the hosts run etcd: `static-pod` or systemd (default: as on this host)"},
+			&cli.StringFlag{
+				Name:        "service",
+				Destination: &o.service,
+				Action:      cmdline.OneOf("service", membership.RenderStaticPod, membership.RenderSystemd),
+				Usage:       "`FORM` in which the hosts run etcd: static-pod or systemd (default: as on this host)",
+			},
 			option.EtcdFlag(&o.etcd), option.SpoolFlag(&o.spoolDir),
 		}, o.source.Flags()),
 		Action: cmdline.Action(writeRunbook, o),

@@ -72,7 +72,7 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 			&cli.BoolFlag{Name: "no-clobber", Destination: &o.noClobber, Usage: "refuse to replace FILE"},
 			&cli.StringFlag{Name: "live-hash", Destination: &o.liveHash, Value: string(snapshot.LiveAuto),
 				Action: cmdline.OneOf("live-hash", string(snapshot.LiveAuto), string(snapshot.LiveOn), string(snapshot.LiveOff)),
-				Usage: "compare the snapshot with the live member: on, off or auto; auto compares only when saving to a store, and " +
+				Usage: "`WHEN` to compare the snapshot with the live member: on, off or auto; auto compares only when saving to a store, and " +
 					"only if comparing takes under a second"},
 			&cli.BoolFlag{Name: "emergency", Destination: &o.emergency,
 				Usage: "save from one member even if the cluster has no leader; \"latest\" never selects an emergency backup"},
@@ -81,7 +81,7 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 				Destination: &o.from,
 				Value:       string(snapshot.FromAuto),
 				Action:      cmdline.OneOf("from", string(snapshot.FromAuto), string(snapshot.FromHost), string(snapshot.FromStream)),
-				Usage: "source of the db: host (copy the local member's file), stream (download from a member), or auto " +
+				Usage: "`SOURCE` of the db: host (copy the local member's file), stream (download from a member), or auto " +
 					"(host if possible)",
 			},
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir,
