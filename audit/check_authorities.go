@@ -3,11 +3,11 @@ package audit
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"net"
 	"slices"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // authorityFlags name files with CAs: for clients of the apiservers, its proxies, etcd, new certificates and Pods.
@@ -38,10 +38,8 @@ func (c component) readAuthorities(f *files, root string) (found []credential) {
 
 // newAuthorities returns all certificates in a file.
 func newAuthorities(file string, data []byte) (found []credential) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			found = append(found, credential{file, cert})
-		}
+	for _, cert := range textfile.Certificates(data) {
+		found = append(found, credential{file, cert})
 	}
 	return found
 }

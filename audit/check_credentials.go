@@ -2,12 +2,13 @@ package audit
 
 import (
 	"crypto/x509"
-	"encoding/pem"
 	"path"
 	"slices"
 	"strings"
 
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // credential is a client certificate in a file of a component.
@@ -29,12 +30,11 @@ func (f *files) credential(root, file string) (credential, bool) {
 }
 
 func newCredential(file string, data []byte) (credential, bool) {
-	block, _ := pem.Decode(data)
-	if block == nil {
+	chain := textfile.Certificates(data)
+	if len(chain) == 0 {
 		return credential{}, false
 	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	return credential{file, cert}, err == nil
+	return credential{file, chain[0]}, true
 }
 
 // credentialIn reads the client certificate in a kubeconfig, or the one that it names.

@@ -12,13 +12,14 @@ import (
 func TestClientCertificates(t *testing.T) {
 	cert := newCluster(t).Certificate()
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw})
+	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte("before the certificate")})
 	kubeconfig := func(user string) string {
 		return "clusters: [{name: c, cluster: {server: 'https://127.0.0.1:6443'}}]\nusers: [{name: u, user: {" + user + "}}]\n" +
 			"contexts: [{name: c, context: {cluster: c, user: u}}]\ncurrent-context: c\n"
 	}
 	root := t.TempDir()
 	write(t, root, map[string]string{
-		"pki/etcd.crt":    string(text),
+		"pki/etcd.crt":    string(key) + string(text),
 		"named.conf":      kubeconfig("client-certificate: /pki/etcd.crt"),
 		"inside.conf":     kubeconfig("client-certificate-data: " + base64.StdEncoding.EncodeToString(text)),
 		"password.conf":   kubeconfig("token: hunter2"),

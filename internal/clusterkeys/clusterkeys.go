@@ -52,11 +52,11 @@ func (s Set) Lacks(more ...Set) string {
 func In(files map[string][]byte) Set {
 	var certificates []*x509.Certificate
 	for _, data := range files {
-		certificates = append(certificates, ParseCertificates(data)...)
+		certificates = append(certificates, textfile.Certificates(data)...)
 	}
 	var found []string
 	for name, data := range files {
-		candidates := ParseCertificates(files[strings.TrimSuffix(name, ".key")+".crt"])
+		candidates := textfile.Certificates(files[strings.TrimSuffix(name, ".key")+".crt"])
 		if len(candidates) == 0 { // it has no certificate under its own name
 			candidates = certificates
 		}
@@ -117,16 +117,6 @@ func IsKey(name string, data []byte) bool {
 	text := string(textfile.Decode(data))
 	hasKey := strings.Contains(text, "-----BEGIN ") || strings.Contains(text, "EncryptionConfig")
 	return hasKey || isToken(name) || slices.Contains([]string{".crt", ".key", ".pem", ".pub"}, path.Ext(name))
-}
-
-// ParseCertificates returns the valid certificates among PEM blocks.
-func ParseCertificates(data []byte) (all []*x509.Certificate) {
-	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, c)
-		}
-	}
-	return all
 }
 
 // parseKey returns the first private key among PEM blocks, or nil. It keeps client-go out of the imports of package snapshot.

@@ -3,7 +3,6 @@ package etcdclient
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -65,13 +64,10 @@ func CertificatesIn(name string) ([]*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []*x509.Certificate
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		cert, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, fail.As(fail.ErrUsage, fmt.Errorf("%s: %w", name, err))
-		}
-		all = append(all, cert)
+
+	all, err := textfile.ParseCertificates(data)
+	if err != nil {
+		return nil, fail.As(fail.ErrUsage, fmt.Errorf("%s: %w", name, err))
 	}
 	return all, nil
 }

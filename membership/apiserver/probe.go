@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -216,16 +215,10 @@ func (p *prober) certificates(name string) ([]*x509.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read certificate: %w", err)
 	}
-	var all []*x509.Certificate
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("read certificate %s: %w", name, err)
-		}
-		all = append(all, c)
+
+	all, err := textfile.ParseCertificates(data)
+	if err != nil {
+		return nil, fmt.Errorf("read certificate %s: %w", name, err)
 	}
 	return all, nil
 }

@@ -2,8 +2,6 @@ package host
 
 import (
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io/fs"
 	"net"
@@ -70,11 +68,10 @@ func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (Kub
 // NodeName returns the name of this host in Kubernetes: that in the certificate of kubelet, also in an expired one, or else the host name.
 func NodeName() (string, error) {
 	data, _ := textfile.ReadFS(Root, KubeletCertificate[1:])
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return strings.TrimPrefix(cert.Subject.CommonName, "system:node:"), nil
-		}
+	if chain := textfile.Certificates(data); len(chain) > 0 {
+		return strings.TrimPrefix(chain[0].Subject.CommonName, "system:node:"), nil
 	}
+
 	hostname, err := os.Hostname()
 	return strings.ToLower(hostname), err
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
@@ -56,7 +55,7 @@ func (*Local) findOutdated(_ context.Context, moves Moves) (all []Certificate, _
 		c := Certificate{CertFile: file, CAFile: caFile}
 		c.Like, _ = publicPart(file) // a program without TLS has none
 		c.CAs, _ = publicPart(caFile)
-		chain := clusterkeys.ParseCertificates(c.Like)
+		chain := textfile.Certificates(c.Like)
 		if len(chain) == 0 {
 			continue
 		}

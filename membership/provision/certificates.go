@@ -21,7 +21,6 @@ import (
 
 	"k8s.io/client-go/util/keyutil"
 
-	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
@@ -65,7 +64,7 @@ func poolOf(data []byte) *x509.CertPool {
 
 func verify(chain, cas []byte, usage x509.ExtKeyUsage) error {
 	o := x509.VerifyOptions{Roots: poolOf(cas), Intermediates: poolOf(chain), KeyUsages: []x509.ExtKeyUsage{usage}}
-	_, err := clusterkeys.ParseCertificates(chain)[0].Verify(o)
+	_, err := textfile.Certificates(chain)[0].Verify(o)
 	return err
 }
 
@@ -79,7 +78,7 @@ func (c Certificate) checkHere() error {
 		return errors.New("it " + fault)
 	}
 	chain, _ := publicPart(c.CertFile) // it was just read
-	for _, usage := range append(clusterkeys.ParseCertificates(c.Like)[0].ExtKeyUsage, x509.ExtKeyUsageAny) {
+	for _, usage := range append(textfile.Certificates(c.Like)[0].ExtKeyUsage, x509.ExtKeyUsageAny) {
 		if err := verify(chain, c.CAs, usage); err != nil {
 			return err
 		}
@@ -90,7 +89,7 @@ func (c Certificate) checkHere() error {
 // makeKey returns the public key. The key is of the model's kind, because --cipher-suites may allow no other.
 func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	var key crypto.Signer
-	if like, isRSA := clusterkeys.ParseCertificates(c.Like)[0].PublicKey.(*rsa.PublicKey); isRSA {
+	if like, isRSA := textfile.Certificates(c.Like)[0].PublicKey.(*rsa.PublicKey); isRSA {
 		key, err = rsa.GenerateKey(rand.Reader, max(like.N.BitLen(), 2048))
 	} else {
 		key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -134,10 +133,10 @@ func (c Certificate) issuer() (*x509.Certificate, crypto.Signer) {
 			continue
 		}
 		public, _ := x509.MarshalPKIXPublicKey(key.Public())
-		cas := clusterkeys.ParseCertificates(slices.Concat(c.Like, c.CAs))
+		cas := textfile.Certificates(slices.Concat(c.Like, c.CAs))
 		slices.SortStableFunc(cas, func(a, b *x509.Certificate) int { return b.NotAfter.Compare(a.NotAfter) }) // a CA may be renewed, too
 		for _, ca := range cas {
-			if bytes.Equal(ca.RawSubjectPublicKeyInfo, public) && clusterkeys.ParseCertificates(c.Like)[0].CheckSignatureFrom(ca) == nil {
+			if bytes.Equal(ca.RawSubjectPublicKeyInfo, public) && textfile.Certificates(c.Like)[0].CheckSignatureFrom(ca) == nil {
 				return ca, key
 			}
 		}
@@ -179,7 +178,7 @@ func (c Certificate) isOfOther(name string) bool {
 
 // sharedNames returns the names and addresses in the model's certificate that are not those of a member, as that of a load balancer.
 func (c Certificate) sharedNames() []string {
-	like := clusterkeys.ParseCertificates(c.Like)[0]
+	like := textfile.Certificates(c.Like)[0]
 	names := like.DNSNames
 	for _, ip := range like.IPAddresses {
 		names = append(names, ip.String())
@@ -190,12 +189,12 @@ func (c Certificate) sharedNames() []string {
 // lackedNames returns the shared names that the sound certificate of this host does not have, if it serves clients.
 func (c Certificate) lackedNames() []string {
 	chain, _ := publicPart(c.CertFile) // it was just read
-	own := clusterkeys.ParseCertificates(chain)[0]
+	own := textfile.Certificates(chain)[0]
 	return slices.DeleteFunc(c.sharedNames(), func(name string) bool { return !c.ServesClients || own.VerifyHostname(name) == nil })
 }
 
 func (c Certificate) template(now time.Time) *x509.Certificate {
-	like := clusterkeys.ParseCertificates(c.Like)[0]
+	like := textfile.Certificates(c.Like)[0]
 	t := &x509.Certificate{
 		Subject: like.Subject, KeyUsage: like.KeyUsage &^ (x509.KeyUsageCertSign | x509.KeyUsageCRLSign), ExtKeyUsage: like.ExtKeyUsage,
 		NotBefore: now.Add(-backdating), NotAfter: now.Add(like.NotAfter.Sub(like.NotBefore)), BasicConstraintsValid: true,

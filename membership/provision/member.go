@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -136,9 +136,9 @@ func checkRoom(ctx context.Context, dir string, dbSize int64) error {
 func (m Member) checkFiles() error {
 	for name, wanted := range m.Shared {
 		there, _ := publicPart(name) // a missing file is written later
-		found := clusterkeys.ParseCertificates(there)
+		found := textfile.Certificates(there)
 		isWanted := func(ca *x509.Certificate) bool {
-			return slices.ContainsFunc(clusterkeys.ParseCertificates(wanted), ca.Equal)
+			return slices.ContainsFunc(textfile.Certificates(wanted), ca.Equal)
 		}
 		if len(found) > 0 && !slices.ContainsFunc(found, isWanted) {
 			return fail.WithHint(fail.Unsafef("%s is the CA of another cluster", name), "if it is no longer needed, remove it from that host")

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/anonymous"
-	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
@@ -38,7 +38,7 @@ func (l *Local) findRenewable(_ context.Context, h Holders) (all []*Renewable, _
 	add := func(cert, key, ca string, isClient bool) *Renewable {
 		c := &Renewable{Certificate: Certificate{CertFile: cert, KeyFile: key, CAFile: ca}}
 		c.Like, _ = publicPart(cert) // most settings are optional
-		chain := clusterkeys.ParseCertificates(c.Like)
+		chain := textfile.Certificates(c.Like)
 		if own, _ := publicPart(ca); !isClient {
 			h.CAs = append(h.CAs, own...)
 		}
@@ -46,7 +46,7 @@ func (l *Local) findRenewable(_ context.Context, h Holders) (all []*Renewable, _
 			return all[i]
 		}
 		hasSigned := func(ca *x509.Certificate) bool { return chain[len(chain)-1].CheckSignatureFrom(ca) == nil }
-		if len(chain) > 0 && (!isClient || slices.ContainsFunc(clusterkeys.ParseCertificates(h.CAs), hasSigned)) {
+		if len(chain) > 0 && (!isClient || slices.ContainsFunc(textfile.Certificates(h.CAs), hasSigned)) {
 			c.CAs, c.Expires, c.OfMember = h.CAs, chain[0].NotAfter, !isClient
 			all = append(all, c)
 		}
@@ -79,7 +79,7 @@ const minValidity = 365 * 24 * time.Hour
 // reissue signs a certificate again, with its key, subject and extensions. Two files cannot be replaced at once, so a new key
 // would fail connections for a moment.
 func (l *Local) reissue(_ context.Context, c Certificate) ([]byte, error) {
-	old, now := clusterkeys.ParseCertificates(c.Like)[0], l.Control.Now()
+	old, now := textfile.Certificates(c.Like)[0], l.Control.Now()
 	return c.issue(&x509.Certificate{
 		RawSubject: old.RawSubject, ExtraExtensions: old.Extensions,
 		NotBefore: now.Add(-backdating), NotAfter: now.Add(max(old.NotAfter.Sub(old.NotBefore), minValidity)),

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -123,7 +123,7 @@ func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
 }
 
 func newEnd(c *provision.Renewable) time.Time {
-	return clusterkeys.ParseCertificates(c.Issued)[0].NotAfter
+	return textfile.Certificates(c.Issued)[0].NotAfter
 }
 
 func absolute(name string) string {

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 
-	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
@@ -15,7 +14,7 @@ import (
 func Fingerprints(file string) []string { return fingerprints(readIfAny(file)) }
 
 func fingerprints(data []byte) (all []string) {
-	for _, cert := range clusterkeys.ParseCertificates(data) {
+	for _, cert := range textfile.Certificates(data) {
 		sum := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
 		all = append(all, hex.EncodeToString(sum[:6]))
 	}
@@ -31,7 +30,7 @@ func readIfAny(name string) []byte {
 // invalidCertificates returns the certificates of this host that are not valid now, or not for it.
 func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recovery.Certificate) {
 	check := func(c recovery.Certificate, data []byte, urls ...string) {
-		if chain := clusterkeys.ParseCertificates(data); len(chain) > 0 {
+		if chain := textfile.Certificates(data); len(chain) > 0 {
 			if c.Fault, c.Expired = host.CertificateFault(chain[0], urls); c.Fault != "" {
 				all = append(all, c)
 			}
