@@ -29,10 +29,16 @@ func Addresses() (own []string, err error) {
 	return own, nil
 }
 
+// hasAddress reports whether a result of [Addresses] contains an IP address, in whichever form that is written.
+func hasAddress(addresses []string, address string) bool {
+	ip := net.ParseIP(address)
+	return ip != nil && slices.Contains(addresses, ip.String())
+}
+
 // IsLocal reports whether an endpoint is on this host. It does not resolve names.
 func IsLocal(endpoint string) bool {
 	own, _ := Addresses()
-	isOwn := func(host string) bool { return slices.Contains(own, host) }
+	isOwn := func(host string) bool { return hasAddress(own, host) }
 	return etcdclient.OnLoopback(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), isOwn)
 }
 
@@ -43,7 +49,7 @@ func IsOfAnotherHost(flags []string) bool {
 
 	for _, name := range etcdclient.Hosts(slices.Concat(advertised, etcdflags.Values(flags, "listen-peer-urls"))...) {
 		ip := net.ParseIP(name)
-		if ip == nil || !ip.IsUnspecified() && checkAddress(name) == nil {
+		if ip == nil || ip.IsLoopback() || hasAddress(own, name) {
 			return false
 		}
 	}
@@ -63,11 +69,11 @@ func IsAt(ctx context.Context, rawURL string, addresses []string) bool {
 	if err != nil {
 		return false
 	}
-	if ip := net.ParseIP(u.Hostname()); ip != nil {
-		return slices.Contains(addresses, ip.String())
+	if net.ParseIP(u.Hostname()) != nil {
+		return hasAddress(addresses, u.Hostname())
 	}
 	resolved, _ := LookupHost(ctx, u.Hostname())
-	return slices.ContainsFunc(resolved, func(address string) bool { return slices.Contains(addresses, address) })
+	return slices.ContainsFunc(resolved, func(address string) bool { return hasAddress(addresses, address) })
 }
 
 // PeerURLLike returns the peer URL for this host in a cluster with another one. Its address is the one with which this host reaches that.

@@ -3,7 +3,11 @@ package host
 import (
 	"context"
 	"errors"
+	"net"
+	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The member of a host is found by the addresses in its peer URLs, or by those of their host names.
@@ -23,6 +27,22 @@ func TestIsAt(t *testing.T) {
 	} {
 		if got := IsAt(t.Context(), url, own); got != want {
 			t.Errorf("%s: %t", url, got)
+		}
+	}
+}
+
+func TestOwnAddressInAnotherForm(t *testing.T) {
+	own, err := Addresses()
+	expect.NoError(t, err)
+
+	for _, address := range own {
+		url := "https://[" + strings.ToUpper(address) + "]:2379"
+		if net.ParseIP(address).To4() != nil {
+			url = "https://[::ffff:" + address + "]:2379"
+		}
+
+		if !IsLocal(url) || !IsAt(t.Context(), url, own) {
+			t.Errorf("%s is not on this host", url)
 		}
 	}
 }
