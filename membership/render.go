@@ -43,28 +43,30 @@ type StartedMember struct {
 	others             []flag // the rest of their flags
 
 	// Only a [Template] gives these.
-	inEnvironment         []flag
-	variables, directives []string
+	inEnvironment           []flag
+	variables, directives   []string
+	hostname, modelHostname string
 }
 
 // NewMember returns how to start the etcd of the member with that id.
 func NewMember(o *Observation, id quorum.ID, name string) StartedMember {
-	return startedMember(o, id, name, nil)
+	return startedMember(o, StartedMember{ID: id, Name: name})
 }
 
 // NewMemberFlags returns the flags of etcd that [NewMember] will give a member that is not added yet.
 // Its --initial-cluster lacks that member.
 func NewMemberFlags(o *Observation, name string, peerURLs []string) []string {
-	return startedMember(o, 0, name, peerURLs).flags()
+	return startedMember(o, StartedMember{Name: name, PeerURLs: peerURLs}).flags()
 }
 
-func startedMember(o *Observation, id quorum.ID, name string, peerURLs []string) StartedMember {
-	n := StartedMember{Name: name, ID: id, PeerURLs: peerURLs, DataDir: DefaultDataDir}
+// startedMember adds the settings to n, which says who the member is.
+func startedMember(o *Observation, n StartedMember) StartedMember {
+	n.DataDir = DefaultDataDir
 	var cluster []string
 	for _, m := range o.Listed() {
 		label := m.Name
-		if m.ID == id {
-			label, n.PeerURLs = name, m.PeerURLs
+		if m.ID == n.ID {
+			label, n.PeerURLs = n.Name, m.PeerURLs
 		}
 		for _, u := range m.PeerURLs {
 			cluster = append(cluster, label+"="+u)

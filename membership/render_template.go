@@ -72,6 +72,9 @@ type Template struct {
 	Variables   []string // NAME=VALUE, without the variables that set flags
 	IsUnit      bool     // then the new member gets its log files, whose directories the caller makes
 	Directives  []string // NAME=VALUE, for the section Service of a unit
+
+	// Hostname is the name of the member's host. If both are set, NewHostname replaces it in the paths of the new member.
+	Hostname, NewHostname string
 }
 
 // NewMember returns a member that is not added yet, with the settings of the template. model is the member of the template, and must
@@ -80,7 +83,7 @@ func (t Template) NewMember(o *Observation, model quorum.ID, name string, peerUR
 	like, status, alone := *o.member(model), *o.member(model).Status, *o
 	status.Flags, status.CommandLine, like.Status = t.Flags, nil, &status
 	alone.Members, alone.Leader = []Member{like}, model
-	n := startedMember(&alone, 0, name, peerURLs)
+	n := startedMember(&alone, StartedMember{Name: name, PeerURLs: peerURLs, hostname: t.NewHostname, modelHostname: t.Hostname})
 	n.InitialCluster = name + "=" + strings.Join(peerURLs, ","+name+"=")
 	if dir, _ := etcdflags.Value(t.Flags, "data-dir"); path.IsAbs(dir) {
 		n.DataDir = n.ownPath(dir, &like)

@@ -45,3 +45,13 @@ func TestExperimentalFlagsOfANewMemberAreVariables(t *testing.T) {
 		}
 	}
 }
+
+func TestPathsOfANewMemberNameItsOwnHost(t *testing.T) {
+	c := membershiptest.New(t, threeVoters)
+	typed := strings.Fields("etcd --name=m1 --data-dir=/data/node1/etcd --peer-cert-file=/ssl/node1.pem")
+	template := membership.Template{CommandLine: typed, Flags: typed[1:], Hostname: "node1", NewHostname: "node4"}
+
+	text, err := template.NewMember(observe(t, c), c.ID("m1"), "m4", []string{"https://192.0.2.4:2380"}).Render(membership.RenderFlags)
+	expect.NoError(t, err)
+	expect.Contains(t, text, "--data-dir=/data/node4/etcd", "--peer-cert-file=/ssl/node4.pem")
+}

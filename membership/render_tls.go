@@ -85,12 +85,12 @@ func (l listener) like(o *Observation, n StartedMember) []flag {
 
 func (f flag) isFile() bool { return strings.HasSuffix(f.name, "-file") }
 
-// ownPath replaces the address or the name of another member in a path, as in member-cp1.pem.
+// ownPath returns the path that this member has in place of a path of another member.
 func (n StartedMember) ownPath(file string, other *Member) string {
-	if from, to := etcdclient.Hosts(other.PeerURLs...), etcdclient.Hosts(n.PeerURLs...); len(from) > 0 && len(to) > 0 {
-		if own := etcdflags.ReplaceWord(file, from[0], to[0]); own != file {
-			return own
-		}
-	}
-	return etcdflags.ReplaceWord(file, other.Name, n.Name)
+	addressOf := func(urls []string) string { return append(etcdclient.Hosts(urls...), "")[0] }
+
+	return etcdflags.Renaming{
+		From: etcdflags.Names{Address: addressOf(other.PeerURLs), Member: other.Name, Host: n.modelHostname},
+		To:   etcdflags.Names{Address: addressOf(n.PeerURLs), Member: n.Name, Host: n.hostname},
+	}.Path(file)
 }

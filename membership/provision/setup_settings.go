@@ -88,10 +88,13 @@ func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want ma
 	return want, warnings, nil
 }
 
-// renames returns the address, the name and the host name of the model, each with that of the new member.
-func (n Newcomer) renames() [][2]string {
+// renaming has the names of the model and those of the new member.
+func (n Newcomer) renaming() etcdflags.Renaming {
 	hostname, _ := os.Hostname()
-	return [][2]string{{hostOf(n.Model.PeerURLs), hostOf(n.PeerURLs)}, {n.Model.Name, n.Name}, {n.Model.Hostname, hostname}}
+	return etcdflags.Renaming{
+		From: etcdflags.Names{Address: hostOf(n.Model.PeerURLs), Member: n.Model.Name, Host: n.Model.Hostname},
+		To:   etcdflags.Names{Address: hostOf(n.PeerURLs), Member: n.Name, Host: hostname},
+	}
 }
 
 // URLAt returns a URL with another host.
@@ -106,14 +109,7 @@ func URLAt(rawURL, address string) string {
 
 func hostOf(urls []string) string { return append(etcdclient.Hosts(urls...), "")[0] }
 
-func (n Newcomer) ownPath(name string) string {
-	for _, pair := range n.renames() {
-		if own := etcdflags.ReplaceWord(name, pair[0], pair[1]); own != name && pair[0] != "" {
-			return own
-		}
-	}
-	return name
-}
+func (n Newcomer) ownPath(name string) string { return n.renaming().Path(name) }
 
 // ownURLs returns the URLs of this host for those of the model. lost has those whose network this host does not have.
 func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own, lost []string) {

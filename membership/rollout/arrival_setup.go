@@ -122,7 +122,7 @@ func (w *Work) addPaths(h *machine, format string, paths []string) {
 
 // render replaces the files of a model with a unit or a manifest that has its settings.
 func (r *Rollout) render(a *arrival, m *provision.Model, isPod bool) error {
-	t := membership.Template{Flags: m.Flags, CommandLine: m.CommandLine, IsUnit: !isPod}
+	t := membership.Template{Flags: m.Flags, CommandLine: m.CommandLine, IsUnit: !isPod, Hostname: m.Hostname, NewHostname: a.host.Name}
 	form, setup := membership.RenderSystemd, provision.Setup{Name: "etcd", Path: host.UnitFile, Binary: provision.Program}
 	if isPod {
 		form, setup.Path, setup.Binary = membership.RenderStaticPod, etcdflags.Manifest, ""

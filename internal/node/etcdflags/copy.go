@@ -4,7 +4,6 @@ import (
 	"maps"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -82,14 +81,4 @@ func onlyAbsolute(names []string) []string {
 // HasDynamicUser reports whether systemd creates etcd's user at each start, and the directories for it.
 func (s *Setup) HasDynamicUser() bool {
 	return s.Unit != nil && slices.Contains([]string{"1", "yes", "true", "on"}, strings.ToLower(s.Unit.Setting("DynamicUser")))
-}
-
-// ReplaceWord replaces the name or the address of a member in a path, as in member-cp1.pem. It leaves the words of kubeadm's paths
-// alone: a member can have the name etcd or server.
-func ReplaceWord(file, from, to string) string {
-	word := regexp.MustCompile(`(^|[/._-])` + regexp.QuoteMeta(from) + `($|[/._-])`)
-	if word.MatchString("/etc/kubernetes/pki/etcd/server/peer/ca") {
-		return file
-	}
-	return word.ReplaceAllString(file, "${1}"+strings.ReplaceAll(to, "$", "$$")+"${2}")
 }
