@@ -4,23 +4,25 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/duration"
 )
 
 // A date in the future comes from a wrong clock, which can also be the clock of the reader. So revisions decide whether such a
 // backup is the newest.
 
 const (
-	// usualSkew is more than the difference between clocks that NTP keeps.
+	// usualSkew is more than the difference between clocks that NTP keeps. A save warns of a larger one.
 	usualSkew = time.Minute
-	// maxSkew is more than the difference between the clocks of two maintained hosts.
-	maxSkew = time.Hour
+	// farSkew is more than the difference between the clocks of two maintained hosts.
+	farSkew = time.Hour
 )
 
-// IsFuture reports whether a time in the store is ahead of [Catalog.Now] by more than clocks usually differ.
-func (c *Catalog) IsFuture(t time.Time) bool { return c.Now != nil && t.After(c.Now().Add(usualSkew)) }
+// IsFuture reports whether a time in the store is ahead of [Catalog.Now] by more than five minutes.
+func (c *Catalog) IsFuture(t time.Time) bool { return c.Now != nil && duration.IsFuture(t, c.Now()) }
 
 // IsFarFuture reports whether a time is ahead of [Catalog.Now] by more than an hour. Such a date does not make a lineage the newest.
-func (c *Catalog) IsFarFuture(t time.Time) bool { return c.IsFuture(t.Add(usualSkew - maxSkew)) }
+func (c *Catalog) IsFarFuture(t time.Time) bool { return c.Now != nil && t.After(c.Now().Add(farSkew)) }
 
 // LastListed returns the backup that was added last, of any kind and even if it is damaged. It ignores misdated ones. listed must
 // not be empty.

@@ -84,7 +84,7 @@ func (c *Catalog) AddReport(ctx context.Context, b *Backup, r Report) error {
 // earlier writer had a wrong clock, and Examined reads the report instead.
 func (c *Catalog) Examined(ctx context.Context, b *Backup, kinds ...string) (time.Time, error) {
 	at := b.ReportedAt(kinds...)
-	if c.Now == nil || !at.After(c.Now()) {
+	if !c.IsFuture(at) {
 		return at, nil
 	}
 	for _, key := range slices.Backward(b.reports) {
@@ -97,7 +97,7 @@ func (c *Catalog) Examined(ctx context.Context, b *Backup, kinds ...string) (tim
 			continue
 		case err != nil:
 			return time.Time{}, err
-		case !r.Time.After(c.Now()):
+		case !c.IsFuture(r.Time):
 			return r.Time, nil
 		}
 		return time.Time{}, nil

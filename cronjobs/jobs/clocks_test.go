@@ -46,6 +46,18 @@ func TestBackupDatedInTheFuture(t *testing.T) {
 	}
 }
 
+func TestDaemonAndCatalogAgreeOnTheFuture(t *testing.T) {
+	w := newStoresWorld(t, "local")
+	worker, catalog := w.worker(), w.vault("local").Catalog
+
+	for ahead, want := range map[time.Duration]bool{3 * time.Minute: false, 7 * time.Minute: true} {
+		date := w.now().Add(ahead)
+		if worker.future(date) != want || catalog.IsFuture(date) != want {
+			t.Errorf("%s ahead: the daemon says %t, the catalog %t", ahead, worker.future(date), catalog.IsFuture(date))
+		}
+	}
+}
+
 // A record that is dated in the future does not hide the current ones.
 func TestRecordDatedInTheFuture(t *testing.T) {
 	w := newStoresWorld(t, "s3", "local")

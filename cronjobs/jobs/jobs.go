@@ -27,6 +27,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -198,8 +199,5 @@ func changesOlderBackups(job jobname.Name) bool {
 	return job == jobname.VerifySample || job == jobname.Verify || job == jobname.Prune
 }
 
-// horizon returns the latest time that the clock of another host may show now.
-func (w *Worker) horizon() time.Time { return w.Now().Add(status.MaxSkew) }
-
 // future reports whether a time comes from a clock that was wrong.
-func (w *Worker) future(t time.Time) bool { return t.After(w.horizon()) }
+func (w *Worker) future(t time.Time) bool { return duration.IsFuture(t, w.Now()) }

@@ -91,7 +91,7 @@ func (w *Worker) vault(ctx context.Context, s *shelf) (*vault, error) {
 // catalog returns the catalog of a store, with the keys of the cluster.
 func (w *Worker) catalog(store storage.Store) *snapshot.Catalog {
 	return &snapshot.Catalog{
-		Store: store, Cluster: w.cluster.Name, VerifyKeys: w.verifyKeys, Identities: w.identities, Now: w.horizon, Log: w.Log,
+		Store: store, Cluster: w.cluster.Name, VerifyKeys: w.verifyKeys, Identities: w.identities, Now: w.Now, Log: w.Log,
 		Connect: func(ctx context.Context) (*snapshot.Cluster, error) {
 			return w.connectWithin(ctx, w.etcd.CommandTimeout)
 		},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
@@ -80,7 +81,7 @@ const MaxTroubles = 20
 // MaxSkew is how far the clocks of two hosts may differ. It is more than the difference of well-kept clocks, and mostly
 // less than the time between two slots. A date further in the future comes from a wrong clock, and is ignored until
 // that time has come.
-const MaxSkew = 5 * time.Minute
+const MaxSkew = duration.MaxSkew
 
 // Member is a member of etcd.
 type Member struct {
