@@ -48,10 +48,7 @@ func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse
 	if emergency && newest != nil {
 		return past{lineage: newest.Cluster.Lineage, whose: p.whose}, nil
 	}
-	if p.before = lastTrusted(recent); p.before == nil {
-		found, _ := everything.newest(ctx, listed, wanted{}) // a failure of the store is among the problems
-		p.before, p.unread = found.Backup, storeFailure(found.problems)
-	}
+	p.before, p.unread = everything.findTrusted(ctx, listed, recent)
 	p.unread = cmp.Or(storeFailure(problems), p.unread)
 	if own := p.whose.own; own != nil {
 		p.lineage = own.name

@@ -90,7 +90,10 @@ func suspicion(m *Manifest, before *Backup, lost bool) string {
 	}
 	behind := (lost || begins && m.Revision < before.Revision) && before.TotalKeys > 0
 	hasLostKeys := (begins || before.Values.HasKubernetes()) && mostGone(m, before.Manifest)
-	if !behind && !hasLostKeys && !m.lacksKubeSystemOf(before.Manifest) {
+	if !behind && !hasLostKeys {
+		if m.lacksKubeSystemOf(before.Manifest) {
+			return "lacks the namespace kube-system of backup " + before.ID
+		}
 		return ""
 	}
 	return fmt.Sprintf("has %s %s and revision %s; %s had %s and revision %s",
@@ -103,14 +106,19 @@ func (m *Manifest) lacksKubeSystemOf(earlier *Manifest) bool {
 	return earlier.KubeSystem && !m.KubeSystem && m.Events != nil
 }
 
-// HasLostKubernetes reports whether a cluster has begun anew since an earlier backup of Kubernetes. It lacks kube-system, or has left
-// that history without a restore, which would give it more revisions than raft entries. It returns false if earlier is nil.
+// WasBootstrappedSince reports whether the cluster has left the history of an earlier backup without a restore, which would give it
+// more revisions than raft entries. It was then bootstrapped again, or its disks were reverted.
+func (b *Backup) WasBootstrappedSince(earlier *Backup) bool {
+	return b.Cluster.Lineage != earlier.Cluster.Lineage && b.Revision <= int64(b.RaftIndex)
+}
+
+// HasLostKubernetes reports whether a cluster was bootstrapped again since an earlier backup of Kubernetes, or has lost the
+// namespace kube-system. It returns false if earlier is nil.
 func (b *Backup) HasLostKubernetes(earlier *Backup) bool {
 	if earlier == nil || !earlier.Values.HasKubernetes() {
 		return false
 	}
-	isBootstrapped := b.Cluster.Lineage != earlier.Cluster.Lineage && b.Revision <= int64(b.RaftIndex)
-	return isBootstrapped || b.lacksKubeSystemOf(earlier.Manifest)
+	return b.WasBootstrappedSince(earlier) || b.lacksKubeSystemOf(earlier.Manifest)
 }
 
 // mostGone reports whether more than half of the keys are gone. Events do not count,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -59,6 +60,51 @@ func TestSuspiciousBackups(t *testing.T) {
 				t.Errorf("the reason is %q", b.Suspicious)
 			}
 		})
+	}
+}
+
+// The only good backup is dated in the future. The wiped etcd has its old cluster id, or a new one.
+func TestSaveAndListCompareWithTheSameBackup(t *testing.T) {
+	for _, lineage := range []string{life, "d2-aaaaaaaa"} {
+		good := inLineage(lineage, "20360101T000000Z", 1, 5000)
+		good.Cluster.ID, _, _ = strings.Cut(lineage, "-")
+		good.Revision, good.TotalKeys, good.Values = 5000, 900, dbfile.Values{Protobuf: 900}
+		store := newMemory()
+		store.commit(good)
+
+		s := newSaving(t, newSource(t, newKubernetes(t)), "store")
+		c := &snapshot.Catalog{Store: store, Cluster: "prod", Now: s.options.Now}
+		s.options.Catalogs = []*snapshot.Catalog{c}
+
+		for range 2 {
+			saved := s.mustSave().Stores[0]
+			if saved.Backup.Trusted() || !saved.Backup.HasLostKubernetes(saved.Trusted) {
+				t.Fatalf("%s: the save finds no loss", lineage)
+			}
+
+			backups, _ := list(t, c)
+			b := c.NewestSuspicious(backups)
+			if b == nil || !b.HasLostKubernetes(must1(c.LastTrusted(t.Context(), b))) {
+				t.Errorf("%s: the list finds no loss", lineage)
+			}
+		}
+	}
+}
+
+func TestOnlyKubeSystemWasDeleted(t *testing.T) {
+	before := inLineage(life, "20261101T000000Z", 1, 500)
+	before.Revision, before.TotalKeys, before.Values, before.KubeSystem = 7, 5, dbfile.Values{Protobuf: 5}, true
+	store := newMemory()
+	store.commit(before)
+
+	s := newSaving(t, newSource(t, newKubernetes(t)), "store")
+	s.options.Catalogs = []*snapshot.Catalog{{Store: store, Cluster: "prod"}}
+	saved := s.mustSave().Stores[0]
+
+	b := saved.Backup
+	expect.Contains(t, b.Suspicious, "lacks the namespace kube-system of backup "+before.ID)
+	if !b.HasLostKubernetes(saved.Trusted) || b.WasBootstrappedSince(saved.Trusted) {
+		t.Error("want a loss of data without a new bootstrap")
 	}
 }
 

@@ -114,36 +114,14 @@ func checkNotTakenOver(ctx context.Context, catalog *snapshot.Catalog) error {
 	return nil
 }
 
-// printIfSuspicious warns if the newest ordinary backup is suspicious. backups is sorted by time.
-func printIfSuspicious(w io.Writer, backups []*snapshot.Backup, flags string) {
-	for _, b := range slices.Backward(backups) {
-		switch {
-		case b.Kind != snapshot.KindOrdinary:
-		case !b.Trusted():
-			printSuspicious(w, b, lastTrusted(backups), flags)
-			return
-		case !isFarFuture(b):
-			return
-		}
+// printIfSuspicious warns if the newest ordinary backup of a store is suspicious.
+func (in *content) printIfSuspicious(w io.Writer, flags string) {
+	if in.suspicious != nil {
+		printSuspicious(w, in.suspicious, in.trusted, flags)
 	}
 }
 
-// isFarFuture reports whether the date of a backup says nothing about its place among the others.
-func isFarFuture(b *snapshot.Backup) bool {
-	return (&snapshot.Catalog{Now: cmdline.Now}).IsFarFuture(b.Started)
-}
-
-// lastTrusted returns the newest trusted ordinary backup, or nil. backups is sorted by time.
-func lastTrusted(backups []*snapshot.Backup) *snapshot.Backup {
-	for _, b := range slices.Backward(backups) {
-		if b.Kind == snapshot.KindOrdinary && b.Trusted() && !isFarFuture(b) {
-			return b
-		}
-	}
-	return nil
-}
-
-// printSuspicious warns of a backup, and prints what to do. trusted is the backup that "latest" means, or nil.
+// printSuspicious warns of a backup, and prints what to do. trusted is the last trusted backup, or nil.
 func printSuspicious(w io.Writer, b, trusted *snapshot.Backup, flags string) {
 	console.Printf(w, "\n%s %s %s.\n\"latest\" does not select it. ", console.Paint(w, console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
 	if !b.HasLostKubernetes(trusted) {
@@ -151,7 +129,12 @@ func printSuspicious(w io.Writer, b, trusted *snapshot.Backup, flags string) {
 		console.PrintNext(w, "etcdha snapshot accept %s%s", b.ID, flags)
 		return
 	}
-	console.Printf(w, "The cluster was bootstrapped again, or was reverted. Only if that was intended, run:\n")
+
+	what := "has lost data that Kubernetes needs"
+	if b.WasBootstrappedSince(trusted) {
+		what = "was bootstrapped again, or was reverted"
+	}
+	console.Printf(w, "The cluster %s. Only if that was intended, run:\n", what)
 	console.Printf(w, "  etcdha snapshot accept %s%s\n", b.ID, flags)
 	console.PrintNext(w, "etcdha recover --dry-run%s", flags)
 }

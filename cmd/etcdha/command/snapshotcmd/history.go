@@ -83,6 +83,11 @@ func (in *content) periods() (all []listedPeriod, trusted []string) {
 	return all, slices.DeleteFunc(names, func(name string) bool { return !isTrusted[name] })
 }
 
+// isFarFuture reports whether the date of a backup says nothing about its place among the others.
+func isFarFuture(b *snapshot.Backup) bool {
+	return (&snapshot.Catalog{Now: cmdline.Now}).IsFarFuture(b.Started)
+}
+
 func withoutDamaged(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) ([]*snapshot.Backup, error) {
 	var reading errgroup.Group
 	reading.SetLimit(parallelReports)

@@ -112,7 +112,7 @@ func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 		return o.printStores(c, stores.Open, all)
 	}
 	err = printList(c.Stdout, whole.rows)
-	printIfSuspicious(c.Stdout, whole.backups, o.store.Repeat(c))
+	all[0].printIfSuspicious(c.Stdout, o.store.Repeat(c))
 	return err
 }
 

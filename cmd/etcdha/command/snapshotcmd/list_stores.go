@@ -22,6 +22,9 @@ type content struct {
 	rows     []listed           // without --history
 	sound    []*snapshot.Backup // with --history: not found damaged
 	lineages []*replay.History  // of those
+
+	// suspicious is the newest backup of one store if it is suspicious, and trusted is the last trusted one. Both may be nil.
+	suspicious, trusted *snapshot.Backup
 }
 
 func (o *listOptions) read(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (_ *content, err error) {
@@ -38,6 +41,15 @@ func (o *listOptions) read(ctx context.Context, c *cmdline.Call, catalog *snapsh
 	if !o.store.HasCluster(c) && len(in.backups)+len(in.problems) > 0 {
 		logOtherClusters(ctx, c.Log, catalog)
 	}
+
+	in.suspicious = catalog.NewestSuspicious(in.backups)
+	if in.suspicious != nil {
+		in.trusted, err = catalog.LastTrusted(ctx, in.suspicious)
+		if err != nil {
+			c.Log.Warn("cannot compare the suspicious backup with the last trusted one", "error", err)
+		}
+	}
+
 	in.rows, err = withReports(ctx, c.Log, catalog, in.backups)
 	if len(o.store.URLs.Value()) > 1 {
 		for i := range in.rows {
@@ -97,7 +109,7 @@ func (o *listOptions) printStores(c *cmdline.Call, stores []source.Store, all []
 		if err := printList(w, in.rows); err != nil {
 			return err
 		}
-		printIfSuspicious(w, in.backups, " --store "+text.Quote(o.store.URLElsewhere(stores[i].URL))+o.store.RepeatFor(c))
+		in.printIfSuspicious(w, " --store "+text.Quote(o.store.URLElsewhere(stores[i].URL))+o.store.RepeatFor(c))
 	}
 	return nil
 }
