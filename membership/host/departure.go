@@ -2,6 +2,7 @@ package host
 
 import (
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/advice"
@@ -27,40 +28,34 @@ func FindDeparture(s *etcdflags.Setup, o *membership.Observation) []membership.F
 		Text: fmt.Sprintf("%s has left the cluster, which serves without it. Its host still has the data of etcd", name)}}
 }
 
-// cleanUp names the host by the address that it has now, because a new member may have its name and its old address.
+// cleanUp returns what to do about this host after its member was removed.
 func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
-	address := unlistedAddress(o)
+	line := cleanUpLine(s, o)
 	switch {
 	case s.Installer != nil:
 		return s.Installer.Members
 	case len(o.Listed()) == 1: // as after --force-new-cluster
 		return "to add it again, " + installer.Recover
-	case o.Layout() == advice.ByHand || address == "":
+	case o.Layout() == advice.ByHand || line == "":
 		return "to stop its etcd for good, run on this host: " + installer.Stop
 	}
-	f := FindAPIServer()
-	isNode := s.Image != "" && f != nil && IsStacked(f)
-	return "to clean it up, run on a host of the cluster: " + advice.OfHost(isNode).Remove(address)
+	return "to clean it up, run on a host of the cluster: " + line
 }
 
-// unlistedAddress returns the address from which this host reaches the cluster. It returns "" if there is no route, or if a member
-// has that address, so that a removal would hit that member.
-func unlistedAddress(o *membership.Observation) string {
-	var peerURLs []string
+// cleanUpLine is [advice.RemovedHost.CleanUp] for this host, with the addresses from which it reaches the members.
+func cleanUpLine(s *etcdflags.Setup, o *membership.Observation) string {
+	f := FindAPIServer()
+	_, err := fs.Stat(Root, KubeletKubeconfig[1:])
+	removed := advice.RemovedHost{HasKubelet: err == nil, HasEtcdUnit: s.Unit != nil, UsesOwnEtcd: f != nil && IsStacked(f)}
+
+	var taken []string
 	for _, m := range o.Listed() {
-		peerURLs = append(peerURLs, m.PeerURLs...)
-	}
+		taken = slices.Concat(taken, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...), etcdclient.Hosts(m.ClientURLs...))
 
-	for _, peerURL := range peerURLs {
-		own, err := PeerURLLike(peerURL)
-		if err != nil {
-			continue
-		}
-
-		address := etcdclient.Hosts(own...)[0]
-		if !slices.Contains(etcdclient.Hosts(peerURLs...), address) {
-			return address
+		for _, peerURL := range m.PeerURLs {
+			own, _ := PeerURLLike(peerURL) // there may be no route
+			removed.Addresses = append(removed.Addresses, etcdclient.Hosts(own...)...)
 		}
 	}
-	return ""
+	return removed.CleanUp(taken)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -188,4 +189,24 @@ func TestANewerBackupOnARetiredHostIsNotSkipped(t *testing.T) {
 
 	stranded.ID, stranded.Log.Revision = "later", 511
 	expect.Contains(t, v.CheckNoStrandedBackup(), "later, is only on m3")
+}
+
+func TestTaskForARemovedHost(t *testing.T) {
+	for want, change := range map[string]func(h *Host){
+		"etcdha member remove 10.0.0.3 --ssh --control-plane": func(*Host) {},
+		"etcdha member remove 10.0.0.3 --ssh":                 func(h *Host) { h.Etcd.Service = membership.RenderSystemd },
+		"etcdha member remove 10.0.0.9 --ssh --control-plane": func(h *Host) { h.Addresses = []string{"172.17.0.1", "10.0.0.9"} },
+		"etcdha host stop etcd":                               func(h *Host) { h.Addresses = []string{"127.0.0.1", "10.0.0.2"} },
+	} {
+		v := world("whole, whole, whole off")
+		v.Hosts[0].Addresses = append(v.Hosts[0].Addresses, "172.17.0.1") // the bridge of Docker
+		removed := v.Hosts[2]
+		removed.Kubeadm.Kubelet = true
+		change(removed)
+
+		task := removed.cleanUp(&source{state: &State{Members: members(1, 2)}, hosts: v.Hosts[:2]})
+		if task.Command != want {
+			t.Errorf("%q, want %q", task.Command, want)
+		}
+	}
 }

@@ -8,7 +8,9 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -59,7 +61,7 @@ func (v *View) Tasks() (all []Task) {
 			"etcdha recover" + HostsFlag(slices.Concat(s.hosts, dropped)), true})
 	}
 	for _, h := range v.where(func(h *Host) bool { return v.wasDropped(h, &s) && len(s.state.Members) > 1 }) {
-		all = append(all, h.cleanUp())
+		all = append(all, h.cleanUp(&s))
 	}
 	for _, h := range filter(s.hosts, (*Host).lacksFiles) {
 		all = append(all, Task{Why: "etcd on " + h.Name + " is serving requests, but its files are not in " + h.Etcd.DataDir + ". " +
@@ -80,18 +82,31 @@ func (v *View) Tasks() (all []Task) {
 }
 
 // cleanUp returns the task for a host whose member was removed.
-func (h *Host) cleanUp() Task {
-	layout := advice.OfHost(h.APIServer.Stacked && h.Kubeadm.Kubelet)
-
-	// A successor may have the name of the host, or its old address.
+func (h *Host) cleanUp(s *source) Task {
 	own, _ := h.in(h.Etcd.Data.Members)
-	isCurrent := func(address string) bool {
-		return slices.Contains(h.Addresses, address) && !etcdclient.IsLoopback(address)
+	isCurrent := func(address string) bool { return slices.Contains(h.Addresses, address) }
+	removed := advice.RemovedHost{
+		Addresses:   filter(slices.Concat(addressesOf(own), h.Aliases, h.Addresses), isCurrent),
+		HasKubelet:  h.Kubeadm.Kubelet,
+		HasEtcdUnit: h.Etcd.Service == membership.RenderSystemd,
+		UsesOwnEtcd: h.APIServer.Stacked,
 	}
-	address := first(filter(slices.Concat(addressesOf(own), h.Aliases, h.Addresses), isCurrent))
 
-	return Task{Why: h.Name + " has left the cluster. To clean it up, run on a host of the cluster",
-		Command: layout.Remove(cmp.Or(address, h.Name))}
+	var taken []string
+	for _, m := range s.state.Members {
+		taken = slices.Concat(taken, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...), etcdclient.Hosts(m.ClientURLs...))
+	}
+	for _, other := range s.hosts {
+		if other != h {
+			taken = append(taken, other.Addresses...)
+		}
+	}
+
+	line := removed.CleanUp(taken)
+	if line == "" {
+		return Task{Why: h.Name + " has left the cluster. To stop its etcd for good, run on that host", Command: installer.Stop}
+	}
+	return Task{Why: h.Name + " has left the cluster. To clean it up, run on a host of the cluster", Command: line}
 }
 
 // saveByHand returns a command whose backup is protected as the old ones are.
