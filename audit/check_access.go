@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/node/installer"
@@ -236,7 +235,7 @@ func judgeServerCertificates(o *observation, r *Result) {
 
 // judgeExpiry adds a finding for a certificate on a host that expires soon, with the limits of the daemon's alerts.
 func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate, name, remedy string) {
-	expires, remedy := cert.NotAfter, o.renewal(r.ID, remedy)
+	expires, remedy := cert.NotAfter, o.renewal(remedy)
 	var f *Finding
 	switch level := (status.Certificate{Name: name, Expires: expires}).Level(o.at); {
 	case !expires.After(o.at):
@@ -252,8 +251,11 @@ func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate,
 }
 
 // renewalOfEtcd returns the remedy for a certificate of etcd, or of one of its clients.
-func renewalOfEtcd(cert *x509.Certificate, now time.Time) string {
-	if cert.NotAfter.After(now) {
+func (o *observation) renewalOfEtcd(cert *x509.Certificate) string {
+	if own := o.commands().Renewal(); own != "" {
+		return own
+	}
+	if cert.NotAfter.After(o.at) {
 		return installer.Renew
 	}
 	return installer.RenewExpired

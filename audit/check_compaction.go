@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // idleCompaction is the longest time without a compaction that settings for small databases cause: etcd itself then keeps the
@@ -18,7 +17,7 @@ func judgeCompaction(o *observation, r *Result) {
 	const remedy = "remove --etcd-compaction-interval=0 from the apiservers"
 	switch {
 	case o.inDatabase.idle > idleCompaction:
-		r.fail(remedy+", and check their logs for failed compactions\n"+installer.NeverCompacted,
+		r.fail(remedy+", and check their logs for failed compactions"+o.commands().NeverCompacted(),
 			"etcd had not been compacted for %s when the newest backup was taken on %s",
 			status.Age(o.inDatabase.idle), status.Date(o.inDatabase.at))
 		return

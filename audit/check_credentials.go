@@ -55,8 +55,9 @@ func judgeCredentials(o *observation, r *Result) {
 	var seen []string
 	judge := func(owner, host string, c credential) {
 		remedy := "kubeadm certs renew " + strings.TrimSuffix(path.Base(c.file), ".crt") + ", or renew it with your CA; then restart " + owner
-		if strings.Contains(path.Base(c.file), "etcd") {
-			remedy = renewalOfEtcd(c.cert, o.at)
+		isOfInstaller := o.installer != nil && o.installer.Reissues(c.file)
+		if isOfInstaller || strings.Contains(path.Base(c.file), "etcd") {
+			remedy = o.renewalOfEtcd(c.cert)
 		}
 		if owner == kubeletName {
 			remedy = "find out why kubelet has not renewed this certificate: journalctl -u kubelet"

@@ -8,7 +8,6 @@ import (
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/finding"
-	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -130,7 +129,7 @@ func judgeMembers(o *observation, r *Result) {
 		return
 	}
 	o.needsStatus(r)
-	for _, f := range membership.Findings(o.etcd) {
+	for _, f := range membership.Findings(o.etcd.WithCommands(o.commands())) {
 		switch {
 		case findingCheck(f.Code) != r.ID:
 		case f.Code == finding.QuorumNotSeen, f.Code == finding.ClientURLLoopback && f.ByChoice: // the others may be sound
@@ -188,7 +187,7 @@ func judgeVersions(o *observation, r *Result) {
 		versions = append(versions, v+" on "+strings.Join(members[v], ", "))
 	}
 	if len(versions) > 1 {
-		r.warn("finish the upgrade, one member at a time"+installer.Upgrade,
+		r.warn("finish the upgrade, one member at a time"+o.commands().Upgrade(),
 			"the members have different versions: %s", strings.Join(versions, "; "))
 	}
 }
@@ -217,7 +216,7 @@ func judgePorts(o *observation, r *Result) {
 		case p.plain:
 			r.fail("configure "+p.member+" with https:// URLs, certificates, "+flags, "%s answers without TLS at %s", p.member, p.url)
 		case p.open:
-			r.fail("configure "+p.member+" with "+flags+"\n"+installer.Set(p.member, auth+"=true", ca+"=FILE"),
+			r.fail("configure "+p.member+" with "+flags+"\n"+o.commands().Set(p.member, auth+"=true", ca+"=FILE"),
 				"%s accepts clients without a certificate at %s", p.member, p.url)
 		case p.cert == nil:
 			r.needs("a response from %s at %s", p.member, p.url)
@@ -240,7 +239,7 @@ func judgePortCertificates(o *observation, r *Result) {
 			r.needs("the certificate of %s at %s", p.member, p.url)
 		default:
 			judgeExpiry(o, r, o.placeOf(&membership.Member{Listed: membership.Listed{ClientURLs: []string{p.url}}}), p.cert,
-				"the certificate of "+p.member+" at "+p.url, renewalOfEtcd(p.cert, o.at))
+				"the certificate of "+p.member+" at "+p.url, o.renewalOfEtcd(p.cert))
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -46,7 +45,7 @@ func judgeListen(o *observation, r *Result) {
 }
 
 func (l listener) judge(o *observation, r *Result, host string, urls []string) {
-	how := "\n" + installer.Set("MEMBER", l.flag+"=URLS")
+	how := "\n" + o.commands().Set("MEMBER", l.flag+"=URLS")
 	exposed := slices.DeleteFunc(slices.Clone(urls), loopbackURL)
 	for _, u := range exposed {
 		if strings.HasPrefix(u, "http://") && !o.knownPlain(host, u) {

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -18,7 +17,7 @@ func judgeCertificateNames(o *observation, r *Result) {
 	var advertised []string
 	for _, p := range o.etcdPorts {
 		for _, host := range etcdclient.Hosts(p.url) {
-			p.judgeName(r, host, "")
+			p.judgeName(o, r, host, "")
 			if !p.peer {
 				advertised = append(advertised, host)
 			}
@@ -41,13 +40,13 @@ func judgeCertificateNames(o *observation, r *Result) {
 				r.needs("to know which member has the address %s (used by kube-apiserver on %s)", host, c.node)
 				continue
 			}
-			ports[i].judgeName(r, host, ", which kube-apiserver on "+c.node+" uses")
+			ports[i].judgeName(o, r, host, ", which kube-apiserver on "+c.node+" uses")
 		}
 	}
 }
 
 // judgeName checks that the certificate of a port is valid for a host. user says who uses this name, if others do not.
-func (p port) judgeName(r *Result, host, user string) {
+func (p port) judgeName(o *observation, r *Result, host, user string) {
 	names, file, phase := "serverCertSANs", "server", "etcd-server"
 	if p.peer {
 		names, file, phase = "peerCertSANs", "peer", "etcd-peer"
@@ -57,7 +56,7 @@ func (p port) judgeName(r *Result, host, user string) {
 	case p.cert == nil:
 		r.needs("the certificate of %s at %s", p.member, p.url)
 	case p.cert.VerifyHostname(host) != nil:
-		r.fail("issue a certificate that is also valid for "+host+", and restart etcd: "+installer.Restart+"\n"+
+		r.fail("issue a certificate that is also valid for "+host+", and restart etcd: "+o.commands().Restart()+"\n"+
 			"with kubeadm: add the address to etcd.local."+names+" in kubeadm's configuration. Remove etcd/"+file+".crt and "+
 			"etcd/"+file+".key, then: kubeadm init phase certs "+phase+" --config FILE",
 			"the certificate of %s at %s is not valid for %s%s", p.member, p.url, host, user)

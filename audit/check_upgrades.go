@@ -8,7 +8,6 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
-	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -137,7 +136,7 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 			name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 			value, _ := etcdflags.Value(m.Status.Flags, name) // nonsense for a flag without one
 			if strings.HasPrefix(arg, "-") && u.refused.MatchString(name+"="+value) {
-				r.fail("replace the flag as the upgrade guide describes: "+u.guide()+"\nor remove it: "+installer.Restart+" --set "+name+"=",
+				r.fail("replace the flag as the upgrade guide describes: "+u.guide()+"\nor remove it: "+o.commands().Restart(name+"="),
 					"%s has %s, which etcd %s refuses", m.Label(), arg, u.to)
 			}
 		}
@@ -145,12 +144,13 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 }
 
 // deleteV2Keys needs the second step because a member would repeat the deletion after its upgrade.
-const deleteV2Keys = `delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:
-ETCDCTL_API=2 etcdctl ls
-ETCDCTL_API=2 etcdctl rm --recursive KEY
-then: etcdha member restart --ssh --set snapshot-count=1 --set enable-v2=
-a minute later: etcdha member restart --ssh --set snapshot-count=
-`
+func (o *observation) deleteV2Keys() string {
+	return "delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:\n" +
+		"ETCDCTL_API=2 etcdctl ls\n" +
+		"ETCDCTL_API=2 etcdctl rm --recursive KEY\n" +
+		"then: " + o.commands().Restart("snapshot-count=1", "enable-v2=") + "\n" +
+		"a minute later: " + o.commands().Restart("snapshot-count=") + "\n"
+}
 
 // judgeV2Keys needs the files of one member: all have the same keys.
 func judgeV2Keys(o *observation, r *Result) {
@@ -165,7 +165,7 @@ func judgeV2Keys(o *observation, r *Result) {
 	case o.v2Keys == nil:
 		r.needs("a member's data directory: run etcdha on its host, as root")
 	case *o.v2Keys:
-		r.fail(deleteV2Keys+next.guide(), "etcd still has v2 API keys, which will prevent etcd %s from starting", next.to)
+		r.fail(o.deleteV2Keys()+next.guide(), "etcd still has v2 API keys, which will prevent etcd %s from starting", next.to)
 	}
 }
 

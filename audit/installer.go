@@ -2,10 +2,10 @@ package audit
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // The checks write their remedies for kubeadm, and for an etcd that was set up by hand. This file adapts them to other installers.
@@ -14,14 +14,18 @@ import (
 var (
 	changeMembers  = []string{"nodes-count", "etcd-voters", "etcd-quorum", "etcd-members", "etcd-servers", "upgrade-members"}
 	changeSettings = []string{
-		"etcd-space", "etcd-compaction", "etcd-settings", "etcd-tls", "etcd-listen", "etcd-certificate-names", "upgrade-flags",
-		"election-enabled", "election-times", "election-margins", "encryption-at-rest", "settings-differ",
+		"etcd-compaction", "election-enabled", "election-times", "election-margins", "encryption-at-rest", "settings-differ",
 	}
+	// restartEtcd change settings too, and take the line that does so from [observation.commands].
+	restartEtcd = []string{"etcd-space", "etcd-settings", "etcd-tls", "etcd-listen", "etcd-certificate-names", "upgrade-flags"}
 	// ownRecovery are about commands that etcdha refuses where an installer runs etcd.
 	ownRecovery = []string{"etcd-disk-loss", "recovery-tried"}
 )
 
 func (o *observation) isManaged() bool { return o.installer != nil && o.installer.RunsEtcd }
+
+// commands returns how etcd is restarted and repaired in this cluster.
+func (o *observation) commands() installer.Commands { return o.installer.Commands() }
 
 // adapt gives a result the remedies of the installer.
 func (o *observation) adapt(r *Result) {
@@ -34,26 +38,22 @@ func (o *observation) adapt(r *Result) {
 	}
 	for k := range r.Findings {
 		f := &r.Findings[k]
-		if i.RunsEtcd {
-			f.Remedy = i.Remedy("", f.Remedy)
-		}
 		switch {
-		case strings.Contains(f.Remedy, i.Configure):
-		case slices.Contains(changeSettings, r.ID):
+		case slices.Contains(changeSettings, r.ID), slices.Contains(restartEtcd, r.ID) && !i.RunsEtcd:
 			f.Remedy += "\n" + i.Configure
 		case !slices.Contains(changeMembers, r.ID):
-		case i.RunsEtcd:
-			f.Remedy = i.MemberHint()
-		default:
+		case !i.RunsEtcd:
 			f.Remedy += "\n" + i.Members
+		case r.ID != "etcd-members": // package membership has adapted those
+			f.Remedy = i.MemberHint()
 		}
 	}
 }
 
-// renewal returns how to renew a certificate that a check has found. Kubespray leaves all but those of etcd to kubeadm.
-func (o *observation) renewal(check, usual string) string {
-	if o.isManaged() && check != "ca-certificates" || o.installer != nil && check == "etcd-certificates" {
-		return o.installer.Renew
+// renewal returns how to renew any certificate but a CA. An installer that runs etcd renews them all.
+func (o *observation) renewal(usual string) string {
+	if o.isManaged() {
+		return o.commands().Renewal()
 	}
 	return usual
 }

@@ -1,11 +1,13 @@
 package audit
 
 import (
+	"crypto/x509"
 	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
 // The controllers of k0s are not nodes, and their members serve clients on loopback only.
@@ -35,6 +37,28 @@ func TestHealthyK0sHasNoFinding(t *testing.T) {
 			for _, f := range r.Findings {
 				t.Errorf("with %q: %s: %s", flag, r.ID, f.Text)
 			}
+		}
+	}
+}
+
+func TestRemediesOfInstallers(t *testing.T) {
+	checks, err := choose([]string{"etcd-certificates", "etcd-tls"}, nil)
+	expect.NoError(t, err)
+
+	for _, row := range installer.Table {
+		o := sound(t)
+		o.installer = row("", "")
+		o.etcdPorts[0].open, o.etcdPorts[0].cert = true, &x509.Certificate{NotAfter: o.at}
+
+		remedies := ""
+		for _, r := range run(o, checks, nil) {
+			remedies += r.Findings[0].Remedy + "\n"
+		}
+
+		expect.Contains(t, remedies, o.installer.Renew)
+		advisesRestart := strings.Contains(remedies, "etcdha member restart")
+		if strings.Count(remedies, o.installer.Configure) != 1 || advisesRestart == o.installer.RunsEtcd {
+			t.Errorf("%s:\n%s", o.installer.Name, remedies)
 		}
 	}
 }

@@ -107,23 +107,18 @@ func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 	if m.Status == nil {
 		return nil
 	}
-	add := func(code, remedy, format string, args ...any) {
-		found = append(found, Finding{Severity: Warning, Code: code, Member: m.Label(), Text: fmt.Sprintf(format, args...), Remedy: remedy})
-	}
 	flags := next
 	if next == nil {
 		flags = m.Status.Flags
 	}
 	if etcdflags.IsOn(flags, forceNewCluster) {
-		add(finding.ForceNewCluster, installer.Set(m.Label(), forceNewCluster+"="),
-			"%s has --force-new-cluster: its next start would remove all other members", m.Label())
+		f := Finding{Severity: Warning, Code: finding.ForceNewCluster, Member: m.Label(),
+			Text: m.Label() + " has --force-new-cluster: its next start would remove all other members"}
+		o.adviseSettings(&f, forceNewCluster+"=")
+		found = append(found, f)
 	}
-	if fault := m.peer.certificateFault(); fault != "" {
-		remedy := installer.Renew
-		if m.peer.cannotLoadCertificate {
-			remedy = "check that both files match, and that etcd's user can read them; " + readLog
-		}
-		add(finding.PeerCertificateInvalid, remedy, "the peer certificate of %s %s: no member can connect to it again", m.Label(), fault)
+	if m.peer.certificateFault() != "" {
+		found = append(found, o.badPeerCertificate(m))
 	}
 	// Peers may have a network of their own, so a closed port needs a second sign.
 	listens := etcdflags.Values(m.Status.Flags, "listen-peer-urls")
@@ -138,11 +133,29 @@ func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 	case m.movedTo != "":
 		found = append(found, moved(o, m))
 	case isClosed && o.able(m.ID):
-		add(finding.PeerURLClosed, fmt.Sprintf("if the URL is right: %s\notherwise: %s\n%s",
-			restartAt(m.Label(), m.PeerURLs), advice.Update(m.Label(), advice.AnyURL), outOfReach),
-			"%s does not listen at its peer URL %s: no member can connect to it again", m.Label(), strings.Join(m.PeerURLs, ","))
+		found = append(found, Finding{Severity: Warning, Code: finding.PeerURLClosed, Member: m.Label(),
+			Text: fmt.Sprintf("%s does not listen at its peer URL %s: no member can connect to it again",
+				m.Label(), strings.Join(m.PeerURLs, ",")),
+			Remedy: fmt.Sprintf("if the URL is right: %s\notherwise: %s\n%s",
+				o.commands.Set(m.Label(), peerSettings(m.PeerURLs)...), advice.Update(m.Label(), advice.AnyURL), outOfReach)})
 	}
 	return found
+}
+
+// badPeerCertificate returns the finding for a member whose peer certificate has a fault.
+func (o *Observation) badPeerCertificate(m *Member) Finding {
+	f := Finding{Severity: Warning, Code: finding.PeerCertificateInvalid, Member: m.Label(),
+		Text: fmt.Sprintf("the peer certificate of %s %s: no member can connect to it again", m.Label(), m.peer.certificateFault())}
+
+	switch {
+	case m.peer.cannotLoadCertificate:
+		f.setAdvice("check that both files match, and that etcd's user can read them; " + o.readLog())
+	case o.commands.Renewal() != "":
+		f.setAdvice(o.commands.Renewal())
+	default:
+		f.setCommand(installer.Renew)
+	}
+	return f
 }
 
 // findNoComeback returns a finding for each reason why a member would not come back. A single member needs no peers yet.

@@ -110,7 +110,7 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 	wrong := o.which(o.corrupt)
 	unknown := o.which(o.unjudged)
 	const effect = "the cluster accepts no writes, but still serves reads"
-	f := Finding{Severity: Critical, Code: finding.AlarmCorrupt, Remedy: o.dataRemedy()}
+	f := Finding{Severity: Critical, Code: finding.AlarmCorrupt, Remedy: o.dataRemedy(), Command: o.dataCommand()}
 	switch {
 	case o.agree():
 		f.Text = "all voters have the same data, but the CORRUPT alarm still blocks writes"
@@ -135,14 +135,21 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 	return f
 }
 
+// dataCommand returns the next command after a sign of different data. It returns "" if members have to be repaired.
+func (o *Observation) dataCommand() string {
+	switch {
+	case o.agree():
+		return disarmAlarms
+	case o.verdict == nil:
+		return compareAgain
+	}
+	return ""
+}
+
 // dataRemedy returns what to do where members have different data, as commands that work in this order.
 func (o *Observation) dataRemedy() string {
-	const disarm = "etcdha alarm disarm"
-	if o.agree() {
-		return disarm
-	}
-	if o.verdict == nil {
-		return compareAgain
+	if command := o.dataCommand(); command != "" {
+		return command
 	}
 	steps := remove(o.which(func(m *Member) bool { return m.Learner && o.corrupt(m) })) // first: etcd allows one learner
 	if len(o.verdict.right) == 0 {
@@ -156,7 +163,7 @@ func (o *Observation) dataRemedy() string {
 		steps = append(steps, o.renew(wrong)...)
 	}
 	if o.Alarmed(Corrupt) {
-		steps = append(steps, "then "+disarm)
+		steps = append(steps, "then "+disarmAlarms)
 	}
 	return strings.Join(steps, "; ")
 }

@@ -60,11 +60,16 @@ func (r *run) awaitRestart(ctx context.Context, plan []Planned) {
 	}
 }
 
-// restartAt returns the command that restarts a member with new peer URLs. etcd listens only at addresses, not at names.
+// restartAt returns the command that restarts a member with new peer URLs.
 func restartAt(name string, peerURLs []string) string {
+	return installer.Set(name, peerSettings(peerURLs)...)
+}
+
+// peerSettings returns the settings for new peer URLs. etcd listens only at addresses, not at names.
+func peerSettings(peerURLs []string) []string {
 	listens := peerURLs
 	if slices.ContainsFunc(etcdclient.Hosts(peerURLs...), func(host string) bool { return net.ParseIP(host) == nil }) {
 		listens = urlsAt(peerURLs, "0.0.0.0")
 	}
-	return installer.Set(name, "listen-peer-urls="+strings.Join(listens, ","), "initial-advertise-peer-urls="+strings.Join(peerURLs, ","))
+	return []string{"listen-peer-urls=" + strings.Join(listens, ","), "initial-advertise-peer-urls=" + strings.Join(peerURLs, ",")}
 }

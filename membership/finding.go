@@ -31,6 +31,8 @@ type Finding struct {
 	Member   string   `json:"member,omitempty"` // the member concerned
 	Text     string   `json:"text"`
 	Remedy   string   `json:"remedy,omitempty"` // what to do, often a command
+	// Command is set if the whole remedy is one command line of etcdha, which needs no choice and has no placeholder.
+	Command string `json:"-"`
 	// ByChoice means that the cluster was set up like this, such as with one voter: nothing has failed.
 	ByChoice bool `json:"-"`
 	// Planned means that a command which holds a lock causes it, such as the restart of this member.
@@ -51,16 +53,11 @@ func Findings(o *Observation) []Finding {
 		found = append(found, judge(o)...)
 	}
 	o.markPlanned(found)
+	for i := range found {
+		o.leaveToInstaller(&found[i])
+	}
 	SortFindings(found)
 	return found
-}
-
-// later returns a remedy whose commands need a quorum.
-func (o *Observation) later(remedy string) string {
-	if o.HasQuorum {
-		return remedy
-	}
-	return "when quorum is back:\n" + remedy
 }
 
 // SortFindings puts the worst first.
@@ -116,7 +113,7 @@ func (o *Observation) oneMore(count quorum.Count) string {
 	case m != nil:
 		return o.downRemedy(m)
 	case count.Able < count.Voters:
-		return readLog
+		return o.readLog()
 	case o.has(func(m *Member) bool { return m.Learner }): // etcd would refuse another learner
 		return "when the learner has caught up: " + advice.Promote(advice.AnyMember)
 	}
@@ -161,7 +158,7 @@ func quorumLost(o *Observation) []Finding {
 	f := Finding{Severity: Critical, Code: finding.QuorumLost}
 	if len(left) == 0 {
 		f.Text = "quorum is lost and no member is responding"
-		f.Remedy = installer.QuorumHint(installer.Recover)
+		f.Remedy = installer.QuorumHint(o.commands.Recover())
 		return []Finding{f}
 	}
 	var words []string
@@ -173,7 +170,7 @@ func quorumLost(o *Observation) []Finding {
 		"first: %s. They may lack writes that reached only the other members", voters, strings.Join(words, ", "))
 	f.Remedy = "1. back up the surviving members, newest first: etcdha snapshot save FILE --emergency " +
 		"--endpoints=" + left[0].Endpoint + "\n" +
-		"2. " + installer.QuorumHint(installer.Recover) + "\n" +
+		"2. " + installer.QuorumHint(o.commands.Recover()) + "\n" +
 		"docs/restore.md explains how to restore without ssh"
 	return []Finding{f}
 }

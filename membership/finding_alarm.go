@@ -11,12 +11,14 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
+const disarmAlarms = "etcdha alarm disarm"
+
 // findAlarms returns a finding for each alarm.
 func findAlarms(o *Observation) []Finding {
 	var found []Finding
 	for _, a := range o.Alarms {
 		f := o.AlarmFinding(a)
-		f.Remedy = o.later(f.Remedy)
+		o.needsQuorum(&f)
 		if !slices.Contains(found, f) {
 			found = append(found, f)
 		}
@@ -44,19 +46,19 @@ func (o *Observation) AlarmFinding(a Alarm) Finding {
 	switch {
 	case o.Outlived(a):
 		f.Text = fmt.Sprintf("the %s alarm raised by removed member %s is still blocking writes", a.Type, label)
-		f.Remedy = "etcdha alarm disarm"
+		f.setCommand(disarmAlarms)
 	case a.Type == NoSpace && o.hasSpace(a):
 		s := o.Member(a.MemberID).Status
 		f.Text = fmt.Sprintf("the db on %s is below its quota again (%s of %s), but the cluster accepts no writes until the alarm is "+
 			"disarmed",
 			label, humanize.IBytes(uint64(s.DBSize)), humanize.IBytes(uint64(s.DBSizeQuota)))
-		f.Remedy = "etcdha alarm disarm"
+		f.setCommand(disarmAlarms)
 	case a.Type == NoSpace:
 		f.Text = fmt.Sprintf("the db on %s has reached its quota: the cluster accepts no writes", label)
-		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\n" + installer.StillFull + "\n" + installer.NeverCompacted
+		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\n" + o.commands.StillFull() + o.commands.NeverCompacted()
 	default:
 		f.Text = fmt.Sprintf("%s has raised the alarm %s", label, a.Type)
-		f.Remedy = readLog
+		f.Remedy = o.readLog()
 	}
 	return f
 }

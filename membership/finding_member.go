@@ -10,9 +10,6 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
-// readLog ends the remedy for a problem whose cause only the member knows.
-const readLog = "to see the cause, run on its host: " + installer.ReadLog
-
 // findMembers looks at the health of each member.
 func findMembers(o *Observation) []Finding {
 	var found []Finding
@@ -24,14 +21,14 @@ func findMembers(o *Observation) []Finding {
 			f.Member = m.Label()
 			found = append(found, f)
 		}
-		found = append(found, complaints(m)...)
+		found = append(found, complaints(o, m)...)
 	}
 	return found
 }
 
 // complaints returns the errors in a member's status, except that it has no leader, which is observed
 // anyway.
-func complaints(m *Member) []Finding {
+func complaints(o *Observation, m *Member) []Finding {
 	if m.Status == nil {
 		return nil
 	}
@@ -41,7 +38,7 @@ func complaints(m *Member) []Finding {
 			continue
 		}
 		found = append(found, Finding{Severity: Warning, Code: finding.MemberError, Member: m.Label(),
-			Text: fmt.Sprintf("%s says: %s", m.Label(), text), Remedy: readLog})
+			Text: fmt.Sprintf("%s says: %s", m.Label(), text), Remedy: o.readLog()})
 	}
 	return found
 }
@@ -64,16 +61,16 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 	case CutOff:
 		return Finding{Severity: Warning, Code: finding.MemberCutOff,
 			Text:   fmt.Sprintf("%s is responding, but cannot reach the leader: it does not count toward quorum", m.Label()),
-			Remedy: installer.CheckPeers + "; " + readLog}, true
+			Remedy: installer.CheckPeers + "; " + o.readLog()}, true
 	case Behind:
 		return Finding{Severity: Warning, Code: finding.MemberBehind,
 			Text:   fmt.Sprintf("%s is behind by %d raft log entries", m.Label(), o.Lag(m)),
-			Remedy: "check its disk and its load; " + readLog}, true
+			Remedy: "check its disk and its load; " + o.readLog()}, true
 	case Healthy:
 		if m.Learner && !o.torn() {
 			return Finding{Severity: Notice, Code: finding.LearnerReady,
 				Text:   fmt.Sprintf("%s has caught up, but is still a learner", m.Label()),
-				Remedy: advice.Promote(m.Label())}, true
+				Remedy: advice.Promote(m.Label()), Command: advice.Promote(m.Label())}, true
 		}
 	}
 	return Finding{}, false // problems of the cluster, and alarms, have their own finding
@@ -100,7 +97,7 @@ func (o *Observation) downRemedy(m *Member) string {
 		lost = "remove it: " + o.layoutOf(m.Name).RemoveLost(m.Label())
 	}
 	return fmt.Sprintf("if the host of %s is lost for good, %s\n", m.Label(), lost) +
-		"if the host is up, never start etcd on an empty disk; to bring the member back, " + installer.Recover
+		"if the host is up, never start etcd on an empty disk; to bring the member back, " + o.commands.Recover()
 }
 
 func neverStarted(o *Observation, m *Member) Finding {

@@ -24,7 +24,7 @@ func findVersions(o *Observation) []Finding {
 		found = append(found, Finding{Severity: Warning, Code: finding.VersionOld, ByChoice: true,
 			Text: fmt.Sprintf("%s runs etcd %s, and etcdha is only partly tested with that version: docs/hosts.md", m.Label(),
 				m.Status.Version),
-			Remedy: "upgrade to etcd 3.5 or later" + installer.Upgrade})
+			Remedy: "upgrade to etcd 3.5 or later" + o.commands.Upgrade()})
 	}
 	for _, bug := range bugs {
 		if bug.code == finding.BugUpdate && !o.has(func(m *Member) bool { return m.Learner }) {
@@ -39,7 +39,7 @@ func findVersions(o *Observation) []Finding {
 		if len(who) > 0 {
 			// kubeadm 1.29 installs a version with the bug of promotions. A lasting alert for it would hide real failures.
 			found = append(found, Finding{Severity: Warning, Code: bug.code, ByChoice: bug.code == finding.BugPromotion,
-				Text: fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text), Remedy: bug.remedy + installer.Upgrade})
+				Text: fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text), Remedy: bug.remedy + o.commands.Upgrade()})
 		}
 	}
 	var oldest, newest *semver.Version
@@ -58,7 +58,7 @@ func findVersions(o *Observation) []Finding {
 	if oldest != nil && areFarApart(oldest, newest) {
 		found = append(found, Finding{Severity: Warning, Code: finding.VersionSkew,
 			Text:   fmt.Sprintf("members run versions from %s to %s, more than one minor version apart", oldest, newest),
-			Remedy: "upgrade the oldest members first, one minor version at a time" + installer.Upgrade})
+			Remedy: "upgrade the oldest members first, one minor version at a time" + o.commands.Upgrade()})
 	}
 	return found
 }
@@ -88,7 +88,7 @@ func findURLs(o *Observation) []Finding {
 	for _, m := range members {
 		add := func(code, format string, args ...any) {
 			found = append(found, Finding{Severity: Warning, Code: code, Member: m.Label(), Text: fmt.Sprintf(format, args...),
-				Remedy: "advertise an address that other hosts can reach: " + installer.Set(m.Label(), "advertise-client-urls=URL")})
+				Remedy: "advertise an address that other hosts can reach: " + o.commands.Set(m.Label(), "advertise-client-urls=URL")})
 		}
 		for _, u := range m.ClientURLs {
 			for _, host := range etcdclient.Hosts(u) {
@@ -170,18 +170,20 @@ func findSizes(o *Observation) []Finding {
 			f := Finding{Severity: Warning, Code: finding.DBNearQuota, Member: m.Label(),
 				Text: fmt.Sprintf("the db on %s is %s (quota %s), of which %s are in use", m.Label(), size,
 					humanize.IBytes(uint64(s.DBSizeQuota)), inUse),
-				Remedy: installer.NearQuota + "\n" + installer.NeverCompacted}
+				Remedy: o.commands.NearQuota() + o.commands.NeverCompacted()}
 			if free {
-				f.Remedy = "etcdha member defrag"
+				f.setCommand("etcdha member defrag")
 			} else if o.Alarmed(NoSpace) {
-				f.Remedy = installer.FreeSpace // the finding of the alarm has the rest
+				f.setCommand(installer.FreeSpace) // the finding of the alarm has the rest
 			}
-			f.Remedy = o.later(f.Remedy)
+			o.needsQuorum(&f)
 			found = append(found, f)
 		case free && s.DBSize >= worthSpaceFrom:
-			found = append(found, Finding{Severity: Notice, Code: finding.DBFragmented, Member: m.Label(),
-				Text:   fmt.Sprintf("the db on %s is %s, of which %s are in use", m.Label(), size, inUse),
-				Remedy: o.later("etcdha member defrag")})
+			f := Finding{Severity: Notice, Code: finding.DBFragmented, Member: m.Label(),
+				Text: fmt.Sprintf("the db on %s is %s, of which %s are in use", m.Label(), size, inUse)}
+			f.setCommand("etcdha member defrag")
+			o.needsQuorum(&f)
+			found = append(found, f)
 		}
 	}
 	return found

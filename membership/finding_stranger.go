@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/finding"
-	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // torn reports whether servers answer that have other data than this cluster. Any of them may have the right data, so
@@ -26,14 +25,14 @@ func (o *Observation) Revision() int64 {
 	return 0
 }
 
-const stopThere = "on its host: " + installer.Stop
+func (o *Observation) stopThere() string { return "on its host: " + o.commands.Stop() }
 
 // findStrangers looks for answers of other clusters and of removed members.
 func findStrangers(o *Observation) []Finding {
 	found := slices.Clone(o.forked)
 	if o.Conflict != "" {
 		f := Finding{Severity: Critical, Code: finding.TwoClusters, Text: o.Conflict,
-			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + stopThere}
+			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + o.stopThere()}
 		if m := o.find(isStranger); m != nil {
 			f.Member, f.Remedy = m.Label(), o.stopFounder(m)
 		} else if o.isSplit {
@@ -50,7 +49,7 @@ func findStrangers(o *Observation) []Finding {
 		if m := &o.Members[i]; m.Ghost && o.HasQuorum && !o.torn() {
 			found = append(found, Finding{Severity: Warning, Code: finding.Ghost, Member: m.Label(),
 				Text:   fmt.Sprintf("%s is still running at %s, but is no longer a member", m.Label(), m.Endpoint),
-				Remedy: "stop its etcd, and remove its URL from your clients' endpoint lists\n" + stopThere})
+				Remedy: "stop its etcd, and remove its URL from your clients' endpoint lists\n" + o.stopThere()})
 		}
 	}
 	return found
@@ -81,7 +80,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 
 // stopFounder returns how to end the cluster that a member has bootstrapped.
 func (o *Observation) stopFounder(m *Member) string {
-	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), stopThere)
+	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), o.stopThere())
 	if o.HasQuorum {
 		remedy += "\nset its data aside there: etcdha host set-aside" // --ssh refuses a host with the data of another cluster
 		remedy += "\nthen, on the host of another member:\n" + o.Layout().Rebuild(m.Label(), m.PeerURLs)

@@ -120,7 +120,7 @@ func TestFindings(t *testing.T) {
 		{"no space", "m1 leader nospace db=2GiB inuse=1.9GiB\nm2\nm3", []string{
 			"critical alarm-nospace m1: the db on m1 has reached its quota: the cluster accepts no writes -> " +
 				"etcdha compact && etcdha member defrag && etcdha alarm disarm\n" +
-				installer.StillFull + "\n" + installer.NeverCompacted,
+				installer.Commands{}.StillFull() + "\n" + installer.NeverCompacted,
 			"warning db-near-quota m1: *",
 		}},
 		{"space was made", "m1 leader nospace\nm2\nm3", []string{

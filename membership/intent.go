@@ -134,7 +134,7 @@ func (o *Observation) markPlanned(found []Finding) {
 			f.Planned = i.Settings
 		}
 		if f.Planned && !i.Resizes {
-			f.Remedy = "this is planned: wait for the command of " + i.who + ", at most until " + i.Until.UTC().Format("15:04:05 MST")
+			f.setAdvice("this is planned: wait for the command of " + i.who + ", at most until " + i.Until.UTC().Format("15:04:05 MST"))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -43,6 +44,8 @@ type Observation struct {
 
 	// IsRollingOut means that a command holds [RunningKey], so that more changes may follow.
 	IsRollingOut bool
+
+	commands installer.Commands // see [Observation.WithCommands]
 
 	intent            intent
 	nodes             []string // see [Observation.HasStackedPod]

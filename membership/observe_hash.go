@@ -155,9 +155,11 @@ func (o *Observation) differ(differing []Hash, hashes map[Hash][]*Member) Findin
 		words = append(words, has)
 	}
 	slices.Sort(words)
-	return Finding{Severity: Critical, Code: finding.HashDiffers,
+	f := Finding{Severity: Critical, Code: finding.HashDiffers,
 		Text:   fmt.Sprintf("members have different data at revision %d: %s", newest, strings.Join(words, ", ")),
 		Remedy: o.dataRemedy()}
+	o.leaveToInstaller(&f)
+	return f
 }
 
 func labels(members []*Member, separator string) string {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
-	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // setting returns the value that a member has for a flag that all share, or "" if that was not seen.
@@ -87,8 +86,8 @@ func findSettings(o *Observation) []Finding {
 		}
 		differs := Finding{Severity: Warning, Code: finding.SettingsDiffer, Member: m.Label(),
 			Text: fmt.Sprintf("%s is running with %s, but other members use %s", m.Label(), strings.Join(own, " "),
-				strings.Join(others, " ")),
-			Remedy: installer.Set(m.Label(), others...)}
+				strings.Join(others, " "))}
+		o.adviseSettings(&differs, others...)
 		if strings.HasPrefix(own[0], "--"+etcdflags.Quota) {
 			differs.Text += ": all writes stop when the lowest quota is reached"
 		}

@@ -120,13 +120,16 @@ func (w *Worker) AskEndpoints(ctx context.Context) error {
 var hostSetup = sync.OnceValue(func() *etcdflags.Setup { return etcdflags.OfHost("/") })
 
 func (w *Worker) remedies() status.Remedies {
-	if i := hostSetup().ManagerOf(w.id.Load()); i != nil {
-		return status.Remedies{Recover: i.RecoverHint(), Renew: i.Renew}
+	commands := hostSetup().CommandsFor(w.id.Load())
+	remedies := status.Remedies{Renew: commands.Renewal()}
+
+	switch {
+	case commands.IsManaged():
+		remedies.Recover = commands.Recover()
+	case isRecovering(w.unfinishedHere()):
+		remedies.Recover = awaitRecovery
 	}
-	if isRecovering(w.unfinishedHere()) {
-		return status.Remedies{Recover: awaitRecovery}
-	}
-	return status.Remedies{}
+	return remedies
 }
 
 var _ = does(jobname.Health, (*Worker).health)

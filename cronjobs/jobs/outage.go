@@ -123,17 +123,15 @@ func findUnfinished(all []unfinished.Work) []membership.Finding {
 
 // findings returns the findings of the members, with the remedies that apply to this cluster now.
 func findings(o *membership.Observation, r status.Remedies) []membership.Finding {
-	all, manager := membership.Findings(o), hostSetup().ManagerOf(o.ClusterID)
+	commands := hostSetup().CommandsFor(o.ClusterID).WithRecover(r.Recover)
+	all := membership.Findings(o.WithCommands(commands))
 	for i := range all {
 		f := &all[i]
-		f.Remedy = manager.Remedy(f.Code, f.Remedy)
 		switch {
 		case r.CutOff != "" && f.Code == finding.QuorumLost:
 			f.Text, f.Remedy = r.Outage(), r.Quorum()
 		case r.CutOff != "" && f.Code == finding.MemberDown:
 			f.Remedy = installer.CheckPeers
-		case r.Recover != "":
-			f.Remedy = strings.ReplaceAll(f.Remedy, installer.Recover, r.Recover)
 		}
 	}
 	return all

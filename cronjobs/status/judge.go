@@ -230,7 +230,7 @@ func (j *judgement) sizes() {
 		return
 	}
 	for _, m := range j.Members {
-		hint := installer.NearQuota
+		hint := installer.Commands{}.NearQuota()
 		if j.QuorumLost(j.now) {
 			hint = quorumFirst
 		}
@@ -251,7 +251,7 @@ func (j *judgement) certificates() {
 			verb, renew = "has expired", installer.RenewExpired
 		}
 		if level > Safe {
-			hint := cmp.Or(j.Remedies.Renew, renew+"\nfor a CA, and the other certificates of the control plane, run: etcdha audit")
+			hint := cmp.Or(j.Remedies.Renew, renew) + "\nfor a CA, and the other certificates of the control plane, run: etcdha audit"
 			j.add(level, hint, "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
 		}
 	}

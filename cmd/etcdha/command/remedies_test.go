@@ -3,7 +3,6 @@ package command
 import (
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -77,18 +76,24 @@ func TestEachFindingNamesACommand(t *testing.T) {
 		}
 		for _, f := range found {
 			namesCommand(t, f.Text, f.Remedy)
-			fitsInstallers(t, f)
 		}
+		fitsInstallers(t, o)
 	}
 }
 
-func fitsInstallers(t *testing.T, f membership.Finding) {
+var refusedWithInstaller = regexp.MustCompile(`etcdha (recover|host|member restart)`)
+
+func fitsInstallers(t *testing.T, o *membership.Observation) {
 	t.Helper()
 	for _, row := range installer.Table {
 		i := row("", "")
-		remedy := i.Remedy(f.Code, f.Remedy)
-		if i.RunsEtcd && (strings.Contains(remedy, "etcdha recover") || strings.Contains(remedy, "etcdha host")) {
-			t.Errorf("%s: etcdha refuses this with %s: %s", f.Code, i.Name, remedy)
+		for _, f := range membership.Findings(o.WithCommands(i.Commands())) {
+			if i.RunsEtcd && refusedWithInstaller.MatchString(f.Remedy) {
+				t.Errorf("%s: etcdha refuses this with %s: %s", f.Code, i.Name, f.Remedy)
+			}
+			if f.Command != "" && f.Command != f.Remedy {
+				t.Errorf("%s with %s: the command %q is not the remedy %q", f.Code, i.Name, f.Command, f.Remedy)
+			}
 		}
 	}
 }

@@ -94,7 +94,20 @@ func exists(host fs.FS, name string) bool {
 
 // ManagerOf returns the installer of this host if it runs the etcd of a cluster, and otherwise nil. The id is 0 if it is not known.
 func (s *Setup) ManagerOf(cluster uint64) *installer.Installer {
-	if !s.IsManaged() || s.UsesSQLite() {
+	if !s.IsManaged() {
+		return nil
+	}
+	return s.installerOf(cluster)
+}
+
+// CommandsFor returns the commands with which a cluster is repaired. The id is 0 if it is not known.
+func (s *Setup) CommandsFor(cluster uint64) installer.Commands {
+	return s.installerOf(cluster).Commands()
+}
+
+// installerOf returns the installer of this host, unless it is known not to have set up the etcd of a cluster.
+func (s *Setup) installerOf(cluster uint64) *installer.Installer {
+	if s.Installer == nil || s.UsesSQLite() {
 		return nil
 	}
 	if own := s.Owner().Cluster; own != 0 && cluster != 0 && own != cluster {

@@ -1,10 +1,8 @@
 package installer
 
 import (
-	"regexp"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -13,13 +11,13 @@ import (
 // Recover ends each hint for members that do not run. The command looks at their hosts, and asks before it changes anything.
 const Recover = "run on a host of the cluster: etcdha recover"
 
-// Commands for the etcd of one host. Each ends a line of a remedy, so that [Installer.Remedy] can put its own in that place.
+// Commands for the etcd of one host. Where an installer may run etcd, ask [Commands] instead.
 const (
 	ReadLog = "etcdha host log etcd"
 	Stop    = "etcdha host stop etcd"
 )
 
-// Commands for all members in turn, which also end a line. Upgrade follows a remedy that names the version.
+// Commands for all members in turn. Upgrade follows a remedy that names the version.
 const (
 	Restart = "etcdha member restart --ssh"
 	Renew   = Restart + " --renew-certificates"
@@ -29,8 +27,6 @@ const (
 // RenewExpired is for every expired certificate, because those of kubeadm expire on the same day.
 const RenewExpired = "an expired certificate loses no data. With an external etcd, renew its certificates: " + Renew + "\n" +
 	"to renew those of kubeadm's nodes, " + Recover
-
-var restartLine = regexp.MustCompile(`etcdha member restart .*`)
 
 // Set returns the command that restarts a member with settings, each as NAME=VALUE or as a flag.
 func Set(member string, settings ...string) string {
@@ -43,11 +39,7 @@ func Set(member string, settings ...string) string {
 
 // Remedies that the findings of the members and the verdict share.
 const (
-	FreeSpace = "etcdha compact && etcdha member defrag"
-	NearQuota = FreeSpace + "\n" + StillFull
-	StillFull = "if that frees little, live keys fill the db. To see which: etcdha snapshot inspect --now\n" +
-		"raise the quota: " + Restart + " --set quota-backend-bytes=BYTES\n" +
-		"or stop what writes them, delete them, and compact again: etcdctl del --prefix PREFIX"
+	FreeSpace      = "etcdha compact && etcdha member defrag"
 	NeverCompacted = "without Kubernetes, etcd never compacts unless you set: " + Restart + " --set auto-compaction-retention=1h"
 	CheckPeers     = "check the network between the members, and their peer certificates"
 	AskElsewhere   = "on a host that reaches every member: etcdha member status"
@@ -74,29 +66,6 @@ func (i *Installer) MemberHint() string {
 		return hint
 	}
 	return "start " + i.Name + " on each host where it is stopped: " + strings.Join(i.Recovery.Start, " && ") + "\n" + hint
-}
-
-// Remedy returns the remedy for a finding of package membership, by its code. The usual one may have commands that etcdha refuses here.
-func (i *Installer) Remedy(code, usual string) string {
-	if i == nil {
-		return usual
-	}
-	switch code {
-	case finding.QuorumLost:
-		return QuorumHint(i.RecoverHint())
-	case finding.QuorumAtLimit, finding.MemberDown, finding.NeverStarted:
-		return i.MemberHint()
-	case finding.EvenVoters, finding.LearnerReady:
-		return i.Members
-	case finding.AlarmCorrupt, finding.HashDiffers, finding.TwoClusters, finding.OtherCluster, finding.ZoneQuorum:
-		usual += "\netcdha does not replace or remove members in this kind of cluster; " + i.Members
-	}
-	stop := "see " + i.Page
-	if i.Recovery != nil {
-		stop = strings.Join(i.Recovery.Stop, " && ")
-	}
-	usual = strings.NewReplacer(ReadLog, i.Log, Renew, i.Renew, Stop, stop, Upgrade, "", "\n"+NeverCompacted, "").Replace(usual)
-	return restartLine.ReplaceAllLiteralString(usual, i.Configure)
 }
 
 // KeepKeys is the hint for a backup whose files do not decrypt its objects.

@@ -7,12 +7,15 @@ import (
 
 func TestRemediesNameNoRefusedCommand(t *testing.T) {
 	for _, code := range []string{"quorum-lost", "quorum-at-limit", "member-down"} {
-		if got := (*Installer)(nil).Remedy(code, Recover); got != Recover {
+		if got := (*Installer)(nil).Commands().Remedy(code, Recover); got != Recover {
 			t.Errorf("%s without an installer: %s", code, got)
 		}
 		for _, row := range Table {
 			i := row("", "")
-			if got := i.Remedy(code, Recover); strings.Contains(got, "etcdha recover") || !strings.Contains(got, i.Name) {
+			if !i.RunsEtcd {
+				continue
+			}
+			if got := i.Commands().Remedy(code, Recover); strings.Contains(got, "etcdha recover") || !strings.Contains(got, i.Name) {
 				t.Errorf("%s with %s: %s", code, i.Name, got)
 			}
 		}

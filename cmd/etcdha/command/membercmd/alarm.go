@@ -15,7 +15,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
-	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -176,7 +175,7 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 		}
 	}
 	if isFull {
-		remedy := etcdflags.OfHost("/").ManagerOf(seen.ClusterID).Remedy("", "unless you have just done so: "+installer.NearQuota)
+		remedy := "unless you have just done so: " + etcdflags.OfHost("/").CommandsFor(seen.ClusterID).NearQuota()
 		console.PrintIndented(console.Unheld(c.Stderr), "      ", option.AddTypedFlags(c, remedy))
 	}
 	return isFull

@@ -74,6 +74,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	if err := option.CheckZones(seen, m.Zones, nil); err != nil {
 		return err
 	}
+	seen = seen.WithCommands(etcdflags.OfHost("/").CommandsFor(seen.ClusterID))
 	lost := findLost(ctx, m, seen, before)
 	if lost != nil {
 		lost = findLost(ctx, m, seen, o.withoutOthers(ctx, c, m.Config, before))
@@ -93,10 +94,6 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		host.FindDeparture(etcdflags.OfHost("/"), seen),
 		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, lost)
 	membership.SortFindings(findings)
-	manager := etcdflags.OfHost("/").ManagerOf(seen.ClusterID)
-	for i, f := range findings {
-		findings[i].Remedy = manager.Remedy(f.Code, f.Remedy)
-	}
 	next := option.AddTypedFlags(c, option.NextAfter(findings))
 	findings = option.AddToRemedies(c, findings)
 	out := statusOf(seen, findings)

@@ -116,9 +116,8 @@ func AddToRemedies(c *cmdline.Call, findings []membership.Finding) []membership.
 // to the user, and are printed with their findings.
 func NextAfter(findings []membership.Finding) string {
 	for _, f := range findings {
-		hasPlaceholder := strings.Contains(f.Remedy, "=URL") || strings.Contains(f.Remedy, " HOST ")
-		if strings.HasPrefix(f.Remedy, "etcdha ") && !strings.ContainsAny(f.Remedy, ",;\n") && !hasPlaceholder {
-			return f.Remedy
+		if f.Command != "" {
+			return f.Command
 		}
 	}
 	return ""

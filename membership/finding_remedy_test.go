@@ -1,0 +1,48 @@
+package membership_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/membershiptest"
+)
+
+func TestOnlyACompleteRemedyIsACommand(t *testing.T) {
+	const two = "m1 leader\nm2\n"
+	managed := (&installer.Installer{RunsEtcd: true, Members: "add a server", Configure: "edit its file"}).Commands()
+
+	for _, test := range []struct {
+		members  string
+		commands installer.Commands
+		want     string
+	}{
+		{members: two}, // the user has to name a host
+		{members: two + "m3 learner", want: "etcdha member promote m3"},
+		{members: two + "m3 learner", commands: managed},
+		{members: two + "m3 quota=1GiB", want: "etcdha member restart m3 --ssh --set quota-backend-bytes=2147483648"},
+		{members: two + "m3 quota=1GiB", commands: managed},
+		{members: two + "m3 db=1GiB inuse=1MiB", want: "etcdha member defrag"},
+		{members: "m1 db=1GiB inuse=1MiB\nm2 stopped\nm3 stopped"},
+	} {
+		got := ""
+		for _, f := range membership.Findings(lookFrom(t, membershiptest.New(t, test.members)).WithCommands(test.commands)) {
+			got += f.Command
+		}
+		if got != test.want {
+			t.Errorf("%q: %q, want %q", test.members, got, test.want)
+		}
+	}
+}
+
+func TestOtherAdviceInPlaceOfRecover(t *testing.T) {
+	commands := installer.Commands{}.WithRecover("wait for the recovery")
+
+	for _, members := range []string{"m1 leader\nm2\nm3 stopped", "m1\nm2 stopped\nm3 stopped"} {
+		remedy := membership.Findings(lookFrom(t, membershiptest.New(t, members)).WithCommands(commands))[0].Remedy
+		if !strings.Contains(remedy, "wait for the recovery") || strings.Contains(remedy, installer.Recover) {
+			t.Errorf("%q: %s", members, remedy)
+		}
+	}
+}
