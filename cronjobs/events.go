@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -71,6 +72,9 @@ func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r statu
 		j.told = time.Time{}
 		e.Kind, e.Since = notify.Recovery, failing
 		e.Text = fmt.Sprintf("%s: %s succeeds again", e.Cluster, e.Job)
+		if r.Job == jobname.Health {
+			e.Text = fmt.Sprintf("%s: the members are healthy again (was: %s)", e.Cluster, before.Error)
+		}
 		c.send(e)
 		return false
 	case !r.Passed && !failed:

@@ -184,7 +184,8 @@ func TestHealth(t *testing.T) {
 		w.same("records", w.records(jobname.Health), []string{"10T09:00 by a", "10T09:10 by a, other: m1 is behind by 800 entries",
 			"10T09:20 by b, other: m1 and m2 are down", "10T09:31 by b"})
 		w.same("told", w.told(), []string{"09:10:00 a failure: c: health failed: m1 is behind by 800 entries",
-			"09:18:00 b failure: c: health still fails: m1 is behind by 280 entries", "09:31:00 b recovery: c: health succeeds again"})
+			"09:18:00 b failure: c: health still fails: m1 is behind by 280 entries",
+			"09:31:00 b recovery: c: the members are healthy again (was: m1 and m2 are down)"})
 		if want := 41 - 2; len(w.ran) != want { // no instance was active at 09:16 and 09:17
 			t.Errorf("%d runs were counted, want %d", len(w.ran), want)
 		}

@@ -37,6 +37,8 @@ type Finding struct {
 	ByChoice bool `json:"-"`
 	// Planned means that a command which holds a lock causes it, such as the restart of this member.
 	Planned bool `json:"planned,omitempty"`
+	// Involves lists the members behind a finding about the whole cluster, separated by commas.
+	Involves string `json:"-"`
 }
 
 // Findings returns the findings of an observation, the most severe first.
@@ -81,12 +83,18 @@ func findQuorum(o *Observation) []Finding {
 		return []Finding{{Severity: Warning, Code: finding.QuorumAtLimit, Text: "etcd has only one voter. If it fails, the cluster stops",
 			Remedy: hadOthers + o.oneMore(count), ByChoice: true}}
 	case count.Tolerates() == 0:
-		return []Finding{{Severity: Warning, Code: finding.QuorumAtLimit, Text: o.atLimit(count), Remedy: o.oneMore(count)}}
+		return []Finding{{Severity: Warning, Code: finding.QuorumAtLimit, Involves: o.failedVoters(),
+			Text: o.atLimit(count), Remedy: o.oneMore(count)}}
 	case count.EvenCost() != "":
 		return []Finding{{Severity: Notice, Code: finding.EvenVoters, Text: count.EvenCost(),
 			Remedy: o.makeOdd(count)}}
 	}
 	return nil
+}
+
+// failedVoters returns the voters that do not count toward quorum, for [Finding.Involves].
+func (o *Observation) failedVoters() string {
+	return labels(o.which(func(m *Member) bool { return !m.Learner && !o.Health(m).IsUp() }), ",")
 }
 
 // atLimit says why the cluster cannot lose a voter.
@@ -104,7 +112,7 @@ func (o *Observation) atLimit(count quorum.Count) string {
 	if len(failed) == 0 {
 		return fmt.Sprintf("etcd has %d healthy voters. One failure will stop the cluster", count.Able)
 	}
-	return "etcd member " + strings.Join(failed, ", and ") + ". One more failure will stop the cluster"
+	return "etcd member " + strings.Join(failed, ", and ") + ". " + finding.AtLimit
 }
 
 // oneMore returns how the cluster can tolerate one more failure.
@@ -172,6 +180,9 @@ func quorumLost(o *Observation) []Finding {
 		"--endpoints=" + left[0].Endpoint + "\n" +
 		"2. " + installer.QuorumHint(o.commands.Recover()) + "\n" +
 		"docs/restore.md explains how to restore without ssh"
+	if !o.electing() && !o.torn() {
+		f.Remedy = advice.StartMajority + ". Otherwise:\n" + f.Remedy
+	}
 	return []Finding{f}
 }
 

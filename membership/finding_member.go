@@ -10,6 +10,9 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
+// mayCatchUp begins the remedy for a member that answers and is not up to date. While it catches up, it can also look cut off.
+const mayCatchUp = "if it has just come back, it catches up by itself: wait a minute, and check again\nif that lasts, "
+
 // findMembers looks at the health of each member.
 func findMembers(o *Observation) []Finding {
 	var found []Finding
@@ -61,11 +64,11 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 	case CutOff:
 		return Finding{Severity: Warning, Code: finding.MemberCutOff,
 			Text:   fmt.Sprintf("%s is responding, but cannot reach the leader: it does not count toward quorum", m.Label()),
-			Remedy: installer.CheckPeers + "; " + o.readLog()}, true
+			Remedy: mayCatchUp + installer.CheckPeers + "; " + o.readLog()}, true
 	case Behind:
 		return Finding{Severity: Warning, Code: finding.MemberBehind,
 			Text:   fmt.Sprintf("%s is behind by %d raft log entries", m.Label(), o.Lag(m)),
-			Remedy: "check its disk and its load; " + o.readLog()}, true
+			Remedy: mayCatchUp + "check its disk and its load; " + o.readLog()}, true
 	case Healthy:
 		if m.Learner && !o.torn() {
 			return Finding{Severity: Notice, Code: finding.LearnerReady,
@@ -96,8 +99,9 @@ func (o *Observation) downRemedy(m *Member) string {
 	if m.Learner || o.Reported().Count().Voters%2 == 0 {
 		lost = "remove it: " + o.layoutOf(m.Name).RemoveLost(m.Label())
 	}
-	return fmt.Sprintf("if the host of %s is lost for good, %s\n", m.Label(), lost) +
-		"if the host is up, never start etcd on an empty disk; to bring the member back, " + o.commands.Recover()
+	return fmt.Sprintf("if the host of %s is off, start it: the member rejoins by itself\n", m.Label()) +
+		"if the host is up, never start etcd on an empty disk; to bring the member back, " + o.commands.Recover() + "\n" +
+		fmt.Sprintf("if the host of %s is lost for good, %s", m.Label(), lost)
 }
 
 func neverStarted(o *Observation, m *Member) Finding {
@@ -136,7 +140,7 @@ func findZones(o *Observation) []Finding {
 		if z.Left.Tolerates() >= 0 {
 			continue
 		}
-		f := Finding{Severity: Warning, Code: finding.ZoneQuorum,
+		f := Finding{Severity: Warning, Code: finding.ZoneQuorum, Involves: o.failedVoters(),
 			Text:   fmt.Sprintf("if zone %s fails, quorum is lost: %s", z.Zone, z.Left),
 			Remedy: "spread the voters over three zones or more: " + o.Layout().Replace(advice.AnyMember)}
 		if len(zones) == 1 {

@@ -46,8 +46,9 @@ func remove(c *membershiptest.Cluster, name string) membership.Step {
 // Each case is a cluster with all of its findings. Operators read them first, so their texts are compared
 // completely.
 func TestFindings(t *testing.T) {
-	const m3IsDown = "if the host of m3 is lost for good, replace it: etcdha member replace m3 HOST --ssh --gone=m3\n" +
-		"if the host is up, never start etcd on an empty disk; to bring the member back, run on a host of the cluster: etcdha recover"
+	const m3IsDown = "if the host of m3 is off, start it: the member rejoins by itself\n" +
+		"if the host is up, never start etcd on an empty disk; to bring the member back, run on a host of the cluster: etcdha recover\n" +
+		"if the host of m3 is lost for good, replace it: etcdha member replace m3 HOST --ssh --gone=m3"
 	for _, c := range []struct {
 		name, cluster string
 		want          []string // severity, code, member: text -> remedy
@@ -67,7 +68,7 @@ func TestFindings(t *testing.T) {
 			"warning member-down m3: m3 does not answer: https://192.0.2.3:2379: connection refused -> " + m3IsDown,
 		}},
 		{"a laggard among five", "m1 leader\nm2\nm3\nm4\nm5 learner behind=1234", []string{
-			"warning member-behind m5: m5 is behind by 1234 raft log entries -> check its disk and its load; *",
+			"warning member-behind m5: m5 is behind by 1234 raft log entries -> if it has just come back, *",
 			"notice even-voters: 4 voters can lose 1, the same fault tolerance as 3 voters -> " +
 				"when the learner has caught up: etcdha member promote NAME\nor remove a voter: etcdha member remove NAME --ssh",
 		}},
@@ -88,7 +89,9 @@ func TestFindings(t *testing.T) {
 		{"quorum is lost", "m1 behind=7\nm2 stopped\nm3\nm4 stopped\nm5 stopped", []string{
 			"critical quorum-lost m3: quorum is lost: too few of the 5 voters can reach each other. You can recover from these members, " +
 				"newest first: m3 (term 4, index 100000), m1 (term 4, index 99993). " +
-				"They may lack writes that reached only the other members -> 1. back up the surviving members, newest first: " +
+				"They may lack writes that reached only the other members -> " +
+				"start the hosts that are down: once a majority of the members runs, the cluster serves again. Otherwise:\n" +
+				"1. back up the surviving members, newest first: " +
 				"etcdha snapshot save FILE --emergency --endpoints=https://192.0.2.3:2379\n" +
 				"2. to bring the cluster back with its newest data, run on a host of the cluster: etcdha recover\n" +
 				"docs/restore.md explains how to restore without ssh",

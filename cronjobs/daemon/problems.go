@@ -68,7 +68,7 @@ type view struct {
 // problems returns the dangers of the verdict, the failed jobs and a stopped capture, the worst first. inOutage means that an alert
 // for a member without a leader is open.
 func (v view) problems(inOutage bool) (all []problem) {
-	dangers := slices.DeleteFunc(status.Judge(*v.Cluster, v.now).Reasons, func(r status.Reason) bool { return r.Level != status.Danger })
+	dangers := slices.DeleteFunc(status.Judge(*v.Cluster, v.now).Causes, func(r status.Cause) bool { return r.Level != status.Danger })
 	for i, r := range dangers {
 		if i == 0 && v.isDown() { // the verdict has the cause first
 			all = append(all, v.downProblem(r, inOutage))
@@ -128,26 +128,18 @@ func (v view) speaks() bool {
 	return !isPassive || !seesMembers || !seesBackups
 }
 
-func (v view) dangerEvent(r status.Reason) notify.Event {
+func (v view) dangerEvent(r status.Cause) notify.Event {
 	return notify.Event{
-		Kind: notify.Failure, Subject: notify.Danger, Error: r.Text, Hint: cmp.Or(r.Hint, "on "+v.instance+": etcdha status"),
+		Kind: notify.Failure, Subject: notify.Danger, Error: withDetails(r), Hint: cmp.Or(r.Hint, "on "+v.instance+": etcdha status"),
 		Text: fmt.Sprintf("%s is in danger: %s (seen on %s)", v.Name, r.Summary, v.instance),
 	}
 }
 
-func (v view) downProblem(r status.Reason, inOutage bool) problem {
-	isQuorumTheCause := v.Lost == nil && !slices.ContainsFunc(v.Findings, func(f status.Finding) bool {
-		return f.Code == r.Kind && f.Code != finding.QuorumLost
-	})
-	if v.QuorumLost(v.now) && isQuorumTheCause { // its finding is for a recovery by hand
-		r.Summary, r.Hint = v.Remedies.Outage(), v.Remedies.Quorum()
-		if v.Remedies.CutOff == "" {
-			r.Summary += v.silentMembers()
-		}
-	}
-	if r.Kind == finding.QuorumNoLeader {
-		r.Hint += "\nif that lasts: " + v.Remedies.Quorum()
-	}
+func withDetails(c status.Cause) string {
+	return strings.Join(append([]string{c.Text}, c.Details...), "\n")
+}
+
+func (v view) downProblem(r status.Cause, inOutage bool) problem {
 	if v.Err != "" && !v.IsDown {
 		r.Hint += "\nif " + v.instance + " has left the cluster, " + advice.CleanUp
 	}
@@ -161,21 +153,7 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 	return p
 }
 
-// silentMembers names the members that have not reported their status, as the end of a sentence.
-func (v view) silentMembers() string {
-	var names []string
-	for _, m := range v.Members {
-		if !m.Answers() {
-			names = append(names, cmp.Or(m.Name, m.ID))
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return ": no answer from " + strings.Join(names, ", ")
-}
-
-func (v view) dangerProblem(r status.Reason) problem {
+func (v view) dangerProblem(r status.Cause) problem {
 	p := problem{Event: v.dangerEvent(r), reason: r.Kind, delay: dangerDelay, isSymptom: v.isDown()}
 	switch {
 	case r.Kind == status.ReasonTampered:
@@ -216,6 +194,10 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 		Kind: notify.Failure, Job: string(job.Name), Error: r.Error, Hint: jobHint(job), Since: r.Started,
 		Text: fmt.Sprintf("%s: %s %s: %s (seen on %s)", v.Name, job.Name, outcome, r.Error, cmp.Or(r.Instance, v.instance)),
 	}}
+	if job.Name == jobname.Health { // its error names the member
+		p.Text = fmt.Sprintf("%s: %s (seen on %s)", v.Name, r.Error, cmp.Or(r.Instance, v.instance))
+	}
+
 	p.mayBeOver = r.Started.Before(v.Since) || r.Started.Before(v.excused[job.Name])
 	usesStores := job.Name != jobname.Health && job.Name != jobname.Defrag
 	switch {
@@ -236,17 +218,21 @@ func (v view) downMembers() (all []problem) {
 	if v.isDown() || v.hasCriticalFinding() {
 		return nil
 	}
-	atLimit := slices.IndexFunc(v.Findings, func(f status.Finding) bool { return f.Code == finding.QuorumAtLimit })
+
+	causes := status.Judge(*v.Cluster, v.now).Causes
 	for _, f := range v.Findings {
-		if f.Code != finding.MemberDown || f.Planned {
+		i := slices.IndexFunc(causes, func(c status.Cause) bool { return slices.Contains(c.Down, f.Member) })
+		if f.Code != finding.MemberDown || f.Planned || i < 0 {
 			continue
 		}
-		if atLimit >= 0 {
-			f.Text = v.Findings[atLimit].Text
+
+		text := causes[i].Text
+		if causes[i].Kind != finding.MemberDown {
+			text = "etcd member " + f.Member + " does not answer: " + text
 		}
 		all = append(all, problem{reason: reasonDown + f.Member, isNews: true, delay: downDelay, Event: notify.Event{
-			Kind: notify.Failure, Job: string(jobname.Health), Error: f.Text, Hint: f.Remedy,
-			Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, jobname.Health, f.Text, v.instance),
+			Kind: notify.Failure, Job: string(jobname.Health), Error: withDetails(causes[i]), Hint: causes[i].Hint,
+			Text: fmt.Sprintf("%s: %s (seen on %s)", v.Name, text, v.instance),
 		}})
 	}
 	return all
@@ -299,14 +285,14 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 		name := jobname.Name(a.Event.Job)
 		isSound := name == jobname.Health && seesMembers && v.isSoundSince(a.Since)
 		isOver := isSound || v.hasRunSince(name, a.Since) && !v.mayBeExcused(name)
-		return fmt.Sprintf("%s: %s succeeds again", v.Name, name), v.Here && isOver
+		return v.Name + ": " + v.jobEnding(a), v.Here && isOver
 	case notify.Capture:
 		isUnknown := slices.ContainsFunc(v.Coverages(v.now), func(c status.Coverage) bool { return c.Complete.IsZero() })
-		return v.Name + ": changes are captured again", v.Here && !isUnknown
+		return v.Name + ": " + v.captureEnding(), v.Here && !isUnknown
 	case notify.Election:
 		return fmt.Sprintf("%s: %s runs the jobs", v.Name, v.Active), v.Active != ""
 	case notify.Member:
-		return v.Name + ": the outage is over, and etcd has a leader", seesMembers && !v.isLeaderless()
+		return v.Name + ": the outage is over, and etcd has a leader" + a.was(), seesMembers && !v.isLeaderless()
 	case notify.Data:
 		hasData := v.Revision > 0 && v.Lost == nil
 		wasRead := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.InSight(v.now) })
@@ -315,7 +301,7 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool {
 		return s.Read.IsZero() || s.Tampering.Err != "" && slices.Contains(a.Reasons, status.ReasonTampered)
 	})
-	return v.Name + " is no longer in danger", seesMembers && !isUnread && !v.isDown()
+	return v.Name + " is no longer in danger" + a.was(), seesMembers && !isUnread && !v.isDown()
 }
 
 // mayBeExcused reports whether a job may have passed only because planned work hides what it has found before.

@@ -16,11 +16,13 @@ import (
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -142,9 +144,8 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	}
 	var bad []membership.Finding
 	for _, f := range findings(o, w.remedies()) {
-		isTold := len(bad) > 0 && bad[0].Code == finding.QuorumAtLimit && f.Code == finding.MemberDown
 		isExpected := f.ByChoice || f.Planned
-		if f.Severity != membership.Notice && !isExpected && !isTold {
+		if f.Severity != membership.Notice && !isExpected {
 			bad = append(bad, f)
 		}
 	}
@@ -154,15 +155,27 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	if len(bad) == 0 {
 		return o.Summary(), nil
 	}
-	text := bad[0].Text
-	if n := len(bad) - 1; n > 0 {
+
+	causes := w.causesOf(ctx, o, bad)
+	text := causes[0].Text
+	if n := len(causes) - 1; n > 0 {
 		text += fmt.Sprintf(" (and %d more)", n)
 	}
 	err = errors.New(text)
-	if bad[0].Remedy != "" {
-		err = fail.WithHint(err, "%s", bad[0].Remedy)
+	if causes[0].Remedy != "" {
+		err = fail.WithHint(err, "%s", causes[0].Remedy)
 	}
 	return "", err
+}
+
+// causesOf groups findings. Unfinished work is included only if it explains one of them.
+func (w *Worker) causesOf(ctx context.Context, o *membership.Observation, found []membership.Finding) []finding.Cause {
+	client := membership.Connect(w.etcd, w.Now)
+	defer client.Close()
+	work := findUnfinished(append(w.unfinishedHere(), unfinished.Observed(ctx, client, o)...))
+
+	causes := observed.Causes(slices.Concat(found, work))
+	return slices.DeleteFunc(causes, func(c finding.Cause) bool { return c.Covers[0] >= len(found) })
 }
 
 // worthDefrag is the share of its db that a member has to be able to free. A smaller gain is not worth the time in which

@@ -3,7 +3,6 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,6 +10,8 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -133,26 +134,14 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 			seen.Hint = unfinished.OutageHint(work)
 		default:
 			seen.Hint = strings.TrimSpace(seen.Hint + "\n" + seen.Remedies.Quorum())
+			seen.EmptyDataDir = w.emptyDataDir()
 		}
 		seen.Certificates = w.certificates(nil)
 		return seen
 	}
-	count := o.Reported().Count()
-	seen.Observed, seen.ID, seen.Quorum, seen.Margin = w.Now(), fmt.Sprintf("%x", o.ClusterID), o.HasQuorum, count.Tolerates()
-	if !o.HasQuorum {
-		seen.Margin = min(seen.Margin, -1)
-	}
-	seen.Revision = o.Revision()
+	seen.Observed = w.Now()
 	seen.HasPlannedWork = o.HasPlannedWork() || isRecovering(work)
-	local := w.localID(ctx)
-	for _, listed := range o.Listed() { // there are findings for others
-		m := seeMember(o, listed)
-		m.Local = local != 0 && uint64(listed.ID) == local
-		seen.Members = append(seen.Members, m)
-	}
-	for _, a := range o.Alarms {
-		seen.Alarms = append(seen.Alarms, fmt.Sprintf("%s on %s", a.Type, o.Label(a.MemberID)))
-	}
+	observed.Members(o, w.localID(ctx), &seen)
 	stale := w.findDeparture(o) // which explains a stale endpoint
 	if len(stale) == 0 {
 		stale, _ = w.staleFindings(ctx, o)
@@ -161,17 +150,24 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
 	left := findUnfinished(append(work, unfinished.Observed(ctx, client, o)...))
-	for _, f := range slices.Concat(findings(o, seen.Remedies), left, stale, w.findUnused(ctx, o)) {
-		if f.ByChoice {
-			f.Severity = membership.Notice
-		}
-		seen.Findings = append(seen.Findings, status.Finding{
-			Severity: string(f.Severity), Code: f.Code, Member: f.Member, Text: f.Text, Remedy: f.Remedy, Planned: f.Planned,
-		})
-	}
+	seen.Findings = observed.Findings(slices.Concat(findings(o, seen.Remedies), left, stale, w.findUnused(ctx, o)))
 	seen.Certificates, seen.Daemons = w.certificates(o), observed.Daemons(ctx, client, o, w.cluster.Name)
 	seen.LacksKubeSystem = observed.LacksKubeSystem(ctx, client, o)
 	return seen
+}
+
+// emptyDataDir returns the data directory of this host's member if it is known to hold no data, and otherwise "".
+func (w *Worker) emptyDataDir() string {
+	if !w.isOnHost() {
+		return ""
+	}
+
+	setup := etcdflags.OfHost("/")
+	wal, isKnown := setup.WALDir()
+	if !isKnown || !datadir.IsEmptied(setup.DataDir(), wal) {
+		return ""
+	}
+	return setup.DataDir()
 }
 
 func (w *Worker) findUnused(ctx context.Context, o *membership.Observation) []membership.Finding {
@@ -183,18 +179,4 @@ func (w *Worker) findUnused(ctx context.Context, o *membership.Observation) []me
 	defer client.Close()
 	registry := apiserver.NewRegistry(client.Conn, []string{leader.Endpoint}, apiserver.DefaultEtcdPrefix)
 	return controlplane.FindUnused(ctx, registry, o, host.FindAPIServer())
-}
-
-func seeMember(o *membership.Observation, m *membership.Member) status.Member {
-	out := status.Member{
-		ID: m.ID.String(), Name: m.Name, Zone: m.Zone, Learner: m.Learner,
-		Leader: m.ID == o.Leader, Healthy: o.Health(m).IsUp(), Lag: o.Lag(m),
-	}
-	if !out.Healthy {
-		out.Err = controlplane.Trouble(o, m)
-	}
-	if s := m.Status; s != nil {
-		out.Version, out.DBSize, out.DBInUse, out.Quota = s.Version, s.DBSize, s.DBSizeInUse, s.DBSizeQuota
-	}
-	return out
 }

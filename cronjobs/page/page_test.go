@@ -28,8 +28,8 @@ func TestVerdictComesFirst(t *testing.T) {
 				t.Error("something comes before the verdict")
 			}
 			headline := v.Headline
-			if len(v.Reasons) > 0 {
-				headline = v.Reasons[0].Brief
+			if len(v.Causes) > 0 {
+				headline = v.Causes[0].Brief
 			}
 			if got := text(first(verdict, class("headline"))); got != v.Level.String()+" "+headline {
 				t.Errorf("it is headed %q, want %s %q", got, v.Level, headline)
@@ -40,15 +40,15 @@ func TestVerdictComesFirst(t *testing.T) {
 			if icon := attr(first(d.Node, func(e *html.Node) bool { return attr(e, "rel") == "icon" }), "href"); icon != "/"+v.Level.String()+".svg" {
 				t.Errorf("the icon is %q", icon)
 			}
-			if len(v.Reasons) == 0 {
+			if len(v.Causes) == 0 {
 				return
 			}
 			var said []string
 			for li := range all(d.region("Problems"), element("li")) {
 				said = append(said, text(li))
 			}
-			for i, r := range v.Reasons {
-				want := strings.Join(strings.Fields(r.Level.String()+" "+r.Text+" "+r.Hint), " ")
+			for i, r := range v.Causes {
+				want := strings.Join(strings.Fields(r.Level.String()+" "+r.Text+" "+strings.Join(r.Details, " ")+" "+r.Hint), " ")
 				if i >= len(said) || said[i] != want {
 					t.Errorf("reason %d is not %q: %q", i, want, said)
 				}

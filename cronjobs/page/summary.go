@@ -29,14 +29,14 @@ type summary struct {
 
 // Headline returns one short sentence. The list of problems has the details.
 func (s summary) Headline() string {
-	if len(s.Verdict.Reasons) > 0 {
-		return s.Verdict.Reasons[0].Brief
+	if len(s.Verdict.Causes) > 0 {
+		return s.Verdict.Causes[0].Brief
 	}
 	return s.Verdict.Headline
 }
 
-// More returns the number of reasons besides the headline.
-func (s summary) More() int { return len(s.Verdict.Reasons) - 1 }
+// More returns the number of causes besides the headline.
+func (s summary) More() int { return len(s.Verdict.Causes) - 1 }
 
 func summarize(c *status.Cluster, now time.Time) summary {
 	s := summary{

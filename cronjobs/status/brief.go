@@ -60,15 +60,10 @@ func (f Finding) brief() string {
 	return f.Text
 }
 
-// briefOf prefers the member that is down to its consequence for the quorum.
+// briefOf tells a host that is cut off from a cluster without quorum.
 func (j *judgement) briefOf(f Finding) string {
 	if f.Code == finding.QuorumLost && j.Remedies.CutOff != "" {
 		return "this host is cut off"
-	}
-	for _, cause := range j.Findings {
-		if f.Code == finding.QuorumAtLimit && cause.Code == finding.MemberDown {
-			return cause.brief()
-		}
 	}
 	return f.brief()
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/finding"
 )
 
 // Capture is the capture of every change into one store. A passive instance knows only the name of the store.
@@ -140,12 +142,19 @@ func (j *judgement) captures() {
 	}
 	for _, v := range j.Coverages(j.now) {
 		hint := cmp.Or(v.Hint, look)
+		code := finding.CaptureBehind
+		if v.Err != "" {
+			code = finding.CaptureFailing
+		}
+
 		switch {
 		case !v.Behind || j.QuorumLost(j.now): // then nothing is written either
 		case v.Refused || v.Complete.IsZero():
 			j.addCaused(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
+			j.setTopic(code, v.Store)
 		default:
 			j.addCaused(Warning, hint, v.Err, "the change log in store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
+			j.setTopic(code, v.Store)
 		}
 		if v.Damage != "" {
 			j.addCaused(Warning, "to check whether you can restore to a point in time: etcdha snapshot verify --at TIME", v.Damage,

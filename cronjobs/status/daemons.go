@@ -9,9 +9,10 @@ import (
 // Daemon is an instance that is active for a cluster, or ready to take over.
 type Daemon struct {
 	Name   string
-	Host   string // "" if it is not known, or if Kubernetes would start the daemon on another host
-	Member uint64 // id of the member on its host; 0: none, or not known
-	Keys   string // a digest of its recipients; "" if they are not known
+	Host   string    // "" if it is not known, or if Kubernetes would start the daemon on another host
+	Member uint64    // id of the member on its host; 0: none, or not known
+	Keys   string    // a digest of its recipients; "" if they are not known
+	Since  time.Time // when it joined the attendance list; zero: not known
 }
 
 // Daemons are sorted by name. nil means that they are not known.

@@ -28,8 +28,9 @@ func (l Level) String() string { return [...]string{"safe", "warning", "danger"}
 // Verdict is the judgement of a cluster's state.
 type Verdict struct {
 	Level    Level
-	Headline string   // the worst reason, or a summary if Safe; starts in lower case, since the first word may be a name
+	Headline string   // the worst cause, or a summary if Safe; starts in lower case, since the first word may be a name
 	Reasons  []Reason // the worst first; none if Safe
+	Causes   []Cause  // the same problems for people, grouped by their cause
 }
 
 // Reason is one problem of a cluster.
@@ -74,9 +75,12 @@ func Judge(c Cluster, now time.Time) Verdict {
 	j.certificates()
 	j.jobs()
 	j.daemons()
+
+	causes := j.causes()
+
 	// Within a level, the order is the one in which to solve the problems.
 	slices.SortStableFunc(j.reasons, func(a, b Reason) int { return cmp.Compare(b.Level, a.Level) })
-	v := Verdict{Reasons: j.reasons}
+	v := Verdict{Reasons: j.reasons, Causes: causes}
 	if len(v.Reasons) == 0 {
 		v.Headline = j.holds()
 		if lacks := c.lackedKeys(); lacks != "" {
@@ -84,7 +88,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 		}
 		return v
 	}
-	v.Level, v.Headline = v.Reasons[0].Level, v.Reasons[0].Summary
+	v.Level, v.Headline = causes[0].Level, causes[0].Summary
 	return v
 }
 
@@ -113,6 +117,7 @@ type judgement struct {
 	*Cluster
 	now     time.Time
 	reasons []Reason
+	topics  []topic // one for each reason
 }
 
 func (j *judgement) add(l Level, hint, format string, args ...any) {
@@ -125,6 +130,7 @@ func (j *judgement) addCaused(l Level, hint, cause, format string, args ...any) 
 	j.reasons = append(j.reasons, Reason{
 		Level: l, Text: summary + after(": ", cause), Hint: hint, Summary: summary, Brief: summary, Kind: format,
 	})
+	j.topics = append(j.topics, topic{})
 }
 
 // setKind sets the kind of the last reason.
@@ -144,10 +150,12 @@ func (j *judgement) emergency() {
 	if e.Backup == "" {
 		j.add(Danger, hint, "%s has had no leader for %s, and its data has not been backed up yet", e.Member, since)
 		j.setBrief(e.Member + " has no leader")
+		j.setTopic(finding.MemberLeaderless, e.Member)
 		return
 	}
 	j.add(Danger, hint, "%s has had no leader for %s; its data was saved as backup %s", e.Member, since, e.Backup)
 	j.setBrief(e.Member + " has no leader")
+	j.setTopic(finding.MemberLeaderless, e.Member)
 }
 
 // saved says whether the data of the member on this host are safe while quorum is lost.
@@ -159,6 +167,7 @@ func (j *judgement) saved() {
 	default:
 		j.add(Warning, quorumFirst, "saved an emergency backup from %s: %s", e.Member, e.Backup)
 		j.setBrief("an emergency backup was saved")
+		j.setTopic(finding.EmergencySaved)
 	}
 }
 
@@ -166,12 +175,17 @@ func (j *judgement) members() {
 	switch {
 	case j.Offline && j.Err == "":
 		return
+	case j.IsDown && j.EmptyDataDir != "":
+		j.emptyDisk()
 	case j.IsDown:
 		j.addCaused(Danger, j.Hint, j.Err, "etcd does not answer")
+		j.setTopic(finding.EtcdDown)
 	case j.Err != "":
 		j.addCaused(Danger, lines(j.rejoinHint(), lines(checkMembers, j.Hint)), j.Err, "the members cannot be checked")
+		j.setTopic(finding.EtcdUnchecked)
 	case j.Observed.IsZero() && j.starting(j.now):
 		j.add(Warning, "", "the members have not been checked yet")
+		j.setNotYet()
 		return
 	case j.Observed.IsZero():
 		j.add(Danger, daemonLog, "the members have not been checked since the daemon started")
@@ -194,32 +208,51 @@ func (j *judgement) members() {
 		case j.Notice(f):
 		case f.Code == finding.DBNearQuota && j.full(f.Member): // sizes adds a reason with level Danger
 		case f.Severity == "critical":
-			j.add(Danger, f.Remedy, "%s", f.Text)
-			j.setBrief(j.briefOf(f))
-			j.setKind(f.Code)
+			j.addFinding(Danger, f)
 		case f.Severity == "warning":
-			j.add(Warning, f.Remedy, "%s", f.Text)
-			j.setBrief(j.briefOf(f))
+			j.addFinding(Warning, f)
 		}
 	}
 	for _, m := range j.Members {
 		if !m.Healthy && !j.named(m) {
 			j.addCaused(Warning, askMembers, m.Err, "%s is not healthy", m.label())
+			j.setTopic(finding.MemberUnhealthy, m.label())
 		}
 	}
 }
 
+func (j *judgement) addFinding(l Level, f Finding) {
+	j.add(l, f.Remedy, "%s", f.Text)
+	j.setBrief(j.briefOf(f))
+	j.setKind(f.Code)
+	j.setTopic(f.Code, f.Member, f.Involves)
+}
+
+// emptyDisk judges an outage in which this host has no data. Only a recovery looks at the disks of the other hosts.
+func (j *judgement) emptyDisk() {
+	hint := "do not start etcd on the empty directory; if a disk belongs there, mount it\n" +
+		"to get the data back from another host, or else from the backups, " + cmp.Or(j.Remedies.Recover, installer.Recover)
+
+	j.addCaused(Danger, hint, j.Err, "etcd does not answer, and its data is gone from %s on this host", j.EmptyDataDir)
+	j.setBrief("etcd's data is gone from this host")
+	j.setTopic(finding.EtcdDown)
+}
+
 // quorum adds problems of the quorum, unless a finding describes them better.
 func (j *judgement) quorum() {
+	isAtLimit := j.Margin == 0 && j.voters() > 1
+
 	switch {
 	case !j.Quorum && !j.found(finding.QuorumLost):
 		j.add(Danger, j.Remedies.Quorum(), "quorum is lost: the cluster accepts no writes")
 		j.setBrief(briefFindings[finding.QuorumLost])
+		j.setTopic(finding.QuorumLost)
 	case j.torn(): // the cause
 	case j.Quorum && j.Margin < 0 && !j.found(finding.QuorumPrefix):
 		j.add(Warning, installer.AskElsewhere, "the cluster has quorum, but too few members appear healthy")
 		j.setBrief(tooFewSeen)
-	case j.Quorum && j.Margin == 0 && j.voters() > 1 && !j.found(finding.QuorumPrefix):
+		j.setTopic(finding.QuorumNotSeen)
+	case j.Quorum && isAtLimit && !j.found(finding.QuorumPrefix):
 		j.add(Warning, askMembers, "one more failure will stop the cluster")
 	}
 }
@@ -238,8 +271,10 @@ func (j *judgement) sizes() {
 		case level == Danger:
 			j.add(level, hint, "the db on %s uses %.0f %% of its quota: at 100 %% the cluster will reject writes", m.label(), 100*m.share())
 			j.setBrief("the db on " + m.label() + " is almost full")
+			j.setTopic(finding.DBNearQuota, m.label())
 		case level == Warning && !j.found(finding.DBNearQuota):
 			j.add(level, hint, "the db on %s uses %.0f %% of its quota", m.label(), 100*m.share())
+			j.setTopic(finding.DBNearQuota, m.label())
 		}
 	}
 }
@@ -253,6 +288,7 @@ func (j *judgement) certificates() {
 		if level > Safe {
 			hint := cmp.Or(j.Remedies.Renew, renew) + "\nfor a CA, and the other certificates of the control plane, run: etcdha audit"
 			j.add(level, hint, "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
+			j.setTopic(c.code(j.now))
 		}
 	}
 }
@@ -265,6 +301,7 @@ func (j *judgement) jobs() {
 		}
 		j.add(Danger, hint, "no daemon is running this cluster's jobs")
 		j.setKind(ReasonInactive)
+		j.setTopic(finding.DaemonInactive)
 	}
 	for i := range j.Jobs {
 		job := &j.Jobs[i]
@@ -279,10 +316,12 @@ func (j *judgement) jobs() {
 				format = "%s was put off %s"
 			}
 			j.addCaused(level, hint, r.Error, format, job.Name, Relative(r.Finished, j.now))
+			j.setTopic(failureCode(job))
 		}
 		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.undone(job) { // backups reports that one
 			j.add(Warning, j.byHand(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)
 			j.setBrief(string(job.Name) + " is overdue")
+			j.setTopic(finding.JobOverdue)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/finding"
 )
 
 // Latest returns the newest ordinary backup on the rung least or above, or nil. If several stores have the backup, it
@@ -96,6 +97,7 @@ func (j *judgement) backups() {
 	if !j.read() {
 		if len(j.Stores) > 0 && !j.unreadable() {
 			j.add(j.unread(), daemonLog, "the stores have not been read yet")
+			j.setNotYet()
 		}
 		return
 	}
@@ -213,7 +215,9 @@ func (j *judgement) stores() {
 		if slices.ContainsFunc(j.Stores, func(s Store) bool { return s.InSight(j.now) }) {
 			level = Warning // the next observation may succeed
 		}
-		j.addCaused(level, lines(s.Hint, checkStore), s.Err, "no store can be read")
+		j.addCaused(level, lines(s.Hint, checkStore), s.Err, "no store can be read (%s)", strings.Join(j.storeNames(), ", "))
+		j.setBrief("no store can be read")
+		j.setTopic(finding.StoreDown, j.storeNames()...)
 		return
 	}
 	latest := j.Latest(Listed)
@@ -223,13 +227,17 @@ func (j *judgement) stores() {
 		switch {
 		case s.Err != "" && s.Read.IsZero():
 			j.addCaused(j.unread(), lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
+			j.setTopic(finding.StoreDown, s.Name)
 			continue // which of its backups are missing is not known
 		case s.Err != "" && !s.InSight(j.now):
 			j.addCaused(Danger, lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
+			j.setTopic(finding.StoreDown, s.Name)
 		case s.Err != "":
 			j.addCaused(Warning, lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
+			j.setTopic(finding.StoreDown, s.Name)
 		case s.Read.IsZero() && j.read():
 			j.add(j.unread(), daemonLog, "store %s has not been read yet", s.Name)
+			j.setNotYet()
 			continue // which of its backups are missing is not known
 		case !s.Read.IsZero() && !s.InSight(j.now) && j.InSight(j.now): // else the whole observation is old
 			j.add(Warning, daemonLog, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
@@ -240,8 +248,16 @@ func (j *judgement) stores() {
 		}
 		if behind {
 			j.add(Danger, j.byHand(jobname.Snapshot), "the newest backups are not in the store %s", s.Name)
+			j.setTopic(finding.StoreBehind, s.Name)
 		}
 	}
+}
+
+func (j *judgement) storeNames() (names []string) {
+	for _, s := range j.Stores {
+		names = append(names, s.Name)
+	}
+	return names
 }
 
 // unread returns the level for a store that was never read: a warning shortly after the start, then a danger.

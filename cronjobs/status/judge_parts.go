@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/finding"
 )
 
 // The checks of the audit ask single questions of the verdict.
@@ -51,10 +52,12 @@ func (j *judgement) age() {
 		j.setBrief("no backup can be restored")
 	case latest == nil && slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Read.IsZero() }):
 		j.add(j.unread(), checkStore, "no backup was found in any readable store")
+		j.setTopic(finding.BackupsUnknown)
 	case latest == nil && j.overdue():
 		j.add(Danger, now, "there is no backup")
 	case latest == nil:
 		j.add(Warning, now, "there is no backup yet")
+		j.setNotYet()
 	case j.Lost != nil: // lost reports it
 	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
 		j.add(Danger, now, "the newest backup is damaged, and all intact backups belong to an earlier cluster")
@@ -65,6 +68,10 @@ func (j *judgement) age() {
 	case j.overdue():
 		j.add(Danger, now, "the backup is overdue: the newest one is %s old", Age(j.now.Sub(latest.Started)))
 		j.setBrief("the backup is overdue")
+		j.setTopic(finding.BackupOverdue)
+		if j.unreadable() { // one working store would have got the backup
+			j.setTopic(finding.BackupOverdue, j.storeNames()...)
+		}
 	}
 }
 

@@ -28,8 +28,8 @@ func TestSituations(t *testing.T) {
 			if !strings.Contains(told, s.Words) {
 				t.Errorf("no reason contains %q:\n%s", s.Words, told)
 			}
-			if len(v.Reasons) > 0 && !strings.HasPrefix(v.Reasons[0].Text+": ", v.Headline+": ") {
-				t.Errorf("the headline %q is not the worst reason, %q", v.Headline, v.Reasons[0].Text)
+			if len(v.Reasons) > 0 && !strings.HasPrefix(v.Causes[0].Text, v.Headline) {
+				t.Errorf("the headline %q is not the worst cause, %q", v.Headline, v.Causes[0].Text)
 			}
 			for i, r := range v.Reasons[min(1, len(v.Reasons)):] {
 				if r.Level > v.Reasons[i].Level {
@@ -66,12 +66,12 @@ func TestQuorumAndEmergencyByThemselves(t *testing.T) {
 		"danger: m1 has had no leader for 2 minutes, and its data has not been backed up yet": func(c *status.Cluster) {
 			c.Emergency = &status.Emergency{Member: "m1", Since: statustest.Now.Add(-2 * time.Minute)}
 		},
-		"danger: quorum is lost: the cluster accepts no writes":               func(c *status.Cluster) { c.Quorum, c.Margin = false, -1 },
+		"danger: quorum is lost": func(c *status.Cluster) { c.Quorum, c.Margin = false, -1 },
 		"warning: the cluster has quorum, but too few members appear healthy": func(c *status.Cluster) { c.Margin = -1 },
 		"warning: m3 is not healthy": func(c *status.Cluster) {
 			c.Members[2].Healthy, c.Members[2].Err = false, "refused"
 		},
-		"danger: no store can be read": func(c *status.Cluster) {
+		"danger: no store can be read (s3)": func(c *status.Cluster) {
 			c.Stores = []status.Store{{Name: "s3", Err: "denied"}}
 		},
 		"warning: no backup has been re-verified in the last 9 days": longUnverified,

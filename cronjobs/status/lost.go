@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/etcdha/etcdha/internal/finding"
 )
 
 // Lost means that the live cluster lacks data that it had: usually, an etcd was started with its old flags on an empty
@@ -126,6 +128,7 @@ func (j *judgement) lost() {
 	if j.Lost != nil && j.InSight(j.now) && !j.torn() {
 		j.add(Danger, j.Remedies.Lost(), "%s", j.Lost)
 		j.setBrief("the cluster has lost its data")
+		j.setTopic(finding.DataLost)
 		return
 	}
 	for i := range j.Stores {

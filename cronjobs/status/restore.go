@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/finding"
 )
 
 // Restore is what a restore of the newest moment would begin with after the loss of the cluster, from all stores that can be read.
@@ -39,6 +40,7 @@ func (j *judgement) restore() {
 		j.setBrief("this host cannot verify or restore any backup")
 	case r.Unknown:
 		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
+		j.setTopic(finding.BackupsUnknown)
 	case r.Asks && j.hasNamesake(): // that has its own reason
 	case r.Asks:
 		j.addCaused(Warning, lines("to see the backups of each cluster with this name: etcdha snapshot list",

@@ -51,6 +51,8 @@ type Observation struct {
 	Err      string    // why the last observation of the members failed, "" if it did not
 	Hint     string
 	IsDown   bool // Err means that no endpoint accepts a connection
+	// EmptyDataDir is the data directory of this host, if etcd is down and the directory is known to hold no data.
+	EmptyDataDir string
 
 	ID       string // etcd's cluster id in hex
 	Members  []Member
@@ -107,6 +109,7 @@ type Finding struct {
 	Severity string // critical, warning, notice; a deliberate setup, such as a cluster of one voter, is a notice
 	Code     string // stable, such as member-down
 	Member   string
+	Involves string // the members behind a finding about the whole cluster, separated by commas
 	Text     string
 	Remedy   string
 	Planned  bool // a command that holds a lock causes it

@@ -38,13 +38,13 @@ func TestOneAlertAndOneEnd_long(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := e2etest.StartDaemon(t, "cp1", config, e2etest.BriefLease...)
-	untilStored("prod: health failed: ")
+	untilStored("prod: etcd member m3 is down")
 	first.AskToEnd()
 	first.UntilEnded()
 	second := e2etest.StartDaemon(t, "cp1", config, e2etest.With(e2etest.BriefLease, "--log-level=debug")...)
 	wait.Until(t, "the job has failed again", second.Saying("job=health", "m3 is down"))
 	e2etest.StartEtcd(t, members[2].Dir, members[2].Args[1:])
-	untilStored("prod: health succeeds again")
+	untilStored("prod: etcd member m3 is back")
 	hook.mu.Lock()
 	defer hook.mu.Unlock()
 	if len(hook.events) < 2 || !strings.HasSuffix(hook.events[0], "(seen on cp1)") || !strings.HasPrefix(hook.events[1], "recovery: ") {

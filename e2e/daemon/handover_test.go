@@ -95,7 +95,7 @@ func TestAnAlertEndsAfterARestoreElsewhere_long(t *testing.T) {
 	e2etest.MustEtcdha(t, "--endpoints", endpoints[0], "snapshot", "save", "--cluster=prod", "--store", store)
 	expect.NoError(t, members[2].Process.Kill())
 	old := e2etest.StartDaemon(t, "cp1", fmt.Sprintf(alertingYAML, webhook.URL, store, endpoints[0], "health"), e2etest.BriefLease...)
-	wait.Until(t, "the alert is sent", old.Saying("sent an event", "health failed"))
+	wait.Until(t, "the alert is sent", old.Saying("sent an event", "etcd member m3 is down"))
 	old.Kill()
 	expect.NoError(t, members[0].Process.Kill())
 	expect.NoError(t, members[1].Process.Kill())
@@ -107,7 +107,7 @@ func TestAnAlertEndsAfterARestoreElsewhere_long(t *testing.T) {
 	e2etest.StartEtcd(t, dir, member)
 	config := fmt.Sprintf(alertingYAML, webhook.URL, store, client, `snapshot: {schedule: "@yearly"}, health`)
 	next := e2etest.StartDaemon(t, "new1", config, e2etest.BriefLease...)
-	expect.NoError(t, wait.For(t.Context(), 4*time.Minute, next.Saying("sent an event", "health succeeds again")))
+	expect.NoError(t, wait.For(t.Context(), 4*time.Minute, next.Saying("sent an event", "m3 is no longer a member")))
 }
 
 const keyedYAML = `{stores: {s: {url: %q}}, clusters: [{name: prod, endpoints: [%q],

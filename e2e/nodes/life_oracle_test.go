@@ -186,7 +186,7 @@ func (l *life) awaitAlert(text string) (found notify.Event) {
 func (l *life) noAlertAdvisesRecover(since time.Time, cutOff ...*node) {
 	for _, e := range l.alerts() {
 		isOfMajority := slices.ContainsFunc(cutOff, func(n *node) bool {
-			isOfNode := strings.Contains(e.Text, "member "+n.name+" is down") || strings.HasPrefix(e.Error, n.name+" does not answer")
+			isOfNode := strings.Contains(e.Text, "member "+n.name+" is down") || strings.Contains(e.Error, n.name+" does not answer")
 			return isOfNode && !strings.HasPrefix(e.Instance, n.name)
 		})
 		if e.Time.After(since) && !isOfMajority && strings.Contains(e.Text+e.Hint, "etcdha recover") {

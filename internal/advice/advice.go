@@ -38,6 +38,9 @@ const AskStatus = "for the command, see: etcdha member status"
 // CleanUp is for a message about a host that may have left the cluster. Stopping its service would leave the secrets on it.
 const CleanUp = "clean it up: docs/membership.md#a-removed-host-that-comes-back"
 
+// StartMajority is the first thing to try after a loss of quorum.
+const StartMajority = "start the hosts that are down: once a majority of the members runs, the cluster serves again"
+
 // A Change is a command of etcdha member.
 type Change struct {
 	Verb     string   // such as add, remove or replace

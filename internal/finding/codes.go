@@ -1,4 +1,6 @@
-// Package finding has the codes of the findings about a cluster. Scripts and metrics use the codes, so a code never changes.
+// Package finding has the codes of the findings about a cluster, and groups findings by their cause. It is pure.
+//
+// Scripts and metrics use the codes in this file, so they never change.
 package finding
 
 // Quorum and the number of voters.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -70,7 +71,7 @@ func InCluster(ctx context.Context, conn *grpc.ClientConn) []Work {
 	}
 	var members []membership.Listed
 	for _, m := range list.Members {
-		members = append(members, membership.Listed{ID: quorum.ID(m.ID), PeerURLs: m.PeerURLs, Learner: m.IsLearner})
+		members = append(members, membership.Listed{ID: quorum.ID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, Learner: m.IsLearner})
 	}
 	all := OfChange(found.Kvs[0].Value, list.Header.ClusterId, members)
 	for i := range all {
@@ -114,7 +115,7 @@ func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work
 	if len(c.Arrivals)+len(c.Departures) == 0 {
 		return nil
 	}
-	w := Work{Code: finding.ChangeUnfinished, What: "a change of members", Since: c.Since}
+	w := Work{Code: finding.ChangeUnfinished, What: "a change of members", Since: c.Since, Members: c.involved()}
 	isOdd := func(p Place) bool { return !p.destination().IsPlain() }
 	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isOdd) { // its text could be a flag
 		w.Continue, w.GiveUp = repeatLine, "run: "+DeleteChange
@@ -132,6 +133,21 @@ type change struct {
 func (p Place) destination() remote.Destination {
 	p.Destination.Host = cmp.Or(p.Destination.Host, p.Name, p.Address())
 	return p.Destination
+}
+
+// involved returns the members that come or go, for [Work.Members]. A member that has never started is known only by its id.
+func (c change) involved() string {
+	var labels []string
+	for _, p := range slices.Concat(c.Arrivals, c.Departures) {
+		labels = append(labels, p.Name)
+
+		for _, m := range c.members {
+			if m.ID == p.ID || slices.Equal(m.PeerURLs, p.PeerURLs) {
+				labels = append(labels, m.Label())
+			}
+		}
+	}
+	return strings.Join(slices.Compact(labels), ",")
 }
 
 func (c change) isMember(d Place) bool {

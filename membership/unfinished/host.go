@@ -84,12 +84,13 @@ func findRestart(hostname string) []Work {
 	if r.Member != (datadir.Owner{}) && r.Member != etcdflags.OfHost("/").Owner() { // the member was replaced or restored since
 		return nil
 	}
-	forget := "rm " + RestartFile
+	forget, stopped := "rm "+RestartFile, ""
 	if r.IsOpen && r.Member != (datadir.Owner{}) { // etcd may be stopped
 		forget = "etcdha member restart"
+		stopped = etcdflags.OfHost("/").Value("name")
 	}
 	return []Work{{
-		Code: finding.RestartUnfinished, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen,
+		Code: finding.RestartUnfinished, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen, Members: stopped,
 		Continue: cmp.Or(r.Continue, repeatLine), GiveUp: cmp.Or(r.GiveUp, "run on "+hostname+": "+forget),
 	}}
 }

@@ -25,6 +25,8 @@ type Work struct {
 	StopsEtcd bool      // it may have left etcd stopped on its host
 	// Continue and GiveUp each say where to run which line, as in "run on cp1: etcdha recover". GiveUp is "" if it is too late.
 	Continue, GiveUp string
+	// Members lists the members that it may have left out of service, separated by commas.
+	Members string `json:"-"`
 }
 
 // Finding describes the work for people.
@@ -41,7 +43,7 @@ func (w Work) Finding() membership.Finding {
 		giveUp = "to give it up, " + w.GiveUp
 	}
 	return membership.Finding{
-		Severity: membership.Warning, Code: w.Code, Text: w.What + " has not finished" + since,
+		Severity: membership.Warning, Code: w.Code, Involves: w.Members, Text: w.What + " has not finished" + since,
 		Remedy: "to continue, " + w.Continue + "\n" + giveUp,
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -22,11 +23,12 @@ const ElectionPrefix = "etcdha/daemon/"
 func Election(found *pb.RangeResponse) (active string, attending []status.Daemon) {
 	for _, kv := range found.Kvs {
 		var e struct {
-			Who       string `json:"who"`
-			Host      string `json:"host"`
-			Keys      string `json:"keys"`
-			Member    uint64 `json:"member"`
-			ClusterID uint64 `json:"clusterID"`
+			Who       string    `json:"who"`
+			Host      string    `json:"host"`
+			Keys      string    `json:"keys"`
+			Member    uint64    `json:"member"`
+			ClusterID uint64    `json:"clusterID"`
+			Since     time.Time `json:"since"`
 		}
 		if json.Unmarshal(kv.Value, &e) != nil || e.ClusterID != found.GetHeader().GetClusterId() {
 			continue
@@ -35,7 +37,7 @@ func Election(found *pb.RangeResponse) (active string, attending []status.Daemon
 			e.Host = e.Who
 		}
 		if _, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/"); strings.HasPrefix(key, "instances/") {
-			attending = append(attending, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys})
+			attending = append(attending, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since})
 		} else {
 			active = e.Who
 		}

@@ -96,7 +96,8 @@ var Situations = []Situation{
 		c.Members[1].Healthy, c.Members[1].Err, c.Members[1].Lag = false, "connection refused", 0
 		c.Members[1].DBSize, c.Members[1].DBInUse, c.Members[1].Quota, c.Members[1].Version = 0, 0, 0, ""
 		c.Findings = []status.Finding{
-			{Severity: "warning", Code: "quorum-at-limit", Text: "etcd member m2 is down. One more failure will stop the cluster",
+			{Severity: "warning", Code: "quorum-at-limit", Involves: "m2",
+				Text:   "etcd member m2 is down. One more failure will stop the cluster",
 				Remedy: "run on a host of the cluster: etcdha recover"},
 			{Severity: "warning", Code: "member-down", Member: "m2", Text: "m2 does not answer: connection refused", Remedy: "start it, or: etcdha member replace m2 NEW --peer-urls=URL"},
 		}

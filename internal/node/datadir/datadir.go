@@ -4,6 +4,7 @@ package datadir
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -58,6 +59,18 @@ func (f Files) Owner() (Owner, error) {
 		return Owner{}, err
 	}
 	return ownerIn(logs[0])
+}
+
+// IsEmptied reports whether a data directory exists and has no WAL, without which etcd treats it as new. walDir is "" unless the WAL
+// has a directory of its own. A directory that is missing or unreadable does not count, because a sandbox may hide it.
+func IsEmptied(dir, walDir string) bool {
+	_, err := os.ReadDir(cmp.Or(walDir, dir))
+	if err != nil {
+		return false
+	}
+
+	_, err = Files{WAL: cmp.Or(walDir, In(dir).WAL)}.logs()
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // logs returns the files of the WAL, the oldest first.

@@ -52,7 +52,8 @@ type verdictJSON struct {
 	Keys     string        `json:"keysNote,omitempty"`
 	Files    string        `json:"filesNote,omitempty"`
 
-	offline bool // no election shows the daemon
+	verdict status.Verdict
+	active  string // Active, or why it is not known
 	daemons status.Daemons
 }
 
@@ -84,15 +85,37 @@ func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 	if stop(); err != nil {
 		return err
 	}
-	verdicts, unsafe := judge(fleet)
-	done, err := o.format.Print(c.Stdout, verdicts)
-	for i := 0; i < len(verdicts) && !done; i++ {
-		verdicts[i].print(c.Stdout)
+	return report(c.Stdout, fleet, &o.format)
+}
+
+// report prints the verdicts. It returns a [fail.ErrFindings] unless all clusters are safe.
+func report(w io.Writer, fleet status.Fleet, format *option.Format) error {
+	verdicts := judge(fleet)
+	done, err := format.Print(w, verdicts)
+	if err != nil {
+		return err
 	}
-	if len(unsafe) > 0 {
-		return cmp.Or(err, fail.As(fail.ErrFindings, fmt.Errorf("not safe: %s", strings.Join(unsafe, ", "))))
+
+	var unsafe, starting []string
+	for _, v := range verdicts {
+		if !done {
+			v.print(w)
+		}
+
+		if v.verdict.IsStarting() {
+			starting = append(starting, v.Cluster)
+		} else if v.verdict.Level != status.Safe {
+			unsafe = append(unsafe, v.Cluster)
+		}
 	}
-	return err
+
+	switch {
+	case len(unsafe) > 0:
+		return fail.As(fail.ErrFindings, fmt.Errorf("not safe: %s", strings.Join(unsafe, ", ")))
+	case len(starting) > 0:
+		return fail.As(fail.ErrFindings, fmt.Errorf("still starting: %s", strings.Join(starting, ", ")))
+	}
+	return nil
 }
 
 // inspect observes the clusters once. read gets the name of the configuration.
@@ -111,7 +134,7 @@ func (o *serviceOptions) inspect(ctx context.Context, c *cmdline.Call, read func
 	return fleet, ctx.Err()
 }
 
-func judge(fleet status.Fleet) (verdicts []verdictJSON, unsafe []string) {
+func judge(fleet status.Fleet) (verdicts []verdictJSON) {
 	for _, cluster := range fleet.Clusters {
 		v := status.Judge(cluster, fleet.Now)
 		reasons := []reasonJSON{}
@@ -120,13 +143,21 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON, unsafe []string) {
 		}
 		verdicts = append(verdicts, verdictJSON{
 			cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons, earlierLineages(cluster),
-			daemonsJSON(cluster.KnownDaemons()), keysNote(cluster), cluster.KeysNote(), cluster.Offline, cluster.KnownDaemons(),
+			daemonsJSON(cluster.KnownDaemons()), keysNote(cluster), cluster.KeysNote(), v, activeDaemon(cluster), cluster.KnownDaemons(),
 		})
-		if v.Level != status.Safe {
-			unsafe = append(unsafe, cluster.Name)
-		}
 	}
-	return verdicts, unsafe
+	return verdicts
+}
+
+// activeDaemon names the active daemon for people. The election is in etcd, so it can only be read from a cluster that serves.
+func activeDaemon(c status.Cluster) string {
+	switch {
+	case c.Offline:
+		return cmp.Or(c.Active, "not known without endpoints")
+	case !c.Quorum:
+		return cmp.Or(c.Active, "not known")
+	}
+	return cmp.Or(c.Active, "none seen")
 }
 
 // keysNote names the keys of encryption at rest that the user has to keep, or returns "".
@@ -141,16 +172,15 @@ func keysNote(c status.Cluster) string {
 func (v verdictJSON) print(w io.Writer) {
 	colours := map[string]string{status.Safe.String(): console.Green, status.Warning.String(): console.Yellow, status.Danger.String(): console.Red}
 	mark := func(level string) string { return console.Paint(w, colours[level], fmt.Sprintf("%-7s", level)) }
-	unknown := "none seen"
-	if v.offline {
-		unknown = "not known without endpoints"
-	}
-	console.Printf(w, "%s (active daemon: %s)\n", v.Cluster, cmp.Or(v.Active, unknown))
+	console.Printf(w, "%s (active daemon: %s)\n", v.Cluster, v.active)
 	if len(v.Reasons) == 0 {
 		console.Printf(w, "  %s  %s\n", mark(v.Level), v.Headline)
 	}
-	for _, r := range v.Reasons {
-		console.Printf(w, "  %s  %s\n", mark(r.Level), strings.ReplaceAll(r.Text, "\n", "; "))
+	for _, r := range v.verdict.Causes {
+		console.Printf(w, "  %s  %s\n", mark(r.Level.String()), strings.ReplaceAll(r.Text, "\n", "; "))
+		for _, detail := range r.Details {
+			console.Printf(w, "           - %s\n", strings.ReplaceAll(detail, "\n", "; "))
+		}
 		for line := range strings.Lines(r.Hint) {
 			console.Printf(w, "           %s\n", strings.TrimSpace(line))
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -29,12 +30,7 @@ func printMemberStatus(w io.Writer, o *membership.Observation, findings []member
 	if len(findings) > 0 {
 		fmt.Fprintln(w)
 	}
-	for i, f := range findings {
-		if i+1 < len(findings) && findings[i+1].Remedy == f.Remedy {
-			f.Remedy = "" // it follows the last one
-		}
-		printFinding(w, f)
-	}
+	printCauses(w, findings)
 	if next != "" {
 		console.PrintNext(w, "%s", next)
 	}
@@ -205,14 +201,23 @@ func printNothingToDo(w io.Writer, findings []membership.Finding) {
 		return
 	}
 	fmt.Fprintln(w, "Nothing to do, but the cluster has problems:")
-	for _, f := range wrong {
-		printFinding(w, f)
+	printCauses(w, wrong)
+}
+
+// printCauses prints one warning for each cause of the findings.
+func printCauses(w io.Writer, findings []membership.Finding) {
+	for _, c := range observed.Causes(findings) {
+		worst := findings[c.Covers[0]] // the findings are sorted
+		printFinding(w, membership.Finding{Severity: worst.Severity, Text: c.Text, Remedy: c.Remedy}, c.Details...)
 	}
 }
 
-func printFinding(w io.Writer, f membership.Finding) {
+func printFinding(w io.Writer, f membership.Finding, details ...string) {
 	mark := severities[f.Severity]
 	fmt.Fprintf(w, "  %s  %s\n", console.Paint(w, mark.colour, mark.text), strings.ReplaceAll(f.Text, "\n", " "))
+	for _, detail := range details {
+		fmt.Fprintf(w, "        - %s\n", strings.ReplaceAll(detail, "\n", " "))
+	}
 	if f.Remedy == "" {
 		return
 	}

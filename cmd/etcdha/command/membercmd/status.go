@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -94,7 +95,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		host.FindDeparture(etcdflags.OfHost("/"), seen),
 		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, lost)
 	membership.SortFindings(findings)
-	next := option.AddTypedFlags(c, option.NextAfter(findings))
+	next := option.AddTypedFlags(c, option.NextAfter(rootsOf(findings)))
 	findings = option.AddToRemedies(c, findings)
 	out := statusOf(seen, findings)
 	out.Verdict = waitForVerdict()
@@ -107,6 +108,14 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		return errors.Join(errors.New("quorum is lost"), hashErr)
 	}
 	return hashErr
+}
+
+// rootsOf returns the findings that no other finding explains.
+func rootsOf(findings []membership.Finding) (roots []membership.Finding) {
+	for _, c := range observed.Causes(findings) {
+		roots = append(roots, findings[c.Root])
+	}
+	return roots
 }
 
 // JSON of the member commands. Ids are hexadecimal strings, as in all text: many readers round JSON numbers of

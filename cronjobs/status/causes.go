@@ -1,0 +1,154 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/advice"
+	"github.com/etcdha/etcdha/internal/finding"
+)
+
+// Cause is one warning for people. It stands for a reason, and for all reasons that follow from that one.
+type Cause struct {
+	Reason
+	Details []string // lines to show between the text and the hint
+	Down    []string // the members that do not answer because of it
+}
+
+// topic says what a reason is about, for [finding.Group].
+type topic struct {
+	code     string
+	subjects []string
+}
+
+// setTopic sets the topic of the last reason. A reason without a topic is always a cause of its own.
+func (j *judgement) setTopic(code string, subjects ...string) {
+	j.topics[len(j.topics)-1] = topic{code, finding.Subjects(subjects...)}
+}
+
+// setNotYet marks the last reason as normal for a daemon that has just started, unless it is already a danger.
+func (j *judgement) setNotYet() {
+	if j.reasons[len(j.reasons)-1].Level == Warning {
+		j.setTopic(finding.NotYet)
+	}
+}
+
+// failureCode returns the code of a failed run, or "" if neither etcd nor a store can be its cause.
+func failureCode(job *Job) string {
+	needsEtcd := slices.Contains([]jobname.Name{jobname.Snapshot, jobname.Defrag, jobname.Audit}, job.Name)
+
+	switch {
+	case job.Last.Kind == KindStore:
+		return finding.JobFailedAtStore
+	case needsEtcd && job.Last.Kind != KindPutOff:
+		return finding.JobFailedAtEtcd
+	}
+	return ""
+}
+
+func (c Certificate) code(now time.Time) string {
+	if c.Expires.After(now) {
+		return finding.CertificateExpiring
+	}
+	return finding.CertificateExpired
+}
+
+// causes groups the reasons. They must still be in the order of their topics.
+func (j *judgement) causes() (all []Cause) {
+	reasons, topics := slices.Clone(j.reasons), slices.Clone(j.topics)
+	if j.hasJustStarted() {
+		reasons = append(reasons, justStarted())
+		topics = append(topics, topic{code: finding.DaemonStarting})
+	}
+
+	facts := make([]finding.Fact, len(reasons))
+	for i, t := range topics {
+		if t.code == finding.QuorumLost {
+			reasons[i] = j.outage(reasons[i])
+		}
+		facts[i] = t.fact(reasons[i])
+	}
+
+	for _, group := range finding.Group(facts) {
+		if group.Code == finding.DaemonStarting && len(group.Covers) == 1 { // nothing is missing
+			continue
+		}
+		all = append(all, newCause(reasons[group.Root], group, facts))
+	}
+	return all
+}
+
+func (t topic) fact(r Reason) finding.Fact {
+	f := finding.Fact{Code: t.code, Subjects: t.subjects, Weight: finding.Warning, Text: r.Text, Remedy: r.Hint}
+	if r.Level == Danger {
+		f.Weight = finding.Danger
+	}
+	return f
+}
+
+func newCause(root Reason, group finding.Cause, facts []finding.Fact) Cause {
+	c := Cause{Reason: root, Details: group.Details}
+	c.Hint = group.Remedy
+	if group.Text != root.Text {
+		c.Text, c.Summary = group.Text, group.Text
+	}
+	if group.Weight == finding.Danger {
+		c.Level = Danger
+	}
+
+	for _, i := range group.Covers {
+		if facts[i].Code == finding.MemberDown {
+			c.Down = append(c.Down, facts[i].Subjects...)
+		}
+	}
+	return c
+}
+
+// outage returns the short form of the loss of quorum. The finding itself has the figures for a recovery by hand.
+func (j *judgement) outage(r Reason) Reason {
+	var silent []string
+	for _, m := range j.Members {
+		if !m.Answers() {
+			silent = append(silent, m.label())
+		}
+	}
+
+	r.Summary, r.Hint = j.Remedies.Outage(), j.Remedies.Quorum()
+	r.Text = r.Summary
+	if j.Remedies.CutOff != "" {
+		return r
+	}
+
+	if len(silent) > 0 {
+		r.Summary += ": no answer from " + strings.Join(silent, ", ")
+		r.Hint = advice.StartMajority + "\notherwise, " + r.Hint
+	}
+	r.Text = r.Summary + ". The cluster accepts no writes"
+	return r
+}
+
+// startUp is how long a daemon counts as just started. It allows for an election and for the first captured changes.
+const startUp = time.Minute
+
+// hasJustStarted reports whether this process is new, or a daemon that may have to run the jobs.
+func (j *judgement) hasJustStarted() bool {
+	isNew := func(since time.Time) bool { return j.now.Sub(since).Abs() < startUp }
+
+	return isNew(j.Since) || slices.ContainsFunc(j.Daemons, func(d Daemon) bool {
+		return isNew(d.Since) && (j.Active == "" || j.Active == d.Name)
+	})
+}
+
+func justStarted() Reason {
+	const text = "the daemon has just started"
+	hint := "this is normal; wait a minute, then check again: etcdha status\nif it lasts, " + daemonLog
+
+	return Reason{Level: Warning, Text: text, Summary: text, Brief: text, Hint: hint, Kind: finding.DaemonStarting}
+}
+
+// IsStarting reports whether the only problem is that the daemon has just started.
+func (v Verdict) IsStarting() bool {
+	return len(v.Causes) == 1 && v.Causes[0].Kind == finding.DaemonStarting
+}

@@ -1,0 +1,110 @@
+package finding
+
+import "slices"
+
+// Codes of the problems that only the verdict has. They serve the grouping, and appear in no output.
+const (
+	EtcdDown            = "etcd-down"      // no endpoint accepts a connection
+	EtcdUnchecked       = "etcd-unchecked" // the observation has failed for another reason
+	MemberUnhealthy     = "member-unhealthy"
+	MemberLeaderless    = "member-leaderless"
+	EmergencySaved      = "emergency-saved"
+	CertificateExpiring = "certificate-expiring"
+	CertificateExpired  = "certificate-expired"
+
+	StoreDown      = "store-down"
+	StoreBehind    = "store-behind"
+	BackupsUnknown = "backups-unknown"
+	BackupOverdue  = "backup-overdue"
+	CaptureBehind  = "capture-behind"
+	CaptureFailing = "capture-failing"
+
+	DaemonStarting   = "daemon-starting"
+	DaemonInactive   = "daemon-inactive"
+	NotYet           = "not-yet" // the first observation or the first backup is still to come
+	JobOverdue       = "job-overdue"
+	JobFailedAtEtcd  = "job-failed-at-etcd"
+	JobFailedAtStore = "job-failed-at-store"
+)
+
+type codes = []string
+
+var (
+	unfinishedWork = codes{RecoveryUnfinished, ChangeUnfinished, RestartUnfinished, RewiringUnfinished}
+
+	// memberIsOut has the states in which a member does not count toward quorum.
+	memberIsOut = codes{MemberDown, MemberCutOff, MemberBehind, NeverStarted, WrongMember, LeaderUnreachable}
+
+	// betweenSteps has the findings of a cluster whose members are only partly added or removed.
+	betweenSteps = codes{QuorumAtLimit, ZoneQuorum, EvenVoters, ListsDiffer, ApiserversUseFew}
+
+	// sharedByMembers has the findings that several members usually get together. They are one warning if they have one remedy.
+	sharedByMembers = codes{
+		AlarmNoSpace, DBNearQuota, DBFragmented, ListsDiffer, MemberMoved,
+		PeerCertificateInvalid, CertificateExpiring, CertificateExpired,
+	}
+)
+
+// A rule says which facts follow from which others. The remedy of the cause replaces theirs.
+type rule struct {
+	causes      codes
+	shows       codes // effects whose text remains as a detail
+	hides       codes // effects that are omitted
+	sameSubject bool  // the cause and the effect must concern the same member or store
+}
+
+// rules is in the order of precedence: the first rule that finds a cause for a fact decides.
+var rules = []rule{
+	// The cluster does not serve.
+	{causes: codes{RecoveryUnfinished}, shows: codes{QuorumLost, QuorumNoLeader, DataLost}},
+	{causes: codes{QuorumNoLeader}, shows: codes{QuorumLost}},
+	{causes: codes{TwoClusters, OtherCluster, HistoriesDiffer}, shows: codes{MemberDown, NeverStarted}},
+	{causes: codes{CertificateExpired}, shows: codes{EtcdUnchecked, PeerCertificateInvalid}},
+	{causes: codes{QuorumLost, QuorumNotSeen}, shows: memberIsOut, hides: codes{MemberUnhealthy}},
+	{
+		causes: codes{QuorumLost, EtcdDown, EtcdUnchecked},
+		shows:  codes{ListsDiffer, MemberLeaderless, EmergencySaved, BackupOverdue, JobFailedAtEtcd},
+		hides:  codes{DaemonInactive, JobOverdue, CaptureBehind, CaptureFailing},
+	},
+
+	// A command has not finished.
+	{causes: codes{RecoveryUnfinished}, shows: memberIsOut, hides: codes{MemberUnhealthy, LearnerReady}},
+	{
+		causes:      codes{ChangeUnfinished, RestartUnfinished},
+		shows:       memberIsOut,
+		hides:       codes{MemberUnhealthy, LearnerReady, Ghost, PeerURLClosed, HostLeft},
+		sameSubject: true,
+	},
+	{causes: codes{RestartUnfinished}, shows: codes{SettingsDiffer}},
+
+	// One member has failed.
+	{causes: codes{MemberMoved, PeerCertificateInvalid, MemberLeaderless}, shows: codes{MemberCutOff, MemberBehind}, sameSubject: true},
+	{causes: memberIsOut, shows: codes{MemberError, ListsDiffer}, hides: codes{QuorumAtLimit, ZoneQuorum}, sameSubject: true},
+
+	// If no failed member explains the state of the voters, unfinished work does.
+	{causes: codes{RecoveryUnfinished, ChangeUnfinished}, hides: betweenSteps},
+
+	// The cluster accepts no writes, or has lost some.
+	{causes: codes{AlarmCorrupt}, shows: codes{HashDiffers, MemberUnhealthy}, hides: codes{QuorumAtLimit}},
+	{causes: codes{AlarmNoSpace}, hides: codes{DBNearQuota, DBFragmented}},
+	{causes: codes{AlarmNoSpace, AlarmCorrupt, DataLost}, hides: codes{CaptureBehind}},
+
+	// A store has failed.
+	{causes: codes{StoreDown}, shows: codes{StoreBehind, BackupOverdue, CaptureBehind, CaptureFailing}, sameSubject: true},
+	{causes: codes{StoreDown}, shows: codes{JobFailedAtStore, BackupsUnknown}},
+
+	{causes: codes{DaemonStarting}, shows: codes{NotYet, CaptureBehind}},
+}
+
+// links reports whether the rule explains effect by cause. A notice never explains a warning.
+func (r rule) links(cause, effect Fact) bool {
+	isEffect := slices.Contains(r.shows, effect.Code) || slices.Contains(r.hides, effect.Code)
+	if !isEffect || !slices.Contains(r.causes, cause.Code) {
+		return false
+	}
+	if cause.Weight == Notice && effect.Weight > Notice {
+		return false
+	}
+
+	return !r.sameSubject || slices.ContainsFunc(cause.Subjects, func(s string) bool { return slices.Contains(effect.Subjects, s) })
+}
