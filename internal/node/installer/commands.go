@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
@@ -111,7 +112,7 @@ func (c Commands) Remedy(code, usual string) string {
 	}
 	switch code {
 	case finding.QuorumLost:
-		return QuorumHint(i.RecoverHint())
+		return advice.StartMajority + "\notherwise, " + QuorumHint(i.RecoverHint())
 	case finding.QuorumAtLimit, finding.MemberDown, finding.NeverStarted:
 		return i.MemberHint()
 	case finding.EvenVoters, finding.LearnerReady:
