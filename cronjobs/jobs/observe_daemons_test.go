@@ -3,8 +3,10 @@ package jobs
 import (
 	"os"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/status"
@@ -20,8 +22,8 @@ func TestObservedDaemons(t *testing.T) {
 		entry := acquire(w, w.registry(name).Attend)
 		defer func() { w.must(entry.Release(t.Context())) }()
 	}
-	want := status.Daemons{{Name: "cp-1", Host: host}, {Name: "pod"}}
-	if diff := cmp.Diff(want, w.worker().ObserveMembers(t.Context()).Daemons); diff != "" {
+	want := status.Daemons{{Name: "cp-1", Host: host, Since: time.Now()}, {Name: "pod", Since: time.Now()}}
+	if diff := cmp.Diff(want, w.worker().ObserveMembers(t.Context()).Daemons, cmpopts.EquateApproxTime(time.Hour)); diff != "" {
 		t.Errorf("daemons (-want +got):\n%s", diff)
 	}
 }
