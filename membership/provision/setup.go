@@ -159,6 +159,10 @@ func (n Newcomer) withOwnNames(text string) string {
 	text = unitPaths.ReplaceAllStringFunc(text, func(line string) string {
 		return regexp.MustCompile(`/\S+`).ReplaceAllStringFunc(line, n.ownPath)
 	})
+	text = helperLines.ReplaceAllStringFunc(text, func(line string) string {
+		return regexp.MustCompile(`[ "']/\S+`).ReplaceAllStringFunc(line, n.ownPath) // the program keeps its path
+	})
+
 	for _, pair := range n.renaming().Pairs() {
 		variable := regexp.MustCompile(`(\b\w*(?:NAME|HOST|NODE|IP|ADDR)\w*=["']?)` + regexp.QuoteMeta(pair[0]) + `(["'\s]|$)`)
 		text = variable.ReplaceAllString(text, "${1}"+pair[1]+"${2}")
