@@ -49,7 +49,7 @@ func IsOfAnotherHost(flags []string) bool {
 
 	for _, name := range etcdclient.Hosts(slices.Concat(advertised, etcdflags.Values(flags, "listen-peer-urls"))...) {
 		ip := net.ParseIP(name)
-		if ip == nil || ip.IsLoopback() || hasAddress(own, name) {
+		if ip == nil || !ip.IsUnspecified() && checkAddress(name) == nil {
 			return false
 		}
 	}
