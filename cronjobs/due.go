@@ -6,6 +6,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/duration"
 )
 
 // MaxMissed limits how many missed slots are counted after a long time.
@@ -34,12 +35,12 @@ type plan struct {
 // failed, the newest of them is run.
 func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 	base, busy := p.from.Add(-jitter), time.Time{}
-	if l := p.last; l != nil && !l.Slot.After(now.Add(status.MaxSkew)) { // else it would hold up the job until then
+	if l := p.last; l != nil && !duration.IsFuture(l.Slot, now) { // else it would hold up the job until then
 		base = l.Slot
 		if since := p.since.Add(-jitter); since.After(base) {
 			base = since
 		}
-		if l.Passed && !l.Finished.After(now.Add(status.MaxSkew)) {
+		if l.Passed && !duration.IsFuture(l.Finished, now) {
 			busy = l.Finished
 		}
 	}
@@ -105,7 +106,7 @@ func ownSlot(last *status.Record, now time.Time) plan {
 		ran = last.Finished
 	}
 	free := ran.Truncate(time.Second).Add(time.Second).UTC()
-	if free.After(p.slot) && !free.After(now.Add(status.MaxSkew)) { // else a clock was wrong
+	if free.After(p.slot) && !duration.IsFuture(free, now) { // else a clock was wrong
 		p = plan{slot: free, at: free}
 	}
 	return p

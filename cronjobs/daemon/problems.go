@@ -220,15 +220,20 @@ func (v view) downMembers() (all []problem) {
 	}
 
 	causes := status.Judge(*v.Cluster, v.now).Causes
+	isAtLimit := slices.ContainsFunc(v.Findings, func(f status.Finding) bool { return f.Code == finding.QuorumAtLimit })
+
 	for _, f := range v.Findings {
 		i := slices.IndexFunc(causes, func(c status.Cause) bool { return slices.Contains(c.Down, f.Member) })
 		if f.Code != finding.MemberDown || f.Planned || i < 0 {
 			continue
 		}
 
-		text := causes[i].Text
-		if causes[i].Kind != finding.MemberDown {
-			text = "etcd member " + f.Member + " does not answer: " + text
+		text := "etcd member " + f.Member + " is down"
+		switch {
+		case causes[i].Kind != finding.MemberDown:
+			text = "etcd member " + f.Member + " does not answer: " + causes[i].Text
+		case isAtLimit: // the verdict says so once, perhaps of a member whose alert was already sent
+			text += ". " + finding.AtLimit
 		}
 		all = append(all, problem{reason: reasonDown + f.Member, isNews: true, delay: downDelay, Event: notify.Event{
 			Kind: notify.Failure, Job: string(jobname.Health), Error: withDetails(causes[i]), Hint: causes[i].Hint,

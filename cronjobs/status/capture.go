@@ -133,6 +133,22 @@ func (c *Cluster) Restorable(now time.Time) (newest time.Time) {
 	return newest
 }
 
+// restartLag is how far a reboot of the daemon's host lets a change log fall behind.
+const restartLag = 10 * time.Minute
+
+// code returns the code of a change log that is behind.
+func (v Coverage) code() string {
+	switch {
+	case v.Err != "":
+		return finding.CaptureFailing
+	case v.Log.Broken:
+		return finding.CaptureBehind
+	case v.Complete.IsZero(), v.At.Sub(v.Complete) < restartLag:
+		return finding.CaptureStarting
+	}
+	return finding.CaptureBehind
+}
+
 func (j *judgement) captures() {
 	look := "see the active daemon's status page"
 	if j.Here {
@@ -142,10 +158,7 @@ func (j *judgement) captures() {
 	}
 	for _, v := range j.Coverages(j.now) {
 		hint := cmp.Or(v.Hint, look)
-		code := finding.CaptureBehind
-		if v.Err != "" {
-			code = finding.CaptureFailing
-		}
+		code := v.code()
 
 		switch {
 		case !v.Behind || j.QuorumLost(j.now): // then nothing is written either

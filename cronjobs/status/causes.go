@@ -123,6 +123,8 @@ func (j *judgement) outage(r Reason) Reason {
 
 	if len(silent) > 0 {
 		r.Summary += ": no answer from " + strings.Join(silent, ", ")
+	}
+	if len(silent) > 0 && !j.HasPlannedWork { // a recovery stops members on purpose
 		r.Hint = advice.StartMajority + "\notherwise, " + r.Hint
 	}
 	r.Text = r.Summary + ". The cluster accepts no writes"

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
@@ -35,7 +36,7 @@ func (s *Store) Latest(least Rung) *Backup {
 // last returns the newest ordinary backup that is not dated in the future, and for which like is true.
 func (s *Store) last(like func(*Backup) bool) *Backup {
 	for i := len(s.Backups) - 1; i >= 0; i-- {
-		if b := &s.Backups[i]; !b.Emergency && !b.Started.After(s.Read.Add(MaxSkew)) && like(b) {
+		if b := &s.Backups[i]; !b.Emergency && !duration.IsFuture(b.Started, s.Read) && like(b) {
 			return b
 		}
 	}

@@ -124,5 +124,20 @@ func explain(facts []Fact, i int) (cause int, isShown bool) {
 	if !slices.Contains(sharedByMembers, effect.Code) {
 		return -1, false
 	}
-	return slices.IndexFunc(facts[:i], func(f Fact) bool { return f.Code == effect.Code && f.Remedy == effect.Remedy }), true
+	if worst := worstLike(facts, effect); worst != i {
+		return worst, true
+	}
+	return -1, false
+}
+
+// worstLike returns the index of the heaviest fact with the code and the remedy of a fact. Of several, it returns the first.
+func worstLike(facts []Fact, like Fact) int {
+	worst := -1
+	for i, f := range facts {
+		isLike := f.Code == like.Code && f.Remedy == like.Remedy
+		if isLike && (worst < 0 || f.Weight > facts[worst].Weight) {
+			worst = i
+		}
+	}
+	return worst
 }

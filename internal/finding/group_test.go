@@ -41,6 +41,8 @@ func TestGroup(t *testing.T) {
 		"member-down:a settings-differ:b restart-unfinished:a":          "restart-unfinished:a",
 		"clock-skew:a store-down:s3 !store-behind:s3 capture-behind:fs": "store-down:s3 clock-skew:a capture-behind:fs",
 		"daemon-starting: not-yet: capture-failing:s3":                  "daemon-starting: capture-failing:s3",
+		"daemon-starting: capture-starting:s3 capture-behind:fs":        "daemon-starting: capture-behind:fs",
+		"certificate-expiring:a !certificate-expiring:b":                "!certificate-expiring:b",
 		"db-near-quota:a db-near-quota:b : :":                           "db-near-quota:a : :",
 	} {
 		words := strings.Fields(given)

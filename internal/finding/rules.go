@@ -12,12 +12,13 @@ const (
 	CertificateExpiring = "certificate-expiring"
 	CertificateExpired  = "certificate-expired"
 
-	StoreDown      = "store-down"
-	StoreBehind    = "store-behind"
-	BackupsUnknown = "backups-unknown"
-	BackupOverdue  = "backup-overdue"
-	CaptureBehind  = "capture-behind"
-	CaptureFailing = "capture-failing"
+	StoreDown       = "store-down"
+	StoreBehind     = "store-behind"
+	BackupsUnknown  = "backups-unknown"
+	BackupOverdue   = "backup-overdue"
+	CaptureStarting = "capture-starting" // the change log is empty, or only a little behind
+	CaptureBehind   = "capture-behind"
+	CaptureFailing  = "capture-failing"
 
 	DaemonStarting   = "daemon-starting"
 	DaemonInactive   = "daemon-inactive"
@@ -36,7 +37,7 @@ var (
 	memberIsOut = codes{MemberDown, MemberCutOff, MemberBehind, NeverStarted, WrongMember, LeaderUnreachable}
 
 	// betweenSteps has the findings of a cluster whose members are only partly added or removed.
-	betweenSteps = codes{QuorumAtLimit, ZoneQuorum, EvenVoters, ListsDiffer, ApiserversUseFew}
+	betweenSteps = codes{QuorumAtLimit, ZoneQuorum, EvenVoters, ListsDiffer}
 
 	// sharedByMembers has the findings that several members usually get together. They are one warning if they have one remedy.
 	sharedByMembers = codes{
@@ -61,10 +62,11 @@ var rules = []rule{
 	{causes: codes{TwoClusters, OtherCluster, HistoriesDiffer}, shows: codes{MemberDown, NeverStarted}},
 	{causes: codes{CertificateExpired}, shows: codes{EtcdUnchecked, PeerCertificateInvalid}},
 	{causes: codes{QuorumLost, QuorumNotSeen}, shows: memberIsOut, hides: codes{MemberUnhealthy}},
+	{causes: codes{EtcdUnchecked}, shows: codes{JobOverdue, CaptureBehind, CaptureFailing}}, // the fault may be only on this host
 	{
 		causes: codes{QuorumLost, EtcdDown, EtcdUnchecked},
-		shows:  codes{ListsDiffer, MemberLeaderless, EmergencySaved, BackupOverdue, JobFailedAtEtcd},
-		hides:  codes{DaemonInactive, JobOverdue, CaptureBehind, CaptureFailing},
+		shows:  codes{MemberLeaderless, EmergencySaved, BackupOverdue, JobFailedAtEtcd},
+		hides:  codes{DaemonInactive, JobOverdue, CaptureStarting, CaptureBehind, CaptureFailing},
 	},
 
 	// A command has not finished.
@@ -79,21 +81,21 @@ var rules = []rule{
 
 	// One member has failed.
 	{causes: codes{MemberMoved, PeerCertificateInvalid, MemberLeaderless}, shows: codes{MemberCutOff, MemberBehind}, sameSubject: true},
-	{causes: memberIsOut, shows: codes{MemberError, ListsDiffer}, hides: codes{QuorumAtLimit, ZoneQuorum}, sameSubject: true},
+	{causes: memberIsOut, shows: codes{MemberError, ListsDiffer, ZoneQuorum}, hides: codes{QuorumAtLimit}, sameSubject: true},
 
 	// If no failed member explains the state of the voters, unfinished work does.
-	{causes: codes{RecoveryUnfinished, ChangeUnfinished}, hides: betweenSteps},
+	{causes: codes{RecoveryUnfinished, ChangeUnfinished}, shows: codes{ApiserversUseFew}, hides: betweenSteps},
 
 	// The cluster accepts no writes, or has lost some.
 	{causes: codes{AlarmCorrupt}, shows: codes{HashDiffers, MemberUnhealthy}, hides: codes{QuorumAtLimit}},
 	{causes: codes{AlarmNoSpace}, hides: codes{DBNearQuota, DBFragmented}},
-	{causes: codes{AlarmNoSpace, AlarmCorrupt, DataLost}, hides: codes{CaptureBehind}},
+	{causes: codes{AlarmNoSpace, AlarmCorrupt, DataLost}, hides: codes{CaptureStarting, CaptureBehind}},
 
 	// A store has failed.
-	{causes: codes{StoreDown}, shows: codes{StoreBehind, BackupOverdue, CaptureBehind, CaptureFailing}, sameSubject: true},
+	{causes: codes{StoreDown}, shows: codes{StoreBehind, BackupOverdue, CaptureStarting, CaptureBehind, CaptureFailing}, sameSubject: true},
 	{causes: codes{StoreDown}, shows: codes{JobFailedAtStore, BackupsUnknown}},
 
-	{causes: codes{DaemonStarting}, shows: codes{NotYet, CaptureBehind}},
+	{causes: codes{DaemonStarting}, shows: codes{NotYet, CaptureStarting}},
 }
 
 // links reports whether the rule explains effect by cause. A notice never explains a warning.

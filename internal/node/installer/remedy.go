@@ -25,8 +25,8 @@ const (
 )
 
 // RenewExpired is for every expired certificate, because those of kubeadm expire on the same day.
-const RenewExpired = "an expired certificate loses no data. With an external etcd, renew its certificates: " + Renew + "\n" +
-	"to renew those of kubeadm's nodes, " + Recover
+const RenewExpired = "an expired certificate loses no data. To renew the certificates of kubeadm's nodes, " + Recover + "\n" +
+	"to renew those of an external etcd: " + Renew
 
 // Set returns the command that restarts a member with settings, each as NAME=VALUE or as a flag.
 func Set(member string, settings ...string) string {

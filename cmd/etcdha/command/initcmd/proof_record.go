@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -56,9 +57,13 @@ func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.
 	digest := sha256.New()
 	fmt.Fprintln(digest, s.Version)
 
+	names := []string{f.Path, environmentFile}
 	if unit != nil {
 		for _, part := range unit.Files {
 			fmt.Fprintf(digest, "%q\n", part.Text)
+		}
+		for _, name := range unit.List("EnvironmentFile") {
+			names = append(names, strings.TrimPrefix(name, "-"))
 		}
 	}
 
@@ -66,7 +71,6 @@ func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.
 		fmt.Fprintln(digest, clusterID(ctx, c))
 	}
 
-	names := []string{f.Path, environmentFile}
 	for _, ref := range f.References() {
 		names = append(names, ref.Name)
 	}

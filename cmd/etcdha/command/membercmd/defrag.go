@@ -52,7 +52,7 @@ func defrag(ctx context.Context, c *cmdline.Call, o *option.Members) error {
 // printAfterDefrag prints which failures the cluster survives, and what to run next.
 func printAfterDefrag(c *cmdline.Call, o *membership.Observation) {
 	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, o))
-	next := option.NextAfter(membership.Findings(o))
+	next := option.NextAfter(membership.Findings(withHostCommands(o)))
 	if o.Alarmed(membership.NoSpace) {
 		next = "etcdha alarm disarm" // etcd before 3.6 does not show whether there is room
 		if warnFull(c, o) {

@@ -68,6 +68,9 @@ func (r *stepReporter) Observed(o *membership.Observation, plan []membership.Pla
 	if !first {
 		fmt.Fprintln(r.Stderr, "\nThe cluster has changed, so the plan was updated.")
 	}
+	if r.rollout != nil {
+		fmt.Fprintln(r.Stderr, "The steps on the hosts stay as planned.")
+	}
 	r.showPlan(o, plan, rollout.Steps{})
 }
 
@@ -249,7 +252,7 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 	}
 	w := r.Stderr
 	if r.plan == nil {
-		printNothingToDo(w, option.AddToRemedies(r.Call, membership.Findings(o)))
+		printNothingToDo(w, option.AddToRemedies(r.Call, membership.Findings(withHostCommands(o))))
 		for _, note := range membership.Notes(r.goal, o) {
 			fmt.Fprintln(w, console.Paint(w, console.Yellow, "  note  "+note))
 		}
@@ -274,7 +277,7 @@ func (r *stepReporter) next(o *membership.Observation) (first, command string) {
 			return "Start " + r.comes.Name + ", and then:", advice.Promote(r.comes.Name)
 		}
 	}
-	findings := slices.DeleteFunc(membership.Findings(o), func(f membership.Finding) bool {
+	findings := slices.DeleteFunc(membership.Findings(withHostCommands(o)), func(f membership.Finding) bool {
 		return r.target && f.Code == finding.LearnerReady
 	})
 	return "", cmp.Or(option.NextAfter(findings), "etcdha member status")

@@ -75,7 +75,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	if err := option.CheckZones(seen, m.Zones, nil); err != nil {
 		return err
 	}
-	seen = seen.WithCommands(etcdflags.OfHost("/").CommandsFor(seen.ClusterID))
+	seen = withHostCommands(seen)
 	lost := findLost(ctx, m, seen, before)
 	if lost != nil {
 		lost = findLost(ctx, m, seen, o.withoutOthers(ctx, c, m.Config, before))
@@ -210,4 +210,9 @@ func memberStateOf(o *membership.Observation, m membership.Member) memberStateJS
 		out.Errors = st.Errors
 	}
 	return out
+}
+
+// withHostCommands lets the findings advise the commands of this host's installer, if that runs the cluster.
+func withHostCommands(o *membership.Observation) *membership.Observation {
+	return o.WithCommands(etcdflags.OfHost("/").CommandsFor(o.ClusterID))
 }
