@@ -272,7 +272,11 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 			return err
 		}
 
-		r.Progress.Doing(stageRetire.of(h))
+		if !h.isRetiring { // a member and its unfinished successor can leave the same host
+			r.Progress.Doing(stageRetire.of(h))
+		}
+		h.isRetiring = true
+
 		out, err := h.command(ctx, "etcdha", "host", "set-aside")
 		if err != nil {
 			return err

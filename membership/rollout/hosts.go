@@ -32,6 +32,8 @@ type machine struct {
 	rollout   *Rollout
 	ahead     time.Duration // the least by which its clock is ahead of ours; negative if it is behind
 	rewiredTo []string      // the voters when its apiserver was last rewired
+
+	isRetiring bool // the step that stops its etcd for good has begun
 }
 
 // Run implements [provision.Runner]. Its error names the host.
