@@ -79,7 +79,7 @@ var services = []string{"etcdha daemon", "etcdha snapshot capture", "etcdha rest
 func logsPlain(c *cli.Context) bool {
 	isService := slices.Contains(services, c.Command.HelpName) && !c.IsSet(OnceFlag)
 	wantsLog := c.IsSet("log-level") || c.IsSet("log-format")
-	isForPeople := console.IsTerminal(c.App.ErrWriter) || strings.HasPrefix(c.Command.HelpName, "etcdha member ")
+	isForPeople := console.IsTerminal(c.App.ErrWriter) || slices.Contains(strings.Fields(c.Command.HelpName), "member")
 	return isForPeople && !isService && !wantsLog
 }
 
