@@ -60,7 +60,7 @@ func (s *Setup) stateDirectories() []string {
 // logFiles returns the files to which etcd or systemd writes the log.
 func (s *Setup) logFiles() (all []string) {
 	for _, output := range Values(s.Flags, "log-outputs") {
-		if strings.Contains(output, "/") {
+		if strings.Contains(output, "/") && output != "systemd/journal" {
 			all = append(all, s.OnHost(output))
 		}
 	}
