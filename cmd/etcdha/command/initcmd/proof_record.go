@@ -55,7 +55,7 @@ func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error))
 // unit may be nil.
 func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.Service) string {
 	digest := sha256.New()
-	fmt.Fprintln(digest, s.Version)
+	fmt.Fprintf(digest, "%v\n", s.Version)
 
 	names := []string{f.Path, environmentFile}
 	if unit != nil {
@@ -68,7 +68,7 @@ func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.
 	}
 
 	for _, c := range f.Clusters {
-		fmt.Fprintln(digest, clusterID(ctx, c))
+		fmt.Fprintf(digest, "%v\n", clusterID(ctx, c))
 	}
 
 	for _, ref := range f.References() {
