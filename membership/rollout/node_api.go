@@ -76,7 +76,7 @@ func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 	}
 
 	back := advice.Change{Verb: "remove"}
-	for _, other := range r.journal.Arrivals { // a removal would wait for each one that it leaves in place
+	for _, other := range r.journal.Arrivals { // name every unready node, or the removal waits for the omitted nodes
 		isNewNode := other.IsNode && !other.IsKept
 		if isNewNode && !other.isNodeUp {
 			back.Names = append(back.Names, other.Address())
