@@ -40,7 +40,8 @@ func TestRunPanics(t *testing.T) {
 		n.stop()
 		w.same("records", w.records(jobname.Verify), []string{"10T09:00 by a, 2 tries, other: panic: no header", "10T10:00 by a"})
 		w.same("others", w.records(jobname.Prune), []string{"10T09:00 by a", "10T10:00 by a"})
-		w.same("told", w.told(), []string{"09:00:10 a failure: bad: verify failed: panic: no header", "10:00:00 a recovery: bad: verify succeeds again"})
+		w.same("told", w.told(), []string{"09:00:10 a failure: bad: verify failed: panic: no header",
+			"10:00:00 a recovery: bad: verify succeeds again (was: panic: no header)"})
 		if len(w.ran) != 4 {
 			t.Errorf("%d runs were counted, not 4", len(w.ran))
 		}

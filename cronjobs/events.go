@@ -71,7 +71,7 @@ func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r statu
 	case r.Passed && failed:
 		j.told = time.Time{}
 		e.Kind, e.Since = notify.Recovery, failing
-		e.Text = fmt.Sprintf("%s: %s succeeds again", e.Cluster, e.Job)
+		e.Text = fmt.Sprintf("%s: %s succeeds again (was: %s)", e.Cluster, e.Job, before.Error)
 		if r.Job == jobname.Health {
 			e.Text = fmt.Sprintf("%s: the members are healthy again (was: %s)", e.Cluster, before.Error)
 		}

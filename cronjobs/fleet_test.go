@@ -134,7 +134,8 @@ func TestRunByHandEndsFailure(t *testing.T) {
 		one.stop()
 		two.stop()
 		w.same("tries", w.tries(jobname.Rehearse), []string{"04:00:00 for 04:00 by a", "10:00:00 for 10:00 by person", "04:00:00 for 04:00 by a"})
-		w.same("told", w.told(), []string{"04:00:00 a failure: c: rehearse failed: no space", "10:00:00 person recovery: c: rehearse succeeds again"})
+		w.same("told", w.told(), []string{"04:00:00 a failure: c: rehearse failed: no space",
+			"10:00:00 person recovery: c: rehearse succeeds again (was: no space)"})
 	})
 }
 

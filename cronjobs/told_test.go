@@ -45,7 +45,7 @@ func TestEvents(t *testing.T) {
 		two.stop()
 		w.same("told", w.told(), []string{"08:59:00 a failure: c: snapshot failed: refused",
 			"10:10:00 b failure: c: snapshot still fails: refused", // once for each process, since the earlier event may be lost
-			"12:00:00 b failure: c: snapshot still fails: refused", "13:00:00 b recovery: c: snapshot succeeds again"})
+			"12:00:00 b failure: c: snapshot still fails: refused", "13:00:00 b recovery: c: snapshot succeeds again (was: refused)"})
 		if e := w.events[0]; e.Error != "refused" || e.Job != "snapshot" || e.Cluster != "c" || e.Instance != "a" {
 			t.Errorf("failure: %+v", e)
 		}

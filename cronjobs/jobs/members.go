@@ -128,6 +128,7 @@ func (w *Worker) remedies() status.Remedies {
 	switch {
 	case commands.IsManaged():
 		remedies.Recover = commands.Recover()
+		remedies.NearQuota = commands.NearQuota()
 	case isRecovering(w.unfinishedHere()):
 		remedies.Recover = awaitRecovery
 	}

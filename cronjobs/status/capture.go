@@ -150,7 +150,7 @@ func (v Coverage) code() string {
 }
 
 func (j *judgement) captures() {
-	look := "see the active daemon's status page"
+	look := "on " + j.Active + ", " + daemonLog
 	if j.Here {
 		look = daemonLog
 	} else if j.Active == "" {

@@ -80,6 +80,17 @@ func (j *judgement) causes() (all []Cause) {
 	return all
 }
 
+// headline returns the summary of the first cause. A member that is down takes precedence over other warnings, such as unfinished
+// work, because a reader of the headline alone must learn of it.
+func headline(causes []Cause) string {
+	for _, c := range causes {
+		if c.Level == causes[0].Level && c.Kind == finding.MemberDown {
+			return c.Summary
+		}
+	}
+	return causes[0].Summary
+}
+
 func (t topic) fact(r Reason) finding.Fact {
 	f := finding.Fact{Code: t.code, Subjects: t.subjects, Weight: finding.Warning, Text: r.Text, Remedy: r.Hint}
 	if r.Level == Danger {

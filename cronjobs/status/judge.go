@@ -88,7 +88,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 		}
 		return v
 	}
-	v.Level, v.Headline = causes[0].Level, causes[0].Summary
+	v.Level, v.Headline = causes[0].Level, headline(causes)
 	return v
 }
 
@@ -263,7 +263,7 @@ func (j *judgement) sizes() {
 		return
 	}
 	for _, m := range j.Members {
-		hint := installer.Commands{}.NearQuota()
+		hint := cmp.Or(j.Remedies.NearQuota, installer.Commands{}.NearQuota())
 		if j.QuorumLost(j.now) {
 			hint = quorumFirst
 		}

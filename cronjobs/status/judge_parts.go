@@ -44,7 +44,7 @@ func JudgeJob(c Cluster, name jobname.Name, now time.Time) []Reason {
 
 // age judges whether this cluster has a backup that is as new as the schedule requires.
 func (j *judgement) age() {
-	now := j.byHand(jobname.Snapshot)
+	now := lines(j.byHand(jobname.Snapshot), j.unsharedHint())
 	latest := j.Latest(Listed)
 	switch {
 	case latest == nil && len(j.damaged()) > 0:
@@ -62,6 +62,10 @@ func (j *judgement) age() {
 	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
 		j.add(Danger, now, "the newest backup is damaged, and all intact backups belong to an earlier cluster")
 		j.setBrief("the newest backup is damaged")
+	case j.Unsaved() && j.unreadable(): // a backup may have arrived since the last read
+		j.add(Danger, checkStore, "no backup of this cluster was seen before the stores became unreadable")
+		j.setBrief("no backup of this cluster was seen")
+		j.setTopic(finding.BackupsUnknown)
 	case j.Unsaved():
 		j.add(Danger, now, "this cluster has no backup yet: all backups belong to an earlier cluster with the same name")
 		j.setBrief("this cluster has no backup yet")
@@ -83,4 +87,14 @@ func (j *judgement) overdue() bool {
 		}
 	}
 	return true
+}
+
+// unsharedHint returns where else to look if all stores are directories, and the backups may be on another host. Otherwise it returns "".
+func (j *judgement) unsharedHint() string {
+	hasOtherWriter := j.Active != "" && !j.Here && len(j.Daemons) > 1
+	hasBucket := slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Disk == Disk{} })
+	if !hasOtherWriter || hasBucket {
+		return ""
+	}
+	return "unless the hosts share the store's directory, only " + j.Active + " has the newest backups; run there: etcdha status"
 }

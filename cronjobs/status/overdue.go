@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/duration"
 )
 
 // The page and the alerts use the same conditions, which are in this file.
@@ -31,7 +32,9 @@ func (c *Cluster) Unsaved() bool { return c.Latest(Listed) != nil && c.empty() }
 // newest returns the newest restorable backup of the current lineage in a store.
 func (c *Cluster) newest(s *Store) *Backup {
 	for _, b := range slices.Backward(s.Backups) {
-		if !b.Emergency && b.Rung > Failed && !b.Started.After(s.Read.Add(MaxSkew)) && (c.ID == "" || strings.HasPrefix(b.Lineage, c.ID+"-")) {
+		isUsable := !b.Emergency && b.Rung > Failed && !duration.IsFuture(b.Started, s.Read)
+		isCurrent := c.ID == "" || strings.HasPrefix(b.Lineage, c.ID+"-")
+		if isUsable && isCurrent {
 			return &b
 		}
 	}

@@ -27,10 +27,11 @@ func lines(first, second string) string { return strings.TrimSpace(first + "\n" 
 
 // Remedies replace the usual advice: where an installer such as k3s runs etcd, while a recovery runs, and in a partition.
 type Remedies struct {
-	Recover  string // in place of etcdha recover; the end of a sentence
-	Renew    string // for a certificate
-	CutOff   string // the members without a quorum, if the others are known to serve
-	StoreEnd string // after a loss of data, the value of recover --at for the newest state in the stores
+	Recover   string // in place of etcdha recover; the end of a sentence
+	Renew     string // for a certificate
+	NearQuota string // for a db that is almost full
+	CutOff    string // the members without a quorum, if the others are known to serve
+	StoreEnd  string // after a loss of data, the value of recover --at for the newest state in the stores
 }
 
 // Outage says what it means that this host sees no quorum.

@@ -65,7 +65,27 @@ func Group(facts []Fact) []Cause {
 	slices.SortStableFunc(causes, func(a, b Cause) int {
 		return cmp.Or(cmp.Compare(b.Weight, a.Weight), cmp.Compare(a.turn(), b.turn()))
 	})
+
+	nameObstacles(causes)
 	return causes
+}
+
+// nameObstacles adds to an unfinished change or restart the members that are down for another reason.
+// The command that continues the work may be refused until they are back.
+func nameObstacles(causes []Cause) {
+	for i := range causes {
+		work := &causes[i]
+		needsMembers := work.Code == ChangeUnfinished || work.Code == RestartUnfinished
+		if !needsMembers || work.Weight == Notice {
+			continue
+		}
+
+		for _, other := range causes[i+1:] {
+			if other.Code == MemberDown {
+				work.Details = append(work.Details, "bring back "+strings.Join(other.Subjects, ",")+" first, if you can: see below")
+			}
+		}
+	}
 }
 
 func newCause(f Fact, index int) Cause {

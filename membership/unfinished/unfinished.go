@@ -36,7 +36,7 @@ func (w Work) Finding() membership.Finding {
 		since = " (since " + w.Since.UTC().Format(time.DateTime+" MST") + ")"
 	}
 	if w.IsRunning {
-		return membership.Finding{Severity: membership.Notice, Code: w.Code, Text: w.What + " is running" + since}
+		return membership.Finding{Severity: membership.Notice, Code: w.Code, Involves: w.Members, Text: w.What + " is running" + since}
 	}
 	giveUp := "it is too late to give it up"
 	if w.GiveUp != "" {
