@@ -62,6 +62,20 @@ func TestCompareRestored(t *testing.T) {
 	}
 }
 
+func TestAnotherNumberOfKeysIsExplained(t *testing.T) {
+	was := Snapshot{revision: 70, keys: 9}
+	for is, want := range map[*Cluster]string{
+		{revision: 87, keys: 7}:  "17 writes since the restore can explain the difference (deletions, expired leases)",
+		{revision: 87, keys: 9}:  "17 writes since the restore",
+		{revision: 87, keys: 12}: "17 writes since the restore can explain the difference",
+		{revision: 70, keys: 12}: "0 writes since the restore",
+	} {
+		if got := was.compareKeys(is).Detail; !strings.HasSuffix(got, want) {
+			t.Errorf("%q does not end with %q", got, want)
+		}
+	}
+}
+
 func TestMissingNodes(t *testing.T) {
 	now := time.Date(2026, 11, 21, 6, 0, 0, 0, time.UTC)
 	nodes := []Node{{"never", time.Time{}}, {"old", now.Add(-6 * time.Hour)}, {"back", now.Add(-9 * time.Second)}}

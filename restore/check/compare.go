@@ -79,6 +79,11 @@ func (was *Snapshot) compareKeys(is *Cluster) snapshot.Check {
 		case was.Kubernetes:
 			check.Verdict = snapshot.Mismatch
 		}
+	} else if missing != 0 && writes > 0 {
+		check.Detail += " can explain the difference"
+		if missing > 0 {
+			check.Detail += " (deletions, expired leases)"
+		}
 	}
 	return check
 }

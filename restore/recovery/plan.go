@@ -137,6 +137,7 @@ func (v *View) restore(s *source) (*Step, error) {
 		return step, err
 	}
 	restore := newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))
+	restore.From = v.sourceName(s)
 	return cmp.Or(v.stopAll(), v.readdress(v.Hosts), restore), on.checkTakes(s.state)
 }
 

@@ -27,6 +27,20 @@ type source struct {
 	hosts []*Host // that have its data, the newest first; unclear: the busy ones
 }
 
+// sourceName says in a few words what a restore reads.
+func (v *View) sourceName(s *source) string {
+	switch {
+	case s.way == salvages:
+		return "what is left on " + names(s.hosts)
+	case v.hasFile():
+		return v.Backup.ID
+	case v.end(s).Revision > v.Backup.Revision:
+		return "backup " + v.Backup.ID + " and its changes"
+	default:
+		return "backup " + v.Backup.ID
+	}
+}
+
 // source finds the newest data.
 func (v *View) source() source {
 	s := v.sourceOnHosts()

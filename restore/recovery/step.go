@@ -66,6 +66,9 @@ type Step struct {
 	On       []*Host
 	Commands func(*Host) []remote.Command
 
+	// From names the source of the data for a [Restore]. It is "" for other steps.
+	From string
+
 	removes []dbfile.Member
 
 	lackedKeys error // may keep the awaited kube-apiservers from getting ready

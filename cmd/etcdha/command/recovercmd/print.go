@@ -123,7 +123,12 @@ func printSteps(c *cmdline.Call, steps []*recovery.Step) {
 			fmt.Fprintln(c.Stdout)
 		}
 
-		console.Printf(c.Stdout, "On %s\n", step.Label())
+		label := step.Label()
+		if step.From != "" {
+			label += " from " + step.From
+		}
+
+		console.Printf(c.Stdout, "On %s\n", label)
 		if c.DryRun {
 			printCommands(c, step)
 		}

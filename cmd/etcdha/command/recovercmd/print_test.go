@@ -65,9 +65,11 @@ func shownPlan(t *testing.T, dryRun bool) string {
 	return screen.String()
 }
 
+const restoreStep = "On cp1: restore the data from backup 20270102T142816Z-r3942-9e3a and its changes"
+
 func TestTheQuestionFitsAScreen(t *testing.T) {
 	shown := shownPlan(t, false)
-	expect.Contains(t, shown, "cp3   no data", "The store has backup 20270102T142816Z", "On cp1: restore the data\nOn ", "may be lost",
+	expect.Contains(t, shown, "cp3   no data", "The store has backup 20270102T142816Z", restoreStep+"\nOn ", "may be lost",
 		"Passed over: backup 20270102T141521Z-r822-70c0 from other addresses, and 2 more; see --dry-run\n")
 
 	lines := 1 + 3 + 1 // the configuration file, a slow login to each host, and the question
@@ -83,7 +85,7 @@ func TestTheQuestionFitsAScreen(t *testing.T) {
 
 func TestADryRunAddsCommandsAndOtherBackups(t *testing.T) {
 	asked, tried := shownPlan(t, false), shownPlan(t, true)
-	expect.Contains(t, tried, "On cp1: restore the data\n    etcdha restore ", "to use backup 20270102T141521Z-r822-70c2")
+	expect.Contains(t, tried, restoreStep+"\n    etcdha restore ", "to use backup 20270102T141521Z-r822-70c2")
 
 	step := regexp.MustCompile(`(?m)^On .*`)
 	if !slices.Equal(step.FindAllString(asked, -1), step.FindAllString(tried, -1)) {
