@@ -61,7 +61,7 @@ func initBehindProxy(n, outside *node) {
 		n.t.Fatalf("init does not name the proxy: %+v", r)
 	}
 	n.must(shell + cure)
-	n.prints("etcdha init", 0, "accepted a test event", "etcdha member guard", "etcdha init --hosts 192.0.2.2,192.0.2.3")
+	n.prints("etcdha init", 0, "accepted a test event", "warn  guard", "etcdha init --hosts 192.0.2.2,192.0.2.3")
 }
 
 // startPlainEtcd starts a cluster without TLS as units.

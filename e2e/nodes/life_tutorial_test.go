@@ -26,21 +26,21 @@ func (l *life) followTutorial() {
 	if count := strings.Count(strings.Join(lines, ""), "\n"); count > 10 {
 		l.t.Errorf("the tutorial has %d lines", count)
 	}
-	setUp, guard, start, status, lose, search, getBack := lines[1], lines[2], lines[3], lines[4], lines[5], lines[6], lines[7]
+	setUp, start, guard, status, lose, search, getBack := lines[1], lines[2], lines[3], lines[4], lines[5], lines[6], lines[7]
 
 	l.outside.buildPackage()
 	for _, n := range l.members {
 		n.installPackage()
 	}
 	printed := at.types(setUp)
-	find(l.t, "etcdha member guard", printed)
+	find(l.t, "etcdha init --hosts", printed)
 	manual.Shows(l.t, tutorial, "etcdha init --store", printed)
 	l.outside.must("grep 'this is a test notification from etcdha' events")
 	l.takeKeyAway()
+	find(l.t, "etcdha member guard", at.types(start))
 	for _, n := range l.members {
 		n.types(guard)
 	}
-	at.types(start)
 	manual.Shows(l.t, tutorial, "etcdha status", at.eventually(status))
 	at.types(lose)
 	deletion := at.eventually(strings.TrimSpace(search) + " | grep ' deleted'")

@@ -51,12 +51,17 @@ func keptOfUnit(ctx context.Context, cluster *snapshot.Cluster) (quoted []string
 
 // lackedKeys returns what the backups of a cluster lack if this host takes them.
 func lackedKeys(c config.Cluster) string {
-	files, _ := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}.ReadFiles() // the proof reports an error
-	return clusterkeys.Set(files.Keys()).Lacks()
+	return clusterkeys.Set(keptFiles(c).Keys()).Lacks()
 }
 
-// reportKeys says if a new control plane could not be built from the backups, and where its keys are.
-func (s *setup) reportKeys(ctx context.Context, f *config.File) {
+// keptFiles returns the files of this host that a backup of a cluster would keep now.
+func keptFiles(c config.Cluster) *snapshot.Files {
+	files, _ := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}.ReadFiles() // the proof reports an error
+	return cmp.Or(files, new(snapshot.Files))
+}
+
+// reportKeys says if a new control plane could not be built from the backups, and where its keys are. It returns true in that case.
+func (s *setup) reportKeys(ctx context.Context, f *config.File) (lacksFiles bool) {
 	const advice = "the backups lack %s. Unless you keep copies elsewhere, "
 	for _, c := range f.Clusters {
 		lacks := lackedKeys(c)
@@ -65,13 +70,16 @@ func (s *setup) reportKeys(ctx context.Context, f *config.File) {
 		}
 		switch nodes := apiServersOf(ctx, c); {
 		case len(nodes) == 0: // it is not of Kubernetes
+			continue
 		case slices.ContainsFunc(nodes, func(address string) bool { return host.IsNamed(ctx, address) }):
 			s.doubt("files", advice+"add to files in %s: %s", lacks, s.config, unlisted(c))
 		default:
 			s.doubt("files", advice+"run the service on the control-plane nodes, and not here. To set them up: etcdha init --hosts %s",
 				lacks, strings.Join(nodes, ","))
 		}
+		lacksFiles = true
 	}
+	return lacksFiles
 }
 
 // unlisted names the files of this host's kube-apiserver that a configuration does not keep.

@@ -228,28 +228,30 @@ func (s *setup) hasTypedEndpoint(c config.Cluster) bool {
 }
 
 func (s *setup) finish(ctx context.Context) error {
-	f, err := s.proveHost(ctx)
+	f, isReused, err := s.proveHost(ctx)
 	if err != nil {
 		return err
 	}
 	if len(s.namedHosts()) > 0 {
 		err = s.setUpHosts(ctx, f)
 	}
-	s.printReminders(f, needsGuard())
+	if !isReused { // otherwise the init that ran the proof has just printed them
+		s.printReminders(f)
+	}
 	if err != nil {
 		return err
 	}
 	return s.printNext(ctx, f)
 }
 
-// proveHost prepares the service of this host, and proves the configuration.
-func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
+// proveHost prepares the service of this host, and proves the configuration. isReused is as for [setup.proveOnce].
+func (s *setup) proveHost(ctx context.Context) (_ *config.File, isReused bool, _ error) {
 	f, err := option.ReadConfig(s.config)
 	if err == nil && s.wantsService() {
 		err = s.prepareService(ctx, f)
 	}
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 
 	if needsGuard() {
@@ -259,21 +261,24 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 
 	if !s.wantsService() || s.step == stepJoin {
 		_, err := s.proveAndRead(ctx, f)
-		return f, err
+		return f, false, err
 	}
 
 	record := proofRecord{file: proofRecordFile, digest: s.digestOf(ctx, f, loadUnit())}
-	return f, s.proveOnce(record, func() (bool, error) { return s.proveAndRead(ctx, f) })
+	isReused, err = s.proveOnce(record, func() (bool, error) { return s.proveAndRead(ctx, f) })
+	return f, isReused, err
 }
 
-// proveAndRead runs the proof, and reports whether a recovery could also read its backup.
+// proveAndRead runs the proof, and reports whether a recovery could also read its backup, and would have all keys of the cluster.
 func (s *setup) proveAndRead(ctx context.Context, f *config.File) (bool, error) {
-	if err := s.prove(ctx); err != nil {
+	checks, err := s.prove(ctx)
+	if err != nil {
 		return false, err
 	}
 
-	s.reportKeys(ctx, f)
-	return s.readAsRecover(ctx, f), nil
+	lacksFiles := s.reportKeys(ctx, f)
+	isReadable := s.readAsRecover(ctx, f)
+	return isReadable && !lacksFiles && !hasRisk(checks), nil
 }
 
 func (s *setup) ok(step, format string, args ...any) {

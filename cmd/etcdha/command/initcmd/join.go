@@ -233,7 +233,7 @@ func (s *setup) tryChanges(ctx context.Context, changes []change) error {
 		names = append(names, filepath.Base(c.name))
 	}
 	s.ok("configuration", "files written: %s", cmp.Or(strings.Join(names, ", "), "none (already up to date)"))
-	_, err := s.proveHost(ctx)
+	_, _, err := s.proveHost(ctx)
 	return err
 }
 

@@ -20,13 +20,13 @@ func needsGuard() bool { return host.NeedsGuard(etcdflags.OfHost("/")) }
 
 func (s *setup) warnOfGuard() {
 	detail := "is missing: if this host's etcd loses its data, it could start a new, empty cluster"
-	if s.step == stepJoin { // the reminders are only about the host of the command
+	if s.step == stepJoin { // the next steps are only about the host of the command
 		detail += "; to prevent that, run there: " + guardMember
 	}
 	console.PrintWarning(s.out, "guard", detail)
 }
 
-func (s *setup) printReminders(f *config.File, isUnguarded bool) {
+func (s *setup) printReminders(f *config.File) {
 	if len(pingURLs(f)) == 0 {
 		console.Printf(s.out, "\nIf all daemons are down, no webhook is called. To be alerted anyway, use a dead man's switch: set a "+
 			"job's pingUrlFile in %s.\n", s.config)
@@ -35,41 +35,57 @@ func (s *setup) printReminders(f *config.File, isUnguarded bool) {
 		console.Printf(s.out, "\nSave %s in your password manager, then delete it from this host. "+
 			"If all nodes are lost, only that key can decrypt the backups.\n", s.recoveryKey)
 	}
-	if isUnguarded {
-		console.Printf(s.out, "\nTo guard etcd against an empty disk, run on each node in turn:\n      %s\n", guardMember)
-	}
 }
 
 func (s *setup) printNext(ctx context.Context, f *config.File) error {
+	isUnguarded := needsGuard()
+	if isUnguarded && !s.wantsService() {
+		console.Printf(s.out, "\nTo guard etcd against an empty disk, install etcdha on each node, and run there in turn:\n      %s\n",
+			guardMember)
+	}
+
 	switch {
 	case s.print == printValues:
 		return s.printValues(f)
 	case !s.wantsService():
 		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))
 	case len(s.namedHosts()) > 0:
-		console.PrintNext(s.out, "etcdha status")
+		s.printLastSteps(isUnguarded)
 	case len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // several instances could not elect one
-		s.printStart(nil, isServiceUp(ctx))
+		s.printStart(nil, isServiceUp(ctx), isUnguarded)
 	default:
 		others := otherHosts(ctx, f)
 		if len(others) == 0 { // with an external etcd, the members do not show the nodes
 			console.Printf(s.out, "\nIf there are more control-plane nodes, list them in: %s\n", joinNode)
 		}
-		s.printStart(others, isServiceUp(ctx))
+		s.printStart(others, isServiceUp(ctx), isUnguarded)
 	}
 	return nil
 }
 
-// printStart prints the command that starts the service on all nodes, or that checks it if nothing is left to start.
-func (s *setup) printStart(others []string, isUpHere bool) {
-	start := "etcdha init --hosts " + text.Quote(cmp.Or(strings.Join(others, ","), "localhost"))
-
-	switch {
-	case len(others) > 0:
-		console.PrintThen(s.out, "To start the service here and set up the other nodes over ssh:", start)
-	case isUpHere:
-		console.PrintNext(s.out, "etcdha status")
-	default:
-		console.PrintThen(s.out, "To start the service here:", start)
+// printStart prints the command that starts the service on all nodes, or the last steps if nothing is left to start.
+func (s *setup) printStart(others []string, isUpHere, isUnguarded bool) {
+	if isUpHere && len(others) == 0 {
+		s.printLastSteps(isUnguarded)
+		return
 	}
+
+	purpose := "To start the service here"
+	if len(others) > 0 {
+		purpose += " and set up the other nodes over ssh"
+	}
+	if isUnguarded {
+		purpose += " (the guard comes after that)"
+	}
+
+	hosts := cmp.Or(strings.Join(others, ","), "localhost")
+	console.PrintThen(s.out, purpose+":", "etcdha init --hosts "+text.Quote(hosts))
+}
+
+// printLastSteps prints what follows init --hosts. The guard cannot come earlier, because the other nodes may lack etcdha until then.
+func (s *setup) printLastSteps(isUnguarded bool) {
+	if isUnguarded {
+		console.Printf(s.out, "\nTo guard etcd against an empty disk, run on each node in turn:\n      %s\n", guardMember)
+	}
+	console.PrintNext(s.out, "etcdha status")
 }

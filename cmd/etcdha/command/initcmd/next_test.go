@@ -10,19 +10,34 @@ import (
 )
 
 func TestInitLeadsToTheStepsOfTheTutorial(t *testing.T) {
-	tutorial := read(t, "../../../../docs/tutorial.md")
-	command := regexp.MustCompile(`etcdha (member|init) .*`)
+	command := regexp.MustCompile(`(?m)etcdha (member guard|init --hosts [\w,]+|status)$`)
+	tutorial := command.FindAllString(read(t, "../../../../docs/tutorial.md"), -1)
 
-	for hosts, others := range map[string][]string{"localhost": nil, "cp2,cp3": {"cp2", "cp3"}} {
+	var screen strings.Builder
+	s := &setup{initOptions: new(initOptions), out: &screen}
+	s.warnOfGuard()
+	s.printReminders(new(config.File))
+	s.printStart([]string{"cp2", "cp3"}, false, true)
+	s.printLastSteps(true)
+
+	steps := command.FindAllString(screen.String(), -1)
+	equal(t, "steps", steps, []string{"etcdha init --hosts cp2,cp3", guardMember, "etcdha status"})
+	equal(t, "steps of the tutorial", tutorial, steps)
+	expect.Contains(t, screen.String(), "  warn  guard           is missing")
+}
+
+func TestInitOnOneNodeLeadsToTheStepsOfTheGuides(t *testing.T) {
+	const start = "etcdha init --hosts localhost"
+	steps := func(isUp bool) []string {
 		var screen strings.Builder
-		s := &setup{initOptions: new(initOptions), out: &screen}
-		s.warnOfGuard()
-		s.printReminders(new(config.File), true)
-		s.printStart(others, false)
+		(&setup{out: &screen}).printStart(nil, isUp, true)
+		return regexp.MustCompile(`etcdha .*`).FindAllString(screen.String(), -1)
+	}
 
-		steps := command.FindAllString(screen.String(), -1)
-		equal(t, "steps", steps, []string{"etcdha member guard", "etcdha init --hosts " + hosts})
-		expect.Contains(t, tutorial, steps...)
-		expect.Contains(t, screen.String(), "  warn  guard           is missing")
+	equal(t, "before the service runs", steps(false), []string{start})
+	equal(t, "once it runs", steps(true), []string{guardMember, "etcdha status"})
+
+	for _, page := range []string{"tutorial.md", "other-tools.md"} {
+		expect.Contains(t, read(t, "../../../../docs/"+page), start)
 	}
 }

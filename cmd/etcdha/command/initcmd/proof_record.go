@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,13 +14,14 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 const (
 	// proofRecordFile ends with a reboot, and only root can write it.
 	proofRecordFile = "/run/etcdha-init.proved"
 
-	// proofLifetime is how long a proof counts. It is enough to put the recovery key away and to guard each node.
+	// proofLifetime is how long a proof counts. It is enough to put the recovery key away and to set up ssh.
 	proofLifetime = time.Hour
 )
 
@@ -36,11 +38,17 @@ func (r proofRecord) isFresh() bool {
 	return err == nil && string(recorded) == r.digest && age.Abs() < proofLifetime
 }
 
+// hasRisk reports whether the kept files have failed to decrypt the objects of the cluster, or could not be tried.
+func hasRisk(checks snapshot.Checks) bool {
+	return slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys || c.FilesUnread })
+}
+
 // proveOnce calls prove, unless init --hosts follows a proof that has just passed. Without --hosts, the proof is what the user asks for.
-func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error)) error {
+// isReused reports that prove was not called.
+func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error)) (isReused bool, _ error) {
 	if len(s.namedHosts()) > 0 && r.isFresh() {
-		s.ok("proof", "passed on this host at %s UTC, with the same settings", modified(r.file).UTC().Format(time.TimeOnly))
-		return nil
+		s.ok("proof", "passed on this host at %s UTC, with the same settings and files", modified(r.file).UTC().Format(time.TimeOnly))
+		return true, nil
 	}
 
 	_ = os.Remove(r.file) // it may not exist
@@ -48,11 +56,11 @@ func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error))
 	if hasPassed {
 		_ = os.WriteFile(r.file, []byte(r.digest), secret) // without it, the proof is only repeated
 	}
-	return err
+	return false, err
 }
 
-// digestOf identifies an installation: the version of etcdha, the unit, the clusters, and the configuration with the files that it names.
-// unit may be nil.
+// digestOf identifies an installation: the version of etcdha, the unit, the clusters with their kept files, and the configuration
+// with the files that it names. unit may be nil.
 func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.Service) string {
 	digest := sha256.New()
 	fmt.Fprintf(digest, "%v\n", s.Version)
@@ -69,6 +77,11 @@ func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.
 
 	for _, c := range f.Clusters {
 		fmt.Fprintf(digest, "%v\n", clusterID(ctx, c))
+
+		files, _ := keptFiles(c).All() // the archive was just made
+		for _, kept := range files {
+			fmt.Fprintf(digest, "%q %v %d:%d %q\n", kept.Name, kept.Mode, kept.UID, kept.GID, kept.Data)
+		}
 	}
 
 	for _, ref := range f.References() {

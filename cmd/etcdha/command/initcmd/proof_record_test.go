@@ -2,17 +2,30 @@ package initcmd
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/snapshot"
 )
+
+func TestOnlyDoubtAboutKeysIsARisk(t *testing.T) {
+	warning := snapshot.Check{Name: "alerts", Verdict: snapshot.NotComparable}
+
+	equal(t, "a warning", hasRisk(snapshot.Checks{warning}), false)
+	equal(t, "a missing key", hasRisk(snapshot.Checks{warning, {LacksKeys: true}}), true)
+	equal(t, "unread files", hasRisk(snapshot.Checks{{FilesUnread: true}}), true)
+}
 
 func TestAProofThatHasJustPassedIsNotRepeated(t *testing.T) {
 	t.Chdir(t.TempDir())
 	configure(t, etcdtest.Start(t, nil), "https://chat.invalid/first")
+
+	encryption := filepath.Join(t.TempDir(), "encryption.yaml")
+	write(t, encryption, "key1")
 
 	passes := true
 	proves := func(hosts ...string) (hasRun bool) {
@@ -22,22 +35,28 @@ func TestAProofThatHasJustPassedIsNotRepeated(t *testing.T) {
 		}
 		f, err := option.ReadConfig(configFile)
 		expect.NoError(t, err)
+		f.Clusters[0].WithFiles = []string{encryption}
 
 		record := proofRecord{file: "record", digest: s.digestOf(t.Context(), f, nil)}
-		expect.NoError(t, s.proveOnce(record, func() (bool, error) {
+		isReused, err := s.proveOnce(record, func() (bool, error) {
 			hasRun = true
 			return passes, nil
-		}))
+		})
+		expect.NoError(t, err)
+		equal(t, "reused", isReused, !hasRun)
 		return hasRun
 	}
 
 	equal(t, "the first init proves", proves(), true)
 	equal(t, "init --hosts proves again", proves("cp2"), false)
 
-	for _, name := range []string{configFile, nodeKey, "etc/secrets/etcdha/webhook"} {
+	for _, name := range []string{configFile, nodeKey, "etc/secrets/etcdha/webhook", encryption} {
 		write(t, name, read(t, name)+"\n")
 		equal(t, "it proves after a change of "+name, proves("cp2"), true)
 	}
+
+	expect.NoError(t, os.Remove(encryption))
+	equal(t, "it proves after the loss of a kept file", proves("cp2"), true)
 
 	old := cmdline.Now().Add(-proofLifetime)
 	expect.NoError(t, os.Chtimes("record", old, old))

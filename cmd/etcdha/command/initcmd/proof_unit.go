@@ -68,23 +68,34 @@ func networkVariables() []string {
 	}, func(name string) bool { return os.Getenv(name) == "" })
 }
 
-// prove runs the proof as the service, if there will be one.
-func (s *setup) prove(ctx context.Context) error {
-	here := proof{s, func(c snapshot.Check) { console.PrintCheck(s.out, c) }}
+// prove runs the proof as the service, if there will be one. It prints the checks, and returns them.
+func (s *setup) prove(ctx context.Context) (snapshot.Checks, error) {
 	if !s.wantsService() {
-		return here.run(ctx)
+		return s.proveHere(ctx)
 	}
 	unit := loadUnit()
 	if unit == nil {
 		s.doubt("service", "the systemd unit is masked or unreadable, so the test backup and rehearsal run in this shell")
-		return here.run(ctx)
+		return s.proveHere(ctx)
 	}
 	o, err := s.runAsService(ctx, unit)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	console.PrintChecks(s.out, o.Checks)
-	return o.err()
+	return o.Checks, o.err()
+}
+
+// proveHere runs the proof in this process.
+func (s *setup) proveHere(ctx context.Context) (snapshot.Checks, error) {
+	var checks snapshot.Checks
+	report := func(c snapshot.Check) {
+		console.PrintCheck(s.out, c)
+		checks = append(checks, c)
+	}
+
+	err := proof{s, report}.run(ctx)
+	return checks, err
 }
 
 // readAsRecover reads the backup as root in a new shell, which has neither the user nor the variables of the service.
