@@ -14,8 +14,12 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
+// RolloutKey exists from the approval of a change of members with --ssh until its hosts are done.
+// Package unfinished defines the format of its value.
+const RolloutKey = "etcdha/rollout"
+
 // RunningKey is the key of a lock that a change of members holds while it works on their hosts.
-const RunningKey = "etcdha/rollout-running"
+const RunningKey = RolloutKey + "-running"
 
 // intent is what the holder of the membership lock causes for a while. It is part of the lock's value.
 type intent struct {

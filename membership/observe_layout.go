@@ -16,9 +16,6 @@ import (
 // stackedPods begins the key of each mirror pod of an etcd that kubeadm has stacked. The name of its node follows.
 const stackedPods = "/registry/pods/kube-system/etcd-"
 
-// changeKey has the record of an unfinished change of members. Package unfinished defines its format.
-const changeKey = "etcdha/rollout"
-
 // keyReader is a [Reader] of a real cluster.
 type keyReader interface {
 	keys(ctx context.Context, endpoint string) (pb.KVClient, error)
@@ -54,7 +51,7 @@ func (l *look) readKeys(ctx context.Context, o *Observation) {
 
 // readChangingNodes returns the names of the control-plane nodes that an unfinished change adds or removes.
 func readChangingNodes(ctx context.Context, kv pb.KVClient, clusterID uint64) (names []string) {
-	found, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(changeKey), Serializable: true})
+	found, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(RolloutKey), Serializable: true})
 	if err != nil || len(found.Kvs) == 0 {
 		return nil
 	}

@@ -13,9 +13,6 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// RolloutKey exists from the approval of a change of members with --ssh until its hosts are done. It begins [membership.RunningKey].
-const RolloutKey = "etcdha/rollout"
-
 // usedMembers returns the members that the running apiservers list. It returns nil unless all their lists are known: from their reports
 // or pods, or from own, the file of the apiserver on this host, which may be nil.
 func usedMembers(ctx context.Context, registry apiserver.Registry, o *membership.Observation, own *etcdservers.File) (used []quorum.ID) {

@@ -13,7 +13,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
 	"github.com/etcdha/etcdha/membership/unfinished"
@@ -96,7 +95,7 @@ func (r *Rollout) readJournal(ctx context.Context) (data []byte, err error) {
 func (r *Rollout) resume(data []byte) error {
 	j := &r.journal
 	if err := json.Unmarshal(data, j); err != nil && data != nil {
-		return fail.WithHint(fmt.Errorf("key %s: %w", controlplane.RolloutKey, err), "delete it: %s", unfinished.DeleteChange)
+		return fail.WithHint(fmt.Errorf("key %s: %w", membership.RolloutKey, err), "delete it: %s", unfinished.DeleteChange)
 	}
 	if j.ClusterID != r.seen.ClusterID {
 		*j = journal{ClusterID: r.seen.ClusterID}

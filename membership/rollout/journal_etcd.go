@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/membership/controlplane"
 )
 
 // A Store keeps the journal in the cluster. endpoint is that of the leader.
@@ -40,13 +39,13 @@ func (s etcdStore) do(ctx context.Context, endpoint string, op clientv3.Op) (ans
 	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
 	defer cancel()
 	if answer, err = client.Do(ctx, op); err != nil {
-		return answer, fmt.Errorf("key %s: %w", controlplane.RolloutKey, etcdclient.Explain(endpoint, err))
+		return answer, fmt.Errorf("key %s: %w", membership.RolloutKey, etcdclient.Explain(endpoint, err))
 	}
 	return answer, nil
 }
 
 func (s etcdStore) Read(ctx context.Context, endpoint string) ([]byte, error) {
-	answer, err := s.do(ctx, endpoint, clientv3.OpGet(controlplane.RolloutKey))
+	answer, err := s.do(ctx, endpoint, clientv3.OpGet(membership.RolloutKey))
 	if err != nil || len(answer.Get().Kvs) == 0 {
 		return nil, err
 	}
@@ -54,9 +53,9 @@ func (s etcdStore) Read(ctx context.Context, endpoint string) ([]byte, error) {
 }
 
 func (s etcdStore) Write(ctx context.Context, endpoint string, data []byte) error {
-	op := clientv3.OpPut(controlplane.RolloutKey, string(data))
+	op := clientv3.OpPut(membership.RolloutKey, string(data))
 	if data == nil {
-		op = clientv3.OpDelete(controlplane.RolloutKey)
+		op = clientv3.OpDelete(membership.RolloutKey)
 	}
 	_, err := s.do(ctx, endpoint, op)
 	return err

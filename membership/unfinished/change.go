@@ -19,11 +19,10 @@ import (
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A Change is the value of [controlplane.RolloutKey]. Any client of etcd can write it, so it has no text of a command.
+// A Change is the value of [membership.RolloutKey]. Any client of etcd can write it, so it has no text of a command.
 // A and D are [Place], or types that embed it.
 type Change[A, D any] struct {
 	ClusterID uint64    `json:"clusterID,string"` // a restore brings the record of another cluster
@@ -53,16 +52,17 @@ type Place struct {
 func (p Place) Address() string { return append(etcdclient.Hosts(p.PeerURLs...), "")[0] }
 
 // DeleteChange is the way out of a record that etcdha has not written.
-const DeleteChange = "etcdctl del " + controlplane.RolloutKey
+const DeleteChange = "etcdctl del " + membership.RolloutKey
 
 // InCluster returns the change of members that the member at the other end knows of. It needs no quorum.
 func InCluster(ctx context.Context, conn *grpc.ClientConn) []Work {
 	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
 	defer cancel()
 	found, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{
-		Key: []byte(controlplane.RolloutKey), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(controlplane.RolloutKey)), Serializable: true, Limit: 2,
+		Key: []byte(membership.RolloutKey), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(membership.RolloutKey)),
+		Serializable: true, Limit: 2,
 	})
-	if err != nil || len(found.Kvs) == 0 || string(found.Kvs[0].Key) != controlplane.RolloutKey {
+	if err != nil || len(found.Kvs) == 0 || string(found.Kvs[0].Key) != membership.RolloutKey {
 		return nil
 	}
 	list, err := pb.NewClusterClient(conn).MemberList(ctx, new(pb.MemberListRequest))

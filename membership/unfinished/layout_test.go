@@ -10,7 +10,6 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/membership/controlplane"
 )
 
 // Package membership reads the record without the types of this package.
@@ -37,7 +36,7 @@ func TestRecordShowsTheLayoutOfANodeWithoutAPod(t *testing.T) {
 		arrival := Place{Name: seen.Listed()[0].Name, IsNode: c.isNode}
 		record, err := json.Marshal(Change[Place, Place]{ClusterID: c.cluster, Arrivals: []Place{arrival}})
 		expect.NoError(t, err)
-		_, err = keys.Put(t.Context(), controlplane.RolloutKey, string(record))
+		_, err = keys.Put(t.Context(), membership.RolloutKey, string(record))
 		expect.NoError(t, err)
 
 		if got := observe().Layout(); got != c.want {
