@@ -199,7 +199,15 @@ func (c *command) restart(o Options, members []string, flags map[string][]string
 	if c.work, err = r.Check(c.ctx); err != nil {
 		return err
 	}
-	done, err := r.Run(c.ctx, func(context.Context, etcdclient.Config) error { return nil })
+
+	const backup = "take a backup"
+	c.planned = r.Steps(backup)
+	c.printed = nil // an upgrade is rehearsed before its plan is shown
+
+	done, err := r.Run(c.ctx, func(context.Context, etcdclient.Config) error {
+		c.printed.Doing(backup)
+		return nil
+	})
 	c.left = done.Left
 	return err
 }

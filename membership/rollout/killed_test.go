@@ -196,7 +196,7 @@ func TestKilledRestartIsRepeated(t *testing.T) {
 		d.killedAfterEachCall(t, func(s *site, _, goal string) {
 			m1, m2, m3 := s.host("m1"), s.host("m2"), s.host("m3")
 			hasEnded := m1.restarts == 1 && m1.note == nil
-			s.must(d.line)
+			s.must(d.line).hasPrintedItsPlan()
 			s.isAt(goal)
 			if counts := fmt.Sprint(m1.restarts, m2.restarts, m3.restarts); counts != "1 1 1" && !hasEnded {
 				t.Errorf("restarts: %s", counts)

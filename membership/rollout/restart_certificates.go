@@ -166,7 +166,7 @@ func (r *Restarts) renewExpired(ctx context.Context) error {
 		if len(expired) == 0 {
 			continue
 		}
-		r.Progress.Doing("replace the expired certificates on " + t.host.String())
+		r.Progress.Doing(t.expiredStep())
 		if _, err := provision.Renew.On(ctx, t.host, expired); err != nil {
 			return err
 		}

@@ -85,11 +85,11 @@ func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 		},
 		Undo: func() error { return r.undo(ctx, t) },
 	}
+
+	r.Progress.Doing(t.step())
 	if t.member.ID != 0 {
-		r.Progress.Doing("restart " + t.member.Label())
 		err = membership.Restart(ctx, o)
 	} else {
-		r.Progress.Doing("renew the certificates on " + t.host.String())
 		err = changeClients(o)
 	}
 	if err == nil && hasApiserver && !isLast {

@@ -131,7 +131,7 @@ func (r *Restarts) disarm(ctx context.Context) error {
 			return nil
 		}
 	}
-	r.Progress.Doing("disarm the NOSPACE alarm")
+	r.Progress.Doing(disarmStep)
 	client := r.Connect()
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, r.Wait)
@@ -154,7 +154,7 @@ func (r *Restarts) setForKubeadm(ctx context.Context) error {
 		r.leaveToUser("repeat the command after the alarm has ended, so that it changes kubeadm's configuration")
 		return nil
 	}
-	r.Progress.Doing("change kubeadm's configuration")
+	r.Progress.Doing(kubeadmStep)
 	return r.await(ctx, "the API has not taken the change yet", func() error {
 		_, err := provision.SetForKubeadm.On(ctx, r.kubeadm, provision.KubeadmChange{Settings: r.sharedSettings()})
 		return err

@@ -39,8 +39,10 @@ func TestPlannedStepsAreThePrintedSteps(t *testing.T) {
 	dramas := map[string]drama{
 		"replace this host":   {cluster: three, line: "replace m1 m4"},
 		"replace a dead node": {cluster: oneDead, isStacked: true, line: "replace m3 m4 --control-plane --gone=m3"},
+		"end an alarm":        {cluster: "m1 leader\nm2 nospace\nm3", line: setQuota},
 	}
 	maps.Copy(dramas, changes)
+	maps.Copy(dramas, restarts)
 
 	forEach(t, dramas, func(t *testing.T, d drama) {
 		c := d.newSite(t).must(d.line)

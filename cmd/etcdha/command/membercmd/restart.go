@@ -135,9 +135,9 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 		return err
 	}
 	if o.dryRun {
-		return o.printPlan(c, work)
+		return o.printPlan(c, restarts, work)
 	}
-	backup, err := o.approve(ctx, c, work)
+	backup, err := o.approve(ctx, c, restarts, work)
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 const alreadyRuns = "Nothing to do: the members already run with this change.\n"
 
 // approve shows the plan and asks. It returns the function that takes the backup, or nil.
-func (o *restartOptions) approve(ctx context.Context, c *cmdline.Call, work *rollout.Work) (backupFunc, error) {
+func (o *restartOptions) approve(ctx context.Context, c *cmdline.Call, r *rollout.Restarts, work *rollout.Work) (backupFunc, error) {
 	if len(work.Lines) == 0 {
 		console.Printf(c.Stderr, alreadyRuns)
 		return nil, nil
@@ -166,15 +166,22 @@ func (o *restartOptions) approve(ctx context.Context, c *cmdline.Call, work *rol
 	if err != nil {
 		return nil, err
 	}
-	o.printSteps(c, c.Stderr, work)
+	o.printSteps(c, c.Stderr, r, work)
 	fmt.Fprintln(c.Stderr)
 	return backup, console.Approve(ctx, o.yes, "Make this change?")
 }
 
-func (o *restartOptions) printSteps(c *cmdline.Call, w io.Writer, work *rollout.Work) {
+func (o *restartOptions) printSteps(c *cmdline.Call, w io.Writer, r *rollout.Restarts, work *rollout.Work) {
+	backup := ""
 	if o.backup.isDueBefore(c) {
-		fmt.Fprintln(w, "  "+backupStep)
+		backup = backupStep
 	}
+
+	for i, step := range r.Steps(backup) {
+		console.Printf(w, "%3d  %s\n", i+1, step)
+	}
+
+	fmt.Fprintln(w)
 	printWork(w, work)
 }
 
@@ -186,12 +193,12 @@ type restartJSON struct {
 	Left      []string       `json:"left,omitempty"`
 }
 
-func (o *restartOptions) printPlan(c *cmdline.Call, work *rollout.Work) error {
+func (o *restartOptions) printPlan(c *cmdline.Call, r *rollout.Restarts, work *rollout.Work) error {
 	isDone, err := o.format.Print(c.Stdout, restartJSON{Plan: work.Lines, Warnings: work.Warnings})
 	if !isDone && len(work.Lines) == 0 {
 		console.Printf(c.Stdout, alreadyRuns)
 	} else if !isDone {
-		o.printSteps(c, c.Stdout, work)
+		o.printSteps(c, c.Stdout, r, work)
 	}
 	return err
 }

@@ -226,9 +226,6 @@ func (ch *memberChange) printWork(work *rollout.Work) {
 		w = ch.Stdout
 		fmt.Fprintln(w)
 	}
-	if len(work.Lines) > 0 {
-		fmt.Fprintln(w, "What these steps change on the hosts:")
-	}
 	slices.SortStableFunc(work.Lines, func(a, b rollout.Line) int { return strings.Compare(a.Host, b.Host) })
 	printWork(w, work)
 	if !ch.dryRun {
@@ -237,6 +234,10 @@ func (ch *memberChange) printWork(work *rollout.Work) {
 }
 
 func printWork(w io.Writer, work *rollout.Work) {
+	if len(work.Lines) > 0 {
+		fmt.Fprintln(w, "What these steps change on the hosts:")
+	}
+
 	tab := console.NewColumns(w)
 	for _, line := range work.Lines {
 		console.PrintRow(tab, "  on "+line.Host, line.What)
