@@ -62,13 +62,15 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	return w, nil
 }
 
-// Unfinished returns the work of earlier commands in etcd, and on the hosts that were reached.
-func (r *Rollout) Unfinished() []membership.Finding {
+// Unfinished returns the work of earlier commands in etcd, and on the hosts that were reached. Call it after the check.
+func (r *Rollout) Unfinished() []membership.Finding { return r.unfinishedFor(r.ownLine()) }
+
+func (r *Rollout) unfinishedFor(running string) []membership.Finding {
 	all := slices.Clone(r.earlier)
 	for _, h := range r.hosts {
 		all = append(all, h.Unfinished...)
 	}
-	return unfinished.Findings(all...)
+	return unfinished.FindingsFor(running, all...)
 }
 
 func (r *Rollout) reachHere(ctx context.Context) (err error) {

@@ -30,8 +30,9 @@ type command struct {
 	calls    int
 	running  sync.Mutex // the simulation takes one request of a host at a time
 
-	work *Work
-	left []string
+	work    *Work
+	left    []string
+	earlier []membership.Finding
 
 	planned, printed stepList
 }
@@ -146,6 +147,7 @@ func (c *command) change(r *Rollout, goal membership.Goal) error {
 		if len(c.work.Unreachable) > 0 {
 			return errors.New("cannot log in to " + c.work.Unreachable[0])
 		}
+		c.earlier = r.Unfinished()
 		c.planned = listSteps(plan, c.work.Steps)
 		return r.Prepare(c.ctx)
 	}

@@ -82,12 +82,27 @@ func (r *Rollout) readJournal(ctx context.Context) (data []byte, err error) {
 	if data, err = r.Store.Read(ctx, leader.Endpoint); err != nil {
 		return nil, err
 	}
+	r.earlier = r.workIn(data)
+	return data, nil
+}
+
+// workIn returns the change that an encoded journal describes.
+func (r *Rollout) workIn(data []byte) []unfinished.Work {
 	var members []membership.Listed
 	for _, m := range r.seen.Listed() {
 		members = append(members, m.Listed)
 	}
-	r.earlier = unfinished.OfChange(data, r.seen.ClusterID, members)
-	return data, nil
+	return unfinished.OfChange(data, r.seen.ClusterID, members)
+}
+
+// ownLine returns the line that would continue the change of this command, or "" if it changes nothing.
+func (r *Rollout) ownLine() string {
+	data, _ := json.Marshal(r.journal) // writeJournal reports the error
+	work := r.workIn(data)
+	if len(work) == 0 {
+		return ""
+	}
+	return work[0].Continue
 }
 
 // resume takes over the journal of an interrupted change. Any client of etcd can write it, and the host of an arrival gets the

@@ -149,7 +149,9 @@ func TestKilledChangeIsContinuedByThePrintedLine(t *testing.T) {
 	forEach(t, changes, func(t *testing.T, d drama) {
 		d.killedAfterEachCall(t, func(s *site, start, goal string) {
 			if work := s.unfinished(); len(work) > 0 {
-				s.must(work[0].Continue).hasPrintedItsPlan()
+				c := s.must(work[0].Continue)
+				c.hasPrintedItsPlan()
+				expect.Contains(t, c.earlier[0].Remedy, "this command continues it")
 			} else if s.state() == start {
 				return
 			}
@@ -172,7 +174,9 @@ func TestKilledChangeIsGivenUpByThePrintedLine(t *testing.T) {
 				start = other.state()
 			}
 			givenUp++
-			s.must(work[0].GiveUp).hasPrintedItsPlan()
+			c := s.must(work[0].GiveUp)
+			c.hasPrintedItsPlan()
+			expect.Contains(t, c.earlier[0].Remedy, "to continue, "+work[0].Continue)
 			s.isAt(start)
 		})
 		if givenUp == 0 {

@@ -81,6 +81,9 @@ func (r *Restarts) Check(ctx context.Context) (*Work, error) {
 	return w, nil
 }
 
+// Unfinished is [Rollout.Unfinished] for a restart.
+func (r *Restarts) Unfinished() []membership.Finding { return r.unfinishedFor(r.Line + r.Flags) }
+
 // observe keeps the last observation if the cluster does not answer.
 func (r *Restarts) observe(ctx context.Context) error {
 	client := r.Connect()

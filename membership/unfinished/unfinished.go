@@ -30,7 +30,9 @@ type Work struct {
 }
 
 // Finding describes the work for people.
-func (w Work) Finding() membership.Finding {
+func (w Work) Finding() membership.Finding { return w.findingFor("") }
+
+func (w Work) findingFor(running string) membership.Finding {
 	since := ""
 	if !w.Since.IsZero() {
 		since = " (since " + w.Since.UTC().Format(time.DateTime+" MST") + ")"
@@ -38,21 +40,32 @@ func (w Work) Finding() membership.Finding {
 	if w.IsRunning {
 		return membership.Finding{Severity: membership.Notice, Code: w.Code, Involves: w.Members, Text: w.What + " is running" + since}
 	}
+
+	resume := "to continue, " + w.Continue
+	if w.Continue == running && running != repeatLine {
+		resume = "this command continues it"
+	}
+
 	giveUp := "it is too late to give it up"
 	if w.GiveUp != "" {
 		giveUp = "to give it up, " + w.GiveUp
 	}
+
 	return membership.Finding{
 		Severity: membership.Warning, Code: w.Code, Involves: w.Members, Text: w.What + " has not finished" + since,
-		Remedy: "to continue, " + w.Continue + "\n" + giveUp,
+		Remedy: resume + "\n" + giveUp,
 	}
 }
 
 // Findings returns one finding for each job. A restart, a recovery or a change of members can be reported by several hosts.
-func Findings(all ...Work) (found []membership.Finding) {
+func Findings(all ...Work) []membership.Finding { return FindingsFor("", all...) }
+
+// FindingsFor is [Findings] for a command that may continue one of the jobs, and must not advise itself.
+// running is the line of that command, in the form of [Work.Continue].
+func FindingsFor(running string, all ...Work) (found []membership.Finding) {
 	for i, w := range all {
 		if !slices.ContainsFunc(all[:i], func(other Work) bool { return other.Continue+other.GiveUp == w.Continue+w.GiveUp }) {
-			found = append(found, w.Finding())
+			found = append(found, w.findingFor(running))
 		}
 	}
 	return found
