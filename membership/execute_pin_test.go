@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -153,7 +154,7 @@ func TestAGoalIsNotReachedWithoutQuorum(t *testing.T) {
 		refusal, is := errors.AsType[*quorum.Refusal](err)
 		isRefused := is && refusal.Reason == quorum.NoQuorum && errors.Is(err, fail.ErrUnsafe)
 		if !isRefused || err.Error() != "quorum is lost, so the remaining steps cannot be determined" ||
-			fail.Hint(err) != "see which members you can recover from: etcdha member status" {
+			fail.Hint(err) != (installer.Commands{}).NoQuorum() {
 			t.Errorf("error %v, hint %q", err, fail.Hint(err))
 		}
 	}

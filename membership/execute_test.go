@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -157,7 +158,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		{
 			"m1\nm2\nm3 stopped\nm4 stopped", membership.Remove("m3"),
 			"remove m3: no leader is responding, so the state of the 4 voters is unknown (quorum is 3)",
-			"see which members you can recover from: etcdha member status",
+			installer.Commands{}.NoQuorum(),
 		},
 		{
 			threeVoters + "\nm4 learner stopped", membership.Promote("m4"),

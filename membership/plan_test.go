@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -71,11 +72,11 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			"quorum is lost", "m1\nm2 stopped\nm3 stopped", membership.Add("m4", []string{url(4)}, true), `
 			add m4 0: 0/3 0/3 0/3
 			  add a learner: no leader is responding, so the state of the 3 voters is unknown (quorum is 2); ` +
-				`see which members you can recover from: etcdha member status
+				installer.Commands{}.NoQuorum() + `
 			heal m4 0: 0/3 0/3 0/3
 			promote m4 0: 0/3 0/4 0/4
 			  promote m4: no leader is responding, so the state of the 3 voters is unknown (quorum is 2); ` +
-				`see which members you can recover from: etcdha member status
+				installer.Commands{}.NoQuorum() + `
 			  4 voters can lose 1, the same fault tolerance as 3 voters`,
 		},
 		{
@@ -106,7 +107,7 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			b, d, a := planned.Before, planned.During, planned.After
 			got = append(got, fmt.Sprintf("%s %s: %d/%d %d/%d %d/%d", planned.Step, planned.Step.ID, b.Able, b.Voters, d.Able, d.Voters, a.Able, a.Voters))
 			if err := planned.Refused(); err != nil {
-				got = append(got, fmt.Sprintf("%v; %s", err, planned.Remedy()))
+				got = append(got, strings.Split(err.Error()+"; "+planned.Remedy(), "\n")...)
 			}
 			got = append(got, planned.Warnings...)
 		}

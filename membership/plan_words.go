@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/advice"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -24,7 +25,7 @@ const cureAlarm = "clear the alarm first. To see it, run etcdha alarm list"
 func (p Planned) Remedy() string {
 	switch {
 	case p.Refusal != nil && p.Refusal.Reason == quorum.NoQuorum:
-		return "see which members you can recover from: etcdha member status"
+		return installer.Commands{}.NoQuorum()
 	case p.Refusal != nil && len(p.Refusal.Remedy) > 0:
 		var words []string
 		for _, s := range p.Refusal.Remedy {

@@ -39,6 +39,11 @@ func (c Commands) IsManaged() bool { return c.manager != nil }
 // Recover returns how to bring back members that do not run.
 func (c Commands) Recover() string { return cmp.Or(c.recovery, c.manager.RecoverHint()) }
 
+// NoQuorum returns the hint for a command that was refused because the cluster has no quorum.
+func (c Commands) NoQuorum() string {
+	return "to see which members are down: etcdha member status\n" + advice.StartMajority + "\notherwise, " + QuorumHint(c.Recover())
+}
+
 // Renewal returns how the installer renews the certificates of etcd and of its clients. It returns "" if etcdha renews them.
 func (c Commands) Renewal() string { return c.renewal }
 

@@ -138,7 +138,8 @@ func (m *Cluster) ObserveLeader(ctx context.Context) (*membership.Observation, *
 	leader := seen.Member(seen.Leader)
 	switch {
 	case !seen.HasQuorum:
-		return nil, nil, fail.WithHint(errors.New("quorum is lost, so the cluster cannot be changed"), "etcdha member status")
+		hint := etcdflags.OfHost("/").CommandsFor(seen.ClusterID).NoQuorum()
+		return nil, nil, fail.WithHint(errors.New("quorum is lost, so the cluster cannot be changed"), "%s", hint)
 	case leader == nil || leader.Status == nil:
 		return nil, nil, fail.WithHint(errors.New("the leader cannot be reached from this host"),
 			"run this command on the leader's host; to find the leader, run: etcdha member status")
