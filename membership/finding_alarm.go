@@ -17,7 +17,7 @@ const disarmAlarms = "etcdha alarm disarm"
 func findAlarms(o *Observation) []Finding {
 	var found []Finding
 	for _, a := range o.Alarms {
-		f := o.AlarmFinding(a)
+		f := o.explainAlarm(a)
 		o.needsQuorum(&f)
 		if !slices.Contains(found, f) {
 			found = append(found, f)
@@ -38,6 +38,12 @@ func (o *Observation) Outlived(a Alarm) bool {
 
 // AlarmFinding explains what an alarm prevents and how to end it.
 func (o *Observation) AlarmFinding(a Alarm) Finding {
+	f := o.explainAlarm(a)
+	o.leaveToInstaller(&f)
+	return f
+}
+
+func (o *Observation) explainAlarm(a Alarm) Finding {
 	if a.Type == Corrupt {
 		return o.corruptFinding(a)
 	}

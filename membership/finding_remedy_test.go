@@ -46,3 +46,14 @@ func TestOtherAdviceInPlaceOfRecover(t *testing.T) {
 		}
 	}
 }
+
+func TestAlarmHasTheAdviceOfTheInstaller(t *testing.T) {
+	managed := (&installer.Installer{RunsEtcd: true, Members: "add a server", Configure: "edit its file"}).Commands()
+
+	for alarm, want := range map[string]string{"nospace db=2GiB": "edit its file", "corrupt": "add a server"} {
+		o := lookFrom(t, membershiptest.New(t, "m1 leader\nm2\nm3 "+alarm)).WithCommands(managed)
+		if remedy := o.AlarmFinding(o.Alarms[0]).Remedy; !strings.Contains(remedy, want) {
+			t.Errorf("%s: %s", alarm, remedy)
+		}
+	}
+}

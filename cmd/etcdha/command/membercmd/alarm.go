@@ -67,7 +67,7 @@ func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 		return err
 	}
 	for _, a := range seen.Alarms { // what it means, and what ends it
-		f := seen.AlarmFinding(a)
+		f := withHostCommands(seen).AlarmFinding(a)
 		fmt.Fprintf(c.Stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(option.AddTypedFlags(c, f.Remedy), "\n", "\n  "))
 	}
 	return nil
@@ -142,7 +142,7 @@ func (o *alarmOptions) checkDisarm(seen *membership.Observation, a membership.Al
 	if a.Type != membership.Corrupt || seen.Outlived(a) || o.forceUnsafe != "" {
 		return nil
 	}
-	f := seen.AlarmFinding(a)
+	f := withHostCommands(seen).AlarmFinding(a)
 	return fail.WithHint(fail.Unsafef("the CORRUPT alarm was not disarmed: %s", f.Text), "%s", f.Remedy)
 }
 
