@@ -57,3 +57,13 @@ func TestFindLost(t *testing.T) {
 		})
 	}
 }
+
+func TestDeletedKubeSystemIsALossWithoutABootstrap(t *testing.T) {
+	good := status.Backup{ID: "good", Lineage: "c1-a", Revision: 5000, KubeSystem: true, Rung: status.Listed}
+	o := &status.Observation{ID: "c1", Revision: 5001, LacksKubeSystem: true}
+
+	lost := status.FindLost(o, []status.Store{{Name: "s3", Backups: []status.Backup{good}}})
+	if lost == nil || lost.String() != "the cluster has lost its data: it lacks the namespace kube-system of backup good in s3" {
+		t.Errorf("lost: %v", lost)
+	}
+}
