@@ -6,7 +6,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // A server may send the reason before it closes a connection, but the reset can
@@ -49,7 +48,6 @@ var explanations = []struct{ fragment, reason, hint string }{
 	{"cannot validate certificate", notForHost, "use a host name or address that is listed in the certificate"},
 	{"certificate is valid for", notForHost, "use a host name or address that is listed in the certificate"},
 	{"certificate is not valid for any names", notForHost, "use a host name or address that is listed in the certificate"},
-	{"expired certificate", refusedAsExpired, installer.RenewExpired},
 	{"certificate required", needsCertificate, "specify a client certificate and its key, signed by etcd's CA"},
 	{"bad certificate", notAccepted, notAcceptedHint},
 	{"unknown certificate authority", notAccepted, notAcceptedHint},
@@ -92,6 +90,9 @@ func Explain(endpoint string, err error) error {
 	text := err.Error()
 	if p, ok := parsePeriod(text); ok {
 		return fail.WithHint(&endpointError{endpoint, "the server's certificate " + p.text, err}, "%s", p.hint)
+	}
+	if strings.Contains(text, "expired certificate") {
+		return withProxyFailure(&endpointError{endpoint, refusedAsExpired, err}, hostCommands().RenewExpired())
 	}
 	for _, e := range explanations {
 		if strings.Contains(text, e.fragment) {

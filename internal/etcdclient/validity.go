@@ -5,14 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"sync"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // refusedAsExpired is the reason if a server refuses a client certificate because of its dates; see [Config.Diagnose].
 const refusedAsExpired = "the client certificate has expired according to the server's clock"
+
+// hostCommands are those of this host's installer. Without a connection, the id of the cluster is not known.
+var hostCommands = sync.OnceValue(func() installer.Commands { return etcdflags.OfHost("/").CommandsFor(0) })
 
 // period says why a certificate is not valid now.
 type period struct {
@@ -29,7 +34,7 @@ func parsePeriod(text string) (p period, ok bool) {
 		return period{}, false
 	}
 	if found[2] == "after" {
-		return period{text: "expired on " + found[3], hint: installer.RenewExpired, hasExpired: true}, true
+		return period{text: "expired on " + found[3], hint: hostCommands().RenewExpired(), hasExpired: true}, true
 	}
 	return period{
 		text: fmt.Sprintf("is not valid before %s, but this host's clock says %s", found[3], found[1]),

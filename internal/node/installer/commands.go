@@ -47,6 +47,9 @@ func (c Commands) NoQuorum() string {
 // Renewal returns how the installer renews the certificates of etcd and of its clients. It returns "" if etcdha renews them.
 func (c Commands) Renewal() string { return c.renewal }
 
+// RenewExpired returns how to renew a certificate that has expired.
+func (c Commands) RenewExpired() string { return cmp.Or(c.renewal, RenewExpired) }
+
 // ReadLog returns the command that prints the log of etcd.
 func (c Commands) ReadLog() string {
 	if c.IsManaged() {
