@@ -13,56 +13,66 @@ import (
 	"time"
 )
 
-// Kind is what a program needs to offer a kind of store. The package of each
-// store exports one; package kinds lists them.
+// Kind describes a kind of store, such as S3: its URLs, its credentials and how to open it. Each store package exports
+// a Kind, and package kinds lists them all.
 type Kind struct {
-	Scheme  string // of its URLs; "file" is a directory of this host
-	Name    string // as in "a store on S3"; "" for a directory
-	Example string // a URL, for help and hints
+	Scheme  string // URL scheme; "file" for a local directory
+	Name    string // name for messages, such as "S3"; empty for a directory
+	Example string // example URL for help texts and hints
 	Params  []Param
 
 	Credentials Credentials
 	Help        Help
 
-	// Parse checks a URL without opening the store. It returns the URL without
-	// what is default, and the URL of the place alone: two stores with the same
-	// place hold the same objects.
+	// Parse validates a URL without opening the store, and returns two forms of the URL. short omits the settings that
+	// have their default value. place contains only the location: two stores with the same place hold the same objects.
 	Parse func(u *url.URL) (short, place string, err error)
 
 	// Opener returns the function that opens stores of this kind.
 	Opener func(OpenOptions) Opener
 }
 
-// Param is a parameter in the query of a store's URL. The command line has a
-// flag --SCHEME-NAME and a variable ETCDHA_SCHEME_NAME for each.
+// Param is a query parameter of a store's URL. Each parameter also has a flag --SCHEME-NAME and an environment variable
+// ETCDHA_SCHEME_NAME.
 type Param struct {
-	Name     string
-	Usage    string
-	Bool     bool
-	Protects bool // an empty variable is an error: it would switch off a protection
+	Name  string
+	Usage string
+	Bool  bool
+
+	// Protects marks a parameter that protects backups, such as a lock. Setting its environment variable to an empty
+	// value is an error, because the protection would be turned off.
+	Protects bool
 }
 
-// Credentials says where the stores of a kind find their credentials.
+// Credentials describes where a kind of store finds its credentials.
 type Credentials struct {
-	// Secrets can be given in [OpenOptions]. The daemon's configuration has a key for each.
-	Secrets      []Secret
-	Alternatives bool   // at most one of them may be given
-	Rule         string // a hint that says which of them go together
+	// Secrets lists the credentials that [OpenOptions] accepts. The daemon's configuration has a key for each secret.
+	Secrets []Secret
 
-	// Variables are read if no secret is given; * stands for any text, as in [path.Match]. A command that works on
-	// other hosts takes them along, and also the files that the variables in Files name.
+	// Alternatives is true if at most one of the secrets may be given.
+	Alternatives bool
+
+	// Rule is a hint for the user that explains which secrets can be combined.
+	Rule string
+
+	// Variables lists the environment variables that are read if no secret is given. A * matches any text, as in
+	// [path.Match]. Files lists the environment variables that hold file paths. A command that works on other hosts
+	// copies the variables and the files to those hosts.
 	Variables, Files []string
-	Usual            string // the variables that most people set, for hints
+
+	// Usual names the most commonly used environment variables, for use in hints.
+	Usual string
 
 	// From maps the name of a secret or parameter to its environment variables, in order of precedence.
 	From map[string][]string
 
-	// Resolve reads the files in which other tools keep a user's credentials. It returns a URL and secrets that work on a host
-	// without those files, or no secrets. It may be nil.
+	// Resolve reads the user's credentials from the configuration files of other tools. It returns a URL and secrets
+	// that also work on a host without those files. The secrets may be empty. Resolve may be nil.
 	Resolve func(context.Context, *url.URL) (rawURL string, secrets map[string]string, _ error)
 }
 
-// Getenv returns what the environment has for a secret or a parameter, without a line break at its end, or "".
+// Getenv returns the value of a secret or parameter from the environment, or "" if it is not set. Trailing line breaks
+// are removed.
 func (c Credentials) Getenv(name string) (value string) {
 	for _, variable := range c.From[name] {
 		value = cmp.Or(value, strings.TrimRight(os.Getenv(variable), "\r\n"))
@@ -70,35 +80,43 @@ func (c Credentials) Getenv(name string) (value string) {
 	return value
 }
 
-// Secret is a credential that a program can give to a store. No two kinds have one with the same name.
+// Secret describes a credential that a program can pass to a store. Its name is unique across all kinds of store.
 type Secret struct {
-	Name   string // in camel case
-	Needs  string // name of another secret that this one requires
-	Public bool   // it only names the user, and may stand in plain text
-	File   bool   // it is the name of a file; Name ends in File
+	Name  string // in camel case
+	Needs string // name of another secret that must also be set
+
+	// Public is true if the value only identifies the user, and may therefore be written in plain text.
+	Public bool
+
+	// File is true if the value is a file path. The name of such a secret ends in "File".
+	File bool
 }
 
-// Help is what a program says about a kind of store with parameters.
+// Help holds the help texts for a kind of store that has URL parameters.
 type Help struct {
-	Summary, Examples, Text string // of the page "etcdha help SCHEME"
-	Lock                    string // the parameters that lock objects, and what else that needs
+	// Summary, Examples and Text are the sections of the page "etcdha help SCHEME".
+	Summary, Examples, Text string
+
+	// Lock is a hint that shows the URL parameters for locking objects, and the prerequisites for locking.
+	Lock string
 }
 
-// OpenOptions are what a store gets beside its URL.
+// OpenOptions holds everything besides the URL that is needed to open a store.
 type OpenOptions struct {
 	Now    func() time.Time
 	Random io.Reader
 	Log    *slog.Logger // for warnings; may be nil
 
-	// Secrets are credentials by the names in [Credentials]. Without any, the store uses those of the environment.
+	// Secrets holds credentials, keyed by the names in [Credentials]. If it is empty, the store takes its credentials
+	// from the environment.
 	Secrets map[string]string
 
-	// The secrets accessKey, secretKey and sessionToken of S3 can also be given here.
+	// These fields are an alternative to the Secrets map for passing S3 credentials.
 	AccessKey, SecretKey, SessionToken string
 }
 
-// colonHost matches a URL with a colon in its host. That may be the bucket of a tenant of Ceph, and a parser
-// would take the name of the bucket for a port.
+// colonHost matches a URL with a colon in its host. Ceph names buckets TENANT:BUCKET, and [url.Parse] would mistake
+// BUCKET for a port.
 var colonHost = regexp.MustCompile(`^([^:/]+://)([^/?#@]*:[^/?#@]*)([/?#].*)?$`)
 
 // ParseURL parses the URL of a store. A directory gets the scheme "file".
@@ -106,16 +124,21 @@ func ParseURL(rawURL string) (*url.URL, error) {
 	if !strings.Contains(rawURL, "://") {
 		return &url.URL{Scheme: "file", Path: rawURL}, nil
 	}
-	rawURL = strings.TrimRight(rawURL, "\r\n") // as in the value of a Secret
+
+	// A URL from a Kubernetes Secret often ends in a line break.
+	rawURL = strings.TrimRight(rawURL, "\r\n")
+
 	host := ""
 	if parts := colonHost.FindStringSubmatch(rawURL); parts != nil {
 		rawURL, host = parts[1]+parts[3], parts[2]
 	}
+
 	u, err := url.Parse(rawURL)
 	if err != nil {
 		// The parser's own error repeats the URL, which may hold a secret.
 		return nil, errors.New("store URL is malformed")
 	}
+
 	if host != "" {
 		u.Host = host
 	}

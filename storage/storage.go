@@ -28,9 +28,8 @@ import (
 // method is done, the method returns soon, with the context's error. The context
 // given to Open must stay valid until the reader is closed.
 type Store interface {
-	// Put creates an object with the content of r. If r fails, Put returns r's
-	// error and stores nothing. If the object exists, Put returns [ErrExist] and
-	// does not change it. See [Sized], [Lasting] and [Appended] for what r can implement.
+	// Put creates an object with the content of r. If r fails, Put returns r's error and stores nothing. If the object
+	// exists, Put returns [ErrExist] and does not change it. r may implement [Sized], [Lasting] or [Appended].
 	Put(ctx context.Context, key string, r io.Reader) error
 
 	// Open returns the content of an object; the caller closes it. If there is
@@ -52,101 +51,105 @@ type Store interface {
 // Object describes an object in a listing.
 type Object struct {
 	Key      string
-	Size     int64     // bytes
-	Modified time.Time // when it was created, by the store's clock
+	Size     int64     // in bytes
+	Modified time.Time // creation time, by the store's clock
 }
 
-// Sized can be implemented by a reader given to Put. MaxSize returns the most
-// bytes that it should yield. A store that uploads in parts chooses their size by it.
+// Sized is an optional interface for a reader passed to Put. MaxSize returns the expected maximum size in bytes. A
+// store that uploads in parts uses this size to choose the part size.
 type Sized interface{ MaxSize() int64 }
 
-// Lasting can be implemented by a reader given to Put, for an object that others
-// rely on as soon as it exists. If the context is done before the result of the Put
-// is known, the object is kept if it was created. Any other object is removed.
+// Lasting marks a reader passed to Put whose object may be relied on as soon as it exists.
+//
+// If the context is done before the result is known, Put normally removes the object that it may have created. A
+// Lasting object is kept instead.
 type Lasting interface{ Lasting() }
 
-// Appended can be implemented by a reader given to Put, for an entry of a log: one of many
-// objects that fit into memory, and that others read as soon as they exist. Put takes as
-// few requests as it can. It never removes the object, which may be there after any error.
+// Appended marks a reader passed to Put as a log entry. Log entries are numerous, fit into memory, and are read as soon
+// as they exist.
+//
+// Put uses as few requests as possible for a log entry. It never removes the object, so the object may exist even after an error.
 type Appended interface{ Appended() }
 
 // Ranger is a Store that can read a part of an object.
 type Ranger interface {
-	// ReadRange fills p with the bytes of an object from offset on. If the object ends
-	// before, the error is not nil. Nothing compares these bytes with a checksum of the
-	// whole object.
+	// ReadRange fills p with the bytes of an object, starting at offset. It returns an error if the object ends before
+	// p is full. The bytes are not verified against the object's checksum.
 	ReadRange(ctx context.Context, key string, p []byte, offset int64) error
 }
 
 // Locker is a Store that can protect objects from deletion for a time.
 type Locker interface {
-	// Lock returns a text for people that says how an object is locked, or "".
+	// Lock returns a human-readable description of an object's lock, or "" if the object is not locked.
 	Lock(ctx context.Context, key string) (string, error)
 }
 
-// Sweeper is a Store in which a killed Put can leave something that List does
-// not show: temporary files, or parts of an upload.
+// Sweeper is a Store that can find the leftovers of a killed Put, such as temporary files or parts of an upload. List
+// does not show leftovers.
 type Sweeper interface {
-	// Leftovers returns the leftovers that have not changed since before.
+	// Leftovers returns the leftovers that were last modified before the given time.
 	Leftovers(ctx context.Context, before time.Time) ([]Leftover, error)
 }
 
-// Leftover is what a killed Put left behind.
+// Leftover is a temporary file or an incomplete upload from a Put that was killed.
 type Leftover struct {
 	Name  string
-	Since time.Time // last change
+	Since time.Time // time of the last modification
 
-	// Remove returns [ErrOptionalRight] if the credentials lack the right for it. The store has then warned.
+	// Remove deletes the leftover. If the credentials lack the permission, the store logs a warning and Remove returns
+	// [ErrOptionalRight].
 	Remove func(ctx context.Context) error
 }
 
-// Clock is a Store that returns the time of its own clock, which sets
-// [Object.Modified]. It can differ from the caller's clock.
+// Clock is a Store that can report the time of its own clock. This clock sets [Object.Modified], and can differ from
+// the caller's clock.
 type Clock interface {
 	Now(ctx context.Context) (time.Time, error)
 }
 
-// Prober is a Store that can test more of itself than the contract covers.
+// Prober is a Store with self-tests for features beyond the [Store] interface.
 type Prober interface {
-	// Probe runs the tests with objects below prefix, and removes them as far as
-	// the store allows.
+	// Probe runs the self-tests. It creates test objects below prefix, and removes them if the store allows it.
 	Probe(ctx context.Context, prefix string) []Finding
 }
 
 // ProbePrefix is the prefix of all objects that a check of the store writes.
 const ProbePrefix = "storage-check/"
 
-// Finding is the result of testing one ability of a store.
+// Finding is the result of testing one feature of a store.
 type Finding struct {
 	Name   string
-	Asked  bool   // the ability is required, not just good to have
-	Detail string // for people
-	Err    error  // nil if the store has the ability; can be an [ErrOptionalRight]
+	Asked  bool   // true if the feature is required rather than optional
+	Detail string // human-readable result
+	Err    error  // nil if the feature works; may wrap [ErrOptionalRight]
 	Took   time.Duration
 }
 
-// Errors that callers branch on. Adapters wrap them with operation and key.
+// Errors that callers check for. Stores wrap them with the operation and the key.
 var (
-	ErrExist       = errors.New("object exists already")
-	ErrNotExist    = errors.New("no such object")
-	ErrLocked      = errors.New("object is locked")
-	ErrUnavailable = fail.ErrUnavailable // it does not respond, or it is not a store
-	ErrInvalidKey  = errors.New("invalid object key")
+	ErrExist    = errors.New("object exists already")
+	ErrNotExist = errors.New("no such object")
+	ErrLocked   = errors.New("object is locked")
 
-	// ErrOptionalRight means that the credentials lack a right that only the removal of leftovers needs.
+	// ErrUnavailable means that the store does not respond, or that the URL does not lead to a store.
+	ErrUnavailable = fail.ErrUnavailable
+
+	ErrInvalidKey = errors.New("invalid object key")
+
+	// ErrOptionalRight means that the credentials lack a permission that is needed only to remove leftovers.
 	ErrOptionalRight = errors.New("an optional right is missing")
 )
 
-// maxKey leaves room for a prefix in the 1024 bytes that S3 allows for a key.
+// maxKey is the maximum length of a key in bytes. S3 allows 1024 bytes, which must also cover the store's prefix.
 const maxKey = 700
 
-// CheckKey returns an error unless every store can keep the key. A key has at
-// most 700 bytes. Each element has 1 to 255 of the characters A-Z a-z 0-9 . _ -
-// and does not start with a dot.
+// CheckKey returns an error unless the key is valid in every kind of store. A key has at most 700 bytes. Each path
+// element has 1 to 255 of the characters A-Z a-z 0-9 . _ - and does not start with a dot.
 func CheckKey(key string) error {
 	if len(key) > maxKey {
 		return fmt.Errorf("%w %.40q…: too long (%d bytes)", ErrInvalidKey, key, len(key))
 	}
+
 	for element := range strings.SplitSeq(key, "/") {
 		if err := CheckElement(element); err != nil {
 			return fmt.Errorf("%w %q", err, key)
@@ -155,7 +158,7 @@ func CheckKey(key string) error {
 	return nil
 }
 
-// CheckElement is [CheckKey] for one element.
+// CheckElement validates one path element of a key. See [CheckKey] for the rules.
 func CheckElement(element string) error {
 	ok := element != "" && len(element) <= 255 && element[0] != '.'
 	for _, c := range []byte(element) {
@@ -167,8 +170,7 @@ func CheckElement(element string) error {
 	return nil
 }
 
-// Opener opens a store of one URL scheme. With create, it may create the store,
-// for a first backup.
+// Opener opens a store of one URL scheme. If create is true, as for a first backup, it may create a missing store.
 type Opener func(ctx context.Context, u *url.URL, create bool) (Store, error)
 
 // Openers maps URL schemes to openers. A directory has the scheme "file".
@@ -180,6 +182,7 @@ func (o Openers) Open(ctx context.Context, rawURL string, create bool) (Store, e
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
+
 	open, ok := o[u.Scheme]
 	if !ok {
 		return nil, fmt.Errorf("%w: unknown scheme %q, supported schemes: %s", ErrUnavailable, u.Scheme, strings.Join(o.schemes(), ", "))

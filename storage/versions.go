@@ -7,38 +7,45 @@ import (
 	"time"
 )
 
-// Versioner is a Store that may keep the versions of deleted and overwritten objects. Its methods return [ErrNoVersions] if the
-// server or the credentials do not allow them.
+// Versioner is a Store that may keep old versions of deleted and overwritten objects. Its methods return
+// [ErrNoVersions] if the server or the credentials do not allow access to versions.
 type Versioner interface {
-	// MayLock reports false if it is known that no object of the store can be locked.
+	// MayLock reports whether objects in the store might be locked. It returns false only if locks are known to be impossible.
 	MayLock(ctx context.Context) (bool, error)
-	// Versions yields the versions of each key that begins with prefix, in the order of the keys, and the oldest version first.
-	// It may omit the keys up to after, which may be "".
+
+	// Versions yields a slice of versions for each key that begins with prefix. Keys are sorted, and each slice starts
+	// with the oldest version. If after is not empty, the store may skip all keys up to that key.
 	Versions(ctx context.Context, prefix, after string) iter.Seq2[[]Version, error]
-	// VersionDirs is [DirLister.ListDir] for subdirectories, also those whose objects were all deleted.
+
+	// VersionDirs yields the subdirectories of dir in the format of [DirLister.ListDir]. It includes subdirectories
+	// whose objects have all been deleted.
 	VersionDirs(ctx context.Context, dir string) iter.Seq2[string, error]
 }
 
-// ErrNoVersions means that versions cannot be listed. If a right is missing, the hint names it.
+// ErrNoVersions means that versions cannot be listed. If a permission is missing, the error's hint names it.
 var ErrNoVersions = errors.New("cannot list object versions")
 
-// Version is a content that a key has or had.
+// Version is the current version or an old version of an object.
 type Version struct {
 	File
 	ID      string
-	ETag    string    // versions with the same one have the same content
-	Current bool      // List and Open show it
-	Deleted bool      // a deletion has hidden it, and not a newer version
-	Hidden  time.Time // when it was hidden; zero if it is current, or if the store does not say
+	ETag    string // versions with equal ETags have equal content
+	Current bool   // true for the version that List and Open return
+	Deleted bool   // true if the version was deleted rather than overwritten
 
-	// LockedUntil returns the end of its lock, or zero. A legal hold ends at [Forever].
+	// Hidden is when the version was deleted or overwritten. It is zero for the current version, and if the store does
+	// not report the time.
+	Hidden time.Time
+
+	// LockedUntil returns when the version's lock expires, or zero if it has no lock. It returns [Forever] for a legal hold.
 	LockedUntil func(ctx context.Context) (time.Time, error)
 }
 
-// Forever is later than the end of any lock.
+// Forever is the expiry time of a lock that never expires. It is later than any real expiry time.
 var Forever = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// IsShown reports whether the current version among those of a key has the content of v.
+// IsShown reports whether v has the same content as the current version of its key. The argument lists all versions of
+// the key, oldest first.
 func (v Version) IsShown(all []Version) bool {
 	newest := all[len(all)-1]
 	return v.Current || newest.Current && newest.ETag == v.ETag && newest.Size == v.Size
@@ -46,12 +53,13 @@ func (v Version) IsShown(all []Version) bool {
 
 // LockExtender is a Store that can renew locks.
 type LockExtender interface {
-	// ExtendLock locks an object for as long as a Put would now, and reads that back. It never shortens or weakens a lock.
+	// ExtendLock renews an object's lock as if the object had just been written, and verifies the new lock. It never
+	// shortens or weakens a lock.
 	ExtendLock(ctx context.Context, key string) error
 }
 
-// Expirer is a Store whose credentials may say when they end.
+// Expirer is a Store whose credentials may have a known expiry time.
 type Expirer interface {
-	// Expires returns that time, or zero.
+	// Expires returns when the credentials expire, or zero if unknown.
 	Expires() time.Time
 }

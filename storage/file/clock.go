@@ -18,24 +18,29 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 	return at, nil
 }
 
-// newest returns the time of a new temporary file. It starts a Put and never
-// commits it, so that Leftovers finds what a crash leaves. It writes one byte,
-// because a network client may date an empty file by its own clock.
+// newFileTime returns the modification time of a new temporary file. It creates the file in the same way as Put, so
+// that Leftovers finds the file after a crash. It writes one byte, because a network file system may stamp an empty
+// file with the client's time.
 func (s *Store) newest(ctx context.Context) (time.Time, error) {
 	if err := ctx.Err(); err != nil {
 		return time.Time{}, err
 	}
+
 	w, err := s.begin(storage.ProbePrefix + "clock")
 	if err != nil {
 		return time.Time{}, err
 	}
 	defer s.end(w)
+
 	if _, err := w.Write([]byte{0}); err != nil {
 		return time.Time{}, err
 	}
-	if err := s.sync(w.file); err != nil { // without it, a network client may not have sent the byte yet
+
+	// Sync so that a network file system sends the byte to the server.
+	if err := s.sync(w.file); err != nil {
 		return time.Time{}, writeError(err)
 	}
+
 	fi, err := w.file.Stat()
 	if err != nil {
 		return time.Time{}, unavailable(err)

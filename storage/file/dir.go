@@ -27,8 +27,7 @@ var (
 	errReplaced = errors.New("keeps being replaced")
 )
 
-// notObject returns the error for something that has an object's name and is not
-// a regular file.
+// notObjectError returns the error for a path that should be an object, but is not a regular file.
 func notObject(name string, fi fs.FileInfo) error {
 	if fi.IsDir() {
 		return fmt.Errorf("%s: %w", name, syscall.EISDIR)
@@ -36,8 +35,8 @@ func notObject(name string, fi fs.FileInfo) error {
 	return fmt.Errorf("%s %w", name, errSpecial)
 }
 
-// notDir returns the error for something that has a directory's name and is not
-// a directory. Somebody may have put a link there on purpose: it gets a hint.
+// notDirError returns the error for a path that should be a directory, but is not. The error for a symbolic link has a
+// hint, because the user may have created the link on purpose.
 func notDir(name string, fi fs.FileInfo) error {
 	if fi.Mode().Type() == fs.ModeSymlink {
 		return fail.WithHint(fmt.Errorf("%s %w", name, errLink),
@@ -46,13 +45,14 @@ func notDir(name string, fi fs.FileInfo) error {
 	return fmt.Errorf("%s: %w", name, syscall.ENOTDIR)
 }
 
-// actFor is [actAsOwner] for the cluster of a key. Readers and iterators of the caller must not run before done is called.
+// actAsOwnerOf calls [actAsOwner] for the cluster directory that contains key. The changed identity must not leak to
+// the store's user: call done before reading from the user's reader or yielding to the user's loop.
 func (s *Store) actFor(key string) (done func()) {
 	cluster, _, _ := strings.Cut(key, "/")
 	return actAsOwner(filepath.Join(s.root.Name(), cluster))
 }
 
-// openDir opens the directory name, "." for the root. The caller closes it.
+// openDir opens a directory of the store. The name "." means the store's root. The caller closes the directory.
 func (s *Store) openDir(name string) (*os.Root, error) { return s.walkTo(name, openBelow) }
 
 // makeDir is like openDir, and creates missing directories.
@@ -62,6 +62,7 @@ func (s *Store) makeDir(name string) (*os.Root, error) {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return below, err
 		}
+
 		switch err := dir.Mkdir(element, dirMode); {
 		case err == nil:
 			giveToOwner(dir, element)
@@ -72,26 +73,30 @@ func (s *Store) makeDir(name string) (*os.Root, error) {
 	})
 }
 
-// giveToOwner gives a new file of root to the owner of its directory. Otherwise a command that root runs by hand
-// would lock out the user of the daemon. Many network file systems refuse this to root; the error is ignored.
+// inheritOwner gives a new file the same owner as its directory, if this process runs as root. Otherwise, files from a
+// command run by root would be inaccessible to the daemon's user. Errors are ignored, because many network file systems
+// do not let root change owners.
 func giveToOwner(dir *os.Root, name string) {
 	if fi, err := dir.Stat("."); err == nil {
 		giveTo(fi, func(uid, gid int) error { return dir.Lchown(name, uid, gid) })
 	}
 }
 
+// copyOwner calls chown with the user and group of the parent directory, if this process runs as root.
 func giveTo(above fs.FileInfo, chown func(uid, gid int) error) {
 	if owner := above.Sys().(*syscall.Stat_t); os.Geteuid() == 0 {
 		_ = chown(int(owner.Uid), int(owner.Gid))
 	}
 }
 
+// walkTo opens a directory of the store by calling step for each path element.
 func (s *Store) walkTo(name string, step func(dir *os.Root, element string) (*os.Root, error)) (*os.Root, error) {
 	defer s.actFor(name)()
 	dir, err := s.root.OpenRoot(".")
 	if err != nil || name == "." {
 		return dir, err
 	}
+
 	for element := range strings.SplitSeq(name, "/") {
 		below, err := step(dir, element)
 		_ = dir.Close()
@@ -103,9 +108,8 @@ func (s *Store) walkTo(name string, step func(dir *os.Root, element string) (*os
 	return dir, nil
 }
 
-// openBelow opens a directory in dir without following a link: it compares the
-// opened directory with what Lstat found. It calls Lstat first, because OpenRoot
-// blocks on a pipe.
+// openSubdir opens a subdirectory of dir without following a symbolic link. To detect a link, it compares the opened
+// directory with the result of Lstat. It calls Lstat first, because OpenRoot blocks on a named pipe.
 func openBelow(dir *os.Root, name string) (*os.Root, error) {
 	var openErr error
 	for range maxTries {
@@ -116,15 +120,18 @@ func openBelow(dir *os.Root, name string) (*os.Root, error) {
 		if !fi.IsDir() {
 			return nil, notDir(name, fi)
 		}
+
 		var below *os.Root
 		if below, openErr = dir.OpenRoot(name); openErr != nil {
-			continue // it may have been replaced
+			continue // the directory may have been replaced since Lstat
 		}
+
 		if isHeld(below, fi) {
 			return below, nil
 		}
 		_ = below.Close()
 	}
+
 	return nil, cmp.Or(openErr, fmt.Errorf("%s %w", name, errReplaced))
 }
 
@@ -144,34 +151,39 @@ func openFile(dir *os.Root, name string) (*os.File, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 		if err != nil {
 			return nil, err
 		}
+
 		if is, err := f.Stat(); err == nil && os.SameFile(is, fi) {
 			return f, nil
 		}
 		_ = f.Close()
 	}
+
 	return nil, fmt.Errorf("%s %w", name, errReplaced)
 }
 
-// alive returns an error if the store's directory was removed. Lookups alone do
-// not show that: they only find nothing.
+// checkRoot returns an error if the store's directory has been removed. A failed lookup cannot distinguish this case
+// from a missing object.
 func (s *Store) alive() error {
 	defer s.actFor(".")()
+
 	root, err := s.root.Open(".")
 	if err != nil {
 		return err
 	}
 	defer root.Close()
+
 	if _, err := root.Readdirnames(1); !errors.Is(err, io.EOF) {
 		return err
 	}
 	return nil
 }
 
-// syncDir makes the names in dir durable.
+// syncDir flushes the entries of dir to disk.
 func (s *Store) syncDir(dir *os.Root) error {
 	d, err := dir.Open(".")
 	if err != nil {
@@ -181,8 +193,8 @@ func (s *Store) syncDir(dir *os.Root) error {
 	return s.sync(d)
 }
 
-// syncAbove makes the names of a directory and its parents durable. Another Put
-// may have created them a moment ago, and not synced them yet.
+// syncParents syncs all parents of a directory, so that its path survives a crash. Another Put may have just created
+// the directories without having synced them yet.
 func (s *Store) syncAbove(name string) error {
 	for name != "." {
 		name = path.Dir(name)
@@ -190,6 +202,7 @@ func (s *Store) syncAbove(name string) error {
 		if err != nil {
 			return err
 		}
+
 		err = s.syncDir(dir)
 		_ = dir.Close()
 		if err != nil {
@@ -207,6 +220,7 @@ func (s *Store) removeEmpty(name string) {
 		if err != nil {
 			return
 		}
+
 		err = removeDir(dir, path.Base(name))
 		_ = dir.Close()
 		if err != nil {

@@ -29,7 +29,8 @@ const (
 	dirMode  fs.FileMode = 0o700
 )
 
-// Store is a directory. See [storage.Store], [storage.Ranger], [storage.Sweeper] and [storage.Clock].
+// Store keeps objects as files in a directory. It implements [storage.Store], [storage.Ranger], [storage.Sweeper] and
+// [storage.Clock].
 type Store struct {
 	root *os.Root
 	url  string
@@ -39,7 +40,7 @@ type Store struct {
 	link func(dir *os.Root, from, to string) error
 }
 
-// Kind is a directory as a kind of store.
+// Kind describes stores that are directories.
 var Kind = storage.Kind{
 	Scheme:  "file",
 	Example: "/var/backups/etcd",
@@ -60,10 +61,11 @@ func directory(u *url.URL) (string, error) {
 
 func urlOf(dir string) string { return (&url.URL{Scheme: "file", Path: dir}).String() }
 
-// Open opens the directory of a file URL. With create, a missing directory is
-// created, but not its parents: a path below an absent mount must not be filled.
-// On Linux, a directory is [storage.ErrUnavailable] while a mount point on its path
-// is in /etc/fstab or has a mount unit of systemd, and is not mounted.
+// Open opens the store in the directory that a file URL names. If create is true, a missing directory is created. Its
+// parents are not created, because they may be missing only because a file system is not mounted.
+//
+// On Linux, Open returns [storage.ErrUnavailable] if the path crosses a mount point that is configured but not mounted.
+// It looks for mount points in /etc/fstab and in systemd mount units.
 func Open(_ context.Context, u *url.URL, create bool) (storage.Store, error) {
 	dir, err := directory(u)
 	if err != nil {
@@ -72,7 +74,9 @@ func Open(_ context.Context, u *url.URL, create bool) (storage.Store, error) {
 	if err := mountpoint.Check(dir); err != nil {
 		return nil, unavailable(err)
 	}
+
 	defer actAsOwner(dir)()
+
 	if create {
 		err := makeRoot(dir)
 		if errors.Is(err, syscall.EACCES) {
@@ -82,15 +86,19 @@ func Open(_ context.Context, u *url.URL, create bool) (storage.Store, error) {
 			return nil, openError(err)
 		}
 	}
+
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, openError(err)
 	}
-	// The share may have been unmounted since the first check. From here on, root keeps its file system.
+
+	// Check the mount again, because it may have been unmounted in the meantime. A later unmount does no harm: the open
+	// directory stays bound to its file system.
 	if err := mountpoint.Check(dir); err != nil {
 		_ = root.Close()
 		return nil, unavailable(err)
 	}
+
 	return &Store{root: root, url: urlOf(dir), sync: (*os.File).Sync, link: (*os.Root).Link}, nil
 }
 
@@ -102,11 +110,13 @@ func makeRoot(dir string) error {
 		}
 		return err
 	}
+
 	parent, err := os.Open(filepath.Dir(dir))
 	if err != nil {
 		return err
 	}
 	defer parent.Close()
+
 	if fi, err := parent.Stat(); err == nil {
 		giveTo(fi, func(uid, gid int) error { return os.Lchown(dir, uid, gid) })
 	}
@@ -123,6 +133,7 @@ func openError(err error) error {
 
 func unavailable(err error) error {
 	err = fmt.Errorf("%w: %w", storage.ErrUnavailable, err)
+
 	if errors.Is(err, syscall.EACCES) {
 		return fail.WithHint(err, "everything in the store must belong to the user who runs etcdha\n"+
 			"if the directory contains only backups, run: chown -R USER DIRECTORY")
@@ -140,6 +151,7 @@ func (s *Store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	if err := storage.CheckKey(key); err != nil {
 		return nil, err
 	}
+
 	f, err := s.open(ctx, key)
 	switch {
 	case err == nil:
@@ -158,6 +170,7 @@ func (s *Store) ReadRange(ctx context.Context, key string, p []byte, offset int6
 		return err
 	}
 	defer r.Close()
+
 	if _, err := r.(*os.File).ReadAt(p, offset); err != nil {
 		return fmt.Errorf("read %s: %w", key, err)
 	}
@@ -166,14 +179,17 @@ func (s *Store) ReadRange(ctx context.Context, key string, p []byte, offset int6
 
 func (s *Store) open(ctx context.Context, key string) (*os.File, error) {
 	defer s.actFor(key)()
+
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	dir, err := s.openDir(path.Dir(key))
 	if err != nil {
 		return nil, unavailable(err)
 	}
 	defer dir.Close()
+
 	f, err := openFile(dir, path.Base(key))
 	if err != nil {
 		return nil, unavailable(err)
@@ -194,18 +210,22 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 
 func (s *Store) delete(ctx context.Context, key string) error {
 	defer s.actFor(key)()
+
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	dir, err := s.openDir(path.Dir(key))
 	if err != nil {
 		return unavailable(err)
 	}
 	defer dir.Close()
+
 	fi, err := dir.Lstat(path.Base(key))
-	if ctx.Err() != nil { // the call may have hung for hours on a dead mount
+	if ctx.Err() != nil { // Lstat may have blocked for hours on an unresponsive mount
 		return ctx.Err()
 	}
+
 	if err == nil && fi.Mode().IsRegular() { // Put creates only regular files
 		err = dir.Remove(path.Base(key))
 	}
@@ -215,17 +235,18 @@ func (s *Store) delete(ctx context.Context, key string) error {
 	if err != nil {
 		return unavailable(err)
 	}
+
 	// Sync even if the object was missing: an earlier Delete may have failed here.
 	if err := s.syncDir(dir); err != nil {
 		return unavailable(err)
 	}
+
 	s.removeEmpty(path.Dir(key))
 	return nil
 }
 
-// isAbsence reports whether err means that an object does not exist. That
-// includes a file in place of its directory. It is false if the store's own
-// directory is gone.
+// isNotExist reports whether err means that an object does not exist. This includes the case that a parent of the
+// object is a file instead of a directory. It returns false if the store's own directory is gone.
 func (s *Store) isAbsence(err error) bool {
 	return (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)) && s.alive() == nil
 }

@@ -34,8 +34,8 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Objec
 	}
 }
 
-// Browse implements [storage.Browser]. It follows no links, and skips hidden directories and those of the system,
-// such as lost+found and the recycle bin of a NAS.
+// Browse implements [storage.Browser]. It does not follow symbolic links. It skips hidden directories and system
+// directories, such as lost+found and the recycle bin of a NAS.
 func (s *Store) Browse(ctx context.Context) iter.Seq2[storage.File, error] {
 	return func(yield func(storage.File, error) bool) {
 		err := s.walkWith(&walker{ctx: ctx, anyName: true, visit: func(name string, fi fs.FileInfo) error {
@@ -69,7 +69,7 @@ func (s *Store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error
 	}
 }
 
-// Leftovers returns temporary files.
+// Leftovers returns the temporary files that were last modified before the given time.
 func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
 	var left []storage.Leftover
 	err := s.walk(ctx, "", func(name string, fi fs.FileInfo) error {
@@ -86,12 +86,11 @@ func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Left
 	return left, nil
 }
 
-// tempSuffix ends the name of a temporary file, which is a dot, [rand.Text] and
-// this suffix.
+// tempSuffix is the suffix of temporary files. Their names consist of a dot, the result of [rand.Text], and this suffix.
 const tempSuffix = ".tmp"
 
-// isTemp reports whether Put could have created a file of this name. Programs
-// that copy directories create other dotfiles.
+// isTemp reports whether name has the exact form of Put's temporary files. A leading dot is not enough, because
+// programs that copy directories also create dotfiles.
 func isTemp(name string) bool {
 	random, ok := strings.CutPrefix(name, ".")
 	random, okEnd := strings.CutSuffix(random, tempSuffix)
@@ -101,17 +100,21 @@ func isTemp(name string) bool {
 // sweep removes a temporary file, unless it changed since it was listed.
 func (s *Store) sweep(ctx context.Context, name string, seen fs.FileInfo) error {
 	defer s.actFor(name)()
+
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	dir, err := s.openDir(path.Dir(name))
 	if err == nil {
 		defer dir.Close()
+
 		var fi fs.FileInfo
 		fi, err = dir.Lstat(seen.Name())
-		if ctx.Err() != nil { // as in delete
+		if ctx.Err() != nil { // Lstat may have blocked for hours on an unresponsive mount
 			return ctx.Err()
 		}
+
 		if err == nil && os.SameFile(fi, seen) && fi.ModTime().Equal(seen.ModTime()) {
 			err = dir.Remove(seen.Name())
 		}
@@ -119,6 +122,7 @@ func (s *Store) sweep(ctx context.Context, name string, seen fs.FileInfo) error 
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove leftover %s: %w", name, unavailable(err))
 	}
+
 	s.removeEmpty(path.Dir(name))
 	return nil
 }
@@ -136,11 +140,13 @@ func (s *Store) walkWith(w *walker) error {
 	if storage.CheckKey(start) != nil {
 		start = "."
 	}
+
 	dir, err := s.openDir(start)
 	if err == nil {
 		defer dir.Close()
 		err = w.walk(dir, start)
 	}
+
 	switch {
 	case err == nil, errors.Is(err, fs.SkipAll):
 		return nil
@@ -153,12 +159,13 @@ func (s *Store) walkWith(w *walker) error {
 	}
 }
 
+// walker holds the options of one directory traversal.
 type walker struct {
 	store   *Store
 	ctx     context.Context
 	prefix  string
-	anyName bool // also directories that cannot be part of a key are entered
-	shallow bool // directories are visited, and not entered
+	anyName bool // also enter directories whose names are invalid in a key
+	shallow bool // pass directories to visit instead of entering them
 	visit   func(name string, fi fs.FileInfo) error
 }
 
@@ -167,15 +174,17 @@ func (w *walker) walk(dir *os.Root, name string) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}
+
 	done := w.store.actFor(name)
-	entries, err := fs.ReadDir(dir.FS(), ".") // in a Root, that also reads the Info of each entry
+	entries, err := fs.ReadDir(dir.FS(), ".") // on an os.Root, ReadDir also stats each entry
 	done()
-	if errors.Is(err, fs.ErrNotExist) && name != "." { // removed since its parent was read
+	if errors.Is(err, fs.ErrNotExist) && name != "." { // the directory was removed during the walk
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(keyBelow(a), keyBelow(b)) })
 	for _, e := range entries {
 		if err := w.entry(dir, path.Join(name, e.Name()), e); err != nil {
@@ -185,8 +194,8 @@ func (w *walker) walk(dir *os.Root, name string) error {
 	return nil
 }
 
-// keyBelow returns what to sort an entry by. For a directory it ends in a slash,
-// since a-b comes before a/b.
+// sortKey returns the string by which a directory entry is sorted. Directories get a trailing slash, because the key
+// a-b must sort before the key a/b.
 func keyBelow(e fs.DirEntry) string {
 	if e.IsDir() {
 		return e.Name() + "/"
@@ -198,10 +207,12 @@ func (w *walker) entry(dir *os.Root, name string, e fs.DirEntry) error {
 	if e.IsDir() && !w.shallow {
 		return w.enter(dir, name, e.Name())
 	}
+
 	isSpecial := !e.Type().IsRegular() && !e.IsDir()
 	if isSpecial || !strings.HasPrefix(name, w.prefix) {
 		return nil
 	}
+
 	fi, err := e.Info()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -219,15 +230,17 @@ func (w *walker) enter(dir *os.Root, name, element string) error {
 	if !isWanted || !strings.HasPrefix(below, w.prefix) && !strings.HasPrefix(w.prefix, below) {
 		return nil
 	}
+
 	done := w.store.actFor(name)
 	opened, err := openBelow(dir, element)
 	done()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errLink) || errors.Is(err, syscall.ENOTDIR) {
-		return nil // it was replaced since its parent was read
+		return nil // the directory was removed or replaced during the walk
 	}
 	if err != nil {
 		return err
 	}
 	defer opened.Close()
+
 	return w.walk(opened, name)
 }

@@ -9,23 +9,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// actAsOwner lets root use a directory from which it is locked out, as on NFS with root_squash. Until done is called, this goroutine
-// accesses files as the owner of the directory, or of its nearest visible parent. See setfsuid(2).
+// actAsOwner lets root use a directory that denies access to root, as on NFS with root_squash. Until done is called,
+// this goroutine accesses files as the directory's owner. If stat fails for the directory, the owner of the nearest
+// accessible parent is used. See setfsuid(2).
 func actAsOwner(dir string) (done func()) {
 	if os.Geteuid() != 0 {
 		return func() {}
 	}
+
 	var info unix.Stat_t
 	for unix.Stat(dir, &info) != nil && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 	}
-	// access(2) checks the real user, so the answer does not depend on an outer call.
+
+	// access(2) checks the real user ID, so an enclosing call of actAsOwner does not affect the result.
 	if info.Uid == 0 || !errors.Is(unix.Access(dir, unix.R_OK|unix.X_OK), unix.EACCES) {
 		return func() {}
 	}
+
+	// Errors are ignored. If the process may not change its IDs, the file access that follows reports the failure.
 	runtime.LockOSThread()
-	gid, _ := unix.SetfsgidRetGid(int(info.Gid)) // without the capability, the access fails as before
+	gid, _ := unix.SetfsgidRetGid(int(info.Gid))
 	uid, _ := unix.SetfsuidRetUid(int(info.Uid))
+
 	return func() {
 		_, _ = unix.Setfsuid(uid), unix.Setfsgid(gid)
 		runtime.UnlockOSThread()

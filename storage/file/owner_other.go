@@ -2,5 +2,5 @@
 
 package file
 
-// actAsOwner is supported only on Linux.
+// actAsOwner does nothing on systems other than Linux.
 func actAsOwner(string) (done func()) { return func() {} }

@@ -18,7 +18,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Put writes, syncs and links the object. On a disk with etcd's data, it fails before it takes the space that etcd needs.
+// Put writes the object to a temporary file, syncs the file, and links it to its final name. If the disk also holds
+// etcd's data, Put fails rather than use up the space that etcd needs.
 func (s *Store) Put(ctx context.Context, key string, r io.Reader) error {
 	if err := storage.CheckKey(key); err != nil {
 		return err
@@ -33,43 +34,49 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	w, err := s.begin(key)
 	if err != nil {
 		return err
 	}
 	defer s.end(w)
+
 	w.meter = diskspace.NewMeter(ctx, s.root.Name(), fullHint)
 	_, w.isRecord = r.(storage.Lasting)
 	if _, err := io.Copy(w, progress.Reader(ctx, r, 0, nil)); err != nil {
 		return err
 	}
+
 	if err := s.sync(w.file); err != nil {
 		return writeError(err)
 	}
-	if err := ctx.Err(); err != nil { // the sync may have taken long
+	if err := ctx.Err(); err != nil { // check again, because the sync can be slow
 		return err
 	}
+
 	defer s.actFor(key)()
 	if err := s.commit(w); err != nil {
 		return err
 	}
+
 	if err := s.syncDir(w.dir); err != nil {
 		_, lasting := r.(storage.Lasting)
 		_, appended := r.(storage.Appended)
 		if stays := appended || lasting && ctx.Err() != nil; !stays {
-			_ = w.dir.Remove(w.name) // a crash could still remove it, so it must not be visible
+			// The object might not survive a crash, so it must not stay visible.
+			_ = w.dir.Remove(w.name)
 		}
 		return writeError(err)
 	}
 	return nil
 }
 
-// writing is an object that still has its temporary name.
+// pendingObject is an object that is being written under a temporary name.
 type writing struct {
 	key  string
-	dir  *os.Root // of the key
-	name string   // in dir
-	temp string   // in dir
+	dir  *os.Root // directory that contains the object
+	name string   // final file name in dir
+	temp string   // temporary file name in dir
 	file *os.File
 
 	size, flushed int64
@@ -78,33 +85,36 @@ type writing struct {
 	isRecord bool
 }
 
-// smallRecord is the size in bytes up to which a record may use etcd's reserve: the failure of a job has to be recorded, and
-// a backup that is stored needs its manifest.
+// smallRecord is the maximum size in bytes of a [storage.Lasting] object that may use the disk space reserved for etcd.
+// Even on a nearly full disk, a job's failure must be recorded, and a stored backup needs its manifest.
 const smallRecord = 64 << 10
 
 const fullHint = "the store is full: prune old backups, or add disk space"
 
-// Write also writes a large object to the disk while it grows. A sync of all of it could stop
-// an etcd member that writes to the same disk.
+// Write appends p to the temporary file. It flushes a large file to disk in steps, because one big sync could stall an
+// etcd member on the same disk.
 func (w *writing) Write(p []byte) (int, error) {
 	if !w.isRecord || w.size+int64(len(p)) > smallRecord {
 		if err := w.meter.Allow(int64(len(p))); err != nil {
 			return 0, unavailable(err)
 		}
 	}
+
 	n, err := w.file.Write(p)
 	w.size += int64(n)
+
 	for err == nil && w.size-w.flushed >= atomicfile.PacedSize {
 		err = atomicfile.FlushPaced(w.file, w.flushed, atomicfile.PacedSize)
 		w.flushed += atomicfile.PacedSize
 	}
+
 	if err != nil {
 		err = writeError(err)
 	}
 	return n, err
 }
 
-// writeError marks an error as one of the disk, not of the reader given to Put.
+// writeError wraps a disk error, so that callers can distinguish it from an error of the reader passed to Put.
 func writeError(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fail.WithHint(unavailable(err), fullHint)
@@ -112,10 +122,11 @@ func writeError(err error) error {
 	return unavailable(err)
 }
 
-// begin creates the temporary file in a durable directory. It retries, because a
-// concurrent Delete may remove that directory while it is empty.
+// begin creates the temporary file for an object, and syncs the path to its directory. It retries, because a concurrent
+// Delete may remove the directory while it is empty.
 func (s *Store) begin(key string) (*writing, error) {
 	defer s.actFor(key)()
+
 	for try := 1; ; try++ {
 		w, err := s.tryBegin(key)
 		if err == nil {
@@ -125,6 +136,7 @@ func (s *Store) begin(key string) (*writing, error) {
 			}
 			return w, nil
 		}
+
 		if !errors.Is(err, fs.ErrNotExist) || try == maxTries || s.alive() != nil {
 			return nil, err
 		}
@@ -136,7 +148,8 @@ func (s *Store) tryBegin(key string) (*writing, error) {
 	if err != nil {
 		return nil, writeError(err)
 	}
-	// The temporary name does not contain the object's: it could get too long.
+
+	// The temporary name does not include the object's name, because the result could be too long.
 	w := &writing{key: key, dir: dir, name: path.Base(key), temp: "." + rand.Text() + tempSuffix}
 	if _, err = dir.Lstat(w.name); err == nil {
 		err = w.occupied()
@@ -147,22 +160,26 @@ func (s *Store) tryBegin(key string) (*writing, error) {
 		_ = dir.Close()
 		return nil, err
 	}
+
 	if fi, err := dir.Stat("."); err == nil {
 		giveTo(fi, w.file.Chown)
 	}
 	return w, nil
 }
 
-// end removes the temporary name, and the directories if they are empty.
+// end closes the file, and removes its temporary name and any empty parent directories.
 func (s *Store) end(w *writing) {
 	defer s.actFor(w.key)()
-	_ = w.file.Close() // it was synced if the object stays. NFS keeps a name while the file is open
+
+	// Close the file first, because NFS keeps a directory entry for an open file. An error does not matter: a committed
+	// object has already been synced.
+	_ = w.file.Close()
 	_ = w.dir.Remove(w.temp)
 	_ = w.dir.Close()
 	s.removeEmpty(path.Dir(w.key))
 }
 
-// commit gives the object its name, unless the name is taken.
+// commit gives the temporary file its final name. It fails if the name is taken.
 func (s *Store) commit(w *writing) error {
 	err := s.link(w.dir, w.temp, w.name)
 	if isUnsupported(err) {
@@ -170,6 +187,7 @@ func (s *Store) commit(w *writing) error {
 			err = renameErr
 		}
 	}
+
 	if err == nil || w.isThere() {
 		return nil
 	}
@@ -187,21 +205,20 @@ func uncommitted(err error) error {
 	return unavailable(err)
 }
 
-// isUnsupported reports whether the file system does not support a system call.
-// FAT and many network shares have no link, others have no rename that never
-// replaces, and some have no fsync.
+// isUnsupported reports whether err means that the file system does not support a system call. FAT and many network
+// shares lack hard links. Other file systems lack RENAME_NOREPLACE or fsync.
 func isUnsupported(err error) bool {
 	return errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported)
 }
 
-// isThere reports whether the object has its name, in spite of an error. A
-// network file system repeats a call whose response was lost, and the second call
-// fails because the first one succeeded.
+// isCommitted reports whether the final name refers to our file. This can be true even after the link call has failed:
+// a network file system repeats a call whose response was lost, and the repeated call finds the name taken.
 func (w *writing) isThere() bool {
 	is, err := w.dir.Lstat(w.name)
 	if err != nil {
 		return false
 	}
+
 	ours, err := w.file.Stat()
 	return err == nil && os.SameFile(is, ours)
 }

@@ -7,5 +7,5 @@ import (
 	"os"
 )
 
-// renameNew is supported only on Linux.
+// renameNew always fails on systems other than Linux.
 func renameNew(*os.Root, string, string) error { return errors.ErrUnsupported }
