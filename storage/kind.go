@@ -130,7 +130,8 @@ func ParseURL(rawURL string) (*url.URL, error) {
 
 	host := ""
 	if parts := colonHost.FindStringSubmatch(rawURL); parts != nil {
-		rawURL, host = parts[1]+parts[3], parts[2]
+		rawURL = parts[1] + parts[3]
+		host = parts[2]
 	}
 
 	u, err := url.Parse(rawURL)

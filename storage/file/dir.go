@@ -63,7 +63,8 @@ func (s *Store) makeDir(name string) (*os.Root, error) {
 			return below, err
 		}
 
-		switch err := dir.Mkdir(element, dirMode); {
+		err = dir.Mkdir(element, dirMode)
+		switch {
 		case err == nil:
 			giveToOwner(dir, element)
 		case !errors.Is(err, fs.ErrExist):
@@ -122,7 +123,8 @@ func openBelow(dir *os.Root, name string) (*os.Root, error) {
 		}
 
 		var below *os.Root
-		if below, openErr = dir.OpenRoot(name); openErr != nil {
+		below, openErr = dir.OpenRoot(name)
+		if openErr != nil {
 			continue // the directory may have been replaced since Lstat
 		}
 

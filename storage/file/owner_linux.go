@@ -33,7 +33,8 @@ func actAsOwner(dir string) (done func()) {
 	uid, _ := unix.SetfsuidRetUid(int(info.Uid))
 
 	return func() {
-		_, _ = unix.Setfsuid(uid), unix.Setfsgid(gid)
+		_ = unix.Setfsuid(uid)
+		_ = unix.Setfsgid(gid)
 		runtime.UnlockOSThread()
 	}
 }

@@ -151,10 +151,14 @@ func (s *Store) tryBegin(key string) (*writing, error) {
 
 	// The temporary name does not include the object's name, because the result could be too long.
 	w := &writing{key: key, dir: dir, name: path.Base(key), temp: "." + rand.Text() + tempSuffix}
-	if _, err = dir.Lstat(w.name); err == nil {
+	_, err = dir.Lstat(w.name)
+	if err == nil {
 		err = w.occupied()
-	} else if w.file, err = dir.OpenFile(w.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode); err != nil {
-		err = writeError(err)
+	} else {
+		w.file, err = dir.OpenFile(w.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
+		if err != nil {
+			err = writeError(err)
+		}
 	}
 	if err != nil {
 		_ = dir.Close()
