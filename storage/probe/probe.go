@@ -1,8 +1,8 @@
-// Package probe tests on a real store everything that backups need from it. Some
-// servers report success for operations that they did not do.
+// Package probe tests whether a real store supports everything that backups need. Some servers report success for
+// operations that they did not perform.
 //
-// A run writes only below a prefix of its own, which no catalog reads, and
-// removes the objects at the end as far as the store allows.
+// Each run writes only below a unique prefix, which backup catalogs ignore. It removes its objects at the end if the
+// store allows it.
 package probe
 
 import (
@@ -21,35 +21,38 @@ import (
 )
 
 const (
-	// writers create one object at the same time: as many as an election could have.
+	// writers is the number of goroutines that race to create the same object. It covers the number of candidates that
+	// an election could have.
 	writers = 16
 
-	// trips is the number of small objects that are put and read back in turn.
+	// roundTrips is the number of small objects that are written and read back, one after another.
 	trips = 5
 
-	// bulk is the size of a large object in bytes, several parts of an upload.
+	// bulkSize is the size in bytes of the object that measures throughput. It is large enough to be uploaded in several parts.
 	bulk = 32 << 20
 )
 
-// Options of a run.
+// Options configures [Run].
 type Options struct {
 	Now    func() time.Time
-	Random io.Reader               // for a unique prefix
+	Random io.Reader               // used to generate a unique key prefix
 	Found  func(f storage.Finding) // called for each finding as soon as it is known
 }
 
-// Run tests a store. It returns an error if the store does not respond. If the
-// store lacks an ability, that is a finding and not an error.
+// Run tests a store. It returns an error if the store does not respond. A missing feature is reported as a finding, not
+// as an error.
 func Run(ctx context.Context, s storage.Store, o Options) error {
 	var name [8]byte
 	if _, err := io.ReadFull(o.Random, name[:]); err != nil {
 		return fmt.Errorf("read random bytes: %w", err)
 	}
+
 	p := &prober{Options: o, store: s, prefix: storage.ProbePrefix + fmt.Sprintf("%x", name)}
 	err := p.run(ctx)
 	if errors.Is(err, storage.ErrUnavailable) {
 		return err
 	}
+
 	// Clean up even after an interrupt: nothing else removes these objects soon.
 	return errors.Join(err, p.cleanUp(context.WithoutCancel(ctx)))
 }
@@ -58,43 +61,49 @@ type prober struct {
 	Options
 	store  storage.Store
 	prefix string
-	stays  bool // the credentials do not allow to delete the objects
+	stays  bool // the credentials are not allowed to delete objects
 
 	unconditional bool // the store reported that conditional puts do not work
 }
 
-// step is one test. It returns an [optional] error for an ability that is not required.
+// step is one test of the store. It returns an [optionalError] if a feature is missing but not required.
 type step struct {
 	name string
 	try  func(context.Context) (string, error)
 }
 
-// optional is the error of a missing ability that not everybody needs.
+// optionalError reports a missing feature that not every user needs.
 type optional struct{ error }
 
 func (p *prober) run(ctx context.Context) error {
+	// Fail early if the store cannot be listed.
 	for _, err := range p.store.List(ctx, p.prefix) {
 		if err != nil {
 			return err
 		}
 	}
+
+	// Run the store's self-tests first, because their findings explain later failures.
 	if own, ok := p.store.(storage.Prober); ok {
-		for _, f := range own.Probe(ctx, path.Join(p.prefix, "own")) { // its findings explain later failures
+		for _, f := range own.Probe(ctx, path.Join(p.prefix, "own")) {
 			p.Found(f)
 			p.unconditional = p.unconditional || f.Name == "conditional put" && f.Err != nil
 		}
 	}
+
 	for _, step := range []step{
 		{"round trip", p.roundTrip},
 		{"create race", p.race},
 		{"listing", p.listing},
 		{"removal", p.removal},
-		{"throughput", p.throughput}, // last, because the object is large, and earlier findings may skip it
+		// This test comes last, because it writes a large object and may be skipped after earlier findings.
+		{"throughput", p.throughput},
 	} {
 		if err := p.take(ctx, step); err != nil {
 			return err
 		}
 	}
+
 	return ctx.Err()
 }
 
@@ -104,12 +113,14 @@ func (p *prober) take(ctx context.Context, step step) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	f := storage.Finding{Name: step.name, Asked: true, Detail: detail, Err: err, Took: p.Now().Sub(start)}
 	if reason, ok := errors.AsType[optional](err); ok {
 		f.Asked, f.Err = false, reason.error
 	} else if errors.Is(err, storage.ErrUnavailable) {
 		return fmt.Errorf("%s: %w", step.name, err)
 	}
+
 	p.Found(f)
 	return nil
 }
@@ -126,11 +137,12 @@ func (p *prober) roundTrip(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
+
 	each := p.Now().Sub(start) / trips
 	return fmt.Sprintf("a small object was written and read back in %v", each.Round(time.Millisecond)), nil
 }
 
-// trip returns the key of the ith object of the round trip. The content is the same text.
+// roundTripKey returns the key of the i-th object of the round-trip test. The key is also the object's content.
 func (p *prober) trip(i int) string { return path.Join(p.prefix, fmt.Sprintf("trip-%d", i)) }
 
 func (p *prober) holds(ctx context.Context, key string, want []byte) error {
@@ -139,6 +151,7 @@ func (p *prober) holds(ctx context.Context, key string, want []byte) error {
 		return err
 	}
 	defer r.Close()
+
 	got, err := io.ReadAll(io.LimitReader(r, int64(len(want))+1))
 	if err == nil && !bytes.Equal(got, want) {
 		err = fmt.Errorf("%s was read back with different content (%d bytes)", key, len(got))
@@ -146,13 +159,16 @@ func (p *prober) holds(ctx context.Context, key string, want []byte) error {
 	return err
 }
 
-// race lets many writers create one object. Exactly one must succeed, and the
-// object must have its content.
+// checkRace lets many writers create the same object concurrently. Exactly one writer must succeed, and the object must
+// have that writer's content.
 func (p *prober) race(ctx context.Context) (string, error) {
-	if p.unconditional { // the writers would replace each other's object, and any result would be chance
+	// Without conditional writes, the writers would overwrite each other, and the result would be random.
+	if p.unconditional {
 		return "", optional{errors.New("skipped, because this check needs conditional writes")}
 	}
+
 	key := path.Join(p.prefix, "race")
+
 	errs := make([]error, writers)
 	var racing sync.WaitGroup
 	start := make(chan struct{})
@@ -165,6 +181,7 @@ func (p *prober) race(ctx context.Context) (string, error) {
 	}
 	close(start)
 	racing.Wait()
+
 	winner := -1
 	for i, err := range errs {
 		switch {
@@ -179,18 +196,20 @@ func (p *prober) race(ctx context.Context) (string, error) {
 	if winner < 0 {
 		return "", errors.New("several writers tried to create one test object, and all of them failed")
 	}
+
 	return fmt.Sprintf("exactly one of %d concurrent writers succeeded, as expected", writers), p.holds(ctx, key, content(winner))
 }
 
 func content(i int) []byte { return fmt.Appendf(nil, "writer %d", i) }
 
-// listing puts objects and checks that each is listed at once.
+// checkListing writes objects and checks that each object is listed immediately.
 func (p *prober) listing(ctx context.Context) (string, error) {
 	for i := range trips {
 		key := path.Join(p.prefix, fmt.Sprintf("list-%d", i))
 		if err := p.store.Put(ctx, key, bytes.NewReader(content(i))); err != nil {
 			return "", err
 		}
+
 		listed := false
 		for o, err := range p.store.List(ctx, p.prefix+"/list-") {
 			if err != nil {
@@ -202,37 +221,42 @@ func (p *prober) listing(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("%s is not listed after it was written", key)
 		}
 	}
+
 	return "an object is listed as soon as it exists", nil
 }
 
-// throughput measures a large object of incompressible bytes in both directions.
+// measureThroughput measures the upload and download speed with a large, incompressible object.
 func (p *prober) throughput(ctx context.Context) (string, error) {
 	if err := p.unlocked(ctx); err != nil {
 		return "", err
 	}
+
 	data := make([]byte, bulk)
 	_, _ = mathrand.NewChaCha8([32]byte{1}).Read(data) // never fails
 	key := path.Join(p.prefix, "bulk")
+
 	start := p.Now()
 	if err := p.store.Put(ctx, key, sized{bytes.NewReader(data)}); err != nil {
 		return "", err
 	}
+
 	put := p.Now()
 	if err := p.holds(ctx, key, data); err != nil {
 		return "", err
 	}
+
 	return fmt.Sprintf("%s up, %s down", rate(put.Sub(start)), rate(p.Now().Sub(put))), nil
 }
 
-// unlocked returns an error if the store locks objects: a large useless object
-// would stay there.
+// requireUnlocked returns an error if the store locks objects. A large test object could not be deleted from such a store.
 func (p *prober) unlocked(ctx context.Context) error {
 	locker, ok := p.store.(storage.Locker)
 	if !ok {
 		return nil
 	}
+
 	switch lock, err := locker.Lock(ctx, p.trip(1)); {
-	case errors.Is(err, storage.ErrNotExist): // the round trip says why
+	case errors.Is(err, storage.ErrNotExist): // the round-trip test has already reported this failure
 		return nil
 	case err != nil:
 		return err
@@ -251,7 +275,8 @@ func rate(took time.Duration) string {
 	return fmt.Sprintf("%.0f MiB/s", bulk/(1<<20)/max(took.Seconds(), 1e-3))
 }
 
-// removal tests what prune needs. A writer need not have the right to delete.
+// checkRemoval tests whether objects can be deleted, which pruning requires. A missing permission is not fatal, because
+// saving backups does not need it.
 func (p *prober) removal(ctx context.Context) (string, error) {
 	key := p.trip(0)
 	err := p.store.Delete(ctx, key)
@@ -267,6 +292,7 @@ func (p *prober) removal(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	if r, err := p.store.Open(ctx, key); !errors.Is(err, storage.ErrNotExist) {
 		if err == nil {
 			r.Close()
@@ -277,8 +303,11 @@ func (p *prober) removal(ctx context.Context) (string, error) {
 	return "a deleted object can no longer be read", nil
 }
 
-// deleteUnlocked tries the right to delete, of which a lock says nothing. A batch reaches the server even for a missing key. The own
-// tests of other stores may have left objects without a lock.
+// deleteUnlocked tests the permission to delete in a store that locks objects. Deleting a locked object fails with or
+// without this permission.
+//
+// If possible, it sends a batch delete, which reaches the server even for a missing key. Otherwise it deletes the
+// objects of the store's self-tests, some of which may be unlocked.
 func (p *prober) deleteUnlocked(ctx context.Context) error {
 	if batch, ok := p.store.(storage.BatchDeleter); ok {
 		return batch.DeleteAll(ctx, []string{path.Join(p.prefix, "missing")})
@@ -286,8 +315,8 @@ func (p *prober) deleteUnlocked(ctx context.Context) error {
 	return p.deleteBelow(ctx, path.Join(p.prefix, "own"))
 }
 
-// refused tells missing rights from a store that no longer responds: with missing
-// rights, the object can still be read.
+// explainDeleteError distinguishes a missing permission from a store that no longer responds. If the object can still
+// be read, only the permission is missing.
 func (p *prober) refused(ctx context.Context, key string, why error) error {
 	if p.holds(ctx, key, []byte(key)) != nil {
 		return why
@@ -300,13 +329,14 @@ func (p *prober) cleanUp(ctx context.Context) error {
 	if p.stays {
 		return nil
 	}
+
 	if err := p.deleteBelow(ctx, p.prefix); err != nil {
 		return fmt.Errorf("cannot remove the test objects under %s: %w", p.prefix, err)
 	}
 	return nil
 }
 
-// deleteBelow deletes the objects of a directory that are not locked.
+// deleteBelow deletes all unlocked objects below dir.
 func (p *prober) deleteBelow(ctx context.Context, dir string) error {
 	for o, err := range p.store.List(ctx, dir+"/") {
 		if err == nil {

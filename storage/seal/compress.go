@@ -15,19 +15,20 @@ import (
 // in their order.
 type compressor struct {
 	enc    *zstd.Encoder
-	pool   *sync.Pool // gets enc back
+	pool   *sync.Pool // Close returns the encoder to this pool
 	table  *seekable.Writer
-	frames []frame // a ring, in which next is the oldest
+	frames []frame // ring buffer; frames[next] is the oldest frame
 	next   int
 }
 
 type frame struct {
 	plain, packed []byte
-	packing       chan struct{} // closed when packed or err is set; nil for an empty frame
+	packing       chan struct{} // closed when compression has finished; nil while the frame is unused
 	err           error
 }
 
-// framesAtOnce is 2, or 1 at the highest levels, whose encoder takes 40 MiB for each frame.
+// framesAtOnce returns how many frames are compressed concurrently. The highest levels get only one frame, because
+// their encoder needs 40 MiB per frame.
 func framesAtOnce(level zstd.EncoderLevel) int {
 	if level == zstd.SpeedBestCompression {
 		return 1
@@ -35,13 +36,14 @@ func framesAtOnce(level zstd.EncoderLevel) int {
 	return 2
 }
 
-// encoders has a pool for each level; see [decoders].
+// encoders maps each compression level to a [sync.Pool] of zstd encoders. See [decoders] for why they are reused.
 var encoders sync.Map
 
 func newCompressor(w io.Writer, level int) (*compressor, error) {
 	speed := zstd.EncoderLevelFromZstd(max(level, 1))
 	pool, _ := encoders.LoadOrStore(speed, new(sync.Pool))
 	c := &compressor{pool: pool.(*sync.Pool), frames: make([]frame, framesAtOnce(speed))}
+
 	var err error
 	if c.enc, _ = c.pool.Get().(*zstd.Encoder); c.enc == nil {
 		c.enc, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed),
@@ -50,6 +52,7 @@ func newCompressor(w io.Writer, level int) (*compressor, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.table, err = seekable.NewWriter(w, packed{c})
 	return c, err
 }
@@ -58,10 +61,12 @@ func (c *compressor) Write(p []byte) (int, error) {
 	if err := c.writeOldest(); err != nil {
 		return 0, err
 	}
+
 	f := &c.frames[c.next]
 	f.plain = append(f.plain[:0], p...)
 	f.packing = make(chan struct{})
 	go f.pack(c.enc)
+
 	c.next = (c.next + 1) % len(c.frames)
 	return len(p), nil
 }
@@ -72,17 +77,19 @@ func (f *frame) pack(enc *zstd.Encoder) {
 	f.packed = enc.EncodeAll(f.plain, f.packed[:0])
 }
 
-// writeOldest writes the oldest frame, if there is one, and leaves it empty.
+// writeOldest waits for the oldest pending frame, writes it, and marks its slot as unused.
 func (c *compressor) writeOldest() error {
 	f := &c.frames[c.next]
 	if f.packing == nil {
 		return nil
 	}
+
 	<-f.packing
 	f.packing = nil
 	if f.err != nil {
 		return f.err
 	}
+
 	_, err := c.table.Write(f.plain)
 	return err
 }
@@ -94,11 +101,13 @@ func (c *compressor) Close() error {
 		}
 		c.next = (c.next + 1) % len(c.frames)
 	}
+
 	c.pool.Put(c.enc)
 	return c.table.Close()
 }
 
-// packed gives the seekable writer the frame that was compressed before.
+// precompressed is the encoder for the seekable writer. It ignores its input and returns the oldest frame, which is
+// already compressed.
 type packed struct{ c *compressor }
 
 func (p packed) EncodeAll(_, _ []byte) []byte { return p.c.frames[p.c.next].packed }

@@ -16,8 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Identities are the secret keys that open objects. They are safe for concurrent
-// use. The zero value has none.
+// Identities is a set of private keys that decrypt objects. It is safe for concurrent use. The zero value is an empty set.
 type Identities struct {
 	all []age.Identity
 }
@@ -36,18 +35,20 @@ type Passphrase = func(prompt string) ([]byte, error)
 //     format with a passphrase needs the public key in a file of the same name
 //     with .pub appended.
 //
-// AddFile does not ask for a passphrase. The first object that needs it does, and
-// a correct passphrase is remembered. If passphrase is nil, such an identity
-// fails. Errors never contain content of the file.
+// AddFile does not prompt for a passphrase. The prompt appears when an object first
+// needs the identity, and a correct passphrase is remembered. If passphrase is nil,
+// using a protected identity fails. Errors never contain content of the file.
 func (ids *Identities) AddFile(name string, passphrase Passphrase) error {
 	content, err := readKeyFile(name)
 	if err != nil {
 		return fmt.Errorf("read identities: %w", err)
 	}
+
 	added, err := parseIdentities(name, content, passphrase)
 	if err != nil {
 		return fmt.Errorf("identity file %s: %w", name, err)
 	}
+
 	ids.all = append(ids.all, added...)
 	return nil
 }
@@ -55,7 +56,7 @@ func (ids *Identities) AddFile(name string, passphrase Passphrase) error {
 // Len returns the number of identities. An encrypted file counts as one.
 func (ids *Identities) Len() int { return len(ids.all) }
 
-// Recipients returns the public keys of the X25519 identities of age that need no passphrase.
+// Recipients returns the public keys of all X25519 identities that are not protected by a passphrase.
 func (ids *Identities) Recipients() (all []string) {
 	for _, id := range ids.all {
 		if id, ok := id.(*age.X25519Identity); ok {
@@ -72,6 +73,7 @@ func parseIdentities(name string, content []byte, passphrase Passphrase) ([]age.
 		}
 		return passphrase(fmt.Sprintf("Passphrase of identity file %s: ", name))
 	}
+
 	trimmed := bytes.TrimSpace(content)
 	switch {
 	case bytes.HasPrefix(content, []byte("age-encryption.org/")):
@@ -94,6 +96,7 @@ func parseNativeIdentities(content []byte) ([]age.Identity, error) {
 	if err == nil {
 		return all, nil
 	}
+
 	if found := findInNote(content); len(found) > 0 {
 		return found, nil
 	}
@@ -109,13 +112,14 @@ func parseIdentityLines(content []byte) ([]age.Identity, error) {
 		}
 		all = append(all, id)
 	}
+
 	if len(all) == 0 {
 		return nil, errors.New("it has no identities")
 	}
 	return all, nil
 }
 
-// parseNativeIdentity does not return age's own errors: they can quote the line.
+// parseNativeIdentity parses one age identity. It replaces age's errors, because they can quote the private key.
 func parseNativeIdentity(line string) (id age.Identity, err error) {
 	switch {
 	case strings.HasPrefix(line, "AGE-SECRET-KEY-PQ-1"):
@@ -140,16 +144,19 @@ func parseSSHIdentity(name string, content []byte, ask func() ([]byte, error)) (
 	if err == nil {
 		return id, nil
 	}
+
 	missing, ok := errors.AsType[*ssh.PassphraseMissingError](err)
 	if !ok {
 		return nil, errors.New("malformed or unsupported private key: ssh keys must be ed25519 or rsa")
 	}
-	public := missing.PublicKey // OpenSSH's own format contains it
+
+	public := missing.PublicKey // only the OpenSSH format includes the public key
 	if public == nil {
 		if public, err = readPublicKey(name + ".pub"); err != nil {
 			return nil, err
 		}
 	}
+
 	locked := &lockedSSH{name: name}
 	locked.key, err = agessh.NewEncryptedSSHIdentity(public, content, func() ([]byte, error) {
 		answer, err := ask()
@@ -174,7 +181,7 @@ func readPublicKey(name string) (ssh.PublicKey, error) {
 	return key, nil
 }
 
-// identityError is an error of an identity. It says nothing about the object.
+// identityError reports a problem with an identity, such as a wrong passphrase. It does not mean that the object is damaged.
 type identityError struct{ err error }
 
 func (e *identityError) Error() string { return e.err.Error() }
@@ -189,7 +196,7 @@ func failed(name string, err error) error {
 type lockedSSH struct {
 	name string
 
-	mu     sync.Mutex // one question at a time
+	mu     sync.Mutex // serializes passphrase prompts
 	key    *agessh.EncryptedSSHIdentity
 	asked  bool
 	askErr error
@@ -198,6 +205,7 @@ type lockedSSH struct {
 func (l *lockedSSH) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.asked, l.askErr = false, nil
 	fileKey, err := l.key.Unwrap(stanzas)
 	switch {
@@ -212,22 +220,24 @@ func (l *lockedSSH) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 // lockedFile is a file of identities that is encrypted with a passphrase.
 type lockedFile struct {
 	name    string
-	content []byte // binary
+	content []byte // the encrypted file, without ASCII armor
 	ask     func() ([]byte, error)
 
-	mu  sync.Mutex // one question at a time
+	mu  sync.Mutex // serializes passphrase prompts
 	all []age.Identity
 }
 
 func (l *lockedFile) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.all == nil {
 		var err error
 		if l.all, err = l.unlock(); err != nil {
 			return nil, failed(l.name, err)
 		}
 	}
+
 	for _, id := range l.all {
 		if fileKey, err := id.Unwrap(stanzas); !errors.Is(err, age.ErrIncorrectIdentity) {
 			return fileKey, err
@@ -247,6 +257,7 @@ func (l *lockedFile) unlock() ([]age.Identity, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	plain, err := io.ReadAll(r)
 	if err != nil {
 		return nil, errors.New("it is damaged")
@@ -254,32 +265,35 @@ func (l *lockedFile) unlock() ([]age.Identity, error) {
 	return parseNativeIdentities(plain)
 }
 
-// scryptStanza is the type of the header of a file that is encrypted with a passphrase.
+// scryptStanza is the stanza type in the header of a passphrase-encrypted age file.
 const scryptStanza = "scrypt"
 
-// asking asks for the passphrase only if the file is encrypted with one.
+// promptingIdentity is an age identity that prompts for a passphrase, but only for a passphrase-encrypted file.
 type asking struct{ ask func() ([]byte, error) }
 
 func (a *asking) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	if len(stanzas) != 1 || stanzas[0].Type != scryptStanza {
 		return nil, age.ErrIncorrectIdentity
 	}
+
 	passphrase, err := a.ask()
 	if err != nil {
 		return nil, err
 	}
+
 	id, err := age.NewScryptIdentity(string(passphrase))
 	if err != nil {
-		return nil, err // it is empty
+		return nil, err // the passphrase is empty
 	}
 	return id.Unwrap(stanzas)
 }
 
-// decrypt reads the header of stored and returns what follows it, decrypted.
+// decrypt reads the age header and returns a reader of the decrypted payload.
 func (ids *Identities) decrypt(stored io.Reader) (io.Reader, error) {
 	if ids == nil || len(ids.all) == 0 {
 		return nil, fmt.Errorf("stored object is encrypted: %w", ErrNoIdentity)
 	}
+
 	r, err := age.Decrypt(stored, ids.all...)
 	if err != nil {
 		return nil, ids.explain(err)
@@ -287,11 +301,12 @@ func (ids *Identities) decrypt(stored io.Reader) (io.Reader, error) {
 	return r, nil
 }
 
-// decryptAt is decrypt for reads from any offset on. It returns the number of decrypted bytes, too.
+// decryptAt is like decrypt, but allows random access. It also returns the size of the decrypted payload.
 func (ids *Identities) decryptAt(stored io.ReaderAt, size int64) (io.ReaderAt, int64, error) {
 	if ids == nil || len(ids.all) == 0 {
 		return nil, 0, fmt.Errorf("stored object is encrypted: %w", ErrNoIdentity)
 	}
+
 	r, n, err := age.DecryptReaderAt(stored, size, ids.all...)
 	if err != nil {
 		return nil, 0, ids.explain(err)
@@ -299,7 +314,7 @@ func (ids *Identities) decryptAt(stored io.ReaderAt, size int64) (io.ReaderAt, i
 	return r, n, nil
 }
 
-// explain returns the cause of an error of age.
+// explain converts an error from age into [ErrNoIdentity], an error about an identity file, or [ErrDamaged].
 func (ids *Identities) explain(err error) error {
 	if noMatch, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		return fail.As(ErrNoIdentity, fmt.Errorf("stored object is encrypted, and the given identity does not match (identities tried: "+
@@ -308,5 +323,5 @@ func (ids *Identities) explain(err error) error {
 	if own, ok := errors.AsType[*identityError](err); ok {
 		return own.err
 	}
-	return damaged(fmt.Errorf("%.200s", err.Error())) // it can quote lines of any length
+	return damaged(fmt.Errorf("%.200s", err.Error())) // truncate, because age's errors can quote lines of any length
 }

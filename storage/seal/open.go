@@ -18,9 +18,9 @@ import (
 var (
 	// ErrDamaged means that the stored bytes changed after they were sealed.
 	ErrDamaged = errors.New("damaged")
-	// ErrNoIdentity means that an object is encrypted, and that no given identity
-	// opens it. A damaged header can cause the same error; [Opened.Sum] shows
-	// the difference.
+
+	// ErrNoIdentity means that none of the given identities can decrypt an object. A damaged header can cause the same
+	// error. To rule out damage, compare [Opened.Sum] with the expected sum.
 	ErrNoIdentity = errors.New("no matching identity (private key) was given")
 )
 
@@ -28,7 +28,7 @@ var (
 // support a window of 8 MiB (RFC 8878, section 3.1.1.1.2).
 const maxWindow = 8 << 20
 
-// Opened yields the plain bytes of a stored object.
+// Opened reads the decrypted and decompressed content of a stored object.
 type Opened struct {
 	format Format
 	ids    *Identities
@@ -37,24 +37,24 @@ type Opened struct {
 	packed *source // compressed bytes, after decryption
 	dec    *zstd.Decoder
 	plain  io.Reader // nil until the first read
-	err    error     // how reading ended
+	err    error     // the error that ended reading, including io.EOF
 }
 
-// Open opens stored bytes. ids may be nil if they are not encrypted. Open reads
-// nothing yet. Read returns these errors:
+// Open returns a reader that decrypts and decompresses a stored object. ids may be nil
+// if the object is not encrypted. Open itself reads nothing. Read returns these errors:
 //
-//   - [ErrDamaged] for damage that zstd or age detects. Objects that are neither
-//     compressed nor encrypted need a comparison of their sums;
+//   - [ErrDamaged] for damage that zstd or age detects. If an object is neither
+//     compressed nor encrypted, only a comparison of its sum detects damage;
 //   - [ErrNoIdentity];
-//   - errors of stored, unchanged, and errors about a passphrase, with the name of
-//     the identity file. These say nothing about the object.
+//   - errors from the underlying reader, unchanged, and passphrase errors, which name
+//     the identity file. These errors do not mean that the object is damaged.
 //
-// Discard the plain bytes that were read before an error. Sum works after any of
-// them.
+// After an error, discard all bytes read so far. Sum still works after an error.
 func Open(stored io.Reader, f Format, ids *Identities) (*Opened, error) {
 	if !f.Compression.known() {
 		return nil, fmt.Errorf("open stored object: unknown compression %q", f.Compression)
 	}
+
 	meter := NewMeter()
 	return &Opened{format: f, ids: ids, meter: meter, stored: &source{r: io.TeeReader(stored, meter)}}, nil
 }
@@ -63,11 +63,13 @@ func (o *Opened) Read(p []byte) (int, error) {
 	if o.err != nil {
 		return 0, o.err
 	}
+
 	if o.plain == nil {
 		if o.err = o.start(); o.err != nil {
 			return 0, o.err
 		}
 	}
+
 	n, err := o.plain.Read(p)
 	if err != nil {
 		o.err = o.explain(err)
@@ -75,7 +77,7 @@ func (o *Opened) Read(p []byte) (int, error) {
 	return n, o.err
 }
 
-// start sets up decryption, which reads the header of age, and decompression.
+// start sets up decryption and decompression. For an encrypted object, it reads the age header.
 func (o *Opened) start() error {
 	o.packed = o.stored
 	if o.format.Encrypted {
@@ -88,19 +90,23 @@ func (o *Opened) start() error {
 		}
 		o.packed = &source{r: decrypted}
 	}
+
 	if o.format.Compression == None {
 		o.plain = o.packed
 		return nil
 	}
+
 	dec, err := newDecoder(o.packed)
 	if err != nil {
 		return fmt.Errorf("open stored object: %w", err)
 	}
+
 	o.dec, o.plain = dec, dec
 	return nil
 }
 
-// decoders are reused, because a log has many objects that are far smaller than the buffers of a decoder.
+// decoders is a pool of zstd decoders. They are reused because a change log has many objects that are far smaller than
+// a decoder's buffers.
 var decoders sync.Pool
 
 func newDecoder(r io.Reader) (*zstd.Decoder, error) {
@@ -110,8 +116,9 @@ func newDecoder(r io.Reader) (*zstd.Decoder, error) {
 	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 }
 
-// explain returns the cause of an error or end of the plain bytes. It checks the
-// outer layers first, because the inner ones treat some of their errors as the end.
+// explain returns the root cause of a read error, or io.EOF if the object ended properly. It checks the source first,
+// then decryption, then decompression, because a later stage can mistake an earlier stage's error for the end of the
+// data.
 func (o *Opened) explain(err error) error {
 	switch {
 	case o.stored.err != nil:
@@ -129,14 +136,13 @@ func (o *Opened) explain(err error) error {
 
 func damaged(err error) error { return fmt.Errorf("stored object is %w: %w", ErrDamaged, err) }
 
-// Sum reads the remaining stored bytes, and returns the hash and size of all of
-// them.
+// Sum reads the rest of the stored object, and returns the hash and size of the whole object as stored.
 func (o *Opened) Sum() (Sum, error) {
 	_, err := io.Copy(io.Discard, o.stored)
 	return o.meter.Sum(), err
 }
 
-// Close frees the decoder; it does not close the stored bytes.
+// Close frees the decoder. It does not close the underlying reader.
 func (o *Opened) Close() {
 	if o.dec != nil && o.dec.Reset(nil) == nil {
 		decoders.Put(o.dec)
@@ -144,10 +150,10 @@ func (o *Opened) Close() {
 	o.dec, o.err = nil, cmp.Or(o.err, fs.ErrClosed)
 }
 
-// source remembers its error and the last bytes that it read.
+// source is a reader that records its first error and the last bytes read.
 type source struct {
 	r    io.Reader
-	err  error   // stays; nil at the end
+	err  error   // the first error other than io.EOF
 	last [4]byte // the last bytes read
 }
 
@@ -155,22 +161,25 @@ func (s *source) Read(p []byte) (int, error) {
 	if s.err != nil {
 		return 0, s.err
 	}
+
 	n, err := s.r.Read(p)
+
 	got := p[max(0, n-len(s.last)):n]
 	kept := copy(s.last[:], s.last[len(got):])
 	copy(s.last[kept:], got)
+
 	if err != nil && err != io.EOF {
 		s.err = err
 	}
 	return n, err
 }
 
-// tableMagic ends a seek table: Seekable_Magic_Number.
+// tableMagic is the number that ends a zstd seek table. The specification calls it Seekable_Magic_Number.
 const tableMagic = 0x8F92EAB1
 
 func (s *source) endsInTable() bool { return binary.LittleEndian.Uint32(s.last[:]) == tableMagic }
 
-// Check returns [ErrNoIdentity] unless the identities open what is encrypted to some recipients.
+// Check returns [ErrNoIdentity] unless the identities can decrypt an object that is encrypted to the recipients r.
 func (ids *Identities) Check(r *Recipients) error {
 	sealed, err := age.EncryptReader(strings.NewReader(""), r.all...)
 	if err == nil {

@@ -13,33 +13,35 @@ import (
 	"github.com/etcdha/etcdha/internal/progress"
 )
 
-// frameSize is the size of a zstd frame in plain bytes. To read any byte, the
-// whole frame must be read. Larger frames hardly compress snapshots better.
+// frameSize is the uncompressed size of a zstd frame in bytes. To read any byte, the whole frame must be read. Larger
+// frames barely improve the compression of snapshots.
 const frameSize = 1 << 20
 
-// Reader yields the sealed form of plain bytes. After io.EOF, Sum returns their
-// hash and size. It implements storage.Sized.
+// Reader seals a stream: it yields the compressed and encrypted bytes. After io.EOF, Sum returns their hash and size.
+// Reader implements storage.Sized.
 type Reader struct {
 	pipe    *io.PipeReader // compressed bytes, not yet encrypted
-	out     io.Reader      // reads pipe
+	out     io.Reader      // the output of pipe, encrypted if there are recipients
 	closed  atomic.Bool
 	stored  *Meter
 	maxSize int64
 }
 
-// NewReader starts sealing plain. It computes MaxSize from maxPlain, the expected
-// size of plain in bytes; if plain is larger, only MaxSize is wrong. Sealing ends
-// when plain ends, when the Reader is closed, or at the next read after ctx is
-// done. An error of plain is returned unchanged, and the bytes before it do not
-// open as a complete object.
+// NewReader returns a Reader that seals the content of plain. maxPlain is the expected size of the content in bytes,
+// and is used only to compute MaxSize.
 //
-// With recipients, no plain byte ever leaves the Reader, even after an error.
+// Sealing stops at the end of the content, when the Reader is closed, or at the next read after ctx is done. A read
+// error from plain is returned unchanged, and the partial output cannot be opened as a complete object.
+//
+// If there are recipients, the Reader never yields unencrypted bytes, even after an error.
 func NewReader(ctx context.Context, plain io.Reader, maxPlain int64, o Options) (*Reader, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
 	}
+
 	pr, pw := io.Pipe()
 	r := &Reader{pipe: pr, out: pr, stored: NewMeter(), maxSize: maxSize(maxPlain, o)}
+
 	var to io.WriteCloser = nopCloser{pw}
 	if o.Format().Compression == Zstd {
 		var err error
@@ -47,6 +49,7 @@ func NewReader(ctx context.Context, plain io.Reader, maxPlain int64, o Options) 
 			return nil, err
 		}
 	}
+
 	if o.Recipients != nil {
 		// Encryption runs in the reading goroutine, at the same time as compression.
 		var err error
@@ -54,24 +57,29 @@ func NewReader(ctx context.Context, plain io.Reader, maxPlain int64, o Options) 
 			return nil, fmt.Errorf("encrypt: %w", err)
 		}
 	}
-	go func() { pw.CloseWithError(compress(ctx, to, progress.Reader(ctx, plain, 0, nil))) }() // nil is io.EOF
+
+	go func() { pw.CloseWithError(compress(ctx, to, progress.Reader(ctx, plain, 0, nil))) }() // CloseWithError(nil) signals io.EOF
 	return r, nil
 }
 
 var frames = sync.Pool{New: func() any { return new([frameSize]byte) }}
 
-// compress writes plain in frames, and closes to only if plain ends without an error.
+// compress copies plain to the writer, one frame per write. It closes the writer only if the whole input was read
+// without an error.
 func compress(ctx context.Context, to io.WriteCloser, plain io.Reader) (err error) {
 	defer fail.Catch(&err)
+
 	buffer := frames.Get().(*[frameSize]byte)
 	defer frames.Put(buffer)
 	frame := buffer[:]
+
 	for {
 		n, err := fill(plain, frame)
 		ended := err == io.EOF //nolint:errorlint // a wrapped one is a failure
 		if err != nil && !ended {
 			return err
 		}
+
 		if n > 0 {
 			if _, err := to.Write(frame[:n]); err != nil {
 				return err
@@ -81,14 +89,15 @@ func compress(ctx context.Context, to io.WriteCloser, plain io.Reader) (err erro
 			break
 		}
 	}
+
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	return to.Close()
 }
 
-// fill is like [io.ReadFull], but returns r's own error. With io.ReadFull,
-// io.ErrUnexpectedEOF can mean an error of r or its end.
+// fill is like [io.ReadFull], but returns r's error unchanged. The io.ErrUnexpectedEOF from io.ReadFull would be
+// ambiguous: r may have failed, or simply ended.
 func fill(r io.Reader, p []byte) (int, error) {
 	n := 0
 	for n < len(p) {
@@ -108,14 +117,15 @@ func (nopCloser) Close() error { return nil }
 
 func (r *Reader) Read(p []byte) (int, error) {
 	if r.closed.Load() {
-		return 0, io.ErrClosedPipe // not the bytes that are already encrypted
+		return 0, io.ErrClosedPipe // do not return buffered ciphertext after Close
 	}
+
 	n, err := r.out.Read(p)
 	_, _ = r.stored.Write(p[:n]) // a hash never fails
 	return n, err
 }
 
-// Close ends the sealing.
+// Close stops compression and encryption. Later reads fail.
 func (r *Reader) Close() error {
 	r.closed.Store(true)
 	return r.pipe.Close()
@@ -124,24 +134,27 @@ func (r *Reader) Close() error {
 // Sum returns the hash and size of the stored bytes read so far.
 func (r *Reader) Sum() Sum { return r.stored.Sum() }
 
-// MaxSize returns an upper bound of the stored bytes.
+// MaxSize returns an upper bound on the size of the sealed object in bytes.
 func (r *Reader) MaxSize() int64 { return r.maxSize }
 
-// The most bytes that sealing can add to incompressible content.
+// Upper bounds on the number of bytes that compression and encryption add to incompressible content.
 const (
-	// A frame's header (14 bytes at most), the header of each of its blocks (3
-	// bytes for 128 KiB, or for less where the encoder likes it better: it takes
-	// 64), and its checksum (4): RFC 8878, section 3.1.1. And its entry in the
-	// seek table, of 12 bytes.
+	// frameOverhead is the overhead of one zstd frame (RFC 8878, section 3.1.1):
+	//   - at most 14 bytes for the frame header;
+	//   - 3 bytes for each block header. Blocks hold up to 128 KiB, but the encoder may choose 64 KiB;
+	//   - 4 bytes for the checksum;
+	//   - 12 bytes for the frame's entry in the seek table.
 	frameOverhead = 14 + 3*(frameSize/(32<<10)) + 4 + 12
 	tableOverhead = 8 + 9 // header and footer of the seek table
 
-	chunkSize     = 64 << 10 // of age's payload, and what it adds to each
-	chunkOverhead = 16
-	// The line of the version, of the header's MAC, and the payload's nonce.
+	chunkSize     = 64 << 10 // age encrypts its payload in chunks of this size
+	chunkOverhead = 16       // bytes that age adds to each chunk
+
+	// headerOverhead covers age's version line, header MAC and payload nonce.
 	headerOverhead = 128
-	// An ssh-rsa stanza of the largest key that there can be, of 16384 bits,
-	// takes 2.8 KiB; a post-quantum one 1.6.
+
+	// maxStanza bounds the size of one recipient's entry in the age header. The largest ssh-rsa key (16384 bits) needs
+	// 2.8 KiB, and a post-quantum key needs 1.6 KiB.
 	maxStanza = 4 << 10
 )
 
@@ -151,7 +164,7 @@ func maxSize(plain int64, o Options) int64 {
 		size += ceil(plain, frameSize)*frameOverhead + tableOverhead
 	}
 	if o.Recipients != nil {
-		size += max(ceil(size, chunkSize), 1) * chunkOverhead // nothing is a chunk too
+		size += max(ceil(size, chunkSize), 1) * chunkOverhead // even an empty payload has one chunk
 		size += headerOverhead + int64(o.Recipients.Len())*maxStanza
 	}
 	return size

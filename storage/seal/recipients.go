@@ -18,24 +18,23 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// maxRecipients keeps a header far below what age reads: 2 MiB.
+// maxRecipients limits the number of recipients, so that the header stays far below age's limit of 2 MiB.
 const maxRecipients = 256
 
-// maxKeyFile is a size in bytes that no file of keys reaches.
+// maxKeyFile limits the size of a key file in bytes. Real key files are much smaller.
 const maxKeyFile = 1 << 20
 
-// Recipients are the public keys that objects are encrypted to. The identity of any
-// one of them opens the object. The zero value has none.
+// Recipients is a set of public keys that objects are encrypted to. The private key of any one recipient decrypts the
+// object. The zero value is an empty set.
 type Recipients struct {
 	all          []age.Recipient
 	fingerprints []string
-	postQuantum  bool // applies to all of them: age does not mix them with others
+	postQuantum  bool // true if all recipients are post-quantum; age does not allow a mix
 }
 
-// Add adds a recipient: age1..., the post-quantum age1pq1..., or an ssh public
-// key (ssh-ed25519 or ssh-rsa) as in an authorized_keys file. Duplicates are
-// ignored. Post-quantum recipients cannot be mixed with others, because the
-// object would be only as safe as the others make it.
+// Add adds a recipient: age1..., the post-quantum age1pq1..., or an ssh public key (ssh-ed25519 or ssh-rsa) as in an
+// authorized_keys file. Duplicates are ignored. Post-quantum recipients cannot be mixed with other types, because an
+// object is only as safe as its weakest recipient.
 func (r *Recipients) Add(s string) error {
 	recipient, fingerprint, err := parseRecipient(strings.TrimSpace(s))
 	if err != nil {
@@ -44,6 +43,7 @@ func (r *Recipients) Add(s string) error {
 	if slices.Contains(r.fingerprints, fingerprint) {
 		return nil
 	}
+
 	_, postQuantum := recipient.(*age.HybridRecipient)
 	switch {
 	case len(r.all) == maxRecipients:
@@ -51,20 +51,22 @@ func (r *Recipients) Add(s string) error {
 	case len(r.all) > 0 && postQuantum != r.postQuantum:
 		return errors.New("post-quantum recipients (age1pq1...) cannot be mixed with other recipient types")
 	}
+
 	r.all = append(r.all, recipient)
 	r.fingerprints = append(r.fingerprints, fingerprint)
 	r.postQuantum = postQuantum
 	return nil
 }
 
-// AddFile adds the recipients of a file, one per line. It skips empty lines and
-// lines that begin with #. A file without recipients is an error. So is an
-// unsupported key, because its owner would otherwise notice too late.
+// AddFile adds the recipients in a file, one per line. It skips empty lines and lines that begin with #. A file without
+// recipients is an error. An unsupported key is also an error, because its owner would otherwise find out too late that
+// the key cannot decrypt anything.
 func (r *Recipients) AddFile(name string) error {
 	content, err := readKeyFile(name)
 	if err != nil {
 		return fmt.Errorf("read recipients: %w", err)
 	}
+
 	found := false
 	for n, line := range keyLines(content) {
 		if err := r.Add(line); err != nil {
@@ -72,6 +74,7 @@ func (r *Recipients) AddFile(name string) error {
 		}
 		found = true
 	}
+
 	if !found {
 		return fmt.Errorf("recipients file %s has no recipients", name)
 	}
@@ -81,9 +84,8 @@ func (r *Recipients) AddFile(name string) error {
 // Len returns the number of recipients.
 func (r *Recipients) Len() int { return len(r.all) }
 
-// Fingerprints returns one fingerprint per recipient: "SHA256:" and an unpadded
-// base64 SHA-256. It is the hash of the ssh key, as ssh-keygen -l prints it, or
-// of the text age1... of other recipients.
+// Fingerprints returns one fingerprint per recipient: "SHA256:" followed by a hash in unpadded base64. For an ssh key,
+// the fingerprint matches the output of ssh-keygen -l. For an age key, the text age1... is hashed.
 func (r *Recipients) Fingerprints() []string { return slices.Clone(r.fingerprints) }
 
 // OpenedBy returns the fingerprints of the recipients whose private keys are in ids, which may be nil.
@@ -96,8 +98,8 @@ func (r *Recipients) OpenedBy(ids *Identities) (fingerprints []string) {
 	return fingerprints
 }
 
-// parseRecipient does not repeat s in its errors: it may be a secret key that was
-// given by mistake.
+// parseRecipient parses a public key and also returns its fingerprint. Errors never quote s, because it may be a
+// private key that was given by mistake.
 func parseRecipient(s string) (age.Recipient, string, error) {
 	kind, _, _ := strings.Cut(s, "1")
 	switch {
@@ -135,6 +137,7 @@ func parseSSHRecipient(s string) (age.Recipient, string, error) {
 	if err != nil {
 		return nil, "", errors.New("unknown or malformed recipient: use age1..., age1pq1..., ssh-ed25519 or ssh-rsa")
 	}
+
 	var recipient age.Recipient
 	switch key.Type() {
 	case ssh.KeyAlgoED25519:
@@ -147,6 +150,7 @@ func parseSSHRecipient(s string) (age.Recipient, string, error) {
 	if err != nil {
 		return nil, "", fmt.Errorf("unusable %s key: %w", key.Type(), err)
 	}
+
 	return recipient, ssh.FingerprintSHA256(key), nil
 }
 
@@ -157,6 +161,7 @@ func readKeyFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	content, err := io.ReadAll(io.LimitReader(f, maxKeyFile))
 	if err == nil && len(content) == maxKeyFile {
 		err = fmt.Errorf("%s is too large for a key file: %d KiB or more", name, maxKeyFile>>10)
@@ -164,7 +169,7 @@ func readKeyFile(name string) ([]byte, error) {
 	return textfile.Decode(content), err
 }
 
-// keyLines yields number and content of each line that is not empty or a comment.
+// keyLines yields the line number and text of each line, skipping empty lines and comments.
 func keyLines(content []byte) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		n := 0

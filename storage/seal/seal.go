@@ -6,11 +6,11 @@
 //     (contrib/seekable_format in the zstd repository);
 //   - age: the binary format of https://age-encryption.org/v1.
 //
-// Both are optional. The caller compares SHA-256 and length of the plain and of
-// the stored bytes, which shows that an object is complete.
+// Both steps are optional. To prove that an object is complete, the caller compares
+// the SHA-256 and the length of both the original and the stored bytes.
 //
-// Two commands open any object without this package. An end-to-end test runs
-// them:
+// Standard tools can open any object without this package. An end-to-end test runs
+// this pipeline:
 //
 //	age -d -i KEY db.zst.age | zstd -d -o snapshot.db
 package seal
@@ -23,10 +23,10 @@ import (
 	"hash"
 )
 
-// Compression is the name of a compression in manifests and on the command line.
+// Compression names a compression algorithm in manifests and on the command line.
 type Compression string
 
-// The supported compressions.
+// The supported compression algorithms.
 const (
 	Zstd Compression = "zstd"
 	None Compression = "none"
@@ -34,20 +34,21 @@ const (
 
 func (c Compression) known() bool { return c == Zstd || c == None }
 
-// maxLevel is the highest ordinary level of zstd.
+// maxLevel is the highest zstd compression level.
 const maxLevel = 22
 
-// Options say how an object is sealed.
+// Options configures how an object is compressed and encrypted.
 type Options struct {
 	Compression Compression // default Zstd
-	// Level is the zstd level, 1 to 22, default 1. The encoder has four steps:
-	// levels 1 and 2, 3 to 5, 6 to 9, and 10 to 22. They need 10, 12, 17 and 39 MiB
-	// of memory.
-	Level      int
-	Recipients *Recipients // nil: not encrypted
+
+	// Level is the zstd level, from 1 to 22. The default is 1. The encoder distinguishes only four ranges: 1-2, 3-5,
+	// 6-9 and 10-22. They need 10, 12, 17 and 39 MiB of memory, respectively.
+	Level int
+
+	Recipients *Recipients // nil disables encryption
 }
 
-// Check returns an error for invalid options. Each one is wrong usage.
+// Check validates the options. Any error that it returns is a usage error.
 func (o Options) Check() error {
 	if c := o.Format().Compression; !c.known() {
 		return fmt.Errorf("unknown compression %q: use %s or %s", c, Zstd, None)
@@ -70,14 +71,14 @@ func (o Options) Format() Format {
 	return f
 }
 
-// Format is what [Open] needs to know about an object.
+// Format describes how a stored object is compressed and encrypted. [Open] needs it to read the object.
 type Format struct {
 	Compression Compression
 	Encrypted   bool
 }
 
-// Suffix returns the suffix of the object's name, by which other tools know how
-// to open it: "", ".zst", ".age" or ".zst.age".
+// Suffix returns the file name extension for the format: "", ".zst", ".age" or ".zst.age". Other tools recognize the
+// format by this extension.
 func (f Format) Suffix() string {
 	suffix := ""
 	if f.Compression == Zstd {
@@ -92,7 +93,7 @@ func (f Format) Suffix() string {
 // Sum identifies content by its hash and size.
 type Sum struct {
 	SHA256 string `json:"sha256"` // lower-case hex
-	Size   int64  `json:"size"`   // bytes
+	Size   int64  `json:"size"`   // in bytes
 }
 
 // Meter computes the [Sum] of what is written to it.
