@@ -116,7 +116,8 @@ func (p *prober) take(ctx context.Context, step step) error {
 
 	f := storage.Finding{Name: step.name, Asked: true, Detail: detail, Err: err, Took: p.Now().Sub(start)}
 	if reason, ok := errors.AsType[optional](err); ok {
-		f.Asked, f.Err = false, reason.error
+		f.Asked = false
+		f.Err = reason.error
 	} else if errors.Is(err, storage.ErrUnavailable) {
 		return fmt.Errorf("%s: %w", step.name, err)
 	}

@@ -45,7 +45,8 @@ func newCompressor(w io.Writer, level int) (*compressor, error) {
 	c := &compressor{pool: pool.(*sync.Pool), frames: make([]frame, framesAtOnce(speed))}
 
 	var err error
-	if c.enc, _ = c.pool.Get().(*zstd.Encoder); c.enc == nil {
+	c.enc, _ = c.pool.Get().(*zstd.Encoder)
+	if c.enc == nil {
 		c.enc, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed),
 			zstd.WithEncoderConcurrency(len(c.frames)), zstd.WithEncoderCRC(true), zstd.WithWindowSize(frameSize))
 	}

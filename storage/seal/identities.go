@@ -152,7 +152,8 @@ func parseSSHIdentity(name string, content []byte, ask func() ([]byte, error)) (
 
 	public := missing.PublicKey // only the OpenSSH format includes the public key
 	if public == nil {
-		if public, err = readPublicKey(name + ".pub"); err != nil {
+		public, err = readPublicKey(name + ".pub")
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -160,7 +161,8 @@ func parseSSHIdentity(name string, content []byte, ask func() ([]byte, error)) (
 	locked := &lockedSSH{name: name}
 	locked.key, err = agessh.NewEncryptedSSHIdentity(public, content, func() ([]byte, error) {
 		answer, err := ask()
-		locked.asked, locked.askErr = true, err
+		locked.asked = true
+		locked.askErr = err
 		return answer, err
 	})
 	if err != nil {
@@ -206,7 +208,8 @@ func (l *lockedSSH) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.asked, l.askErr = false, nil
+	l.asked = false
+	l.askErr = nil
 	fileKey, err := l.key.Unwrap(stanzas)
 	switch {
 	case l.askErr != nil:
@@ -233,7 +236,8 @@ func (l *lockedFile) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 
 	if l.all == nil {
 		var err error
-		if l.all, err = l.unlock(); err != nil {
+		l.all, err = l.unlock()
+		if err != nil {
 			return nil, failed(l.name, err)
 		}
 	}

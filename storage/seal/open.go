@@ -65,7 +65,8 @@ func (o *Opened) Read(p []byte) (int, error) {
 	}
 
 	if o.plain == nil {
-		if o.err = o.start(); o.err != nil {
+		o.err = o.start()
+		if o.err != nil {
 			return 0, o.err
 		}
 	}
@@ -101,7 +102,8 @@ func (o *Opened) start() error {
 		return fmt.Errorf("open stored object: %w", err)
 	}
 
-	o.dec, o.plain = dec, dec
+	o.dec = dec
+	o.plain = dec
 	return nil
 }
 
@@ -147,7 +149,8 @@ func (o *Opened) Close() {
 	if o.dec != nil && o.dec.Reset(nil) == nil {
 		decoders.Put(o.dec)
 	}
-	o.dec, o.err = nil, cmp.Or(o.err, fs.ErrClosed)
+	o.dec = nil
+	o.err = cmp.Or(o.err, fs.ErrClosed)
 }
 
 // source is a reader that records its first error and the last bytes read.

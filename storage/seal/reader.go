@@ -45,7 +45,8 @@ func NewReader(ctx context.Context, plain io.Reader, maxPlain int64, o Options) 
 	var to io.WriteCloser = nopCloser{pw}
 	if o.Format().Compression == Zstd {
 		var err error
-		if to, err = newCompressor(pw, o.Level); err != nil {
+		to, err = newCompressor(pw, o.Level)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -53,7 +54,8 @@ func NewReader(ctx context.Context, plain io.Reader, maxPlain int64, o Options) 
 	if o.Recipients != nil {
 		// Encryption runs in the reading goroutine, at the same time as compression.
 		var err error
-		if r.out, err = age.EncryptReader(pr, o.Recipients.all...); err != nil {
+		r.out, err = age.EncryptReader(pr, o.Recipients.all...)
+		if err != nil {
 			return nil, fmt.Errorf("encrypt: %w", err)
 		}
 	}

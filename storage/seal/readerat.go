@@ -34,17 +34,20 @@ func OpenAt(stored io.ReaderAt, size, plain int64, f Format, ids *Identities) (*
 	}
 
 	r := &ReaderAt{encrypted: f.Encrypted}
-	packed, packedSize := stored, size
+	packed := stored
+	packedSize := size
 	if f.Encrypted {
 		var err error
-		if packed, packedSize, err = ids.decryptAt(stored, size); err != nil {
+		packed, packedSize, err = ids.decryptAt(stored, size)
+		if err != nil {
 			return nil, err
 		}
 		r.payload = size - packedSize - max(ceil(packedSize, chunkSize), 1)*chunkOverhead
 	}
 
 	var err error
-	if r.dec, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxWindow)); err != nil {
+	r.dec, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxWindow))
+	if err != nil {
 		return nil, fmt.Errorf("open stored object: %w", err)
 	}
 
@@ -67,10 +70,12 @@ func (r *ReaderAt) readTable(packed *io.SectionReader, plain int64) error {
 	}
 
 	var err error
-	if r.frames, err = seekable.NewReader(packed, r.dec); err != nil {
+	r.frames, err = seekable.NewReader(packed, r.dec)
+	if err != nil {
 		return err
 	}
-	if r.table, err = r.frames.SeekTable(); err != nil {
+	r.table, err = r.frames.SeekTable()
+	if err != nil {
 		return err
 	}
 
@@ -95,9 +100,11 @@ func (r *ReaderAt) ReadAt(p []byte, offset int64) (int, error) {
 // Stored returns the byte range of the stored object that contains the given frame.
 func (r *ReaderAt) Stored(frame int64) (from, to int64) {
 	entry, _ := r.table.EntryByID(frame)
-	from, to = int64(entry.CompressedOffset), int64(entry.CompressedOffset)+int64(entry.CompressedSize)
+	from = int64(entry.CompressedOffset)
+	to = int64(entry.CompressedOffset) + int64(entry.CompressedSize)
 	if r.encrypted { // extend the range to whole encryption chunks
-		from, to = from/chunkSize*(chunkSize+chunkOverhead), ceil(to, chunkSize)*(chunkSize+chunkOverhead)
+		from = from / chunkSize * (chunkSize + chunkOverhead)
+		to = ceil(to, chunkSize) * (chunkSize + chunkOverhead)
 	}
 	return r.payload + from, r.payload + to
 }
