@@ -1,5 +1,5 @@
-// Package bucket has what the stores behind HTTP share: connections that notice a stall and keep a rate limit, uploads in parts
-// with bounded memory, reads that resume, and the checks of responses. It knows no protocol and no SDK.
+// Package bucket contains the code that HTTP-based stores share: stall detection, rate limiting, multipart uploads with
+// bounded memory, resumable reads, and response validation. It does not depend on any storage protocol or SDK.
 package bucket
 
 import (
@@ -12,10 +12,12 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// maxPrefix and the longest key of a store, 700 bytes, fit into the 1024 bytes that servers allow for a name.
+// maxPrefix is the maximum length of a store's prefix in bytes. The prefix and the longest key (700 bytes) must fit
+// into the 1024 bytes that servers allow for an object name.
 const maxPrefix = 256
 
-// CheckPrefix checks the prefix in the URL of a kind of store, such as "S3". It has no slashes at its ends, and may be "".
+// CheckPrefix validates the prefix from a store's URL. The prefix may be empty, and must not begin or end with a slash.
+// kind names the kind of store in errors, such as "S3".
 func CheckPrefix(kind, prefix string) error {
 	switch {
 	case len(prefix) > maxPrefix:
@@ -27,7 +29,7 @@ func CheckPrefix(kind, prefix string) error {
 	return nil
 }
 
-// Name returns the name in the bucket of an object of the store at prefix.
+// Name joins a store's prefix and a key into the object's full name in the bucket.
 func Name(prefix, key string) string {
 	if prefix == "" {
 		return key
@@ -35,13 +37,14 @@ func Name(prefix, key string) string {
 	return prefix + "/" + key
 }
 
-// Key is the reverse of [Name]. It returns false if no Put of the store can have created the object.
+// Key is the inverse of [Name]. It returns false if name is outside the prefix or does not end in a valid key.
 func Key(prefix, name string) (string, bool) {
 	key, ours := strings.CutPrefix(name, Name(prefix, ""))
 	return key, ours && storage.CheckKey(key) == nil
 }
 
-// CanBeginKey reports whether a valid key can begin with prefix. Servers refuse or change some other prefixes in a listing.
+// CanBeginKey reports whether a valid key can begin with prefix. Callers should not list other prefixes, because
+// servers may reject or alter them.
 func CanBeginKey(prefix string) bool {
 	return storage.CheckKey(prefix) == nil || storage.CheckKey(prefix+"x") == nil
 }
@@ -57,7 +60,8 @@ func Objects(files iter.Seq2[storage.File, error]) iter.Seq2[storage.Object, err
 	}
 }
 
-// Entries returns the keys and directories of the store among the names in a page of a listing, in order.
+// Entries converts the names in one page of a listing into sorted keys and directories, relative to prefix. It drops
+// names that do not belong to the store.
 func Entries(prefix string, names []string) (entries []string) {
 	for _, name := range names {
 		if _, ours := Key(prefix, strings.TrimSuffix(name, "/")); ours {

@@ -9,7 +9,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Failure completes the error of a request with a hint, which may be "", and with the mark [fail.ErrPermanent].
+// Failure annotates the error of a request. It adds the hint unless it is empty, and marks the error as
+// [fail.ErrPermanent] if isPermanent is true.
 func Failure(err error, hint string, isPermanent bool) error {
 	if hint != "" {
 		err = fail.WithHint(err, "%s", hint)
@@ -20,8 +21,8 @@ func Failure(err error, hint string, isPermanent bool) error {
 	return err
 }
 
-// IsMisconfigured reports whether a connection has failed because of the settings for TLS. A certificate that has expired
-// does not count: it may be about to be renewed, or this host's clock may not be set yet.
+// IsMisconfigured reports whether a connection failed because of wrong TLS settings. It returns false for an expired
+// certificate: the certificate may be about to be renewed, or this host's clock may not be set yet.
 func IsMisconfigured(err error) bool {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		return false

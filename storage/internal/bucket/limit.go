@@ -8,35 +8,38 @@ import (
 )
 
 const (
-	// turnsPerSecond is into how many writes the bytes of a second are cut. Connections take turns in the order in which they
-	// ask, so a small request waits for one turn of each upload, and no server sees an idle connection.
+	// turnsPerSecond is the number of writes into which one second's byte budget is divided. Connections take turns to
+	// write, first come, first served. A small request therefore waits for only one write of each upload, and no
+	// connection looks idle to the server.
 	turnsPerSecond = 20
 
-	// maxTurn is the most bytes of a turn. It is more than net/http writes at once.
+	// maxTurn is the maximum size of one rate-limited write in bytes. It exceeds the size of net/http's writes.
 	maxTurn = 64 << 10
 
-	// burstsPerSecond limits what may be sent at once after a pause. That makes up for timers that fire late.
+	// burstsPerSecond sets the burst size, which is the rate limit divided by this number. Bursts compensate for timers
+	// that fire late.
 	burstsPerSecond = 10
 )
 
-// limit is the rate limit that the connections of a store share. It counts all that they write: bodies, headers, the
-// records of TLS, and repeated requests.
+// limit is the rate limit that the connections of a store share. It applies to every byte written, including headers,
+// TLS overhead and retries.
 type limit struct {
 	bytes *rate.Limiter
-	turn  int // bytes
+	turn  int // maximum number of bytes per write
 }
 
-// newLimit returns a limit in bytes per second, or nil for 0.
+// newLimit returns a limit of perSecond bytes per second. It returns nil, meaning no limit, if perSecond is 0.
 func newLimit(perSecond int64) *limit {
 	if perSecond == 0 {
 		return nil
 	}
+
 	turn := min(max(perSecond/turnsPerSecond, 1), maxTurn)
 	burst := min(max(perSecond/burstsPerSecond, 1), maxBuffers)
 	return &limit{bytes: rate.NewLimiter(rate.Limit(perSecond), int(burst)), turn: int(turn)}
 }
 
-// apply returns a connection that keeps the limit. A nil limit returns conn.
+// apply wraps conn so that its writes obey the limit. If l is nil, it returns conn unchanged.
 func (l *limit) apply(conn *watchedConn) net.Conn {
 	if l == nil {
 		return conn
@@ -48,7 +51,7 @@ func (l *limit) apply(conn *watchedConn) net.Conn {
 type limitedConn struct {
 	*watchedConn
 	limit  *limit
-	open   context.Context // done after Close
+	open   context.Context // canceled by Close
 	cancel context.CancelFunc
 }
 
@@ -70,7 +73,7 @@ func (c *limitedConn) Write(p []byte) (written int, _ error) {
 	return written, nil
 }
 
-// Close also ends the wait for a turn.
+// Close closes the connection, and interrupts a Write that is waiting for the rate limit.
 func (c *limitedConn) Close() error {
 	c.cancel()
 	return c.watchedConn.Close()

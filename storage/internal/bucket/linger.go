@@ -7,28 +7,29 @@ import (
 	"time"
 )
 
-// cleanUpTime limits what a Put still does after its context is done.
+// cleanUpTime is how long a Put may keep working after its context is done.
 const cleanUpTime = 10 * time.Second
 
-// CleanUp returns the context for the clean-up after a failed Put, which runs even if ctx is done.
+// CleanUp returns a context for cleaning up after a failed Put. It has its own timeout, and stays valid even if ctx is done.
 func CleanUp(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
 }
 
-// Lingering returns a context that is done some seconds after ctx. It gives the
-// server time to respond to a request that was sent. Before the response, the
-// result is unknown, and the server may still create what a clean-up removed.
+// Lingering returns a context that is canceled some seconds after ctx. The delay lets the server respond to a request
+// that was already sent. Cleaning up before the response arrives is unsafe, because the server might create the object
+// afterward.
 func Lingering(ctx context.Context) (context.Context, context.CancelFunc) {
 	later, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(ctx), callerKey{}, ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(cleanUpTime, cancel) })
 	return later, func() { stop(); cancel() }
 }
 
-// callerKey is the key of the context that [Lingering] prolongs.
+// callerKey is the context key under which [Lingering] stores the caller's original context.
 type callerKey struct{}
 
-// Late returns the error of the context that a lingering one prolongs, or nil. A late request must not be repeated: the
-// server could act on the last attempt after the clean-up.
+// Late returns the error of the original context that was passed to [Lingering]. It returns nil if ctx does not come
+// from Lingering. Once Late returns an error, do not retry the request: the server could process the retry after the
+// cleanup.
 func Late(ctx context.Context) error {
 	if caller, ok := ctx.Value(callerKey{}).(context.Context); ok {
 		return caller.Err()
@@ -36,8 +37,10 @@ func Late(ctx context.Context) error {
 	return nil
 }
 
-// Body returns the body of a lingering request. It fails as soon as stopped returns an error, unless all of it was read:
-// net/http reads once more then, and an error would end a request that the server still acts on.
+// Body returns a request body for use with a [Lingering] context. Reads fail as soon as stopped returns an error.
+//
+// The exception is net/http's final read after the end of the content. An error at that point would abort a request
+// that the server still processes.
 func Body(content []byte, stopped func() error) io.ReadSeeker {
 	return &body{bytes.NewReader(content), stopped}
 }

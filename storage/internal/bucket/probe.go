@@ -11,21 +11,22 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Test is one test of [storage.Prober]. Try gets a key of its own, and returns the detail of the finding.
+// Test is one self-test of a [storage.Prober]. Try receives a unique object key, and returns the text for
+// [storage.Finding.Detail].
 type Test struct {
 	Name  string
 	Asked bool
 	Try   func(ctx context.Context, key string) (string, error)
 }
 
-// Optional is the error of a test for a missing feature that a store does not need.
+// Optional wraps the error of a test if the missing feature is not required.
 type Optional struct{ Err error }
 
 func (o Optional) Error() string { return o.Err.Error() }
 
 func (o Optional) Unwrap() error { return o.Err }
 
-// Probe runs tests with keys below prefix.
+// Probe runs the tests and returns their findings. Each test gets an object key below prefix.
 func Probe(ctx context.Context, prefix string, now func() time.Time, tests []Test) []storage.Finding {
 	var found []storage.Finding
 	for _, t := range tests {
@@ -37,16 +38,18 @@ func Probe(ctx context.Context, prefix string, now func() time.Time, tests []Tes
 	return found
 }
 
-// maxSkew is a third of what servers accept. Retention and locks depend on both clocks.
+// maxSkew is the largest acceptable difference between this host's clock and the server's clock. Retention and locks
+// depend on both clocks. The value is a third of the skew that servers tolerate.
 const maxSkew = 5 * time.Minute
 
-// ClockTest compares the clock of a server with that of this host.
+// ClockTest returns a test that compares the server's clock with this host's clock.
 func ClockTest(server storage.Clock, now func() time.Time) Test {
 	return Test{Name: "clock", Asked: true, Try: func(ctx context.Context, _ string) (string, error) {
 		at, err := server.Now(ctx)
 		if err != nil {
 			return "", err
 		}
+
 		skew := now().Sub(at).Round(time.Second)
 		if skew.Abs() > maxSkew {
 			return "", fmt.Errorf("this host's clock and the server's clock are %v apart", skew.Abs())

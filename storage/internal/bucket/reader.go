@@ -11,21 +11,25 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Source is one object on a server. Its errors are those of package storage.
+// Source describes how to download one object from a server. Its functions return the errors defined in package storage.
 type Source struct {
-	Key      string
-	Attempts int // connections in a row that may break without a byte
+	Key string
 
-	// Get requests the bytes from an offset to the one before end; end 0 is the end of the object. If etag is not nil and
-	// the object has another one, the error is [ErrReplaced].
+	// Attempts is the number of consecutive connections that may fail without delivering any data.
+	Attempts int
+
+	// Get requests the byte range [from, end). An end of 0 means the end of the object. If etag is not nil and differs
+	// from the object's ETag, Get returns [ErrReplaced].
 	Get func(ctx context.Context, from, end int64, etag *string) (Response, error)
-	// Failed converts the error of a connection.
+
+	// Failed converts a connection error into an error of package storage.
 	Failed func(context.Context, error) error
-	// Delay returns the wait after so many broken connections.
+
+	// Delay returns how long to wait before retrying, given the number of broken connections.
 	Delay func(broken int, cause error) (time.Duration, error)
 }
 
-// ErrReplaced is the error of a read that cannot be resumed.
+// ErrReplaced means that a read cannot be resumed because the object was replaced.
 var ErrReplaced = fail.Verificationf("the object was replaced while it was being read")
 
 // Response is the response to [Source.Get].
@@ -34,19 +38,19 @@ type Response struct {
 	Length       int64
 	ETag         *string
 	ContentRange string
-	Checksum     *Checksum // of the whole object; nil if the server has none
+	Checksum     *Checksum // covers the whole object; nil if the server has no checksum
 }
 
-// Checksum compares the bytes that are written to it with the sum that the server stores.
+// Checksum hashes the bytes written to it, for comparison with the checksum that the server stores.
 type Checksum struct {
 	io.Writer
 	Name   string
 	Stored string
-	Sum    func() string // of the bytes, in the form of Stored
+	Sum    func() string // returns the computed checksum, in the same format as Stored
 }
 
-// Open returns a reader of the object. If a connection breaks, it continues at the same byte of the same object. At the
-// end it compares the content with the checksum that the server stores.
+// Open returns a reader for the object. If a connection breaks, the reader resumes where it stopped, provided that the
+// object is unchanged. At the end, the reader verifies the content against the server's checksum.
 func (s Source) Open(ctx context.Context) (io.ReadCloser, error) {
 	if err := storage.CheckKey(s.Key); err != nil {
 		return nil, err
@@ -54,7 +58,7 @@ func (s Source) Open(ctx context.Context) (io.ReadCloser, error) {
 	return s.open(ctx)
 }
 
-// File returns the object for a [storage.Browser].
+// File returns the object as a [storage.File], for use by a [storage.Browser].
 func (s Source) File(size int64, modified time.Time) storage.File {
 	return storage.File{Object: storage.Object{Key: s.Key, Size: size, Modified: modified}, Open: s.open}
 }
@@ -67,36 +71,38 @@ func (s Source) open(ctx context.Context) (io.ReadCloser, error) {
 	return r, nil
 }
 
-// ReadRange is that of [storage.Ranger], with one request, and more if a connection breaks.
+// ReadRange reads part of the object, as specified by [storage.Ranger]. It sends a single request unless the connection breaks.
 func (s Source) ReadRange(ctx context.Context, p []byte, offset int64) error {
 	if err := storage.CheckKey(s.Key); err != nil {
 		return err
 	}
+
 	r := &reader{Source: s, ctx: ctx, at: offset, end: offset + int64(len(p))}
 	if err := r.request(); err != nil {
 		return fmt.Errorf("open %s at byte %d: %w", s.Key, offset, err)
 	}
 	defer r.Close()
+
 	if _, err := io.ReadFull(r, p); err != nil {
 		return fmt.Errorf("read %s at byte %d: %w", s.Key, offset, err)
 	}
 	return nil
 }
 
-// reader is an open object, or a part of one.
+// reader downloads an object or a byte range, and resumes after broken connections.
 type reader struct {
 	Source
 	ctx context.Context
-	end int64 // offset behind the part; 0 for the whole object
+	end int64 // exclusive end of the byte range; 0 to read the whole object
 
 	body     io.ReadCloser // nil before the first response
-	from     int64         // offset of body in the object
-	etag     *string       // detects that the object was replaced
+	from     int64         // offset in the object at which the current response body starts
+	etag     *string       // used to detect whether the object was replaced
 	size     int64
 	checksum *Checksum
 	at       int64 // offset of the next byte
 
-	broken int // connections that broke since the last byte
+	broken int // number of consecutive connections that broke without delivering data
 	err    error
 }
 
@@ -105,17 +111,20 @@ func (r *reader) request() error {
 	if err != nil {
 		return err
 	}
+
 	ranged := r.at > 0 || r.end > 0
 	if ranged && !strings.HasPrefix(response.ContentRange, fmt.Sprintf("bytes %d-", r.at)) {
 		response.Body.Close()
 		return fmt.Errorf("%w: the server did not return the requested byte range", storage.ErrUnavailable)
 	}
+
 	if r.body == nil {
 		r.etag, r.size = response.ETag, r.at+response.Length
 	}
 	if !ranged {
 		r.checksum = response.Checksum
 	}
+
 	r.body, r.from = response.Body, r.at
 	return nil
 }
@@ -125,8 +134,9 @@ func (r *reader) Read(p []byte) (int, error) {
 		n, err := r.readBody(p)
 		r.at += int64(n)
 		if r.checksum != nil {
-			_, _ = r.checksum.Write(p[:n]) // a hash has no error
+			_, _ = r.checksum.Write(p[:n]) // writing to a hash never fails
 		}
+
 		switch {
 		case r.at == r.size: // an error after the last byte does not matter
 			r.err = r.verify()
@@ -135,6 +145,7 @@ func (r *reader) Read(p []byte) (int, error) {
 		case err != nil:
 			r.err = r.resume(err)
 		}
+
 		if n > 0 {
 			return n, nil
 		}
@@ -149,7 +160,7 @@ func (r *reader) readBody(p []byte) (int, error) {
 	return r.body.Read(p)
 }
 
-// verify returns io.EOF if the checksum of the whole object matches.
+// verify checks the object's checksum after the last byte. It returns io.EOF on success.
 func (r *reader) verify() error {
 	if c := r.checksum; c != nil && c.Sum() != c.Stored {
 		return fail.Verificationf("read %s: its %s is %q, but was %q when it was stored", r.Key, c.Name, c.Sum(), c.Stored)
@@ -157,19 +168,21 @@ func (r *reader) verify() error {
 	return io.EOF
 }
 
-// resume requests the rest of the object. Only connections that brought no byte
-// count as retries.
+// resume requests the rest of the object after a connection broke. Only connections that delivered no data count toward
+// the retry limit.
 func (r *reader) resume(cause error) error {
 	r.body.Close()
 	if r.broken++; r.at > r.from {
 		r.broken = 0
 	}
+
 	if r.ctx.Err() != nil {
 		return fmt.Errorf("read %s: %w", r.Key, r.ctx.Err())
 	}
 	if r.broken >= r.Attempts {
 		return fmt.Errorf("read %s at byte %d: %w", r.Key, r.at, r.Failed(r.ctx, cause))
 	}
+
 	if err := r.pause(cause); err != nil {
 		return fmt.Errorf("read %s: %w", r.Key, err)
 	}
@@ -179,15 +192,17 @@ func (r *reader) resume(cause error) error {
 	return nil
 }
 
-// pause waits as before any other retry.
+// pause waits for the retry delay. It returns immediately if the last connection delivered data.
 func (r *reader) pause(cause error) error {
 	if r.broken == 0 {
 		return nil
 	}
+
 	wait, err := r.Delay(r.broken, cause)
 	if err != nil {
 		return err
 	}
+
 	select {
 	case <-r.ctx.Done():
 		return r.ctx.Err()
@@ -196,7 +211,7 @@ func (r *reader) pause(cause error) error {
 	}
 }
 
-// Close can be called before the end of the object.
+// Close closes the response body. It may be called before the whole object has been read.
 func (r *reader) Close() error {
 	r.err = fmt.Errorf("read %s: reader is closed", r.Key)
 	return r.body.Close()

@@ -10,20 +10,22 @@ import (
 )
 
 const (
-	// maxDocument is twice the size of the largest document: a page of a thousand keys
-	// of maximum length. Parsing needs up to thirty times its size in memory.
+	// maxDocument limits the size in bytes of an API response, because parsing needs up to 30 times that size in
+	// memory. The limit is twice the largest valid response, a listing of 1000 keys of maximum length.
 	maxDocument = 4 << 20
 
-	// maxDocumentTime allows for the end of a large upload: while the server joins the parts,
-	// it sends spaces for minutes.
+	// maxDocumentTime limits the time to read an API response. Completing a large upload can take minutes, during which
+	// the server sends only spaces.
 	maxDocumentTime = 15 * time.Minute
 )
 
-// Protocol names the servers of a kind of store, as in "the response is not from an S3 server". Its methods refuse other
-// responses before an SDK parses them: that would treat a web page as an empty listing, and read a document of any length.
+// Protocol names the expected type of server in error messages, such as "an S3 server".
+//
+// Its methods reject responses from other types of server before an SDK parses them. An SDK would treat a web page as
+// an empty listing, and would read a response of any length.
 type Protocol string
 
-// Foreign returns the error for a response that does not come from such a server.
+// Foreign returns the error for a response that does not come from the expected type of server.
 func (p Protocol) Foreign(what string) error { return &foreignError{p, what} }
 
 type foreignError struct {
@@ -37,7 +39,7 @@ func (e *foreignError) Error() string {
 
 var errTooLong = errors.New("the server's response is too long or too slow")
 
-// IsForeign reports whether a response was refused by a [Protocol].
+// IsForeign reports whether err means that a method of [Protocol] rejected a response.
 func IsForeign(err error) bool {
 	_, ok := errors.AsType[*foreignError](err)
 	return ok || errors.Is(err, errTooLong)
@@ -54,13 +56,15 @@ func (p Protocol) CheckObject(response *http.Response) error {
 	return nil
 }
 
-// CheckDocument checks any other response. It reads and closes the body, and replaces it with a copy in memory.
+// CheckDocument validates a response that does not carry an object, such as a listing or an error. It reads and closes
+// the body, and replaces it with a copy in memory.
 func (p Protocol) CheckDocument(response *http.Response) error {
 	body, err := readDocument(response.Body, maxDocumentTime)
 	if err != nil {
 		return err
 	}
 	response.Body = io.NopCloser(bytes.NewReader(body))
+
 	page := isPage(http.DetectContentType(body))
 	if to := response.Header.Get("Location"); response.StatusCode/100 == 3 && to != "" && (page || len(body) == 0) {
 		return p.Foreign("it redirects to " + withoutQuery(to))
@@ -73,15 +77,16 @@ func (p Protocol) CheckDocument(response *http.Response) error {
 
 func isPage(contentType string) bool { return strings.HasPrefix(contentType, "text/html") }
 
-// withoutQuery removes the query, which can contain secrets of a login page.
+// withoutQuery removes the query from a URL. The query of a login page can contain secrets.
 func withoutQuery(url string) string {
 	url, _, _ = strings.Cut(url, "?")
 	return url
 }
 
-// readDocument reads a body, and limits its size and time.
+// readDocument reads and closes a response body. It fails if the body is too large or takes longer than limit.
 func readDocument(body io.ReadCloser, limit time.Duration) ([]byte, error) {
 	defer body.Close()
+
 	late := time.AfterFunc(limit, func() { _ = body.Close() }) // interrupts a blocked read
 	content, err := io.ReadAll(io.LimitReader(body, maxDocument+1))
 	if !late.Stop() || len(content) > maxDocument {

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// watched returns a dial function whose connections fail after timeout without progress. They share a limit, which may be nil.
+// watchedDialer returns a dial function whose connections fail if they make no progress for the given timeout. All
+// connections share one rate limit, which may be nil.
 func watched(dialer *net.Dialer, timeout time.Duration, shared *limit) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dialer.DialContext(ctx, network, addr)
@@ -27,10 +28,10 @@ func watch(conn net.Conn, timeout time.Duration) *watchedConn {
 // longAgo is a deadline in the past: it interrupts blocked calls with a timeout error.
 var longAgo = time.Unix(1, 0)
 
-// watchedConn has one timer for both directions, because the transport reads all
-// the time, even while it sends a long request. The transport also reads from idle
-// connections, so that these are closed after the timeout, and the next request
-// dials a new one.
+// watchedConn is a connection that fails if it makes no progress for the duration of the timeout.
+//
+// Both directions share one timer, because the HTTP transport has a read pending even while it sends a long request.
+// Idle connections also have a read pending, so they are closed after the timeout, and the next request dials again.
 type watchedConn struct {
 	net.Conn
 	timeout time.Duration
@@ -45,8 +46,8 @@ func (w *watchedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write also resets the timer before it writes, so that the next request on an idle
-// connection has the whole timeout.
+// Write writes to the connection and resets the stall timer. It also resets the timer before writing, so that a request
+// on a previously idle connection gets the full timeout.
 func (w *watchedConn) Write(p []byte) (int, error) {
 	w.stalled.Reset(w.timeout)
 	n, err := w.Conn.Write(p)

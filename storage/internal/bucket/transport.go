@@ -20,41 +20,46 @@ import (
 // MaxRetryWait limits the wait between two attempts. The wait doubles each time.
 const MaxRetryWait = 20 * time.Second
 
-// maxDial limits the time to connect, however long the timeout of a store is.
+// maxDial limits the time to connect, even if the store's timeout is longer.
 const maxDial = 30 * time.Second
 
-// Configure makes a transport trust roots, use a proxy, and close connections after timeout without progress. If proxy
-// is "", that of the environment applies. All its connections together send at most perSecond bytes a second, unless that is 0.
+// Configure sets a transport's root CAs, proxy, stall timeout and rate limit. If proxy is empty, the proxy is taken
+// from the environment. perSecond limits the bytes sent per second across all connections; 0 means no limit.
 func Configure(t *http.Transport, roots *x509.CertPool, proxy string, timeout time.Duration, perSecond int64) {
 	t.DialContext = watched(&net.Dialer{Timeout: min(maxDial, timeout)}, timeout, newLimit(perSecond))
 	t.DisableCompression = true
-	t.ResponseHeaderTimeout = max(timeout, maxDocumentTime) // ends headers that never end
+	t.ResponseHeaderTimeout = max(timeout, maxDocumentTime) // guards against a server that sends headers forever
+
 	if t.TLSClientConfig = t.TLSClientConfig.Clone(); t.TLSClientConfig == nil {
 		t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
 	t.TLSClientConfig.RootCAs = roots
+
 	t.Proxy = proxyFor(proxy)
 	onlyHTTP1(t)
 }
 
-// onlyHTTP1 gives each request a connection of its own, because stalls are detected per connection. The handshake must not
-// offer HTTP/2 either, which the clone of a transport with HTTP/2 still does.
+// disableHTTP2 restricts a transport to HTTP/1. Stalls are detected per connection, so concurrent requests must not
+// share a connection. It also resets the protocols offered in the TLS handshake, because a cloned transport may still
+// offer HTTP/2.
 func onlyHTTP1(t *http.Transport) {
 	t.Protocols = new(http.Protocols)
 	t.Protocols.SetHTTP1(true)
 	t.TLSClientConfig.NextProtos = []string{"http/1.1"}
 }
 
-// Roots adds the CAs of a file to those of the system, which are needed to get credentials from a token service.
-// Without a file it returns nil, which stands for those of the system.
+// Roots returns a pool with the system CAs and the CAs in the named file. The system CAs are needed to get credentials
+// from a token service. If name is empty, Roots returns nil, which selects the system CAs.
 func Roots(name string) (*x509.CertPool, error) {
 	if name == "" {
 		return nil, nil
 	}
+
 	pem, err := textfile.PEM(name, textfile.Certificate)
 	if err != nil {
 		return nil, err
 	}
+
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
@@ -65,15 +70,16 @@ func Roots(name string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// proxyFor returns the proxy function for the setting, or for the environment if
-// the setting is empty. No proxy is used for addresses in NO_PROXY, for this host,
-// or for the services that hand out credentials: a proxy could read these
-// credentials, or respond with its own.
+// proxyFor returns a function that selects the proxy for a request. If setting is empty, the proxy is taken from the environment.
+//
+// No proxy is used for addresses in NO_PROXY, for this host, or for metadata services that issue credentials. A proxy
+// could read or forge these credentials.
 func proxyFor(setting string) func(*http.Request) (*url.URL, error) {
 	config := httpproxy.FromEnvironment()
 	if setting != "" {
 		config.HTTPProxy, config.HTTPSProxy = setting, setting
 	}
+
 	choose := config.ProxyFunc()
 	return func(r *http.Request) (*url.URL, error) {
 		if isNearby(r.URL.Hostname()) {
@@ -83,41 +89,43 @@ func proxyFor(setting string) func(*http.Request) (*url.URL, error) {
 	}
 }
 
-// metadataIPv6 contains AWS's services for instance metadata (fd00:ec2::254) and
-// for credentials of pods (fd00:ec2::23). Their IPv4 addresses are link-local.
+// metadataIPv6 is the IPv6 range of the AWS services for instance metadata (fd00:ec2::254) and pod credentials
+// (fd00:ec2::23). Their IPv4 addresses are link-local.
 var metadataIPv6 = netip.MustParsePrefix("fd00:ec2::/32")
 
-// isNearby reports whether an address is reachable only from this host.
+// isLocal reports whether host is a loopback, link-local or instance metadata address.
 func isNearby(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	if err != nil {
 		return host == "localhost"
 	}
+
 	ip = ip.Unmap().WithZone("")
 	return ip.IsLoopback() || ip.IsLinkLocalUnicast() || metadataIPv6.Contains(ip)
 }
 
-// Cause returns the text of a failed request, without its URL and without secrets.
+// Cause returns the error message of a failed request, without the URL and without secrets.
 func Cause(err *url.Error) string {
 	text := err.Err.Error()
-	if strings.HasPrefix(text, "invalid proxy address") { // the rest is the address, with its password
+	if strings.HasPrefix(text, "invalid proxy address") { // this message includes the proxy's password
 		return "the proxy URL in the environment is malformed"
 	}
 	return text
 }
 
-// Advice is what a user can do about a server that was not reached. It differs with the settings of a kind of store.
+// Advice holds hints for a user whose server cannot be reached. Each kind of store supplies hints that name its own settings.
 type Advice struct {
-	Foreign   string // something else has responded
-	Untrusted string // its certificate
-	Unknown   string // its name, to DNS
+	Foreign   string // hint for a response from the wrong type of server
+	Untrusted string // hint for an untrusted server certificate
+	Unknown   string // hint for a host name that DNS cannot resolve
 }
 
-// Hint returns the hint for an error of the network, or "".
+// Hint returns the hint for a network error, or "" if there is none.
 func (a Advice) Hint(err error) string {
 	if IsForeign(err) {
 		return a.Foreign
 	}
+
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		if _, wrongName := errors.AsType[x509.HostnameError](e); wrongName {
 			return "the server's certificate is for a different host name: check the endpoint"

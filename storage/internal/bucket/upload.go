@@ -16,30 +16,32 @@ import (
 )
 
 const (
-	// defaultPart allows objects of 80 GB.
+	// defaultPart is the default part size in bytes. It allows objects of up to 80 GB.
 	defaultPart = 8 << 20
 
 	// minPart is the smallest part that S3 accepts.
 	minPart = 5 << 20
 
-	// maxParts is the limit of S3. Azure allows more.
+	// maxParts is the maximum number of parts in an S3 upload. Azure allows more.
 	maxParts = 10_000
 
-	// maxBuffers limits the memory for parts: one buffer for each running request, one that
-	// is being filled, and what the first one needs to grow.
+	// maxBuffers limits the memory for an upload's part buffers, in bytes. It covers one buffer per running request,
+	// the buffer being filled, and the extra memory used while the first buffer grows.
 	maxBuffers = 48 << 20
 
-	// partSeconds is how long a rate limit should make a part take at most. Proxies limit the time of a whole request, often to a minute.
+	// partSeconds is the longest time that sending one part should take under a rate limit. Proxies often limit a whole
+	// request to one minute.
 	partSeconds = 10
 )
 
-// parts returns the size of a part and the number of buffers. An object may become
-// twice as large as maxSize, because a db can grow while it is streamed. Up to 40 GB
-// there are 5 buffers of 8 MiB. Up to 80 GB the buffers fit into maxBuffers. Above
-// that, even the fewest, 2, can be larger. maxSize 0 means that the size is not known.
+// planParts returns the part size and the number of buffers for an upload. maxSize is the expected size of the object,
+// or 0 if unknown. The plan allows for twice that size, because a db can grow while it is streamed.
 //
-// Parts that are sent at the same time share the rate limit perSecond, which is 0 for none. Under a low limit
-// they are therefore sent one after the other, and are as small as possible.
+// Objects up to 40 GB get 5 buffers of 8 MiB. Up to 80 GB, the buffers fit into maxBuffers. For larger objects, even
+// the minimum of 2 buffers can exceed maxBuffers.
+//
+// Concurrent parts share the rate limit perSecond, where 0 means no limit. Under a low limit, parts are therefore as
+// small as possible and are sent one at a time.
 func parts(maxSize, perSecond int64) (size int64, buffers int) {
 	needed := maxSize/(maxParts/2) + 1
 	size = max(defaultPart, needed)
@@ -57,7 +59,7 @@ func parts(maxSize, perSecond int64) (size int64, buffers int) {
 
 // Uploader begins the uploads of one store. It is safe for concurrent use.
 type Uploader struct {
-	Part int64 // size of a part, for tests; 0 means what suits the size of the object
+	Part int64 // overrides the part size in tests; 0 selects it automatically
 
 	perSecond int64
 
@@ -65,40 +67,47 @@ type Uploader struct {
 	random io.Reader
 }
 
-// NewUploader returns an Uploader that takes ids from random. Its parts suit the rate limit that was given to [Configure].
+// NewUploader returns an Uploader that generates upload IDs from random. perSecond is the rate limit that was passed to
+// [Configure], and affects the part size.
 func NewUploader(random io.Reader, perSecond int64) *Uploader {
 	return &Uploader{random: random, perSecond: perSecond}
 }
 
-// Upload is the content of one Put. Reading it fails once the context of the Put is done.
+// Upload reads the content of one Put. Reads fail once the Put's context is done.
 type Upload struct {
-	ID      string // 32 random hex digits; in the metadata of an object, it shows which Put has created it
-	Lasting bool   // see [storage.Lasting]
-	Size    int64  // bytes read so far
-	Err     error  // why reading failed
+	// ID consists of 32 random hex digits. It is stored in the object's metadata to identify the Put that created the object.
+	ID string
+
+	Lasting bool  // see [storage.Lasting]
+	Size    int64 // bytes read so far
+	Err     error // why reading failed
 
 	ctx      context.Context
 	r        io.Reader
-	part     int64 // size of a part
+	part     int64 // part size in bytes
 	buffers  int
 	appended bool // see [storage.Appended]
 }
 
-// Begin returns the upload of the reader that was given to Put. All bytes that are read are also written to sum.
+// Begin starts an upload of r, the reader that was passed to Put. All bytes read from r are also written to sum.
 func (u *Uploader) Begin(ctx context.Context, r io.Reader, sum io.Writer) (*Upload, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	var id [16]byte
 	if _, err := io.ReadFull(u.random, id[:]); err != nil {
 		return nil, fmt.Errorf("random id: %w", err)
 	}
+
 	up := &Upload{ID: hex.EncodeToString(id[:]), ctx: ctx, r: io.TeeReader(r, sum)}
+
 	var announced int64
 	if sized, ok := r.(storage.Sized); ok {
 		announced = sized.MaxSize()
 	}
 	_, up.Lasting = r.(storage.Lasting)
 	_, up.appended = r.(storage.Appended)
+
 	up.part, up.buffers = parts(announced, u.perSecond)
 	up.part = cmp.Or(u.Part, up.part)
 	return up, nil
@@ -111,6 +120,7 @@ func (u *Upload) Read(p []byte) (int, error) {
 	if u.Err != nil {
 		return 0, u.Err
 	}
+
 	n, err := u.r.Read(p)
 	u.Size += int64(n)
 	if err != nil && err != io.EOF {
@@ -119,28 +129,34 @@ func (u *Upload) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// First reads the first part, and reports whether that is the whole content.
+// First reads the first part, and reports whether it holds the entire content.
 func (u *Upload) First() (part []byte, whole bool, err error) {
-	part, err = io.ReadAll(io.LimitReader(u, u.part)) // most objects are small
+	part, err = io.ReadAll(io.LimitReader(u, u.part)) // grow the buffer as needed, because most objects are small
 	return part, int64(len(part)) < u.part, err
 }
 
-// MinColdSize is the size in bytes that cold classes of S3 and cold tiers of Azure bill at least for an object.
+// MinColdSize is the minimum billable object size in bytes in the cold storage classes of S3 and Azure.
 const MinColdSize = 128 << 10
 
-// SuitsColdStorage reports whether the object is worth a class that bills a minimum size, and 30 days or more. Appended and lasting
-// objects are not: they are records, which are read often, and changes, which merges soon replace. Call it after [Upload.First].
+// SuitsColdStorage reports whether the object should go into a cold storage class. Call it after [Upload.First].
+//
+// Cold classes bill for a minimum size and for at least 30 days. They do not suit small objects, [storage.Lasting]
+// records, which are read often, or [storage.Appended] log entries, which are soon merged and deleted.
 func (u *Upload) SuitsColdStorage() bool { return u.Size >= MinColdSize && !u.appended && !u.Lasting }
 
-// SendParts sends a first part and then the rest of the content. It calls next for each part in order, and runs some of
-// the functions that next returns at the same time. After a part has failed, it sends no more, but waits for the others:
-// a part that the server is still storing can survive the abort of its upload.
+// SendParts uploads the given first part and then the rest of the content. It calls next for each part in order, and
+// runs the returned send functions concurrently.
+//
+// If a part fails, SendParts starts no new parts, but waits for the parts in flight. A part that the server is still
+// storing could otherwise survive the abort of the upload.
 func (u *Upload) SendParts(part []byte, next func(part []byte) (send func() error)) error {
 	free := make(chan []byte, u.buffers)
 	for range u.buffers - 1 {
-		free <- nil // until it is needed
+		free <- nil // buffers are allocated on first use
 	}
-	requests, failed := errgroup.WithContext(context.Background()) // Read notices that the context of the Put is done
+
+	// The group does not need the Put's context, because Read already checks for cancellation.
+	requests, failed := errgroup.WithContext(context.Background())
 	for ; len(part) > 0 && u.Err == nil && failed.Err() == nil; part = u.readPart(<-free) {
 		content, send := part, next(part)
 		requests.Go(func() (err error) {
@@ -149,11 +165,12 @@ func (u *Upload) SendParts(part []byte, next func(part []byte) (send func() erro
 			return send()
 		})
 	}
+
 	return cmp.Or(requests.Wait(), u.Err)
 }
 
-// readPart reads the next part into a buffer, which may be too small. After the last part, it
-// returns an empty one. An error is in u.Err.
+// readPart reads the next part into buffer, which it grows if necessary. It returns an empty slice after the last part.
+// Read errors are recorded in u.Err.
 func (u *Upload) readPart(buffer []byte) []byte {
 	buffer = slices.Grow(buffer[:0], int(u.part))[:u.part]
 	n, _ := io.ReadFull(u, buffer)

@@ -1,5 +1,5 @@
-// Package setting reads and writes the settings in the query of a store's URL. Its errors are [fail.ErrUsage], and never
-// contain a value: it may be a secret that was put there by mistake.
+// Package setting parses and formats the settings in the query of a store's URL. All errors wrap [fail.ErrUsage]. They
+// never quote a value, because the user may have put a secret into the URL by mistake.
 package setting
 
 import (
@@ -24,10 +24,10 @@ type Setting struct {
 	Value    Value
 }
 
-// Query has all settings of a kind of store.
+// Query describes all URL settings of one kind of store.
 type Query struct {
-	Kind        string // as in "the S3 URL"
-	Credentials string // a hint that says where they belong
+	Kind        string // name of the kind of store in error messages, such as "S3"
+	Credentials string // hint on where to put credentials instead of the URL
 	Settings    []Setting
 }
 
@@ -40,12 +40,13 @@ func (q Query) Params() []storage.Param {
 	return all
 }
 
-// Parse sets the fields that a query names.
+// Parse parses a raw query string and stores each value in its setting's field.
 func (q Query) Parse(raw string) error {
 	query, err := url.ParseQuery(raw)
 	if err != nil {
 		return fail.Usagef("the query string in the %s URL is malformed", q.Kind)
 	}
+
 	for name, values := range query {
 		if err := q.set(name, values); err != nil {
 			return err
@@ -62,6 +63,7 @@ func (q Query) set(name string, values []string) error {
 	case len(values) != 1:
 		return fail.Usagef("%s setting %s is given %d times", q.Kind, name, len(values))
 	}
+
 	s, given := q.Settings[i], textfile.TrimLineBreak(values[0])
 	if s.Bool {
 		given = cmp.Or(given, "true") // ?path-style means path-style=true
@@ -76,9 +78,10 @@ var settingName = regexp.MustCompile(`^[a-z]+(-[a-z]+){0,3}$`)
 
 func (q Query) unknown(name string) error {
 	err := fail.Usagef("the %s URL has an unknown setting", q.Kind)
-	if settingName.MatchString(name) { // otherwise it may be a secret
+	if settingName.MatchString(name) { // do not print an unusual name, which may be a secret
 		err = fail.Usagef("unknown %s setting %s", q.Kind, name)
 	}
+
 	var names []string
 	for _, s := range q.Settings {
 		names = append(names, s.Name)
@@ -94,6 +97,7 @@ func (q Query) URL(scheme, bucket, prefix string) *url.URL {
 			query.Set(s.Name, v)
 		}
 	}
+
 	u := &url.URL{Scheme: scheme, Host: bucket, RawQuery: legible.Replace(query.Encode())}
 	if prefix != "" {
 		u.Path = "/" + prefix
@@ -101,5 +105,5 @@ func (q Query) URL(scheme, bucket, prefix string) *url.URL {
 	return u
 }
 
-// legible undoes escapes that a query does not need.
+// unescaper restores colons and slashes, which need no escaping in a query.
 var legible = strings.NewReplacer("%3A", ":", "%2F", "/")

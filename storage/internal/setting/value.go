@@ -14,13 +14,13 @@ import (
 	"github.com/etcdha/etcdha/internal/duration"
 )
 
-// Value is a field as text.
+// Value converts a setting's field to and from text.
 type Value struct {
 	Get func() string     // returns "" for the default
 	Set func(string) bool // returns false for an invalid value
 }
 
-// Text is a field with a text.
+// Text returns a Value for a string field. The function valid decides which strings are accepted.
 func Text[T ~string](field *T, valid func(string) bool) Value {
 	return Value{
 		Get: func() string { return string(*field) },
@@ -28,7 +28,7 @@ func Text[T ~string](field *T, valid func(string) bool) Value {
 	}
 }
 
-// Toggle is a field that is false by default.
+// Toggle returns a Value for a boolean field that is false by default.
 func Toggle(field *bool) Value {
 	return Value{
 		Get: func() string {
@@ -81,7 +81,7 @@ func byteCount(field *int64) Value {
 	}, "0")
 }
 
-// defaulted makes Get return "" for the default.
+// omitDefault wraps v so that Get returns "" for the default value.
 func defaulted(v Value, byDefault string) Value {
 	get := v.Get
 	v.Get = func() string {
@@ -93,12 +93,12 @@ func defaulted(v Value, byDefault string) Value {
 	return v
 }
 
-// OneOf accepts only these values.
+// OneOf returns a validation function that accepts only the given values.
 func OneOf[T ~string](values ...T) func(string) bool {
 	return func(v string) bool { return slices.Contains(values, T(v)) }
 }
 
-// IsLine reports whether v is one line without spaces at its ends.
+// IsLine reports whether v is a single line without leading or trailing spaces.
 func IsLine(v string) bool {
 	return strings.TrimSpace(v) == v && !strings.ContainsFunc(v, unicode.IsControl)
 }
