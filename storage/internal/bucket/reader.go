@@ -119,13 +119,15 @@ func (r *reader) request() error {
 	}
 
 	if r.body == nil {
-		r.etag, r.size = response.ETag, r.at+response.Length
+		r.etag = response.ETag
+		r.size = r.at + response.Length
 	}
 	if !ranged {
 		r.checksum = response.Checksum
 	}
 
-	r.body, r.from = response.Body, r.at
+	r.body = response.Body
+	r.from = r.at
 	return nil
 }
 
@@ -172,7 +174,8 @@ func (r *reader) verify() error {
 // the retry limit.
 func (r *reader) resume(cause error) error {
 	r.body.Close()
-	if r.broken++; r.at > r.from {
+	r.broken++
+	if r.at > r.from {
 		r.broken = 0
 	}
 

@@ -30,7 +30,8 @@ func Configure(t *http.Transport, roots *x509.CertPool, proxy string, timeout ti
 	t.DisableCompression = true
 	t.ResponseHeaderTimeout = max(timeout, maxDocumentTime) // guards against a server that sends headers forever
 
-	if t.TLSClientConfig = t.TLSClientConfig.Clone(); t.TLSClientConfig == nil {
+	t.TLSClientConfig = t.TLSClientConfig.Clone()
+	if t.TLSClientConfig == nil {
 		t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
 	t.TLSClientConfig.RootCAs = roots
@@ -77,7 +78,8 @@ func Roots(name string) (*x509.CertPool, error) {
 func proxyFor(setting string) func(*http.Request) (*url.URL, error) {
 	config := httpproxy.FromEnvironment()
 	if setting != "" {
-		config.HTTPProxy, config.HTTPSProxy = setting, setting
+		config.HTTPProxy = setting
+		config.HTTPSProxy = setting
 	}
 
 	choose := config.ProxyFunc()

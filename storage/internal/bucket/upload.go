@@ -158,7 +158,8 @@ func (u *Upload) SendParts(part []byte, next func(part []byte) (send func() erro
 	// The group does not need the Put's context, because Read already checks for cancellation.
 	requests, failed := errgroup.WithContext(context.Background())
 	for ; len(part) > 0 && u.Err == nil && failed.Err() == nil; part = u.readPart(<-free) {
-		content, send := part, next(part)
+		content := part
+		send := next(part)
 		requests.Go(func() (err error) {
 			defer func() { free <- content }()
 			defer fail.Catch(&err)

@@ -64,7 +64,8 @@ func (q Query) set(name string, values []string) error {
 		return fail.Usagef("%s setting %s is given %d times", q.Kind, name, len(values))
 	}
 
-	s, given := q.Settings[i], textfile.TrimLineBreak(values[0])
+	s := q.Settings[i]
+	given := textfile.TrimLineBreak(values[0])
 	if s.Bool {
 		given = cmp.Or(given, "true") // ?path-style means path-style=true
 	}
