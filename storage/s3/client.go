@@ -24,16 +24,17 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// anyRegion is the region for servers without regions: a signature needs one.
+// anyRegion is the placeholder region for servers without regions. Request signatures always need a region.
 const anyRegion = "us-east-1"
 
-// newClient takes missing credentials and settings from the usual places of AWS
-// tools: environment, shared files, web identity, instance.
+// newClient returns an S3 client for the settings. Missing credentials and settings come from the standard AWS sources:
+// the environment, shared files, web identity and the instance role.
 func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 	httpClient, err := newHTTPClient(s)
 	if err != nil {
 		return nil, err
 	}
+
 	wait := cmp.Or(o.retryWait, bucket.MaxRetryWait)
 	cfg, err := loadConfig(ctx,
 		config.WithCredentialsProvider(o.credentials()),
@@ -44,25 +45,30 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
 		if c, ok := cfg.HTTPClient.(*awshttp.BuildableClient); ok {
 			o.HTTPClient = &http.Client{Transport: c.GetTransport(), CheckRedirect: followToTLS}
 		}
+
 		o.APIOptions = append(o.APIOptions, checkResponses, withoutAcceptEncoding, withoutLateAttempts)
 		if !aws.IsCredentialsProvider(cfg.Credentials, credentials.StaticCredentialsProvider{}) {
 			o.APIOptions = append(o.APIOptions, markRenewable)
 		}
+
 		if s.Endpoint != "" {
 			o.BaseEndpoint = &s.Endpoint
 		}
 		if o.Region == "" && o.BaseEndpoint != nil {
 			o.Region = anyRegion
 		}
+
 		o.UsePathStyle = s.PathStyle
 		o.RetryMaxAttempts = s.Retries
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 	})
+
 	if client.Options().Region == "" {
 		return nil, fail.WithHint(fail.Usagef("no region is set for bucket %s", s.Bucket),
 			"set the region in the store URL, in AWS_REGION, or in your AWS profile")
@@ -77,9 +83,10 @@ func loadConfig(ctx context.Context, options ...func(*config.LoadOptions) error)
 	if err != nil {
 		return aws.Config{}, err
 	}
+
 	cfg, err := config.LoadDefaultConfig(ctx, append(options,
 		config.WithDefaultsMode(aws.DefaultsModeLegacy), // other modes replace our dialer, which detects stalls
-		config.WithLogger(logging.Nop{}),                // errors are returned
+		config.WithLogger(logging.Nop{}),                // errors are returned, so the SDK need not log them
 	)...)
 	if err != nil {
 		return cfg, fail.As(fail.ErrPermanent, failed(ctx, fmt.Errorf("read the AWS configuration: %w", err)))
@@ -94,11 +101,12 @@ func newHTTPClient(s Settings) (*awshttp.BuildableClient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("S3 setting ca-file: %w", err)
 	}
+
 	configure := func(t *http.Transport) { bucket.Configure(t, roots, s.Proxy, s.Timeout, s.RateLimit) }
 	return awshttp.NewBuildableClient().WithTransportOptions(configure), nil
 }
 
-// newRetryer returns the standard retryer, which also retries the errors of [retryable].
+// newRetryer returns the SDK's standard retryer, extended with the rules in [retryable].
 func newRetryer(attempts int, wait time.Duration) aws.Retryer {
 	return retry.NewStandard(func(o *retry.StandardOptions) {
 		o.MaxAttempts = attempts
@@ -109,11 +117,12 @@ func newRetryer(attempts int, wait time.Duration) aws.Retryer {
 
 func retryable(err error) aws.Ternary {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return aws.FalseTernary // the certificate will not change
+		return aws.FalseTernary // retrying cannot fix an invalid certificate
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) { // a truncated response
 		return aws.TrueTernary
 	}
+
 	switch code(err) {
 	case codeConflict, codeIsDirectory, "KMS.ThrottlingException", "XAmzContentSHA256Mismatch":
 		return aws.TrueTernary

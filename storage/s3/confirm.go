@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// confirm checks that a stored object has everything that was requested. Servers
-// silently ignore headers that they do not know.
+// confirm checks that a stored object has the expected size, checksum, encryption and lock. Servers silently ignore
+// headers that they do not know.
 func (u *upload) confirm(ctx context.Context, object *s3.HeadObjectOutput) error {
 	if err := u.confirmContent(object); err != nil {
 		return err
@@ -23,11 +23,13 @@ func (u *upload) confirm(ctx context.Context, object *s3.HeadObjectOutput) error
 	if err := u.confirmEncryption(object); err != nil {
 		return err
 	}
+
 	ignored := confirmLock(object, u.LockMode, u.lockUntil)
 	if ignored == nil || u.multipart == nil {
 		return ignored
 	}
-	// Ceph 16 drops the lock of an upload in parts, and accepts it afterwards.
+
+	// Ceph 16 ignores the lock headers of a multipart upload, but can lock the object afterward.
 	if err := u.setLock(ctx, u.key, object.VersionId, u.LockMode, u.lockUntil); err != nil {
 		return fmt.Errorf("%w; locking the object after the upload also failed: %s", ignored, err.Error())
 	}
@@ -38,6 +40,7 @@ func (u *upload) confirmContent(object *s3.HeadObjectOutput) error {
 	if size := aws.ToInt64(object.ContentLength); size != u.in.Size {
 		return fail.Verificationf("the server stored %d bytes instead of %d", size, u.in.Size)
 	}
+
 	kept := aws.ToString(object.ChecksumCRC32)
 	if kept == "" && u.named {
 		return bucket.Ignored("checksum="+u.Checksum, "stored none")
@@ -52,6 +55,7 @@ func (u *upload) confirmEncryption(object *s3.HeadObjectOutput) error {
 	if u.SSE == "" {
 		return nil
 	}
+
 	if object.ServerSideEncryption != u.SSE {
 		return bucket.Ignored("sse="+string(u.SSE), "stored the object "+orNone("encrypted with %s", object.ServerSideEncryption, "unencrypted"))
 	}
@@ -61,13 +65,14 @@ func (u *upload) confirmEncryption(object *s3.HeadObjectOutput) error {
 	return nil
 }
 
-// sameKey compares the requested key with the ARN in the server's response. An
-// alias always matches, because only the server can resolve it.
+// sameKey reports whether the requested KMS key matches the ARN in the server's response. An alias always matches,
+// because only the server can resolve it.
 func sameKey(asked, key string) bool {
 	_, id, isARN := strings.Cut(asked, ":key/")
 	if !isARN {
 		id = asked
 	}
+
 	alias := strings.HasPrefix(asked, "alias/") || strings.Contains(asked, ":alias/")
 	return key != "" && (alias || key == asked || !isARN && (strings.HasSuffix(key, "/"+id) || strings.HasSuffix(key, ":"+id)))
 }
@@ -76,6 +81,7 @@ func confirmLock(object *s3.HeadObjectOutput, mode types.ObjectLockMode, wanted 
 	if mode == "" {
 		return nil
 	}
+
 	until := aws.ToTime(object.ObjectLockRetainUntilDate)
 	if string(object.ObjectLockMode) != string(mode) || until.Before(wanted) {
 		is := "did not lock the object"

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// credentials returns the given credentials, or nil.
+// credentials returns a provider for the Opener's static keys, or nil if no keys are set.
 func (o Opener) credentials() aws.CredentialsProvider {
 	if o.AccessKey == "" {
 		return nil
@@ -23,26 +23,26 @@ func (o Opener) credentials() aws.CredentialsProvider {
 	return credentials.NewStaticCredentialsProvider(trim(o.AccessKey), trim(o.SecretKey), trim(o.SessionToken))
 }
 
-// trimVariables removes a line break from the end of each variable of AWS tools. It changes the environment of the
-// process, because the SDK reads that itself, and has no option for some of the variables.
+// trimVariables removes a trailing line break from each AWS_* environment variable. It has to modify the process
+// environment, because the SDK reads some variables directly and offers no way to override them.
 func trimVariables() {
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
 		trimmed := textfile.TrimLineBreak(value)
 		if strings.HasPrefix(name, "AWS_") && trimmed != value {
-			_ = os.Setenv(name, trimmed) // fails only for names that no environment has
+			_ = os.Setenv(name, trimmed) // cannot fail, because the name comes from the environment
 		}
 	}
 }
 
-// missing reports whether the SDK found no credentials in any place. The instance's role is the last place that it
-// tries. These errors have no type.
+// isNoCredentials reports whether err means that the SDK found no credentials at all. It looks for a failure of the
+// instance role, which the SDK tries last. It matches the message, because the error has no distinct type.
 func missing(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "get credentials:") && strings.Contains(err.Error(), "no EC2 IMDS role found")
 }
 
-// fromTokenService reports whether a request was not sent because the SDK got no credentials for a role from STS.
-// That service uses some of the error codes of S3, with another meaning.
+// fromTokenService reports whether err comes from STS, the service that issues credentials for a role. In that case, no
+// request was sent to S3. STS shares some error codes with S3, but with different meanings.
 func fromTokenService(err error) bool {
 	operation, ok := errors.AsType[*smithy.OperationError](err)
 	return ok && (operation.Service() == "STS" || fromTokenService(operation.Err))
@@ -56,12 +56,12 @@ func tokenServiceHint(err error) string {
 		"For a pod, the policy has to name its namespace and service account"
 }
 
-// renewableError is the error of a request whose credentials the SDK renews, as it does for a role.
+// renewableError wraps the error of a request that used automatically renewed credentials, such as a role's credentials.
 type renewableError struct{ error }
 
 func (e renewableError) Unwrap() error { return e.error }
 
-// markRenewable makes each error of a client a [renewableError].
+// markRenewable adds middleware that wraps every error in a [renewableError].
 func markRenewable(stack *middleware.Stack) error {
 	mark := func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (
 		middleware.InitializeOutput, middleware.Metadata, error,
@@ -72,5 +72,6 @@ func markRenewable(stack *middleware.Stack) error {
 		}
 		return out, metadata, err
 	}
+
 	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("MarkRenewable", mark), middleware.Before)
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Delete checks for a lock first: in a bucket with versions, a server hides a
-// locked object without an error. Such a bucket keeps deleted objects as old
-// versions until a lifecycle rule removes them.
+// Delete removes an object unless it is locked. It checks for a lock first, because a versioned bucket would hide a
+// locked object without an error. A versioned bucket keeps deleted objects as old versions until a lifecycle rule
+// removes them.
 func (s *Store) Delete(ctx context.Context, key string) error {
 	if err := storage.CheckKey(key); err != nil {
 		return err
 	}
+
 	switch lock, err := s.lock(ctx, key); {
 	case errors.Is(err, storage.ErrNotExist):
 		return nil
@@ -27,6 +28,7 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 	case lock != "":
 		return fmt.Errorf("delete %s: %w: %s", key, storage.ErrLocked, lock)
 	}
+
 	return s.deleteOne(ctx, key)
 }
 
@@ -39,7 +41,7 @@ func (s *Store) deleteOne(ctx context.Context, key string) error {
 	return nil
 }
 
-// maxBatch is the limit of DeleteObjects.
+// maxBatch is the maximum number of keys in a DeleteObjects request.
 const maxBatch = 1000
 
 // DeleteAll implements [storage.BatchDeleter].
@@ -52,11 +54,14 @@ func (s *Store) DeleteAll(ctx context.Context, keys []string) error {
 			}
 			request.Objects = append(request.Objects, types.ObjectIdentifier{Key: new(s.prefixed(key))})
 		}
+
 		out, err := s.client.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: &s.Bucket, Delete: request})
 		if err == nil && len(out.Deleted) == len(batch) {
 			continue
 		}
-		for _, key := range batch { // some servers lack the request, or want another checksum of it
+
+		// Fall back to single deletes. Some servers do not support DeleteObjects, or require a different checksum for it.
+		for _, key := range batch {
 			if err := s.deleteOne(ctx, key); err != nil {
 				return err
 			}

@@ -9,14 +9,15 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
-// endpointError is the error of a listing at an endpoint that contains the name of the bucket, as the consoles of some
-// providers show it. The SDK adds the name again, so the server takes the listing for the request of an object.
+// endpointError reports a failed listing at an endpoint that includes the bucket name. The web consoles of some
+// providers show endpoints in this form. The SDK adds the bucket name again, so the server treats the listing as a
+// request for an object.
 //
-// Such an endpoint is not refused or corrected beforehand: the path of a proxy may really be the name of the bucket.
+// Such an endpoint is not rejected or corrected in advance, because a proxy's path may legitimately equal the bucket name.
 type endpointError struct {
 	err       error
 	corrected string // the endpoint without the bucket
-	isCertain bool   // the server has looked for an object
+	isCertain bool   // the server returned NoSuchKey, which proves that the endpoint is wrong
 }
 
 func (e *endpointError) Error() string { return e.err.Error() }
@@ -31,7 +32,8 @@ func (e *endpointError) hint() string {
 	return advice
 }
 
-// blameEndpoint returns an [endpointError] if the endpoint may have caused the error of a listing, or else err.
+// blameEndpoint wraps the error of a listing in an [endpointError] if the endpoint may be the cause. Otherwise it
+// returns err unchanged.
 func (s *Store) blameEndpoint(err error) error {
 	endpoint, parseErr := url.Parse(aws.ToString(s.client.Options().BaseEndpoint))
 	if parseErr != nil {
@@ -46,9 +48,9 @@ func (s *Store) blameEndpoint(err error) error {
 	corrected := url.URL{Scheme: endpoint.Scheme, Host: endpoint.Host, Path: path}
 	switch {
 	case endsWithBucket && !isUnrelated:
-	case path != "" && isCertain: // the server has taken a part of the path for the bucket
+	case path != "" && isCertain: // the server mistook part of the endpoint's path for the bucket name
 		corrected.Path = ""
-	case beginsWithBucket && isCertain: // many servers are named like their bucket
+	case beginsWithBucket && isCertain: // the host name alone proves nothing: many servers are named after their bucket
 		corrected.Host = host
 	default:
 		return err

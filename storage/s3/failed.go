@@ -15,18 +15,21 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// Error codes of S3 that the code branches on.
+// S3 error codes that need special handling.
 const (
 	codeNotFound     = "NotFound" // for HEAD requests, whose response has no body
 	codeNoSuchKey    = "NoSuchKey"
 	codeNoSuchUpload = "NoSuchUpload"
 	codeExists       = "PreconditionFailed"
 	codeNoSuchBucket = "NoSuchBucket"
-	codeForbidden    = "Forbidden"          // for HEAD requests: the key is refused, or a right is missing
-	codeUnknownUser  = "XAdminUserNotFound" // of versitygw, for an unknown access key
+	codeForbidden    = "Forbidden"          // for HEAD requests: the access key is invalid, or a permission is missing
+	codeUnknownUser  = "XAdminUserNotFound" // versitygw's code for an unknown access key
 	codeDenied       = "AccessDenied"
 	codeConflict     = "ConditionalRequestConflict" // another request was creating the same key
-	codeIsDirectory  = "ExistingObjectIsDirectory"  // of versitygw 1.8, also if a delete has just removed the key's empty directory
+
+	// codeIsDirectory means that the key names a directory. versitygw 1.8 also returns it if a concurrent delete has
+	// just removed the key's empty directory.
+	codeIsDirectory = "ExistingObjectIsDirectory"
 )
 
 // code returns the server's error code, or "" if err does not come from the S3 server.
@@ -45,7 +48,7 @@ func status(err error) int {
 	return 0
 }
 
-// failed converts an error of the SDK to one of package storage, with a hint.
+// storageError converts an SDK error into an error of package storage, and adds a hint.
 func failed(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
@@ -57,6 +60,7 @@ func failed(ctx context.Context, err error) error {
 	if e, ok := errors.AsType[*endpointError](err); ok && e.isCertain {
 		return bucket.Failure(fmt.Errorf("%w: the endpoint contains the name of the bucket", storage.ErrUnavailable), e.hint(), true)
 	}
+
 	switch code(err) {
 	case codeNotFound, codeNoSuchKey, "NoSuchVersion":
 		return storage.ErrNotExist
@@ -64,8 +68,8 @@ func failed(ctx context.Context, err error) error {
 	return bucket.Failure(fmt.Errorf("%w: %w", storage.ErrUnavailable, &answer{err}), hint(err), isPermanent(err))
 }
 
-// answer shortens an error of the SDK to the text of the server, the system or the
-// certificate check. Such a text contains no secrets.
+// briefError wraps an SDK error and prints only its root cause, such as the message from the server, the operating
+// system or the certificate check. These messages contain no secrets.
 type answer struct{ err error }
 
 func (a *answer) Unwrap() error { return a.err }
@@ -101,7 +105,7 @@ func (a *answer) cause() string {
 	return a.err.Error()
 }
 
-// hints maps error codes of S3 servers to what a user can do.
+// hints maps S3 error codes to advice for the user.
 var hints = map[string]string{
 	codeNoSuchBucket:     "etcdha does not create buckets: create it, or check its name, region and endpoint",
 	codeDenied:           "these credentials lack a required permission for this bucket or prefix, or its name is mistyped",
@@ -145,22 +149,25 @@ func hint(err error) string {
 	if e, ok := errors.AsType[*endpointError](err); ok {
 		return e.hint()
 	}
+
 	if missing(err) {
 		return noCredentials
 	}
 	if fromTokenService(err) {
 		return tokenServiceHint(err)
 	}
+
 	if text, ok := hints[code(err)]; ok {
 		return text
 	}
 	if text := network.Hint(err); text != "" {
 		return text
 	}
+
 	if status(err) == http.StatusMovedPermanently {
 		return wrongRegion
 	}
-	if strings.Contains(err.Error(), "get credentials:") { // this error has no type
+	if strings.Contains(err.Error(), "get credentials:") { // match the message, because the SDK has no type for this error
 		return wrongCredentials
 	}
 	return ""

@@ -16,7 +16,7 @@ const (
 	sessionToken = "sessionToken"
 )
 
-// Kind is S3 as a kind of store.
+// Kind describes stores on S3.
 var Kind = storage.Kind{
 	Scheme:  "s3",
 	Name:    "S3",
@@ -55,7 +55,7 @@ AWS_SECRET_ACCESS_KEY, in the files of the AWS CLI, or from the instance role.`,
 	},
 }
 
-// place returns only the settings that say where the objects are.
+// place returns a copy of s with only the settings that determine where objects are stored.
 func (s Settings) place() Settings {
 	return Settings{Bucket: s.Bucket, Prefix: s.Prefix, Endpoint: strings.TrimSuffix(s.Endpoint, "/"), Checksum: ChecksumCRC32, Retries: setting.DefaultRetries, Timeout: setting.DefaultTimeout}
 }

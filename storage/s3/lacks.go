@@ -11,19 +11,24 @@ import (
 	"github.com/aws/smithy-go/middleware"
 )
 
-// lacks lists optional features of Amazon S3 that another server does not support. Without them,
-// the id in the metadata still shows who created an object, and save still reads back what it stored.
+// missingFeatures is a set of optional Amazon S3 features that a server does not support.
+//
+// Uploads are still checked without these features: the ID in the metadata shows which upload created an object, and a
+// save reads back the data that it stored.
 type lacks struct {
-	condition bool // If-None-Match of a write
-	checksum  bool // any CRC-32
-	wholeSum  bool // the CRC-32 of a whole object that was uploaded in parts; it supports that of the parts' sums
+	condition bool // the server does not support If-None-Match on writes
+	checksum  bool // the server does not support CRC-32 checksums at all
+
+	// wholeSum is true if the server does not support a full-object CRC-32 for multipart uploads. Such a server expects
+	// a CRC-32 of the parts' checksums instead.
+	wholeSum bool
 }
 
 func (l lacks) or(m lacks) lacks {
 	return lacks{l.condition || m.condition, l.checksum || m.checksum, l.wholeSum || m.wholeSum}
 }
 
-// ifNoneMatch returns the condition that the object does not exist yet.
+// ifNoneMatch returns the If-None-Match value that prevents overwriting, or nil if the server does not support the header.
 func (l lacks) ifNoneMatch() *string {
 	if l.condition {
 		return nil
@@ -31,7 +36,7 @@ func (l lacks) ifNoneMatch() *string {
 	return aws.String("*")
 }
 
-// sums reports whether requests have checksums.
+// usesChecksum reports whether requests should include checksums.
 func (s *Store) sums(l lacks) bool { return s.Checksum == ChecksumCRC32 && !l.checksum }
 
 func (s *Store) checksumMode(l lacks) types.ChecksumMode {
@@ -41,7 +46,8 @@ func (s *Store) checksumMode(l lacks) types.ChecksumMode {
 	return ""
 }
 
-// The features that each request can omit, in the order in which that is tried.
+// Each list holds the fallbacks for one type of request, in the order in which they are tried. A fallback is a set of
+// features to omit.
 var (
 	putWithout      = []lacks{{checksum: true}, {condition: true}, {condition: true, checksum: true}}
 	createWithout   = []lacks{{wholeSum: true}, {checksum: true}}
@@ -53,12 +59,13 @@ var (
 	readWithout = []lacks{{checksum: true}}
 )
 
-// server remembers what a server lacks.
+// server records which features an S3 server supports.
 type server struct {
 	mu    sync.Mutex
 	lacks lacks
 
-	exclusive atomic.Pointer[bool] // whether it has refused to replace an object; nil until that was tried
+	// exclusive records whether the server enforces conditional writes. It is nil until an overwrite has been tested.
+	exclusive atomic.Pointer[bool]
 }
 
 // servers maps endpoint and bucket to a [server].
@@ -75,12 +82,14 @@ func (s *server) known() lacks {
 	return s.lacks
 }
 
-// learn remembers and logs what the server lacks, as an answer has shown.
+// recordMissing records that the server lacks the given features, and logs a warning for each newly discovered gap.
 func (s *Store) learn(l lacks, refusal error) {
 	s.server.mu.Lock()
 	defer s.server.mu.Unlock()
+
 	before := s.server.lacks
 	s.server.lacks = before.or(l)
+
 	for _, f := range []struct {
 		isNew bool
 		name  string
@@ -97,9 +106,10 @@ func (s *Store) learn(l lacks, refusal error) {
 	}
 }
 
-// adapted sends a request. If the server refuses it, adapted repeats it once, because it may have
-// been damaged on the way, and then omits one feature after another. It remembers what the server
-// accepted. It never omits a checksum that the user requested.
+// withFallbacks sends a request, and retries it with fewer features if the server rejects it.
+//
+// The first retry is unchanged, because the request may have been corrupted in transit. Later retries try each fallback
+// in turn, and the fallback that works is remembered. A checksum that the user explicitly requested is never omitted.
 func adapted[T any](s *Store, without []lacks, send func(lacks) (T, error)) (T, error) {
 	known := s.server.known()
 	known.checksum = known.checksum && !s.named
@@ -107,6 +117,7 @@ func adapted[T any](s *Store, without []lacks, send func(lacks) (T, error)) (T, 
 	if !isRefused(err) {
 		return out, err
 	}
+
 	refusal := err
 	corrupt := slices.Contains(refusals, code(err))
 	for _, less := range append([]lacks{{}}, without...) {
@@ -116,24 +127,28 @@ func adapted[T any](s *Store, without []lacks, send func(lacks) (T, error)) (T, 
 		if less.condition && code(refusal) == codeBadRequest {
 			continue
 		}
+
 		less = less.or(known)
 		out, err := send(less)
-		if isRefused(err) || less.condition && code(err) == codeDenied { // a bucket policy can require the condition
+		if isRefused(err) || less.condition && code(err) == codeDenied { // a bucket policy can require If-None-Match
 			continue
 		}
+
 		if accepted := err == nil || code(err) == codeExists; accepted && code(refusal) != codeBadRequest {
 			s.learn(less, refusal)
 		}
 		return out, err
 	}
+
 	return out, err
 }
 
-// codeBadRequest is the SDK's code for a status 400 without a document, as after a HEAD. It names no cause, so nothing is learnt from it.
+// codeBadRequest is the SDK's code for a 400 response without a body, such as a response to HEAD. It does not name a
+// cause, so it never marks a feature as unsupported.
 const codeBadRequest = "BadRequest"
 
-// unsupported are the codes with which servers reject a header or an element that they do not know. Other answers with the status
-// 400 pass, such as KMS.ThrottlingException and ExpiredToken.
+// unsupportedCodes lists the error codes with which servers reject an unknown header or XML element. Other 400 errors,
+// such as KMS.ThrottlingException and ExpiredToken, are transient.
 var unsupported = []string{"NotImplemented", "InvalidArgument", "InvalidRequest", "InvalidPart", "MalformedXML", "UnsupportedHeader", codeBadRequest}
 
 // isRefused reports whether a server did not understand or does not support a request.
@@ -142,7 +157,8 @@ func isRefused(err error) bool {
 	return status(err) == http.StatusNotImplemented || status(err) == http.StatusBadRequest && says
 }
 
-// withoutAcceptEncoding removes a signed header, because Google changes it on the way.
+// withoutAcceptEncoding stops the SDK from sending a signed Accept-Encoding header. Google changes this header in
+// transit, which breaks the signature.
 func withoutAcceptEncoding(stack *middleware.Stack) error {
 	_, err := stack.Finalize.Remove("DisableAcceptEncodingGzip")
 	return err

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// List skips objects that no Put can have created.
+// List implements [storage.Store]. It skips objects whose names are not valid keys.
 func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	return bucket.Objects(s.files(ctx, prefix))
 }
@@ -29,11 +29,13 @@ func (s *Store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 		if !bucket.CanBeginKey(prefix) {
 			return
 		}
+
 		for page, err := range s.pages(ctx, prefix, "") {
 			if err != nil {
 				yield(storage.File{}, err)
 				return
 			}
+
 			for _, o := range page.Contents {
 				name, ok := strings.CutPrefix(aws.ToString(o.Key), s.prefixed(""))
 				if ok && !yield(s.source(name, nil).File(aws.ToInt64(o.Size), aws.ToTime(o.LastModified)), nil) {
@@ -48,13 +50,14 @@ func (s *Store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		for page, err := range s.serverPages(ctx, prefix, "", new(s.prefixed(after))) {
-			if err == nil && isSeaweedFS(page) { // only its whole listings can be corrected
+			if err == nil && isSeaweedFS(page) { // SeaweedFS has listing bugs that can be corrected only in a complete listing
 				err = errors.ErrUnsupported
 			}
 			if err != nil {
 				yield(storage.Object{}, err)
 				return
 			}
+
 			for _, o := range page.Contents {
 				key, ok := s.key(o.Key)
 				if ok && key > after && !yield(storage.Object{Key: key, Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}, nil) {
@@ -73,6 +76,7 @@ func (s *Store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error
 				yield("", err)
 				return
 			}
+
 			var names []string
 			for _, o := range page.Contents {
 				names = append(names, aws.ToString(o.Key))
@@ -80,8 +84,9 @@ func (s *Store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error
 			for _, p := range page.CommonPrefixes {
 				names = append(names, aws.ToString(p.Prefix))
 			}
+
 			for _, entry := range bucket.Entries(s.Prefix, names) {
-				if entry != dir && !yield(entry, nil) { // consoles create an object for a directory
+				if entry != dir && !yield(entry, nil) { // skip the placeholder object that web consoles create for a directory
 					return
 				}
 			}
@@ -89,7 +94,7 @@ func (s *Store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error
 	}
 }
 
-// pages yields the pages of a listing, in order. delimiter may be "".
+// pages yields the pages of a listing in order, and corrects the faulty listings of SeaweedFS. delimiter may be empty.
 func (s *Store) pages(ctx context.Context, prefix, delimiter string) iter.Seq2[*s3.ListObjectsV2Output, error] {
 	return func(yield func(*s3.ListObjectsV2Output, error) bool) {
 		var whole wholeListing
@@ -100,6 +105,7 @@ func (s *Store) pages(ctx context.Context, prefix, delimiter string) iter.Seq2[*
 				return
 			}
 		}
+
 		if whole.objects != nil {
 			err := s.addCurrentVersions(ctx, &whole, prefix, delimiter)
 			yield(whole.page(), err)
@@ -107,7 +113,8 @@ func (s *Store) pages(ctx context.Context, prefix, delimiter string) iter.Seq2[*
 	}
 }
 
-// serverPages yields the pages as the server sends them. after may be nil.
+// serverPages yields the pages of a listing exactly as the server sends them. If after is not nil, the listing starts
+// after that name.
 func (s *Store) serverPages(ctx context.Context, prefix, delimiter string, after *string) iter.Seq2[*s3.ListObjectsV2Output, error] {
 	return func(yield func(*s3.ListObjectsV2Output, error) bool) {
 		in := &s3.ListObjectsV2Input{Prefix: new(s.prefixed(prefix)), Delimiter: given(delimiter), StartAfter: after}
@@ -116,8 +123,9 @@ func (s *Store) serverPages(ctx context.Context, prefix, delimiter string, after
 			if err == nil {
 				more, err = nextPage(in, page)
 			}
+
 			failure := failed(ctx, err)
-			if err != nil && !missing(err) { // without credentials, no listing was requested
+			if err != nil && !missing(err) { // if credentials are missing, no list request was sent, so do not mention it
 				failure = fmt.Errorf("list %q: %w", prefix, failure)
 			}
 			if !yield(page, failure) || err != nil {
@@ -127,22 +135,24 @@ func (s *Store) serverPages(ctx context.Context, prefix, delimiter string, after
 	}
 }
 
-// nextPage changes in to request the next page, if there is one. The SDK's own paginator treats a
-// truncated listing without a token as complete, and can repeat a page for ever.
+// nextPage updates the request to fetch the next page, and reports whether there is a next page. The SDK's paginator is
+// not used: it treats a truncated listing without a token as complete, and can repeat a page forever.
 func nextPage(in *s3.ListObjectsV2Input, page *s3.ListObjectsV2Output) (more bool, err error) {
 	if !aws.ToBool(page.IsTruncated) {
 		return false, nil
 	}
+
 	next := aws.ToString(page.NextContinuationToken)
 	if next == "" || next == aws.ToString(in.ContinuationToken) {
 		return false, protocol.Foreign("the listing cannot be continued: its next-page marker is missing or repeated")
 	}
+
 	in.ContinuationToken, in.StartAfter = &next, nil
 	return true, nil
 }
 
-// Leftovers returns the multipart uploads below the prefix that got no part since
-// before. A killed Put leaves them. Without the rights to look for them, it warns and returns none.
+// Leftovers returns the store's incomplete multipart uploads that have been idle since the given time. A killed Put
+// leaves such uploads. If the credentials may not list them, Leftovers logs a warning and returns nothing.
 func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
 	var found []storage.Leftover
 	for u, err := range s.uploads(ctx, s.prefixed("")) {
@@ -153,13 +163,15 @@ func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Left
 		if err != nil {
 			return nil, fmt.Errorf("list uploads: %w", err)
 		}
+
 		key, ok := s.key(u.Key)
 		if !ok || !aws.ToTime(u.Initiated).Before(before) {
 			continue
 		}
+
 		switch since, err := s.lastPart(ctx, u); {
-		case code(err) == codeNoSuchUpload: // it ended since it was listed
-		case code(err) == codeDenied: // it may still get parts
+		case code(err) == codeNoSuchUpload: // the upload was completed or aborted in the meantime
+		case code(err) == codeDenied: // skip the upload, because it may still be active
 			s.warnOfRight(cannotTidy(rightToListParts))
 		case err != nil:
 			return nil, fmt.Errorf("list parts of %s: %w", key, failed(ctx, err))
@@ -172,19 +184,22 @@ func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Left
 			found = append(found, storage.Leftover{Name: key, Since: since, Remove: remove})
 		}
 	}
+
 	return found, nil
 }
 
-// lastPart returns the time of the last change of an upload.
+// lastActivity returns when a multipart upload last received a part, or its start time if it has no parts.
 func (s *Store) lastPart(ctx context.Context, u types.MultipartUpload) (time.Time, error) {
 	last := aws.ToTime(u.Initiated)
 	pages := s3.NewListPartsPaginator(s.client, &s3.ListPartsInput{Bucket: &s.Bucket, Key: u.Key, UploadId: u.UploadId},
 		func(o *s3.ListPartsPaginatorOptions) { o.StopOnDuplicateToken = true })
+
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
 			return last, err
 		}
+
 		for _, part := range page.Parts {
 			if modified := aws.ToTime(part.LastModified); modified.After(last) {
 				last = modified
@@ -208,12 +223,15 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[types.Mult
 				yield(types.MultipartUpload{}, failed(ctx, err))
 				return
 			}
+
 			for _, u := range page.Uploads {
 				if !yield(u, nil) {
 					return
 				}
 			}
-			// The SDK's paginator compares only the keys, and so ends between two uploads of one key.
+
+			// Paginate by hand. The SDK's paginator compares only key markers, so it stops early between two uploads of
+			// the same key.
 			key, id := aws.ToString(page.NextKeyMarker), aws.ToString(page.NextUploadIdMarker)
 			advances := key != aws.ToString(in.KeyMarker) || id != aws.ToString(in.UploadIdMarker)
 			more = aws.ToBool(page.IsTruncated) && advances && key+id != ""
@@ -222,8 +240,8 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[types.Mult
 	}
 }
 
-// uploadsPage continues at the next key if the server refuses its own marker, as versitygw 1.8 does. A later prune finds
-// the uploads that this skips.
+// uploadsPage requests one page of multipart uploads. versitygw 1.8 rejects its own upload ID marker. In that case, the
+// listing continues at the next key, and a later prune finds the skipped uploads.
 func (s *Store) uploadsPage(ctx context.Context, in s3.ListMultipartUploadsInput) (*s3.ListMultipartUploadsOutput, error) {
 	page, err := s.client.ListMultipartUploads(ctx, &in)
 	if isRefused(err) && in.UploadIdMarker != nil {

@@ -15,11 +15,12 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Lock returns until when an object is locked, and whether it has a legal hold.
+// Lock describes an object's retention period and legal hold. It returns "" if the object is not locked.
 func (s *Store) Lock(ctx context.Context, key string) (string, error) {
 	if err := storage.CheckKey(key); err != nil {
 		return "", err
 	}
+
 	lock, err := s.lock(ctx, key)
 	if err != nil {
 		return "", fmt.Errorf("cannot read the lock status of %s: %w", key, err)
@@ -27,16 +28,18 @@ func (s *Store) Lock(ctx context.Context, key string) (string, error) {
 	return lock, nil
 }
 
-// lock uses the server's clock, because the server decides when a lock ends.
+// describeLock describes an object's active locks. It uses the server's clock, because the server decides when a lock expires.
 func (s *Store) lock(ctx context.Context, key string) (string, error) {
 	object, err := s.head(ctx, key)
 	if err != nil {
 		return "", err
 	}
+
 	now, ok := awsmiddleware.GetServerTime(object.ResultMetadata)
 	if !ok {
 		now = s.now()
 	}
+
 	var locks []string
 	if until := aws.ToTime(object.ObjectLockRetainUntilDate); until.After(now) {
 		locks = append(locks, fmt.Sprintf("%s until %s", object.ObjectLockMode, until.UTC().Format(time.RFC3339)))
@@ -52,22 +55,25 @@ func (s *Store) ExtendLock(ctx context.Context, key string) error {
 	if s.LockMode == "" {
 		return nil
 	}
+
 	until := s.lockEnd()
 	object, err := s.head(ctx, key)
 	if err != nil || !aws.ToTime(object.ObjectLockRetainUntilDate).Before(until) {
 		return err
 	}
-	mode := cmp.Or(object.ObjectLockMode, s.LockMode) // a change of the mode needs other rights
+
+	mode := cmp.Or(object.ObjectLockMode, s.LockMode) // keep an existing mode, because changing it needs other permissions
 	return s.setLock(ctx, key, object.VersionId, mode, until)
 }
 
-// setLock locks the current version of an object, and reads that back.
+// setLock locks the current version of an object, and verifies that the server applied the lock.
 func (s *Store) setLock(ctx context.Context, key string, version *string, mode types.ObjectLockMode, until time.Time) error {
 	_, err := s.client.PutObjectRetention(ctx, &s3.PutObjectRetentionInput{Bucket: &s.Bucket, Key: new(s.prefixed(key)), VersionId: version,
 		Retention: &types.ObjectLockRetention{Mode: types.ObjectLockRetentionMode(mode), RetainUntilDate: &until}})
 	if err != nil {
 		return failed(ctx, err)
 	}
+
 	object, err := s.head(ctx, key)
 	if err != nil {
 		return err
@@ -75,5 +81,5 @@ func (s *Store) setLock(ctx context.Context, key string, version *string, mode t
 	return confirmLock(object, mode, until)
 }
 
-// lockEnd returns the end of a lock that begins now.
+// lockEnd returns the expiry time of a lock that starts now.
 func (s *Store) lockEnd() time.Time { return s.now().UTC().Add(s.LockFor).Truncate(time.Second) }

@@ -14,19 +14,18 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// Open opens an object for reading. If a connection breaks, the reader continues
-// at the same byte of the same object. At the end it compares the content with
-// the checksum that the server stores.
+// Open returns a reader for an object. If a connection breaks, the reader resumes where it stopped, provided that the
+// object is unchanged. At the end, the reader verifies the content against the server's checksum.
 func (s *Store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	return s.source(key, nil).Open(ctx)
 }
 
-// ReadRange implements [storage.Ranger] with one request, and more if a connection breaks.
+// ReadRange implements [storage.Ranger]. It sends a single request unless the connection breaks.
 func (s *Store) ReadRange(ctx context.Context, key string, p []byte, offset int64) error {
 	return s.source(key, nil).ReadRange(ctx, p, offset)
 }
 
-// source reads a version of an object, or the current one for nil.
+// source returns a [bucket.Source] that downloads one version of an object. A nil version selects the current version.
 func (s *Store) source(key string, version *string) bucket.Source {
 	return bucket.Source{
 		Key: key, Attempts: s.Retries, Failed: failed, Delay: s.client.Options().Retryer.RetryDelay,
@@ -39,7 +38,7 @@ func (s *Store) source(key string, version *string) bucket.Source {
 func (s *Store) get(ctx context.Context, name string, version, part, etag *string) (bucket.Response, error) {
 	out, err := adapted(s, readWithout, func(l lacks) (*s3.GetObjectOutput, error) {
 		in := &s3.GetObjectInput{Bucket: &s.Bucket, Key: &name, VersionId: version, IfMatch: etag, Range: part}
-		if part == nil { // a range has no checksum
+		if part == nil { // only whole objects have a checksum, not byte ranges
 			in.ChecksumMode = s.checksumMode(l)
 		}
 		return s.client.GetObject(ctx, in)
@@ -49,10 +48,11 @@ func (s *Store) get(ctx context.Context, name string, version, part, etag *strin
 		return bucket.Response{}, bucket.ErrReplaced
 	case err != nil:
 		return bucket.Response{}, failed(ctx, err)
-	case aws.ToString(out.ETag) == `""` && aws.ToInt64(out.ContentLength) == 0: // SeaweedFS serves a directory like this.
+	case aws.ToString(out.ETag) == `""` && aws.ToInt64(out.ContentLength) == 0: // SeaweedFS serves a directory as an empty object
 		_ = out.Body.Close()
 		return bucket.Response{}, storage.ErrNotExist
 	}
+
 	response := bucket.Response{Body: out.Body, Length: aws.ToInt64(out.ContentLength), ETag: out.ETag, ContentRange: aws.ToString(out.ContentRange)}
 	if stored := aws.ToString(out.ChecksumCRC32); stored != "" && out.ChecksumType == types.ChecksumTypeFullObject {
 		crc := crc32.NewIEEE()

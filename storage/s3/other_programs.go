@@ -13,8 +13,8 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// OpenForeign is [Store.Open] for an object of another program, whose name need not be a valid key. It also returns the
-// size of the object in bytes. It needs no right to list the bucket.
+// OpenForeign is like [Store.Open], but for an object written by another program, whose name need not be a valid key.
+// It also returns the object's size in bytes. It does not need permission to list the bucket.
 func (s *Store) OpenForeign(ctx context.Context, name string) (r io.ReadCloser, size int64, err error) {
 	source := s.source(name, nil)
 	get := source.Get
@@ -30,7 +30,7 @@ func (s *Store) OpenForeign(ctx context.Context, name string) (r io.ReadCloser, 
 	return r, size, err
 }
 
-// ListForeign is [Store.List] for the objects of all programs, whatever their names.
+// ListForeign is like [Store.List], but includes objects whose names are not valid keys.
 func (s *Store) ListForeign(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		for page, err := range s.pages(ctx, prefix, "") {

@@ -13,25 +13,28 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// Error codes that only a person can end.
+// Error codes for problems that persist until a person fixes them.
 var (
-	// wrongSetup are those for a wrong bucket, region or policy. TemporaryRedirect is not one: it ends when DNS knows a new bucket.
+	// wrongSetupCodes lists the error codes for a wrong bucket, region or policy. TemporaryRedirect is excluded,
+	// because it stops once the DNS records of a new bucket have propagated.
 	wrongSetup = []string{
 		codeNoSuchBucket, "InvalidBucketName", codeDenied, "AllAccessDisabled", "SignatureDoesNotMatch",
 		"PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException",
 	}
 
-	// refusedKey are those for credentials that are unknown or have expired. They pass if the SDK renews the credentials.
+	// refusedKeyCodes lists the error codes for unknown or expired credentials. These errors are transient if the SDK
+	// renews the credentials.
 	refusedKey = []string{
 		"InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "ExpiredToken", "Unauthorized", codeUnknownUser, codeForbidden,
 	}
 
-	// deniedRole are those of STS. InvalidIdentityToken and ExpiredTokenException are not among them: STS may have failed to
-	// reach the issuer of the token, and kubelet renews the token.
+	// deniedRoleCodes lists the error codes with which STS permanently denies a role. InvalidIdentityToken is excluded,
+	// because STS may just have failed to reach the token's issuer. ExpiredTokenException is excluded, because the
+	// kubelet renews the token.
 	deniedRole = []string{codeDenied, "InvalidClientTokenId", "SignatureDoesNotMatch", "ValidationError", "RegionDisabledException"}
 )
 
-// isPermanent reports whether waiting cannot mend an error of the SDK. An unknown error may pass.
+// isPermanent reports whether an SDK error will persist on later attempts. Unknown errors are considered transient.
 func isPermanent(err error) bool {
 	if missing(err) {
 		return hasNoInstanceRole(err)
@@ -46,7 +49,8 @@ func isPermanent(err error) bool {
 	return slices.Contains(wrongSetup, code(err)) || bucket.IsMisconfigured(err)
 }
 
-// hasNoInstanceRole tells a host without a role from a metadata service that has not answered.
+// hasNoInstanceRole reports whether this host definitely has no instance role. It returns false if the metadata service
+// merely failed to respond.
 func hasNoInstanceRole(err error) bool {
 	if strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
 		return true

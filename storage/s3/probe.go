@@ -16,9 +16,8 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// Probe tests everything that the settings request, and reports what the server
-// does by default. It also compares the clocks. Each test sends what a backup sends, because the rules of a bucket may
-// refuse anything else.
+// Probe tests every feature that the settings request, reports the server's defaults, and compares the clocks. The
+// tests send the same kind of requests as a backup, because a bucket policy may reject any other kind.
 func (s *Store) Probe(ctx context.Context, prefix string) []storage.Finding {
 	tests := []bucket.Test{
 		{Name: "checksums", Asked: s.named, Try: s.probeChecksum},
@@ -32,10 +31,11 @@ func (s *Store) Probe(ctx context.Context, prefix string) []storage.Finding {
 	if s.StorageClass != "" {
 		tests = append(tests, bucket.Test{Name: "storage class", Asked: true, Try: s.probeClass})
 	}
+
 	return bucket.Probe(ctx, prefix, s.now, tests)
 }
 
-// smallUpload returns an upload that has read all of a short text.
+// smallUpload prepares the upload of a short text, and returns the upload with its content already read.
 func (s *Store) smallUpload(ctx context.Context, key, text string) (u *upload, content []byte, err error) {
 	if u, err = s.newUpload(ctx, key, strings.NewReader(text)); err == nil {
 		content, _, err = u.in.First()
@@ -43,19 +43,21 @@ func (s *Store) smallUpload(ctx context.Context, key, text string) (u *upload, c
 	return u, content, err
 }
 
-// putChanged sends the request of a small upload once, with a change. The error is that of the SDK.
+// putChanged uploads a small test object, after letting change modify the request. It tries no fallbacks, and returns
+// the raw SDK error.
 func (s *Store) putChanged(ctx context.Context, key string, change func(*s3.PutObjectInput)) error {
 	u, content, err := s.smallUpload(ctx, key, "came later")
 	if err != nil {
 		return err
 	}
+
 	in := u.wholeInput(ctx, content, s.server.known())
 	change(in)
 	_, err = s.client.PutObject(ctx, in)
 	return err
 }
 
-// removeProbe deletes a test object if it can. Other checks report locks and missing rights.
+// removeProbe deletes a test object and ignores errors. Other checks report locks and missing permissions.
 func (s *Store) removeProbe(ctx context.Context, key string) { _ = s.Delete(ctx, key) }
 
 // probeChecksum sends bytes with a wrong checksum. The server must refuse them.
@@ -65,10 +67,12 @@ func (s *Store) probeChecksum(ctx context.Context, key string) (string, error) {
 			in.ChecksumCRC32, in.IfNoneMatch = aws.String(formatSum(0x01020304)), ifNoneMatch
 		})
 	}
+
 	err := changed(s.server.known().ifNoneMatch())
-	if isRefused(err) && !slices.Contains(refusals, code(err)) { // some servers refuse a condition
+	if isRefused(err) && !slices.Contains(refusals, code(err)) { // retry without If-None-Match, which some servers reject
 		err = changed(nil)
 	}
+
 	switch {
 	case err == nil:
 		s.removeProbe(ctx, key)
@@ -81,15 +85,16 @@ func (s *Store) probeChecksum(ctx context.Context, key string) (string, error) {
 	return "", failed(ctx, err)
 }
 
-// refusals are the error codes for a wrong checksum.
+// badChecksumCodes lists the error codes for a wrong checksum.
 var refusals = []string{"BadDigest", "InvalidDigest", "XAmzContentChecksumMismatch"}
 
-// probeCondition tries to replace an object.
+// probeCondition tests whether If-None-Match prevents overwriting an object.
 func (s *Store) probeCondition(ctx context.Context, key string) (string, error) {
 	if err := s.Put(ctx, key, strings.NewReader("was there first")); err != nil {
 		return "", err
 	}
 	defer s.removeProbe(ctx, key)
+
 	err := s.putChanged(ctx, key, func(in *s3.PutObjectInput) { in.IfNoneMatch = aws.String("*") })
 	switch {
 	case code(err) == codeExists:
@@ -105,7 +110,7 @@ func (s *Store) probeCondition(ctx context.Context, key string) (string, error) 
 const withoutCondition = "instead, etcdha checks for an existing object before and after each write. " +
 	"A collision is unlikely, because backups have unique names"
 
-// probeAbort tests what the removal of abandoned uploads needs. The rights for that are optional.
+// probeAbort tests whether abandoned uploads can be removed. The permissions that this needs are optional.
 func (s *Store) probeAbort(ctx context.Context, key string) (string, error) {
 	err := s.abortTestUpload(ctx, key)
 	if errors.Is(err, storage.ErrOptionalRight) {
@@ -150,6 +155,7 @@ func (s *Store) probeEncryption(ctx context.Context, key string) (string, error)
 	if object.ServerSideEncryption == "" {
 		return "", errors.New("the server reports no encryption for a test object; sse is not set for this store, so none was requested")
 	}
+
 	text := string(object.ServerSideEncryption)
 	if id := aws.ToString(object.SSEKMSKeyId); id != "" {
 		text += " with key " + id
@@ -169,6 +175,7 @@ func (s *Store) probeLock(ctx context.Context, key string) (string, error) {
 			return "", fmt.Errorf("multipart upload: %w", err)
 		}
 	}
+
 	lock, err := s.lock(ctx, key)
 	switch {
 	case err != nil:
@@ -181,8 +188,7 @@ func (s *Store) probeLock(ctx context.Context, key string) (string, error) {
 	return lock + ": the test objects cannot be deleted until then", nil
 }
 
-// putAndHead puts a small object and returns its metadata. Put itself checks what
-// was requested.
+// putAndHead uploads a small object and returns its metadata. Put itself verifies the requested encryption and lock.
 func (s *Store) putAndHead(ctx context.Context, key string) (*s3.HeadObjectOutput, error) {
 	if err := s.Put(ctx, key, strings.NewReader(key)); err != nil {
 		return nil, err

@@ -10,16 +10,18 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// probeMultipart completes uploads that the server must refuse. Some servers check
-// condition and checksum only for small objects, and a db is large.
+// probeMultipart tests whether the server enforces If-None-Match and checksums for multipart uploads. Some servers
+// enforce them only for small objects, but a db is large.
 func (s *Store) probeMultipart(ctx context.Context, key string) (string, error) {
 	if err := s.probeReplace(ctx, key); err != nil {
 		return "", err
 	}
+
 	detail := "a multipart upload never replaces an object"
 	if s.Checksum == ChecksumNone || s.server.known().checksum {
 		return detail, nil
 	}
+
 	sums, err := s.probePartsChecksum(ctx, key+"-checksum")
 	if err != nil {
 		return "", err
@@ -27,13 +29,14 @@ func (s *Store) probeMultipart(ctx context.Context, key string) (string, error) 
 	return detail + ", and " + sums, nil
 }
 
-// probeReplace completes an upload of a key that exists.
+// probeReplace checks that a multipart upload cannot overwrite an existing object.
 func (s *Store) probeReplace(ctx context.Context, key string) error {
 	const first, other = "was there first", "came later"
 	if err := s.Put(ctx, key, strings.NewReader(first)); err != nil {
 		return err
 	}
 	defer s.removeProbe(ctx, key)
+
 	err := s.completeInParts(ctx, key, other, other)
 	switch {
 	case err == nil:
@@ -42,11 +45,13 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 	case code(err) != codeExists:
 		return failed(ctx, err)
 	}
+
 	r, err := s.Open(ctx, key)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	is, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
 	if err == nil && string(is) != first {
 		err = errors.New("the server correctly refused to overwrite a test object with a multipart upload, but the object changed anyway")
@@ -54,12 +59,13 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 	return err
 }
 
-// probePartsChecksum completes an upload with a wrong checksum.
+// probePartsChecksum checks that the server rejects a multipart upload with a wrong checksum.
 func (s *Store) probePartsChecksum(ctx context.Context, key string) (string, error) {
 	err := s.completeInParts(ctx, key, "changed on the way", "what it was")
 	if err == nil {
 		s.removeProbe(ctx, key)
 	}
+
 	if err == nil && s.server.known().wholeSum {
 		return "each part has a checksum", nil
 	}
@@ -71,15 +77,16 @@ func (s *Store) probePartsChecksum(ctx context.Context, key string) (string, err
 		}
 		return "", err
 	}
+
 	if !slices.Contains(refusals, code(err)) {
 		return "", failed(ctx, err)
 	}
 	return "a corrupted upload is refused: " + code(err), nil
 }
 
-// completeInParts uploads text as one part, as [Store.Put] does, and completes the upload with the
-// checksum of summed. A failed upload leaves nothing. The error is that of the SDK, because callers need
-// its code.
+// completeInParts uploads text as a multipart upload with a single part. The final checksum is computed from the
+// argument summed, so that a test can send a wrong checksum. A failed upload is aborted. The raw SDK error is returned,
+// because callers need its code.
 func (s *Store) completeInParts(ctx context.Context, key, text, summed string) error {
 	u, err := s.newUpload(ctx, key, strings.NewReader(summed))
 	if err != nil {
@@ -88,16 +95,17 @@ func (s *Store) completeInParts(ctx context.Context, key, text, summed string) e
 	if _, err := io.Copy(io.Discard, u.in); err != nil {
 		return err
 	}
+
 	if err := u.putParts(ctx, []byte(text)); err != nil {
 		clean, cancel := bucket.CleanUp(ctx)
 		defer cancel()
-		u.abort(clean) // probeAbort tests whether this works
+		u.abort(clean) // probeAbort reports whether aborting works
 		return err
 	}
 	return nil
 }
 
-// putInParts uploads a small object as [Store.Put] uploads a large one, and confirms what was requested.
+// putInParts stores a small object with a multipart upload, and verifies it as [Store.Put] does.
 func (s *Store) putInParts(ctx context.Context, key string) error {
 	u, content, err := s.smallUpload(ctx, key, key)
 	if err != nil {
