@@ -147,7 +147,8 @@ func nextPage(in *s3.ListObjectsV2Input, page *s3.ListObjectsV2Output) (more boo
 		return false, protocol.Foreign("the listing cannot be continued: its next-page marker is missing or repeated")
 	}
 
-	in.ContinuationToken, in.StartAfter = &next, nil
+	in.ContinuationToken = &next
+	in.StartAfter = nil
 	return true, nil
 }
 
@@ -232,10 +233,12 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[types.Mult
 
 			// Paginate by hand. The SDK's paginator compares only key markers, so it stops early between two uploads of
 			// the same key.
-			key, id := aws.ToString(page.NextKeyMarker), aws.ToString(page.NextUploadIdMarker)
+			key := aws.ToString(page.NextKeyMarker)
+			id := aws.ToString(page.NextUploadIdMarker)
 			advances := key != aws.ToString(in.KeyMarker) || id != aws.ToString(in.UploadIdMarker)
 			more = aws.ToBool(page.IsTruncated) && advances && key+id != ""
-			in.KeyMarker, in.UploadIdMarker = given(key), given(id)
+			in.KeyMarker = given(key)
+			in.UploadIdMarker = given(id)
 		}
 	}
 }

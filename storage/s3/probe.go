@@ -37,7 +37,8 @@ func (s *Store) Probe(ctx context.Context, prefix string) []storage.Finding {
 
 // smallUpload prepares the upload of a short text, and returns the upload with its content already read.
 func (s *Store) smallUpload(ctx context.Context, key, text string) (u *upload, content []byte, err error) {
-	if u, err = s.newUpload(ctx, key, strings.NewReader(text)); err == nil {
+	u, err = s.newUpload(ctx, key, strings.NewReader(text))
+	if err == nil {
 		content, _, err = u.in.First()
 	}
 	return u, content, err
@@ -64,7 +65,8 @@ func (s *Store) removeProbe(ctx context.Context, key string) { _ = s.Delete(ctx,
 func (s *Store) probeChecksum(ctx context.Context, key string) (string, error) {
 	changed := func(ifNoneMatch *string) error {
 		return s.putChanged(ctx, key, func(in *s3.PutObjectInput) {
-			in.ChecksumCRC32, in.IfNoneMatch = aws.String(formatSum(0x01020304)), ifNoneMatch
+			in.ChecksumCRC32 = aws.String(formatSum(0x01020304))
+			in.IfNoneMatch = ifNoneMatch
 		})
 	}
 
