@@ -1,10 +1,10 @@
 // Package azblob keeps objects as block blobs in a container of Azure Blob Storage.
 //
-// One conditional request creates a blob, so that the blob is complete and replaces no other. Every upload stores its own
-// id in the blob's metadata. If the response to that request is lost, the id shows which upload created the blob. Before
-// Put returns, it reads back the checksum, tier and immutability that were requested.
+// Each blob is created by one conditional request, so it is always complete and never overwrites another blob. Every upload
+// stores a unique ID in the blob's metadata. If a response is lost, the ID shows which upload created the blob. Before
+// Put returns, it verifies the requested checksum, tier and immutability.
 //
-// Azure cannot abort an upload. The blocks of a failed Put are in no listing, and Azure drops them after a week.
+// Azure cannot abort an upload. The blocks of a failed Put do not appear in listings, and Azure drops them after a week.
 package azblob
 
 import (
@@ -24,7 +24,7 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// Kind is Azure Blob Storage as a kind of store.
+// Kind describes stores in Azure Blob Storage.
 var Kind = storage.Kind{
 	Scheme:  scheme,
 	Name:    kindName,
@@ -61,7 +61,7 @@ Set auth=managed to use the host's managed identity, or auth=cli to use your az 
 	},
 }
 
-// fromVariables is [storage.Credentials.From].
+// fromVariables maps each secret and parameter to its environment variables. See [storage.Credentials.From].
 var fromVariables = map[string][]string{
 	connectionString: {"AZURE_STORAGE_CONNECTION_STRING"}, accountKey: {"AZURE_STORAGE_KEY"}, sasToken: {"AZURE_STORAGE_SAS_TOKEN"},
 	clientSecret: {"AZURE_CLIENT_SECRET", "AZCOPY_SPA_CLIENT_SECRET"}, clientCertificate: {"AZURE_CLIENT_CERTIFICATE_PATH", "AZCOPY_SPA_CERT_PATH"},
@@ -73,30 +73,34 @@ type opener struct {
 	now       func() time.Time
 	random    io.Reader
 	log       *slog.Logger      // may be nil
-	secrets   map[string]string // if it is empty, the environment has them
-	retryWait time.Duration     // the longest one
+	secrets   map[string]string // if empty, the secrets come from the environment
+	retryWait time.Duration     // maximum delay between retries
 }
 
-// open sends no request yet. It never creates a container: a backup tool should not choose its policies.
+// open opens the store at u without sending a request. It never creates a container, because a backup tool should not
+// choose the container's policies.
 func (o opener) open(_ context.Context, u *url.URL, _ bool) (storage.Store, error) {
 	settings, err := parse(u)
 	if err != nil {
 		return nil, err
 	}
+
 	login, err := findLogin(settings, o.secrets)
 	if err != nil {
 		return nil, err
 	}
 	settings.account, settings.endpoint = login.account, login.endpoint
+
 	s := &store{settings: settings, now: o.now, retryWait: o.retryWait, uploader: bucket.NewUploader(o.random, settings.rateLimit)}
 	s.log, s.dotWarning = cmp.Or(o.log, slog.New(slog.DiscardHandler)), new(sync.Once)
+
 	if s.client, err = s.newClient(login); err != nil {
 		return nil, fmt.Errorf("%s: %w", s, err)
 	}
 	return s, nil
 }
 
-// store is a prefix of a container. See [storage.Store].
+// store keeps objects under a prefix of an Azure container. It implements [storage.Store].
 type store struct {
 	settings
 	client     *container.Client
@@ -121,14 +125,14 @@ var (
 	_ storage.Prober       = (*store)(nil)
 )
 
-// String returns the URL of container and prefix, with the account or the endpoint, wherever they were found.
+// String returns the store's URL. It includes the account or endpoint, even if that setting came from the environment.
 func (s *store) String() string { return s.place() }
 
 func (s *store) blob(key string) *blockblob.Client {
 	return s.client.NewBlockBlobClient(bucket.Name(s.prefix, key))
 }
 
-// value returns the zero value for a header or an element that a response does not have.
+// value returns *p, or the zero value if p is nil. The SDK uses nil for fields that a response omits.
 func value[T any](p *T) (v T) {
 	if p != nil {
 		v = *p
@@ -136,7 +140,7 @@ func value[T any](p *T) (v T) {
 	return v
 }
 
-// given returns nil for the zero value, for which the SDK would send an empty header.
+// nilIfZero returns a pointer to v, or nil for the zero value. The SDK would send an empty header for a pointer to a zero value.
 func given[T comparable](v T) *T {
 	if v == *new(T) {
 		return nil

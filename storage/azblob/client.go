@@ -21,13 +21,14 @@ import (
 )
 
 const (
-	// apiVersion has all that this package uses. The SDK would ask for its newest one, which Azurite and Azure Stack Hub refuse.
+	// apiVersion is the version of the Azure API to request. It covers every feature that this package uses. The SDK
+	// defaults to its newest version, which Azurite and Azure Stack Hub reject.
 	apiVersion = "2021-12-02"
 
-	// firstWait is the wait after the first attempt, as in the SDK.
+	// firstWait is the delay before the first retry. It matches the SDK's default.
 	firstWait = 800 * time.Millisecond
 
-	// idleConnections are kept for the parts of an upload, and for the small reads of a daemon.
+	// idleConnections is the number of connections kept open for reuse by multi-block uploads and by the daemon's small reads.
 	idleConnections = 16
 
 	protocol bucket.Protocol = "Azure Blob Storage"
@@ -38,16 +39,21 @@ func (s *store) newClient(l login) (*container.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("setting ca-file: %w", err)
 	}
+
 	transport := &http.Transport{MaxIdleConnsPerHost: idleConnections, ExpectContinueTimeout: time.Second}
 	bucket.Configure(transport, roots, s.proxy, s.timeout, s.rateLimit)
-	// Another server would receive the objects and the credentials, and its responses would count as those of the store.
+
+	// Do not follow redirects. Another server would receive the objects and the credentials, and could pose as the store.
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	retry := policy.RetryOptions{MaxRetries: cmp.Or(int32(s.retries-1), -1), RetryDelay: firstWait, MaxRetryDelay: s.retryWait} // 0 would mean the default
+
+	// A MaxRetries of -1 disables retries; 0 would select the SDK's default.
+	retry := policy.RetryOptions{MaxRetries: cmp.Or(int32(s.retries-1), -1), RetryDelay: firstWait, MaxRetryDelay: s.retryWait}
 
 	sender := &sender{client: client, now: s.now}
 	s.sender = sender
 	o := &container.ClientOptions{ClientOptions: azcore.ClientOptions{Transport: sender, Retry: retry, PerCallPolicies: []policy.Policy{versioned{}}}}
 	o.Retry.ShouldRetry = shouldRetry
+
 	at := l.endpoint + "/" + s.container
 	switch l.method {
 	case byKey:
@@ -55,6 +61,7 @@ func (s *store) newClient(l login) (*container.Client, error) {
 			return nil, fail.WithHint(fail.Usagef("an account key is set, but the storage account name is missing"),
 				"add account=NAME to the store URL, or set AZURE_STORAGE_ACCOUNT")
 		}
+
 		key, err := container.NewSharedKeyCredential(l.account, strings.Trim(l.credentials[byKey], `"' `))
 		if err != nil {
 			return nil, fail.WithHint(fail.Usagef("the account key is not valid base64"),
@@ -65,12 +72,14 @@ func (s *store) newClient(l login) (*container.Client, error) {
 		if sender.sas, err = parseSAS(l.credentials[bySAS]); err != nil {
 			return nil, err
 		}
+
 		sender.expires = expiryOf(sender.sas)
 		if left := sender.expires.Sub(s.now()); 0 < left && left < expiryWarning {
 			s.log.Warn("the SAS ends soon", "store", s.String(), "end", sender.expires.Format(time.RFC3339))
 		}
 		return container.NewClientWithNoCredential(at, o)
 	}
+
 	tokens, err := l.tokens(azcore.ClientOptions{Transport: client, Retry: retry})
 	if err != nil {
 		return nil, fail.WithHint(fail.Usagef("auth=%s: %w", l.method, err), wrongIdentity)
@@ -78,7 +87,8 @@ func (s *store) newClient(l login) (*container.Client, error) {
 	return container.NewClient(at, namedTokens{tokens, l.method}, o)
 }
 
-// versioned sets [apiVersion] before a request is signed. The SDK has an option for it, which this client refuses.
+// apiVersionPolicy sets [apiVersion] on a request before it is signed. The SDK has an option for the version, but the
+// container client rejects that option.
 type versioned struct{}
 
 func (versioned) Do(r *policy.Request) (*http.Response, error) {
@@ -86,25 +96,28 @@ func (versioned) Do(r *policy.Request) (*http.Response, error) {
 	return r.Next()
 }
 
-// sender sends each attempt of a request. Only it knows the SAS, so that no URL in an error has it.
+// sender is the HTTP transport that sends each attempt of a request. It appends the shared access signature (SAS)
+// itself, so that the SDK never sees the SAS and cannot leak it in an error.
 type sender struct {
 	client  *http.Client
 	now     func() time.Time
-	sas     string    // a query
-	expires time.Time // of the SAS; zero: not known
+	sas     string    // shared access signature, as a URL query string
+	expires time.Time // when the SAS expires; zero if unknown
 
-	hierarchical atomic.Bool // a response has shown that the account has real directories
+	hierarchical atomic.Bool // set once a response shows that the account has a hierarchical namespace
 }
 
 func (s *sender) Do(r *http.Request) (*http.Response, error) {
 	if late := bucket.Late(r.Context()); late != nil {
 		return nil, &stopped{late}
 	}
+
 	signed := r
 	if s.sas != "" {
 		signed = r.Clone(r.Context())
 		signed.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&"+s.sas, "&")
 	}
+
 	response, err := s.client.Do(signed)
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		e.URL = r.URL.String()
@@ -112,10 +125,12 @@ func (s *sender) Do(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	response.Request = r
 	if response.Header.Get("X-Ms-Resource-Type") != "" {
 		s.hierarchical.Store(true)
 	}
+
 	err = s.checkExpiry(response)
 	if err == nil {
 		err = check(response)
@@ -127,14 +142,16 @@ func (s *sender) Do(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// check refuses a response that is not from Azure. It lets the error page of a busy proxy pass, so that the request is repeated.
+// checkResponse rejects a response that is not from Azure. It accepts the error page of a busy proxy, so that the
+// request is retried.
 func check(response *http.Response) error {
 	r := response.Request
 	reads := (r.Method == http.MethodGet || r.Method == http.MethodHead) && !r.URL.Query().Has("comp")
-	if reads && response.StatusCode/100 == 2 { // the body is the blob, not a document
+	if reads && response.StatusCode/100 == 2 { // the body is the blob's content, not an XML document
 		return protocol.CheckObject(response)
 	}
-	if response.StatusCode == http.StatusNotModified { // the SDK would take it for an empty blob
+
+	if response.StatusCode == http.StatusNotModified { // the SDK would mistake this response for an empty blob
 		return protocol.Foreign("it has status 304 Not Modified, which is not a valid response to this request")
 	}
 	if err := protocol.CheckDocument(response); err != nil && (!bucket.IsForeign(err) || !slices.Contains(passing, response.StatusCode)) {
@@ -143,10 +160,10 @@ func check(response *http.Response) error {
 	return nil
 }
 
-// stopped is the error of a request whose caller has given up.
+// canceledError is the error of a request whose caller's context is done.
 type stopped struct{ error }
 
-// passing are the statuses after which a request is repeated.
+// retryStatuses lists the HTTP status codes after which a request is retried.
 var passing = []int{
 	http.StatusRequestTimeout, http.StatusTooManyRequests,
 	http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
@@ -154,8 +171,10 @@ var passing = []int{
 
 func shouldRetry(response *http.Response, err error) bool {
 	if err == nil {
-		return slices.Contains(passing, response.StatusCode) || response.Header.Get("X-Ms-Error-Code") == codeWrongSum // damaged on the way
+		// A checksum mismatch is retried too, because the data was corrupted in transit.
+		return slices.Contains(passing, response.StatusCode) || response.Header.Get("X-Ms-Error-Code") == codeWrongSum
 	}
+
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, late := errors.AsType[*stopped](err)
 	_, expired := errors.AsType[expiredError](err)

@@ -11,8 +11,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Delete checks for a lock first: in an account with versions, a server may hide an immutable blob without an error. A
-// policy of the whole container shows only when the server refuses.
+// Delete removes a blob unless it is locked. It checks for a lock first, because an account with versioning may hide an
+// immutable blob without an error. A container-wide policy is detected only when the server refuses the deletion.
 func (s *store) Delete(ctx context.Context, key string) error {
 	switch lock, err := s.Lock(ctx, key); {
 	case errors.Is(err, storage.ErrNotExist):
@@ -22,10 +22,13 @@ func (s *store) Delete(ctx context.Context, key string) error {
 	case lock != "":
 		return fmt.Errorf("delete %s: %w: %s", key, storage.ErrLocked, lock)
 	}
+
 	if err := s.deleteOne(ctx, key); err != nil {
 		return err
 	}
-	// With a hierarchical namespace, empty directories would stay in all listings. Azure deletes only empty directories.
+
+	// In a hierarchical namespace, remove empty parent directories, which would otherwise stay in listings. Azure
+	// refuses to delete a directory that is not empty.
 	for dir := path.Dir(key); dir != "." && s.sender.hierarchical.Load(); dir = path.Dir(dir) {
 		if _, err := s.blob(dir).Delete(ctx, nil); err != nil {
 			break
@@ -34,12 +37,13 @@ func (s *store) Delete(ctx context.Context, key string) error {
 	return nil
 }
 
-// DeleteAll implements [storage.BatchDeleter]. It takes one request a blob, for which Azure does not charge.
+// DeleteAll implements [storage.BatchDeleter]. It sends one request per blob. Azure does not charge for these requests.
 func (s *store) DeleteAll(ctx context.Context, keys []string) error {
 	for _, key := range keys {
 		if err := storage.CheckKey(key); err != nil {
 			return err
 		}
+
 		err := s.deleteOne(ctx, key)
 		if errors.Is(err, storage.ErrLocked) && s.lockMode != "" {
 			err = s.hide(ctx, key)
@@ -51,7 +55,8 @@ func (s *store) DeleteAll(ctx context.Context, keys []string) error {
 	return nil
 }
 
-// hide makes an immutable blob an old version. Azure does not delete it, but accepts a new version, which can be deleted.
+// hide turns an immutable blob into an old version. Azure refuses to delete such a blob, so hide overwrites it with an
+// empty version and deletes that version.
 func (s *store) hide(ctx context.Context, key string) error {
 	if _, err := s.blob(key).UploadBuffer(ctx, nil, nil); err != nil && code(err) != codeImmutable {
 		return fmt.Errorf("delete %s: %w", key, failed(ctx, err))

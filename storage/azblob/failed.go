@@ -22,7 +22,8 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// Error codes of Azure that the code branches on. A status is not enough: a missing container is 404, too.
+// Azure error codes that need special handling. The HTTP status is not specific enough: both a missing blob and a
+// missing container return 404.
 const (
 	codeNotFound  = "BlobNotFound"
 	codeExists    = "BlobAlreadyExists"
@@ -40,11 +41,11 @@ func code(err error) string {
 	return ""
 }
 
-// exists reports whether a server has refused to replace a blob.
+// isExist reports whether err means that the server refused to overwrite a blob.
 func exists(err error) bool { return code(err) == codeExists || code(err) == codeCondition }
 
-// failed converts an error of the SDK to one of package storage, with a hint. It keeps only a text of the cause: the SDK's
-// errors print whole responses.
+// storageError converts an SDK error into an error of package storage, and adds a hint. It keeps only a short message,
+// because the SDK's errors print entire responses.
 func failed(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
@@ -54,19 +55,20 @@ func failed(ctx context.Context, err error) error {
 	case code(err) == codeNotFound:
 		return storage.ErrNotExist
 	}
+
 	text, hint := explain(err)
 	return bucket.Failure(fmt.Errorf("%w: %s", storage.ErrUnavailable, text), hint, isPermanent(err))
 }
 
-// wrongSetup are the error codes that only a person can end. InvalidAuthenticationInfo is not one: it is also the code
-// for a token that has expired, which the SDK renews.
+// wrongSetupCodes lists the error codes for problems that persist until a person fixes them. InvalidAuthenticationInfo
+// is excluded, because it can also mean an expired token, which the SDK renews.
 var wrongSetup = []string{
 	"ContainerNotFound", "AuthenticationFailed", "AuthorizationFailure", "AuthorizationPermissionMismatch",
 	"AuthorizationResourceTypeMismatch", "AuthorizationServiceMismatch", "AuthorizationSourceIPMismatch", "AuthorizationProtocolMismatch",
 	"InsufficientAccountPermissions", "KeyBasedAuthenticationNotPermitted", "AccountIsDisabled", "AccountRequiresHttps",
 }
 
-// isPermanent reports whether waiting cannot mend an error of the SDK. An unknown error may pass.
+// isPermanent reports whether an SDK error will persist on later attempts. Unknown errors are considered transient.
 func isPermanent(err error) bool {
 	if e, ok := errors.AsType[*tokenError](err); ok {
 		return e.isRefusal
@@ -94,30 +96,33 @@ func explain(err error) (text, hint string) {
 	return firstLine(err.Error()), network.Hint(err)
 }
 
-// message returns the message in an error document, after a colon. The response to a HEAD request has none.
+// message returns the message from an error response, prefixed with ": ". It returns "" if there is no message, as for
+// a HEAD request.
 func message(response *http.Response) string {
 	var document struct{ Message, AuthenticationErrorDetail, HeaderName string }
 	if body, err := runtime.Payload(response); err != nil || xml.Unmarshal(body, &document) != nil || document.Message == "" {
 		return ""
 	}
+
 	text := firstLine(document.Message)
 	if detail := cmp.Or(document.HeaderName, document.AuthenticationErrorDetail); detail != "" {
 		text += " (" + quoted.ReplaceAllString(firstLine(detail), "'…'") + ")"
 	}
-	text, _, _ = strings.Cut(text, "?") // a URL could have the SAS
+
+	text, _, _ = strings.Cut(text, "?") // the query of a quoted URL could contain the SAS
 	return ": " + text
 }
 
-// quoted matches a signature in the detail of an error.
+// quoted matches single-quoted text in an error's detail. Such text is redacted, because it can be a signature.
 var quoted = regexp.MustCompile(`'[^']*'?`)
 
-// firstLine omits the ids of the request, which follow in more lines.
+// firstLine returns the first line of an error message, cut to 400 characters. The remaining lines hold request IDs.
 func firstLine(text string) string {
 	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
 	return fmt.Sprintf("%.400s", strings.TrimSpace(line))
 }
 
-// namedTokens marks the errors of getting a token, most of which have no exported type.
+// tokenSource wraps a credential and converts its errors to [tokenError]. Most of the SDK's token errors have no exported type.
 type namedTokens struct {
 	azcore.TokenCredential
 	method method
@@ -128,6 +133,7 @@ func (n namedTokens) GetToken(ctx context.Context, o policy.TokenRequestOptions)
 	if err == nil {
 		return token, nil
 	}
+
 	failure := &tokenError{method: n.method, text: firstLine(err.Error())}
 	if e, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok && e.RawResponse != nil {
 		var document struct {
@@ -135,18 +141,20 @@ func (n namedTokens) GetToken(ctx context.Context, o policy.TokenRequestOptions)
 			Description string `json:"error_description"`
 			Numbers     []int  `json:"error_codes"`
 		}
+
 		body, _ := runtime.Payload(e.RawResponse)
-		_ = json.Unmarshal(body, &document) // without a description, the status remains
+		_ = json.Unmarshal(body, &document) // if parsing fails, the error still shows the HTTP status
 		failure.text = fmt.Sprintf("%s (HTTP status %d)", firstLine(document.Description), e.RawResponse.StatusCode)
 		failure.isRefusal = slices.Contains(refusedClient, document.Code) && !slices.Contains(document.Numbers, staleAssertion)
 	}
 	return token, failure
 }
 
-// refusedClient are the error codes of OAuth 2.0 for a wrong secret or certificate, and for an unknown application.
+// refusedClientCodes lists the OAuth 2.0 error codes for a wrong secret, a wrong certificate or an unknown application.
 var refusedClient = []string{"invalid_client", "unauthorized_client"}
 
-// staleAssertion is the number of Entra ID's error for a federated token that has expired. kubelet renews that token.
+// staleAssertion is Entra ID's error number for an expired federated token. The error is transient, because the kubelet
+// renews the token.
 const staleAssertion = 700024
 
 type tokenError struct {
@@ -166,7 +174,7 @@ const (
 	archived         = "the blob is in the archive tier, perhaps because of a lifecycle rule: rehydrate it first, which takes hours"
 )
 
-// hints maps error codes of Azure to what a user can do.
+// hints maps Azure error codes to advice for the user.
 var hints = map[string]string{
 	"ContainerNotFound":         "etcdha does not create containers: create it, or check its name and account",
 	"AuthenticationFailed":      wrongCredentials,

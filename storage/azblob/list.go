@@ -13,10 +13,11 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// pageSize keeps a page below the size that is read of a document. Azure's own is 5000.
+// pageSize is the number of blobs per page of a listing. Azure's default of 5000 could exceed our size limit for responses.
 const pageSize = 1000
 
-// List skips blobs that no Put can have created, and the directories of a hierarchical namespace.
+// List implements [storage.Store]. It skips blobs whose names are not valid keys, and the directories of a hierarchical
+// namespace.
 func (s *store) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	return bucket.Objects(s.files(ctx, prefix))
 }
@@ -29,12 +30,14 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 		if !bucket.CanBeginKey(prefix) {
 			return
 		}
+
 		for marker, more := "", true; more; more = marker != "" {
 			page, err := s.listPage(ctx, prefix, marker, pageSize, container.ListBlobsInclude{})
 			if err != nil {
 				yield(storage.File{}, fmt.Errorf("list %q: %w", prefix, failed(ctx, err)))
 				return
 			}
+
 			for _, item := range value(page.Segment).BlobItems {
 				p := value(item.Properties)
 				name, ok := strings.CutPrefix(value(item.Name), bucket.Name(s.prefix, ""))
@@ -42,12 +45,13 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 					return
 				}
 			}
+
 			marker = value(page.NextMarker)
 		}
 	}
 }
 
-// listPage requests one page, which may be empty although more follow.
+// listPage requests one page of a listing. A page may be empty even if more pages follow.
 func (s *store) listPage(ctx context.Context, prefix, marker string, size int32, include container.ListBlobsInclude) (container.ListBlobsFlatResponse, error) {
 	o := &container.ListBlobsFlatOptions{Prefix: given(bucket.Name(s.prefix, prefix)), Marker: given(marker), MaxResults: &size, Include: include}
 	page, err := s.client.NewListBlobsFlatPager(o).NextPage(ctx)
@@ -57,7 +61,8 @@ func (s *store) listPage(ctx context.Context, prefix, marker string, size int32,
 	return page, s.checkPage(page.ContainerName, marker, page.NextMarker)
 }
 
-// checkPage refuses any other document, which would look like an empty store.
+// checkPage checks that a response lists this store's container, and that its marker advances. An unrelated response
+// would make the store appear empty.
 func (s *store) checkPage(listed *string, marker string, next *string) error {
 	switch {
 	case value(listed) != s.container:
@@ -85,6 +90,7 @@ func (s *store) listDir(ctx context.Context, dir string, include container.ListB
 				yield("", fmt.Errorf("list %q: %w", dir, failed(ctx, err)))
 				return
 			}
+
 			var names []string
 			for _, item := range value(page.Segment).BlobItems {
 				names = append(names, value(item.Name))
@@ -92,17 +98,19 @@ func (s *store) listDir(ctx context.Context, dir string, include container.ListB
 			for _, p := range value(page.Segment).BlobPrefixes {
 				names = append(names, value(p.Name))
 			}
+
 			for _, entry := range bucket.Entries(s.prefix, names) {
 				if entry != dir && !yield(entry, nil) {
 					return
 				}
 			}
+
 			marker = value(page.NextMarker)
 		}
 	}
 }
 
-// Now returns the Date header of the server's response to a listing, in whole seconds.
+// Now returns the server's time in whole seconds, taken from the Date header of a listing.
 func (s *store) Now(ctx context.Context) (time.Time, error) {
 	page, err := s.listPage(ctx, "", "", 1, container.ListBlobsInclude{})
 	switch {

@@ -12,20 +12,23 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// Lock returns until when a blob is immutable, and whether it has a legal hold. It uses the server's clock, because the
-// server decides when a policy ends.
+// Lock describes a blob's immutability policy and legal hold. It returns "" if the blob is not locked. It uses the
+// server's clock, because the server decides when a policy expires.
 func (s *store) Lock(ctx context.Context, key string) (string, error) {
 	if err := storage.CheckKey(key); err != nil {
 		return "", err
 	}
+
 	p, err := s.head(ctx, key)
 	if err != nil {
 		return "", fmt.Errorf("cannot read the lock status of %s: %w", key, err)
 	}
+
 	now := s.now()
 	if p.Date != nil {
 		now = *p.Date
 	}
+
 	var locks []string
 	if value(p.ImmutabilityPolicyExpiresOn).After(now) {
 		locks = append(locks, policyOf(p))
@@ -36,7 +39,7 @@ func (s *store) Lock(ctx context.Context, key string) (string, error) {
 	return strings.Join(locks, ", "), nil
 }
 
-// policyOf describes the immutability policy of a blob that has one.
+// policyOf describes a blob's immutability policy. The blob must have a policy.
 func policyOf(p properties) string {
 	return fmt.Sprintf("immutable until %s (%.20s)", p.ImmutabilityPolicyExpiresOn.UTC().Format(time.RFC3339), strings.ToLower(string(value(p.ImmutabilityPolicyMode))))
 }
@@ -46,22 +49,25 @@ func (s *store) ExtendLock(ctx context.Context, key string) error {
 	if s.lockMode == "" {
 		return nil
 	}
+
 	until, mode := s.lockEnd(), s.lockMode
 	p, err := s.head(ctx, key)
 	if err != nil || !value(p.ImmutabilityPolicyExpiresOn).Before(until) {
 		return err
 	}
+
 	if hasMode(p, blob.ImmutabilityPolicySettingLocked) {
 		mode = blob.ImmutabilityPolicySettingLocked
 	}
 	if _, err := s.blob(key).SetImmutabilityPolicy(ctx, until, &blob.SetImmutabilityPolicyOptions{Mode: &mode}); err != nil {
 		return failed(ctx, err)
 	}
+
 	if p, err = s.head(ctx, key); err == nil && value(p.ImmutabilityPolicyExpiresOn).Before(until) {
 		return bucket.Ignored("a lock until "+until.Format(time.RFC3339), "did not extend it")
 	}
 	return err
 }
 
-// lockEnd returns the end of a lock that begins now.
+// lockEnd returns the expiry time of a lock that starts now.
 func (s *store) lockEnd() time.Time { return s.now().UTC().Add(s.lockFor).Truncate(time.Second) }

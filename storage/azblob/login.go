@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/setting"
 )
 
-// method is a way to sign in, a value of the setting auth.
+// method is an authentication method, as selected by the "auth" setting.
 type method string
 
 const (
@@ -27,7 +27,7 @@ const (
 	methodNames = "key, sas, secret, certificate, workload, managed or cli"
 )
 
-// Names of the secrets that a program can give; see [storage.Credentials].
+// Names of the secrets that a program can pass to the store; see [storage.Credentials].
 const (
 	accountKey        = "accountKey"
 	sasToken          = "sasToken"
@@ -36,16 +36,19 @@ const (
 	clientCertificate = "clientCertificateFile"
 )
 
-// login says where an account is, and how to sign in to it.
+// login holds the location of a storage account and the credentials for signing in.
 type login struct {
 	account, endpoint  string
 	tenantID, clientID string
 	method             method
-	// credentials has the key, the SAS or the secret, or the name of the file with the certificate or the federated token.
+
+	// credentials holds the credential for each method. Keys, SAS tokens and client secrets are stored directly.
+	// Certificates and federated tokens are stored as file paths.
 	credentials map[method]string
 }
 
-// variable returns the first of some variables that is set. Values from files and Secrets often end in a line break.
+// firstEnv returns the first non-empty value among the named environment variables. It trims white space, because
+// values from files and Kubernetes Secrets often end in a line break.
 func variable(names ...string) string {
 	for _, name := range names {
 		if v := strings.TrimSpace(os.Getenv(name)); v != "" {
@@ -55,19 +58,23 @@ func variable(names ...string) string {
 	return ""
 }
 
-// findLogin completes the settings with the given secrets, or else with those of the environment. It tries no methods
-// one after another: a store must not act as another identity because the intended one has failed.
+// findLogin determines the account and the credentials to use. If secrets is empty, it reads the secrets from the
+// environment. It selects exactly one method, without a fallback: if the intended identity fails, the store must not
+// act as another identity.
 func findLogin(s settings, secrets map[string]string) (login, error) {
 	l := login{method: s.auth, tenantID: cmp.Or(s.tenantID, variable("AZURE_TENANT_ID", "AZCOPY_TENANT_ID"))}
+
 	own := len(secrets) > 0
 	if !own {
 		secrets = secretsOfEnvironment()
 	}
 	secret := func(name string) string { return textfile.TrimLineBreak(secrets[name]) }
+
 	c, err := parseConnection(secret(connectionString))
 	if err != nil {
 		return l, err
 	}
+
 	l.credentials = map[method]string{
 		byKey: cmp.Or(c.key, secret(accountKey)), bySAS: cmp.Or(c.sas, secret(sasToken)),
 		bySecret: secret(clientSecret), byCertificate: secret(clientCertificate), byWorkload: variable("AZURE_FEDERATED_TOKEN_FILE"),
@@ -75,12 +82,14 @@ func findLogin(s settings, secrets map[string]string) (login, error) {
 	if c.key == "" && c.sas != "" {
 		delete(l.credentials, byKey) // the connection string takes precedence
 	}
+
 	if err := l.locate(s, c); err != nil {
 		return l, err
 	}
 	if err := l.choose(own); err != nil {
 		return l, err
 	}
+
 	if l.clientID = cmp.Or(s.clientID, variable("AZURE_CLIENT_ID", "AZCOPY_SPA_APPLICATION_ID")); l.method == byManaged {
 		l.clientID = cmp.Or(s.clientID, variable("AZCOPY_MSI_CLIENT_ID", "AZURE_CLIENT_ID"))
 	}
@@ -97,11 +106,14 @@ func secretsOfEnvironment() map[string]string {
 	}
 }
 
-// locate finds account and endpoint. The URL takes precedence, then the connection string, then the variables of az.
+// locate sets the account and the endpoint. The store's URL takes precedence, then the connection string, then the
+// Azure CLI's environment variables.
 func (l *login) locate(s settings, c connection) error {
 	named := cmp.Or(s.account, accountOf(s.endpoint))
 	l.endpoint = strings.TrimRight(cmp.Or(s.endpoint, c.endpoint, variable("AZURE_STORAGE_SERVICE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_URL")), "/")
-	// The portal shows the URL of a container. An emulator has the account in its path, which may have the same name.
+
+	// Remove a trailing container name, which URLs from the Azure portal include. Do not remove an emulator's account
+	// name, which is also in the path and may equal the container name.
 	if server, ok := strings.CutSuffix(l.endpoint, "/"+s.container); ok && (accountOf(server) != "" || strings.Count(server, "/") > 2) {
 		l.endpoint = server
 	}
@@ -109,6 +121,7 @@ func (l *login) locate(s settings, c connection) error {
 		return fail.WithHint(fail.Usagef("the endpoint in the connection string or in AZURE_STORAGE_SERVICE_ENDPOINT is invalid"),
 			"use a URL such as %s, without credentials", publicEndpoint("myaccount"))
 	}
+
 	l.account = cmp.Or(named, c.account, accountOf(l.endpoint), variable("AZURE_STORAGE_ACCOUNT"))
 	for _, other := range []string{c.account, accountOf(l.endpoint)} {
 		if other != "" && other != l.account {
@@ -116,6 +129,7 @@ func (l *login) locate(s settings, c connection) error {
 				"unset the variable, or correct the URL")
 		}
 	}
+
 	switch {
 	case l.account != "" && !accountName.MatchString(l.account):
 		return fail.Usagef("AZURE_STORAGE_ACCOUNT must be 3 to 24 lowercase letters and digits")
@@ -123,15 +137,16 @@ func (l *login) locate(s settings, c connection) error {
 		return fail.WithHint(fail.Usagef("no storage account is set for container %s", s.container),
 			"add account=NAME to the store URL, or set AZURE_STORAGE_ACCOUNT or AZURE_STORAGE_CONNECTION_STRING")
 	}
+
 	l.endpoint = cmp.Or(l.endpoint, publicEndpoint(l.account))
 	return nil
 }
 
-// azcopyLogins are the methods for the values of AZCOPY_AUTO_LOGIN_TYPE that need no person.
+// azcopyLogins maps the non-interactive values of AZCOPY_AUTO_LOGIN_TYPE to authentication methods.
 var azcopyLogins = map[string][]method{"SPN": {bySecret, byCertificate}, "MSI": {byManaged}, "WORKLOAD": {byWorkload}, "AZCLI": {byCLI}}
 
-// choose sets the first method that is allowed and has credentials. A managed identity and az are used only on request:
-// a host may have them for another purpose.
+// chooseMethod selects the first allowed authentication method that has credentials. A managed identity and the Azure
+// CLI login are used only on request, because a host may have them for another purpose.
 func (l *login) choose(ownSecrets bool) error {
 	allowed := []method{byKey, bySAS, bySecret, byCertificate, byWorkload}
 	switch azcopy := strings.ToUpper(variable("AZCOPY_AUTO_LOGIN_TYPE")); {
@@ -145,12 +160,14 @@ func (l *login) choose(ownSecrets bool) error {
 	case strings.EqualFold(variable("AZURE_STORAGE_AUTH_MODE"), "login"):
 		allowed = []method{bySecret, byCertificate, byWorkload, byCLI}
 	}
+
 	for _, m := range allowed {
 		if m == byManaged || m == byCLI || l.credentials[m] != "" {
 			l.method = m
 			return nil
 		}
 	}
+
 	var names []string
 	for _, m := range allowed {
 		names = append(names, variableOf[m])
@@ -161,7 +178,7 @@ func (l *login) choose(ownSecrets bool) error {
 			"configure credentials for each store", strings.Join(names, " or "))
 }
 
-// variableOf has the usual variable for the credentials of a method.
+// variableOf maps each method to the environment variable that usually holds its credentials.
 var variableOf = map[method]string{
 	byKey: "AZURE_STORAGE_KEY", bySAS: "AZURE_STORAGE_SAS_TOKEN", bySecret: "AZURE_CLIENT_SECRET",
 	byCertificate: "AZURE_CLIENT_CERTIFICATE_PATH", byWorkload: "AZURE_FEDERATED_TOKEN_FILE",

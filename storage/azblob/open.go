@@ -13,7 +13,8 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// Open returns a reader that resumes after a broken connection, and compares the MD5 that the server stores.
+// Open returns a reader for a blob. The reader resumes after a broken connection, and verifies the content against the
+// server's MD5.
 func (s *store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	return s.source(key, "").Open(ctx)
 }
@@ -23,7 +24,7 @@ func (s *store) ReadRange(ctx context.Context, key string, p []byte, offset int6
 	return s.source(key, "").ReadRange(ctx, p, offset)
 }
 
-// source reads a version of a blob, or the current one for "".
+// source returns a [bucket.Source] that downloads one version of a blob. An empty version selects the current version.
 func (s *store) source(key, version string) bucket.Source {
 	return bucket.Source{
 		Key: key, Attempts: s.retries, Failed: failed,
@@ -43,6 +44,7 @@ func (s *store) get(ctx context.Context, key, version string, part blob.HTTPRang
 			return bucket.Response{}, err
 		}
 	}
+
 	out, err := client.DownloadStream(ctx, &blob.DownloadStreamOptions{Range: part, AccessConditions: ifMatch(etag)})
 	switch {
 	case code(err) == codeCondition && etag != nil:
@@ -50,6 +52,7 @@ func (s *store) get(ctx context.Context, key, version string, part blob.HTTPRang
 	case err != nil:
 		return bucket.Response{}, failed(ctx, err)
 	}
+
 	response := bucket.Response{Body: out.Body, Length: value(out.ContentLength), ETag: (*string)(out.ETag), ContentRange: value(out.ContentRange)}
 	if s.summed() && len(out.ContentMD5) > 0 {
 		sum := md5.New()

@@ -21,10 +21,12 @@ import (
 
 // Probe tests everything that the settings request, and reports what the server does by default.
 func (s *store) Probe(ctx context.Context, prefix string) []storage.Finding {
-	plain, tiered, locked := *s, *s, *s // each setting has its own finding
+	// Test the tier and the lock on separate copies of the store, so that each setting gets its own finding.
+	plain, tiered, locked := *s, *s, *s
 	plain.tier, plain.lockMode, plain.lockFor = "", "", 0
 	tiered.lockMode, tiered.lockFor = "", 0
 	locked.tier = ""
+
 	return bucket.Probe(ctx, prefix, s.now, []bucket.Test{
 		{Name: "checksums", Asked: s.summed(), Try: plain.probeChecksum},
 		{Name: "conditional put", Asked: true, Try: plain.probeCondition},
@@ -40,14 +42,18 @@ func (s *store) probeChecksum(ctx context.Context, key string) (string, error) {
 	if !s.summed() {
 		return "", errors.New("checksums are turned off: this store has checksum=none")
 	}
-	once := policy.WithRetryOptions(ctx, policy.RetryOptions{MaxRetryDelay: s.retryWait}) // the SDK's own rules do not repeat it for the sum
+
+	// Use the SDK's default retry rules, which do not retry a checksum mismatch.
+	once := policy.WithRetryOptions(ctx, policy.RetryOptions{MaxRetryDelay: s.retryWait})
 	_, err := s.blob(key).Upload(once, newBody(ctx, []byte("changed on the way")), &blockblob.UploadOptions{
 		AccessConditions: ifAbsent(), TransactionalValidation: blob.TransferValidationTypeMD5(make([]byte, md5.Size)),
 	})
 	if err == nil {
 		return "", errors.New("the server accepted an upload with a wrong checksum")
 	}
-	if e, ok := errors.AsType[*azcore.ResponseError](err); ok && e.StatusCode == http.StatusBadRequest { // Azurite has its own code
+
+	// Check the HTTP status, because Azurite uses a different error code than Azure.
+	if e, ok := errors.AsType[*azcore.ResponseError](err); ok && e.StatusCode == http.StatusBadRequest {
 		return "a corrupted upload is refused: " + e.ErrorCode, nil
 	}
 	return "", failed(ctx, err)
@@ -67,12 +73,14 @@ func (s *store) probeBlocks(ctx context.Context, key string) (string, error) {
 	return "a multi-block upload never overwrites an existing blob", nil
 }
 
-// tryToReplace puts a blob, and sends another one for its key. It returns nil if the first one stays.
+// tryToReplace creates a blob and then tries to overwrite it with send. It returns nil if the server refuses and the
+// blob is unchanged.
 func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload, context.Context, []byte) error) error {
 	const first = "was there first"
 	if err := s.Put(ctx, key, strings.NewReader(first)); err != nil {
 		return err
 	}
+
 	u, err := s.newUpload(ctx, key, strings.NewReader("came later"))
 	if err != nil {
 		return err
@@ -81,17 +89,20 @@ func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload,
 	if err != nil {
 		return err
 	}
+
 	switch err := send(u, ctx, content); {
 	case err == nil:
 		return errors.New("the server ignores If-None-Match (conditional writes): backups could overwrite each other")
 	case !exists(err) && code(err) != codeImmutable && code(err) != codeLegalHold:
 		return failed(ctx, err)
 	}
+
 	r, err := s.Open(ctx, key)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	is, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
 	if err == nil && string(is) != first {
 		err = errors.New("the server refused an upload, but the existing blob changed anyway")
@@ -99,11 +110,12 @@ func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload,
 	return err
 }
 
-// probeTier and probeLock rely on Put to check what was requested.
+// probeTier reports the access tier of a new blob. Put itself verifies a requested tier.
 func (s *store) probeTier(ctx context.Context, key string) (string, error) {
 	if err := s.Put(ctx, key, bytes.NewReader(make([]byte, bucket.MinColdSize))); err != nil {
 		return "", err
 	}
+
 	switch p, err := s.head(ctx, key); {
 	case err != nil:
 		return "", err
@@ -116,10 +128,12 @@ func (s *store) probeTier(ctx context.Context, key string) (string, error) {
 	}
 }
 
+// probeLock reports the immutability policy of a new blob. Put itself verifies a requested policy.
 func (s *store) probeLock(ctx context.Context, key string) (string, error) {
 	if err := s.Put(ctx, key, strings.NewReader(key)); err != nil {
 		return "", err
 	}
+
 	switch lock, err := s.Lock(ctx, key); {
 	case err != nil:
 		return "", err

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// properties are what a HEAD request says about a blob.
+// properties is the blob metadata that a HEAD request returns.
 type properties = blob.GetPropertiesResponse
 
 // Put creates the blob with one Put Blob or Put Block List request, which fails if the key exists. Then it checks that
@@ -25,11 +25,13 @@ func (s *store) Put(ctx context.Context, key string, r io.Reader) error {
 	if err := storage.CheckKey(key); err != nil {
 		return err
 	}
+
 	if name := bucket.Name(s.prefix, key); strings.Contains(name+"/", "./") {
 		s.dotWarning.Do(func() {
 			s.log.Warn("Azure advises against directory names that end with a dot: rename the prefix or the cluster", "blob", name)
 		})
 	}
+
 	if err := s.put(ctx, key, r); err != nil {
 		return fmt.Errorf("put %s: %w", key, err)
 	}
@@ -40,16 +42,20 @@ func (s *store) put(ctx context.Context, key string, r io.Reader) error {
 	if _, ok := r.(storage.Appended); ok {
 		return s.putAppended(ctx, key, r)
 	}
-	switch _, err := s.head(ctx, key); { // before the content is uploaded in vain
+
+	// Check for an existing blob first, to avoid a useless upload.
+	switch _, err := s.head(ctx, key); {
 	case err == nil:
 		return storage.ErrExist
 	case !errors.Is(err, storage.ErrNotExist):
 		return err
 	}
+
 	u, err := s.newUpload(ctx, key, r)
 	if err != nil {
 		return err
 	}
+
 	err = u.outcome(ctx, u.send(ctx))
 	if err != nil && u.decided && (!u.in.Lasting || ctx.Err() == nil) {
 		clean, cancel := bucket.CleanUp(ctx)
@@ -59,12 +65,14 @@ func (s *store) put(ctx context.Context, key string, r io.Reader) error {
 	return err
 }
 
-// putAppended is Put for a [storage.Appended]. It reads the properties back only to confirm a lock, or after an error.
+// putAppended implements Put for a [storage.Appended] reader. It reads the blob's properties only to confirm a lock, or
+// after an error.
 func (s *store) putAppended(ctx context.Context, key string, r io.Reader) error {
 	u, err := s.newUpload(ctx, key, r)
 	if err != nil {
 		return err
 	}
+
 	sent := u.send(ctx)
 	if sent == nil && u.lockMode == "" {
 		return nil
@@ -78,8 +86,8 @@ func (s *store) head(ctx context.Context, key string) (properties, error) {
 	return p, failed(ctx, err)
 }
 
-// outcome decides whether a Put succeeded. The last response is not enough: if the first response was lost, the repeated
-// request fails because the blob exists.
+// outcome determines whether a Put succeeded by inspecting the stored blob. The upload's error alone is not reliable:
+// if a successful response was lost, the retry fails because the blob already exists.
 func (u *upload) outcome(ctx context.Context, sent error) error {
 	switch {
 	case u.in.Err != nil:
@@ -87,6 +95,7 @@ func (u *upload) outcome(ctx context.Context, sent error) error {
 	case sent != nil && (!u.decided || ctx.Err() != nil):
 		return failed(ctx, sent)
 	}
+
 	p, err := u.head(ctx, u.key)
 	switch {
 	case sent == nil && err != nil:
@@ -99,7 +108,8 @@ func (u *upload) outcome(ctx context.Context, sent error) error {
 	return failed(ctx, sent)
 }
 
-// owns reports whether this upload created the blob with this metadata. Its names come back in another case.
+// owns reports whether this upload created the blob with the given metadata. Metadata keys are compared
+// case-insensitively, because their case changes in responses.
 func (u *upload) owns(metadata map[string]*string) bool {
 	for name, id := range metadata {
 		if strings.EqualFold(name, idName) {
@@ -109,7 +119,8 @@ func (u *upload) owns(metadata map[string]*string) bool {
 	return false
 }
 
-// confirm checks that a stored blob has everything that was requested. Servers silently ignore headers that they do not know.
+// confirm checks that a stored blob has the expected size, checksum, tier and lock. Servers silently ignore headers
+// that they do not know.
 func (u *upload) confirm(ctx context.Context, p properties) error {
 	switch {
 	case value(p.ContentLength) != u.in.Size:
@@ -126,7 +137,8 @@ func (u *upload) confirm(ctx context.Context, p properties) error {
 	return u.confirmLock(ctx, p)
 }
 
-// confirmLock locks the policy first if that is necessary: Azure may leave a policy unlocked that came with an upload.
+// confirmLock checks that the blob has the requested immutability policy. Azure may leave a policy unlocked if it was
+// set during the upload, so confirmLock first locks the policy if necessary.
 func (u *upload) confirmLock(ctx context.Context, p properties) (err error) {
 	if u.lockMode == blob.ImmutabilityPolicySettingLocked && hasMode(p, blob.ImmutabilityPolicySettingUnlocked) {
 		if _, err := u.blob(u.key).SetImmutabilityPolicy(ctx, u.lockUntil, &blob.SetImmutabilityPolicyOptions{Mode: &u.lockMode}); err != nil {
@@ -136,10 +148,12 @@ func (u *upload) confirmLock(ctx context.Context, p properties) (err error) {
 			return fmt.Errorf("cannot check the object after uploading it: %w", err)
 		}
 	}
+
 	until := value(p.ImmutabilityPolicyExpiresOn)
 	if hasMode(p, u.lockMode) && !until.Before(u.lockUntil) {
 		return nil
 	}
+
 	is := "did not lock the blob"
 	if !until.IsZero() {
 		is = "made the blob " + policyOf(p)
@@ -151,14 +165,15 @@ func hasMode(p properties, mode blob.ImmutabilityPolicySetting) bool {
 	return strings.EqualFold(string(value(p.ImmutabilityPolicyMode)), string(mode))
 }
 
-// discard removes the blob of a failed Put, and never that of another. It uses GET, because a failed HEAD may be the reason
-// for the clean-up. Errors are ignored: Put already returns one.
+// discard removes the blob of a failed Put, but only if this upload created it. The check uses GET, because a failing
+// HEAD may be the reason for the cleanup. Errors are ignored, because Put is already failing.
 func (u *upload) discard(ctx context.Context) {
 	found, err := u.blob(u.key).DownloadStream(ctx, nil)
 	if err != nil {
 		return
 	}
 	_ = found.Body.Close()
+
 	if u.owns(found.Metadata) {
 		_, _ = u.blob(u.key).Delete(ctx, &blob.DeleteOptions{AccessConditions: ifMatch(found.ETag)})
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// parseSAS returns the query of a shared access signature. The portal shows it alone, after a question mark, and in a URL.
+// parseSAS returns a shared access signature (SAS) as a query string. It accepts all forms that the Azure portal shows:
+// a bare query, a query with a leading question mark, or a full URL.
 func parseSAS(text string) (string, error) {
 	text = strings.Trim(text, `"' `)
 	query, err := url.ParseQuery(text[strings.Index(text, "?")+1:])
@@ -17,16 +18,19 @@ func parseSAS(text string) (string, error) {
 		return "", fail.WithHint(fail.Usagef("the SAS is malformed, or has no signature"),
 			"a SAS looks like sv=...&sp=...&sig=...; quote it in the shell, because it contains ampersands")
 	}
-	query.Set("sig", strings.ReplaceAll(query.Get("sig"), " ", "+")) // base64 that was not escaped
+
+	query.Set("sig", strings.ReplaceAll(query.Get("sig"), " ", "+")) // restore unescaped plus signs, which were parsed as spaces
 	return query.Encode(), nil
 }
 
-// expiryWarning leaves time to make a new SAS, and to bring it to all hosts.
+// expiryWarning is how long before a SAS expires the store starts to warn. It leaves time to create a new SAS and
+// distribute it to all hosts.
 const expiryWarning = 14 * 24 * time.Hour
 
-// expiryOf returns the end of a SAS, or zero if a stored access policy has it.
+// expiryOf returns when a SAS expires. It returns zero if the SAS has no expiry time of its own because it uses a
+// stored access policy.
 func expiryOf(sas string) time.Time {
-	query, _ := url.ParseQuery(sas) // parseSAS has encoded it
+	query, _ := url.ParseQuery(sas) // cannot fail, because parseSAS encoded the query
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", time.DateOnly} {
 		if end, err := time.Parse(layout, query.Get("se")); err == nil {
 			return end.UTC()
@@ -38,7 +42,7 @@ func expiryOf(sas string) time.Time {
 // Expires implements [storage.Expirer].
 func (s *store) Expires() time.Time { return s.sender.expires }
 
-// expiredError is a refusal after the end of the SAS.
+// expiredError reports that the server refused a request after the SAS had expired.
 type expiredError struct{ end time.Time }
 
 func (e expiredError) Error() string { return "the SAS has expired at " + e.end.Format(time.RFC3339) }

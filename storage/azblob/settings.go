@@ -21,21 +21,21 @@ const (
 	notInURL = "credentials come from the environment or an identity, never from a URL; a SAS goes into AZURE_STORAGE_SAS_TOKEN"
 )
 
-// settings are what the URL of a store says. They have no secrets.
+// settings holds the values from a store's URL. It contains no secrets.
 type settings struct {
 	container string
-	prefix    string // without slashes at its ends; may be ""
+	prefix    string // without leading or trailing slashes; may be empty
 
 	account  string
-	endpoint string // of the account's blob service
-	auth     method // "" means the first method with credentials
+	endpoint string // URL of the account's blob service
+	auth     method // if empty, the first method that has credentials is used
 	tenantID string
 	clientID string
 	caFile   string
 	proxy    string
 
 	lockMode blob.ImmutabilityPolicySetting
-	lockFor  time.Duration // from the start of a Put
+	lockFor  time.Duration // lock duration, measured from the start of a Put
 	tier     blob.AccessTier
 	checksum string // "" means md5
 
@@ -76,7 +76,7 @@ func (s *settings) query() setting.Query {
 	}}
 }
 
-// oneOf is a field with one of some words, which may be given in any case, as to az.
+// oneOf returns a Value that accepts only the given words. Like the Azure CLI, it ignores case.
 func oneOf[T ~string](field *T, words ...T) setting.Value {
 	return setting.Value{
 		Get: func() string { return string(*field) },
@@ -94,18 +94,21 @@ func defaults(container, prefix string) settings {
 	return settings{container: container, prefix: prefix, retries: setting.DefaultRetries, timeout: setting.DefaultTimeout}
 }
 
-// parse parses azblob://container/prefix?name=value. Its errors are [fail.ErrUsage], and never contain a value.
+// parse parses a store URL of the form azblob://container/prefix?name=value. Errors wrap [fail.ErrUsage], and never
+// quote a setting's value.
 func parse(u *url.URL) (settings, error) {
 	s := defaults(u.Host, strings.Trim(u.Path, "/"))
 	if err := s.checkPlace(u); err != nil {
 		return settings{}, err
 	}
+
 	if err := s.query().Parse(u.RawQuery); err != nil {
 		return settings{}, err
 	}
 	if err := s.checkTogether(); err != nil {
 		return settings{}, err
 	}
+
 	s.endpoint = strings.TrimRight(s.endpoint, "/")
 	return s, nil
 }
@@ -145,7 +148,7 @@ func (s *settings) summed() bool { return s.checksum != "none" }
 
 func (s settings) String() string { return s.query().URL(scheme, s.container, s.prefix).String() }
 
-// place returns the URL with only the settings that say where the objects are, in one form for each place.
+// place returns the store's canonical URL. It contains only the settings that determine where objects are stored.
 func (s settings) place() string {
 	p := defaults(s.container, s.prefix)
 	switch of := accountOf(s.endpoint); {
@@ -163,17 +166,21 @@ const publicSuffix = "core.windows.net"
 
 func publicEndpoint(account string) string { return "https://" + account + ".blob." + publicSuffix }
 
-// accountOf returns the account that an endpoint names, or "". Azure has it in the host name, and Azurite in the path.
+// accountOf returns the account name in an endpoint URL, or "" if there is none. Azure puts the account in the host
+// name, and Azurite puts it in the path.
 func accountOf(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if err != nil {
 		return ""
 	}
+
 	name := strings.Trim(u.Path, "/")
 	if strings.Contains(u.Hostname(), ".blob.") {
 		name, _, _ = strings.Cut(u.Hostname(), ".")
 	}
-	if name = strings.TrimSuffix(name, "-secondary"); accountName.MatchString(name) { // the copy in another region
+
+	// The suffix "-secondary" selects the account's replica in another region.
+	if name = strings.TrimSuffix(name, "-secondary"); accountName.MatchString(name) {
 		return name
 	}
 	return ""
