@@ -89,12 +89,15 @@ func (o opener) open(_ context.Context, u *url.URL, _ bool) (storage.Store, erro
 	if err != nil {
 		return nil, err
 	}
-	settings.account, settings.endpoint = login.account, login.endpoint
+	settings.account = login.account
+	settings.endpoint = login.endpoint
 
 	s := &store{settings: settings, now: o.now, retryWait: o.retryWait, uploader: bucket.NewUploader(o.random, settings.rateLimit)}
-	s.log, s.dotWarning = cmp.Or(o.log, slog.New(slog.DiscardHandler)), new(sync.Once)
+	s.log = cmp.Or(o.log, slog.New(slog.DiscardHandler))
+	s.dotWarning = new(sync.Once)
 
-	if s.client, err = s.newClient(login); err != nil {
+	s.client, err = s.newClient(login)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s, err)
 	}
 	return s, nil

@@ -69,7 +69,8 @@ func (s *store) newClient(l login) (*container.Client, error) {
 		}
 		return container.NewClientWithSharedKeyCredential(at, key, o)
 	case bySAS:
-		if sender.sas, err = parseSAS(l.credentials[bySAS]); err != nil {
+		sender.sas, err = parseSAS(l.credentials[bySAS])
+		if err != nil {
 			return nil, err
 		}
 

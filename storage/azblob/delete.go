@@ -65,7 +65,8 @@ func (s *store) hide(ctx context.Context, key string) error {
 }
 
 func (s *store) deleteOne(ctx context.Context, key string) error {
-	switch _, err := s.blob(key).Delete(ctx, &blob.DeleteOptions{DeleteSnapshots: new(blob.DeleteSnapshotsOptionTypeInclude)}); {
+	_, err := s.blob(key).Delete(ctx, &blob.DeleteOptions{DeleteSnapshots: new(blob.DeleteSnapshotsOptionTypeInclude)})
+	switch {
 	case err == nil, code(err) == codeNotFound:
 		return nil
 	case code(err) == codeImmutable, code(err) == codeLegalHold:

@@ -31,7 +31,8 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 			return
 		}
 
-		for marker, more := "", true; more; more = marker != "" {
+		marker := ""
+		for {
 			page, err := s.listPage(ctx, prefix, marker, pageSize, container.ListBlobsInclude{})
 			if err != nil {
 				yield(storage.File{}, fmt.Errorf("list %q: %w", prefix, failed(ctx, err)))
@@ -47,6 +48,9 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 			}
 
 			marker = value(page.NextMarker)
+			if marker == "" {
+				return
+			}
 		}
 	}
 }
@@ -80,7 +84,8 @@ func (s *store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error
 
 func (s *store) listDir(ctx context.Context, dir string, include container.ListBlobsInclude) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
-		for marker, more := "", true; more; more = marker != "" {
+		marker := ""
+		for {
 			o := &container.ListBlobsHierarchyOptions{Prefix: given(bucket.Name(s.prefix, dir)), Marker: given(marker), MaxResults: new(int32(pageSize)), Include: include}
 			page, err := s.client.NewListBlobsHierarchyPager("/", o).NextPage(ctx)
 			if err == nil {
@@ -106,6 +111,9 @@ func (s *store) listDir(ctx context.Context, dir string, include container.ListB
 			}
 
 			marker = value(page.NextMarker)
+			if marker == "" {
+				return
+			}
 		}
 	}
 }

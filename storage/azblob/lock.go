@@ -50,7 +50,8 @@ func (s *store) ExtendLock(ctx context.Context, key string) error {
 		return nil
 	}
 
-	until, mode := s.lockEnd(), s.lockMode
+	until := s.lockEnd()
+	mode := s.lockMode
 	p, err := s.head(ctx, key)
 	if err != nil || !value(p.ImmutabilityPolicyExpiresOn).Before(until) {
 		return err
@@ -63,7 +64,8 @@ func (s *store) ExtendLock(ctx context.Context, key string) error {
 		return failed(ctx, err)
 	}
 
-	if p, err = s.head(ctx, key); err == nil && value(p.ImmutabilityPolicyExpiresOn).Before(until) {
+	p, err = s.head(ctx, key)
+	if err == nil && value(p.ImmutabilityPolicyExpiresOn).Before(until) {
 		return bucket.Ignored("a lock until "+until.Format(time.RFC3339), "did not extend it")
 	}
 	return err

@@ -90,7 +90,8 @@ func findLogin(s settings, secrets map[string]string) (login, error) {
 		return l, err
 	}
 
-	if l.clientID = cmp.Or(s.clientID, variable("AZURE_CLIENT_ID", "AZCOPY_SPA_APPLICATION_ID")); l.method == byManaged {
+	l.clientID = cmp.Or(s.clientID, variable("AZURE_CLIENT_ID", "AZCOPY_SPA_APPLICATION_ID"))
+	if l.method == byManaged {
 		l.clientID = cmp.Or(s.clientID, variable("AZCOPY_MSI_CLIENT_ID", "AZURE_CLIENT_ID"))
 	}
 	return l, nil
@@ -154,7 +155,8 @@ func (l *login) choose(ownSecrets bool) error {
 		allowed = []method{l.method}
 	case ownSecrets:
 	case azcopy != "":
-		if allowed = azcopyLogins[azcopy]; allowed == nil {
+		allowed = azcopyLogins[azcopy]
+		if allowed == nil {
 			return fail.Usagef("AZCOPY_AUTO_LOGIN_TYPE: want SPN, MSI, WORKLOAD or AZCLI")
 		}
 	case strings.EqualFold(variable("AZURE_STORAGE_AUTH_MODE"), "login"):

@@ -38,9 +38,11 @@ func (s *store) source(key, version string) bucket.Source {
 }
 
 func (s *store) get(ctx context.Context, key, version string, part blob.HTTPRange, etag *azcore.ETag) (bucket.Response, error) {
-	client, err := s.blob(key), error(nil)
+	client := s.blob(key)
 	if version != "" {
-		if client, err = client.WithVersionID(version); err != nil {
+		var err error
+		client, err = client.WithVersionID(version)
+		if err != nil {
 			return bucket.Response{}, err
 		}
 	}

@@ -22,9 +22,14 @@ import (
 // Probe tests everything that the settings request, and reports what the server does by default.
 func (s *store) Probe(ctx context.Context, prefix string) []storage.Finding {
 	// Test the tier and the lock on separate copies of the store, so that each setting gets its own finding.
-	plain, tiered, locked := *s, *s, *s
-	plain.tier, plain.lockMode, plain.lockFor = "", "", 0
-	tiered.lockMode, tiered.lockFor = "", 0
+	plain := *s
+	tiered := *s
+	locked := *s
+	plain.tier = ""
+	plain.lockMode = ""
+	plain.lockFor = 0
+	tiered.lockMode = ""
+	tiered.lockFor = 0
 	locked.tier = ""
 
 	return bucket.Probe(ctx, prefix, s.now, []bucket.Test{
@@ -90,7 +95,8 @@ func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload,
 		return err
 	}
 
-	switch err := send(u, ctx, content); {
+	err = send(u, ctx, content)
+	switch {
 	case err == nil:
 		return errors.New("the server ignores If-None-Match (conditional writes): backups could overwrite each other")
 	case !exists(err) && code(err) != codeImmutable && code(err) != codeLegalHold:

@@ -144,7 +144,8 @@ func (u *upload) confirmLock(ctx context.Context, p properties) (err error) {
 		if _, err := u.blob(u.key).SetImmutabilityPolicy(ctx, u.lockUntil, &blob.SetImmutabilityPolicyOptions{Mode: &u.lockMode}); err != nil {
 			return fmt.Errorf("lock the blob's immutability policy: %w", failed(ctx, err))
 		}
-		if p, err = u.head(ctx, u.key); err != nil {
+		p, err = u.head(ctx, u.key)
+		if err != nil {
 			return fmt.Errorf("cannot check the object after uploading it: %w", err)
 		}
 	}

@@ -153,7 +153,8 @@ func (s settings) place() string {
 	p := defaults(s.container, s.prefix)
 	switch of := accountOf(s.endpoint); {
 	case of == "":
-		p.account, p.endpoint = s.account, s.endpoint
+		p.account = s.account
+		p.endpoint = s.endpoint
 	case s.endpoint == publicEndpoint(of):
 		p.account = of
 	default:
@@ -180,7 +181,8 @@ func accountOf(endpoint string) string {
 	}
 
 	// The suffix "-secondary" selects the account's replica in another region.
-	if name = strings.TrimSuffix(name, "-secondary"); accountName.MatchString(name) {
+	name = strings.TrimSuffix(name, "-secondary")
+	if accountName.MatchString(name) {
 		return name
 	}
 	return ""
