@@ -29,9 +29,11 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 	if _, ok := r.(storage.Appended); ok {
 		return s.putAppended(ctx, key, r)
 	}
+
 	if err := s.absent(ctx, key); err != nil {
 		return err
 	}
+
 	u, err := s.newUpload(ctx, key, r)
 	if err != nil {
 		return err
@@ -39,7 +41,7 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 	return u.finish(ctx, u.send(ctx))
 }
 
-// finish returns the outcome of an upload, and removes what a failed one has left.
+// finish returns the final result of an upload, and cleans up after a failure.
 func (u *upload) finish(ctx context.Context, sent error) error {
 	err := u.outcome(ctx, sent)
 	if sent != nil || err != nil || u.orphans {
@@ -53,23 +55,24 @@ func (u *upload) finish(ctx context.Context, sent error) error {
 	return err
 }
 
-// absent returns [storage.ErrExist] before the content is uploaded in vain. It uses
-// a listing, because its error response names the problem, such as a wrong bucket,
-// key or clock. The response to a HEAD request has no body.
+// checkAbsent returns [storage.ErrExist] if the object exists, which avoids a useless upload. It uses a listing instead
+// of HEAD, because a HEAD response has no body. The body of an error names the problem, such as a wrong bucket, access
+// key or clock.
 func (s *Store) absent(ctx context.Context, key string) error {
 	name := s.prefixed(key)
 	page, err := s.listPage(ctx, &s3.ListObjectsV2Input{Prefix: &name, MaxKeys: aws.Int32(1)})
 	if err != nil {
 		return failed(ctx, err)
 	}
+
 	if len(page.Contents) > 0 && aws.ToString(page.Contents[0].Key) == name {
 		return storage.ErrExist
 	}
 	return nil
 }
 
-// outcome decides whether a Put succeeded. The last response is not enough: if the
-// first response was lost, the repeated request fails because the object exists.
+// outcome determines whether a Put succeeded by inspecting the stored object. The upload's error alone is not reliable:
+// if a successful response was lost, the retry fails because the object already exists.
 func (u *upload) outcome(ctx context.Context, sent error) error {
 	switch {
 	case u.in.Err != nil:
@@ -77,6 +80,7 @@ func (u *upload) outcome(ctx context.Context, sent error) error {
 	case sent != nil && (!u.decided || ctx.Err() != nil):
 		return failed(ctx, sent)
 	}
+
 	object, err := u.head(ctx, u.key)
 	switch {
 	case sent == nil && err != nil:
@@ -92,13 +96,15 @@ func (u *upload) outcome(ctx context.Context, sent error) error {
 // owns reports whether this upload created the object with this metadata.
 func (u *upload) owns(metadata map[string]string) bool { return metadata[idName] == u.in.ID }
 
-// discard removes the object of a failed Put. It checks the owner first, because some servers allow
-// another writer to replace the object. In a bucket with versions, the delete at least hides a locked
-// object. The check uses GET, because a failed HEAD may be the reason for the clean-up.
+// discard removes the object of a failed Put. In a versioned bucket, a locked object is only hidden.
+//
+// It first checks that this upload created the object, because some servers let another writer replace it. The check
+// uses GET, because a failing HEAD may be the reason for the cleanup.
 func (u *upload) discard(ctx context.Context) {
 	if !u.decided {
 		return
 	}
+
 	object, err := u.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &u.Bucket, Key: &u.name})
 	if err != nil {
 		return
@@ -107,12 +113,14 @@ func (u *upload) discard(ctx context.Context) {
 	if !u.owns(object.Metadata) {
 		return
 	}
+
 	if object.VersionId != nil {
 		if _, err := u.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &u.Bucket, Key: &u.name, VersionId: object.VersionId}); err == nil {
 			return
 		}
 	}
-	// Ignore the error: Put already returns one.
+
+	// Ignore the error, because Put is already failing.
 	_, _ = u.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &u.Bucket, Key: &u.name})
 }
 

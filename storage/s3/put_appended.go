@@ -8,8 +8,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// putAppended is Put for a [storage.Appended]. The first one is checked like any object, and tests the server's conditional
-// writes. If those work, later ones take one request.
+// putAppended implements Put for a [storage.Appended] reader. The first call verifies the object as usual, and also
+// tests whether the server enforces conditional writes. If it does, later calls need only one request.
 func (s *Store) putAppended(ctx context.Context, key string, r io.Reader) error {
 	exclusive := s.server.exclusive.Load()
 	trusted := exclusive != nil && *exclusive && !s.server.known().condition
@@ -18,6 +18,7 @@ func (s *Store) putAppended(ctx context.Context, key string, r io.Reader) error 
 			return err
 		}
 	}
+
 	u, err := s.newUpload(ctx, key, r)
 	if err != nil {
 		return err
@@ -26,21 +27,25 @@ func (s *Store) putAppended(ctx context.Context, key string, r io.Reader) error 
 	if err != nil {
 		return err
 	}
+
 	response, sent := u.putWhole(ctx, content)
 	if trusted && sent == nil && u.confirmedBy(response) {
 		return nil
 	}
+
 	if err := u.outcome(ctx, sent); err != nil || exclusive != nil {
 		return err
 	}
-	// A server that ignores the condition replaces the object by the same bytes.
+
+	// Upload the object again to test conditional writes. This is harmless, because an overwrite would store the same bytes.
 	if _, err := u.putWhole(ctx, content); err == nil || code(err) == codeExists {
 		s.server.exclusive.Store(new(err != nil))
 	}
 	return nil
 }
 
-// confirmedBy reports whether the response to an upload shows everything that was requested. It never shows a lock.
+// confirmedBy reports whether the PutObject response alone confirms all requested settings. It returns false if a lock
+// was requested, because the response does not include locks.
 func (u *upload) confirmedBy(response *s3.PutObjectOutput) bool {
 	summed := !u.named || aws.ToString(response.ChecksumCRC32) == u.sum()
 	encrypted := u.confirmEncryption(&s3.HeadObjectOutput{ServerSideEncryption: response.ServerSideEncryption, SSEKMSKeyId: response.SSEKMSKeyId}) == nil

@@ -20,6 +20,7 @@ func (u *upload) putWhole(ctx context.Context, content []byte) (*s3.PutObjectOut
 	u.decided = true
 	later, cancel := bucket.Lingering(ctx)
 	defer cancel()
+
 	return adapted(u.Store, putWithout, func(l lacks) (*s3.PutObjectOutput, error) {
 		return u.client.PutObject(later, u.wholeInput(ctx, content, l))
 	})
@@ -37,11 +38,12 @@ func (u *upload) wholeInput(ctx context.Context, content []byte, l lacks) *s3.Pu
 	return in
 }
 
-// begin creates an upload in parts. It records whether the server may have created
-// uploads with an unknown id. That happens when a response is lost and the request repeated.
+// begin starts a multipart upload. It also records whether the server may have started extra uploads with unknown IDs.
+// Such orphans arise when a response is lost and the request is retried.
 func (u *upload) begin(ctx context.Context) error {
 	ctx, cancel := bucket.Lingering(ctx)
 	defer cancel()
+
 	out, err := adapted(u.Store, createWithout, func(l lacks) (*s3.CreateMultipartUploadOutput, error) {
 		in := &s3.CreateMultipartUploadInput{
 			Bucket: &u.Bucket, Key: &u.name, Metadata: u.metadata(),
@@ -63,16 +65,18 @@ func (u *upload) begin(ctx context.Context) error {
 		u.orphans = true
 		return err
 	}
+
 	attempts, ok := retry.GetAttemptResults(out.ResultMetadata)
 	u.orphans = ok && len(attempts.Results) > 1
 	u.multipart = out.UploadId
 	return nil
 }
 
-// sendPart uploads the part with the number in part, and adds what the server returns.
+// sendPart uploads content under part.PartNumber, and stores the returned ETag and checksum in part.
 func (u *upload) sendPart(ctx context.Context, content []byte, part *types.CompletedPart) error {
 	later, cancel := bucket.Lingering(ctx)
 	defer cancel()
+
 	sum := formatSum(crc32.ChecksumIEEE(content))
 	out, err := adapted(u.Store, partWithout, func(l lacks) (*s3.UploadPartOutput, error) {
 		in := &s3.UploadPartInput{Bucket: &u.Bucket, Key: &u.name, UploadId: u.multipart, PartNumber: part.PartNumber, Body: newBody(ctx, content)}
@@ -87,11 +91,12 @@ func (u *upload) sendPart(ctx context.Context, content []byte, part *types.Compl
 	return err
 }
 
-// complete creates the object of the parts.
+// complete finishes a multipart upload, which creates the object from its parts.
 func (u *upload) complete(ctx context.Context, parts []*types.CompletedPart) error {
 	u.decided = true
 	ctx, cancel := bucket.Lingering(ctx)
 	defer cancel()
+
 	_, err := adapted(u.Store, completeWithout, func(l lacks) (*s3.CompleteMultipartUploadOutput, error) {
 		all := &types.CompletedMultipartUpload{}
 		in := &s3.CompleteMultipartUploadInput{Bucket: &u.Bucket, Key: &u.name, UploadId: u.multipart, MultipartUpload: all, IfNoneMatch: l.ifNoneMatch()}
@@ -101,6 +106,7 @@ func (u *upload) complete(ctx context.Context, parts []*types.CompletedPart) err
 				all.Parts[len(all.Parts)-1].ChecksumCRC32 = nil
 			}
 		}
+
 		switch {
 		case !u.sums(l):
 		case l.wholeSum:
@@ -110,6 +116,7 @@ func (u *upload) complete(ctx context.Context, parts []*types.CompletedPart) err
 		}
 		return u.client.CompleteMultipartUpload(ctx, in)
 	})
+
 	return err
 }
 
@@ -123,12 +130,14 @@ func sumOfSums(parts []*types.CompletedPart) *string {
 		}
 		sums = append(sums, sum...)
 	}
+
 	return aws.String(formatSum(crc32.ChecksumIEEE(sums)))
 }
 
 func (u *upload) metadata() map[string]string { return map[string]string{idName: u.in.ID} }
 
-// given returns nil for the zero value, for which the SDK would send an empty header.
+// nilIfZero returns a pointer to value, or nil for the zero value. The SDK would send an empty header for a pointer to
+// a zero value.
 func given[T comparable](value T) *T {
 	if value == *new(T) {
 		return nil
@@ -136,7 +145,7 @@ func given[T comparable](value T) *T {
 	return &value
 }
 
-// withoutLateAttempts repeats no lingering request once its caller's context is done.
+// withoutLateAttempts adds middleware that stops retries once the caller's context is done. See [bucket.Late].
 func withoutLateAttempts(stack *middleware.Stack) error {
 	return stack.Finalize.Insert(middleware.FinalizeMiddlewareFunc("WithoutLateAttempts", attempt), "Retry", middleware.After)
 }
@@ -150,7 +159,8 @@ func attempt(ctx context.Context, in middleware.FinalizeInput, next middleware.F
 	return next.HandleFinalize(ctx, in)
 }
 
-// newBody returns the body of a request. It stops when ctx is done, which is before the context of the request.
+// newBody returns a request body whose reads fail once ctx is done. The request's own context lasts longer; see
+// [bucket.Lingering].
 func newBody(ctx context.Context, content []byte) io.ReadSeeker {
 	return bucket.Body(content, func() error {
 		if ctx.Err() != nil {

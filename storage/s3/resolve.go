@@ -12,18 +12,22 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// resolve implements [storage.Credentials.Resolve]. The role of an instance is left out: each host has its own.
+// resolve implements [storage.Credentials.Resolve]. It returns no secrets for an instance role, because each host has
+// its own role.
 func resolve(ctx context.Context, u *url.URL) (_ string, secrets map[string]string, _ error) {
 	s, err := Parse(u)
 	if err != nil {
 		return "", nil, err
 	}
+
 	cfg, err := loadConfig(ctx, config.WithRegion(s.Region), config.WithSharedConfigProfile(s.Profile))
 	if err != nil || aws.IsCredentialsProvider(cfg.Credentials, new(ec2rolecreds.Provider)) {
 		return u.String(), nil, err
 	}
+
 	keys, err := cfg.Credentials.Retrieve(ctx)
 	s.Profile, s.Region, s.Endpoint = "", cfg.Region, cmp.Or(s.Endpoint, aws.ToString(s3.NewFromConfig(cfg).Options().BaseEndpoint))
 	s.CAFile = cmp.Or(s.CAFile, os.Getenv("AWS_CA_BUNDLE"))
+
 	return s.String(), map[string]string{accessKey: keys.AccessKeyID, secretKey: keys.SecretAccessKey, sessionToken: keys.SessionToken}, err
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// protocol is what responses are expected from.
+// protocol names the expected type of server in errors about invalid responses.
 const protocol bucket.Protocol = "an S3 server"
 
-// checkResponses refuses responses that are not from S3 before the SDK parses them. The SDK would
-// treat a web page as an empty listing, and read a document of any length.
+// checkResponses adds middleware that rejects non-S3 responses before the SDK parses them. The SDK would treat a web
+// page as an empty listing, and would read a response of any length.
 func checkResponses(stack *middleware.Stack) error {
 	return stack.Deserialize.Add(middleware.DeserializeMiddlewareFunc("CheckResponse", checkResponse), middleware.After)
 }
@@ -32,18 +32,19 @@ func checkResponse(ctx context.Context, in middleware.DeserializeInput, next mid
 	if err != nil || !ok {
 		return out, metadata, err
 	}
+
 	succeeded := response.StatusCode/100 == 2
 	switch awsmiddleware.GetOperationName(ctx) {
 	case "GetObject", "HeadObject":
-		if succeeded { // the body is the object, not a document
+		if succeeded { // the body is the object's content, not an XML document
 			return out, metadata, checkObject(response)
 		}
 	}
 	return out, metadata, protocol.CheckDocument(response.Response)
 }
 
-// checkObject checks that the headers describe an object. Google may use its own names for
-// metadata.
+// checkObject checks that the response headers describe an object. It also copies the upload ID from Google's metadata
+// header to Amazon's.
 func checkObject(response *smithyhttp.Response) error {
 	if id := response.Header.Get("X-Goog-Meta-" + idName); id != "" {
 		response.Header.Set("X-Amz-Meta-"+idName, id)
@@ -51,8 +52,8 @@ func checkObject(response *smithyhttp.Response) error {
 	return protocol.CheckObject(response.Response)
 }
 
-// followToTLS follows a redirect only to the same server with TLS. Another server would receive the
-// objects, and its responses would count as those of the store.
+// followToTLS allows a redirect only from HTTP to HTTPS on the same host. Otherwise, another host would receive the
+// objects and could pose as the store.
 func followToTLS(r *http.Request, via []*http.Request) error {
 	if from := via[len(via)-1].URL; from.Scheme == "http" && r.URL.Scheme == "https" && from.Hostname() == r.URL.Hostname() {
 		return nil
@@ -60,8 +61,9 @@ func followToTLS(r *http.Request, via []*http.Request) error {
 	return http.ErrUseLastResponse
 }
 
-// listPage requests one page of a listing. A server that ignores the bucket in the host name may
-// respond with something else, such as the list of buckets. That would look like an empty store.
+// listPage requests one page of a listing, and checks that it belongs to the store's bucket. A server that ignores the
+// bucket in the host name may return another document, such as the list of buckets. The store would then appear to be
+// empty.
 func (s *Store) listPage(ctx context.Context, in *s3.ListObjectsV2Input) (*s3.ListObjectsV2Output, error) {
 	in.Bucket = &s.Bucket
 	page, err := s.client.ListObjectsV2(ctx, in)
@@ -74,13 +76,14 @@ func (s *Store) listPage(ctx context.Context, in *s3.ListObjectsV2Input) (*s3.Li
 	return page, nil
 }
 
-// checkBucket compares the bucket in a listing with the requested one. An access point may return
-// the name of the bucket behind it, and Ceph omits the tenant.
+// checkBucket checks that a listing names the requested bucket. It allows two differences: an access point may return
+// the name of the underlying bucket, and Ceph omits the tenant.
 func (s *Store) checkBucket(listed *string) error {
 	is := aws.ToString(listed)
 	if is == s.Bucket || is != "" && (strings.HasSuffix(s.Bucket, "-s3alias") || strings.HasSuffix(s.Bucket, ":"+is)) {
 		return nil
 	}
+
 	if is == "" {
 		return protocol.Foreign("it is not a listing of bucket " + s.Bucket)
 	}

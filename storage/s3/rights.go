@@ -7,14 +7,14 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// The rights that only the removal of abandoned uploads needs. Many policies lack them.
+// Permissions that are needed only to remove abandoned uploads. Many policies do not grant them.
 const (
 	rightToListUploads = "s3:ListBucketMultipartUploads"
 	rightToListParts   = "s3:ListMultipartUploadParts"
 	rightToAbort       = "s3:AbortMultipartUpload"
 )
 
-// cannotTidy returns the error for credentials that lack one of these rights. It is a [storage.ErrOptionalRight].
+// missingRightError returns a [storage.ErrOptionalRight] that names the permission needed to remove abandoned uploads.
 func cannotTidy(right string) error {
 	err := errors.New("cannot remove abandoned uploads: these credentials lack the right " + right)
 	return fail.WithHint(fail.As(storage.ErrOptionalRight, err),
@@ -22,7 +22,7 @@ func cannotTidy(right string) error {
 		rightToListUploads, rightToListParts, rightToAbort)
 }
 
-// warnOfRight logs the first error of [cannotTidy] that a store meets. It ignores other errors.
+// warnOfRight logs a warning if err is a [storage.ErrOptionalRight]. It warns only once per store.
 func (s *Store) warnOfRight(err error) {
 	if errors.Is(err, storage.ErrOptionalRight) {
 		s.rightWarning.Do(func() { s.log.Warn(err.Error(), "store", s.String(), "hint", fail.Hint(err)) })

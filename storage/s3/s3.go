@@ -1,11 +1,11 @@
 // Package s3 keeps objects in a bucket of Amazon S3 or of a server that speaks
 // its protocol.
 //
-// One conditional request creates an object, so that the object is complete and
-// replaces no other. Every upload stores its own id in the object's metadata. If
-// the response to that request is lost, the id shows which upload created the
-// object. Before Put returns, it reads back the encryption, lock and checksum that
-// were requested. It is an error if the server ignored one of them.
+// Each object is created by one conditional request, so it is always complete and never
+// overwrites another object. Every upload stores a unique ID in the object's metadata. If
+// a response is lost, the ID shows which upload created the object. Before Put returns,
+// it verifies the requested encryption, lock and checksum, and fails if the server
+// ignored any of them.
 package s3
 
 import (
@@ -27,14 +27,14 @@ import (
 // Opener opens stores on S3.
 type Opener struct {
 	Now    func() time.Time
-	Random io.Reader    // for the ids of uploads
-	Log    *slog.Logger // is told which features a server lacks; may be nil
+	Random io.Reader    // used to generate upload IDs
+	Log    *slog.Logger // receives warnings about features that the server lacks; may be nil
 
-	// Credentials; SessionToken is optional. If AccessKey is "", the SDK looks for
-	// credentials in the usual places of AWS tools.
+	// These fields are static credentials; SessionToken is optional. If AccessKey is empty, the SDK looks for
+	// credentials in the standard AWS locations.
 	AccessKey, SecretKey, SessionToken string
 
-	retryWait time.Duration // longest wait; 0 means the default
+	retryWait time.Duration // maximum delay between retries; 0 means the default
 }
 
 // Open opens the store at u; see [Parse]. It sends no request yet. It never
@@ -44,17 +44,19 @@ func (o Opener) Open(ctx context.Context, u *url.URL, _ bool) (storage.Store, er
 	if err != nil {
 		return nil, err
 	}
+
 	client, err := o.newClient(ctx, settings)
 	if err != nil {
 		return nil, err
 	}
+
 	return &Store{
 		Settings: settings, client: client, server: serverOf(aws.ToString(client.Options().BaseEndpoint), settings.Bucket),
 		now: o.Now, log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), uploader: bucket.NewUploader(o.Random, settings.RateLimit),
 	}, nil
 }
 
-// Store is a prefix of a bucket. See [storage.Store].
+// Store keeps objects under a prefix of an S3 bucket. It implements [storage.Store].
 type Store struct {
 	Settings
 	client   *s3.Client
@@ -80,11 +82,11 @@ var (
 	_ storage.Prober       = (*Store)(nil)
 )
 
-// String returns the URL of bucket and prefix, with the endpoint if it is not AWS.
+// String returns the store's URL. It contains the bucket, the prefix and any custom endpoint.
 func (s *Store) String() string {
 	return s.place().String()
 }
 
-// key removes the store's prefix from the name of an object. It returns false if
-// no Put of this store can have created the object.
+// key removes the store's prefix from an object name. It returns false if the name is outside the prefix or the result
+// is not a valid key.
 func (s *Store) key(name *string) (string, bool) { return bucket.Key(s.Prefix, aws.ToString(name)) }

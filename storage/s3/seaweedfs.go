@@ -14,14 +14,17 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// isSeaweedFS reports whether a page needs a [wholeListing]. The content of a page does not show that.
+// isSeaweedFS reports whether a page comes from SeaweedFS, whose listings must be corrected with a [wholeListing]. It
+// checks the Server header, because the page's content does not reveal the bugs.
 func isSeaweedFS(page *s3.ListObjectsV2Output) bool {
 	response, ok := awsmiddleware.GetRawResponse(page.ResultMetadata).(*smithyhttp.Response)
 	return ok && strings.HasPrefix(response.Header.Get("Server"), "SeaweedFS")
 }
 
-// wholeListing corrects two faults of SeaweedFS 4.18. It lists a/b before a-b. And in a bucket with versions, deleted keys use up
-// a page, after which it omits the rest of the directory without marking the page as truncated.
+// wholeListing collects all pages of a listing to work around two bugs in SeaweedFS 4.18:
+//   - The server sorts a/b before a-b.
+//   - In a versioned bucket, deleted keys count toward the page size. The server then omits
+//     the rest of the directory without marking the page as truncated.
 type wholeListing struct {
 	objects map[string]types.Object
 	dirs    map[string]types.CommonPrefix
@@ -31,6 +34,7 @@ func (l *wholeListing) add(objects []types.Object, dirs []types.CommonPrefix) {
 	if l.objects == nil {
 		l.objects, l.dirs = make(map[string]types.Object), make(map[string]types.CommonPrefix)
 	}
+
 	for _, o := range objects {
 		l.objects[aws.ToString(o.Key)] = o
 	}
@@ -51,16 +55,19 @@ func sortedByKey[T any](entries map[string]T) (sorted []T) {
 	return sorted
 }
 
-// addCurrentVersions finds omitted entries in the listing of versions, unless the bucket is known to have no versions.
+// addCurrentVersions adds the objects that SeaweedFS omitted from a listing, by listing object versions. It does
+// nothing if the bucket is known to be unversioned.
 func (s *Store) addCurrentVersions(ctx context.Context, l *wholeListing, prefix, delimiter string) error {
 	versioning, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.Bucket})
 	if err == nil && versioning.Status == "" {
 		return nil
 	}
+
 	for page, err := range s.versionPages(ctx, &s3.ListObjectVersionsInput{Prefix: new(s.prefixed(prefix)), Delimiter: given(delimiter)}) {
 		if err != nil {
 			return fmt.Errorf("list %q: %w", prefix, err)
 		}
+
 		var current []types.Object
 		for _, v := range page.Versions {
 			if aws.ToBool(v.IsLatest) {

@@ -13,16 +13,20 @@ import (
 )
 
 var (
-	// bucketName also matches the names that Amazon allowed in us-east-1 until 2018, that other servers still allow, and
-	// those of Ceph with a tenant, TENANT:BUCKET. The SDK puts a name into the host only if it can be there.
+	// bucketName matches a valid bucket name. It accepts the legacy names that Amazon allowed in us-east-1 until 2018,
+	// because other servers still allow them. It also accepts Ceph's TENANT:BUCKET. The SDK puts a bucket name into the
+	// host name only if it is valid there.
 	bucketName = regexp.MustCompile(`^([A-Za-z0-9_]*:)?[A-Za-z0-9._-]{3,255}$`)
-	// hostPort matches the address of a server in place of a bucket.
+
+	// hostPort matches a trailing port, which shows that the user gave a server address instead of a bucket name.
 	hostPort = regexp.MustCompile(`:[0-9]{1,5}$`)
-	word     = regexp.MustCompile(`^[A-Za-z0-9-]{1,64}$`)
-	class    = regexp.MustCompile(`^[A-Z][A-Z0-9_]{0,63}$`)
+
+	word  = regexp.MustCompile(`^[A-Za-z0-9-]{1,64}$`)
+	class = regexp.MustCompile(`^[A-Z][A-Z0-9_]{0,63}$`)
 )
 
-// checksum tells the default crc32 from a crc32 that the user requested.
+// checksumValue returns the Value for the "checksum" setting. It records whether crc32 was explicitly requested or is
+// just the default.
 func checksum(s *Settings) setting.Value {
 	v := setting.Text(&s.Checksum, setting.OneOf(ChecksumCRC32, ChecksumNone))
 	return setting.Value{
@@ -36,7 +40,7 @@ func checksum(s *Settings) setting.Value {
 	}
 }
 
-// checkPlace checks bucket and prefix.
+// checkLocation validates the form of the URL, the bucket name and the prefix.
 func (s *Settings) checkPlace(u *url.URL) error {
 	const form = "an S3 store URL has the form s3://bucket/prefix?setting=value"
 	switch {

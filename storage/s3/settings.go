@@ -15,29 +15,29 @@ import (
 // credentials.
 type Settings struct {
 	Bucket string
-	Prefix string // prefix of every object, without slashes at its ends; may be ""
+	Prefix string // prefix of every object, without leading or trailing slashes; may be empty
 
-	Endpoint  string // URL of the server; "" means AWS, or the AWS configuration
-	Region    string // "" means the AWS configuration
+	Endpoint  string // URL of the server; if empty, the AWS configuration or its default applies
+	Region    string // if empty, the region comes from the AWS configuration
 	Profile   string
 	PathStyle bool   // the bucket is part of the path, not of the host name
-	CAFile    string // PEM; trusted in addition to the CAs of the system
-	Proxy     string // URL; "" means HTTPS_PROXY
+	CAFile    string // PEM file of CAs to trust in addition to the system CAs
+	Proxy     string // URL of the proxy; if empty, HTTPS_PROXY applies
 
-	SSE          types.ServerSideEncryption // "" requests none
+	SSE          types.ServerSideEncryption // empty if no server-side encryption is requested
 	SSEKMSKeyID  string
-	LockMode     types.ObjectLockMode // "" requests no lock
-	LockFor      time.Duration        // from the start of a Put
+	LockMode     types.ObjectLockMode // empty if no lock is requested
+	LockFor      time.Duration        // lock duration, measured from the start of a Put
 	StorageClass types.StorageClass   // "" means the server's default
 	Checksum     string               // ChecksumCRC32 or ChecksumNone
-	named        bool                 // the user requested the checksum, so that a server must have it
+	named        bool                 // the user explicitly requested CRC-32, so the server must support it
 
 	Retries   int           // attempts per request, including the first
 	Timeout   time.Duration // longest time without progress on a connection
 	RateLimit int64         // upload limit in bytes per second; 0 means none
 }
 
-// Values of the setting checksum.
+// Values of the "checksum" setting.
 const (
 	ChecksumCRC32 = "crc32"
 	ChecksumNone  = "none"
@@ -90,13 +90,14 @@ func (s *Settings) query() setting.Query {
 	}}
 }
 
-// Parse parses the URL of a store: s3://bucket/prefix?name=value, with the names
-// of [Params]. Its errors are [fail.ErrUsage], and never contain a value.
+// Parse parses a store URL of the form s3://bucket/prefix?name=value. [Params] lists the valid names. Errors wrap
+// [fail.ErrUsage], and never quote a setting's value.
 func Parse(u *url.URL) (Settings, error) {
 	s := Settings{Bucket: u.Host, Prefix: strings.Trim(u.Path, "/"), Checksum: ChecksumCRC32, Retries: setting.DefaultRetries, Timeout: setting.DefaultTimeout}
 	if err := s.checkPlace(u); err != nil {
 		return Settings{}, err
 	}
+
 	if err := s.query().Parse(u.RawQuery); err != nil {
 		return Settings{}, err
 	}
@@ -115,5 +116,5 @@ func (s Settings) wantsKMS() bool {
 	return s.SSE == types.ServerSideEncryptionAwsKms || s.SSE == types.ServerSideEncryptionAwsKmsDsse
 }
 
-// prefixed returns the name in the bucket of an object.
+// prefixed returns the full name of an object in the bucket, including the store's prefix.
 func (s Settings) prefixed(key string) string { return bucket.Name(s.Prefix, key) }

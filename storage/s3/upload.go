@@ -16,21 +16,21 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// idName is the name of the upload's id in the metadata of an object.
+// idName is the metadata key under which an object stores the ID of its upload.
 const idName = "etcdha-upload"
 
-// upload is one Put.
+// upload holds the state of one Put.
 type upload struct {
 	*Store
 	key  string
-	name string // of the object in the bucket
+	name string // full object name in the bucket
 	in   *bucket.Upload
-	crc  hash.Hash32 // of what was read from in
+	crc  hash.Hash32 // checksum of the content read so far
 
 	lockUntil time.Time // zero if no lock is requested
 
-	multipart *string // the server's id
-	orphans   bool    // the server may have uploads whose id was lost with a response
+	multipart *string // multipart upload ID assigned by the server
+	orphans   bool    // a lost response may have left multipart uploads with unknown IDs
 	decided   bool    // the request that creates the object was sent
 }
 
@@ -39,13 +39,13 @@ func (s *Store) newUpload(ctx context.Context, key string, r io.Reader) (*upload
 	if s.LockFor > 0 {
 		u.lockUntil = s.lockEnd()
 	}
+
 	var err error
 	u.in, err = s.uploader.Begin(ctx, r, u.crc)
 	return u, err
 }
 
-// send uploads the content and creates the object. After an error, the object may
-// exist all the same; see outcome.
+// send uploads the content and creates the object. The object may exist even if send fails; see [upload.outcome].
 func (u *upload) send(ctx context.Context) error {
 	content, whole, err := u.in.First()
 	switch {
@@ -58,11 +58,12 @@ func (u *upload) send(ctx context.Context) error {
 	return u.putParts(ctx, content)
 }
 
-// putParts sends a first part and then the rest of u.in.
+// putParts creates the object with a multipart upload. It sends the given first part, and then the rest of u.in.
 func (u *upload) putParts(ctx context.Context, first []byte) error {
 	if err := u.begin(ctx); err != nil {
 		return err
 	}
+
 	var parts []*types.CompletedPart
 	err := u.in.SendParts(first, func(content []byte) func() error {
 		sent := &types.CompletedPart{PartNumber: aws.Int32(int32(len(parts) + 1))}
@@ -72,15 +73,17 @@ func (u *upload) putParts(ctx context.Context, first []byte) error {
 	if err != nil {
 		return err
 	}
+
 	return u.complete(ctx, parts)
 }
 
-// abort aborts a failed upload, and the uploads whose id was lost. These have no parts: an upload
-// with parts belongs to another process that puts the same object.
+// abort aborts the multipart upload, and any orphaned uploads whose IDs were lost. Orphans are recognized by having no
+// parts. An unknown upload with parts belongs to another process that writes the same object.
 func (u *upload) abort(ctx context.Context) {
 	if u.multipart != nil {
-		_ = u.abortUpload(ctx, u.name, u.multipart) // Leftovers finds what stays
+		_ = u.abortUpload(ctx, u.name, u.multipart) // if the abort fails, Leftovers finds the upload later
 	}
+
 	if !u.orphans {
 		return
 	}
@@ -88,6 +91,7 @@ func (u *upload) abort(ctx context.Context) {
 		if err != nil || aws.ToString(found.Key) != u.name {
 			continue
 		}
+
 		parts, err := u.client.ListParts(ctx, &s3.ListPartsInput{Bucket: &u.Bucket, Key: found.Key, UploadId: found.UploadId, MaxParts: aws.Int32(1)})
 		if err == nil && len(parts.Parts) == 0 {
 			_ = u.abortUpload(ctx, *found.Key, found.UploadId)

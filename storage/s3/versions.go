@@ -18,11 +18,12 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// MayLock implements [storage.Versioner]. It makes one attempt, so that a server that is down delays no caller twice.
+// MayLock implements [storage.Versioner]. It does not retry, so that callers do not wait twice for a server that is down.
 func (s *Store) MayLock(ctx context.Context) (bool, error) {
 	if s.LockMode != "" {
 		return true, nil
 	}
+
 	out, err := s.client.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &s.Bucket},
 		func(o *s3.Options) { o.Retryer = aws.NopRetryer{} })
 	switch {
@@ -36,7 +37,8 @@ func (s *Store) MayLock(ctx context.Context) (bool, error) {
 	return true, failed(ctx, err)
 }
 
-// firstVersions is the size of the first page after a key. Its caller skips through millions of versions.
+// firstPageSize is the size of the first page when a version listing starts after a given key. It is small, because the
+// caller uses such listings to skip through millions of versions.
 const firstVersions = 16
 
 // Versions implements [storage.Versioner].
@@ -46,12 +48,14 @@ func (s *Store) Versions(ctx context.Context, prefix, after string) iter.Seq2[[]
 		if after != "" {
 			in.KeyMarker, in.MaxKeys = new(s.prefixed(after)), aws.Int32(firstVersions)
 		}
+
 		open := make(histories)
 		for page, err := range s.versionPages(ctx, in) {
 			if err != nil {
 				yield(nil, err)
 				return
 			}
+
 			for _, h := range open.add(page) {
 				if all := s.versionsOf(h); len(all) > 0 && !yield(all, nil) {
 					return
@@ -69,6 +73,7 @@ func (s *Store) VersionDirs(ctx context.Context, dir string) iter.Seq2[string, e
 				yield("", err)
 				return
 			}
+
 			for _, p := range page.CommonPrefixes {
 				if !yield(strings.TrimPrefix(aws.ToString(p.Prefix), s.prefixed("")), nil) {
 					return
@@ -86,9 +91,11 @@ func (s *Store) versionPages(ctx context.Context, in *s3.ListObjectVersionsInput
 				yield(nil, versionsFailed(ctx, err))
 				return
 			}
+
 			if !yield(page, nil) || !aws.ToBool(page.IsTruncated) {
 				return
 			}
+
 			key, id := aws.ToString(page.NextKeyMarker), aws.ToString(page.NextVersionIdMarker)
 			if key == "" || key == aws.ToString(in.KeyMarker) && id == aws.ToString(in.VersionIdMarker) {
 				yield(nil, failed(ctx, protocol.Foreign("the listing cannot be continued: its next-page marker is missing or repeated")))
@@ -110,28 +117,30 @@ func versionsFailed(ctx context.Context, err error) error {
 	return fmt.Errorf("read versions: %w", failed(ctx, err))
 }
 
-// history is what a listing has of one key, the newest first.
+// history holds the versions and delete markers of one key, newest first.
 type history struct {
 	versions []types.ObjectVersion
 	markers  []time.Time
 }
 
-// histories joins the two lists of a page, and the pages of a key.
+// histories groups the versions and delete markers of a listing by key. The entries of one key can span several pages.
 type histories map[string]history
 
-// add returns the histories that are complete with a page, in order.
+// add records the entries of a page. It removes and returns the histories that are now complete, sorted by key.
 func (open histories) add(page *s3.ListObjectVersionsOutput) (complete []history) {
 	for _, v := range page.Versions {
 		h := open[aws.ToString(v.Key)]
-		// versitygw begins a page with the last version of the page before.
+		// Skip duplicates: versitygw starts a page with the last version of the previous page.
 		if n := len(h.versions); n == 0 || aws.ToString(h.versions[n-1].VersionId) != aws.ToString(v.VersionId) {
 			open[aws.ToString(v.Key)] = history{append(h.versions, v), h.markers}
 		}
 	}
+
 	for _, m := range page.DeleteMarkers {
 		h := open[aws.ToString(m.Key)]
 		open[aws.ToString(m.Key)] = history{h.versions, append(h.markers, aws.ToTime(m.LastModified))}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(open)) {
 		if mayContinue(page, name) {
 			break
@@ -142,7 +151,8 @@ func (open histories) add(page *s3.ListObjectVersionsOutput) (complete []history
 	return complete
 }
 
-// mayContinue reports whether the next page may have more of a key. NextKeyMarker does not say that: MinIO's is not a key.
+// mayContinue reports whether the next page may contain more versions of the named object. It cannot rely on
+// NextKeyMarker, because MinIO's marker is not a key.
 func mayContinue(page *s3.ListObjectVersionsOutput, name string) bool {
 	var last []string
 	if n := len(page.Versions); n > 0 {
@@ -151,6 +161,7 @@ func mayContinue(page *s3.ListObjectVersionsOutput, name string) bool {
 	if n := len(page.DeleteMarkers); n > 0 {
 		last = append(last, aws.ToString(page.DeleteMarkers[n-1].Key))
 	}
+
 	return aws.ToBool(page.IsTruncated) && (len(last) == 0 || slices.Contains(last, name))
 }
 
@@ -161,6 +172,7 @@ func (s *Store) versionsOf(h history) (all []storage.Version) {
 		if !ok {
 			return nil
 		}
+
 		v := storage.Version{
 			File: s.source(key, listed.VersionId).File(aws.ToInt64(listed.Size), h.writtenAt(i)),
 			ID:   aws.ToString(listed.VersionId), ETag: aws.ToString(listed.ETag), Current: aws.ToBool(listed.IsLatest),
@@ -174,7 +186,8 @@ func (s *Store) versionsOf(h history) (all []storage.Version) {
 	return all
 }
 
-// writtenAt returns the time of a version. versitygw gives a deleted one the time of the deletion, and the marker that of the object.
+// writtenAt returns when version i was written. It corrects for versitygw, which swaps the timestamps of a deleted
+// version and its delete marker.
 func (h history) writtenAt(i int) time.Time {
 	own := aws.ToTime(h.versions[i].LastModified)
 	if len(h.versions) == 1 && !aws.ToBool(h.versions[0].IsLatest) && len(h.markers) > 0 && h.markers[len(h.markers)-1].Before(own) {
@@ -183,15 +196,16 @@ func (h history) writtenAt(i int) time.Time {
 	return own
 }
 
-// hiddenAt returns when the next marker or version was put on top of a version.
+// hiddenAt returns when version i stopped being current, and whether it was deleted rather than overwritten.
 func (h history) hiddenAt(i int) (at time.Time, deleted bool) {
 	own := aws.ToTime(h.versions[i].LastModified)
 	marker, _ := slices.BinarySearchFunc(h.markers, own, time.Time.Compare)
 	hasMarker := marker < len(h.markers)
+
 	switch {
 	case hasMarker && (i == 0 || h.markers[marker].Before(aws.ToTime(h.versions[i-1].LastModified))):
 		return h.markers[marker], true
-	case i == 0: // see writtenAt
+	case i == 0: // versitygw stamps a deleted version with the time of its deletion
 		return own, true
 	}
 	return aws.ToTime(h.versions[i-1].LastModified), false
@@ -200,7 +214,7 @@ func (h history) hiddenAt(i int) (at time.Time, deleted bool) {
 func (s *Store) lockedUntil(ctx context.Context, name, version *string) (time.Time, error) {
 	object, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.Bucket, Key: name, VersionId: version})
 	switch {
-	case code(err) == codeNotFound: // a lifecycle rule has just removed it
+	case code(err) == codeNotFound: // a lifecycle rule has just removed the version
 		return time.Time{}, nil
 	case err != nil:
 		return time.Time{}, versionsFailed(ctx, err)
@@ -209,7 +223,9 @@ func (s *Store) lockedUntil(ctx context.Context, name, version *string) (time.Ti
 	case object.ObjectLockRetainUntilDate != nil:
 		return *object.ObjectLockRetainUntilDate, nil
 	}
-	// A HEAD omits the lock without the right to see it, and on versitygw for every old version.
+
+	// Request the retention explicitly. HEAD omits the lock if the credentials may not read it, and versitygw omits it
+	// for all old versions.
 	out, err := s.client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &s.Bucket, Key: name, VersionId: version})
 	switch {
 	case code(err) == "NoSuchObjectLockConfiguration", status(err) == http.StatusNotFound, isRefused(err), err == nil && out.Retention == nil:
