@@ -86,7 +86,8 @@ func (u *upload) sendPart(ctx context.Context, content []byte, part *types.Compl
 		return u.client.UploadPart(later, in)
 	})
 	if err == nil {
-		part.ETag, part.ChecksumCRC32 = out.ETag, out.ChecksumCRC32
+		part.ETag = out.ETag
+		part.ChecksumCRC32 = out.ChecksumCRC32
 	}
 	return err
 }
@@ -112,7 +113,8 @@ func (u *upload) complete(ctx context.Context, parts []*types.CompletedPart) err
 		case l.wholeSum:
 			in.ChecksumCRC32 = sumOfSums(parts)
 		default:
-			in.ChecksumType, in.ChecksumCRC32 = types.ChecksumTypeFullObject, aws.String(u.sum())
+			in.ChecksumType = types.ChecksumTypeFullObject
+			in.ChecksumCRC32 = aws.String(u.sum())
 		}
 		return u.client.CompleteMultipartUpload(ctx, in)
 	})

@@ -26,7 +26,9 @@ func resolve(ctx context.Context, u *url.URL) (_ string, secrets map[string]stri
 	}
 
 	keys, err := cfg.Credentials.Retrieve(ctx)
-	s.Profile, s.Region, s.Endpoint = "", cfg.Region, cmp.Or(s.Endpoint, aws.ToString(s3.NewFromConfig(cfg).Options().BaseEndpoint))
+	s.Profile = ""
+	s.Region = cfg.Region
+	s.Endpoint = cmp.Or(s.Endpoint, aws.ToString(s3.NewFromConfig(cfg).Options().BaseEndpoint))
 	s.CAFile = cmp.Or(s.CAFile, os.Getenv("AWS_CA_BUNDLE"))
 
 	return s.String(), map[string]string{accessKey: keys.AccessKeyID, secretKey: keys.SecretAccessKey, sessionToken: keys.SessionToken}, err

@@ -32,7 +32,8 @@ type wholeListing struct {
 
 func (l *wholeListing) add(objects []types.Object, dirs []types.CommonPrefix) {
 	if l.objects == nil {
-		l.objects, l.dirs = make(map[string]types.Object), make(map[string]types.CommonPrefix)
+		l.objects = make(map[string]types.Object)
+		l.dirs = make(map[string]types.CommonPrefix)
 	}
 
 	for _, o := range objects {

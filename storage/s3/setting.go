@@ -36,7 +36,10 @@ func checksum(s *Settings) setting.Value {
 			}
 			return v.Get()
 		},
-		Set: func(given string) bool { s.named = given == ChecksumCRC32; return v.Set(given) },
+		Set: func(given string) bool {
+			s.named = given == ChecksumCRC32
+			return v.Set(given)
+		},
 	}
 }
 

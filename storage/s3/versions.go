@@ -46,7 +46,8 @@ func (s *Store) Versions(ctx context.Context, prefix, after string) iter.Seq2[[]
 	return func(yield func([]storage.Version, error) bool) {
 		in := &s3.ListObjectVersionsInput{Prefix: new(s.prefixed(prefix))}
 		if after != "" {
-			in.KeyMarker, in.MaxKeys = new(s.prefixed(after)), aws.Int32(firstVersions)
+			in.KeyMarker = new(s.prefixed(after))
+			in.MaxKeys = aws.Int32(firstVersions)
 		}
 
 		open := make(histories)
@@ -85,7 +86,8 @@ func (s *Store) VersionDirs(ctx context.Context, dir string) iter.Seq2[string, e
 
 func (s *Store) versionPages(ctx context.Context, in *s3.ListObjectVersionsInput) iter.Seq2[*s3.ListObjectVersionsOutput, error] {
 	return func(yield func(*s3.ListObjectVersionsOutput, error) bool) {
-		for in.Bucket = &s.Bucket; ; {
+		in.Bucket = &s.Bucket
+		for {
 			page, err := s.client.ListObjectVersions(ctx, in)
 			if err != nil {
 				yield(nil, versionsFailed(ctx, err))
@@ -96,12 +98,15 @@ func (s *Store) versionPages(ctx context.Context, in *s3.ListObjectVersionsInput
 				return
 			}
 
-			key, id := aws.ToString(page.NextKeyMarker), aws.ToString(page.NextVersionIdMarker)
+			key := aws.ToString(page.NextKeyMarker)
+			id := aws.ToString(page.NextVersionIdMarker)
 			if key == "" || key == aws.ToString(in.KeyMarker) && id == aws.ToString(in.VersionIdMarker) {
 				yield(nil, failed(ctx, protocol.Foreign("the listing cannot be continued: its next-page marker is missing or repeated")))
 				return
 			}
-			in.KeyMarker, in.VersionIdMarker, in.MaxKeys = &key, given(id), nil
+			in.KeyMarker = &key
+			in.VersionIdMarker = given(id)
+			in.MaxKeys = nil
 		}
 	}
 }
