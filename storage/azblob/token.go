@@ -14,10 +14,11 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// tokens returns the source of tokens of Microsoft Entra ID. The authority is always known or named, so that the SDK
-// need not ask the public cloud about it, which a sovereign network cannot reach.
+// tokens returns a credential that gets access tokens from Microsoft Entra ID. It always sets the authority explicitly.
+// Otherwise the SDK would query the public cloud, which a sovereign network cannot reach.
 func (l login) tokens(o azcore.ClientOptions) (azcore.TokenCredential, error) {
 	o.Cloud.ActiveDirectoryAuthorityHost = l.authority()
+
 	switch {
 	case !strings.HasPrefix(l.endpoint, "https:"):
 		return nil, fail.WithHint(fail.Usagef("refusing to send an access token without TLS"),
@@ -40,15 +41,16 @@ func (l login) tokens(o azcore.ClientOptions) (azcore.TokenCredential, error) {
 	})
 }
 
-// authority returns the URL of Entra ID, from a variable or else from the endpoint's cloud.
+// authority returns the URL of Entra ID. An environment variable takes precedence; the default depends on the endpoint's cloud.
 func (l login) authority() string {
 	of := cloud.AzurePublic
-	switch u, _ := url.Parse(l.endpoint); { // it was checked
+	switch u, _ := url.Parse(l.endpoint); { // the endpoint has already been validated
 	case strings.HasSuffix(u.Hostname(), ".core.usgovcloudapi.net"):
 		of = cloud.AzureGovernment
 	case strings.HasSuffix(u.Hostname(), ".core.chinacloudapi.cn"):
 		of = cloud.AzureChina
 	}
+
 	return cmp.Or(variable("AZURE_AUTHORITY_HOST", "AZCOPY_ACTIVE_DIRECTORY_ENDPOINT"), of.ActiveDirectoryAuthorityHost)
 }
 
@@ -65,26 +67,30 @@ func (l login) managedID() azidentity.ManagedIDKind {
 	return nil
 }
 
-// certificate reads a file with the certificate and its key, as PKCS #12 or PEM.
+// certificate returns a credential for a client certificate. It reads the certificate and its key from a PKCS #12 or PEM file.
 func (l login) certificate(o azcore.ClientOptions) (azcore.TokenCredential, error) {
 	name := l.credentials[byCertificate]
 	data, err := textfile.Read(name)
 	if err != nil {
 		return nil, err
 	}
+
 	certs, key, err := azidentity.ParseCertificates(data, []byte(variable("AZURE_CLIENT_CERTIFICATE_PASSWORD", "AZCOPY_SPA_CERT_PASSWORD")))
-	if err != nil { // textfile knows more forms, and says what is wrong with the others
+	if err != nil {
+		// Fall back to package textfile, which supports more formats and gives better error messages.
 		certPEM, certErr := textfile.FindPEM(name, data, textfile.Certificate)
 		keyPEM, keyErr := textfile.FindPEM(name, data, textfile.PrivateKey)
 		if unusable := cmp.Or(certErr, keyErr); unusable != nil && fail.Hint(unusable) != "" {
-			return nil, fmt.Errorf("%w (%w)", unusable, err) // such as a wrong password
+			return nil, fmt.Errorf("%w (%w)", unusable, err) // the SDK's error may name the cause, such as a wrong password
 		} else if unusable != nil {
 			return nil, unusable
 		}
+
 		if certs, key, err = azidentity.ParseCertificates(append(certPEM, keyPEM...), nil); err != nil {
 			return nil, fail.WithHint(fmt.Errorf("%s: %w", name, err), "Entra ID needs a certificate with an RSA key")
 		}
 	}
+
 	chain := variable("AZURE_CLIENT_SEND_CERTIFICATE_CHAIN")
 	return azidentity.NewClientCertificateCredential(l.tenantID, l.clientID, certs, key, &azidentity.ClientCertificateCredentialOptions{
 		ClientOptions: o, DisableInstanceDiscovery: true, SendCertificateChain: chain == "1" || strings.EqualFold(chain, "true"),

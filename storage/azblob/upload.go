@@ -19,21 +19,22 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// idName is the name of the upload's id in the metadata of a blob. It cannot have a dash.
+// idName is the metadata key under which a blob stores the ID of its upload. Azure does not allow dashes in metadata keys.
 const idName = "etcdha_upload"
 
-// upload is one Put.
+// upload holds the state of one Put.
 type upload struct {
 	*store
 	key       string
 	in        *bucket.Upload
-	md5       hash.Hash // of what was read from in; nil with checksum=none
+	md5       hash.Hash // checksum of the content read so far; nil with checksum=none
 	lockUntil time.Time // zero if no lock is requested
 	decided   bool      // the request that creates the blob was sent
 }
 
 func (s *store) newUpload(ctx context.Context, key string, r io.Reader) (u *upload, err error) {
 	u = &upload{store: s, key: key}
+
 	sum := io.Discard
 	if s.summed() {
 		u.md5 = md5.New()
@@ -42,24 +43,28 @@ func (s *store) newUpload(ctx context.Context, key string, r io.Reader) (u *uplo
 	if s.lockFor > 0 {
 		u.lockUntil = s.lockEnd()
 	}
+
 	u.in, err = s.uploader.Begin(ctx, r, sum)
 	return u, err
 }
 
-// send uploads the content and creates the blob. After an error, the blob may exist all the same; see outcome.
+// send uploads the content and creates the blob. The blob may exist even if send fails; see [upload.outcome].
 func (u *upload) send(ctx context.Context) error {
 	content, whole, err := u.in.First()
 	if err != nil {
 		return err
 	}
+
 	if whole {
 		if err := u.putWhole(ctx, content); !exists(err) {
 			return err
 		} else if _, absent := u.head(ctx, u.key); !errors.Is(absent, storage.ErrNotExist) {
 			return err
 		}
-		// Azurite takes the blocks of a failed Put for a blob, except when blocks are committed.
+		// The server reported a conflict, but the blob does not exist. Azurite mistakes the leftover blocks of a failed
+		// Put for a blob. An upload in blocks does not have this problem.
 	}
+
 	return u.putBlocks(ctx, content)
 }
 
@@ -68,6 +73,7 @@ func (u *upload) putWhole(ctx context.Context, content []byte) error {
 	u.decided = true
 	later, cancel := bucket.Lingering(ctx)
 	defer cancel()
+
 	o := &blockblob.UploadOptions{
 		AccessConditions: ifAbsent(), Metadata: u.metadata(), Tier: given(u.accessTier()),
 		ImmutabilityPolicyMode: given(u.lockMode), ImmutabilityPolicyExpiryTime: given(u.lockUntil),
@@ -75,15 +81,17 @@ func (u *upload) putWhole(ctx context.Context, content []byte) error {
 	if u.summed() {
 		o.TransactionalValidation = blob.TransferValidationTypeMD5(u.sum())
 	}
+
 	_, err := u.blob(u.key).Upload(later, newBody(ctx, content), o)
 	return err
 }
 
-// putBlocks stages a first block and then the rest of u.in, and commits them.
+// putBlocks creates the blob from blocks. It stages the given first block and the rest of u.in, and then commits the blocks.
 func (u *upload) putBlocks(ctx context.Context, first []byte) error {
 	var ids []string
 	err := u.in.SendParts(first, func(content []byte) func() error {
-		// All writers of a name share its blocks, and their ids must have the same length: never change it.
+		// Never change the length of the block ID. All writers of a blob share its staged blocks, whose IDs must have
+		// equal length.
 		id := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%s-%06d", u.in.ID, len(ids)))
 		ids = append(ids, id)
 		return func() error { return u.stage(ctx, id, content) }
@@ -91,25 +99,29 @@ func (u *upload) putBlocks(ctx context.Context, first []byte) error {
 	if err != nil {
 		return err
 	}
+
 	return u.commit(ctx, ids)
 }
 
-// stage need not linger: a block that arrives late changes no blob.
+// stage uploads one block. It does not need [bucket.Lingering], because a block that arrives late does not change any blob.
 func (u *upload) stage(ctx context.Context, id string, content []byte) error {
 	o := &blockblob.StageBlockOptions{}
 	if u.summed() {
 		sum := md5.Sum(content)
 		o.TransactionalValidation = blob.TransferValidationTypeMD5(sum[:])
 	}
+
 	_, err := u.blob(u.key).StageBlock(ctx, id, newBody(ctx, content), o)
 	return err
 }
 
-// commit creates the blob. The server has compared the sum of each block. It stores that of the whole blob unchecked, for readers.
+// commit creates the blob from the staged blocks. The server has already verified each block's checksum. It stores the
+// MD5 of the whole blob for readers, but does not verify it.
 func (u *upload) commit(ctx context.Context, ids []string) error {
 	u.decided = true
 	ctx, cancel := bucket.Lingering(ctx)
 	defer cancel()
+
 	o := &blockblob.CommitBlockListOptions{
 		AccessConditions: ifAbsent(), Metadata: u.metadata(), Tier: given(u.accessTier()),
 		ImmutabilityPolicyMode: given(u.lockMode), ImmutabilityPolicyExpiryTime: given(u.lockUntil),
@@ -117,11 +129,13 @@ func (u *upload) commit(ctx context.Context, ids []string) error {
 	if u.summed() {
 		o.HTTPHeaders = &blob.HTTPHeaders{BlobContentMD5: u.sum()}
 	}
+
 	_, err := u.blob(u.key).CommitBlockList(ctx, ids, o)
 	return err
 }
 
-// accessTier returns the tier of this blob. It names Hot, because the default of the account may be colder.
+// accessTier returns the access tier for this blob. If a tier is configured but the blob does not suit cold storage, it
+// explicitly returns Hot, because the account's default may be colder.
 func (u *upload) accessTier() blob.AccessTier {
 	if u.tier != "" && !u.in.SuitsColdStorage() {
 		return blob.AccessTierHot
@@ -133,7 +147,8 @@ func (u *upload) sum() []byte { return u.md5.Sum(nil) }
 
 func (u *upload) metadata() map[string]*string { return map[string]*string{idName: &u.in.ID} }
 
-// newBody returns the body of a request. It stops when ctx is done, which may be before the context of the request.
+// newBody returns a request body whose reads fail once ctx is done. The request's own context may last longer; see
+// [bucket.Lingering].
 func newBody(ctx context.Context, content []byte) io.ReadSeekCloser {
 	return streaming.NopCloser(bucket.Body(content, func() error {
 		if ctx.Err() != nil {
@@ -147,7 +162,7 @@ func ifAbsent() *blob.AccessConditions {
 	return &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}}
 }
 
-// ifMatch returns the condition that a blob was not replaced. Without an etag, it always holds.
+// ifMatch returns an access condition that requires the blob to have the given ETag. A nil etag matches any blob.
 func ifMatch(etag *azcore.ETag) *blob.AccessConditions {
 	return &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfMatch: etag}}
 }

@@ -14,13 +14,14 @@ import (
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
-// MayLock implements [storage.Versioner]. It makes one attempt, so that a server that is down delays no caller twice.
+// MayLock implements [storage.Versioner]. It does not retry, so that callers do not wait twice for a server that is down.
 func (s *store) MayLock(ctx context.Context) (bool, error) {
 	if s.lockMode != "" {
 		return true, nil
 	}
+
 	p, err := s.client.GetProperties(policy.WithRetryOptions(ctx, policy.RetryOptions{MaxRetries: -1}), nil)
-	if code(err) != "" { // the SAS of a container does not allow this request
+	if code(err) != "" { // a container SAS may not read container properties, so assume that locks are possible
 		return true, nil
 	}
 	return value(p.IsImmutableStorageWithVersioningEnabled), failed(ctx, err)
@@ -37,7 +38,8 @@ func (s *store) VersionDirs(ctx context.Context, dir string) iter.Seq2[string, e
 	}
 }
 
-// Versions implements [storage.Versioner]. Azure lists the versions of a blob from the oldest one, and cannot begin at a name.
+// Versions implements [storage.Versioner]. Azure already lists a blob's versions oldest first. The start key is
+// ignored, because Azure cannot start a listing at a given name.
 func (s *store) Versions(ctx context.Context, prefix, _ string) iter.Seq2[[]storage.Version, error] {
 	return func(yield func([]storage.Version, error) bool) {
 		var all []storage.Version
@@ -56,6 +58,7 @@ func (s *store) Versions(ctx context.Context, prefix, _ string) iter.Seq2[[]stor
 			}
 			all = append(all, v)
 		}
+
 		if len(all) > 0 {
 			yield(all, nil)
 		}
@@ -70,23 +73,27 @@ func (s *store) versions(ctx context.Context, prefix string) iter.Seq2[storage.V
 				yield(storage.Version{}, fmt.Errorf("list versions: %w", failed(ctx, err)))
 				return
 			}
+
 			for _, item := range value(page.Segment).BlobItems {
 				if key, ok := bucket.Key(s.prefix, value(item.Name)); ok && !yield(s.versionOf(key, item), nil) {
 					return
 				}
 			}
+
 			marker = value(page.NextMarker)
 		}
 	}
 }
 
-// versionOf takes a version that is not current for a deleted one. Azure does not record the time of a deletion.
+// versionOf converts a listed blob to a [storage.Version]. It marks every noncurrent version as deleted; Versions
+// corrects this for overwritten versions. Azure does not record the time of a deletion.
 func (s *store) versionOf(key string, item *container.BlobItem) storage.Version {
 	p, id := value(item.Properties), value(item.VersionID)
 	until, current := value(p.ImmutabilityPolicyExpiresOn), id == "" || value(item.IsCurrentVersion)
 	if value(p.LegalHold) {
 		until = storage.Forever
 	}
+
 	return storage.Version{
 		File: s.source(key, id).File(value(p.ContentLength), value(p.LastModified)),
 		ID:   id, ETag: string(value(p.ETag)), Current: current, Deleted: !current,
