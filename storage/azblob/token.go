@@ -56,7 +56,10 @@ func (l login) authority() string {
 
 // managedID returns the user-assigned identity, or nil for the system-assigned identity.
 func (l login) managedID() azidentity.ManagedIDKind {
-	switch resource, object := variable("AZCOPY_MSI_RESOURCE_STRING"), variable("AZCOPY_MSI_OBJECT_ID"); {
+	resource := variable("AZCOPY_MSI_RESOURCE_STRING")
+	object := variable("AZCOPY_MSI_OBJECT_ID")
+
+	switch {
 	case l.clientID != "":
 		return azidentity.ClientID(l.clientID)
 	case resource != "":
@@ -86,7 +89,8 @@ func (l login) certificate(o azcore.ClientOptions) (azcore.TokenCredential, erro
 			return nil, unusable
 		}
 
-		if certs, key, err = azidentity.ParseCertificates(append(certPEM, keyPEM...), nil); err != nil {
+		certs, key, err = azidentity.ParseCertificates(append(certPEM, keyPEM...), nil)
+		if err != nil {
 			return nil, fail.WithHint(fmt.Errorf("%s: %w", name, err), "Entra ID needs a certificate with an RSA key")
 		}
 	}

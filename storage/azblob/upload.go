@@ -56,9 +56,11 @@ func (u *upload) send(ctx context.Context) error {
 	}
 
 	if whole {
-		if err := u.putWhole(ctx, content); !exists(err) {
+		err := u.putWhole(ctx, content)
+		if !exists(err) {
 			return err
-		} else if _, absent := u.head(ctx, u.key); !errors.Is(absent, storage.ErrNotExist) {
+		}
+		if _, headErr := u.head(ctx, u.key); !errors.Is(headErr, storage.ErrNotExist) {
 			return err
 		}
 		// The server reported a conflict, but the blob does not exist. Azurite mistakes the leftover blocks of a failed

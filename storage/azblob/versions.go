@@ -50,7 +50,8 @@ func (s *store) Versions(ctx context.Context, prefix, _ string) iter.Seq2[[]stor
 				return
 			case n == 0:
 			case all[0].Key == v.Key:
-				all[n-1].Deleted, all[n-1].Hidden = false, v.Modified
+				all[n-1].Deleted = false
+				all[n-1].Hidden = v.Modified
 			case !yield(all, nil):
 				return
 			default:
@@ -67,7 +68,8 @@ func (s *store) Versions(ctx context.Context, prefix, _ string) iter.Seq2[[]stor
 
 func (s *store) versions(ctx context.Context, prefix string) iter.Seq2[storage.Version, error] {
 	return func(yield func(storage.Version, error) bool) {
-		for marker, more := "", true; more; more = marker != "" {
+		marker := ""
+		for {
 			page, err := s.listPage(ctx, prefix, marker, pageSize, container.ListBlobsInclude{Versions: true, ImmutabilityPolicy: true, LegalHold: true})
 			if err != nil {
 				yield(storage.Version{}, fmt.Errorf("list versions: %w", failed(ctx, err)))
@@ -81,6 +83,9 @@ func (s *store) versions(ctx context.Context, prefix string) iter.Seq2[storage.V
 			}
 
 			marker = value(page.NextMarker)
+			if marker == "" {
+				return
+			}
 		}
 	}
 }
@@ -88,8 +93,10 @@ func (s *store) versions(ctx context.Context, prefix string) iter.Seq2[storage.V
 // versionOf converts a listed blob to a [storage.Version]. It marks every noncurrent version as deleted; Versions
 // corrects this for overwritten versions. Azure does not record the time of a deletion.
 func (s *store) versionOf(key string, item *container.BlobItem) storage.Version {
-	p, id := value(item.Properties), value(item.VersionID)
-	until, current := value(p.ImmutabilityPolicyExpiresOn), id == "" || value(item.IsCurrentVersion)
+	p := value(item.Properties)
+	id := value(item.VersionID)
+	until := value(p.ImmutabilityPolicyExpiresOn)
+	current := id == "" || value(item.IsCurrentVersion)
 	if value(p.LegalHold) {
 		until = storage.Forever
 	}
