@@ -144,7 +144,7 @@ func value[T any](p *T) (v T) {
 }
 
 // nilIfZero returns a pointer to v, or nil for the zero value. The SDK would send an empty header for a pointer to a zero value.
-func given[T comparable](v T) *T {
+func nilIfZero[T comparable](v T) *T {
 	if v == *new(T) {
 		return nil
 	}

@@ -51,10 +51,12 @@ func (s *store) newClient(l login) (*container.Client, error) {
 
 	sender := &sender{client: client, now: s.now}
 	s.sender = sender
-	o := &container.ClientOptions{ClientOptions: azcore.ClientOptions{Transport: sender, Retry: retry, PerCallPolicies: []policy.Policy{versioned{}}}}
+	o := &container.ClientOptions{ClientOptions: azcore.ClientOptions{
+		Transport: sender, Retry: retry, PerCallPolicies: []policy.Policy{apiVersionPolicy{}},
+	}}
 	o.Retry.ShouldRetry = shouldRetry
 
-	at := l.endpoint + "/" + s.container
+	containerURL := l.endpoint + "/" + s.container
 	switch l.method {
 	case byKey:
 		if l.account == "" {
@@ -67,7 +69,7 @@ func (s *store) newClient(l login) (*container.Client, error) {
 			return nil, fail.WithHint(fail.Usagef("the account key is not valid base64"),
 				"to print the key, run: az storage account keys list")
 		}
-		return container.NewClientWithSharedKeyCredential(at, key, o)
+		return container.NewClientWithSharedKeyCredential(containerURL, key, o)
 	case bySAS:
 		sender.sas, err = parseSAS(l.credentials[bySAS])
 		if err != nil {
@@ -78,21 +80,21 @@ func (s *store) newClient(l login) (*container.Client, error) {
 		if left := sender.expires.Sub(s.now()); 0 < left && left < expiryWarning {
 			s.log.Warn("the SAS ends soon", "store", s.String(), "end", sender.expires.Format(time.RFC3339))
 		}
-		return container.NewClientWithNoCredential(at, o)
+		return container.NewClientWithNoCredential(containerURL, o)
 	}
 
 	tokens, err := l.tokens(azcore.ClientOptions{Transport: client, Retry: retry})
 	if err != nil {
 		return nil, fail.WithHint(fail.Usagef("auth=%s: %w", l.method, err), wrongIdentity)
 	}
-	return container.NewClient(at, namedTokens{tokens, l.method}, o)
+	return container.NewClient(containerURL, tokenSource{tokens, l.method}, o)
 }
 
 // apiVersionPolicy sets [apiVersion] on a request before it is signed. The SDK has an option for the version, but the
 // container client rejects that option.
-type versioned struct{}
+type apiVersionPolicy struct{}
 
-func (versioned) Do(r *policy.Request) (*http.Response, error) {
+func (apiVersionPolicy) Do(r *policy.Request) (*http.Response, error) {
 	r.Raw().Header["x-ms-version"] = []string{apiVersion} //nolint:staticcheck // the SDK has set it in lower case
 	return r.Next()
 }
@@ -110,7 +112,7 @@ type sender struct {
 
 func (s *sender) Do(r *http.Request) (*http.Response, error) {
 	if late := bucket.Late(r.Context()); late != nil {
-		return nil, &stopped{late}
+		return nil, &canceledError{late}
 	}
 
 	signed := r
@@ -134,7 +136,7 @@ func (s *sender) Do(r *http.Request) (*http.Response, error) {
 
 	err = s.checkExpiry(response)
 	if err == nil {
-		err = check(response)
+		err = checkResponse(response)
 	}
 	if err != nil {
 		response.Body.Close()
@@ -145,7 +147,7 @@ func (s *sender) Do(r *http.Request) (*http.Response, error) {
 
 // checkResponse rejects a response that is not from Azure. It accepts the error page of a busy proxy, so that the
 // request is retried.
-func check(response *http.Response) error {
+func checkResponse(response *http.Response) error {
 	r := response.Request
 	reads := (r.Method == http.MethodGet || r.Method == http.MethodHead) && !r.URL.Query().Has("comp")
 	if reads && response.StatusCode/100 == 2 { // the body is the blob's content, not an XML document
@@ -155,17 +157,19 @@ func check(response *http.Response) error {
 	if response.StatusCode == http.StatusNotModified { // the SDK would mistake this response for an empty blob
 		return protocol.Foreign("it has status 304 Not Modified, which is not a valid response to this request")
 	}
-	if err := protocol.CheckDocument(response); err != nil && (!bucket.IsForeign(err) || !slices.Contains(passing, response.StatusCode)) {
+
+	isRetried := slices.Contains(retryStatuses, response.StatusCode)
+	if err := protocol.CheckDocument(response); err != nil && (!bucket.IsForeign(err) || !isRetried) {
 		return err
 	}
 	return nil
 }
 
 // canceledError is the error of a request whose caller's context is done.
-type stopped struct{ error }
+type canceledError struct{ error }
 
 // retryStatuses lists the HTTP status codes after which a request is retried.
-var passing = []int{
+var retryStatuses = []int{
 	http.StatusRequestTimeout, http.StatusTooManyRequests,
 	http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
 }
@@ -173,11 +177,11 @@ var passing = []int{
 func shouldRetry(response *http.Response, err error) bool {
 	if err == nil {
 		// A checksum mismatch is retried too, because the data was corrupted in transit.
-		return slices.Contains(passing, response.StatusCode) || response.Header.Get("X-Ms-Error-Code") == codeWrongSum
+		return slices.Contains(retryStatuses, response.StatusCode) || response.Header.Get("X-Ms-Error-Code") == codeWrongSum
 	}
 
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	_, late := errors.AsType[*stopped](err)
+	_, late := errors.AsType[*canceledError](err)
 	_, expired := errors.AsType[expiredError](err)
 	return !untrusted && !late && !expired && !bucket.IsForeign(err)
 }

@@ -59,7 +59,7 @@ func (s *store) DeleteAll(ctx context.Context, keys []string) error {
 // empty version and deletes that version.
 func (s *store) hide(ctx context.Context, key string) error {
 	if _, err := s.blob(key).UploadBuffer(ctx, nil, nil); err != nil && code(err) != codeImmutable {
-		return fmt.Errorf("delete %s: %w", key, failed(ctx, err))
+		return fmt.Errorf("delete %s: %w", key, storageError(ctx, err))
 	}
 	return s.deleteOne(ctx, key)
 }
@@ -72,6 +72,6 @@ func (s *store) deleteOne(ctx context.Context, key string) error {
 	case code(err) == codeImmutable, code(err) == codeLegalHold:
 		return fmt.Errorf("delete %s: %w: %s", key, storage.ErrLocked, code(err))
 	default:
-		return fmt.Errorf("delete %s: %w", key, failed(ctx, err))
+		return fmt.Errorf("delete %s: %w", key, storageError(ctx, err))
 	}
 }

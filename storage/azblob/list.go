@@ -35,7 +35,7 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 		for {
 			page, err := s.listPage(ctx, prefix, marker, pageSize, container.ListBlobsInclude{})
 			if err != nil {
-				yield(storage.File{}, fmt.Errorf("list %q: %w", prefix, failed(ctx, err)))
+				yield(storage.File{}, fmt.Errorf("list %q: %w", prefix, storageError(ctx, err)))
 				return
 			}
 
@@ -57,7 +57,12 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 
 // listPage requests one page of a listing. A page may be empty even if more pages follow.
 func (s *store) listPage(ctx context.Context, prefix, marker string, size int32, include container.ListBlobsInclude) (container.ListBlobsFlatResponse, error) {
-	o := &container.ListBlobsFlatOptions{Prefix: given(bucket.Name(s.prefix, prefix)), Marker: given(marker), MaxResults: &size, Include: include}
+	o := &container.ListBlobsFlatOptions{
+		Prefix:     nilIfZero(bucket.Name(s.prefix, prefix)),
+		Marker:     nilIfZero(marker),
+		MaxResults: &size,
+		Include:    include,
+	}
 	page, err := s.client.NewListBlobsFlatPager(o).NextPage(ctx)
 	if err != nil {
 		return page, err
@@ -86,13 +91,18 @@ func (s *store) listDir(ctx context.Context, dir string, include container.ListB
 	return func(yield func(string, error) bool) {
 		marker := ""
 		for {
-			o := &container.ListBlobsHierarchyOptions{Prefix: given(bucket.Name(s.prefix, dir)), Marker: given(marker), MaxResults: new(int32(pageSize)), Include: include}
+			o := &container.ListBlobsHierarchyOptions{
+				Prefix:     nilIfZero(bucket.Name(s.prefix, dir)),
+				Marker:     nilIfZero(marker),
+				MaxResults: new(int32(pageSize)),
+				Include:    include,
+			}
 			page, err := s.client.NewListBlobsHierarchyPager("/", o).NextPage(ctx)
 			if err == nil {
 				err = s.checkPage(page.ContainerName, marker, page.NextMarker)
 			}
 			if err != nil {
-				yield("", fmt.Errorf("list %q: %w", dir, failed(ctx, err)))
+				yield("", fmt.Errorf("list %q: %w", dir, storageError(ctx, err)))
 				return
 			}
 
@@ -123,7 +133,7 @@ func (s *store) Now(ctx context.Context) (time.Time, error) {
 	page, err := s.listPage(ctx, "", "", 1, container.ListBlobsInclude{})
 	switch {
 	case err != nil:
-		return time.Time{}, fmt.Errorf("cannot get the server's time: %w", failed(ctx, err))
+		return time.Time{}, fmt.Errorf("cannot get the server's time: %w", storageError(ctx, err))
 	case page.Date == nil:
 		return time.Time{}, fmt.Errorf("%w: the server's response has no Date header", storage.ErrUnavailable)
 	}

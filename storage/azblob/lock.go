@@ -61,7 +61,7 @@ func (s *store) ExtendLock(ctx context.Context, key string) error {
 		mode = blob.ImmutabilityPolicySettingLocked
 	}
 	if _, err := s.blob(key).SetImmutabilityPolicy(ctx, until, &blob.SetImmutabilityPolicyOptions{Mode: &mode}); err != nil {
-		return failed(ctx, err)
+		return storageError(ctx, err)
 	}
 
 	p, err = s.head(ctx, key)

@@ -49,7 +49,7 @@ type login struct {
 
 // firstEnv returns the first non-empty value among the named environment variables. It trims white space, because
 // values from files and Kubernetes Secrets often end in a line break.
-func variable(names ...string) string {
+func firstEnv(names ...string) string {
 	for _, name := range names {
 		if v := strings.TrimSpace(os.Getenv(name)); v != "" {
 			return v
@@ -62,10 +62,10 @@ func variable(names ...string) string {
 // environment. It selects exactly one method, without a fallback: if the intended identity fails, the store must not
 // act as another identity.
 func findLogin(s settings, secrets map[string]string) (login, error) {
-	l := login{method: s.auth, tenantID: cmp.Or(s.tenantID, variable("AZURE_TENANT_ID", "AZCOPY_TENANT_ID"))}
+	l := login{method: s.auth, tenantID: cmp.Or(s.tenantID, firstEnv("AZURE_TENANT_ID", "AZCOPY_TENANT_ID"))}
 
-	own := len(secrets) > 0
-	if !own {
+	hasSecrets := len(secrets) > 0
+	if !hasSecrets {
 		secrets = secretsOfEnvironment()
 	}
 	secret := func(name string) string { return textfile.TrimLineBreak(secrets[name]) }
@@ -77,7 +77,7 @@ func findLogin(s settings, secrets map[string]string) (login, error) {
 
 	l.credentials = map[method]string{
 		byKey: cmp.Or(c.key, secret(accountKey)), bySAS: cmp.Or(c.sas, secret(sasToken)),
-		bySecret: secret(clientSecret), byCertificate: secret(clientCertificate), byWorkload: variable("AZURE_FEDERATED_TOKEN_FILE"),
+		bySecret: secret(clientSecret), byCertificate: secret(clientCertificate), byWorkload: firstEnv("AZURE_FEDERATED_TOKEN_FILE"),
 	}
 	if c.key == "" && c.sas != "" {
 		delete(l.credentials, byKey) // the connection string takes precedence
@@ -86,24 +86,24 @@ func findLogin(s settings, secrets map[string]string) (login, error) {
 	if err := l.locate(s, c); err != nil {
 		return l, err
 	}
-	if err := l.choose(own); err != nil {
+	if err := l.chooseMethod(hasSecrets); err != nil {
 		return l, err
 	}
 
-	l.clientID = cmp.Or(s.clientID, variable("AZURE_CLIENT_ID", "AZCOPY_SPA_APPLICATION_ID"))
+	l.clientID = cmp.Or(s.clientID, firstEnv("AZURE_CLIENT_ID", "AZCOPY_SPA_APPLICATION_ID"))
 	if l.method == byManaged {
-		l.clientID = cmp.Or(s.clientID, variable("AZCOPY_MSI_CLIENT_ID", "AZURE_CLIENT_ID"))
+		l.clientID = cmp.Or(s.clientID, firstEnv("AZCOPY_MSI_CLIENT_ID", "AZURE_CLIENT_ID"))
 	}
 	return l, nil
 }
 
 func secretsOfEnvironment() map[string]string {
 	return map[string]string{
-		connectionString:  variable(fromVariables[connectionString]...),
-		accountKey:        variable(fromVariables[accountKey]...),
-		sasToken:          variable(fromVariables[sasToken]...),
-		clientSecret:      variable(fromVariables[clientSecret]...),
-		clientCertificate: variable(fromVariables[clientCertificate]...),
+		connectionString:  firstEnv(fromVariables[connectionString]...),
+		accountKey:        firstEnv(fromVariables[accountKey]...),
+		sasToken:          firstEnv(fromVariables[sasToken]...),
+		clientSecret:      firstEnv(fromVariables[clientSecret]...),
+		clientCertificate: firstEnv(fromVariables[clientCertificate]...),
 	}
 }
 
@@ -111,7 +111,8 @@ func secretsOfEnvironment() map[string]string {
 // Azure CLI's environment variables.
 func (l *login) locate(s settings, c connection) error {
 	named := cmp.Or(s.account, accountOf(s.endpoint))
-	l.endpoint = strings.TrimRight(cmp.Or(s.endpoint, c.endpoint, variable("AZURE_STORAGE_SERVICE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_URL")), "/")
+	envEndpoint := firstEnv("AZURE_STORAGE_SERVICE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_URL")
+	l.endpoint = strings.TrimRight(cmp.Or(s.endpoint, c.endpoint, envEndpoint), "/")
 
 	// Remove a trailing container name, which URLs from the Azure portal include. Do not remove an emulator's account
 	// name, which is also in the path and may equal the container name.
@@ -123,7 +124,7 @@ func (l *login) locate(s settings, c connection) error {
 			"use a URL such as %s, without credentials", publicEndpoint("myaccount"))
 	}
 
-	l.account = cmp.Or(named, c.account, accountOf(l.endpoint), variable("AZURE_STORAGE_ACCOUNT"))
+	l.account = cmp.Or(named, c.account, accountOf(l.endpoint), firstEnv("AZURE_STORAGE_ACCOUNT"))
 	for _, other := range []string{c.account, accountOf(l.endpoint)} {
 		if other != "" && other != l.account {
 			return fail.WithHint(fail.Usagef("the store is in account %s, but the connection string or AZURE_STORAGE_SERVICE_ENDPOINT is for %s", l.account, other),
@@ -148,9 +149,9 @@ var azcopyLogins = map[string][]method{"SPN": {bySecret, byCertificate}, "MSI": 
 
 // chooseMethod selects the first allowed authentication method that has credentials. A managed identity and the Azure
 // CLI login are used only on request, because a host may have them for another purpose.
-func (l *login) choose(ownSecrets bool) error {
+func (l *login) chooseMethod(ownSecrets bool) error {
 	allowed := []method{byKey, bySAS, bySecret, byCertificate, byWorkload}
-	switch azcopy := strings.ToUpper(variable("AZCOPY_AUTO_LOGIN_TYPE")); {
+	switch azcopy := strings.ToUpper(firstEnv("AZCOPY_AUTO_LOGIN_TYPE")); {
 	case l.method != "":
 		allowed = []method{l.method}
 	case ownSecrets:
@@ -159,7 +160,7 @@ func (l *login) choose(ownSecrets bool) error {
 		if allowed == nil {
 			return fail.Usagef("AZCOPY_AUTO_LOGIN_TYPE: want SPN, MSI, WORKLOAD or AZCLI")
 		}
-	case strings.EqualFold(variable("AZURE_STORAGE_AUTH_MODE"), "login"):
+	case strings.EqualFold(firstEnv("AZURE_STORAGE_AUTH_MODE"), "login"):
 		allowed = []method{bySecret, byCertificate, byWorkload, byCLI}
 	}
 

@@ -27,7 +27,7 @@ func (s *store) ReadRange(ctx context.Context, key string, p []byte, offset int6
 // source returns a [bucket.Source] that downloads one version of a blob. An empty version selects the current version.
 func (s *store) source(key, version string) bucket.Source {
 	return bucket.Source{
-		Key: key, Attempts: s.retries, Failed: failed,
+		Key: key, Attempts: s.retries, Failed: storageError,
 		Delay: func(broken int, _ error) (time.Duration, error) {
 			return min(firstWait<<min(broken-1, 10), s.retryWait), nil // the shift must not overflow
 		},
@@ -52,11 +52,11 @@ func (s *store) get(ctx context.Context, key, version string, part blob.HTTPRang
 	case code(err) == codeCondition && etag != nil:
 		return bucket.Response{}, bucket.ErrReplaced
 	case err != nil:
-		return bucket.Response{}, failed(ctx, err)
+		return bucket.Response{}, storageError(ctx, err)
 	}
 
 	response := bucket.Response{Body: out.Body, Length: value(out.ContentLength), ETag: (*string)(out.ETag), ContentRange: value(out.ContentRange)}
-	if s.summed() && len(out.ContentMD5) > 0 {
+	if s.usesChecksum() && len(out.ContentMD5) > 0 {
 		sum := md5.New()
 		response.Checksum = &bucket.Checksum{
 			Writer: sum, Name: "MD5", Stored: hex.EncodeToString(out.ContentMD5), Sum: func() string { return hex.EncodeToString(sum.Sum(nil)) },

@@ -33,7 +33,7 @@ func (s *store) Probe(ctx context.Context, prefix string) []storage.Finding {
 	locked.tier = ""
 
 	return bucket.Probe(ctx, prefix, s.now, []bucket.Test{
-		{Name: "checksums", Asked: s.summed(), Try: plain.probeChecksum},
+		{Name: "checksums", Asked: s.usesChecksum(), Try: plain.probeChecksum},
 		{Name: "conditional put", Asked: true, Try: plain.probeCondition},
 		{Name: "blocks", Asked: true, Try: plain.probeBlocks},
 		{Name: "access tier", Asked: s.tier != "", Try: tiered.probeTier},
@@ -44,7 +44,7 @@ func (s *store) Probe(ctx context.Context, prefix string) []storage.Finding {
 
 // probeChecksum sends bytes with a wrong checksum. The server must refuse them.
 func (s *store) probeChecksum(ctx context.Context, key string) (string, error) {
-	if !s.summed() {
+	if !s.usesChecksum() {
 		return "", errors.New("checksums are turned off: this store has checksum=none")
 	}
 
@@ -61,7 +61,7 @@ func (s *store) probeChecksum(ctx context.Context, key string) (string, error) {
 	if e, ok := errors.AsType[*azcore.ResponseError](err); ok && e.StatusCode == http.StatusBadRequest {
 		return "a corrupted upload is refused: " + e.ErrorCode, nil
 	}
-	return "", failed(ctx, err)
+	return "", storageError(ctx, err)
 }
 
 func (s *store) probeCondition(ctx context.Context, key string) (string, error) {
@@ -99,8 +99,8 @@ func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload,
 	switch {
 	case err == nil:
 		return errors.New("the server ignores If-None-Match (conditional writes): backups could overwrite each other")
-	case !exists(err) && code(err) != codeImmutable && code(err) != codeLegalHold:
-		return failed(ctx, err)
+	case !isExist(err) && code(err) != codeImmutable && code(err) != codeLegalHold:
+		return storageError(ctx, err)
 	}
 
 	r, err := s.Open(ctx, key)
@@ -109,8 +109,8 @@ func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload,
 	}
 	defer r.Close()
 
-	is, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
-	if err == nil && string(is) != first {
+	actual, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
+	if err == nil && string(actual) != first {
 		err = errors.New("the server refused an upload, but the existing blob changed anyway")
 	}
 	return err

@@ -57,7 +57,8 @@ func (s *store) put(ctx context.Context, key string, r io.Reader) error {
 	}
 
 	err = u.outcome(ctx, u.send(ctx))
-	if err != nil && u.decided && (!u.in.Lasting || ctx.Err() == nil) {
+	mayHaveLeftBlob := err != nil && u.commitSent
+	if mayHaveLeftBlob && (!u.in.Lasting || ctx.Err() == nil) {
 		clean, cancel := bucket.CleanUp(ctx)
 		defer cancel()
 		u.discard(clean)
@@ -73,39 +74,39 @@ func (s *store) putAppended(ctx context.Context, key string, r io.Reader) error 
 		return err
 	}
 
-	sent := u.send(ctx)
-	if sent == nil && u.lockMode == "" {
+	sendErr := u.send(ctx)
+	if sendErr == nil && u.lockMode == "" {
 		return nil
 	}
-	return u.outcome(ctx, sent)
+	return u.outcome(ctx, sendErr)
 }
 
 // head returns the properties of a blob, or [storage.ErrNotExist].
 func (s *store) head(ctx context.Context, key string) (properties, error) {
 	p, err := s.blob(key).GetProperties(ctx, nil)
-	return p, failed(ctx, err)
+	return p, storageError(ctx, err)
 }
 
 // outcome determines whether a Put succeeded by inspecting the stored blob. The upload's error alone is not reliable:
 // if a successful response was lost, the retry fails because the blob already exists.
-func (u *upload) outcome(ctx context.Context, sent error) error {
+func (u *upload) outcome(ctx context.Context, sendErr error) error {
 	switch {
 	case u.in.Err != nil:
 		return u.in.Err
-	case sent != nil && (!u.decided || ctx.Err() != nil):
-		return failed(ctx, sent)
+	case sendErr != nil && (!u.commitSent || ctx.Err() != nil):
+		return storageError(ctx, sendErr)
 	}
 
 	p, err := u.head(ctx, u.key)
 	switch {
-	case sent == nil && err != nil:
+	case sendErr == nil && err != nil:
 		return fmt.Errorf("cannot check the object after uploading it: %w", err)
 	case err == nil && u.owns(p.Metadata):
 		return u.confirm(ctx, p)
-	case err == nil, exists(sent):
+	case err == nil, isExist(sendErr):
 		return storage.ErrExist
 	}
-	return failed(ctx, sent)
+	return storageError(ctx, sendErr)
 }
 
 // owns reports whether this upload created the blob with the given metadata. Metadata keys are compared
@@ -125,9 +126,9 @@ func (u *upload) confirm(ctx context.Context, p properties) error {
 	switch {
 	case value(p.ContentLength) != u.in.Size:
 		return fail.Verificationf("the server stored %d bytes instead of %d", value(p.ContentLength), u.in.Size)
-	case u.summed() && len(p.ContentMD5) == 0:
+	case u.usesChecksum() && len(p.ContentMD5) == 0:
 		return bucket.Ignored("checksum=md5", "stored none")
-	case u.summed() && !bytes.Equal(p.ContentMD5, u.sum()):
+	case u.usesChecksum() && !bytes.Equal(p.ContentMD5, u.sum()):
 		return fail.Verificationf("the data stored on the server has MD5 %x instead of %x", p.ContentMD5, u.sum())
 	case u.tier != "" && !strings.EqualFold(value(p.AccessTier), string(u.accessTier())):
 		return bucket.Ignored("tier="+string(u.accessTier()), fmt.Sprintf("stored the blob in the tier %.20q", value(p.AccessTier)))
@@ -142,7 +143,7 @@ func (u *upload) confirm(ctx context.Context, p properties) error {
 func (u *upload) confirmLock(ctx context.Context, p properties) (err error) {
 	if u.lockMode == blob.ImmutabilityPolicySettingLocked && hasMode(p, blob.ImmutabilityPolicySettingUnlocked) {
 		if _, err := u.blob(u.key).SetImmutabilityPolicy(ctx, u.lockUntil, &blob.SetImmutabilityPolicyOptions{Mode: &u.lockMode}); err != nil {
-			return fmt.Errorf("lock the blob's immutability policy: %w", failed(ctx, err))
+			return fmt.Errorf("lock the blob's immutability policy: %w", storageError(ctx, err))
 		}
 		p, err = u.head(ctx, u.key)
 		if err != nil {
@@ -155,11 +156,11 @@ func (u *upload) confirmLock(ctx context.Context, p properties) (err error) {
 		return nil
 	}
 
-	is := "did not lock the blob"
+	actual := "did not lock the blob"
 	if !until.IsZero() {
-		is = "made the blob " + policyOf(p)
+		actual = "made the blob " + policyOf(p)
 	}
-	return bucket.Ignored(fmt.Sprintf("lock-mode=%s until %s", u.lockMode, u.lockUntil.Format(time.RFC3339)), is)
+	return bucket.Ignored(fmt.Sprintf("lock-mode=%s until %s", u.lockMode, u.lockUntil.Format(time.RFC3339)), actual)
 }
 
 func hasMode(p properties, mode blob.ImmutabilityPolicySetting) bool {

@@ -98,14 +98,14 @@ func defaults(container, prefix string) settings {
 // quote a setting's value.
 func parse(u *url.URL) (settings, error) {
 	s := defaults(u.Host, strings.Trim(u.Path, "/"))
-	if err := s.checkPlace(u); err != nil {
+	if err := s.checkLocation(u); err != nil {
 		return settings{}, err
 	}
 
 	if err := s.query().Parse(u.RawQuery); err != nil {
 		return settings{}, err
 	}
-	if err := s.checkTogether(); err != nil {
+	if err := s.checkConflicts(); err != nil {
 		return settings{}, err
 	}
 
@@ -113,7 +113,7 @@ func parse(u *url.URL) (settings, error) {
 	return s, nil
 }
 
-func (s *settings) checkPlace(u *url.URL) error {
+func (s *settings) checkLocation(u *url.URL) error {
 	switch {
 	case u.User != nil, u.Query().Has("sig"):
 		return fail.WithHint(fail.Usagef("the Azure URL contains credentials"), notInURL)
@@ -128,9 +128,9 @@ func (s *settings) checkPlace(u *url.URL) error {
 	return bucket.CheckPrefix(kindName, s.prefix)
 }
 
-// checkTogether returns an error for settings that contradict each other.
-func (s *settings) checkTogether() error {
-	switch of := accountOf(s.endpoint); {
+// checkConflicts returns an error for settings that contradict each other.
+func (s *settings) checkConflicts() error {
+	switch endpointAccount := accountOf(s.endpoint); {
 	case s.lockMode != "" && s.lockFor == 0:
 		return fail.Usagef("Azure setting lock-mode needs lock-for")
 	case s.lockMode == "" && s.lockFor != 0:
@@ -138,25 +138,25 @@ func (s *settings) checkTogether() error {
 	case s.tier == blob.AccessTierArchive:
 		return fail.WithHint(fail.Usagef("Azure setting tier: archived blobs cannot be read immediately"),
 			"verification and restores need immediate access to backups: use Cold as the tier instead of Archive")
-	case s.account != "" && of != "" && of != s.account:
+	case s.account != "" && endpointAccount != "" && endpointAccount != s.account:
 		return fail.Usagef("the Azure account and endpoint settings refer to different accounts")
 	}
 	return nil
 }
 
-func (s *settings) summed() bool { return s.checksum != "none" }
+func (s *settings) usesChecksum() bool { return s.checksum != "none" }
 
 func (s settings) String() string { return s.query().URL(scheme, s.container, s.prefix).String() }
 
 // place returns the store's canonical URL. It contains only the settings that determine where objects are stored.
 func (s settings) place() string {
 	p := defaults(s.container, s.prefix)
-	switch of := accountOf(s.endpoint); {
-	case of == "":
+	switch account := accountOf(s.endpoint); {
+	case account == "":
 		p.account = s.account
 		p.endpoint = s.endpoint
-	case s.endpoint == publicEndpoint(of):
-		p.account = of
+	case s.endpoint == publicEndpoint(account):
+		p.account = account
 	default:
 		p.endpoint = s.endpoint
 	}

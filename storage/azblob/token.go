@@ -43,21 +43,21 @@ func (l login) tokens(o azcore.ClientOptions) (azcore.TokenCredential, error) {
 
 // authority returns the URL of Entra ID. An environment variable takes precedence; the default depends on the endpoint's cloud.
 func (l login) authority() string {
-	of := cloud.AzurePublic
+	config := cloud.AzurePublic
 	switch u, _ := url.Parse(l.endpoint); { // the endpoint has already been validated
 	case strings.HasSuffix(u.Hostname(), ".core.usgovcloudapi.net"):
-		of = cloud.AzureGovernment
+		config = cloud.AzureGovernment
 	case strings.HasSuffix(u.Hostname(), ".core.chinacloudapi.cn"):
-		of = cloud.AzureChina
+		config = cloud.AzureChina
 	}
 
-	return cmp.Or(variable("AZURE_AUTHORITY_HOST", "AZCOPY_ACTIVE_DIRECTORY_ENDPOINT"), of.ActiveDirectoryAuthorityHost)
+	return cmp.Or(firstEnv("AZURE_AUTHORITY_HOST", "AZCOPY_ACTIVE_DIRECTORY_ENDPOINT"), config.ActiveDirectoryAuthorityHost)
 }
 
 // managedID returns the user-assigned identity, or nil for the system-assigned identity.
 func (l login) managedID() azidentity.ManagedIDKind {
-	resource := variable("AZCOPY_MSI_RESOURCE_STRING")
-	object := variable("AZCOPY_MSI_OBJECT_ID")
+	resource := firstEnv("AZCOPY_MSI_RESOURCE_STRING")
+	object := firstEnv("AZCOPY_MSI_OBJECT_ID")
 
 	switch {
 	case l.clientID != "":
@@ -78,7 +78,7 @@ func (l login) certificate(o azcore.ClientOptions) (azcore.TokenCredential, erro
 		return nil, err
 	}
 
-	certs, key, err := azidentity.ParseCertificates(data, []byte(variable("AZURE_CLIENT_CERTIFICATE_PASSWORD", "AZCOPY_SPA_CERT_PASSWORD")))
+	certs, key, err := azidentity.ParseCertificates(data, []byte(firstEnv("AZURE_CLIENT_CERTIFICATE_PASSWORD", "AZCOPY_SPA_CERT_PASSWORD")))
 	if err != nil {
 		// Fall back to package textfile, which supports more formats and gives better error messages.
 		certPEM, certErr := textfile.FindPEM(name, data, textfile.Certificate)
@@ -95,7 +95,7 @@ func (l login) certificate(o azcore.ClientOptions) (azcore.TokenCredential, erro
 		}
 	}
 
-	chain := variable("AZURE_CLIENT_SEND_CERTIFICATE_CHAIN")
+	chain := firstEnv("AZURE_CLIENT_SEND_CERTIFICATE_CHAIN")
 	return azidentity.NewClientCertificateCredential(l.tenantID, l.clientID, certs, key, &azidentity.ClientCertificateCredentialOptions{
 		ClientOptions: o, DisableInstanceDiscovery: true, SendCertificateChain: chain == "1" || strings.EqualFold(chain, "true"),
 	})

@@ -25,18 +25,18 @@ const idName = "etcdha_upload"
 // upload holds the state of one Put.
 type upload struct {
 	*store
-	key       string
-	in        *bucket.Upload
-	md5       hash.Hash // checksum of the content read so far; nil with checksum=none
-	lockUntil time.Time // zero if no lock is requested
-	decided   bool      // the request that creates the blob was sent
+	key        string
+	in         *bucket.Upload
+	md5        hash.Hash // checksum of the content read so far; nil with checksum=none
+	lockUntil  time.Time // zero if no lock is requested
+	commitSent bool      // the request that creates the blob was sent
 }
 
 func (s *store) newUpload(ctx context.Context, key string, r io.Reader) (u *upload, err error) {
 	u = &upload{store: s, key: key}
 
 	sum := io.Discard
-	if s.summed() {
+	if s.usesChecksum() {
 		u.md5 = md5.New()
 		sum = u.md5
 	}
@@ -57,7 +57,7 @@ func (u *upload) send(ctx context.Context) error {
 
 	if whole {
 		err := u.putWhole(ctx, content)
-		if !exists(err) {
+		if !isExist(err) {
 			return err
 		}
 		if _, headErr := u.head(ctx, u.key); !errors.Is(headErr, storage.ErrNotExist) {
@@ -72,19 +72,19 @@ func (u *upload) send(ctx context.Context) error {
 
 // putWhole creates the blob with one request.
 func (u *upload) putWhole(ctx context.Context, content []byte) error {
-	u.decided = true
-	later, cancel := bucket.Lingering(ctx)
+	u.commitSent = true
+	lingering, cancel := bucket.Lingering(ctx)
 	defer cancel()
 
 	o := &blockblob.UploadOptions{
-		AccessConditions: ifAbsent(), Metadata: u.metadata(), Tier: given(u.accessTier()),
-		ImmutabilityPolicyMode: given(u.lockMode), ImmutabilityPolicyExpiryTime: given(u.lockUntil),
+		AccessConditions: ifAbsent(), Metadata: u.metadata(), Tier: nilIfZero(u.accessTier()),
+		ImmutabilityPolicyMode: nilIfZero(u.lockMode), ImmutabilityPolicyExpiryTime: nilIfZero(u.lockUntil),
 	}
-	if u.summed() {
+	if u.usesChecksum() {
 		o.TransactionalValidation = blob.TransferValidationTypeMD5(u.sum())
 	}
 
-	_, err := u.blob(u.key).Upload(later, newBody(ctx, content), o)
+	_, err := u.blob(u.key).Upload(lingering, newBody(ctx, content), o)
 	return err
 }
 
@@ -108,7 +108,7 @@ func (u *upload) putBlocks(ctx context.Context, first []byte) error {
 // stage uploads one block. It does not need [bucket.Lingering], because a block that arrives late does not change any blob.
 func (u *upload) stage(ctx context.Context, id string, content []byte) error {
 	o := &blockblob.StageBlockOptions{}
-	if u.summed() {
+	if u.usesChecksum() {
 		sum := md5.Sum(content)
 		o.TransactionalValidation = blob.TransferValidationTypeMD5(sum[:])
 	}
@@ -120,15 +120,15 @@ func (u *upload) stage(ctx context.Context, id string, content []byte) error {
 // commit creates the blob from the staged blocks. The server has already verified each block's checksum. It stores the
 // MD5 of the whole blob for readers, but does not verify it.
 func (u *upload) commit(ctx context.Context, ids []string) error {
-	u.decided = true
+	u.commitSent = true
 	ctx, cancel := bucket.Lingering(ctx)
 	defer cancel()
 
 	o := &blockblob.CommitBlockListOptions{
-		AccessConditions: ifAbsent(), Metadata: u.metadata(), Tier: given(u.accessTier()),
-		ImmutabilityPolicyMode: given(u.lockMode), ImmutabilityPolicyExpiryTime: given(u.lockUntil),
+		AccessConditions: ifAbsent(), Metadata: u.metadata(), Tier: nilIfZero(u.accessTier()),
+		ImmutabilityPolicyMode: nilIfZero(u.lockMode), ImmutabilityPolicyExpiryTime: nilIfZero(u.lockUntil),
 	}
-	if u.summed() {
+	if u.usesChecksum() {
 		o.HTTPHeaders = &blob.HTTPHeaders{BlobContentMD5: u.sum()}
 	}
 
@@ -154,7 +154,7 @@ func (u *upload) metadata() map[string]*string { return map[string]*string{idNam
 func newBody(ctx context.Context, content []byte) io.ReadSeekCloser {
 	return streaming.NopCloser(bucket.Body(content, func() error {
 		if ctx.Err() != nil {
-			return &stopped{ctx.Err()}
+			return &canceledError{ctx.Err()}
 		}
 		return nil
 	}))

@@ -24,7 +24,7 @@ func (s *store) MayLock(ctx context.Context) (bool, error) {
 	if code(err) != "" { // a container SAS may not read container properties, so assume that locks are possible
 		return true, nil
 	}
-	return value(p.IsImmutableStorageWithVersioningEnabled), failed(ctx, err)
+	return value(p.IsImmutableStorageWithVersioningEnabled), storageError(ctx, err)
 }
 
 // VersionDirs implements [storage.Versioner].
@@ -72,7 +72,7 @@ func (s *store) versions(ctx context.Context, prefix string) iter.Seq2[storage.V
 		for {
 			page, err := s.listPage(ctx, prefix, marker, pageSize, container.ListBlobsInclude{Versions: true, ImmutabilityPolicy: true, LegalHold: true})
 			if err != nil {
-				yield(storage.Version{}, fmt.Errorf("list versions: %w", failed(ctx, err)))
+				yield(storage.Version{}, fmt.Errorf("list versions: %w", storageError(ctx, err)))
 				return
 			}
 

@@ -11,7 +11,7 @@ import (
 // Now returns the time that the file system gives to a new file. On a network
 // share it is the time of the server.
 func (s *Store) Now(ctx context.Context) (time.Time, error) {
-	at, err := s.newest(ctx)
+	at, err := s.newFileTime(ctx)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("cannot get the store's time: %w", err)
 	}
@@ -21,7 +21,7 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 // newFileTime returns the modification time of a new temporary file. It creates the file in the same way as Put, so
 // that Leftovers finds the file after a crash. It writes one byte, because a network file system may stamp an empty
 // file with the client's time.
-func (s *Store) newest(ctx context.Context) (time.Time, error) {
+func (s *Store) newFileTime(ctx context.Context) (time.Time, error) {
 	if err := ctx.Err(); err != nil {
 		return time.Time{}, err
 	}

@@ -28,7 +28,7 @@ var (
 )
 
 // notObjectError returns the error for a path that should be an object, but is not a regular file.
-func notObject(name string, fi fs.FileInfo) error {
+func notObjectError(name string, fi fs.FileInfo) error {
 	if fi.IsDir() {
 		return fmt.Errorf("%s: %w", name, syscall.EISDIR)
 	}
@@ -37,7 +37,7 @@ func notObject(name string, fi fs.FileInfo) error {
 
 // notDirError returns the error for a path that should be a directory, but is not. The error for a symbolic link has a
 // hint, because the user may have created the link on purpose.
-func notDir(name string, fi fs.FileInfo) error {
+func notDirError(name string, fi fs.FileInfo) error {
 	if fi.Mode().Type() == fs.ModeSymlink {
 		return fail.WithHint(fmt.Errorf("%s %w", name, errLink),
 			"symlinks inside a store are not followed: replace the link with a mount, or use its target as a separate store")
@@ -47,18 +47,18 @@ func notDir(name string, fi fs.FileInfo) error {
 
 // actAsOwnerOf calls [actAsOwner] for the cluster directory that contains key. The changed identity must not leak to
 // the store's user: call done before reading from the user's reader or yielding to the user's loop.
-func (s *Store) actFor(key string) (done func()) {
+func (s *Store) actAsOwnerOf(key string) (done func()) {
 	cluster, _, _ := strings.Cut(key, "/")
 	return actAsOwner(filepath.Join(s.root.Name(), cluster))
 }
 
 // openDir opens a directory of the store. The name "." means the store's root. The caller closes the directory.
-func (s *Store) openDir(name string) (*os.Root, error) { return s.walkTo(name, openBelow) }
+func (s *Store) openDir(name string) (*os.Root, error) { return s.walkTo(name, openSubdir) }
 
 // makeDir is like openDir, and creates missing directories.
 func (s *Store) makeDir(name string) (*os.Root, error) {
 	return s.walkTo(name, func(dir *os.Root, element string) (*os.Root, error) {
-		below, err := openBelow(dir, element)
+		below, err := openSubdir(dir, element)
 		if !errors.Is(err, fs.ErrNotExist) {
 			return below, err
 		}
@@ -66,33 +66,33 @@ func (s *Store) makeDir(name string) (*os.Root, error) {
 		err = dir.Mkdir(element, dirMode)
 		switch {
 		case err == nil:
-			giveToOwner(dir, element)
+			inheritOwner(dir, element)
 		case !errors.Is(err, fs.ErrExist):
 			return nil, err
 		}
-		return openBelow(dir, element)
+		return openSubdir(dir, element)
 	})
 }
 
 // inheritOwner gives a new file the same owner as its directory, if this process runs as root. Otherwise, files from a
 // command run by root would be inaccessible to the daemon's user. Errors are ignored, because many network file systems
 // do not let root change owners.
-func giveToOwner(dir *os.Root, name string) {
+func inheritOwner(dir *os.Root, name string) {
 	if fi, err := dir.Stat("."); err == nil {
-		giveTo(fi, func(uid, gid int) error { return dir.Lchown(name, uid, gid) })
+		copyOwner(fi, func(uid, gid int) error { return dir.Lchown(name, uid, gid) })
 	}
 }
 
 // copyOwner calls chown with the user and group of the parent directory, if this process runs as root.
-func giveTo(above fs.FileInfo, chown func(uid, gid int) error) {
-	if owner := above.Sys().(*syscall.Stat_t); os.Geteuid() == 0 {
+func copyOwner(parent fs.FileInfo, chown func(uid, gid int) error) {
+	if owner := parent.Sys().(*syscall.Stat_t); os.Geteuid() == 0 {
 		_ = chown(int(owner.Uid), int(owner.Gid))
 	}
 }
 
 // walkTo opens a directory of the store by calling step for each path element.
 func (s *Store) walkTo(name string, step func(dir *os.Root, element string) (*os.Root, error)) (*os.Root, error) {
-	defer s.actFor(name)()
+	defer s.actAsOwnerOf(name)()
 	dir, err := s.root.OpenRoot(".")
 	if err != nil || name == "." {
 		return dir, err
@@ -111,7 +111,7 @@ func (s *Store) walkTo(name string, step func(dir *os.Root, element string) (*os
 
 // openSubdir opens a subdirectory of dir without following a symbolic link. To detect a link, it compares the opened
 // directory with the result of Lstat. It calls Lstat first, because OpenRoot blocks on a named pipe.
-func openBelow(dir *os.Root, name string) (*os.Root, error) {
+func openSubdir(dir *os.Root, name string) (*os.Root, error) {
 	var openErr error
 	for range maxTries {
 		fi, err := dir.Lstat(name)
@@ -119,7 +119,7 @@ func openBelow(dir *os.Root, name string) (*os.Root, error) {
 			return nil, err
 		}
 		if !fi.IsDir() {
-			return nil, notDir(name, fi)
+			return nil, notDirError(name, fi)
 		}
 
 		var below *os.Root
@@ -128,7 +128,7 @@ func openBelow(dir *os.Root, name string) (*os.Root, error) {
 			continue // the directory may have been replaced since Lstat
 		}
 
-		if isHeld(below, fi) {
+		if isSameDir(below, fi) {
 			return below, nil
 		}
 		_ = below.Close()
@@ -137,9 +137,9 @@ func openBelow(dir *os.Root, name string) (*os.Root, error) {
 	return nil, cmp.Or(openErr, fmt.Errorf("%s %w", name, errReplaced))
 }
 
-func isHeld(dir *os.Root, fi fs.FileInfo) bool {
-	is, err := dir.Stat(".")
-	return err == nil && os.SameFile(is, fi)
+func isSameDir(dir *os.Root, fi fs.FileInfo) bool {
+	actual, err := dir.Stat(".")
+	return err == nil && os.SameFile(actual, fi)
 }
 
 // openFile opens a regular file in dir for reading. It returns [fs.ErrNotExist]
@@ -159,7 +159,7 @@ func openFile(dir *os.Root, name string) (*os.File, error) {
 			return nil, err
 		}
 
-		if is, err := f.Stat(); err == nil && os.SameFile(is, fi) {
+		if actual, err := f.Stat(); err == nil && os.SameFile(actual, fi) {
 			return f, nil
 		}
 		_ = f.Close()
@@ -170,8 +170,8 @@ func openFile(dir *os.Root, name string) (*os.File, error) {
 
 // checkRoot returns an error if the store's directory has been removed. A failed lookup cannot distinguish this case
 // from a missing object.
-func (s *Store) alive() error {
-	defer s.actFor(".")()
+func (s *Store) checkRoot() error {
+	defer s.actAsOwnerOf(".")()
 
 	root, err := s.root.Open(".")
 	if err != nil {
@@ -197,7 +197,7 @@ func (s *Store) syncDir(dir *os.Root) error {
 
 // syncParents syncs all parents of a directory, so that its path survives a crash. Another Put may have just created
 // the directories without having synced them yet.
-func (s *Store) syncAbove(name string) error {
+func (s *Store) syncParents(name string) error {
 	for name != "." {
 		name = path.Dir(name)
 		dir, err := s.openDir(name)

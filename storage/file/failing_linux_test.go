@@ -52,7 +52,8 @@ func TestFileSystemWithoutExclusiveNames(t *testing.T) {
 		t.Errorf("put: %v; want %v", err, storage.ErrUnavailable)
 	}
 	for _, answer := range []error{syscall.EPERM, syscall.EINVAL, syscall.ENOSYS, syscall.EOPNOTSUPP} {
-		if err := uncommitted(answer); !errors.Is(err, storage.ErrUnavailable) || !errors.Is(err, answer) || !strings.Contains(fail.Hint(err), "another") {
+		if err := commitError(answer); !errors.Is(err, storage.ErrUnavailable) || !errors.Is(err, answer) ||
+			!strings.Contains(fail.Hint(err), "another") {
 			t.Errorf("%v, hint %q; want a hint to use another file system", err, fail.Hint(err))
 		}
 	}

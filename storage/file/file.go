@@ -118,7 +118,7 @@ func makeRoot(dir string) error {
 	defer parent.Close()
 
 	if fi, err := parent.Stat(); err == nil {
-		giveTo(fi, func(uid, gid int) error { return os.Lchown(dir, uid, gid) })
+		copyOwner(fi, func(uid, gid int) error { return os.Lchown(dir, uid, gid) })
 	}
 	return parent.Sync()
 }
@@ -156,7 +156,7 @@ func (s *Store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	switch {
 	case err == nil:
 		return f, nil
-	case s.isAbsence(err):
+	case s.isNotExist(err):
 		return nil, fmt.Errorf("open %s: %w", key, storage.ErrNotExist)
 	default:
 		return nil, fmt.Errorf("open %s: %w", key, err)
@@ -178,7 +178,7 @@ func (s *Store) ReadRange(ctx context.Context, key string, p []byte, offset int6
 }
 
 func (s *Store) open(ctx context.Context, key string) (*os.File, error) {
-	defer s.actFor(key)()
+	defer s.actAsOwnerOf(key)()
 
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -202,14 +202,14 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 	if err := storage.CheckKey(key); err != nil {
 		return err
 	}
-	if err := s.delete(ctx, key); err != nil && !s.isAbsence(err) {
+	if err := s.delete(ctx, key); err != nil && !s.isNotExist(err) {
 		return fmt.Errorf("delete %s: %w", key, err)
 	}
 	return nil
 }
 
 func (s *Store) delete(ctx context.Context, key string) error {
-	defer s.actFor(key)()
+	defer s.actAsOwnerOf(key)()
 
 	if err := ctx.Err(); err != nil {
 		return err
@@ -230,7 +230,7 @@ func (s *Store) delete(ctx context.Context, key string) error {
 		err = dir.Remove(path.Base(key))
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		err = s.alive()
+		err = s.checkRoot()
 	}
 	if err != nil {
 		return unavailable(err)
@@ -247,6 +247,6 @@ func (s *Store) delete(ctx context.Context, key string) error {
 
 // isNotExist reports whether err means that an object does not exist. This includes the case that a parent of the
 // object is a file instead of a directory. It returns false if the store's own directory is gone.
-func (s *Store) isAbsence(err error) bool {
-	return (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)) && s.alive() == nil
+func (s *Store) isNotExist(err error) bool {
+	return (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)) && s.checkRoot() == nil
 }

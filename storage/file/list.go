@@ -75,7 +75,7 @@ func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Left
 	err := s.walk(ctx, "", func(name string, fi fs.FileInfo) error {
 		if isTemp(fi.Name()) && fi.ModTime().Before(before) {
 			left = append(left, storage.Leftover{Name: name, Since: fi.ModTime(), Remove: func(ctx context.Context) error {
-				return s.sweep(ctx, name, fi)
+				return s.removeTemp(ctx, name, fi)
 			}})
 		}
 		return nil
@@ -97,9 +97,9 @@ func isTemp(name string) bool {
 	return ok && okEnd && len(random) == len("AAAAAAAAAAAAAAAAAAAAAAAAAA") && strings.Trim(random, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
 }
 
-// sweep removes a temporary file, unless it changed since it was listed.
-func (s *Store) sweep(ctx context.Context, name string, seen fs.FileInfo) error {
-	defer s.actFor(name)()
+// removeTemp removes a temporary file, unless it changed since it was listed.
+func (s *Store) removeTemp(ctx context.Context, name string, seen fs.FileInfo) error {
+	defer s.actAsOwnerOf(name)()
 
 	if err := ctx.Err(); err != nil {
 		return err
@@ -147,12 +147,13 @@ func (s *Store) walkWith(w *walker) error {
 		err = w.walk(dir, start)
 	}
 
+	cannotOpenSubdir := start != "." && dir == nil
 	switch {
 	case err == nil, errors.Is(err, fs.SkipAll):
 		return nil
 	case w.ctx.Err() != nil:
 		return w.ctx.Err()
-	case start != "." && dir == nil && (errors.Is(err, errLink) || s.isAbsence(err)):
+	case cannotOpenSubdir && (errors.Is(err, errLink) || s.isNotExist(err)):
 		return nil
 	default:
 		return unavailable(err)
@@ -175,7 +176,7 @@ func (w *walker) walk(dir *os.Root, name string) error {
 		return err
 	}
 
-	done := w.store.actFor(name)
+	done := w.store.actAsOwnerOf(name)
 	entries, err := fs.ReadDir(dir.FS(), ".") // on an os.Root, ReadDir also stats each entry
 	done()
 	if errors.Is(err, fs.ErrNotExist) && name != "." { // the directory was removed during the walk
@@ -185,9 +186,9 @@ func (w *walker) walk(dir *os.Root, name string) error {
 		return err
 	}
 
-	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(keyBelow(a), keyBelow(b)) })
+	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(sortKey(a), sortKey(b)) })
 	for _, e := range entries {
-		if err := w.entry(dir, path.Join(name, e.Name()), e); err != nil {
+		if err := w.visitEntry(dir, path.Join(name, e.Name()), e); err != nil {
 			return err
 		}
 	}
@@ -196,14 +197,14 @@ func (w *walker) walk(dir *os.Root, name string) error {
 
 // sortKey returns the string by which a directory entry is sorted. Directories get a trailing slash, because the key
 // a-b must sort before the key a/b.
-func keyBelow(e fs.DirEntry) string {
+func sortKey(e fs.DirEntry) string {
 	if e.IsDir() {
 		return e.Name() + "/"
 	}
 	return e.Name()
 }
 
-func (w *walker) entry(dir *os.Root, name string, e fs.DirEntry) error {
+func (w *walker) visitEntry(dir *os.Root, name string, e fs.DirEntry) error {
 	if e.IsDir() && !w.shallow {
 		return w.enter(dir, name, e.Name())
 	}
@@ -231,8 +232,8 @@ func (w *walker) enter(dir *os.Root, name, element string) error {
 		return nil
 	}
 
-	done := w.store.actFor(name)
-	opened, err := openBelow(dir, element)
+	done := w.store.actAsOwnerOf(name)
+	opened, err := openSubdir(dir, element)
 	done()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errLink) || errors.Is(err, syscall.ENOTDIR) {
 		return nil // the directory was removed or replaced during the walk

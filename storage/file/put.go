@@ -54,7 +54,7 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 		return err
 	}
 
-	defer s.actFor(key)()
+	defer s.actAsOwnerOf(key)()
 	if err := s.commit(w); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 }
 
 // pendingObject is an object that is being written under a temporary name.
-type writing struct {
+type pendingObject struct {
 	key  string
 	dir  *os.Root // directory that contains the object
 	name string   // final file name in dir
@@ -93,7 +93,7 @@ const fullHint = "the store is full: prune old backups, or add disk space"
 
 // Write appends p to the temporary file. It flushes a large file to disk in steps, because one big sync could stall an
 // etcd member on the same disk.
-func (w *writing) Write(p []byte) (int, error) {
+func (w *pendingObject) Write(p []byte) (int, error) {
 	if !w.isRecord || w.size+int64(len(p)) > smallRecord {
 		if err := w.meter.Allow(int64(len(p))); err != nil {
 			return 0, unavailable(err)
@@ -124,36 +124,36 @@ func writeError(err error) error {
 
 // begin creates the temporary file for an object, and syncs the path to its directory. It retries, because a concurrent
 // Delete may remove the directory while it is empty.
-func (s *Store) begin(key string) (*writing, error) {
-	defer s.actFor(key)()
+func (s *Store) begin(key string) (*pendingObject, error) {
+	defer s.actAsOwnerOf(key)()
 
 	for try := 1; ; try++ {
 		w, err := s.tryBegin(key)
 		if err == nil {
-			if err = s.syncAbove(path.Dir(key)); err != nil {
+			if err = s.syncParents(path.Dir(key)); err != nil {
 				s.end(w)
 				return nil, writeError(err)
 			}
 			return w, nil
 		}
 
-		if !errors.Is(err, fs.ErrNotExist) || try == maxTries || s.alive() != nil {
+		if !errors.Is(err, fs.ErrNotExist) || try == maxTries || s.checkRoot() != nil {
 			return nil, err
 		}
 	}
 }
 
-func (s *Store) tryBegin(key string) (*writing, error) {
+func (s *Store) tryBegin(key string) (*pendingObject, error) {
 	dir, err := s.makeDir(path.Dir(key))
 	if err != nil {
 		return nil, writeError(err)
 	}
 
 	// The temporary name does not include the object's name, because the result could be too long.
-	w := &writing{key: key, dir: dir, name: path.Base(key), temp: "." + rand.Text() + tempSuffix}
+	w := &pendingObject{key: key, dir: dir, name: path.Base(key), temp: "." + rand.Text() + tempSuffix}
 	_, err = dir.Lstat(w.name)
 	if err == nil {
-		err = w.occupied()
+		err = w.nameTakenError()
 	} else {
 		w.file, err = dir.OpenFile(w.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
 		if err != nil {
@@ -166,14 +166,14 @@ func (s *Store) tryBegin(key string) (*writing, error) {
 	}
 
 	if fi, err := dir.Stat("."); err == nil {
-		giveTo(fi, w.file.Chown)
+		copyOwner(fi, w.file.Chown)
 	}
 	return w, nil
 }
 
 // end closes the file, and removes its temporary name and any empty parent directories.
-func (s *Store) end(w *writing) {
-	defer s.actFor(w.key)()
+func (s *Store) end(w *pendingObject) {
+	defer s.actAsOwnerOf(w.key)()
 
 	// Close the file first, because NFS keeps a directory entry for an open file. An error does not matter: a committed
 	// object has already been synced.
@@ -184,7 +184,7 @@ func (s *Store) end(w *writing) {
 }
 
 // commit gives the temporary file its final name. It fails if the name is taken.
-func (s *Store) commit(w *writing) error {
+func (s *Store) commit(w *pendingObject) error {
 	err := s.link(w.dir, w.temp, w.name)
 	if isUnsupported(err) {
 		if renameErr := renameNew(w.dir, w.temp, w.name); renameErr == nil || !isUnsupported(renameErr) {
@@ -192,16 +192,16 @@ func (s *Store) commit(w *writing) error {
 		}
 	}
 
-	if err == nil || w.isThere() {
+	if err == nil || w.isCommitted() {
 		return nil
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return w.occupied()
+		return w.nameTakenError()
 	}
-	return uncommitted(err)
+	return commitError(err)
 }
 
-func uncommitted(err error) error {
+func commitError(err error) error {
 	if isUnsupported(err) {
 		return fail.WithHint(unavailable(err),
 			"this file system supports neither hard links nor renaming without overwriting: use another file system")
@@ -217,18 +217,18 @@ func isUnsupported(err error) bool {
 
 // isCommitted reports whether the final name refers to our file. This can be true even after the link call has failed:
 // a network file system repeats a call whose response was lost, and the repeated call finds the name taken.
-func (w *writing) isThere() bool {
-	is, err := w.dir.Lstat(w.name)
+func (w *pendingObject) isCommitted() bool {
+	actual, err := w.dir.Lstat(w.name)
 	if err != nil {
 		return false
 	}
 
 	ours, err := w.file.Stat()
-	return err == nil && os.SameFile(is, ours)
+	return err == nil && os.SameFile(actual, ours)
 }
 
-// occupied returns the error for a Put whose name is taken.
-func (w *writing) occupied() error {
+// nameTakenError returns the error for a Put whose name is taken.
+func (w *pendingObject) nameTakenError() error {
 	fi, err := w.dir.Lstat(w.name)
 	switch {
 	case err != nil:
@@ -236,6 +236,6 @@ func (w *writing) occupied() error {
 	case fi.Mode().IsRegular():
 		return storage.ErrExist
 	default:
-		return unavailable(notObject(w.key, fi))
+		return unavailable(notObjectError(w.key, fi))
 	}
 }

@@ -26,10 +26,10 @@ const (
 	writers = 16
 
 	// roundTrips is the number of small objects that are written and read back, one after another.
-	trips = 5
+	roundTrips = 5
 
 	// bulkSize is the size in bytes of the object that measures throughput. It is large enough to be uploaded in several parts.
-	bulk = 32 << 20
+	bulkSize = 32 << 20
 )
 
 // Options configures [Run].
@@ -59,9 +59,9 @@ func Run(ctx context.Context, s storage.Store, o Options) error {
 
 type prober struct {
 	Options
-	store  storage.Store
-	prefix string
-	stays  bool // the credentials are not allowed to delete objects
+	store        storage.Store
+	prefix       string
+	cannotDelete bool // the credentials are not allowed to delete objects
 
 	unconditional bool // the store reported that conditional puts do not work
 }
@@ -73,7 +73,7 @@ type step struct {
 }
 
 // optionalError reports a missing feature that not every user needs.
-type optional struct{ error }
+type optionalError struct{ error }
 
 func (p *prober) run(ctx context.Context) error {
 	// Fail early if the store cannot be listed.
@@ -92,14 +92,14 @@ func (p *prober) run(ctx context.Context) error {
 	}
 
 	for _, step := range []step{
-		{"round trip", p.roundTrip},
-		{"create race", p.race},
-		{"listing", p.listing},
-		{"removal", p.removal},
+		{"round trip", p.checkRoundTrip},
+		{"create race", p.checkRace},
+		{"listing", p.checkListing},
+		{"removal", p.checkRemoval},
 		// This test comes last, because it writes a large object and may be skipped after earlier findings.
-		{"throughput", p.throughput},
+		{"throughput", p.measureThroughput},
 	} {
-		if err := p.take(ctx, step); err != nil {
+		if err := p.runStep(ctx, step); err != nil {
 			return err
 		}
 	}
@@ -107,7 +107,7 @@ func (p *prober) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (p *prober) take(ctx context.Context, step step) error {
+func (p *prober) runStep(ctx context.Context, step step) error {
 	start := p.Now()
 	detail, err := step.try(ctx)
 	if ctx.Err() != nil {
@@ -115,7 +115,7 @@ func (p *prober) take(ctx context.Context, step step) error {
 	}
 
 	f := storage.Finding{Name: step.name, Asked: true, Detail: detail, Err: err, Took: p.Now().Sub(start)}
-	if reason, ok := errors.AsType[optional](err); ok {
+	if reason, ok := errors.AsType[optionalError](err); ok {
 		f.Asked = false
 		f.Err = reason.error
 	} else if errors.Is(err, storage.ErrUnavailable) {
@@ -126,27 +126,27 @@ func (p *prober) take(ctx context.Context, step step) error {
 	return nil
 }
 
-// roundTrip puts small objects and reads them back.
-func (p *prober) roundTrip(ctx context.Context) (string, error) {
+// checkRoundTrip puts small objects and reads them back.
+func (p *prober) checkRoundTrip(ctx context.Context) (string, error) {
 	start := p.Now()
-	for i := range trips {
-		key := p.trip(i)
+	for i := range roundTrips {
+		key := p.roundTripKey(i)
 		if err := p.store.Put(ctx, key, bytes.NewReader([]byte(key))); err != nil {
 			return "", err
 		}
-		if err := p.holds(ctx, key, []byte(key)); err != nil {
+		if err := p.checkContent(ctx, key, []byte(key)); err != nil {
 			return "", err
 		}
 	}
 
-	each := p.Now().Sub(start) / trips
+	each := p.Now().Sub(start) / roundTrips
 	return fmt.Sprintf("a small object was written and read back in %v", each.Round(time.Millisecond)), nil
 }
 
 // roundTripKey returns the key of the i-th object of the round-trip test. The key is also the object's content.
-func (p *prober) trip(i int) string { return path.Join(p.prefix, fmt.Sprintf("trip-%d", i)) }
+func (p *prober) roundTripKey(i int) string { return path.Join(p.prefix, fmt.Sprintf("trip-%d", i)) }
 
-func (p *prober) holds(ctx context.Context, key string, want []byte) error {
+func (p *prober) checkContent(ctx context.Context, key string, want []byte) error {
 	r, err := p.store.Open(ctx, key)
 	if err != nil {
 		return err
@@ -162,10 +162,10 @@ func (p *prober) holds(ctx context.Context, key string, want []byte) error {
 
 // checkRace lets many writers create the same object concurrently. Exactly one writer must succeed, and the object must
 // have that writer's content.
-func (p *prober) race(ctx context.Context) (string, error) {
+func (p *prober) checkRace(ctx context.Context) (string, error) {
 	// Without conditional writes, the writers would overwrite each other, and the result would be random.
 	if p.unconditional {
-		return "", optional{errors.New("skipped, because this check needs conditional writes")}
+		return "", optionalError{errors.New("skipped, because this check needs conditional writes")}
 	}
 
 	key := path.Join(p.prefix, "race")
@@ -198,14 +198,14 @@ func (p *prober) race(ctx context.Context) (string, error) {
 		return "", errors.New("several writers tried to create one test object, and all of them failed")
 	}
 
-	return fmt.Sprintf("exactly one of %d concurrent writers succeeded, as expected", writers), p.holds(ctx, key, content(winner))
+	return fmt.Sprintf("exactly one of %d concurrent writers succeeded, as expected", writers), p.checkContent(ctx, key, content(winner))
 }
 
 func content(i int) []byte { return fmt.Appendf(nil, "writer %d", i) }
 
 // checkListing writes objects and checks that each object is listed immediately.
-func (p *prober) listing(ctx context.Context) (string, error) {
-	for i := range trips {
+func (p *prober) checkListing(ctx context.Context) (string, error) {
+	for i := range roundTrips {
 		key := path.Join(p.prefix, fmt.Sprintf("list-%d", i))
 		if err := p.store.Put(ctx, key, bytes.NewReader(content(i))); err != nil {
 			return "", err
@@ -227,12 +227,12 @@ func (p *prober) listing(ctx context.Context) (string, error) {
 }
 
 // measureThroughput measures the upload and download speed with a large, incompressible object.
-func (p *prober) throughput(ctx context.Context) (string, error) {
-	if err := p.unlocked(ctx); err != nil {
+func (p *prober) measureThroughput(ctx context.Context) (string, error) {
+	if err := p.requireUnlocked(ctx); err != nil {
 		return "", err
 	}
 
-	data := make([]byte, bulk)
+	data := make([]byte, bulkSize)
 	_, _ = mathrand.NewChaCha8([32]byte{1}).Read(data) // never fails
 	key := path.Join(p.prefix, "bulk")
 
@@ -242,7 +242,7 @@ func (p *prober) throughput(ctx context.Context) (string, error) {
 	}
 
 	put := p.Now()
-	if err := p.holds(ctx, key, data); err != nil {
+	if err := p.checkContent(ctx, key, data); err != nil {
 		return "", err
 	}
 
@@ -250,20 +250,20 @@ func (p *prober) throughput(ctx context.Context) (string, error) {
 }
 
 // requireUnlocked returns an error if the store locks objects. A large test object could not be deleted from such a store.
-func (p *prober) unlocked(ctx context.Context) error {
+func (p *prober) requireUnlocked(ctx context.Context) error {
 	locker, ok := p.store.(storage.Locker)
 	if !ok {
 		return nil
 	}
 
-	switch lock, err := locker.Lock(ctx, p.trip(1)); {
+	switch lock, err := locker.Lock(ctx, p.roundTripKey(1)); {
 	case errors.Is(err, storage.ErrNotExist): // the round-trip test has already reported this failure
 		return nil
 	case err != nil:
 		return err
 	case lock != "":
-		return optional{fmt.Errorf("skipped, because objects are locked (%s), so %d MiB of test data would stay in the store",
-			lock, bulk>>20)}
+		return optionalError{fmt.Errorf("skipped, because objects are locked (%s), so %d MiB of test data would stay in the store",
+			lock, bulkSize>>20)}
 	}
 	return nil
 }
@@ -273,22 +273,22 @@ type sized struct{ *bytes.Reader }
 func (s sized) MaxSize() int64 { return s.Size() }
 
 func rate(took time.Duration) string {
-	return fmt.Sprintf("%.0f MiB/s", bulk/(1<<20)/max(took.Seconds(), 1e-3))
+	return fmt.Sprintf("%.0f MiB/s", bulkSize/(1<<20)/max(took.Seconds(), 1e-3))
 }
 
 // checkRemoval tests whether objects can be deleted, which pruning requires. A missing permission is not fatal, because
 // saving backups does not need it.
-func (p *prober) removal(ctx context.Context) (string, error) {
-	key := p.trip(0)
+func (p *prober) checkRemoval(ctx context.Context) (string, error) {
+	key := p.roundTripKey(0)
 	err := p.store.Delete(ctx, key)
 	if errors.Is(err, storage.ErrLocked) {
 		if denied := p.deleteUnlocked(ctx); errors.Is(denied, storage.ErrUnavailable) {
-			return "", p.refused(ctx, key, denied)
+			return "", p.explainDeleteError(ctx, key, denied)
 		}
 		return fmt.Sprintf("refused, as expected: %v", err), nil
 	}
 	if errors.Is(err, storage.ErrUnavailable) {
-		return "", p.refused(ctx, key, err)
+		return "", p.explainDeleteError(ctx, key, err)
 	}
 	if err != nil {
 		return "", err
@@ -318,16 +318,17 @@ func (p *prober) deleteUnlocked(ctx context.Context) error {
 
 // explainDeleteError distinguishes a missing permission from a store that no longer responds. If the object can still
 // be read, only the permission is missing.
-func (p *prober) refused(ctx context.Context, key string, why error) error {
-	if p.holds(ctx, key, []byte(key)) != nil {
-		return why
+func (p *prober) explainDeleteError(ctx context.Context, key string, deleteErr error) error {
+	if p.checkContent(ctx, key, []byte(key)) != nil {
+		return deleteErr
 	}
-	p.stays = true
-	return optional{fmt.Errorf("these credentials cannot delete objects, which is fine if they are only used to save backups: %w", why)}
+	p.cannotDelete = true
+	return optionalError{fmt.Errorf("these credentials cannot delete objects, which is fine if they are only used to save backups: %w",
+		deleteErr)}
 }
 
 func (p *prober) cleanUp(ctx context.Context) error {
-	if p.stays {
+	if p.cannotDelete {
 		return nil
 	}
 

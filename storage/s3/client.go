@@ -89,7 +89,7 @@ func loadConfig(ctx context.Context, options ...func(*config.LoadOptions) error)
 		config.WithLogger(logging.Nop{}),                // errors are returned, so the SDK need not log them
 	)...)
 	if err != nil {
-		return cfg, fail.As(fail.ErrPermanent, failed(ctx, fmt.Errorf("read the AWS configuration: %w", err)))
+		return cfg, fail.As(fail.ErrPermanent, storageError(ctx, fmt.Errorf("read the AWS configuration: %w", err)))
 	}
 	return cfg, nil
 }

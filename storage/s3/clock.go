@@ -18,7 +18,7 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 	name := s.prefixed("")
 	out, err := s.listPage(ctx, &s3.ListObjectsV2Input{Prefix: &name, MaxKeys: aws.Int32(1)})
 	if err != nil {
-		return time.Time{}, fmt.Errorf("cannot get the server's time: %w", failed(ctx, err))
+		return time.Time{}, fmt.Errorf("cannot get the server's time: %w", storageError(ctx, err))
 	}
 
 	at, ok := awsmiddleware.GetServerTime(out.ResultMetadata)

@@ -25,7 +25,7 @@ func (u *upload) confirm(ctx context.Context, object *s3.HeadObjectOutput) error
 	}
 
 	ignored := confirmLock(object, u.LockMode, u.lockUntil)
-	if ignored == nil || u.multipart == nil {
+	if ignored == nil || u.multipartID == nil {
 		return ignored
 	}
 
@@ -41,12 +41,12 @@ func (u *upload) confirmContent(object *s3.HeadObjectOutput) error {
 		return fail.Verificationf("the server stored %d bytes instead of %d", size, u.in.Size)
 	}
 
-	kept := aws.ToString(object.ChecksumCRC32)
-	if kept == "" && u.named {
+	stored := aws.ToString(object.ChecksumCRC32)
+	if stored == "" && u.needChecksum {
 		return bucket.Ignored("checksum="+u.Checksum, "stored none")
 	}
-	if kept != "" && object.ChecksumType == types.ChecksumTypeFullObject && kept != u.sum() {
-		return fail.Verificationf("the data stored on the server has CRC-32 %q instead of %q", kept, u.sum())
+	if stored != "" && object.ChecksumType == types.ChecksumTypeFullObject && stored != u.sum() {
+		return fail.Verificationf("the data stored on the server has CRC-32 %q instead of %q", stored, u.sum())
 	}
 	return nil
 }
@@ -84,11 +84,11 @@ func confirmLock(object *s3.HeadObjectOutput, mode types.ObjectLockMode, wanted 
 
 	until := aws.ToTime(object.ObjectLockRetainUntilDate)
 	if string(object.ObjectLockMode) != string(mode) || until.Before(wanted) {
-		is := "did not lock the object"
+		actual := "did not lock the object"
 		if object.ObjectLockMode != "" {
-			is = fmt.Sprintf("locked the object in %s mode until %s", object.ObjectLockMode, until.UTC().Format(time.RFC3339))
+			actual = fmt.Sprintf("locked the object in %s mode until %s", object.ObjectLockMode, until.UTC().Format(time.RFC3339))
 		}
-		return bucket.Ignored(fmt.Sprintf("lock-mode=%s until %s", mode, wanted.Format(time.RFC3339)), is)
+		return bucket.Ignored(fmt.Sprintf("lock-mode=%s until %s", mode, wanted.Format(time.RFC3339)), actual)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func trimVariables() {
 
 // isNoCredentials reports whether err means that the SDK found no credentials at all. It looks for a failure of the
 // instance role, which the SDK tries last. It matches the message, because the error has no distinct type.
-func missing(err error) bool {
+func isNoCredentials(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "get credentials:") && strings.Contains(err.Error(), "no EC2 IMDS role found")
 }
 

@@ -20,7 +20,7 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 		return err
 	}
 
-	switch lock, err := s.lock(ctx, key); {
+	switch lock, err := s.describeLock(ctx, key); {
 	case errors.Is(err, storage.ErrNotExist):
 		return nil
 	case err != nil:
@@ -35,7 +35,7 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 func (s *Store) deleteOne(ctx context.Context, key string) error {
 	name := s.prefixed(key)
 	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.Bucket, Key: &name})
-	if err = failed(ctx, err); err != nil && !errors.Is(err, storage.ErrNotExist) {
+	if err = storageError(ctx, err); err != nil && !errors.Is(err, storage.ErrNotExist) {
 		return fmt.Errorf("delete %s: %w", key, err)
 	}
 	return nil

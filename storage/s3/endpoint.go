@@ -43,7 +43,7 @@ func (s *Store) blameEndpoint(err error) error {
 	path, endsWithBucket := strings.CutSuffix(strings.TrimRight(endpoint.Path, "/"), "/"+s.Bucket)
 	host, beginsWithBucket := strings.CutPrefix(endpoint.Host, s.Bucket+".")
 	isCertain := code(err) == codeNoSuchKey
-	isUnrelated := missing(err) || fromTokenService(err) || status(err) >= http.StatusInternalServerError
+	isUnrelated := isNoCredentials(err) || fromTokenService(err) || status(err) >= http.StatusInternalServerError
 
 	corrected := url.URL{Scheme: endpoint.Scheme, Host: endpoint.Host, Path: path}
 	switch {

@@ -117,15 +117,15 @@ func (s *Store) pages(ctx context.Context, prefix, delimiter string) iter.Seq2[*
 // after that name.
 func (s *Store) serverPages(ctx context.Context, prefix, delimiter string, after *string) iter.Seq2[*s3.ListObjectsV2Output, error] {
 	return func(yield func(*s3.ListObjectsV2Output, error) bool) {
-		in := &s3.ListObjectsV2Input{Prefix: new(s.prefixed(prefix)), Delimiter: given(delimiter), StartAfter: after}
+		in := &s3.ListObjectsV2Input{Prefix: new(s.prefixed(prefix)), Delimiter: nilIfZero(delimiter), StartAfter: after}
 		for more := true; more; {
 			page, err := s.listPage(ctx, in)
 			if err == nil {
 				more, err = nextPage(in, page)
 			}
 
-			failure := failed(ctx, err)
-			if err != nil && !missing(err) { // if credentials are missing, no list request was sent, so do not mention it
+			failure := storageError(ctx, err)
+			if err != nil && !isNoCredentials(err) { // if credentials are missing, no list request was sent, so do not mention it
 				failure = fmt.Errorf("list %q: %w", prefix, failure)
 			}
 			if !yield(page, failure) || err != nil {
@@ -170,12 +170,12 @@ func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Left
 			continue
 		}
 
-		switch since, err := s.lastPart(ctx, u); {
+		switch since, err := s.lastActivity(ctx, u); {
 		case code(err) == codeNoSuchUpload: // the upload was completed or aborted in the meantime
 		case code(err) == codeDenied: // skip the upload, because it may still be active
-			s.warnOfRight(cannotTidy(rightToListParts))
+			s.warnOfRight(missingRightError(rightToListParts))
 		case err != nil:
-			return nil, fmt.Errorf("list parts of %s: %w", key, failed(ctx, err))
+			return nil, fmt.Errorf("list parts of %s: %w", key, storageError(ctx, err))
 		case since.Before(before):
 			remove := func(ctx context.Context) error {
 				err := s.abortUpload(ctx, *u.Key, u.UploadId)
@@ -190,7 +190,7 @@ func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Left
 }
 
 // lastActivity returns when a multipart upload last received a part, or its start time if it has no parts.
-func (s *Store) lastPart(ctx context.Context, u types.MultipartUpload) (time.Time, error) {
+func (s *Store) lastActivity(ctx context.Context, u types.MultipartUpload) (time.Time, error) {
 	last := aws.ToTime(u.Initiated)
 	pages := s3.NewListPartsPaginator(s.client, &s3.ListPartsInput{Bucket: &s.Bucket, Key: u.Key, UploadId: u.UploadId},
 		func(o *s3.ListPartsPaginatorOptions) { o.StopOnDuplicateToken = true })
@@ -217,11 +217,11 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[types.Mult
 		for more := true; more; {
 			page, err := s.uploadsPage(ctx, *in)
 			if code(err) == codeDenied {
-				yield(types.MultipartUpload{}, cannotTidy(rightToListUploads))
+				yield(types.MultipartUpload{}, missingRightError(rightToListUploads))
 				return
 			}
 			if err != nil {
-				yield(types.MultipartUpload{}, failed(ctx, err))
+				yield(types.MultipartUpload{}, storageError(ctx, err))
 				return
 			}
 
@@ -237,8 +237,8 @@ func (s *Store) uploads(ctx context.Context, prefix string) iter.Seq2[types.Mult
 			id := aws.ToString(page.NextUploadIdMarker)
 			advances := key != aws.ToString(in.KeyMarker) || id != aws.ToString(in.UploadIdMarker)
 			more = aws.ToBool(page.IsTruncated) && advances && key+id != ""
-			in.KeyMarker = given(key)
-			in.UploadIdMarker = given(id)
+			in.KeyMarker = nilIfZero(key)
+			in.UploadIdMarker = nilIfZero(id)
 		}
 	}
 }
@@ -263,10 +263,10 @@ func (s *Store) abortUpload(ctx context.Context, name string, id *string) error 
 		return nil
 	}
 	if code(err) == codeDenied {
-		return cannotTidy(rightToAbort)
+		return missingRightError(rightToAbort)
 	}
 	if err != nil {
-		return fmt.Errorf("abort the upload of %s: %w", name, failed(ctx, err))
+		return fmt.Errorf("abort the upload of %s: %w", name, storageError(ctx, err))
 	}
 	return nil
 }

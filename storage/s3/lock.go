@@ -21,7 +21,7 @@ func (s *Store) Lock(ctx context.Context, key string) (string, error) {
 		return "", err
 	}
 
-	lock, err := s.lock(ctx, key)
+	lock, err := s.describeLock(ctx, key)
 	if err != nil {
 		return "", fmt.Errorf("cannot read the lock status of %s: %w", key, err)
 	}
@@ -29,7 +29,7 @@ func (s *Store) Lock(ctx context.Context, key string) (string, error) {
 }
 
 // describeLock describes an object's active locks. It uses the server's clock, because the server decides when a lock expires.
-func (s *Store) lock(ctx context.Context, key string) (string, error) {
+func (s *Store) describeLock(ctx context.Context, key string) (string, error) {
 	object, err := s.head(ctx, key)
 	if err != nil {
 		return "", err
@@ -71,7 +71,7 @@ func (s *Store) setLock(ctx context.Context, key string, version *string, mode t
 	_, err := s.client.PutObjectRetention(ctx, &s3.PutObjectRetentionInput{Bucket: &s.Bucket, Key: new(s.prefixed(key)), VersionId: version,
 		Retention: &types.ObjectLockRetention{Mode: types.ObjectLockRetentionMode(mode), RetainUntilDate: &until}})
 	if err != nil {
-		return failed(ctx, err)
+		return storageError(ctx, err)
 	}
 
 	object, err := s.head(ctx, key)

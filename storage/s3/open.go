@@ -28,7 +28,7 @@ func (s *Store) ReadRange(ctx context.Context, key string, p []byte, offset int6
 // source returns a [bucket.Source] that downloads one version of an object. A nil version selects the current version.
 func (s *Store) source(key string, version *string) bucket.Source {
 	return bucket.Source{
-		Key: key, Attempts: s.Retries, Failed: failed, Delay: s.client.Options().Retryer.RetryDelay,
+		Key: key, Attempts: s.Retries, Failed: storageError, Delay: s.client.Options().Retryer.RetryDelay,
 		Get: func(ctx context.Context, from, end int64, etag *string) (bucket.Response, error) {
 			return s.get(ctx, s.prefixed(key), version, byteRange(from, end), etag)
 		},
@@ -36,10 +36,10 @@ func (s *Store) source(key string, version *string) bucket.Source {
 }
 
 func (s *Store) get(ctx context.Context, name string, version, part, etag *string) (bucket.Response, error) {
-	out, err := adapted(s, readWithout, func(l lacks) (*s3.GetObjectOutput, error) {
+	out, err := withFallbacks(s, readFallbacks, func(missing missingFeatures) (*s3.GetObjectOutput, error) {
 		in := &s3.GetObjectInput{Bucket: &s.Bucket, Key: &name, VersionId: version, IfMatch: etag, Range: part}
 		if part == nil { // only whole objects have a checksum, not byte ranges
-			in.ChecksumMode = s.checksumMode(l)
+			in.ChecksumMode = s.checksumMode(missing)
 		}
 		return s.client.GetObject(ctx, in)
 	})
@@ -47,7 +47,7 @@ func (s *Store) get(ctx context.Context, name string, version, part, etag *strin
 	case code(err) == codeExists && etag != nil:
 		return bucket.Response{}, bucket.ErrReplaced
 	case err != nil:
-		return bucket.Response{}, failed(ctx, err)
+		return bucket.Response{}, storageError(ctx, err)
 	case aws.ToString(out.ETag) == `""` && aws.ToInt64(out.ContentLength) == 0: // SeaweedFS serves a directory as an empty object
 		_ = out.Body.Close()
 		return bucket.Response{}, storage.ErrNotExist

@@ -17,36 +17,36 @@ import (
 var (
 	// wrongSetupCodes lists the error codes for a wrong bucket, region or policy. TemporaryRedirect is excluded,
 	// because it stops once the DNS records of a new bucket have propagated.
-	wrongSetup = []string{
+	wrongSetupCodes = []string{
 		codeNoSuchBucket, "InvalidBucketName", codeDenied, "AllAccessDisabled", "SignatureDoesNotMatch",
 		"PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException",
 	}
 
 	// refusedKeyCodes lists the error codes for unknown or expired credentials. These errors are transient if the SDK
 	// renews the credentials.
-	refusedKey = []string{
+	refusedKeyCodes = []string{
 		"InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "ExpiredToken", "Unauthorized", codeUnknownUser, codeForbidden,
 	}
 
 	// deniedRoleCodes lists the error codes with which STS permanently denies a role. InvalidIdentityToken is excluded,
 	// because STS may just have failed to reach the token's issuer. ExpiredTokenException is excluded, because the
 	// kubelet renews the token.
-	deniedRole = []string{codeDenied, "InvalidClientTokenId", "SignatureDoesNotMatch", "ValidationError", "RegionDisabledException"}
+	deniedRoleCodes = []string{codeDenied, "InvalidClientTokenId", "SignatureDoesNotMatch", "ValidationError", "RegionDisabledException"}
 )
 
 // isPermanent reports whether an SDK error will persist on later attempts. Unknown errors are considered transient.
 func isPermanent(err error) bool {
-	if missing(err) {
+	if isNoCredentials(err) {
 		return hasNoInstanceRole(err)
 	}
 	if refusal, ok := errors.AsType[smithy.APIError](err); ok && fromTokenService(err) {
-		return slices.Contains(deniedRole, refusal.ErrorCode())
+		return slices.Contains(deniedRoleCodes, refusal.ErrorCode())
 	}
-	if slices.Contains(refusedKey, code(err)) {
+	if slices.Contains(refusedKeyCodes, code(err)) {
 		_, isRenewed := errors.AsType[renewableError](err)
 		return !isRenewed
 	}
-	return slices.Contains(wrongSetup, code(err)) || bucket.IsMisconfigured(err)
+	return slices.Contains(wrongSetupCodes, code(err)) || bucket.IsMisconfigured(err)
 }
 
 // hasNoInstanceRole reports whether this host definitely has no instance role. It returns false if the metadata service

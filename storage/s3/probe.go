@@ -20,7 +20,7 @@ import (
 // tests send the same kind of requests as a backup, because a bucket policy may reject any other kind.
 func (s *Store) Probe(ctx context.Context, prefix string) []storage.Finding {
 	tests := []bucket.Test{
-		{Name: "checksums", Asked: s.named, Try: s.probeChecksum},
+		{Name: "checksums", Asked: s.needChecksum, Try: s.probeChecksum},
 		{Name: "conditional put", Try: s.probeCondition},
 		{Name: "abort", Asked: true, Try: s.probeAbort},
 		{Name: "multipart", Asked: true, Try: s.probeMultipart},
@@ -52,7 +52,7 @@ func (s *Store) putChanged(ctx context.Context, key string, change func(*s3.PutO
 		return err
 	}
 
-	in := u.wholeInput(ctx, content, s.server.known())
+	in := u.wholeInput(ctx, content, s.server.knownMissing())
 	change(in)
 	_, err = s.client.PutObject(ctx, in)
 	return err
@@ -70,8 +70,8 @@ func (s *Store) probeChecksum(ctx context.Context, key string) (string, error) {
 		})
 	}
 
-	err := changed(s.server.known().ifNoneMatch())
-	if isRefused(err) && !slices.Contains(refusals, code(err)) { // retry without If-None-Match, which some servers reject
+	err := changed(s.server.knownMissing().ifNoneMatch())
+	if isRefused(err) && !slices.Contains(badChecksumCodes, code(err)) { // retry without If-None-Match, which some servers reject
 		err = changed(nil)
 	}
 
@@ -79,16 +79,16 @@ func (s *Store) probeChecksum(ctx context.Context, key string) (string, error) {
 	case err == nil:
 		s.removeProbe(ctx, key)
 		return "", errors.New("the server accepted an upload with a wrong checksum")
-	case slices.Contains(refusals, code(err)):
+	case slices.Contains(badChecksumCodes, code(err)):
 		return fmt.Sprintf("a corrupted upload is refused: %s", code(err)), nil
 	case isRefused(err):
-		return "", fmt.Errorf("the server does not support checksums: %w", &answer{err})
+		return "", fmt.Errorf("the server does not support checksums: %w", &briefError{err})
 	}
-	return "", failed(ctx, err)
+	return "", storageError(ctx, err)
 }
 
 // badChecksumCodes lists the error codes for a wrong checksum.
-var refusals = []string{"BadDigest", "InvalidDigest", "XAmzContentChecksumMismatch"}
+var badChecksumCodes = []string{"BadDigest", "InvalidDigest", "XAmzContentChecksumMismatch"}
 
 // probeCondition tests whether If-None-Match prevents overwriting an object.
 func (s *Store) probeCondition(ctx context.Context, key string) (string, error) {
@@ -106,7 +106,7 @@ func (s *Store) probeCondition(ctx context.Context, key string) (string, error) 
 	case isRefused(err):
 		return "", errors.New("the server does not support conditional writes: " + withoutCondition)
 	}
-	return "", failed(ctx, err)
+	return "", storageError(ctx, err)
 }
 
 const withoutCondition = "instead, etcdha checks for an existing object before and after each write. " +
@@ -131,12 +131,12 @@ func (s *Store) abortTestUpload(ctx context.Context, key string) error {
 		return err
 	}
 	if err := u.begin(ctx); err != nil {
-		return failed(ctx, err)
+		return storageError(ctx, err)
 	}
 
-	sent := u.sendPart(ctx, content, &types.CompletedPart{PartNumber: aws.Int32(1)})
-	aborted := s.abortUpload(ctx, u.name, u.multipart)
-	if err := cmp.Or(failed(ctx, sent), aborted); err != nil {
+	sendErr := u.sendPart(ctx, content, &types.CompletedPart{PartNumber: aws.Int32(1)})
+	abortErr := s.abortUpload(ctx, u.name, u.multipartID)
+	if err := cmp.Or(storageError(ctx, sendErr), abortErr); err != nil {
 		return err
 	}
 
@@ -178,7 +178,7 @@ func (s *Store) probeLock(ctx context.Context, key string) (string, error) {
 		}
 	}
 
-	lock, err := s.lock(ctx, key)
+	lock, err := s.describeLock(ctx, key)
 	switch {
 	case err != nil:
 		return "", err

@@ -18,7 +18,7 @@ func (s *Store) probeMultipart(ctx context.Context, key string) (string, error) 
 	}
 
 	detail := "a multipart upload never replaces an object"
-	if s.Checksum == ChecksumNone || s.server.known().checksum {
+	if s.Checksum == ChecksumNone || s.server.knownMissing().checksum {
 		return detail, nil
 	}
 
@@ -43,7 +43,7 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 		return bucket.Optional{Err: errors.New("the server does not enforce conditional writes for multipart uploads, " +
 			"so such an upload replaces an existing object: " + withoutCondition)}
 	case code(err) != codeExists:
-		return failed(ctx, err)
+		return storageError(ctx, err)
 	}
 
 	r, err := s.Open(ctx, key)
@@ -52,8 +52,8 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 	}
 	defer r.Close()
 
-	is, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
-	if err == nil && string(is) != first {
+	actual, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
+	if err == nil && string(actual) != first {
 		err = errors.New("the server correctly refused to overwrite a test object with a multipart upload, but the object changed anyway")
 	}
 	return err
@@ -66,20 +66,20 @@ func (s *Store) probePartsChecksum(ctx context.Context, key string) (string, err
 		s.removeProbe(ctx, key)
 	}
 
-	if err == nil && s.server.known().wholeSum {
+	if err == nil && s.server.knownMissing().wholeSum {
 		return "each part has a checksum", nil
 	}
 	if err == nil {
 		err = errors.New("in the multipart test, the server accepts an upload that does not match its checksum, " +
 			"so it may store a corrupted upload without an error")
-		if !s.named {
+		if !s.needChecksum {
 			err = bucket.Optional{Err: err}
 		}
 		return "", err
 	}
 
-	if !slices.Contains(refusals, code(err)) {
-		return "", failed(ctx, err)
+	if !slices.Contains(badChecksumCodes, code(err)) {
+		return "", storageError(ctx, err)
 	}
 	return "a corrupted upload is refused: " + code(err), nil
 }

@@ -30,7 +30,7 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 		return s.putAppended(ctx, key, r)
 	}
 
-	if err := s.absent(ctx, key); err != nil {
+	if err := s.checkAbsent(ctx, key); err != nil {
 		return err
 	}
 
@@ -42,9 +42,9 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 }
 
 // finish returns the final result of an upload, and cleans up after a failure.
-func (u *upload) finish(ctx context.Context, sent error) error {
-	err := u.outcome(ctx, sent)
-	if sent != nil || err != nil || u.orphans {
+func (u *upload) finish(ctx context.Context, sendErr error) error {
+	err := u.outcome(ctx, sendErr)
+	if sendErr != nil || err != nil || u.mayHaveOrphans {
 		clean, cancel := bucket.CleanUp(ctx)
 		defer cancel()
 		u.abort(clean)
@@ -58,11 +58,11 @@ func (u *upload) finish(ctx context.Context, sent error) error {
 // checkAbsent returns [storage.ErrExist] if the object exists, which avoids a useless upload. It uses a listing instead
 // of HEAD, because a HEAD response has no body. The body of an error names the problem, such as a wrong bucket, access
 // key or clock.
-func (s *Store) absent(ctx context.Context, key string) error {
+func (s *Store) checkAbsent(ctx context.Context, key string) error {
 	name := s.prefixed(key)
 	page, err := s.listPage(ctx, &s3.ListObjectsV2Input{Prefix: &name, MaxKeys: aws.Int32(1)})
 	if err != nil {
-		return failed(ctx, err)
+		return storageError(ctx, err)
 	}
 
 	if len(page.Contents) > 0 && aws.ToString(page.Contents[0].Key) == name {
@@ -73,24 +73,24 @@ func (s *Store) absent(ctx context.Context, key string) error {
 
 // outcome determines whether a Put succeeded by inspecting the stored object. The upload's error alone is not reliable:
 // if a successful response was lost, the retry fails because the object already exists.
-func (u *upload) outcome(ctx context.Context, sent error) error {
+func (u *upload) outcome(ctx context.Context, sendErr error) error {
 	switch {
 	case u.in.Err != nil:
 		return u.in.Err
-	case sent != nil && (!u.decided || ctx.Err() != nil):
-		return failed(ctx, sent)
+	case sendErr != nil && (!u.commitSent || ctx.Err() != nil):
+		return storageError(ctx, sendErr)
 	}
 
 	object, err := u.head(ctx, u.key)
 	switch {
-	case sent == nil && err != nil:
+	case sendErr == nil && err != nil:
 		return fmt.Errorf("cannot check the object after uploading it: %w", err)
 	case err == nil && u.owns(object.Metadata):
 		return u.confirm(ctx, object)
-	case err == nil, code(sent) == codeExists:
+	case err == nil, code(sendErr) == codeExists:
 		return storage.ErrExist
 	}
-	return failed(ctx, sent)
+	return storageError(ctx, sendErr)
 }
 
 // owns reports whether this upload created the object with this metadata.
@@ -101,7 +101,7 @@ func (u *upload) owns(metadata map[string]string) bool { return metadata[idName]
 // It first checks that this upload created the object, because some servers let another writer replace it. The check
 // uses GET, because a failing HEAD may be the reason for the cleanup.
 func (u *upload) discard(ctx context.Context) {
-	if !u.decided {
+	if !u.commitSent {
 		return
 	}
 
@@ -127,8 +127,8 @@ func (u *upload) discard(ctx context.Context) {
 // head returns the metadata of an object, or [storage.ErrNotExist].
 func (s *Store) head(ctx context.Context, key string) (*s3.HeadObjectOutput, error) {
 	name := s.prefixed(key)
-	object, err := adapted(s, readWithout, func(l lacks) (*s3.HeadObjectOutput, error) {
-		return s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.Bucket, Key: &name, ChecksumMode: s.checksumMode(l)})
+	object, err := withFallbacks(s, readFallbacks, func(missing missingFeatures) (*s3.HeadObjectOutput, error) {
+		return s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.Bucket, Key: &name, ChecksumMode: s.checksumMode(missing)})
 	})
-	return object, failed(ctx, err)
+	return object, storageError(ctx, err)
 }

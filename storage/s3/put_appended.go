@@ -12,9 +12,9 @@ import (
 // tests whether the server enforces conditional writes. If it does, later calls need only one request.
 func (s *Store) putAppended(ctx context.Context, key string, r io.Reader) error {
 	exclusive := s.server.exclusive.Load()
-	trusted := exclusive != nil && *exclusive && !s.server.known().condition
+	trusted := exclusive != nil && *exclusive && !s.server.knownMissing().condition
 	if !trusted {
-		if err := s.absent(ctx, key); err != nil {
+		if err := s.checkAbsent(ctx, key); err != nil {
 			return err
 		}
 	}
@@ -28,12 +28,12 @@ func (s *Store) putAppended(ctx context.Context, key string, r io.Reader) error 
 		return err
 	}
 
-	response, sent := u.putWhole(ctx, content)
-	if trusted && sent == nil && u.confirmedBy(response) {
+	response, sendErr := u.putWhole(ctx, content)
+	if trusted && sendErr == nil && u.confirmedBy(response) {
 		return nil
 	}
 
-	if err := u.outcome(ctx, sent); err != nil || exclusive != nil {
+	if err := u.outcome(ctx, sendErr); err != nil || exclusive != nil {
 		return err
 	}
 
@@ -47,7 +47,7 @@ func (s *Store) putAppended(ctx context.Context, key string, r io.Reader) error 
 // confirmedBy reports whether the PutObject response alone confirms all requested settings. It returns false if a lock
 // was requested, because the response does not include locks.
 func (u *upload) confirmedBy(response *s3.PutObjectOutput) bool {
-	summed := !u.named || aws.ToString(response.ChecksumCRC32) == u.sum()
+	summed := !u.needChecksum || aws.ToString(response.ChecksumCRC32) == u.sum()
 	encrypted := u.confirmEncryption(&s3.HeadObjectOutput{ServerSideEncryption: response.ServerSideEncryption, SSEKMSKeyId: response.SSEKMSKeyId}) == nil
 	return response.ETag != nil && summed && encrypted && u.LockMode == ""
 }

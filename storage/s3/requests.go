@@ -17,22 +17,22 @@ import (
 
 // putWhole creates the object with one request.
 func (u *upload) putWhole(ctx context.Context, content []byte) (*s3.PutObjectOutput, error) {
-	u.decided = true
-	later, cancel := bucket.Lingering(ctx)
+	u.commitSent = true
+	lingering, cancel := bucket.Lingering(ctx)
 	defer cancel()
 
-	return adapted(u.Store, putWithout, func(l lacks) (*s3.PutObjectOutput, error) {
-		return u.client.PutObject(later, u.wholeInput(ctx, content, l))
+	return withFallbacks(u.Store, putFallbacks, func(missing missingFeatures) (*s3.PutObjectOutput, error) {
+		return u.client.PutObject(lingering, u.wholeInput(ctx, content, missing))
 	})
 }
 
-func (u *upload) wholeInput(ctx context.Context, content []byte, l lacks) *s3.PutObjectInput {
+func (u *upload) wholeInput(ctx context.Context, content []byte, missing missingFeatures) *s3.PutObjectInput {
 	in := &s3.PutObjectInput{
-		Bucket: &u.Bucket, Key: &u.name, Body: newBody(ctx, content), IfNoneMatch: l.ifNoneMatch(), Metadata: u.metadata(),
-		ServerSideEncryption: u.SSE, SSEKMSKeyId: given(u.SSEKMSKeyID), StorageClass: u.class(),
-		ObjectLockMode: u.LockMode, ObjectLockRetainUntilDate: given(u.lockUntil),
+		Bucket: &u.Bucket, Key: &u.name, Body: newBody(ctx, content), IfNoneMatch: missing.ifNoneMatch(), Metadata: u.metadata(),
+		ServerSideEncryption: u.SSE, SSEKMSKeyId: nilIfZero(u.SSEKMSKeyID), StorageClass: u.class(),
+		ObjectLockMode: u.LockMode, ObjectLockRetainUntilDate: nilIfZero(u.lockUntil),
 	}
-	if u.sums(l) {
+	if u.usesChecksum(missing) {
 		in.ChecksumCRC32 = aws.String(u.sum())
 	}
 	return in
@@ -44,15 +44,15 @@ func (u *upload) begin(ctx context.Context) error {
 	ctx, cancel := bucket.Lingering(ctx)
 	defer cancel()
 
-	out, err := adapted(u.Store, createWithout, func(l lacks) (*s3.CreateMultipartUploadOutput, error) {
+	out, err := withFallbacks(u.Store, createFallbacks, func(missing missingFeatures) (*s3.CreateMultipartUploadOutput, error) {
 		in := &s3.CreateMultipartUploadInput{
 			Bucket: &u.Bucket, Key: &u.name, Metadata: u.metadata(),
-			ServerSideEncryption: u.SSE, SSEKMSKeyId: given(u.SSEKMSKeyID), StorageClass: u.class(),
-			ObjectLockMode: u.LockMode, ObjectLockRetainUntilDate: given(u.lockUntil),
+			ServerSideEncryption: u.SSE, SSEKMSKeyId: nilIfZero(u.SSEKMSKeyID), StorageClass: u.class(),
+			ObjectLockMode: u.LockMode, ObjectLockRetainUntilDate: nilIfZero(u.lockUntil),
 		}
-		if u.sums(l) {
+		if u.usesChecksum(missing) {
 			in.ChecksumAlgorithm = types.ChecksumAlgorithmCrc32
-			if !l.wholeSum {
+			if !missing.wholeSum {
 				in.ChecksumType = types.ChecksumTypeFullObject
 			}
 		}
@@ -62,28 +62,34 @@ func (u *upload) begin(ctx context.Context) error {
 		err = protocol.Foreign("it has no upload id")
 	}
 	if err != nil {
-		u.orphans = true
+		u.mayHaveOrphans = true
 		return err
 	}
 
 	attempts, ok := retry.GetAttemptResults(out.ResultMetadata)
-	u.orphans = ok && len(attempts.Results) > 1
-	u.multipart = out.UploadId
+	u.mayHaveOrphans = ok && len(attempts.Results) > 1
+	u.multipartID = out.UploadId
 	return nil
 }
 
 // sendPart uploads content under part.PartNumber, and stores the returned ETag and checksum in part.
 func (u *upload) sendPart(ctx context.Context, content []byte, part *types.CompletedPart) error {
-	later, cancel := bucket.Lingering(ctx)
+	lingering, cancel := bucket.Lingering(ctx)
 	defer cancel()
 
 	sum := formatSum(crc32.ChecksumIEEE(content))
-	out, err := adapted(u.Store, partWithout, func(l lacks) (*s3.UploadPartOutput, error) {
-		in := &s3.UploadPartInput{Bucket: &u.Bucket, Key: &u.name, UploadId: u.multipart, PartNumber: part.PartNumber, Body: newBody(ctx, content)}
-		if u.sums(l) {
+	out, err := withFallbacks(u.Store, partFallbacks, func(missing missingFeatures) (*s3.UploadPartOutput, error) {
+		in := &s3.UploadPartInput{
+			Bucket:     &u.Bucket,
+			Key:        &u.name,
+			UploadId:   u.multipartID,
+			PartNumber: part.PartNumber,
+			Body:       newBody(ctx, content),
+		}
+		if u.usesChecksum(missing) {
 			in.ChecksumCRC32 = &sum
 		}
-		return u.client.UploadPart(later, in)
+		return u.client.UploadPart(lingering, in)
 	})
 	if err == nil {
 		part.ETag = out.ETag
@@ -94,23 +100,29 @@ func (u *upload) sendPart(ctx context.Context, content []byte, part *types.Compl
 
 // complete finishes a multipart upload, which creates the object from its parts.
 func (u *upload) complete(ctx context.Context, parts []*types.CompletedPart) error {
-	u.decided = true
+	u.commitSent = true
 	ctx, cancel := bucket.Lingering(ctx)
 	defer cancel()
 
-	_, err := adapted(u.Store, completeWithout, func(l lacks) (*s3.CompleteMultipartUploadOutput, error) {
+	_, err := withFallbacks(u.Store, completeFallbacks, func(missing missingFeatures) (*s3.CompleteMultipartUploadOutput, error) {
 		all := &types.CompletedMultipartUpload{}
-		in := &s3.CompleteMultipartUploadInput{Bucket: &u.Bucket, Key: &u.name, UploadId: u.multipart, MultipartUpload: all, IfNoneMatch: l.ifNoneMatch()}
+		in := &s3.CompleteMultipartUploadInput{
+			Bucket:          &u.Bucket,
+			Key:             &u.name,
+			UploadId:        u.multipartID,
+			MultipartUpload: all,
+			IfNoneMatch:     missing.ifNoneMatch(),
+		}
 		for _, part := range parts {
 			all.Parts = append(all.Parts, *part)
-			if !u.sums(l) {
+			if !u.usesChecksum(missing) {
 				all.Parts[len(all.Parts)-1].ChecksumCRC32 = nil
 			}
 		}
 
 		switch {
-		case !u.sums(l):
-		case l.wholeSum:
+		case !u.usesChecksum(missing):
+		case missing.wholeSum:
 			in.ChecksumCRC32 = sumOfSums(parts)
 		default:
 			in.ChecksumType = types.ChecksumTypeFullObject
@@ -140,7 +152,7 @@ func (u *upload) metadata() map[string]string { return map[string]string{idName:
 
 // nilIfZero returns a pointer to value, or nil for the zero value. The SDK would send an empty header for a pointer to
 // a zero value.
-func given[T comparable](value T) *T {
+func nilIfZero[T comparable](value T) *T {
 	if value == *new(T) {
 		return nil
 	}
@@ -149,10 +161,10 @@ func given[T comparable](value T) *T {
 
 // withoutLateAttempts adds middleware that stops retries once the caller's context is done. See [bucket.Late].
 func withoutLateAttempts(stack *middleware.Stack) error {
-	return stack.Finalize.Insert(middleware.FinalizeMiddlewareFunc("WithoutLateAttempts", attempt), "Retry", middleware.After)
+	return stack.Finalize.Insert(middleware.FinalizeMiddlewareFunc("WithoutLateAttempts", rejectLateAttempt), "Retry", middleware.After)
 }
 
-func attempt(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (
+func rejectLateAttempt(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (
 	out middleware.FinalizeOutput, metadata middleware.Metadata, err error,
 ) {
 	if late := bucket.Late(ctx); late != nil {

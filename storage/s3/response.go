@@ -79,13 +79,14 @@ func (s *Store) listPage(ctx context.Context, in *s3.ListObjectsV2Input) (*s3.Li
 // checkBucket checks that a listing names the requested bucket. It allows two differences: an access point may return
 // the name of the underlying bucket, and Ceph omits the tenant.
 func (s *Store) checkBucket(listed *string) error {
-	is := aws.ToString(listed)
-	if is == s.Bucket || is != "" && (strings.HasSuffix(s.Bucket, "-s3alias") || strings.HasSuffix(s.Bucket, ":"+is)) {
+	actual := aws.ToString(listed)
+	mayDiffer := strings.HasSuffix(s.Bucket, "-s3alias") || strings.HasSuffix(s.Bucket, ":"+actual)
+	if actual == s.Bucket || actual != "" && mayDiffer {
 		return nil
 	}
 
-	if is == "" {
+	if actual == "" {
 		return protocol.Foreign("it is not a listing of bucket " + s.Bucket)
 	}
-	return protocol.Foreign(fmt.Sprintf("it is a listing of bucket %.80q instead of %s", is, s.Bucket))
+	return protocol.Foreign(fmt.Sprintf("it is a listing of bucket %.80q instead of %s", actual, s.Bucket))
 }

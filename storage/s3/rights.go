@@ -15,7 +15,7 @@ const (
 )
 
 // missingRightError returns a [storage.ErrOptionalRight] that names the permission needed to remove abandoned uploads.
-func cannotTidy(right string) error {
+func missingRightError(right string) error {
 	err := errors.New("cannot remove abandoned uploads: these credentials lack the right " + right)
 	return fail.WithHint(fail.As(storage.ErrOptionalRight, err),
 		"backups are not affected. Grant %s, %s and %s, or let a lifecycle rule abort incomplete uploads",

@@ -64,7 +64,7 @@ func (s *Store) addCurrentVersions(ctx context.Context, l *wholeListing, prefix,
 		return nil
 	}
 
-	for page, err := range s.versionPages(ctx, &s3.ListObjectVersionsInput{Prefix: new(s.prefixed(prefix)), Delimiter: given(delimiter)}) {
+	for page, err := range s.versionPages(ctx, &s3.ListObjectVersionsInput{Prefix: new(s.prefixed(prefix)), Delimiter: nilIfZero(delimiter)}) {
 		if err != nil {
 			return fmt.Errorf("list %q: %w", prefix, err)
 		}

@@ -30,7 +30,7 @@ type Settings struct {
 	LockFor      time.Duration        // lock duration, measured from the start of a Put
 	StorageClass types.StorageClass   // "" means the server's default
 	Checksum     string               // ChecksumCRC32 or ChecksumNone
-	named        bool                 // the user explicitly requested CRC-32, so the server must support it
+	needChecksum bool                 // the user explicitly requested CRC-32, so the server must support it
 
 	Retries   int           // attempts per request, including the first
 	Timeout   time.Duration // longest time without progress on a connection
@@ -67,7 +67,8 @@ func (s *Settings) query() setting.Query {
 	return setting.Query{Kind: "S3", Credentials: notInURL, Settings: []setting.Setting{
 		{Name: "endpoint", Usage: "`URL` of the S3 server", Want: "a URL such as https://s3.example.com:9000, without credentials",
 			Value: setting.Text(&s.Endpoint, setting.IsServerURL)},
-		{Name: "region", Usage: "`REGION` of the bucket", Want: "a name such as eu-central-1", Value: setting.Text(&s.Region, word.MatchString)},
+		{Name: "region", Usage: "`REGION` of the bucket", Want: "a name such as eu-central-1",
+			Value: setting.Text(&s.Region, regionName.MatchString)},
 		{Name: "profile", Usage: "`PROFILE` of the AWS configuration", Want: "a name", Value: setting.Text(&s.Profile, setting.IsLine)},
 		{Name: "path-style", Usage: "put the bucket name in the request path instead of the host name", Bool: true, Want: "true or false",
 			Value: setting.Toggle(&s.PathStyle)},
@@ -81,9 +82,10 @@ func (s *Settings) query() setting.Query {
 		{Name: "lock-mode", Protects: true, Usage: "`MODE` of the object lock: GOVERNANCE or COMPLIANCE", Want: "GOVERNANCE or COMPLIANCE",
 			Value: setting.Text(&s.LockMode, setting.OneOf(types.ObjectLockModeGovernance, types.ObjectLockModeCompliance))},
 		setting.LockFor(&s.LockFor),
-		{Name: "storage-class", Usage: "storage `CLASS`, such as STANDARD_IA", Want: "a class such as STANDARD_IA", Value: setting.Text(&s.StorageClass, class.MatchString)},
+		{Name: "storage-class", Usage: "storage `CLASS`, such as STANDARD_IA", Want: "a class such as STANDARD_IA",
+			Value: setting.Text(&s.StorageClass, className.MatchString)},
 		{Name: "checksum", Usage: "`KIND`: crc32 to require a checksum, or none (default: crc32 if the server supports it)",
-			Want: "crc32 or none", Value: checksum(s)},
+			Want: "crc32 or none", Value: checksumValue(s)},
 		setting.Retries(&s.Retries),
 		setting.Timeout(&s.Timeout),
 		setting.RateLimit(&s.RateLimit),
@@ -94,14 +96,14 @@ func (s *Settings) query() setting.Query {
 // [fail.ErrUsage], and never quote a setting's value.
 func Parse(u *url.URL) (Settings, error) {
 	s := Settings{Bucket: u.Host, Prefix: strings.Trim(u.Path, "/"), Checksum: ChecksumCRC32, Retries: setting.DefaultRetries, Timeout: setting.DefaultTimeout}
-	if err := s.checkPlace(u); err != nil {
+	if err := s.checkLocation(u); err != nil {
 		return Settings{}, err
 	}
 
 	if err := s.query().Parse(u.RawQuery); err != nil {
 		return Settings{}, err
 	}
-	if err := s.checkTogether(); err != nil {
+	if err := s.checkConflicts(); err != nil {
 		return Settings{}, err
 	}
 	return s, nil

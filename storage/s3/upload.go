@@ -29,9 +29,9 @@ type upload struct {
 
 	lockUntil time.Time // zero if no lock is requested
 
-	multipart *string // multipart upload ID assigned by the server
-	orphans   bool    // a lost response may have left multipart uploads with unknown IDs
-	decided   bool    // the request that creates the object was sent
+	multipartID    *string // multipart upload ID assigned by the server
+	mayHaveOrphans bool    // a lost response may have left multipart uploads with unknown IDs
+	commitSent     bool    // the request that creates the object was sent
 }
 
 func (s *Store) newUpload(ctx context.Context, key string, r io.Reader) (*upload, error) {
@@ -80,11 +80,11 @@ func (u *upload) putParts(ctx context.Context, first []byte) error {
 // abort aborts the multipart upload, and any orphaned uploads whose IDs were lost. Orphans are recognized by having no
 // parts. An unknown upload with parts belongs to another process that writes the same object.
 func (u *upload) abort(ctx context.Context) {
-	if u.multipart != nil {
-		_ = u.abortUpload(ctx, u.name, u.multipart) // if the abort fails, Leftovers finds the upload later
+	if u.multipartID != nil {
+		_ = u.abortUpload(ctx, u.name, u.multipartID) // if the abort fails, Leftovers finds the upload later
 	}
 
-	if !u.orphans {
+	if !u.mayHaveOrphans {
 		return
 	}
 	for found, err := range u.uploads(ctx, u.name) {

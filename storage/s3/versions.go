@@ -34,12 +34,12 @@ func (s *Store) MayLock(ctx context.Context) (bool, error) {
 	case status(err) >= http.StatusBadRequest:
 		return true, nil
 	}
-	return true, failed(ctx, err)
+	return true, storageError(ctx, err)
 }
 
 // firstPageSize is the size of the first page when a version listing starts after a given key. It is small, because the
 // caller uses such listings to skip through millions of versions.
-const firstVersions = 16
+const firstPageSize = 16
 
 // Versions implements [storage.Versioner].
 func (s *Store) Versions(ctx context.Context, prefix, after string) iter.Seq2[[]storage.Version, error] {
@@ -47,7 +47,7 @@ func (s *Store) Versions(ctx context.Context, prefix, after string) iter.Seq2[[]
 		in := &s3.ListObjectVersionsInput{Prefix: new(s.prefixed(prefix))}
 		if after != "" {
 			in.KeyMarker = new(s.prefixed(after))
-			in.MaxKeys = aws.Int32(firstVersions)
+			in.MaxKeys = aws.Int32(firstPageSize)
 		}
 
 		open := make(histories)
@@ -90,7 +90,7 @@ func (s *Store) versionPages(ctx context.Context, in *s3.ListObjectVersionsInput
 		for {
 			page, err := s.client.ListObjectVersions(ctx, in)
 			if err != nil {
-				yield(nil, versionsFailed(ctx, err))
+				yield(nil, versionsError(ctx, err))
 				return
 			}
 
@@ -101,25 +101,25 @@ func (s *Store) versionPages(ctx context.Context, in *s3.ListObjectVersionsInput
 			key := aws.ToString(page.NextKeyMarker)
 			id := aws.ToString(page.NextVersionIdMarker)
 			if key == "" || key == aws.ToString(in.KeyMarker) && id == aws.ToString(in.VersionIdMarker) {
-				yield(nil, failed(ctx, protocol.Foreign("the listing cannot be continued: its next-page marker is missing or repeated")))
+				yield(nil, storageError(ctx, protocol.Foreign("the listing cannot be continued: its next-page marker is missing or repeated")))
 				return
 			}
 			in.KeyMarker = &key
-			in.VersionIdMarker = given(id)
+			in.VersionIdMarker = nilIfZero(id)
 			in.MaxKeys = nil
 		}
 	}
 }
 
-func versionsFailed(ctx context.Context, err error) error {
+func versionsError(ctx context.Context, err error) error {
 	switch {
 	case status(err) == http.StatusForbidden:
-		return fail.WithHint(fmt.Errorf("%w: %w", storage.ErrNoVersions, &answer{err}),
+		return fail.WithHint(fmt.Errorf("%w: %w", storage.ErrNoVersions, &briefError{err}),
 			"to find deleted backups in a versioned bucket, grant s3:ListBucketVersions, s3:GetObjectVersion and s3:GetObjectRetention")
 	case isRefused(err), status(err) == http.StatusMethodNotAllowed:
 		return storage.ErrNoVersions
 	}
-	return fmt.Errorf("read versions: %w", failed(ctx, err))
+	return fmt.Errorf("read versions: %w", storageError(ctx, err))
 }
 
 // history holds the versions and delete markers of one key, newest first.
@@ -222,7 +222,7 @@ func (s *Store) lockedUntil(ctx context.Context, name, version *string) (time.Ti
 	case code(err) == codeNotFound: // a lifecycle rule has just removed the version
 		return time.Time{}, nil
 	case err != nil:
-		return time.Time{}, versionsFailed(ctx, err)
+		return time.Time{}, versionsError(ctx, err)
 	case object.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn:
 		return storage.Forever, nil
 	case object.ObjectLockRetainUntilDate != nil:
@@ -236,7 +236,7 @@ func (s *Store) lockedUntil(ctx context.Context, name, version *string) (time.Ti
 	case code(err) == "NoSuchObjectLockConfiguration", status(err) == http.StatusNotFound, isRefused(err), err == nil && out.Retention == nil:
 		return time.Time{}, nil
 	case err != nil:
-		return time.Time{}, versionsFailed(ctx, err)
+		return time.Time{}, versionsError(ctx, err)
 	}
 	return aws.ToTime(out.Retention.RetainUntilDate), nil
 }

@@ -22,9 +22,9 @@ type compressor struct {
 }
 
 type frame struct {
-	plain, packed []byte
-	packing       chan struct{} // closed when compression has finished; nil while the frame is unused
-	err           error
+	plain, compressed []byte
+	done              chan struct{} // closed when compression has finished; nil while the frame is unused
+	err               error
 }
 
 // framesAtOnce returns how many frames are compressed concurrently. The highest levels get only one frame, because
@@ -54,7 +54,7 @@ func newCompressor(w io.Writer, level int) (*compressor, error) {
 		return nil, err
 	}
 
-	c.table, err = seekable.NewWriter(w, packed{c})
+	c.table, err = seekable.NewWriter(w, precompressed{c})
 	return c, err
 }
 
@@ -65,28 +65,28 @@ func (c *compressor) Write(p []byte) (int, error) {
 
 	f := &c.frames[c.next]
 	f.plain = append(f.plain[:0], p...)
-	f.packing = make(chan struct{})
-	go f.pack(c.enc)
+	f.done = make(chan struct{})
+	go f.compress(c.enc)
 
 	c.next = (c.next + 1) % len(c.frames)
 	return len(p), nil
 }
 
-func (f *frame) pack(enc *zstd.Encoder) {
-	defer close(f.packing)
+func (f *frame) compress(enc *zstd.Encoder) {
+	defer close(f.done)
 	defer fail.Catch(&f.err)
-	f.packed = enc.EncodeAll(f.plain, f.packed[:0])
+	f.compressed = enc.EncodeAll(f.plain, f.compressed[:0])
 }
 
 // writeOldest waits for the oldest pending frame, writes it, and marks its slot as unused.
 func (c *compressor) writeOldest() error {
 	f := &c.frames[c.next]
-	if f.packing == nil {
+	if f.done == nil {
 		return nil
 	}
 
-	<-f.packing
-	f.packing = nil
+	<-f.done
+	f.done = nil
 	if f.err != nil {
 		return f.err
 	}
@@ -109,6 +109,6 @@ func (c *compressor) Close() error {
 
 // precompressed is the encoder for the seekable writer. It ignores its input and returns the oldest frame, which is
 // already compressed.
-type packed struct{ c *compressor }
+type precompressed struct{ c *compressor }
 
-func (p packed) EncodeAll(_, _ []byte) []byte { return p.c.frames[p.c.next].packed }
+func (p precompressed) EncodeAll(_, _ []byte) []byte { return p.c.frames[p.c.next].compressed }

@@ -190,7 +190,7 @@ func (e *identityError) Error() string { return e.err.Error() }
 
 func (e *identityError) Unwrap() error { return e.err }
 
-func failed(name string, err error) error {
+func newIdentityError(name string, err error) error {
 	return &identityError{fmt.Errorf("identity file %s: %w", name, err)}
 }
 
@@ -213,9 +213,9 @@ func (l *lockedSSH) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	fileKey, err := l.key.Unwrap(stanzas)
 	switch {
 	case l.askErr != nil:
-		return nil, failed(l.name, l.askErr)
+		return nil, newIdentityError(l.name, l.askErr)
 	case err != nil && l.asked && !errors.Is(err, age.ErrIncorrectIdentity):
-		return nil, failed(l.name, errors.New("the passphrase is wrong, or the private key does not match the public key"))
+		return nil, newIdentityError(l.name, errors.New("the passphrase is wrong, or the private key does not match the public key"))
 	}
 	return fileKey, err
 }
@@ -238,7 +238,7 @@ func (l *lockedFile) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 		var err error
 		l.all, err = l.unlock()
 		if err != nil {
-			return nil, failed(l.name, err)
+			return nil, newIdentityError(l.name, err)
 		}
 	}
 
@@ -251,7 +251,7 @@ func (l *lockedFile) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 }
 
 func (l *lockedFile) unlock() ([]age.Identity, error) {
-	r, err := age.Decrypt(bytes.NewReader(l.content), &asking{ask: l.ask})
+	r, err := age.Decrypt(bytes.NewReader(l.content), &promptingIdentity{ask: l.ask})
 	if noMatch, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		if len(noMatch.StanzaTypes) == 1 && noMatch.StanzaTypes[0] == scryptStanza {
 			return nil, errors.New("the passphrase is wrong")
@@ -273,9 +273,9 @@ func (l *lockedFile) unlock() ([]age.Identity, error) {
 const scryptStanza = "scrypt"
 
 // promptingIdentity is an age identity that prompts for a passphrase, but only for a passphrase-encrypted file.
-type asking struct{ ask func() ([]byte, error) }
+type promptingIdentity struct{ ask func() ([]byte, error) }
 
-func (a *asking) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+func (a *promptingIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	if len(stanzas) != 1 || stanzas[0].Type != scryptStanza {
 		return nil, age.ErrIncorrectIdentity
 	}
@@ -327,5 +327,5 @@ func (ids *Identities) explain(err error) error {
 	if own, ok := errors.AsType[*identityError](err); ok {
 		return own.err
 	}
-	return damaged(fmt.Errorf("%.200s", err.Error())) // truncate, because age's errors can quote lines of any length
+	return damagedError(fmt.Errorf("%.200s", err.Error())) // truncate, because age's errors can quote lines of any length
 }

@@ -30,14 +30,14 @@ const maxWindow = 8 << 20
 
 // Opened reads the decrypted and decompressed content of a stored object.
 type Opened struct {
-	format Format
-	ids    *Identities
-	meter  *Meter
-	stored *source
-	packed *source // compressed bytes, after decryption
-	dec    *zstd.Decoder
-	plain  io.Reader // nil until the first read
-	err    error     // the error that ended reading, including io.EOF
+	format     Format
+	ids        *Identities
+	meter      *Meter
+	stored     *source
+	compressed *source // compressed bytes, after decryption
+	dec        *zstd.Decoder
+	plain      io.Reader // nil until the first read
+	err        error     // the error that ended reading, including io.EOF
 }
 
 // Open returns a reader that decrypts and decompresses a stored object. ids may be nil
@@ -51,7 +51,7 @@ type Opened struct {
 //
 // After an error, discard all bytes read so far. Sum still works after an error.
 func Open(stored io.Reader, f Format, ids *Identities) (*Opened, error) {
-	if !f.Compression.known() {
+	if !f.Compression.isKnown() {
 		return nil, fmt.Errorf("open stored object: unknown compression %q", f.Compression)
 	}
 
@@ -80,7 +80,7 @@ func (o *Opened) Read(p []byte) (int, error) {
 
 // start sets up decryption and decompression. For an encrypted object, it reads the age header.
 func (o *Opened) start() error {
-	o.packed = o.stored
+	o.compressed = o.stored
 	if o.format.Encrypted {
 		decrypted, err := o.ids.decrypt(o.stored)
 		switch {
@@ -89,15 +89,15 @@ func (o *Opened) start() error {
 		case err != nil:
 			return err
 		}
-		o.packed = &source{r: decrypted}
+		o.compressed = &source{r: decrypted}
 	}
 
 	if o.format.Compression == None {
-		o.plain = o.packed
+		o.plain = o.compressed
 		return nil
 	}
 
-	dec, err := newDecoder(o.packed)
+	dec, err := newDecoder(o.compressed)
 	if err != nil {
 		return fmt.Errorf("open stored object: %w", err)
 	}
@@ -125,18 +125,18 @@ func (o *Opened) explain(err error) error {
 	switch {
 	case o.stored.err != nil:
 		return o.stored.err
-	case o.packed.err != nil:
-		return damaged(o.packed.err)
+	case o.compressed.err != nil:
+		return damagedError(o.compressed.err)
 	case err != io.EOF: //nolint:errorlint // a wrapped one is a failure
-		return damaged(err)
-	case o.format.Compression == Zstd && !o.packed.endsInTable():
+		return damagedError(err)
+	case o.format.Compression == Zstd && !o.compressed.endsInTable():
 		// Whole frames can be missing, which zstd alone does not detect.
-		return damaged(io.ErrUnexpectedEOF)
+		return damagedError(io.ErrUnexpectedEOF)
 	}
 	return io.EOF
 }
 
-func damaged(err error) error { return fmt.Errorf("stored object is %w: %w", ErrDamaged, err) }
+func damagedError(err error) error { return fmt.Errorf("stored object is %w: %w", ErrDamaged, err) }
 
 // Sum reads the rest of the stored object, and returns the hash and size of the whole object as stored.
 func (o *Opened) Sum() (Sum, error) {

@@ -34,15 +34,15 @@ func OpenAt(stored io.ReaderAt, size, plain int64, f Format, ids *Identities) (*
 	}
 
 	r := &ReaderAt{encrypted: f.Encrypted}
-	packed := stored
-	packedSize := size
+	compressed := stored
+	compressedSize := size
 	if f.Encrypted {
 		var err error
-		packed, packedSize, err = ids.decryptAt(stored, size)
+		compressed, compressedSize, err = ids.decryptAt(stored, size)
 		if err != nil {
 			return nil, err
 		}
-		r.payload = size - packedSize - max(ceil(packedSize, chunkSize), 1)*chunkOverhead
+		r.payload = size - compressedSize - max(ceil(compressedSize, chunkSize), 1)*chunkOverhead
 	}
 
 	var err error
@@ -51,18 +51,18 @@ func OpenAt(stored io.ReaderAt, size, plain int64, f Format, ids *Identities) (*
 		return nil, fmt.Errorf("open stored object: %w", err)
 	}
 
-	if err = r.readTable(io.NewSectionReader(packed, 0, packedSize), plain); err != nil {
+	if err = r.readTable(io.NewSectionReader(compressed, 0, compressedSize), plain); err != nil {
 		r.dec.Close()
-		return nil, damaged(err)
+		return nil, damagedError(err)
 	}
 	return r, nil
 }
 
 // readTable reads the seek table and validates the number and sizes of its frames. A corrupt table could otherwise
 // cause large allocations.
-func (r *ReaderAt) readTable(packed *io.SectionReader, plain int64) error {
+func (r *ReaderAt) readTable(compressed *io.SectionReader, plain int64) error {
 	var footer [9]byte // number of frames, flags, magic number
-	if n, err := packed.ReadAt(footer[:], packed.Size()-int64(len(footer))); n < len(footer) {
+	if n, err := compressed.ReadAt(footer[:], compressed.Size()-int64(len(footer))); n < len(footer) {
 		return err
 	}
 	if frames := int64(binary.LittleEndian.Uint32(footer[:])); frames != ceil(plain, frameSize) {
@@ -70,7 +70,7 @@ func (r *ReaderAt) readTable(packed *io.SectionReader, plain int64) error {
 	}
 
 	var err error
-	r.frames, err = seekable.NewReader(packed, r.dec)
+	r.frames, err = seekable.NewReader(compressed, r.dec)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (r *ReaderAt) readTable(packed *io.SectionReader, plain int64) error {
 func (r *ReaderAt) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := r.frames.ReadAt(p, offset)
 	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped one is a failure
-		err = damaged(err)
+		err = damagedError(err)
 	}
 	return n, err
 }

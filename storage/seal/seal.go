@@ -32,7 +32,7 @@ const (
 	None Compression = "none"
 )
 
-func (c Compression) known() bool { return c == Zstd || c == None }
+func (c Compression) isKnown() bool { return c == Zstd || c == None }
 
 // maxLevel is the highest zstd compression level.
 const maxLevel = 22
@@ -50,7 +50,7 @@ type Options struct {
 
 // Check validates the options. Any error that it returns is a usage error.
 func (o Options) Check() error {
-	if c := o.Format().Compression; !c.known() {
+	if c := o.Format().Compression; !c.isKnown() {
 		return fmt.Errorf("unknown compression %q: use %s or %s", c, Zstd, None)
 	}
 	if o.Level < 0 || o.Level > maxLevel {

@@ -73,7 +73,7 @@ func Entries(prefix string, names []string) (entries []string) {
 }
 
 // Ignored returns the error for a setting that a server has accepted, but not applied.
-func Ignored(asked, is string) error {
-	return fail.WithHint(fmt.Errorf("etcdha requested %s, but the server %s", asked, is),
+func Ignored(requested, actual string) error {
+	return fail.WithHint(fmt.Errorf("etcdha requested %s, but the server %s", requested, actual),
 		"change the configuration of the server or bucket, or remove the setting from etcdha's options for this store")
 }

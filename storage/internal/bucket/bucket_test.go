@@ -11,7 +11,7 @@ import (
 // The parts have room for twice the announced size, and the buffers fit into memory.
 func TestParts(t *testing.T) {
 	for _, maxSize := range []int64{0, 1, defaultPart - 1, defaultPart, 8 << 30, 40 << 30, 78 << 30} {
-		size, buffers := parts(maxSize, 0)
+		size, buffers := planParts(maxSize, 0)
 		if size < 5<<20 || size*maxParts < 2*maxSize || buffers < 2 {
 			t.Errorf("%d bytes: %d buffers of %d", maxSize, buffers, size)
 		}

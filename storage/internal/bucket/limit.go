@@ -45,13 +45,13 @@ func (l *limit) apply(conn *watchedConn) net.Conn {
 		return conn
 	}
 	open, cancel := context.WithCancel(context.Background())
-	return &limitedConn{watchedConn: conn, limit: l, open: open, cancel: cancel}
+	return &limitedConn{watchedConn: conn, limit: l, ctx: open, cancel: cancel}
 }
 
 type limitedConn struct {
 	*watchedConn
 	limit  *limit
-	open   context.Context // canceled by Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 }
 
@@ -59,8 +59,8 @@ func (c *limitedConn) Write(p []byte) (written int, _ error) {
 	for written < len(p) {
 		size := min(len(p)-written, c.limit.turn)
 
-		c.stalled.Stop() // waiting for the rate limit is not a stall; the write restarts the timer
-		if c.limit.bytes.WaitN(c.open, size) != nil {
+		c.stallTimer.Stop() // waiting for the rate limit is not a stall; the write restarts the timer
+		if c.limit.bytes.WaitN(c.ctx, size) != nil {
 			return written, net.ErrClosed
 		}
 

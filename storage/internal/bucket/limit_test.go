@@ -102,11 +102,11 @@ func TestCloseEndsTheWaitForATurn(t *testing.T) {
 // No part takes a minute, unless the limit is too low for the smallest one. A high limit costs no concurrency.
 func TestPartsUnderALimit(t *testing.T) {
 	for _, perSecond := range []int64{100 << 10, 256 << 10, 1 << 20, 3 << 20, 100 << 20, math.MaxInt64} {
-		size, buffers := parts(8<<30, perSecond)
+		size, buffers := planParts(8<<30, perSecond)
 		if seconds := size * int64(buffers) / perSecond; size < minPart || buffers < 1 || seconds >= 60 {
 			t.Errorf("at %d bytes a second, %d parts of %d bytes take %d s", perSecond, buffers, size, seconds)
 		}
-		if _, unlimited := parts(8<<30, 0); perSecond >= 10<<20 && buffers != unlimited {
+		if _, unlimited := planParts(8<<30, 0); perSecond >= 10<<20 && buffers != unlimited {
 			t.Errorf("at %d bytes a second, %d parts are sent at a time", perSecond, buffers)
 		}
 	}

@@ -19,9 +19,9 @@ func CleanUp(ctx context.Context) (context.Context, context.CancelFunc) {
 // that was already sent. Cleaning up before the response arrives is unsafe, because the server might create the object
 // afterward.
 func Lingering(ctx context.Context) (context.Context, context.CancelFunc) {
-	later, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(ctx), callerKey{}, ctx))
+	lingering, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(ctx), callerKey{}, ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(cleanUpTime, cancel) })
-	return later, func() { stop(); cancel() }
+	return lingering, func() { stop(); cancel() }
 }
 
 // callerKey is the context key under which [Lingering] stores the caller's original context.

@@ -77,7 +77,7 @@ func (s Source) ReadRange(ctx context.Context, p []byte, offset int64) error {
 		return err
 	}
 
-	r := &reader{Source: s, ctx: ctx, at: offset, end: offset + int64(len(p))}
+	r := &reader{Source: s, ctx: ctx, offset: offset, end: offset + int64(len(p))}
 	if err := r.request(); err != nil {
 		return fmt.Errorf("open %s at byte %d: %w", s.Key, offset, err)
 	}
@@ -95,54 +95,54 @@ type reader struct {
 	ctx context.Context
 	end int64 // exclusive end of the byte range; 0 to read the whole object
 
-	body     io.ReadCloser // nil before the first response
-	from     int64         // offset in the object at which the current response body starts
-	etag     *string       // used to detect whether the object was replaced
-	size     int64
-	checksum *Checksum
-	at       int64 // offset of the next byte
+	body       io.ReadCloser // nil before the first response
+	bodyOffset int64         // offset in the object at which the current response body starts
+	etag       *string       // used to detect whether the object was replaced
+	size       int64
+	checksum   *Checksum
+	offset     int64 // offset of the next byte
 
 	broken int // number of consecutive connections that broke without delivering data
 	err    error
 }
 
 func (r *reader) request() error {
-	response, err := r.Get(r.ctx, r.at, r.end, r.etag)
+	response, err := r.Get(r.ctx, r.offset, r.end, r.etag)
 	if err != nil {
 		return err
 	}
 
-	ranged := r.at > 0 || r.end > 0
-	if ranged && !strings.HasPrefix(response.ContentRange, fmt.Sprintf("bytes %d-", r.at)) {
+	ranged := r.offset > 0 || r.end > 0
+	if ranged && !strings.HasPrefix(response.ContentRange, fmt.Sprintf("bytes %d-", r.offset)) {
 		response.Body.Close()
 		return fmt.Errorf("%w: the server did not return the requested byte range", storage.ErrUnavailable)
 	}
 
 	if r.body == nil {
 		r.etag = response.ETag
-		r.size = r.at + response.Length
+		r.size = r.offset + response.Length
 	}
 	if !ranged {
 		r.checksum = response.Checksum
 	}
 
 	r.body = response.Body
-	r.from = r.at
+	r.bodyOffset = r.offset
 	return nil
 }
 
 func (r *reader) Read(p []byte) (int, error) {
 	for r.err == nil && len(p) > 0 {
 		n, err := r.readBody(p)
-		r.at += int64(n)
+		r.offset += int64(n)
 		if r.checksum != nil {
 			_, _ = r.checksum.Write(p[:n]) // writing to a hash never fails
 		}
 
 		switch {
-		case r.at == r.size: // an error after the last byte does not matter
+		case r.offset == r.size: // an error after the last byte does not matter
 			r.err = r.verify()
-		case r.at > r.size:
+		case r.offset > r.size:
 			r.err = fmt.Errorf("read %s: %w: received more bytes than the server announced", r.Key, storage.ErrUnavailable)
 		case err != nil:
 			r.err = r.resume(err)
@@ -156,7 +156,7 @@ func (r *reader) Read(p []byte) (int, error) {
 }
 
 func (r *reader) readBody(p []byte) (int, error) {
-	if r.at == r.size {
+	if r.offset == r.size {
 		return 0, io.EOF
 	}
 	return r.body.Read(p)
@@ -175,7 +175,7 @@ func (r *reader) verify() error {
 func (r *reader) resume(cause error) error {
 	r.body.Close()
 	r.broken++
-	if r.at > r.from {
+	if r.offset > r.bodyOffset {
 		r.broken = 0
 	}
 
@@ -183,14 +183,14 @@ func (r *reader) resume(cause error) error {
 		return fmt.Errorf("read %s: %w", r.Key, r.ctx.Err())
 	}
 	if r.broken >= r.Attempts {
-		return fmt.Errorf("read %s at byte %d: %w", r.Key, r.at, r.Failed(r.ctx, cause))
+		return fmt.Errorf("read %s at byte %d: %w", r.Key, r.offset, r.Failed(r.ctx, cause))
 	}
 
 	if err := r.pause(cause); err != nil {
 		return fmt.Errorf("read %s: %w", r.Key, err)
 	}
 	if err := r.request(); err != nil {
-		return fmt.Errorf("read %s at byte %d: %w", r.Key, r.at, err)
+		return fmt.Errorf("read %s at byte %d: %w", r.Key, r.offset, err)
 	}
 	return nil
 }

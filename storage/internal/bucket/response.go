@@ -48,7 +48,7 @@ func IsForeign(err error) bool {
 // CheckObject checks that the headers of a response describe an object.
 func (p Protocol) CheckObject(response *http.Response) error {
 	switch {
-	case isPage(response.Header.Get("Content-Type")):
+	case isHTML(response.Header.Get("Content-Type")):
 		return p.Foreign("it is a web page")
 	case response.Header.Get("ETag") == "" || response.ContentLength < 0:
 		return p.Foreign("it lacks an ETag or a Content-Length header")
@@ -65,7 +65,7 @@ func (p Protocol) CheckDocument(response *http.Response) error {
 	}
 	response.Body = io.NopCloser(bytes.NewReader(body))
 
-	page := isPage(http.DetectContentType(body))
+	page := isHTML(http.DetectContentType(body))
 	if to := response.Header.Get("Location"); response.StatusCode/100 == 3 && to != "" && (page || len(body) == 0) {
 		return p.Foreign("it redirects to " + withoutQuery(to))
 	}
@@ -75,7 +75,7 @@ func (p Protocol) CheckDocument(response *http.Response) error {
 	return nil
 }
 
-func isPage(contentType string) bool { return strings.HasPrefix(contentType, "text/html") }
+func isHTML(contentType string) bool { return strings.HasPrefix(contentType, "text/html") }
 
 // withoutQuery removes the query from a URL. The query of a login page can contain secrets.
 func withoutQuery(url string) string {
@@ -87,9 +87,9 @@ func withoutQuery(url string) string {
 func readDocument(body io.ReadCloser, limit time.Duration) ([]byte, error) {
 	defer body.Close()
 
-	late := time.AfterFunc(limit, func() { _ = body.Close() }) // interrupts a blocked read
+	timer := time.AfterFunc(limit, func() { _ = body.Close() }) // interrupts a blocked read
 	content, err := io.ReadAll(io.LimitReader(body, maxDocument+1))
-	if !late.Stop() || len(content) > maxDocument {
+	if !timer.Stop() || len(content) > maxDocument {
 		return nil, errTooLong
 	}
 	return content, err

@@ -8,7 +8,7 @@ import (
 
 // watchedDialer returns a dial function whose connections fail if they make no progress for the given timeout. All
 // connections share one rate limit, which may be nil.
-func watched(dialer *net.Dialer, timeout time.Duration, shared *limit) func(ctx context.Context, network, addr string) (net.Conn, error) {
+func watchedDialer(dialer *net.Dialer, timeout time.Duration, shared *limit) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dialer.DialContext(ctx, network, addr)
 		if err != nil {
@@ -21,7 +21,7 @@ func watched(dialer *net.Dialer, timeout time.Duration, shared *limit) func(ctx 
 func watch(conn net.Conn, timeout time.Duration) *watchedConn {
 	return &watchedConn{
 		Conn: conn, timeout: timeout,
-		stalled: time.AfterFunc(timeout, func() { _ = conn.SetDeadline(longAgo) }),
+		stallTimer: time.AfterFunc(timeout, func() { _ = conn.SetDeadline(longAgo) }),
 	}
 }
 
@@ -34,14 +34,14 @@ var longAgo = time.Unix(1, 0)
 // Idle connections also have a read pending, so they are closed after the timeout, and the next request dials again.
 type watchedConn struct {
 	net.Conn
-	timeout time.Duration
-	stalled *time.Timer
+	timeout    time.Duration
+	stallTimer *time.Timer
 }
 
 func (w *watchedConn) Read(p []byte) (int, error) {
 	n, err := w.Conn.Read(p)
 	if n > 0 {
-		w.stalled.Reset(w.timeout)
+		w.stallTimer.Reset(w.timeout)
 	}
 	return n, err
 }
@@ -49,15 +49,15 @@ func (w *watchedConn) Read(p []byte) (int, error) {
 // Write writes to the connection and resets the stall timer. It also resets the timer before writing, so that a request
 // on a previously idle connection gets the full timeout.
 func (w *watchedConn) Write(p []byte) (int, error) {
-	w.stalled.Reset(w.timeout)
+	w.stallTimer.Reset(w.timeout)
 	n, err := w.Conn.Write(p)
 	if n > 0 {
-		w.stalled.Reset(w.timeout)
+		w.stallTimer.Reset(w.timeout)
 	}
 	return n, err
 }
 
 func (w *watchedConn) Close() error {
-	w.stalled.Stop()
+	w.stallTimer.Stop()
 	return w.Conn.Close()
 }

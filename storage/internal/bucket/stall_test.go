@@ -70,7 +70,7 @@ func watchedPair(t *testing.T, timeout time.Duration) (conn, peer net.Conn) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	conn, err = watched(&net.Dialer{}, timeout, nil)(t.Context(), "tcp", l.Addr().String())
+	conn, err = watchedDialer(&net.Dialer{}, timeout, nil)(t.Context(), "tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}

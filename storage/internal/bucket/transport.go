@@ -26,7 +26,7 @@ const maxDial = 30 * time.Second
 // Configure sets a transport's root CAs, proxy, stall timeout and rate limit. If proxy is empty, the proxy is taken
 // from the environment. perSecond limits the bytes sent per second across all connections; 0 means no limit.
 func Configure(t *http.Transport, roots *x509.CertPool, proxy string, timeout time.Duration, perSecond int64) {
-	t.DialContext = watched(&net.Dialer{Timeout: min(maxDial, timeout)}, timeout, newLimit(perSecond))
+	t.DialContext = watchedDialer(&net.Dialer{Timeout: min(maxDial, timeout)}, timeout, newLimit(perSecond))
 	t.DisableCompression = true
 	t.ResponseHeaderTimeout = max(timeout, maxDocumentTime) // guards against a server that sends headers forever
 
@@ -37,13 +37,13 @@ func Configure(t *http.Transport, roots *x509.CertPool, proxy string, timeout ti
 	t.TLSClientConfig.RootCAs = roots
 
 	t.Proxy = proxyFor(proxy)
-	onlyHTTP1(t)
+	disableHTTP2(t)
 }
 
 // disableHTTP2 restricts a transport to HTTP/1. Stalls are detected per connection, so concurrent requests must not
 // share a connection. It also resets the protocols offered in the TLS handshake, because a cloned transport may still
 // offer HTTP/2.
-func onlyHTTP1(t *http.Transport) {
+func disableHTTP2(t *http.Transport) {
 	t.Protocols = new(http.Protocols)
 	t.Protocols.SetHTTP1(true)
 	t.TLSClientConfig.NextProtos = []string{"http/1.1"}
@@ -84,7 +84,7 @@ func proxyFor(setting string) func(*http.Request) (*url.URL, error) {
 
 	choose := config.ProxyFunc()
 	return func(r *http.Request) (*url.URL, error) {
-		if isNearby(r.URL.Hostname()) {
+		if isLocal(r.URL.Hostname()) {
 			return nil, nil
 		}
 		return choose(r.URL)
@@ -96,7 +96,7 @@ func proxyFor(setting string) func(*http.Request) (*url.URL, error) {
 var metadataIPv6 = netip.MustParsePrefix("fd00:ec2::/32")
 
 // isLocal reports whether host is a loopback, link-local or instance metadata address.
-func isNearby(host string) bool {
+func isLocal(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	if err != nil {
 		return host == "localhost"

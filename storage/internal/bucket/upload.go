@@ -42,7 +42,7 @@ const (
 //
 // Concurrent parts share the rate limit perSecond, where 0 means no limit. Under a low limit, parts are therefore as
 // small as possible and are sent one at a time.
-func parts(maxSize, perSecond int64) (size int64, buffers int) {
+func planParts(maxSize, perSecond int64) (size int64, buffers int) {
 	needed := maxSize/(maxParts/2) + 1
 	size = max(defaultPart, needed)
 	inMemory := max(maxBuffers/size-1, 2)
@@ -108,7 +108,7 @@ func (u *Uploader) Begin(ctx context.Context, r io.Reader, sum io.Writer) (*Uplo
 	_, up.Lasting = r.(storage.Lasting)
 	_, up.appended = r.(storage.Appended)
 
-	up.part, up.buffers = parts(announced, u.perSecond)
+	up.part, up.buffers = planParts(announced, u.perSecond)
 	up.part = cmp.Or(u.Part, up.part)
 	return up, nil
 }

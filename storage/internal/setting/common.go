@@ -30,22 +30,23 @@ func Proxy(field *string) Setting {
 // LockFor returns the "lock-for" setting, which is how long new objects are locked.
 func LockFor(field *time.Duration) Setting {
 	return Setting{Name: "lock-for", Protects: true, Usage: "`TIME` for which an object is locked, such as 30d or 720h",
-		Want: "a duration such as 30d or 720h (at most 100 years)", Value: span(field, 0, time.Second, maxLock)}
+		Want: "a duration such as 30d or 720h (at most 100 years)", Value: durationValue(field, 0, time.Second, maxLock)}
 }
 
 // Retries returns the "retries" setting, which is the number of attempts per request, including the first.
 func Retries(field *int) Setting {
-	return Setting{Name: "retries", Usage: "`NUMBER` of attempts for each request", Want: "a number from 1 to 100", Value: count(field, DefaultRetries, 1, 100)}
+	return Setting{Name: "retries", Usage: "`NUMBER` of attempts for each request", Want: "a number from 1 to 100",
+		Value: intValue(field, DefaultRetries, 1, 100)}
 }
 
 // Timeout returns the "timeout" setting, which is how long a connection may stall.
 func Timeout(field *time.Duration) Setting {
 	return Setting{Name: "timeout", Usage: "close a connection that has stalled for this `TIME`, such as 1m",
-		Want: "a duration from 1s to 1h", Value: span(field, DefaultTimeout, time.Second, time.Hour)}
+		Want: "a duration from 1s to 1h", Value: durationValue(field, DefaultTimeout, time.Second, time.Hour)}
 }
 
 // RateLimit returns the "rate-limit" setting, which limits uploads in bytes per second.
 func RateLimit(field *int64) Setting {
 	return Setting{Name: "rate-limit", Usage: "upload limit in `BYTES` per second, such as 10MiB",
-		Want: "a number of bytes such as 10MiB", Value: byteCount(field)}
+		Want: "a number of bytes such as 10MiB", Value: bytesValue(field)}
 }

@@ -59,7 +59,7 @@ func (q Query) set(name string, values []string) error {
 	i := slices.IndexFunc(q.Settings, func(s Setting) bool { return s.Name == name })
 	switch {
 	case i < 0:
-		return q.unknown(name)
+		return q.unknownError(name)
 	case len(values) != 1:
 		return fail.Usagef("%s setting %s is given %d times", q.Kind, name, len(values))
 	}
@@ -77,7 +77,7 @@ func (q Query) set(name string, values []string) error {
 
 var settingName = regexp.MustCompile(`^[a-z]+(-[a-z]+){0,3}$`)
 
-func (q Query) unknown(name string) error {
+func (q Query) unknownError(name string) error {
 	err := fail.Usagef("the %s URL has an unknown setting", q.Kind)
 	if settingName.MatchString(name) { // do not print an unusual name, which may be a secret
 		err = fail.Usagef("unknown %s setting %s", q.Kind, name)
@@ -99,7 +99,7 @@ func (q Query) URL(scheme, bucket, prefix string) *url.URL {
 		}
 	}
 
-	u := &url.URL{Scheme: scheme, Host: bucket, RawQuery: legible.Replace(query.Encode())}
+	u := &url.URL{Scheme: scheme, Host: bucket, RawQuery: unescaper.Replace(query.Encode())}
 	if prefix != "" {
 		u.Path = "/" + prefix
 	}
@@ -107,4 +107,4 @@ func (q Query) URL(scheme, bucket, prefix string) *url.URL {
 }
 
 // unescaper restores colons and slashes, which need no escaping in a query.
-var legible = strings.NewReplacer("%3A", ":", "%2F", "/")
+var unescaper = strings.NewReplacer("%3A", ":", "%2F", "/")

@@ -45,8 +45,8 @@ func Toggle(field *bool) Value {
 	}
 }
 
-func count(field *int, byDefault, least, most int) Value {
-	return defaulted(Value{
+func intValue(field *int, byDefault, least, most int) Value {
+	return omitDefault(Value{
 		Get: func() string { return strconv.Itoa(*field) },
 		Set: func(v string) bool {
 			n, err := strconv.Atoi(v)
@@ -56,8 +56,8 @@ func count(field *int, byDefault, least, most int) Value {
 	}, strconv.Itoa(byDefault))
 }
 
-func span(field *time.Duration, byDefault, least, most time.Duration) Value {
-	return defaulted(Value{
+func durationValue(field *time.Duration, byDefault, least, most time.Duration) Value {
+	return omitDefault(Value{
 		Get: func() string { return formatDays(*field) },
 		Set: func(v string) bool {
 			d, err := duration.Parse(v)
@@ -67,8 +67,8 @@ func span(field *time.Duration, byDefault, least, most time.Duration) Value {
 	}, formatDays(byDefault))
 }
 
-func byteCount(field *int64) Value {
-	return defaulted(Value{
+func bytesValue(field *int64) Value {
+	return omitDefault(Value{
 		Get: func() string { return strconv.FormatInt(*field, 10) },
 		Set: func(v string) bool {
 			n, err := humanize.ParseBytes(v)
@@ -82,11 +82,11 @@ func byteCount(field *int64) Value {
 }
 
 // omitDefault wraps v so that Get returns "" for the default value.
-func defaulted(v Value, byDefault string) Value {
+func omitDefault(v Value, byDefault string) Value {
 	get := v.Get
 	v.Get = func() string {
-		if is := get(); is != byDefault {
-			return is
+		if text := get(); text != byDefault {
+			return text
 		}
 		return ""
 	}

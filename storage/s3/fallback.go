@@ -15,7 +15,7 @@ import (
 //
 // Uploads are still checked without these features: the ID in the metadata shows which upload created an object, and a
 // save reads back the data that it stored.
-type lacks struct {
+type missingFeatures struct {
 	condition bool // the server does not support If-None-Match on writes
 	checksum  bool // the server does not support CRC-32 checksums at all
 
@@ -24,23 +24,25 @@ type lacks struct {
 	wholeSum bool
 }
 
-func (l lacks) or(m lacks) lacks {
-	return lacks{l.condition || m.condition, l.checksum || m.checksum, l.wholeSum || m.wholeSum}
+func (m missingFeatures) union(other missingFeatures) missingFeatures {
+	return missingFeatures{m.condition || other.condition, m.checksum || other.checksum, m.wholeSum || other.wholeSum}
 }
 
 // ifNoneMatch returns the If-None-Match value that prevents overwriting, or nil if the server does not support the header.
-func (l lacks) ifNoneMatch() *string {
-	if l.condition {
+func (m missingFeatures) ifNoneMatch() *string {
+	if m.condition {
 		return nil
 	}
 	return aws.String("*")
 }
 
 // usesChecksum reports whether requests should include checksums.
-func (s *Store) sums(l lacks) bool { return s.Checksum == ChecksumCRC32 && !l.checksum }
+func (s *Store) usesChecksum(missing missingFeatures) bool {
+	return s.Checksum == ChecksumCRC32 && !missing.checksum
+}
 
-func (s *Store) checksumMode(l lacks) types.ChecksumMode {
-	if s.sums(l) {
+func (s *Store) checksumMode(missing missingFeatures) types.ChecksumMode {
+	if s.usesChecksum(missing) {
 		return types.ChecksumModeEnabled
 	}
 	return ""
@@ -49,20 +51,20 @@ func (s *Store) checksumMode(l lacks) types.ChecksumMode {
 // Each list holds the fallbacks for one type of request, in the order in which they are tried. A fallback is a set of
 // features to omit.
 var (
-	putWithout      = []lacks{{checksum: true}, {condition: true}, {condition: true, checksum: true}}
-	createWithout   = []lacks{{wholeSum: true}, {checksum: true}}
-	partWithout     = []lacks{{checksum: true}}
-	completeWithout = []lacks{
+	putFallbacks      = []missingFeatures{{checksum: true}, {condition: true}, {condition: true, checksum: true}}
+	createFallbacks   = []missingFeatures{{wholeSum: true}, {checksum: true}}
+	partFallbacks     = []missingFeatures{{checksum: true}}
+	completeFallbacks = []missingFeatures{
 		{wholeSum: true}, {checksum: true},
 		{condition: true}, {condition: true, wholeSum: true}, {condition: true, checksum: true},
 	}
-	readWithout = []lacks{{checksum: true}}
+	readFallbacks = []missingFeatures{{checksum: true}}
 )
 
 // server records which features an S3 server supports.
 type server struct {
-	mu    sync.Mutex
-	lacks lacks
+	mu      sync.Mutex
+	missing missingFeatures
 
 	// exclusive records whether the server enforces conditional writes. It is nil until an overwrite has been tested.
 	exclusive atomic.Pointer[bool]
@@ -76,32 +78,32 @@ func serverOf(endpoint, bucket string) *server {
 	return known.(*server)
 }
 
-func (s *server) known() lacks {
+func (s *server) knownMissing() missingFeatures {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.lacks
+	return s.missing
 }
 
 // recordMissing records that the server lacks the given features, and logs a warning for each newly discovered gap.
-func (s *Store) learn(l lacks, refusal error) {
+func (s *Store) recordMissing(missing missingFeatures, refusal error) {
 	s.server.mu.Lock()
 	defer s.server.mu.Unlock()
 
-	before := s.server.lacks
-	s.server.lacks = before.or(l)
+	before := s.server.missing
+	s.server.missing = before.union(missing)
 
 	for _, f := range []struct {
 		isNew bool
 		name  string
 	}{
-		{l.condition && !before.condition, "If-None-Match"},
-		{l.checksum && !before.checksum, "CRC-32"},
-		{l.wholeSum && !before.wholeSum, "the CRC-32 of a whole object"},
+		{missing.condition && !before.condition, "If-None-Match"},
+		{missing.checksum && !before.checksum, "CRC-32"},
+		{missing.wholeSum && !before.wholeSum, "the CRC-32 of a whole object"},
 	} {
 		if f.isNew {
 			s.log.Warn("the server does not support an optional S3 feature: continuing without it", "store", s.String(), "feature",
 				f.name, "answer",
-				&answer{refusal})
+				&briefError{refusal})
 		}
 	}
 }
@@ -110,32 +112,34 @@ func (s *Store) learn(l lacks, refusal error) {
 //
 // The first retry is unchanged, because the request may have been corrupted in transit. Later retries try each fallback
 // in turn, and the fallback that works is remembered. A checksum that the user explicitly requested is never omitted.
-func adapted[T any](s *Store, without []lacks, send func(lacks) (T, error)) (T, error) {
-	known := s.server.known()
-	known.checksum = known.checksum && !s.named
+func withFallbacks[T any](s *Store, fallbacks []missingFeatures, send func(missingFeatures) (T, error)) (T, error) {
+	known := s.server.knownMissing()
+	known.checksum = known.checksum && !s.needChecksum
 	out, err := send(known)
 	if !isRefused(err) {
 		return out, err
 	}
 
 	refusal := err
-	corrupt := slices.Contains(refusals, code(err))
-	for _, less := range append([]lacks{{}}, without...) {
-		if less.checksum && s.named || corrupt && less != (lacks{}) && !less.wholeSum {
+	corrupt := slices.Contains(badChecksumCodes, code(err))
+	for _, omitted := range append([]missingFeatures{{}}, fallbacks...) {
+		omitsNeededChecksum := omitted.checksum && s.needChecksum
+		mayFixChecksum := omitted == (missingFeatures{}) || omitted.wholeSum
+		if omitsNeededChecksum || corrupt && !mayFixChecksum {
 			continue
 		}
-		if less.condition && code(refusal) == codeBadRequest {
+		if omitted.condition && code(refusal) == codeBadRequest {
 			continue
 		}
 
-		less = less.or(known)
-		out, err := send(less)
-		if isRefused(err) || less.condition && code(err) == codeDenied { // a bucket policy can require If-None-Match
+		omitted = omitted.union(known)
+		out, err := send(omitted)
+		if isRefused(err) || omitted.condition && code(err) == codeDenied { // a bucket policy can require If-None-Match
 			continue
 		}
 
 		if accepted := err == nil || code(err) == codeExists; accepted && code(refusal) != codeBadRequest {
-			s.learn(less, refusal)
+			s.recordMissing(omitted, refusal)
 		}
 		return out, err
 	}
@@ -149,12 +153,14 @@ const codeBadRequest = "BadRequest"
 
 // unsupportedCodes lists the error codes with which servers reject an unknown header or XML element. Other 400 errors,
 // such as KMS.ThrottlingException and ExpiredToken, are transient.
-var unsupported = []string{"NotImplemented", "InvalidArgument", "InvalidRequest", "InvalidPart", "MalformedXML", "UnsupportedHeader", codeBadRequest}
+var unsupportedCodes = []string{
+	"NotImplemented", "InvalidArgument", "InvalidRequest", "InvalidPart", "MalformedXML", "UnsupportedHeader", codeBadRequest,
+}
 
 // isRefused reports whether a server did not understand or does not support a request.
 func isRefused(err error) bool {
-	says := slices.Contains(unsupported, code(err)) || slices.Contains(refusals, code(err))
-	return status(err) == http.StatusNotImplemented || status(err) == http.StatusBadRequest && says
+	hasRefusalCode := slices.Contains(unsupportedCodes, code(err)) || slices.Contains(badChecksumCodes, code(err))
+	return status(err) == http.StatusNotImplemented || status(err) == http.StatusBadRequest && hasRefusalCode
 }
 
 // withoutAcceptEncoding stops the SDK from sending a signed Accept-Encoding header. Google changes this header in

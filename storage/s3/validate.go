@@ -21,30 +21,30 @@ var (
 	// hostPort matches a trailing port, which shows that the user gave a server address instead of a bucket name.
 	hostPort = regexp.MustCompile(`:[0-9]{1,5}$`)
 
-	word  = regexp.MustCompile(`^[A-Za-z0-9-]{1,64}$`)
-	class = regexp.MustCompile(`^[A-Z][A-Z0-9_]{0,63}$`)
+	regionName = regexp.MustCompile(`^[A-Za-z0-9-]{1,64}$`)
+	className  = regexp.MustCompile(`^[A-Z][A-Z0-9_]{0,63}$`)
 )
 
 // checksumValue returns the Value for the "checksum" setting. It records whether crc32 was explicitly requested or is
 // just the default.
-func checksum(s *Settings) setting.Value {
+func checksumValue(s *Settings) setting.Value {
 	v := setting.Text(&s.Checksum, setting.OneOf(ChecksumCRC32, ChecksumNone))
 	return setting.Value{
 		Get: func() string {
-			if s.Checksum == ChecksumCRC32 && !s.named {
+			if s.Checksum == ChecksumCRC32 && !s.needChecksum {
 				return ""
 			}
 			return v.Get()
 		},
 		Set: func(given string) bool {
-			s.named = given == ChecksumCRC32
+			s.needChecksum = given == ChecksumCRC32
 			return v.Set(given)
 		},
 	}
 }
 
 // checkLocation validates the form of the URL, the bucket name and the prefix.
-func (s *Settings) checkPlace(u *url.URL) error {
+func (s *Settings) checkLocation(u *url.URL) error {
 	const form = "an S3 store URL has the form s3://bucket/prefix?setting=value"
 	switch {
 	case u.User != nil:
@@ -60,8 +60,8 @@ func (s *Settings) checkPlace(u *url.URL) error {
 	return bucket.CheckPrefix("S3", s.Prefix)
 }
 
-// checkTogether returns an error for settings that contradict each other.
-func (s *Settings) checkTogether() error {
+// checkConflicts returns an error for settings that contradict each other.
+func (s *Settings) checkConflicts() error {
 	switch {
 	case s.LockMode != "" && s.LockFor == 0:
 		return fail.Usagef("S3 setting lock-mode needs lock-for")

@@ -42,11 +42,11 @@ func code(err error) string {
 }
 
 // isExist reports whether err means that the server refused to overwrite a blob.
-func exists(err error) bool { return code(err) == codeExists || code(err) == codeCondition }
+func isExist(err error) bool { return code(err) == codeExists || code(err) == codeCondition }
 
 // storageError converts an SDK error into an error of package storage, and adds a hint. It keeps only a short message,
 // because the SDK's errors print entire responses.
-func failed(ctx context.Context, err error) error {
+func storageError(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -62,7 +62,7 @@ func failed(ctx context.Context, err error) error {
 
 // wrongSetupCodes lists the error codes for problems that persist until a person fixes them. InvalidAuthenticationInfo
 // is excluded, because it can also mean an expired token, which the SDK renews.
-var wrongSetup = []string{
+var wrongSetupCodes = []string{
 	"ContainerNotFound", "AuthenticationFailed", "AuthorizationFailure", "AuthorizationPermissionMismatch",
 	"AuthorizationResourceTypeMismatch", "AuthorizationServiceMismatch", "AuthorizationSourceIPMismatch", "AuthorizationProtocolMismatch",
 	"InsufficientAccountPermissions", "KeyBasedAuthenticationNotPermitted", "AccountIsDisabled", "AccountRequiresHttps",
@@ -74,7 +74,7 @@ func isPermanent(err error) bool {
 		return e.isRefusal
 	}
 	_, hasExpired := errors.AsType[expiredError](err)
-	return hasExpired || slices.Contains(wrongSetup, code(err)) || bucket.IsMisconfigured(err)
+	return hasExpired || slices.Contains(wrongSetupCodes, code(err)) || bucket.IsMisconfigured(err)
 }
 
 func explain(err error) (text, hint string) {
@@ -86,14 +86,14 @@ func explain(err error) (text, hint string) {
 	}
 	if e, ok := errors.AsType[*azcore.ResponseError](err); ok {
 		if e.ErrorCode == "" {
-			return fmt.Sprintf("HTTP status %d, without an Azure error code", e.StatusCode), network.Foreign
+			return fmt.Sprintf("HTTP status %d, without an Azure error code", e.StatusCode), networkAdvice.Foreign
 		}
 		return fmt.Sprintf("%.80s%s (HTTP status %d)", e.ErrorCode, message(e.RawResponse), e.StatusCode), hints[e.ErrorCode]
 	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
-		return bucket.Cause(e), network.Hint(err)
+		return bucket.Cause(e), networkAdvice.Hint(err)
 	}
-	return firstLine(err.Error()), network.Hint(err)
+	return firstLine(err.Error()), networkAdvice.Hint(err)
 }
 
 // message returns the message from an error response, prefixed with ": ". It returns "" if there is no message, as for
@@ -123,12 +123,12 @@ func firstLine(text string) string {
 }
 
 // tokenSource wraps a credential and converts its errors to [tokenError]. Most of the SDK's token errors have no exported type.
-type namedTokens struct {
+type tokenSource struct {
 	azcore.TokenCredential
 	method method
 }
 
-func (n namedTokens) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azcore.AccessToken, error) {
+func (n tokenSource) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azcore.AccessToken, error) {
 	token, err := n.TokenCredential.GetToken(ctx, o)
 	if err == nil {
 		return token, nil
@@ -145,13 +145,13 @@ func (n namedTokens) GetToken(ctx context.Context, o policy.TokenRequestOptions)
 		body, _ := runtime.Payload(e.RawResponse)
 		_ = json.Unmarshal(body, &document) // if parsing fails, the error still shows the HTTP status
 		failure.text = fmt.Sprintf("%s (HTTP status %d)", firstLine(document.Description), e.RawResponse.StatusCode)
-		failure.isRefusal = slices.Contains(refusedClient, document.Code) && !slices.Contains(document.Numbers, staleAssertion)
+		failure.isRefusal = slices.Contains(refusedClientCodes, document.Code) && !slices.Contains(document.Numbers, staleAssertion)
 	}
 	return token, failure
 }
 
 // refusedClientCodes lists the OAuth 2.0 error codes for a wrong secret, a wrong certificate or an unknown application.
-var refusedClient = []string{"invalid_client", "unauthorized_client"}
+var refusedClientCodes = []string{"invalid_client", "unauthorized_client"}
 
 // staleAssertion is Entra ID's error number for an expired federated token. The error is transient, because the kubelet
 // renews the token.
@@ -191,7 +191,7 @@ var hints = map[string]string{
 	"ServerBusy":           "the server is throttling requests: try again later, or set rate-limit",
 }
 
-var network = bucket.Advice{
+var networkAdvice = bucket.Advice{
 	Foreign:   "a proxy or a login page may be responding instead of Azure: check the proxy and the endpoint setting",
 	Untrusted: "set ca-file to the CA that signed the server's certificate",
 	Unknown:   "check the account name or the endpoint",

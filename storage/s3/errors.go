@@ -49,7 +49,7 @@ func status(err error) int {
 }
 
 // storageError converts an SDK error into an error of package storage, and adds a hint.
-func failed(ctx context.Context, err error) error {
+func storageError(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -65,17 +65,17 @@ func failed(ctx context.Context, err error) error {
 	case codeNotFound, codeNoSuchKey, "NoSuchVersion":
 		return storage.ErrNotExist
 	}
-	return bucket.Failure(fmt.Errorf("%w: %w", storage.ErrUnavailable, &answer{err}), hint(err), isPermanent(err))
+	return bucket.Failure(fmt.Errorf("%w: %w", storage.ErrUnavailable, &briefError{err}), hint(err), isPermanent(err))
 }
 
 // briefError wraps an SDK error and prints only its root cause, such as the message from the server, the operating
 // system or the certificate check. These messages contain no secrets.
-type answer struct{ err error }
+type briefError struct{ err error }
 
-func (a *answer) Unwrap() error { return a.err }
+func (a *briefError) Unwrap() error { return a.err }
 
-func (a *answer) Error() string {
-	if missing(a.err) {
+func (a *briefError) Error() string {
+	if isNoCredentials(a.err) {
 		return "no AWS credentials were found"
 	}
 	if fromTokenService(a.err) {
@@ -84,7 +84,7 @@ func (a *answer) Error() string {
 	return a.cause()
 }
 
-func (a *answer) cause() string {
+func (a *briefError) cause() string {
 	status := 0
 	if e, ok := errors.AsType[*awshttp.ResponseError](a.err); ok {
 		status = e.HTTPStatusCode()
@@ -139,7 +139,7 @@ const (
 	wrongRegion = "the bucket is in another region: set region to match, and update the endpoint setting if you use it"
 )
 
-var network = bucket.Advice{
+var networkAdvice = bucket.Advice{
 	Foreign:   "a proxy or a login page may be responding instead of S3: check the proxy, and the endpoint and path-style settings",
 	Untrusted: "set ca-file or AWS_CA_BUNDLE to the CA that signed the server's certificate",
 	Unknown:   "check the endpoint, or set path-style if the server does not support bucket names in host names",
@@ -150,7 +150,7 @@ func hint(err error) string {
 		return e.hint()
 	}
 
-	if missing(err) {
+	if isNoCredentials(err) {
 		return noCredentials
 	}
 	if fromTokenService(err) {
@@ -160,7 +160,7 @@ func hint(err error) string {
 	if text, ok := hints[code(err)]; ok {
 		return text
 	}
-	if text := network.Hint(err); text != "" {
+	if text := networkAdvice.Hint(err); text != "" {
 		return text
 	}
 
