@@ -25,6 +25,7 @@ func (s *store) Probe(ctx context.Context, prefix string) []storage.Finding {
 	plain := *s
 	tiered := *s
 	locked := *s
+
 	plain.tier = ""
 	plain.lockMode = ""
 	plain.lockFor = 0

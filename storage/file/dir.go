@@ -232,7 +232,7 @@ func (s *Store) removeEmpty(name string) {
 }
 
 // removeDir removes an empty directory. Unlike [os.Root.Remove], it never removes
-// a file: an object may have taken the name.
+// a file. A concurrent Put may have replaced the directory with an object.
 func removeDir(dir *os.Root, name string) error {
 	d, err := dir.Open(".")
 	if err != nil {

@@ -62,7 +62,7 @@ func directory(u *url.URL) (string, error) {
 func urlOf(dir string) string { return (&url.URL{Scheme: "file", Path: dir}).String() }
 
 // Open opens the store in the directory that a file URL names. If create is true, a missing directory is created. Its
-// parents are not created, because they may be missing only because a file system is not mounted.
+// parents are not created, because a missing parent may mean that a file system is not mounted.
 //
 // On Linux, Open returns [storage.ErrUnavailable] if the path crosses a mount point that is configured but not mounted.
 // It looks for mount points in /etc/fstab and in systemd mount units.

@@ -27,7 +27,7 @@ func actAsOwner(dir string) (done func()) {
 		return func() {}
 	}
 
-	// Errors are ignored. If the process may not change its IDs, the file access that follows reports the failure.
+	// Switch this thread to the owner's IDs. If the switch is not permitted, the following file access reports the error.
 	runtime.LockOSThread()
 	gid, _ := unix.SetfsgidRetGid(int(info.Gid))
 	uid, _ := unix.SetfsuidRetUid(int(info.Uid))

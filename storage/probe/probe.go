@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// writers is the number of goroutines that race to create the same object. It covers the number of candidates that
-	// an election could have.
+	// writers is the number of goroutines that race to create the same object. A leader election could have
+	// this many candidates.
 	writers = 16
 
 	// roundTrips is the number of small objects that are written and read back, one after another.
