@@ -32,49 +32,85 @@ type cluster struct {
 	since   time.Time // when this configuration of the cluster came into use
 	log     *slog.Logger
 
-	accepting context.Context // ends first: no attempt starts after that
-	refuse    context.CancelFunc
-	working   context.Context // ends after the grace period, and interrupts what still runs
-	abort     context.CancelFunc
-	done      chan struct{} // closed when everything has ended
+	lifecycle
 
-	again     chan struct{} // open the worker again at once
 	look      chan struct{} // observe at once
 	exclusive chan struct{} // has room for one exclusive job, see [jobname.Traits]
 
 	vigil vigil // state of the watcher of the member on this host
 
-	going sync.WaitGroup // current attempts and emergency backups; added to under mu
+	// mu guards the fields below, and lifecycle.started.
+	mu sync.Mutex
+	activity
+	observations
+	fitness
+}
 
-	mu        sync.Mutex
-	started   bool
-	elector   Elector
-	here      bool               // this instance is active
-	trying    int                // current attempts, without those of a watch
-	observed  status.Observation // has exactly the stores of the configuration
-	troubles  []status.Trouble
-	captures  map[string]*status.Capture // by store; empty unless this instance is active
+// lifecycle starts and stops the goroutines of a cluster.
+type lifecycle struct {
+	started bool
+	again   chan struct{} // open the worker again at once
+
+	accepting context.Context // ends first: no attempt starts after that
+	refuse    context.CancelFunc
+	working   context.Context // ends after the grace period, and interrupts what still runs
+	abort     context.CancelFunc
+
+	going sync.WaitGroup // current attempts and emergency backups; added to under cluster.mu
+	done  chan struct{}  // closed when everything has ended
+}
+
+// activity records which instance is active for a cluster, and the work of this instance.
+type activity struct {
+	elector Elector
+	here    bool // this instance is active
+	absence absence
+
+	jobs     []*job                     // in the order of the configuration
+	trying   int                        // current attempts, without those of a watch
+	saving   int                        // attempts to take a backup that run now
+	captures map[string]*status.Capture // by store; empty unless this instance is active
+}
+
+// observations holds what this instance has last seen of a cluster and its stores.
+type observations struct {
+	observed status.Observation // has exactly the stores of the configuration
+	troubles []status.Trouble
+	change   voterChange
+
 	emergency *status.Emergency
-	led       bool      // the member on this host has a leader
+	led       bool // the member on this host has a leader
+
 	lostSince time.Time // since when this instance has told that the cluster has lost its data; zero: it has not
 	lostTold  time.Time // when the last event about it was sent
-	absence   absence
-	change    voterChange
-	failed    time.Time // first of the latest failed snapshots in a row of this instance; zero: the last one passed
-	unfit     time.Time // until then another instance should take snapshots
-	jobs      []*job    // in the order of the configuration
+}
 
-	impaired   lapse  // the members or a store cannot be reached
-	cutOff     lapse  // no backup is possible for that reason
-	saving     int    // attempts to take a backup that run now
-	saveFailed bool   // the last attempt of this instance has failed
-	failedPeer string // the other instance on which the last snapshot has failed
+// fitness records the failures that decide whether this instance should leave a cluster to another instance.
+type fitness struct {
+	impaired lapse // the members or a store cannot be reached
+	cutOff   lapse // no backup is possible for that reason
+
+	failed     time.Time // first of the latest failed snapshots in a row of this instance; zero: the last one passed
+	unfit      time.Time // until then another instance should take snapshots
+	saveFailed bool      // the last attempt of this instance has failed
+	failedPeer string    // the other instance on which the last snapshot has failed
 }
 
 func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
-	c := &cluster{o: &d.o, gate: &d.gate, retries: d.retries, file: file, config: cc, since: d.o.Now(), log: d.o.Log.With("cluster", cc.Name),
-		done: make(chan struct{}), again: make(chan struct{}, 1), look: make(chan struct{}, 1),
-		exclusive: make(chan struct{}, 1), captures: make(map[string]*status.Capture)}
+	c := &cluster{
+		o:         &d.o,
+		gate:      &d.gate,
+		retries:   d.retries,
+		file:      file,
+		config:    cc,
+		since:     d.o.Now(),
+		log:       d.o.Log.With("cluster", cc.Name),
+		lifecycle: lifecycle{again: make(chan struct{}, 1), done: make(chan struct{})},
+		look:      make(chan struct{}, 1),
+		exclusive: make(chan struct{}, 1),
+		activity:  activity{captures: make(map[string]*status.Capture)},
+	}
+
 	c.accepting, c.refuse = context.WithCancel(context.Background())
 	c.working, c.abort = context.WithCancel(context.Background())
 	c.observed.Stores = c.stores(nil)
