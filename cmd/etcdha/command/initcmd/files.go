@@ -3,14 +3,11 @@ package initcmd
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
 
 	"filippo.io/age"
 
-	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -19,36 +16,11 @@ import (
 // file is a file that init creates.
 type file struct{ name, content string }
 
-// Modes of files.
-const (
-	secret fs.FileMode = 0o600
-	public fs.FileMode = 0o644
-)
+// secret is the mode of a file that only its owner may read.
+const secret fs.FileMode = 0o600
 
-// create writes the whole file or nothing. It accepts a file that has this content, and replaces no other.
 func (f file) create(mode fs.FileMode) error {
-	switch had, err := textfile.Read(f.name); {
-	case err == nil && string(had) == f.content:
-		return nil
-	case err == nil:
-		return fail.WithHint(fail.Unsafef("%s already exists, and its content is different", f.name),
-			"init never overwrites files: remove that file if it is outdated")
-	}
-	if err := os.MkdirAll(filepath.Dir(f.name), mode|mode&0o444>>2); err != nil { // who may read it may enter
-		return err
-	}
-	w, err := atomicfile.Create(f.name)
-	if err != nil {
-		return err
-	}
-	defer w.Abort()
-	if _, err := io.WriteString(w, f.content); err != nil {
-		return err
-	}
-	if err := w.CommitNew(); err != nil {
-		return err
-	}
-	return os.Chmod(f.name, mode)
+	return hostservice.CreateFile(f.name, f.content, mode)
 }
 
 // key is an identity of age.

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
+	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -26,8 +27,6 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot"
 )
-
-const joinNode = "etcdha init --hosts HOST"
 
 // listLimit is enough for a busy member to list the others.
 const listLimit = 10 * time.Second
@@ -44,16 +43,16 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 
 	hosts := s.logIn(ctx, session)
 	if len(hosts) == 0 {
-		return s.restartService(ctx)
+		return s.installer.Restart(ctx)
 	}
 
-	sent, err := s.pack(ctx, f)
+	sent, err := s.installer.Pack(ctx, f)
 	if err != nil {
 		return err
 	}
 	session.Approved()
 
-	if err := s.restartService(ctx); err != nil {
+	if err := s.installer.Restart(ctx); err != nil {
 		return err
 	}
 	for _, store := range f.Stores {
@@ -107,7 +106,7 @@ func (s *setup) logIn(ctx context.Context, session *remote.Session) []otherHost 
 	return hosts
 }
 
-func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *bundle) error {
+func (s *setup) setUpHost(ctx context.Context, h otherHost, sent *hostservice.Bundle) error {
 	console.Printf(s.out, "\n%s:\n", h.name)
 	if h.loginErr != nil {
 		return h.loginErr
@@ -134,7 +133,7 @@ func (s *setup) printInstallation(ctx context.Context) error {
 	}
 
 	s.out = s.Stderr
-	sent, err := s.pack(ctx, f)
+	sent, err := s.installer.Pack(ctx, f)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot"
@@ -31,7 +32,6 @@ type initOptions struct {
 	pingURL             string
 	print               string
 	step                string
-	program             string // the file of this version of etcdha
 	hosts               cli.StringSlice
 	store               option.Store
 	etcd                option.Connection
@@ -45,9 +45,9 @@ const (
 
 // Values of the hidden --step, with which init runs its parts elsewhere.
 const (
-	stepProof = "proof"            // as the service
-	stepJoin  = provision.JoinStep // on another host
-	stepPack  = provision.PackStep // for the hosts of new members
+	stepProof = hostservice.ProofStep // as the service
+	stepJoin  = provision.JoinStep    // on another host
+	stepPack  = provision.PackStep    // for the hosts of new members
 )
 
 // Command returns etcdha init.
@@ -118,21 +118,26 @@ them and on this host. After you change the configuration, run init with --hosts
 type setup struct {
 	*initOptions
 	*cmdline.Call
-	out io.Writer // for people
+	out       io.Writer // for people
+	installer *hostservice.Installer
 }
 
 func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error) {
 	if o.config, err = filepath.Abs(o.config); err != nil {
 		return err
 	}
-	s := &setup{o, c, c.Stdout}
+	s := &setup{initOptions: o, Call: c, out: c.Stdout}
 	if o.print != "" {
 		s.out = c.Stderr
 	}
-	o.program, err = os.Executable()
-	switch {
-	case err != nil:
+
+	program, err := os.Executable()
+	if err != nil {
 		return err
+	}
+	s.installer = s.newInstaller(program)
+
+	switch {
 	case o.step == stepJoin:
 		return s.join(ctx)
 	case o.step == stepPack:
@@ -248,7 +253,7 @@ func (s *setup) finish(ctx context.Context) error {
 func (s *setup) proveHost(ctx context.Context) (_ *config.File, isReused bool, _ error) {
 	f, err := option.ReadConfig(s.config)
 	if err == nil && s.wantsService() {
-		err = s.prepareService(ctx, f)
+		err = s.installer.Prepare(ctx, f, option.StoreDirs(f))
 	}
 	if err != nil {
 		return nil, false, err
@@ -264,7 +269,7 @@ func (s *setup) proveHost(ctx context.Context) (_ *config.File, isReused bool, _
 		return f, false, err
 	}
 
-	record := proofRecord{file: proofRecordFile, digest: s.digestOf(ctx, f, loadUnit())}
+	record := proofRecord{file: proofRecordFile, digest: s.digestOf(ctx, f, hostservice.LoadUnit())}
 	isReused, err = s.proveOnce(record, func() (bool, error) { return s.proveAndRead(ctx, f) })
 	return f, isReused, err
 }

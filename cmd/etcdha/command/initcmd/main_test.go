@@ -73,7 +73,7 @@ func configure(t *testing.T, endpoint, webhook string) {
 	t.Helper()
 	o := &initOptions{config: configFile, recoveryKey: recoveryKey, webhook: webhook}
 	create := func(ctx context.Context, c *cmdline.Call, o *initOptions) error {
-		return (&setup{o, c, c.Stdout}).createConfig(ctx)
+		return (&setup{initOptions: o, Call: c, out: c.Stdout}).createConfig(ctx)
 	}
 	command := &cli.Command{Name: "init", Flags: slices.Concat(o.store.PlaceFlags(""), o.etcd.Flags()), Action: cmdline.Action(create, o)}
 	_, err := run(t, command, "--endpoints="+endpoint, "--store=backups", "--cluster=shop")

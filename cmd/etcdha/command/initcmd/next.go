@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
@@ -52,13 +53,13 @@ func (s *setup) printNext(ctx context.Context, f *config.File) error {
 	case len(s.namedHosts()) > 0:
 		s.printLastSteps(isUnguarded)
 	case len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // several instances could not elect one
-		s.printStart(nil, isServiceUp(ctx), isUnguarded)
+		s.printStart(nil, hostservice.IsUp(ctx), isUnguarded)
 	default:
 		others := otherHosts(ctx, f)
 		if len(others) == 0 { // with an external etcd, the members do not show the nodes
-			console.Printf(s.out, "\nIf there are more control-plane nodes, list them in: %s\n", joinNode)
+			console.Printf(s.out, "\nIf there are more control-plane nodes, list them in: %s\n", hostservice.JoinCommand)
 		}
-		s.printStart(others, isServiceUp(ctx), isUnguarded)
+		s.printStart(others, hostservice.IsUp(ctx), isUnguarded)
 	}
 	return nil
 }

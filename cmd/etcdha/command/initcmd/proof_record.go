@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/snapshot"
@@ -31,10 +32,19 @@ type proofRecord struct {
 	digest string // of the present installation
 }
 
+// writtenAt returns when the record was written, or the zero time if it is missing.
+func (r proofRecord) writtenAt() time.Time {
+	info, err := os.Stat(r.file)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
 // isFresh reports whether the present installation has passed within [proofLifetime].
 func (r proofRecord) isFresh() bool {
 	recorded, err := textfile.Read(r.file)
-	age := cmdline.Now().Sub(modified(r.file))
+	age := cmdline.Now().Sub(r.writtenAt())
 	return err == nil && string(recorded) == r.digest && age.Abs() < proofLifetime
 }
 
@@ -47,7 +57,7 @@ func hasRisk(checks snapshot.Checks) bool {
 // isReused reports that prove was not called.
 func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error)) (isReused bool, _ error) {
 	if len(s.namedHosts()) > 0 && r.isFresh() {
-		s.ok("proof", "passed on this host at %s UTC, with the same settings and files", modified(r.file).UTC().Format(time.TimeOnly))
+		s.ok("proof", "passed on this host at %s UTC, with the same settings and files", r.writtenAt().UTC().Format(time.TimeOnly))
 		return true, nil
 	}
 
@@ -65,7 +75,7 @@ func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.
 	digest := sha256.New()
 	fmt.Fprintf(digest, "%v\n", s.Version)
 
-	names := []string{f.Path, environmentFile}
+	names := []string{f.Path, systemd.EnvironmentFile}
 	if unit != nil {
 		for _, part := range unit.Files {
 			fmt.Fprintf(digest, "%q\n", part.Text)

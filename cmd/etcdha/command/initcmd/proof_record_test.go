@@ -29,7 +29,7 @@ func TestAProofThatHasJustPassedIsNotRepeated(t *testing.T) {
 
 	passes := true
 	proves := func(hosts ...string) (hasRun bool) {
-		s := &setup{new(initOptions), new(cmdline.Call), t.Output()}
+		s := &setup{initOptions: new(initOptions), Call: new(cmdline.Call), out: t.Output()}
 		for _, name := range hosts {
 			expect.NoError(t, s.hosts.Set(name))
 		}

@@ -8,47 +8,22 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/hostservice"
+	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/systemdunit"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
-
-// proofLimit is enough to back up and rehearse the largest db over a slow link.
-const proofLimit = 2 * time.Hour
-
-// proofSettings follow the unit of the service and its drop-ins. With the dash, the copy leaves no failed unit, and triggers no
-// OnFailure=. It shares the runtime directory with a daemon that may be running.
-const proofSettings = `
-[Unit]
-Description=Proof of etcdha init
-[Service]
-Type=oneshot
-Restart=no
-RemainAfterExit=no
-ExecStart=
-ExecStart=-%s init --step %s --config %s --log-level warn --log-format json
-ExecStartPost=
-ExecStop=
-ExecStopPost=
-RuntimeDirectoryPreserve=yes
-TimeoutStartSec=%.0f
-StandardOutput=file:%s
-StandardError=file:%s
-`
 
 // An outcome is what a proof in the sandbox of the service hands back.
 type outcome struct {
@@ -73,12 +48,15 @@ func (s *setup) prove(ctx context.Context) (snapshot.Checks, error) {
 	if !s.wantsService() {
 		return s.proveHere(ctx)
 	}
-	unit := loadUnit()
+	unit := hostservice.LoadUnit()
 	if unit == nil {
 		s.doubt("service", "the systemd unit is masked or unreadable, so the test backup and rehearsal run in this shell")
 		return s.proveHere(ctx)
 	}
-	o, err := s.runAsService(ctx, unit)
+
+	o := new(outcome)
+	log, err := s.installer.Prove(ctx, unit, o)
+	relayLog(ctx, s.Call, log)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +83,7 @@ func (s *setup) readAsRecover(ctx context.Context, f *config.File) bool {
 		return true
 	}
 	for _, c := range f.Clusters {
-		cmd := exec.CommandContext(ctx, s.program, "recover", "read", "--config="+s.config, "--cluster="+c.Name)
+		cmd := exec.CommandContext(ctx, s.installer.Program, "recover", "read", "--config="+s.config, "--cluster="+c.Name)
 		cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 			name, _, _ := strings.Cut(v, "=")
 			return !slices.Contains([]string{"PATH", "HOME", "TMPDIR", "AWS_EC2_METADATA_DISABLED"}, name)
@@ -122,59 +100,7 @@ func (s *setup) readAsRecover(ctx context.Context, f *config.File) bool {
 	return true
 }
 
-// runAsService runs the proof in a temporary copy of the unit.
-func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*outcome, error) {
-	program := cmp.Or(programOf(unit), s.program)
-	if err := s.checkVersion(ctx, program); err != nil {
-		return nil, err
-	}
-	dir, err := os.MkdirTemp("/run", "etcdha-proof-")
-	if err != nil {
-		return nil, err
-	}
-	name, stdout, stderr := filepath.Base(dir)+".service", filepath.Join(dir, "stdout"), filepath.Join(dir, "stderr")
-	copied := file{name: filepath.Join(runtimeUnits, name)}
-	defer func() { _, _ = os.Remove(copied.name), os.RemoveAll(dir) }() // at the latest, a reboot removes both
-	for _, f := range unit.Files {
-		copied.content += f.Text + "\n\n"
-	}
-	copied.content += fmt.Sprintf(proofSettings, inUnit(program), stepProof, s.config, proofLimit.Seconds(), stdout, stderr)
-	if err := copied.create(secret); err != nil {
-		return nil, err
-	}
-	stop := s.Waiting(func() string { return "run a test backup and rehearsal under systemd" })
-	err = systemctl(ctx, proofLimit+unitLimit, "start", name)
-	stop()
-	if err != nil {
-		_ = systemctl(context.WithoutCancel(ctx), unitLimit, "stop", "--no-block", name) // it may not have started
-	}
-	log, _ := textfile.Read(stderr) // both are missing if the unit has not started
-	result, _ := textfile.Read(stdout)
-	relayLog(ctx, s.Call, string(log))
-	o := new(outcome)
-	if err == nil && json.Unmarshal(result, o) != nil {
-		err = fmt.Errorf("%s failed to start with the systemd service's settings, or was killed", program)
-	}
-	return o, fail.WithHint(err, "journalctl -u %s shows the cause, and systemctl cat etcdha shows the settings", name)
-}
-
-// checkVersion refuses a program of the service that has another version than this one.
-func (s *setup) checkVersion(ctx context.Context, program string) error {
-	ctx, cancel := context.WithTimeout(ctx, unitLimit)
-	defer cancel()
-	printed, err := exec.CommandContext(ctx, program, "version").Output()
-	if err != nil {
-		return fmt.Errorf("%s version: %w", program, err)
-	}
-	if version := strings.TrimSpace(string(printed)); version != "etcdha "+s.Version {
-		return fail.WithHint(fail.Usagef("the service would run %s, whose version is %q, but this binary is version %s", program,
-			version, s.Version),
-			"install the same version on all nodes, and run init with the installed binary")
-	}
-	return nil
-}
-
-// printOutcome is the other end of runAsService.
+// printOutcome is the other end of [hostservice.Installer.Prove].
 func (s *setup) printOutcome(ctx context.Context) error {
 	o := outcome{Variables: networkVariables()}
 	err := proof{s, func(c snapshot.Check) { o.Checks = append(o.Checks, c) }}.run(ctx)
@@ -205,7 +131,7 @@ func (o *outcome) err() error {
 	if len(missing) > 0 {
 		hints = append(hints, fmt.Sprintf("this shell sets %s, but the service does not; to pass these variables to the service, "+
 			"run:", strings.Join(missing, ", ")),
-			fmt.Sprintf("(umask 077; env | grep -E '^(%s)=' >>%s)", strings.Join(missing, "|"), environmentFile))
+			fmt.Sprintf("(umask 077; env | grep -E '^(%s)=' >>%s)", strings.Join(missing, "|"), systemd.EnvironmentFile))
 	}
 	return fail.WithHint(err, "%s", strings.Join(hints, "\n"))
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
@@ -18,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-const keptKeysHint = "to add this node, run this on a node that is already set up: " + joinNode + `
+const keptKeysHint = "to add this node, run this on a node that is already set up: " + hostservice.JoinCommand + `
 if no such node is left, pass your saved recovery key: --recovery-key FILE
 if the existing keys were not created by etcdha init, write the configuration yourself: docs/daemon.md
 to start over with new keys, use another name: --cluster NAME`

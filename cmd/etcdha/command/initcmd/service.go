@@ -1,301 +1,78 @@
 package initcmd
 
 import (
-	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/deploy/systemd"
-	"github.com/etcdha/etcdha/internal/clutter"
+	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/node/mountpoint"
-	"github.com/etcdha/etcdha/internal/node/systemdunit"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
-	"github.com/etcdha/etcdha/internal/timer"
-	"github.com/etcdha/etcdha/membership/host"
-	"github.com/etcdha/etcdha/storage"
-	"github.com/etcdha/etcdha/storage/kinds"
+	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
-const (
-	unitFile     = "/etc/systemd/system/etcdha.service"
-	dropInFile   = systemd.InitDropIn
-	applyUnit    = "systemctl daemon-reload && systemctl try-restart etcdha"
-	runtimeUnits = "/run/systemd/system"
-
-	environmentFile       = systemd.EnvironmentFile
-	environmentDropInFile = unitFile + ".d/init-environment.conf"
-
-	// unitLimit is longer than the TimeoutStopSec= of the service, with a wait for the network.
-	unitLimit = 5 * time.Minute
-	// startWatch is the time in which a daemon ends if it cannot start. It is shorter than RestartSec=.
-	startWatch = 2 * time.Second
-)
-
-const dropIn = `# Written by etcdha init. The service reads this host's certificates, keys and db in place, so it sees renewed certificates.
-# The capability that allows this also lets it read every other file that is visible in its systemd sandbox.
-[Service]
-CapabilityBoundingSet=CAP_DAC_READ_SEARCH
-AmbientCapabilities=CAP_DAC_READ_SEARCH
-PrivateUsers=no
-`
-
-const environmentDropIn = "# Written by etcdha init.\n[Service]\nEnvironmentFile=-" + environmentFile + "\n"
+// newInstaller connects the installer of the service to the flags and the output of this run.
+func (s *setup) newInstaller(program string) *hostservice.Installer {
+	return &hostservice.Installer{
+		Config:  s.config,
+		Program: program,
+		Version: s.Version,
+		Settings: hostservice.Settings{
+			Read:      option.ReadConfig,
+			IsOwn:     option.HasOwnConfig,
+			ClusterID: clusterID,
+			SamePlace: option.SamePlace,
+		},
+		Report:  func(c snapshot.Check) { console.PrintCheck(s.out, c) },
+		Waiting: s.Waiting,
+		Shell:   func(ctx context.Context, line string) error { return cmdline.RunShell(ctx, line, nil, s.Stderr) },
+	}
+}
 
 // wantsService reports whether systemd will run the daemon.
 func (s *setup) wantsService() bool {
-	return s.print == "" && s.config == option.DefaultConfig && option.IsDir(runtimeUnits)
+	return s.print == "" && s.config == option.DefaultConfig && hostservice.HasSystemd()
 }
 
-// prepareService lets the service use the files of a configuration. It restarts the service only if that runs without these rights.
-func (s *setup) prepareService(ctx context.Context, f *config.File) error {
-	if err := s.installUnit(ctx); err != nil {
-		return err
-	}
-	for _, c := range f.Clusters {
-		if err := s.checkReadable(c.Foreign.Store); err != nil {
-			return err
-		}
-	}
-	dirs := option.StoreDirs(f)
-	for _, dir := range dirs {
-		if err := s.giveToService(serviceUser, dir); err != nil {
-			return err
-		}
-	}
-	if _, err := os.Stat(environmentFile); err == nil {
-		if err := (file{environmentDropInFile, environmentDropIn}).create(public); err != nil {
-			return err
-		}
-	}
-	changed, err := s.writeDropIn(dirs)
-	if err != nil {
-		return err
-	}
-	if shown, err := s.showHomeFiles(f); err != nil || !changed && !shown {
-		return err
-	}
-	return cmdline.RunShell(ctx, applyUnit, nil, s.Stderr)
-}
-
-// restartService enables the service, and lets it run as it was proved. A reload would miss its variables and its server.
-func (s *setup) restartService(ctx context.Context) error {
-	const hint = "see the log for the cause: journalctl -u etcdha -n 20"
-	for _, verb := range []string{"enable", "restart"} { // enable also reloads the units
-		if err := systemctl(ctx, unitLimit, verb, "etcdha"); err != nil {
-			return fail.WithHint(err, hint)
-		}
-	}
-	err := timer.Sleep(ctx, startWatch)
-	if err == nil {
-		err = systemctl(ctx, unitLimit, "is-active", "etcdha")
-	}
-	if err != nil {
-		return fail.WithHint(fmt.Errorf("the service exited after it started: %w", err), hint)
-	}
-	s.ok("service", "is enabled, and runs")
-	return nil
-}
-
-// isServiceUp reports whether the service is enabled and runs.
-func isServiceUp(ctx context.Context) bool {
-	return systemctl(ctx, unitLimit, "is-active", "etcdha") == nil && systemctl(ctx, unitLimit, "is-enabled", "etcdha") == nil
-}
-
-func systemctl(ctx context.Context, limit time.Duration, args ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if printed, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(printed)))
-	}
-	return nil
-}
-
-// loadUnit returns the unit of the service with its drop-ins, or nil.
-func loadUnit() *systemdunit.Service {
-	return systemdunit.Host{FS: host.Root}.Lookup(filepath.Base(unitFile))
-}
-
-// programOf returns the etcdha that a unit starts. It returns "" for a wrapper, and for a nil unit.
-func programOf(unit *systemdunit.Service) string {
-	if unit == nil {
-		return ""
-	}
-	commands, _ := unit.Commands() // systemd reports a line that it cannot use
-	if len(commands) == 0 || filepath.Base(commands[0].Program) != "etcdha" {
-		return ""
-	}
-	return commands[0].Program
-}
-
-// writeDropIn creates the drop-in, or appends the directories in which the service may not write yet.
-func (s *setup) writeDropIn(dirs []string) (changed bool, err error) {
-	old, err := textfile.Read(dropInFile)
-	content, isNew := string(old)+"\n[Service]\n", errors.Is(err, fs.ErrNotExist)
-	if isNew {
-		content = dropIn
-	} else if err != nil {
-		return false, err
-	}
-	missing := readOnly(dirs, content)
-	for _, dir := range missing {
-		// The dash lets the service start while the share of a store is not mounted, so that it can report that.
-		content += "ReadWritePaths=" + inUnit("-"+dir) + "\n"
-	}
-	switch still := readOnly(dirs, content); {
-	case len(still) > 0:
-		return false, fail.WithHint(fail.Usagef("the service is not allowed to write to %s. etcdha grants that access in the drop-in %s, "+
-			"but another drop-in overrides that setting", still[0], dropInFile),
-			"add ReadWritePaths=%s to the last file that systemctl cat etcdha shows", inUnit("-"+still[0]))
-	case isNew:
-		if err := (file{dropInFile, content}).create(public); err != nil {
-			return false, err
-		}
-		s.ok("service", "%s lets the service read this host's certificates and keys", dropInFile)
-	case len(missing) > 0:
-		if err := host.WriteFile(dropInFile, content); err != nil {
-			return false, err
-		}
-		s.ok("service", "%s now lets the service write to %s", dropInFile, strings.Join(missing, ", "))
-	}
-	return isNew || len(missing) > 0, nil
-}
-
-// readOnly returns the directories that no ReadWritePaths= of the service has, if the drop-in has this content.
-func readOnly(dirs []string, content string) []string {
-	h := systemdunit.Host{FS: host.Root, Changed: map[string]string{dropInFile: content}}
-	service, _ := h.Load(cmp.Or(h.Find(filepath.Base(unitFile)), unitFile)) // systemd reports a file that it cannot use
-	return slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool {
-		return slices.ContainsFunc(service.List("ReadWritePaths"), func(allowed string) bool {
-			return isWithin(dir, strings.TrimLeft(allowed, "-+"))
-		})
-	})
-}
-
-// isWithin reports whether an existing directory is parent or is below it. Like systemd, it follows links.
-func isWithin(dir, parent string) bool {
-	dir, dirErr := filepath.EvalSymlinks(dir)
-	parent, parentErr := filepath.EvalSymlinks(parent)
-	inside, err := filepath.Rel(parent, dir)
-	return cmp.Or(dirErr, parentErr, err) == nil && filepath.IsLocal(inside)
-}
-
-// checkReadable looks for what this process has, and the service would lack, to read the snapshots of another tool.
-func (s *setup) checkReadable(store config.Store) error {
-	kind, u, known := kinds.Find(store.URL)
-	if store.URL == "" || !known {
-		return nil
-	}
-	if store.IsDirectory() && isHidden(u.Path+"/") {
-		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", u.Path),
-			"configure the other backup tool to write under /var, or bind-mount its directory there")
-	}
-	isExported := func(secret storage.Secret) bool { return kind.Credentials.Getenv(secret.Name) != "" }
-	if len(store.Secrets()) == 0 && slices.ContainsFunc(kind.Credentials.Secrets, isExported) {
-		return fail.WithHint(fail.Usagef("the store %s uses credentials from this shell, which the service will not have", store.Name),
-			"add the credentials to the store's settings in %s; see docs/daemon-config.md#stores", s.config)
-	}
-	return nil
-}
-
-// installUnit does what a package does, for a binary that was installed without one.
-func (s *setup) installUnit(ctx context.Context) error {
-	if exec.CommandContext(ctx, "systemctl", "cat", "etcdha.service").Run() == nil {
-		return s.updateUnit(ctx)
-	}
-	self := s.program
-	if err := cmdline.RunShell(ctx, systemd.AddUser, nil, s.Stderr); err != nil {
-		return err
-	}
-	if isHidden(self) {
-		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", self),
-			"install %s /usr/local/bin && /usr/local/bin/etcdha init", text.Quote(self))
-	}
-	return file{unitFile, systemd.UnitFor(inUnit(self))}.create(public)
-}
-
-// updateUnit does what the upgrade of a package does.
-func (s *setup) updateUnit(ctx context.Context) error {
-	old, _ := textfile.Read(unitFile) // the unit of a package is elsewhere
-	unit := systemd.Updated(string(old))
-	if unit == string(old) {
-		return nil
-	}
-	if err := host.WriteFile(unitFile, unit); err != nil {
-		return err
-	}
-	s.ok("service", "updated %s to this version of etcdha", unitFile)
-	return cmdline.RunShell(ctx, applyUnit, nil, s.Stderr)
-}
-
-// isHidden reports whether ProtectHome or PrivateTmp of the unit hide a path.
-func isHidden(path string) bool {
-	return slices.ContainsFunc([]string{"/root/", "/home/", "/tmp/", "/var/tmp/"}, func(dir string) bool { return strings.HasPrefix(path, dir) })
-}
-
-// inUnit quotes a path as systemd.syntax(7) says.
-func inUnit(path string) string { return strconv.Quote(strings.ReplaceAll(path, "%", "%%")) }
-
-// giveToService makes the user of the service the owner of a store that is empty, or that only root has written.
-// Root gives each later object to the owner of its directory.
-// A share may refuse that, or map the users. The proof shows whether the service can write there.
-func (s *setup) giveToService(userName, dir string) error {
-	if isHidden(dir) {
-		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", dir),
-			"set the store to a directory such as /var/backups/etcd in %s", option.DefaultConfig)
-	}
-	if err := mountpoint.Check(dir); err != nil {
-		return fail.As(storage.ErrUnavailable, err)
-	}
-	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) { // the service could get any empty directory
-		if info, err := os.Lstat(above); err == nil && info.Mode()&fs.ModeSymlink != 0 && ownerOf(info) != 0 {
-			return fail.WithHint(fail.Unsafef("%s is a link that root does not own", above),
-				"if you have made it: chown -h root %s", text.Quote(above))
-		}
-	}
-
-	uid, gid, err := lookupIDs(userName)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-
-	entries, err := os.ReadDir(dir)
-	hasFiles := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !clutter.Is(e.Name()) })
-	switch {
-	case errors.Is(err, fs.ErrPermission): // root is squashed
-		return nil
-	case err != nil:
-		return err
-	case !hasFiles:
-		_ = os.Chown(dir, uid, gid)
+// previewTakeover refuses a directory that the service cannot take over, and changes nothing.
+func (s *setup) previewTakeover(dir string) error {
+	if !s.wantsService() {
 		return nil
 	}
 
-	store, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer store.Close()
-
-	changed, err := takeover{store: store, uid: uid, gid: gid}.run()
-	if changed {
-		s.ok("service", "%s and its backups now belong to the user %s", dir, userName)
+	isNeeded, err := hostservice.NeedsTakeover(dir)
+	if s.DryRun && isNeeded {
+		console.Printf(s.out, "Would give %s and its backups to the user %s.\n", dir, hostservice.User)
 	}
 	return err
+}
+
+// join implements [provision.JoinStep].
+func (s *setup) join(ctx context.Context) error {
+	if !s.wantsService() {
+		return fail.WithHint(fail.Usagef("systemd is not running on that host"), "run the daemon in pods instead; see docs/kubernetes.md")
+	}
+
+	name := os.Getenv(provision.InstallationVariable)
+	in := new(hostservice.Bundle)
+	data, err := textfile.Read(name)
+	if err == nil {
+		err = json.Unmarshal(data, in)
+	}
+	if err != nil {
+		return fmt.Errorf("read the installation: %w", err)
+	}
+
+	s.nameUnfinished(ctx, new(config.File))
+	return s.installer.Join(ctx, in, filepath.Join(filepath.Dir(name), "etc"), func() error {
+		_, _, err := s.proveHost(ctx)
+		return err
+	})
 }

@@ -1,4 +1,4 @@
-package initcmd
+package hostservice
 
 import (
 	"fmt"
@@ -9,9 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
-	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 )
 
@@ -22,13 +19,13 @@ type installed struct {
 	retired        string
 }
 
-func (i installed) create(t *testing.T) *setup {
+func (i installed) create(t *testing.T) *Installer {
 	dir := t.TempDir()
-	s := &setup{initOptions: &initOptions{config: filepath.Join(dir, "config.yaml")}, out: t.Output()}
+	s := newInstaller(t, filepath.Join(dir, "config.yaml"))
 	write(t, filepath.Join(dir, "node-key"), i.node.content)
-	write(t, filepath.Join(dir, recoveryKey), i.recovery.content)
+	write(t, filepath.Join(dir, "etcdha-recovery-key.txt"), i.recovery.content)
 	write(t, filepath.Join(dir, retiredName), i.retired)
-	write(t, s.config, fmt.Sprintf(`stores: {main: {url: /backups}}
+	write(t, s.Config, fmt.Sprintf(`stores: {main: {url: /backups}}
 clusters:
 - name: shop
   endpoints: [%q]
@@ -40,18 +37,18 @@ clusters:
 	return s
 }
 
-func (i installed) pack(t *testing.T) (*bundle, error) {
+func (i installed) pack(t *testing.T) (*Bundle, error) {
 	s := i.create(t)
-	f, err := option.ReadConfig(s.config)
+	f, err := s.Settings.Read(s.Config)
 	expect.NoError(t, err)
-	return s.pack(t.Context(), f)
+	return s.Pack(t.Context(), f)
 }
 
 func TestANodeNeverLosesAKey(t *testing.T) {
-	endpoint := etcdtest.Start(t, nil)
+	const endpoint = "http://etcd.invalid:2379"
 	var recovery, node, other key
 	for _, k := range []*key{&recovery, &node, &other} {
-		made, err := newKey("")
+		made, err := newKey()
 		expect.NoError(t, err)
 		*k = made
 	}
@@ -103,7 +100,7 @@ func TestAFailedRestartIsUndone(t *testing.T) {
 		onlyProgram(t, "systemctl", `case $1 in is-*) exit `+status+`;; esac; printf '%s ' $1 >>calls; test $1 != restart -o ! -e added`)
 		write(t, "added", "new")
 		write(t, "changed", "new")
-		s := &setup{out: t.Output()}
+		s := newInstaller(t, "")
 		err := s.restartOrUndo(t.Context(), []change{{name: "added"}, {name: "unwritten"}, {name: "changed", old: []byte("old")}})
 		expect.Contains(t, err, "systemctl restart")
 		equal(t, "files", filesHere(t), map[string]string{"changed": "old", "calls": "enable restart daemon-reload " + want})
@@ -112,17 +109,17 @@ func TestAFailedRestartIsUndone(t *testing.T) {
 
 func TestTheProofRefusesAnotherVersion(t *testing.T) {
 	onlyProgram(t, "etcdha", "echo etcdha v1")
-	s := &setup{initOptions: &initOptions{program: "etcdha"}, Call: &cmdline.Call{Version: "v2"}}
-	_, err := s.runAsService(t.Context(), nil)
+	s := &Installer{Program: "etcdha", Version: "v2"}
+	_, err := s.Prove(t.Context(), nil, nil)
 	expect.Contains(t, err, `whose version is "etcdha v1", but this binary is version v2`)
 }
 
 func TestAnAddressOfAnotherHostIsRefused(t *testing.T) {
-	k, err := newKey("")
+	k, err := newKey()
 	expect.NoError(t, err)
-	other, err := newKey("")
+	other, err := newKey()
 	expect.NoError(t, err)
-	name := installed{"http://127.0.0.1:2379", k, other, ""}.create(t).config
+	name := installed{"http://127.0.0.1:2379", k, other, ""}.create(t).Config
 	plain := read(t, name)
 	for _, line := range []string{"  local: http://HOST:2379", `server: {listen: "HOST:2391", tokenFile: token}`} {
 		for address, want := range map[string]string{

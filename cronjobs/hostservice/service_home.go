@@ -1,4 +1,4 @@
-package initcmd
+package hostservice
 
 import (
 	"path/filepath"
@@ -14,7 +14,7 @@ import (
 const showHomes = "\n[Service]\n# The service needs a file from a home directory.\nProtectHome=read-only\n"
 
 // showHomeFiles lets the service read the home directories if it needs a file there.
-func (s *setup) showHomeFiles(f *config.File) (changed bool, err error) {
+func (s *Installer) showHomeFiles(f *config.File) (changed bool, err error) {
 	reason := whyHomesAreNeeded(f)
 	if reason == "" {
 		return false, nil

@@ -1,13 +1,10 @@
-package initcmd
+package hostservice
 
 import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"net"
@@ -18,52 +15,40 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
-	"github.com/etcdha/etcdha/membership/provision"
 )
 
 // installedProgram is where a host without etcdha gets it.
 const installedProgram = "/usr/local/bin/etcdha"
 
-// join gives this host the installation that another one has sent. Every refusal comes before the first change.
-func (s *setup) join(ctx context.Context) error {
-	if !s.wantsService() {
-		return fail.WithHint(fail.Usagef("systemd is not running on that host"), "run the daemon in pods instead; see docs/kubernetes.md")
-	}
-	name, in := os.Getenv(provision.InstallationVariable), new(bundle)
-	data, err := textfile.Read(name)
-	if err == nil {
-		err = json.Unmarshal(data, in)
-	}
-	if err != nil {
-		return fmt.Errorf("read the installation: %w", err)
-	}
-	s.nameUnfinished(ctx, new(config.File))
+// Join gives this host the installation that another host has sent, and starts the service. Every refusal comes before the first change.
+//
+// Join examines the bundle in tempDir, which the caller removes. It calls prove once the files are in place, and puts the old files
+// back if prove fails or the service does not start.
+func (s *Installer) Join(ctx context.Context, in *Bundle, tempDir string, prove func() error) error {
 	changes, err := s.planJoin(ctx, in)
 	if err != nil {
 		return err
 	}
-	if err := s.checkReached(ctx, in, filepath.Join(filepath.Dir(name), "etc")); err != nil {
+	if err := s.checkReached(ctx, in, tempDir); err != nil {
 		return err
 	}
 	if err := s.installProgram(ctx); err != nil {
 		return err
 	}
-	if err := s.tryChanges(ctx, changes); err != nil {
+	if err := s.tryChanges(changes, prove); err != nil {
 		return errors.Join(err, s.undo(changes))
 	}
 	return s.restartOrUndo(ctx, changes)
 }
 
 // restartOrUndo puts the files and the service back as they were, if the service does not start.
-func (s *setup) restartOrUndo(ctx context.Context, changes []change) error {
+func (s *Installer) restartOrUndo(ctx context.Context, changes []change) error {
 	back := []string{"stop"}
 	if systemctl(ctx, unitLimit, "is-active", "etcdha") == nil {
 		back = []string{"restart"}
@@ -71,7 +56,7 @@ func (s *setup) restartOrUndo(ctx context.Context, changes []change) error {
 	if systemctl(ctx, unitLimit, "is-enabled", "etcdha") != nil {
 		back = append(back, "disable")
 	}
-	err := s.restartService(ctx)
+	err := s.Restart(ctx)
 	if err == nil {
 		return nil
 	}
@@ -92,12 +77,12 @@ type change struct {
 }
 
 // planJoin returns the configuration last, so that it never names a missing file.
-func (s *setup) planJoin(ctx context.Context, in *bundle) (changes []change, _ error) {
+func (s *Installer) planJoin(ctx context.Context, in *Bundle) (changes []change, _ error) {
 	identities, err := s.checkReplaced(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	dir, last := filepath.Split(s.config)
+	dir, last := filepath.Split(s.Config)
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool { return name == last })
 	for _, name := range append(names, last) {
 		path := filepath.Join(dir, name)
@@ -116,8 +101,8 @@ func (s *setup) planJoin(ctx context.Context, in *bundle) (changes []change, _ e
 }
 
 // checkNotOlder keeps a host that has missed a change from undoing it elsewhere. Identity files are merged, and lose nothing.
-func (s *setup) checkNotOlder(changes []change, identities []string) error {
-	if exists, err := option.HasOwnConfig(s.config); err != nil || !exists {
+func (s *Installer) checkNotOlder(changes []change, identities []string) error {
+	if exists, err := s.Settings.IsOwn(s.Config); err != nil || !exists {
 		return err
 	}
 	var newer []string
@@ -134,20 +119,20 @@ func (s *setup) checkNotOlder(changes []change, identities []string) error {
 }
 
 // checkReplaced judges the configuration that this host has, and returns its identity files.
-func (s *setup) checkReplaced(ctx context.Context, in *bundle) (identities []string, _ error) {
+func (s *Installer) checkReplaced(ctx context.Context, in *Bundle) (identities []string, _ error) {
 	const hint = "if that host's etcdha configuration is no longer needed, run on that host: mv %s %[1]s.old"
-	dir := filepath.Dir(s.config)
-	if exists, err := option.HasOwnConfig(s.config); err != nil || !exists {
+	dir := filepath.Dir(s.Config)
+	if exists, err := s.Settings.IsOwn(s.Config); err != nil || !exists {
 		return nil, err
 	}
-	old, err := option.ReadConfig(s.config)
+	old, err := s.Settings.Read(s.Config)
 	if err != nil {
 		return nil, fail.ReplaceHint(err, hint, dir)
 	}
 	for _, c := range old.Clusters {
-		if !in.continues(c, clusterID(ctx, c)) {
+		if !in.continues(c, s.Settings.ClusterID(ctx, c), s.Settings.SamePlace) {
 			return nil, fail.WithHint(fail.Unsafef("that host already has a configuration, %s, which is for another cluster (%s)",
-				s.config, c.Name), hint, dir)
+				s.Config, c.Name), hint, dir)
 		}
 		if err := in.checkRecipients(c, dir); err != nil {
 			return nil, err
@@ -158,13 +143,13 @@ func (s *setup) checkReplaced(ctx context.Context, in *bundle) (identities []str
 }
 
 // checkReached refuses a host on which the endpoints lead to another cluster. It unpacks the installation into a temporary directory.
-func (s *setup) checkReached(ctx context.Context, in *bundle, dir string) error {
+func (s *Installer) checkReached(ctx context.Context, in *Bundle, dir string) error {
 	for name, content := range in.Files {
 		if err := replaceFile(filepath.Join(dir, name), bytes.NewReader(content), secret); err != nil {
 			return err
 		}
 	}
-	f, err := option.ReadConfig(filepath.Join(dir, filepath.Base(s.config)))
+	f, err := s.Settings.Read(filepath.Join(dir, filepath.Base(s.Config)))
 	if err != nil {
 		return err
 	}
@@ -172,7 +157,7 @@ func (s *setup) checkReached(ctx context.Context, in *bundle, dir string) error 
 		return err
 	}
 	for _, c := range f.Clusters { // the proof explains why a cluster does not answer
-		if got, want := clusterID(ctx, c), in.Clusters[c.Name].ID; got != 0 && want != 0 && got != want {
+		if got, want := s.Settings.ClusterID(ctx, c), in.Clusters[c.Name].ID; got != 0 && want != 0 && got != want {
 			return fail.WithHint(fail.Unsafef("on the host being set up, the etcd endpoints lead to another cluster: "+
 				"the cluster id there is %x, not %x", got, want),
 				"list only this cluster's nodes in --hosts")
@@ -206,25 +191,25 @@ func checkAddresses(ctx context.Context, name string) error {
 }
 
 // installProgram replaces no other version, which a package may own.
-func (s *setup) installProgram(ctx context.Context) error {
-	if found, err := exec.LookPath(cmp.Or(programOf(loadUnit()), "etcdha")); err == nil {
-		s.program = found
+func (s *Installer) installProgram(ctx context.Context) error {
+	if found, err := exec.LookPath(cmp.Or(programOf(LoadUnit()), "etcdha")); err == nil {
+		s.Program = found
 		return s.checkVersion(ctx, found)
 	}
-	self, err := os.Open(s.program)
+	self, err := os.Open(s.Program)
 	if err != nil {
 		return err
 	}
 	defer self.Close()
-	s.program = cmp.Or(programOf(loadUnit()), installedProgram)
-	if err := replaceFile(s.program, self, 0o755); err != nil {
+	s.Program = cmp.Or(programOf(LoadUnit()), installedProgram)
+	if err := replaceFile(s.Program, self, 0o755); err != nil {
 		return fail.WithHint(err, "install etcdha there: docs/install.md")
 	}
-	s.ok("program", "%s is installed", s.program)
+	s.ok("program", "%s is installed", s.Program)
 	return nil
 }
 
-func (s *setup) tryChanges(ctx context.Context, changes []change) error {
+func (s *Installer) tryChanges(changes []change, prove func() error) error {
 	var names []string
 	for _, c := range changes {
 		if err := replaceDated(c.name, c.new, c.newTime); err != nil {
@@ -233,12 +218,11 @@ func (s *setup) tryChanges(ctx context.Context, changes []change) error {
 		names = append(names, filepath.Base(c.name))
 	}
 	s.ok("configuration", "files written: %s", cmp.Or(strings.Join(names, ", "), "none (already up to date)"))
-	_, _, err := s.proveHost(ctx)
-	return err
+	return prove()
 }
 
 // undo lets the daemon of this host go on as before.
-func (s *setup) undo(changes []change) (err error) {
+func (s *Installer) undo(changes []change) (err error) {
 	for _, c := range slices.Backward(changes) {
 		if c.old == nil {
 			err = errors.Join(err, s.removeNew(c.name))
@@ -253,7 +237,7 @@ func (s *setup) undo(changes []change) (err error) {
 }
 
 // removeNew accepts a file that was not written yet.
-func (s *setup) removeNew(name string) error {
+func (s *Installer) removeNew(name string) error {
 	switch err := os.Remove(name); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -265,30 +249,4 @@ func (s *setup) removeNew(name string) error {
 		return s.removeNew(environmentDropInFile)
 	}
 	return nil
-}
-
-func replaceDated(name string, content []byte, at time.Time) error {
-	if err := replaceFile(name, bytes.NewReader(content), secret); err != nil {
-		return err
-	}
-	return os.Chtimes(name, time.Time{}, at)
-}
-
-// replaceFile writes the whole file or nothing.
-func replaceFile(name string, content io.Reader, mode fs.FileMode) error {
-	if err := os.MkdirAll(filepath.Dir(name), mode|0o100); err != nil {
-		return err
-	}
-	w, err := atomicfile.Create(name)
-	if err != nil {
-		return err
-	}
-	defer w.Abort()
-	if _, err := io.Copy(w, content); err != nil {
-		return err
-	}
-	if err := w.Chmod(mode); err != nil {
-		return err
-	}
-	return w.Commit()
 }

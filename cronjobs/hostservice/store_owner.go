@@ -1,4 +1,4 @@
-package initcmd
+package hostservice
 
 import (
 	"errors"
@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/clutter"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -20,8 +19,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// serviceUser is the User= of the unit.
-const serviceUser = "etcdha"
+// User is the User= of the unit.
+const User = "etcdha"
 
 // A takeover gives the service a store that root has written, as snapshot save does before init.
 type takeover struct {
@@ -47,24 +46,18 @@ func lookupIDs(name string) (uid, gid int, err error) {
 	return uid, gid, nil
 }
 
-// previewTakeover refuses a directory that the service cannot take over, and changes nothing.
-func (s *setup) previewTakeover(dir string) error {
-	if !s.wantsService() {
-		return nil
-	}
-
+// NeedsTakeover reports whether [Installer.Prepare] would give a directory and its backups to the service's user.
+// It refuses a directory that the service cannot take over, and changes nothing.
+func NeedsTakeover(dir string) (bool, error) {
 	store, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil // later steps create the directory, or explain the error
+		return false, nil // later steps create the directory, or explain the error
 	}
 	defer store.Close()
 
-	uid, gid, _ := lookupIDs(serviceUser) // init adds the user later
+	uid, gid, _ := lookupIDs(User) // init adds the user later
 	names, err := takeover{store: store, uid: uid, gid: gid}.plan()
-	if s.DryRun && len(names) > 0 {
-		console.Printf(s.out, "Would give %s and its backups to the user %s.\n", dir, serviceUser)
-	}
-	return err
+	return len(names) > 0, err
 }
 
 // run changes the owner of the store and its backups, and reports whether it has done so.
@@ -77,8 +70,8 @@ func (t takeover) run() (changed bool, err error) {
 	for _, name := range names {
 		err := t.store.Lchown(name, t.uid, t.gid)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a prune may run
-			return false, fail.WithHint(fmt.Errorf("give %s to the user %s: %w", t.store.Name(), serviceUser, err),
-				"on shared storage, set the owner on the file server. To see the ids, run: id %s", serviceUser)
+			return false, fail.WithHint(fmt.Errorf("give %s to the user %s: %w", t.store.Name(), User, err),
+				"on shared storage, set the owner on the file server. To see the ids, run: id %s", User)
 		}
 	}
 	return len(names) > 0, nil

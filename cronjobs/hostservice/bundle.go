@@ -1,18 +1,16 @@
-package initcmd
+package hostservice
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -22,8 +20,8 @@ import (
 // retiredName is a file beside the configuration. It lists the recipients that were removed on purpose.
 const retiredName = "retired-recipients"
 
-// A bundle has the part of an installation that all nodes have in common.
-type bundle struct {
+// A Bundle has the part of an installation that all nodes have in common.
+type Bundle struct {
 	Files    map[string][]byte    // by their paths from the directory of the configuration
 	Modified map[string]time.Time // of each file
 	Clusters map[string]sentCluster
@@ -36,9 +34,9 @@ type sentCluster struct {
 	Recipients []string
 }
 
-// pack reads the configuration, and the files in its directory that it names.
-func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
-	in := &bundle{Files: map[string][]byte{}, Modified: map[string]time.Time{}, Clusters: map[string]sentCluster{}}
+// Pack reads the configuration, and the files in its directory that it names.
+func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
+	in := &Bundle{Files: map[string][]byte{}, Modified: map[string]time.Time{}, Clusters: map[string]sentCluster{}}
 	dir := filepath.Dir(f.Path)
 	refs := slices.Clone(f.References())
 	for _, name := range []string{f.Path, filepath.Join(dir, retiredName), environmentFile} {
@@ -49,7 +47,7 @@ func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
 		if !isInside && ref.Kind == config.SecretFile {
 			s.doubt("hosts", "%s is outside %s, so it will not be copied to the other hosts", ref.Name, dir)
 		}
-		if !isInside || option.IsDir(ref.Name) {
+		if !isInside || isDir(ref.Name) {
 			continue
 		}
 		if err := refuseRecoveryKey(f, ref.Name); err != nil {
@@ -62,22 +60,13 @@ func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
 		}
 	}
 	for _, c := range f.Clusters {
-		sent := sentCluster{ID: clusterID(ctx, c), Recipients: recipientsOf(c)}
+		sent := sentCluster{ID: s.Settings.ClusterID(ctx, c), Recipients: recipientsOf(c)}
 		for _, store := range slices.Concat(c.Stores, []config.Store{c.Foreign.Store}) {
 			sent.Stores = append(sent.Stores, store.URL)
 		}
 		in.Clusters[c.Name] = sent
 	}
 	return in, nil
-}
-
-// modified returns the zero time for a missing file.
-func modified(name string) time.Time {
-	info, err := os.Stat(name)
-	if err != nil {
-		return time.Time{}
-	}
-	return info.ModTime()
 }
 
 func refuseRecoveryKey(f *config.File, name string) error {
@@ -108,20 +97,23 @@ func recipientsOf(c config.Cluster) []string {
 }
 
 // continues reports whether the installation is for a cluster of this host. id is that of the running cluster, or 0.
-func (in *bundle) continues(old config.Cluster, id uint64) bool {
+func (in *Bundle) continues(old config.Cluster, id uint64, samePlace func(a, b string) bool) bool {
 	sent, ok := in.Clusters[old.Name]
 	if id != 0 && sent.ID != 0 {
 		return id == sent.ID
 	}
 	return ok && slices.ContainsFunc(slices.Concat(old.Stores, []config.Store{old.Foreign.Store}), func(store config.Store) bool {
-		return store.URL != "" && slices.ContainsFunc(sent.Stores, func(url string) bool { return option.SamePlace(url, store.URL) })
+		return store.URL != "" && slices.ContainsFunc(sent.Stores, func(url string) bool { return samePlace(url, store.URL) })
 	})
 }
 
-const otherWay = "if the remote host has the correct files, copy them to this host: on the remote host, run " + joinNode
+// JoinCommand is the command that copies the installation of a host to another host.
+const JoinCommand = "etcdha init --hosts HOST"
+
+const otherWay = "if the remote host has the correct files, copy them to this host: on the remote host, run " + JoinCommand
 
 // checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
-func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
+func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 	sent := in.Clusters[old.Name].Recipients
 	retired, err := textfile.Read(filepath.Join(dir, retiredName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

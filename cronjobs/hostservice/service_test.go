@@ -1,4 +1,4 @@
-package initcmd
+package hostservice
 
 import (
 	"os"
@@ -11,7 +11,7 @@ import (
 // Root's shell can read the snapshots of another tool where the service cannot.
 func TestAStoreThatOnlyTheShellCanReadIsRefused(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "exported")
-	s := &setup{initOptions: &initOptions{config: configFile}}
+	s := newInstaller(t, "etc/config.yaml")
 	expect.Contains(t, s.checkReadable(config.Store{URL: "/root"}), "systemd sandboxing prevents the service from accessing /root")
 	expect.Contains(t, s.checkReadable(config.Store{URL: "/home/ann/etcd"}),
 		"systemd sandboxing prevents the service from accessing /home/ann/etcd")
@@ -22,7 +22,7 @@ func TestAStoreThatOnlyTheShellCanReadIsRefused(t *testing.T) {
 
 func TestNoStoreIsMadeWithoutTheUserOfTheService(t *testing.T) {
 	t.Chdir(t.TempDir())
-	expect.Contains(t, new(setup).giveToService("etcdha-missing", "store"), "unknown user etcdha-missing")
+	expect.Contains(t, new(Installer).giveToService("etcdha-missing", "store"), "unknown user etcdha-missing")
 	if _, err := os.Stat("store"); err == nil {
 		t.Error("the directory was made")
 	}

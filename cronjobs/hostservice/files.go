@@ -1,0 +1,86 @@
+package hostservice
+
+import (
+	"bytes"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
+)
+
+// Modes of files.
+const (
+	secret fs.FileMode = 0o600
+	public fs.FileMode = 0o644
+)
+
+// CreateFile writes the whole file or nothing. It accepts a file that has this content, and replaces no other.
+func CreateFile(name, content string, mode fs.FileMode) error {
+	switch had, err := textfile.Read(name); {
+	case err == nil && string(had) == content:
+		return nil
+	case err == nil:
+		return fail.WithHint(fail.Unsafef("%s already exists, and its content is different", name),
+			"init never overwrites files: remove that file if it is outdated")
+	}
+	if err := os.MkdirAll(filepath.Dir(name), mode|mode&0o444>>2); err != nil { // who may read it may enter
+		return err
+	}
+	w, err := atomicfile.Create(name)
+	if err != nil {
+		return err
+	}
+	defer w.Abort()
+	if _, err := io.WriteString(w, content); err != nil {
+		return err
+	}
+	if err := w.CommitNew(); err != nil {
+		return err
+	}
+	return os.Chmod(name, mode)
+}
+
+func replaceDated(name string, content []byte, at time.Time) error {
+	if err := replaceFile(name, bytes.NewReader(content), secret); err != nil {
+		return err
+	}
+	return os.Chtimes(name, time.Time{}, at)
+}
+
+// replaceFile writes the whole file or nothing.
+func replaceFile(name string, content io.Reader, mode fs.FileMode) error {
+	if err := os.MkdirAll(filepath.Dir(name), mode|0o100); err != nil {
+		return err
+	}
+	w, err := atomicfile.Create(name)
+	if err != nil {
+		return err
+	}
+	defer w.Abort()
+	if _, err := io.Copy(w, content); err != nil {
+		return err
+	}
+	if err := w.Chmod(mode); err != nil {
+		return err
+	}
+	return w.Commit()
+}
+
+// modified returns the zero time for a missing file.
+func modified(name string) time.Time {
+	info, err := os.Stat(name)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+func isDir(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
