@@ -19,7 +19,7 @@ spoolDir: /var/cache/etcdha                   # needs room for all concurrent sn
 webhooks:
 - name: on-call
   url: ${ON_CALL_URL}
-  template: alertmanager                      # or slack, teams, or your own; without it, the event as JSON
+  template: alertmanager                      # or another, such as slack, or your own; without it, the event as JSON
 - name: chat
   urlFile: secrets/etcdha/chat-url
   headers:

@@ -12,6 +12,8 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/payload"
 )
 
 var (
@@ -132,6 +134,22 @@ func TestExampleHasAllKeys(t *testing.T) {
 			asComment := regexp.MustCompile(`(?m)(^|or )\s*` + key + `(:| *$)`).Match(commented)
 			if !inUse && !asComment {
 				t.Errorf("it does not have %s of %s", key, section[0])
+			}
+		}
+	}
+}
+
+// The schema takes its descriptions from the same page.
+func TestTemplatesAndInstallersAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/daemon-config.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for key, names := range map[string][]string{"template": payload.Names, "files": installer.Words()} {
+		for _, name := range names {
+			if !regexp.MustCompile("(?m)^\\| `" + key + "` .*`" + name + "`").Match(page) {
+				t.Errorf("docs/daemon-config.md: the row of the key %s lacks `%s`", key, name)
 			}
 		}
 	}

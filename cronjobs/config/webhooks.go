@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/etcdha/etcdha/cronjobs/internal/payload"
+	"github.com/etcdha/etcdha/internal/payload"
 )
 
 // Webhook receives failures and recoveries.
@@ -15,7 +15,7 @@ type Webhook struct {
 	Name    string
 	URL     Secret // chat services put the credentials into the URL
 	Headers map[string]Secret
-	// Template makes the body from an event: slack, teams, alertmanager, or a template of package text/template.
+	// Template makes the body from an event: the name of a built-in template such as slack, or a template of package text/template.
 	// "" is the event itself.
 	Template string
 }
@@ -33,7 +33,7 @@ func checkTemplate(r *reader, v value) string {
 		return v.text
 	}
 	if err := payload.Check(v.text); err != nil {
-		r.wrong(v, v.describe(err), "write "+payload.Names+`, or a template that escapes each string with the json function, `+
+		r.wrong(v, v.describe(err), "write "+payload.Choices()+`, or a template that escapes each string with the json function, `+
 			`as in '{"content": {{json .Text}}}'`)
 	}
 	return v.text

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/footprint"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/text"
 )
 
 // Helm cannot read the tables of the Go code: which jobs a CronJob can run, with their deadlines and keys, how much memory a run
@@ -24,6 +26,9 @@ func TestTablesOfTheChart(t *testing.T) {
 
 // Helm reads only the files of the chart, so that has a copy of the alert rules.
 func TestRulesOfTheChart(t *testing.T) {
+	listInstallers(t, "../../deploy/prometheus/etcdha.rules.yaml")
+	listInstallers(t, "../../deploy/prometheus/etcdha.rules.test.yaml")
+
 	rules, err := os.ReadFile("../../deploy/prometheus/etcdha.rules.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -115,6 +120,23 @@ func installers() map[string]installerRow {
 		all[i.Word()] = r
 	}
 	return all
+}
+
+// listInstallers generates the lists of the installers that run etcd, in a file with the advice of alerts.
+func listInstallers(t *testing.T, file string) {
+	t.Helper()
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	list := regexp.MustCompile(`\(with .*, run etcdha status`)
+	if !list.Match(data) {
+		t.Fatalf("%s has no match for %s", file, list)
+	}
+
+	names := installer.Names(func(i *installer.Installer) bool { return i.RunsEtcd })
+	generated(t, file, list.ReplaceAllLiteralString(string(data), "(with "+text.Or(names)+", run etcdha status"))
 }
 
 // short writes a duration without zeros at its end, such as 10m.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/internal/payload"
+	"github.com/etcdha/etcdha/internal/payload"
 )
 
 // Alerts end after these times unless another event renews them.

@@ -122,3 +122,13 @@ func Count[N int | int64](n N, noun string) string {
 	}
 	return fmt.Sprint(n, " ", noun)
 }
+
+// Or lists alternatives, as in "a, b or c".
+func Or(words []string) string {
+	if len(words) < 2 {
+		return strings.Join(words, "")
+	}
+
+	last := len(words) - 1
+	return strings.Join(words[:last], ", ") + " or " + words[last]
+}

@@ -15,6 +15,8 @@ type Installer struct {
 	Page string // of the manual
 	// RunsEtcd is true if it starts etcd and manages its members. etcdha then changes neither.
 	RunsEtcd bool
+	// NeedsBump is true if the installer restores a file whose revision snapshot get --kubernetes has to raise first.
+	NeedsBump bool
 
 	Mark   string // a path that only its hosts have
 	Units  string // pattern for the unit of a server, which may have --data-dir; "": none
@@ -46,12 +48,7 @@ type Row func(root, unit string) *Installer
 func (i *Installer) Word() string { return strings.ToLower(i.Name) }
 
 // IsWord reports whether a text is the word of an installer that has files to keep.
-func IsWord(word string) bool {
-	return slices.ContainsFunc(Table, func(row Row) bool {
-		i := row("", "")
-		return i.Word() == word && len(i.Keep) > 0
-	})
-}
+func IsWord(word string) bool { return slices.Contains(Words(), word) }
 
 // Refusal returns the error for a command that would change what the installer manages.
 func (i *Installer) Refusal() error {

@@ -16,7 +16,7 @@ func rancher(name, root, unit, joinPort string) *Installer {
 	word := strings.ToLower(name)
 	server, config := root+"/server", "/etc/rancher/"+word+"/config.yaml"
 	return &Installer{
-		Name: name, Page: "docs/k3s.md", RunsEtcd: true, Mark: server, Config: config,
+		Name: name, Page: "docs/k3s.md", RunsEtcd: true, NeedsBump: true, Mark: server, Config: config,
 
 		DataDir: server + "/db/etcd", Settings: server + "/db/etcd/config", SQLite: server + "/db/state.db",
 		CACert: server + "/tls/etcd/server-ca.crt", Cert: server + "/tls/etcd/client.crt", Key: server + "/tls/etcd/client.key",
@@ -57,7 +57,7 @@ func k0s(root, _ string) *Installer {
 	root = cmp.Or(root, "/var/lib/k0s")
 	pki := root + "/pki"
 	return &Installer{
-		Name: "k0s", Page: "docs/k0s.md", RunsEtcd: true, Mark: pki, Units: "k0scontroller", Config: config,
+		Name: "k0s", Page: "docs/k0s.md", RunsEtcd: true, NeedsBump: true, Mark: pki, Units: "k0scontroller", Config: config,
 
 		DataDir: root + "/etcd", SQLite: root + "/db/state.db",
 		CACert: pki + "/etcd/ca.crt", Cert: pki + "/apiserver-etcd-client.crt", Key: pki + "/apiserver-etcd-client.key",
@@ -78,7 +78,7 @@ func k0s(root, _ string) *Installer {
 
 func talos(_, _ string) *Installer {
 	return &Installer{
-		Name: "Talos", Page: "docs/talos.md", RunsEtcd: true, Mark: "/system/secrets/etcd", DataDir: "/var/lib/etcd",
+		Name: "Talos", Page: "docs/talos.md", RunsEtcd: true, NeedsBump: true, Mark: "/system/secrets/etcd", DataDir: "/var/lib/etcd",
 
 		Log:       "talosctl logs etcd",
 		Members:   "to change etcd members, add or remove Talos control-plane nodes: talosctl etcd members, talosctl reset",

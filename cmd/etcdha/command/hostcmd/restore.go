@@ -9,15 +9,18 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/text"
 )
 
 func restoreCommand() *cli.Command {
+	restorers := text.Or(installer.Restorers())
+
 	return &cli.Command{
 		Name:      "restore",
-		Usage:     "restore a snapshot with k0s, k3s or RKE2, using this host's settings",
+		Usage:     "restore a snapshot with " + restorers + ", using this host's settings",
 		UsageText: "etcdha host restore etcd-snapshot.db",
 		ArgsUsage: "FILE",
-		Description: `First create FILE with snapshot get --kubernetes, and stop k0s, k3s or RKE2 on all hosts.
+		Description: `First create FILE with snapshot get --kubernetes, and stop ` + restorers + ` on all hosts.
 The old data is moved aside. For the restore, the command runs k3s or RKE2 with the flags
 and variables from its systemd unit. It runs k0s with the k0s configuration file, or with
 the defaults if there is none. The command does not start the unit. For the full procedure,

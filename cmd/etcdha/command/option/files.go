@@ -10,6 +10,8 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -69,5 +71,5 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
 		Usage: "`FILE` to include in an encrypted backup; may be repeated. Instead of a file, name an installer " +
-			"(kubeadm, k3s, rke2, k0s or kubespray) to include its CAs, private keys and configuration"}
+			"(kubeadm, " + text.Or(installer.Words()) + ") to include its CAs, private keys and configuration"}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/source"
@@ -31,6 +32,8 @@ type getOptions struct {
 func getCommand() *cli.Command {
 	o := &getOptions{source: option.Source{Restores: true}}
 	o.source.Store.Need = unlessObject
+	needBump := installer.Names(func(i *installer.Installer) bool { return i.NeedsBump })
+
 	return &cli.Command{
 		Name:      "get",
 		Usage:     "write a backup to a file that etcdutl can restore",
@@ -40,7 +43,7 @@ func getCommand() *cli.Command {
 it is unpacked and verified too.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes,
-				Usage: "raise the revision for Kubernetes; use this if k3s, RKE2, k0s or Talos will restore the file"},
+				Usage: "raise the revision for Kubernetes; use this if " + text.Or(needBump) + " will restore the file"},
 			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump,
 				Usage: "add `N` to the revision, instead of the amount that --kubernetes adds"},
 			cmdline.DryRunFlag(),

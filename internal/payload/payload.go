@@ -11,6 +11,8 @@ import (
 	"strings"
 	"text/template"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/text"
 )
 
 // Data is what a template can use. docs/daemon-config.md describes the fields.
@@ -25,8 +27,11 @@ type Data struct {
 //go:embed *.tmpl
 var builtIn embed.FS
 
-// Names lists the built-in templates, for messages.
-const Names = "slack, teams or alertmanager"
+// Names has the built-in templates, in the order in which messages list them. Each has a file NAME.tmpl.
+var Names = []string{"slack", "teams", "alertmanager"}
+
+// Choices lists [Names] for a message, as in "a, b or c".
+func Choices() string { return text.Or(Names) }
 
 // slackEscapes are all that Slack decodes. They keep a text from mentioning people and from hiding the target of a link.
 var slackEscapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
