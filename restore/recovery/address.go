@@ -13,10 +13,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// etcd cannot change peer URLs without a quorum. So data that list their member at a lost address count as unusable: a minority joins
-// anew, and a majority is salvaged. The roster keeps the old addresses after the settings have changed.
+// This file handles hosts whose IP address has changed.
+//
+// etcd cannot change peer URLs without a quorum, so data that lists its member at an old address is unusable. If a
+// minority has moved, these members join again. If a majority has moved, the cluster is salvaged. The roster remembers
+// the old addresses after the settings were rewritten.
 
-// findMoves sets the moves, and describes each host by its new address.
+// findMoves records the changed addresses in v.Moves, and updates the reports of the moved hosts to their new addresses.
 func (v *View) findMoves() {
 	v.Moves = make(provision.Moves)
 	note := func(h *Host, from, to string) {
@@ -25,23 +28,29 @@ func (v *View) findMoves() {
 			v.Moves[from] = to
 		}
 	}
+
 	for _, h := range v.Hosts {
 		maps.Copy(v.Moves, cmp.Or(h.Roster, new(Roster)).Moves)
 		for _, m := range v.Target {
 			if h.Etcd.Serving != nil {
 				break
 			}
+
 			to := first(etcdclient.Hosts(m.PeerURLs...))
 			note(h, first(etcdclient.Hosts(h.Etcd.PeerURLs...)), to)
-			note(h, first(etcdclient.Hosts(h.Etcd.Data.ownPeerURLs()...)), to) // the settings may have been edited already
+			// Check the data as well, because the settings may already have the new address.
+			note(h, first(etcdclient.Hosts(h.Etcd.Data.ownPeerURLs()...)), to)
 		}
 	}
+
+	// Hosts that run only a kube-apiserver may have moved, too.
 	for _, h := range v.where(func(h *Host) bool { return h.Named && h.Etcd.Service == "" && !h.APIServer.Ready }) {
 		isShared := len(v.where(func(other *Host) bool { return other.APIServer.Address == h.APIServer.Address })) > 1
-		if len(v.Moves) > 0 && !isShared { // a shared address is that of a load balancer
+		if len(v.Moves) > 0 && !isShared { // a shared address belongs to a load balancer
 			note(h, h.APIServer.Address, first(h.Aliases))
 		}
 	}
+
 	for from, to := range v.Moves {
 		for _, h := range v.where(func(h *Host) bool { return slices.Contains(h.Addresses, to) }) {
 			v.moveHost(h, from)
@@ -49,26 +58,31 @@ func (v *View) findMoves() {
 	}
 }
 
+// moveHost updates the report of a host that has moved away from the given address.
 func (v *View) moveHost(h *Host, from string) {
 	e := &h.Etcd
 	h.hasMoved, h.Aliases = true, append(slices.Clip(h.Aliases), from)
-	if v.isOld(e.PeerURLs...) { // the fault was found with the old settings
+
+	if v.isOld(e.PeerURLs...) { // the error applies only to the old address
 		e.AddressErr = nil
 	}
-	h.Certificates = filter(h.Certificates, func(c Certificate) bool { return c.Expired }) // the others are signed again
+
+	// Keep only the expiry faults. The other faulty certificates will be reissued for the new address.
+	h.Certificates = filter(h.Certificates, func(c Certificate) bool { return c.Expired })
 	e.PeerURLs, e.ClientURLs = v.Moves.ApplyAll(e.PeerURLs), v.Moves.ApplyAll(e.ClientURLs)
+
 	if e.Data != nil {
 		e.Data = new(*e.Data)
 		e.Data.Displaced = v.isOld(e.Data.ownPeerURLs()...)
 	}
 }
 
-// ownPeerURLs returns the peer URLs that data list for their member. d may be nil.
+// ownPeerURLs returns the peer URLs that the data lists for its own member. d may be nil.
 func (d *Data) ownPeerURLs() []string {
 	return first(filter(cmp.Or(d, new(Data)).Members, func(m dbfile.Member) bool { return m.ID == d.Member })).PeerURLs
 }
 
-// checkNoOriginal refuses hosts that are clones of members which still run.
+// checkNoOriginal returns an error if etcd still answers at an old address. The hosts may be clones of running members.
 func (v *View) checkNoOriginal() error {
 	for _, h := range v.Hosts {
 		for url, link := range h.Links {
@@ -82,10 +96,10 @@ func (v *View) checkNoOriginal() error {
 	return nil
 }
 
-// isOld reports whether a URL has an address that its host has lost.
+// isOldURL reports whether any of the URLs contains the former address of a moved host.
 func (v *View) isOld(urls ...string) bool { return !slices.Equal(urls, v.Moves.ApplyAll(urls)) }
 
-// checkMoves refuses the changes of addresses that a replacement of text cannot follow.
+// checkMoves returns an error for address changes that cannot be applied by replacing text in the settings.
 func (v *View) checkMoves() error {
 	const hint = "give the hosts their old addresses again, or see docs/recover.md#new-addresses"
 	for from, to := range v.Moves {
@@ -96,19 +110,22 @@ func (v *View) checkMoves() error {
 			return fail.WithHint(fail.Unsafef("cannot change %s to an address of another family, %s", from, to), hint)
 		}
 	}
+
 	for _, h := range v.where(func(h *Host) bool { return h.hasMoved && h.Etcd.Service != "" }) {
 		if m := v.targetOf(h); m != nil && !intersect(m.PeerURLs, h.Etcd.PeerURLs) {
 			return fail.WithHint(fail.Usagef("--target has %s for %s, but only the address can change", first(m.PeerURLs), h.Name),
 				"write %s", first(h.Etcd.PeerURLs))
 		}
 	}
+
 	if with := v.where(func(h *Host) bool { return h.hasMoved && h.Events != nil }); len(with) > 0 {
 		return fail.WithHint(fail.Unsafef("cannot change the address of the second etcd on %s", names(with)), hint)
 	}
 	return nil
 }
 
-// readdress returns the step that gives stopped hosts the new addresses. Each call takes it once, since a kill can leave it half done.
+// readdress returns the step that writes the new addresses on stopped hosts, or nil if it is not needed. Every run
+// repeats the step once, because an interrupted run may have left it half done.
 func (v *View) readdress(on []*Host) *Step {
 	if len(v.Moves) == 0 || v.hasDone(Readdress) {
 		return nil

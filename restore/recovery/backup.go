@@ -15,101 +15,124 @@ import (
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
-// Backup is what a restore would give on a host: a backup, and its changes.
+// Backup describes the backup and the change log that a host would restore.
 type Backup struct {
 	ID       string           `json:"id"`
-	Name     string           `json:"name"`             // of the cluster in the store
-	Hidden   string           `json:"hidden,omitempty"` // what was done to backups of its store
+	Name     string           `json:"name"`             // the cluster's name in the store
+	Hidden   string           `json:"hidden,omitempty"` // describes the hidden backups of the store, if any
 	Cluster  uint64           `json:"cluster"`
 	Started  time.Time        `json:"started"`
 	Revision int64            `json:"revision"`
 	Last     salvage.Position `json:"last"`
-	Members  []string         `json:"members"`        // names
-	Size     int64            `json:"size"`           // bytes of the db
-	Keys     []string         `json:"keys,omitempty"` // that decrypt it; none: it is not encrypted
-	Opens    bool             `json:"opens"`          // with the identities that were given
-	Files    bool             `json:"files"`          // it keeps files of a host
+	Members  []string         `json:"members"`        // member names
+	Size     int64            `json:"size"`           // size of the db in bytes
+	Keys     []string         `json:"keys,omitempty"` // encryption recipients; empty if the backup is not encrypted
+	Opens    bool             `json:"opens"`          // whether the backup is readable with the given identities
+	Files    bool             `json:"files"`          // whether the backup includes host files
 	Log      Log              `json:"log"`
-	Cut      time.Time        `json:"cut,omitzero"` // a rollback ends at this time in its history, and uses no log
+
+	// Cut is the target time of a rollback that uses the history inside the backup instead of the change log. It is
+	// zero otherwise.
+	Cut time.Time `json:"cut,omitzero"`
 
 	Lineage      string  `json:"lineage"`
-	IsKubernetes bool    `json:"kubernetes,omitempty"` // by its values
-	KubeSystem   bool    `json:"kubeSystem,omitempty"` // as in its manifest
-	Misdated     bool    `json:"misdated,omitempty"`   // Started is in the future
+	IsKubernetes bool    `json:"kubernetes,omitempty"` // whether the backup contains Kubernetes objects
+	KubeSystem   bool    `json:"kubeSystem,omitempty"` // whether the manifest records the kube-system namespace
+	Misdated     bool    `json:"misdated,omitempty"`   // whether Started is in the future
 	Store        Store   `json:"store"`
 	Copies       []Store `json:"copies,omitempty"` // other stores with the same backup and changes
 
-	// ClientURLs are those of its members. Backups of earlier versions have none.
+	// ClientURLs are the client URLs of the members. Backups by earlier versions of etcdha do not record them.
 	ClientURLs []string `json:"clientURLs,omitempty"`
 
-	// Installation is nil if none is known.
+	// Installation holds the daemon settings stored with the backup, or nil if they are unknown.
 	Installation *Installation `json:"installation,omitempty"`
 
-	// Suspicious has the later backups that are not trusted, oldest first.
+	// Suspicious lists the later backups that are not trusted, oldest first.
 	Suspicious []status.Backup `json:"suspicious,omitempty"`
-	// HasBranched means that its cluster has gone on from an earlier state, in a suspicious lineage.
-	HasBranched bool   `json:"hasBranched,omitempty"`
-	End         string `json:"end,omitempty"` // the value of --at for the end of its log
-	// IsUnjudged means that its store has no other lineage, and so could not see whether this one has lost data.
+
+	// HasBranched means that the cluster has since continued from an earlier state, in a suspicious lineage.
+	HasBranched bool `json:"hasBranched,omitempty"`
+
+	// End is the value of --at that selects the end of the change log.
+	End string `json:"end,omitempty"`
+
+	// IsUnjudged means that the store holds only this lineage. Without an earlier lineage to compare with, a loss of
+	// data would not have been detected.
 	IsUnjudged bool `json:"unjudged,omitempty"`
 
 	Failed       []int    `json:"failed,omitempty"`       // indexes of the stores that cannot be read
-	FailedStores []string `json:"failedStores,omitempty"` // each with its reason
-	Passed       []string `json:"passed,omitempty"`       // backups with a later date that are unreadable or misdated, each with its reason
-	Unavailable  string   `json:"unavailable,omitempty"`  // why a newer backup, which may be sound, could not be read
+	FailedStores []string `json:"failedStores,omitempty"` // a message for each unreadable store
 
-	// Alternatives has the sound backups that the operator may want instead, the most likely one first.
+	// Passed has a message for each backup with a later date that was skipped as unreadable or misdated.
+	Passed []string `json:"passed,omitempty"`
+
+	// Unavailable explains why a newer, possibly intact backup could not be read.
+	Unavailable string `json:"unavailable,omitempty"`
+
+	// Alternatives lists other intact backups that the operator may prefer, the most likely choice first.
 	Alternatives []Alternative `json:"alternatives,omitempty"`
 
-	IsFile      bool `json:"-"` // see [FileBackup]; ID is its name
-	LacksDigest bool `json:"-"` // the file is a db from a data directory
+	// IsFile means that the backup is a snapshot file, and ID is the file name. See [FileBackup].
+	IsFile bool `json:"-"`
 
-	Content    *Content `json:"-"` // nil: it was not read
-	ContentErr error    `json:"-"` // why it cannot be restored with its changes
+	// LacksDigest means that the file is a db copied from a data directory, so it has no checksum.
+	LacksDigest bool `json:"-"`
+
+	Content    *Content `json:"-"` // nil until the backup has been fetched and verified
+	ContentErr error    `json:"-"` // why the backup and its change log cannot be restored
 }
 
 // An Alternative is a backup that a recovery could use, but does not.
 type Alternative struct {
-	Brief  string `json:"brief"`  // names it in a few words
-	Detail string `json:"detail"` // also says how to use it
+	Brief  string `json:"brief"`  // a short description
+	Detail string `json:"detail"` // a full description, with instructions for using the backup
 }
 
-// A Store is one of the stores of a recovery.
+// A Store identifies one of the backup stores that a recovery reads.
 type Store struct {
 	Index int    `json:"index"`
-	Place string `json:"place"` // for people
+	Place string `json:"place"` // the location as shown in messages
 }
 
-// A Copy is a backup in one store.
+// A Copy identifies a backup in a specific store.
 type Copy struct {
-	Store int    `json:"store"` // its index
+	Store int    `json:"store"` // index of the store
 	ID    string `json:"id"`
 }
 
-// Content is what a backup shows once it was fetched and verified.
+// Content describes what a backup contains. It is available once the backup has been fetched and verified.
 type Content struct {
 	State
 	KubernetesCAs []string `json:"kubernetesCAs,omitempty"` // fingerprints of public keys
 
-	KeptFiles   []string            `json:"keptFiles,omitempty"`   // none if they cannot be read
-	HostKeys    clusterkeys.Set     `json:"hostKeys,omitempty"`    // among them
-	FilesErr    string              `json:"filesErr,omitempty"`    // why they cannot be read
-	KeysIn      string              `json:"keysIn,omitempty"`      // if some are missing: an earlier backup that has them
-	KubeadmKeys string              `json:"kubeadmKeys,omitempty"` // the kept file that decrypts ConfigMaps, if they are encrypted
-	Encryption  []kubernetes.KeyUse `json:"encryption,omitempty"`  // tried with the kept files
+	KeptFiles []string        `json:"keptFiles,omitempty"` // names of the host files; empty if they are unreadable
+	HostKeys  clusterkeys.Set `json:"hostKeys,omitempty"`  // the cluster keys found in the host files
+	FilesErr  string          `json:"filesErr,omitempty"`  // why the host files cannot be read
+
+	// KeysIn is the ID of an earlier backup that has the cluster keys. It is set only if this backup lacks some keys.
+	KeysIn string `json:"keysIn,omitempty"`
+
+	// KubeadmKeys names the host file that decrypts kubeadm's ConfigMaps, if they are encrypted.
+	KubeadmKeys string `json:"kubeadmKeys,omitempty"`
+
+	// Encryption lists the encryption-at-rest keys in use, and whether the host files provide them.
+	Encryption []kubernetes.KeyUse `json:"encryption,omitempty"`
 }
 
-// Log is how far the captured changes lead from a backup. Without any, it ends where the backup does.
+// Log describes where the change log after a backup ends. If no changes were captured, the log ends at the backup.
 type Log struct {
 	Revision int64     `json:"revision"`
-	Until    time.Time `json:"until"`            // the cluster was at Revision
+	Until    time.Time `json:"until"`            // a time at which the cluster was at Revision
 	Damage   string    `json:"damage,omitempty"` // why later changes cannot be used
-	Unread   string    `json:"unread,omitempty"` // why it could not be read just now
-	// Suspicion says why the changes may include a loss of data: a later backup of the lineage is suspicious.
+	Unread   string    `json:"unread,omitempty"` // why this attempt to read the log failed
+
+	// Suspicion is a warning that the changes may include a loss of data. It is set if a later backup of the same
+	// lineage is suspicious.
 	Suspicion string `json:"suspicion,omitempty"`
 }
 
-// A Moment is a revision of a cluster, and a time up to which that has every acknowledged write.
+// A Moment is a point in a cluster's history. Revision includes every write that was acknowledged up to Time.
 type Moment struct {
 	Revision int64
 	Time     time.Time
@@ -124,9 +147,12 @@ func (b *Backup) state() *State {
 	return &s
 }
 
-// IsNewer compares the answers of two hosts: each can have its own directory, and they read a growing log at different times.
-// Within a lineage revisions decide, because a clock can be wrong. A directory that was lost with the cluster has no earlier backup
-// that would show the loss, so the suspicion of the other host counts.
+// IsNewer reports whether b restores a later state than other. Hosts can report different backups, because each may
+// have its own store directory, and because they read a growing change log at different times.
+//
+// A backup is preferred if its store marks the other backup's lineage as suspicious: a directory that was wiped
+// together with the cluster cannot detect the loss itself. Within a lineage, revisions decide, because a clock can be
+// wrong.
 func (b *Backup) IsNewer(other *Backup) bool {
 	if b.suspects(other) != other.suspects(b) {
 		return b.suspects(other)
@@ -137,27 +163,28 @@ func (b *Backup) IsNewer(other *Backup) bool {
 	return b.until().After(other.until())
 }
 
+// suspects reports whether b's store marks the lineage of other as suspicious, while other's store could not judge it.
 func (b *Backup) suspects(other *Backup) bool {
 	isOfOther := func(later status.Backup) bool { return later.Lineage == other.Lineage && later.Lineage != b.Lineage }
 	return other.IsUnjudged && slices.ContainsFunc(b.Suspicious, isOfOther)
 }
 
-// began returns a time up to which the backup has every write. It is never in the future.
+// snapshotTime returns a time up to which the backup includes every write. The result is never in the future.
 func (b *Backup) began() time.Time {
 	switch {
 	case b.Misdated:
 		return unknownTime
-	case !b.Log.Until.IsZero() && b.Log.Until.Before(b.Started): // the clock was a little ahead
+	case !b.Log.Until.IsZero() && b.Log.Until.Before(b.Started): // the clock was slightly ahead when the backup was taken
 		return b.Log.Until
 	}
 	return b.Started
 }
 
-// until is began for the backup with its changes.
+// endTime returns a time up to which the backup and its change log include every write.
 func (b *Backup) until() time.Time { return later(b.began(), b.Log.Until) }
 
-// PassedOver describes the stores and the backups that may have more than v.Backup. A store that fails only on another host does not
-// count: a directory is often on one host.
+// PassedOver describes the skipped stores and backups that may have newer data than v.Backup. It omits stores that fail
+// only on hosts other than the one that reported v.Backup, because a directory often exists on only one host.
 func (v *View) PassedOver() []string {
 	var backups []string
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
@@ -167,6 +194,7 @@ func (v *View) PassedOver() []string {
 				"may have lost data", h.Backup.ID, h.Name))
 		}
 	}
+
 	slices.Sort(backups)
 	return slices.Concat(v.Backup.FailedStores, slices.Compact(backups))
 }
@@ -183,11 +211,13 @@ func (v *View) Alternatives() (all []Alternative) {
 	return all
 }
 
-// NeedsContent reports whether a plan depends on the content of the backup. It does not if its own cluster only has to go on.
+// NeedsContent reports whether the backup must be fetched before a plan can be made. This is unnecessary if the
+// backed-up cluster can continue with its own data.
 func (v *View) NeedsContent() bool {
 	if v.Rollback != nil {
 		return true
 	}
+
 	s := v.sourceOnHosts()
 	if v.mayBeWiped(s.state) || s.state.KubeadmUnread && len(v.Target) > 0 {
 		return true
@@ -195,39 +225,42 @@ func (v *View) NeedsContent() bool {
 	return s.way < starts || s.state.Cluster != v.Backup.Cluster || len(v.where(v.isBare)) > 0
 }
 
-// mayBeWiped reports whether a cluster may have lost kube-system. Only the content of an earlier version's backup shows whether it had that
-// key, or another prefix.
+// mayBeWiped reports whether a cluster may have lost its kube-system namespace. Backups by earlier versions do not
+// record that namespace in the manifest, so only their content shows whether it existed or the cluster uses another key
+// prefix.
 func (v *View) mayBeWiped(s *State) bool {
 	b := v.Backup
 	isBehind := b.IsKubernetes && s.Revision < b.Revision
 	return s.LacksSystem && (b.KubeSystem || isBehind)
 }
 
-// Readers returns the hosts that can read the backup, those with the longest log first. A copy of a directory can lack the log.
+// Readers returns the hosts that can read the backup, longest change log first. A copied store directory may lack the log.
 func (v *View) Readers() []*Host {
 	readers := v.where(func(h *Host) bool { return h.Backup != nil && h.Backup.ID == v.Backup.ID })
 	slices.SortStableFunc(readers, func(a, b *Host) int { return cmp.Compare(b.Backup.Log.Revision, a.Backup.Log.Revision) })
 	return readers
 }
 
-// cutMargin is how much too early a cut can be. Its revision is found by the leases of Kubernetes, which kubelets renew every 10 seconds.
+// cutMargin is how long before [Backup.Cut] the restored data may actually end. The revision for a time is derived from
+// the Kubernetes leases, which kubelets renew every 10 seconds.
 const cutMargin = 15 * time.Second
 
-// storeEnd returns the moment to which the store is restored.
+// storeEnd returns the moment that a restore from the store would reach.
 func (v *View) storeEnd() Moment {
 	b := v.Backup
 	if !b.Cut.IsZero() {
 		return Moment{b.state().Revision, b.Cut.Add(-cutMargin)}
 	}
 	if v.Revision != 0 && v.Revision != b.Log.Revision {
-		return Moment{v.Revision, b.began()} // the time of a revision is not known here
+		return Moment{v.Revision, b.began()} // the revision's time is unknown, so use the backup's time
 	}
 	return Moment{b.Log.Revision, b.until()}
 }
 
 func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
 
-// BackupArgs returns the arguments that name the backup with its changes. They mean the same on every host, also if the log grows.
+// BackupArgs returns the command-line arguments that select the backup and its changes. They select the same state on
+// every host, even while the change log grows.
 func (v *View) BackupArgs() []string {
 	if v.hasFile() {
 		return []string{SnapshotCopy}
@@ -241,13 +274,14 @@ func (v *View) BackupArgs() []string {
 	return []string{v.Backup.ID}
 }
 
-// Stored describes what comes back from the store.
+// Stored describes the data that a restore from the store would produce, for use in messages.
 func (v *View) Stored() string {
 	b := v.Backup
 	backup := fmt.Sprintf("backup %s of %s", b.ID, clock(b.Started))
 	if b.Misdated {
 		backup = "backup " + b.ID + " (dated in the future)"
 	}
+
 	switch end := v.storeEnd(); {
 	case b.IsFile:
 		return fmt.Sprintf("%s (revision %d)", b.ID, b.Revision)
@@ -262,7 +296,8 @@ func (v *View) Stored() string {
 	}
 }
 
-// checkBackup returns why the store cannot be restored. A doubtful log is refused unless the user has chosen a revision.
+// checkBackup returns an error if the backup cannot be restored. A damaged or suspicious change log is an error unless
+// the user has chosen a revision.
 func (v *View) checkBackup() error {
 	b := v.Backup
 	switch {

@@ -11,7 +11,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// The members may have changed since a backup was taken, and the change log does not show that. The hosts do: see [host.MemberRecord].
+// This file handles members that were added or removed after the backup was taken. The change log does not capture such
+// changes, but the hosts keep a [host.MemberRecord].
 
 // lastMembers returns the members that the cluster had when it was lost, as far as they are known.
 func (v *View) lastMembers(s *source) []dbfile.Member {
@@ -20,7 +21,8 @@ func (v *View) lastMembers(s *source) []dbfile.Member {
 		return s.state.Members
 	}
 
-	// Another program may have promoted a new learner. If the user names its host, that counts as any other new host.
+	// Drop a recently added learner if the user has named its host, so that it is treated like any other new host.
+	// Another program may have promoted the learner.
 	return filter(r.Members, func(m dbfile.Member) bool {
 		h := v.hostOf(m)
 		isNewLearner := m.IsLearner && !lists(s.state.Members, m)
@@ -28,8 +30,8 @@ func (v *View) lastMembers(s *source) []dbfile.Member {
 	})
 }
 
-// newerRecord returns the newest record of members that is newer than the source, or nil. A cluster with a quorum of intact members
-// knows its members best.
+// newerRecord returns the newest member record that was written after the source, or nil. Records are ignored if a
+// quorum of members is intact, because the cluster's own member list is more reliable.
 func (v *View) newerRecord(s *source) (newest *host.MemberRecord) {
 	if s.way >= starts || s.way == unclear {
 		return nil
@@ -47,11 +49,12 @@ func (v *View) newerRecord(s *source) (newest *host.MemberRecord) {
 	return newest
 }
 
-// hasRecordOf reports whether the record of a host describes the cluster of the source. The host may be a clone, or may have been
-// part of another cluster.
+// hasRecordOf reports whether the host's member record describes the cluster being recovered. The host may be a clone,
+// or may have been part of another cluster.
 func (h *Host) hasRecordOf(s *source) bool {
 	r := h.MemberRecord
-	if s.way == lost { // nothing can be compared yet, and the record may lead to a host with the data or the store
+	// Without a source there is nothing to compare with, but the record may point to a host that has the data or the store.
+	if s.way == lost {
 		return slices.ContainsFunc(r.Members, h.runs)
 	}
 
@@ -60,16 +63,18 @@ func (h *Host) hasRecordOf(s *source) bool {
 	return slices.ContainsFunc(recorded, h.runs) && (sharesHost || r.Cluster == s.state.Cluster)
 }
 
-// isAfterSource reports whether a record was written after the source. Both revision and time have to show that: a snapshot file may
-// have no time, and the revisions of a rebuilt cluster begin anew.
+// isAfterSource reports whether a member record was written after the source. It compares both revision and time,
+// because a snapshot file may have no time, and a rebuilt cluster starts its revisions over.
 func (v *View) isAfterSource(r *host.MemberRecord, s *source) bool {
 	revision, at := s.state.Revision, s.state.InstalledAt
 	if s.way == restores {
 		revision = v.Backup.Revision // a replay of the change log raises the revision, but keeps the members
 	}
+
 	if v.Backup != nil {
 		at = later(at, v.Backup.began())
 	}
+
 	return r.Revision >= revision && !r.At.Before(at)
 }
 
@@ -92,8 +97,8 @@ func (v *View) removedMembers(s *source) (removed []dbfile.Member) {
 	return removed
 }
 
-// hasLeft reports whether the member of a host was removed, and stays out. The user can overrule that with a target, or by naming
-// a host whose etcd is enabled.
+// hasLeft reports whether the host's member was removed and should not rejoin. The user can override this with
+// --target, or by naming a host whose etcd is enabled.
 func (v *View) hasLeft(h *Host, s *source) bool {
 	_, isMember := h.in(v.roster(s).Members)
 	isRequested := v.targetOf(h) != nil || h.Named && h.Etcd.Enabled
@@ -103,10 +108,10 @@ func (v *View) hasLeft(h *Host, s *source) bool {
 	return slices.ContainsFunc(v.removedMembers(s), h.runs) || v.seemsRemoved(h, s) && !h.Named
 }
 
-// seemsRemoved reports whether a host that the restored data do not list shows its removal without a record: its data were set aside,
-// or are outdated.
+// seemsRemoved guesses from the host's data whether its member was removed: the data was set aside, or is outdated. It
+// is used for hosts that neither the restored member list nor a removal record mentions.
 func (v *View) seemsRemoved(h *Host, s *source) bool {
-	// A restore forgets the removed members.
+	// A restore clears etcd's list of removed members, so any restored cluster may have removed some.
 	mayHaveRemoved := s.state.Removed > 0 || s.state.Revision >= RestoredRevision
 	if s.way >= starts || len(s.state.Members) == 0 || !mayHaveRemoved {
 		return false
@@ -116,7 +121,7 @@ func (v *View) seemsRemoved(h *Host, s *source) bool {
 	switch {
 	case d == nil:
 		return !h.Etcd.Enabled && len(h.Etcd.OldData) > 0
-	case d.Empty, len(filter(d.Members, h.runs)) == len(d.Members): // a new member may have bootstrapped them on an empty disk
+	case d.Empty, len(filter(d.Members, h.runs)) == len(d.Members): // a new member may have bootstrapped this data on an empty disk
 		return false
 	}
 
@@ -156,7 +161,7 @@ func (v *View) wasRemoved(address string) bool {
 	})
 }
 
-// ChangedMembers describes how the recovered members differ from those in the restored data.
+// ChangedMembers describes how the members after the recovery will differ from the member list in the restored data.
 func (v *View) ChangedMembers() (lines []string) {
 	s := v.source()
 	if v.newerRecord(&s) == nil || len(v.Target) > 0 {
@@ -177,7 +182,7 @@ func (v *View) ChangedMembers() (lines []string) {
 	return lines
 }
 
-// label names a member together with its address, because a successor can have the same name.
+// label returns a member's name and address. The name alone is ambiguous, because a replacement member can reuse it.
 func label(m dbfile.Member) string {
 	if m.Name == "" {
 		return first(addressesOf(m))

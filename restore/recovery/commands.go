@@ -14,12 +14,12 @@ import (
 
 func command(args ...string) remote.Command { return remote.Command{Args: args} }
 
-// etcdha returns a command of etcdha. name can have several words.
+// etcdha builds an etcdha command line. name is the subcommand, such as "host stop".
 func etcdha(name string, args ...string) remote.Command {
 	return command(slices.Concat(strings.Fields("etcdha "+name), args)...)
 }
 
-// always returns the same commands for each host.
+// always returns a [Step.Commands] function that gives every host the same commands.
 func always(commands ...remote.Command) func(*Host) []remote.Command {
 	return func(*Host) []remote.Command { return commands }
 }
@@ -32,17 +32,18 @@ var (
 
 func (v *View) joinCommand(s *source, h *Host, args ...string) remote.Command {
 	args = append(args, v.endpoints(s))
-	if h.Etcd.Service == "" { // nothing there says who the member is
+	if h.Etcd.Service == "" { // no unit or manifest provides the member's name and URLs
 		args = append(args, h.Etcd.Name, "--peer-urls="+strings.Join(h.Etcd.PeerURLs, ","))
 	}
 	return etcdha("member join", args...)
 }
 
-// endpoints returns the flag with the members that serve.
+// endpoints returns an --endpoints flag that lists the running voters.
 func (v *View) endpoints(s *source) string {
 	return "--endpoints=" + strings.Join(clientURLs(filter(s.state.Members, func(m dbfile.Member) bool { return v.isUp(m, s) })), ",")
 }
 
+// restoreCommand returns the command that restores the source on h as a single-member cluster.
 func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 	var args []string
 	if s.way == salvages {
@@ -53,6 +54,7 @@ func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 			args = append(args, "--skip-hash-check")
 		}
 	}
+
 	e := &h.Etcd
 	args = append(args, "--set-aside", "--name="+e.Name, "--initial-cluster="+initialCluster(e.Name, e.PeerURLs),
 		"--initial-advertise-peer-urls="+strings.Join(e.PeerURLs, ","), "--data-dir="+e.DataDir)
@@ -65,11 +67,13 @@ func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 	if bump := restore.KubernetesBumpAbove(v.end(s).Revision, v.highestRevision()); bump > restore.KubernetesBump {
 		args = append(args, fmt.Sprint("--bump-revision=", bump))
 	}
-	// Every kube-apiserver of the cluster is stopped by now. A Pod may run another one.
+
+	// Pass --apiserver-stopped, because the cluster's kube-apiservers are stopped by now. Any that still runs belongs
+	// to a workload.
 	return etcdha("restore", append(args, "--kubernetes", "--apiserver-stopped", "--restore-id="+v.RestoreID)...)
 }
 
-// highestRevision returns the highest revision on any host and in the store, which clients may have seen.
+// highestRevision returns the highest revision found on any host or in the store. Clients may have seen that revision.
 func (v *View) highestRevision() (highest int64) {
 	if b := v.Backup; b != nil {
 		highest = max(b.Revision, b.Log.Revision)
@@ -94,11 +98,13 @@ func (v *View) startAPIServer(s *source, h *Host) (commands []remote.Command) {
 	return append(commands, etcdha("host start", "apiserver"))
 }
 
-// serversFor returns the servers with which a stopped kube-apiserver starts. It must not use a lost host: if that comes back, its etcd has the old data.
+// serversFor returns the etcd servers with which a stopped kube-apiserver should start. Lost hosts are left out,
+// because they would serve the old data if they came back.
 func (v *View) serversFor(s *source, h *Host) []string {
 	if h.APIServer.Stacked || h.APIServer.Enabled {
 		return h.APIServer.Servers
 	}
+
 	members := v.futureMembers(s)
 	kept := filter(h.APIServer.Servers, func(server string) bool {
 		m := dbfile.Member{ClientURLs: []string{server}}
@@ -129,6 +135,7 @@ func (v *View) saveArgs(h *Host) []string {
 	for _, recipient := range v.recipients {
 		args = append(args, "--encrypt-to="+recipient)
 	}
+
 	files := filter(v.WithFiles, func(name string) bool { return !slices.Contains(h.MissingFiles, name) })
 	if len(v.WithFiles) == 0 && v.Backup.Files {
 		files = []string{kubeadm.Word}
@@ -138,13 +145,14 @@ func (v *View) saveArgs(h *Host) []string {
 			args = append(args, "--with-files="+name)
 		}
 	}
+
 	return args
 }
 
 func (v *View) compare(h *Host) []remote.Command {
 	args := v.BackupArgs()
 	lacksLog := v.Backup.Cut.IsZero() && v.storeEnd().Revision > h.Backup.Log.Revision
-	if v.checkBackup() != nil || lacksLog { // a salvage has needed neither the key nor the log
+	if v.checkBackup() != nil || lacksLog { // a salvage can succeed without the key or the log, so pass only the backup ID
 		args = args[:1]
 	}
 	return []remote.Command{etcdha("recover compare", args...)}

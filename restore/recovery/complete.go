@@ -11,8 +11,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// complete returns the next step for a cluster that serves. The API comes back first, then the other members, and then
-// their kube-apiservers.
+// complete returns the next step for a cluster that already has a quorum. It first brings back the Kubernetes API, then
+// the other members, and then their kube-apiservers.
 func (v *View) complete(s *source) (*Step, error) {
 	if h := first(s.hosts); h != nil && h.Etcd.Alarm != "" {
 		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm is blocking writes", h.Etcd.Alarm),
@@ -23,6 +23,7 @@ func (v *View) complete(s *source) (*Step, error) {
 			"etcd will exit within 30 seconds", names(bare), bare[0].Etcd.DataDir),
 			"save the data immediately on that host: ETCDHA_STORE= etcdha snapshot save FILE")
 	}
+
 	if step := v.secure(s); step != nil {
 		return step, nil
 	}
@@ -31,6 +32,8 @@ func (v *View) complete(s *source) (*Step, error) {
 			return step, err
 		}
 	}
+
+	// Starting a kube-apiserver has priority until one is running. After that, the members have priority.
 	early, late := v.startAPIServers(s), cmp.Or(v.resume(s), v.join(s))
 	if slices.ContainsFunc(v.apiServers(s), func(h *Host) bool { return h.APIServer.Runs }) {
 		early, late = late, early
@@ -38,24 +41,27 @@ func (v *View) complete(s *source) (*Step, error) {
 	return cmp.Or(early, late, v.finishNodes(s), v.finishStore(s)), nil
 }
 
-// secure keeps the voters running, and stops what could serve another cluster.
+// stabilize returns a step that keeps the voters running, or that stops programs that could serve a different cluster.
 func (v *View) secure(s *source) *Step {
 	stray := v.where(func(h *Host) bool { return h.hasLostData(s.state) && !h.isLearner(s.state) })
 	moved := filter(stray, func(h *Host) bool {
 		isDue := h.hasMoved && !h.APIServer.Ready && !v.hasDone(Readdress)
 		return isDue && h.unprepared() == nil
 	})
+
 	return cmp.Or(
-		stop(moved), v.readdress(moved), // its certificates are for the keys from before a renewal
+		// Readdress comes before Renew, because its certificates were signed for the private keys that a renewal replaces.
+		stop(moved), v.readdress(moved),
 		newStep(Renew, v.where((*Host).canRenew), renew),
-		newStep(AwaitEtcd, v.where(func(h *Host) bool { return h.isBusy() && v.obstacle(h, s.hosts) == nil }), nil), // it may be a slow voter
+		newStep(AwaitEtcd, v.where(func(h *Host) bool { return h.isBusy() && v.obstacle(h, s.hosts) == nil }), nil), // a busy etcd may be a slow voter
 		newStep(StartEtcd, filter(s.hosts, func(h *Host) bool { return h.Etcd.Aside }), startEtcd),
 		newStep(StopAPIServer, filter(stray, func(h *Host) bool { return h.APIServer.Stacked && h.APIServer.Enabled }), stopAPIServer),
 		newStep(StopEtcd, filter(stray, func(h *Host) bool { return h.Etcd.Enabled }), stopEtcd),
 	)
 }
 
-// lacksFiles reports whether the data directory has no member. An etcd that runs notices that when it next purges old files.
+// lacksFiles reports whether the data directory has no member files. A running etcd notices the loss only when it next
+// purges old files.
 func (h *Host) lacksFiles() bool { return h.Etcd.Data == nil && h.Etcd.PathErr == nil }
 
 // isLearner reports whether the host has the files of a listed learner, which may not have received any data yet.
@@ -77,10 +83,11 @@ func (v *View) startAPIServers(s *source) *Step {
 	return newStep(StartAPIServer, stopped, func(h *Host) []remote.Command { return v.startAPIServer(s, h) })
 }
 
-// eventsResource is the key of events in --etcd-servers-overrides.
+// eventsResource is the resource name for events in --etcd-servers-overrides.
 const eventsResource = "/events"
 
-// startEvents brings back a second etcd for events, without which no kube-apiserver starts. Events expire within an hour, so it has no backup.
+// startEvents returns the step that starts the separate etcd for events, if kube-apiserver needs one to start. That
+// etcd has no backup, because events expire within an hour.
 func (v *View) startEvents(*source) (*Step, error) {
 	members, voters := v.where(func(h *Host) bool { return h.Events != nil }), 0
 	for _, h := range v.Hosts {
@@ -92,13 +99,17 @@ func (v *View) startEvents(*source) (*Step, error) {
 			}
 		}
 	}
+
 	if voters == 0 || v.hasDone(StartEvents) || v.hasDone(ClearEvents) {
 		return nil, nil
 	}
+
 	withData := filter(members, func(h *Host) bool { return h.Events.HasData })
 	if mayHaveData := len(withData) + len(filter(v.Unreachable, (*Unreachable).runsEtcd)); 2*mayHaveData > max(voters, len(members)) {
 		return newStep(StartEvents, filter(withData, func(h *Host) bool { return !h.Events.Runs }), always(etcdha("host start", "events"))), nil
 	}
+
+	// Too few members have data for a quorum, so bootstrap an empty cluster.
 	var cluster []string
 	for _, h := range members {
 		cluster = append(cluster, initialCluster(h.Events.Name, h.Events.PeerURLs))
@@ -114,31 +125,33 @@ func (v *View) awaitAPIServers(all []*Host) *Step {
 	return step
 }
 
-// finishNodes returns the steps that need the API.
+// finishNodes returns the next step that needs the Kubernetes API, or nil.
 func (v *View) finishNodes(s *source) *Step {
 	all := v.apiServers(s)
 	behind := filter(all, func(h *Host) bool {
 		return s.state.isMoreThan(h.APIServer.Servers) || v.kubeadmHasLostServers(s.state, h) || v.isOld(h.APIServer.Servers...)
 	})
+
 	return cmp.Or(
 		v.awaitAPIServers(all),
 		newStep(Mark, filter(all, v.isUnmarked), mark),
 		newStep(Rotate, filter(all, func(h *Host) bool { return h.Kubeadm.Program && h.Kubeadm.Embedded }), rotate),
-		newStep(Rewire, behind[:min(1, len(behind))], always(rewire(s.state))), // one restarts at a time
+		newStep(Rewire, behind[:min(1, len(behind))], always(rewire(s.state))), // restart one kube-apiserver at a time
 	)
 }
 
-// isMoreThan reports whether a list of servers names only members of the cluster, and not all. A list with other names, such as that of a load balancer, is
-// not judged.
+// isPartlyListedIn reports whether servers lists some of the cluster's voters, but not all. It reports false if the
+// list has any other address, such as a load balancer.
 func (s *State) isMoreThan(servers []string) bool {
 	named := len(filter(s.voters(), func(m dbfile.Member) bool { return intersect(m.ClientURLs, servers) }))
 	return named > 0 && named == len(servers) && named < len(s.voters())
 }
 
-// finishStore takes the first backup of a restored cluster, and compares the cluster with the old one.
+// finishStore returns the step that backs up a restored cluster, or that compares it with the old backup, or nil.
 func (v *View) finishStore(s *source) *Step {
 	on := v.savers(s)
 	isComparable := v.hasDone(Restore) || v.hasDone(Save) && v.hasRestoredBackup()
+
 	switch {
 	case len(on) == 0, v.hasFile() && v.Salvage != nil:
 	case v.lacksBackup(s) && v.canSave(s) && !slices.Contains(v.skipped, Save):
@@ -162,7 +175,8 @@ func (v *View) lacksBackup(s *source) bool {
 	return v.Backup.Cluster != s.state.Cluster && !v.hasDone(Save)
 }
 
-// canSave reports whether a new backup is known to continue the old ones, and would be protected as they are.
+// canSave reports whether the recovery may take a new backup. The cluster must continue the history of the old backups,
+// and the keys to encrypt and sign must be available.
 func (v *View) canSave(s *source) bool {
 	b := v.Backup
 	if b.IsFile {

@@ -8,23 +8,25 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Configured identifies the cluster of a configuration that the user has not named. Its keys and its password must not reach the
-// hosts of another cluster.
+// Configured identifies the cluster described by a configuration file that the user did not name explicitly. The keys
+// and the password in that file must not be sent to the hosts of another cluster.
 type Configured struct {
 	File      string
-	IsHere    bool     // the host on which recover was typed does not run another cluster's etcd
-	Endpoints []string // of its members, without those on loopback
-	EtcdCAs   []string // as in [Host]
-	Cluster   uint64   // the id in its newest backup; read only if nothing else identifies it
+	IsHere    bool     // false if the local host runs the etcd of another cluster
+	Endpoints []string // client URLs of the members, except loopback URLs
+	EtcdCAs   []string // fingerprints of the CAs' public keys
+
+	// Cluster is the cluster ID in the newest backup. It is read only if nothing else identifies the cluster.
+	Cluster uint64
 }
 
-// Withheld says why a host did not receive the stores.
+// Withheld returns the message that explains why a host was not given the store settings.
 func (c *Configured) Withheld() string {
 	return fmt.Sprintf("cannot confirm that the hosts belong to the cluster configured in %s; if they do, pass --config %[1]s", c.File)
 }
 
-// HostsOf returns the hosts of a configured cluster. Addresses decide, because two clusters can have the same ids and the same CA.
-// isKnown reports whether a host is known to belong to it already.
+// HostsOf returns the hosts that belong to the configured cluster. It relies on addresses, because two clusters can
+// have the same IDs and the same CA. isKnown reports whether a host has already been confirmed.
 func (v *View) HostsOf(c *Configured, isKnown func(*Host) bool) []*Host {
 	endpoints := dbfile.Member{ClientURLs: c.Endpoints}
 	known := v.where(func(h *Host) bool {
@@ -35,6 +37,7 @@ func (v *View) HostsOf(c *Configured, isKnown func(*Host) bool) []*Host {
 	if v.checkHosts() != nil {
 		return known
 	}
+
 	isOwn := func(h *Host) bool {
 		isPeer := slices.ContainsFunc(known, func(k *Host) bool { return k == h || k.knows(h) || h.knows(k) })
 		return isPeer || slices.ContainsFunc(v.ownBackup().Members, h.runs)
@@ -45,7 +48,7 @@ func (v *View) HostsOf(c *Configured, isKnown func(*Host) bool) []*Host {
 	return v.Hosts
 }
 
-// seemsOther reports whether a host that is not known to belong to the cluster shows a sign of another one.
+// seemsForeign reports whether an unconfirmed host shows signs of belonging to another cluster.
 func (c *Configured) seemsOther(h *Host) bool {
 	if s := h.state(); s != nil && !s.Empty {
 		return true
@@ -56,7 +59,7 @@ func (c *Configured) seemsOther(h *Host) bool {
 	return h.isSetUp() && len(c.Endpoints) > 0
 }
 
-// knows reports whether the data or the settings of a host name a member on another host.
+// listsPeer reports whether the data or the settings of h name a member that runs on other.
 func (h *Host) knows(other *Host) bool {
 	return slices.ContainsFunc(h.knownMembers(), func(m dbfile.Member) bool {
 		return other.runs(m) && !slices.ContainsFunc(addressesOf(m), etcdclient.IsLoopback)

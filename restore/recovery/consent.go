@@ -11,23 +11,30 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A Plan has the steps that are taken if everything goes well, and all that the user has to agree to.
+// A Plan lists the steps of a recovery, assuming that all succeed, and the risks that the user must accept.
 type Plan struct {
-	Steps     []*Step
-	Loss      *Moment        // acknowledged writes after it may be lost; nil: none are
-	Abandoned []*Unreachable // they may have newer data, and must never start again with them
-	LeftOut   []error        // why some hosts will not be brought back
+	Steps []*Step
+
+	// Loss is the moment after which acknowledged writes may be lost, or nil if no writes are lost.
+	Loss *Moment
+
+	// Abandoned lists unreachable hosts that may have newer data. They must never start with that data again.
+	Abandoned []*Unreachable
+
+	// LeftOut has an error for each host that will not be recovered.
+	LeftOut []error
 
 	view *View
 }
 
-// Overwritten describes the intact data that joins will set aside. Such a host has gone another way than the cluster, so no revision
-// shows whether the cluster has all of its writes.
+// Overwritten returns a warning for each host whose intact data will be set aside when it joins. Such data has diverged
+// from the cluster, so revisions cannot show whether writes will be lost.
 func (p *Plan) Overwritten() (all []string) {
 	s := p.view.source()
-	if s.way < starts || p.view.GoesBack() { // the plan names its loss
+	if s.way < starts || p.view.GoesBack() { // p.Loss already covers a restore or rollback
 		return nil
 	}
+
 	for _, h := range p.view.Hosts {
 		d := h.Etcd.Data
 		joins := p.does(func(other *Host) bool { return other.Destination == h.Destination }, Join)
@@ -39,22 +46,24 @@ func (p *Plan) Overwritten() (all []string) {
 	return all
 }
 
-// unknownTime is the time of a loss in data without the leases of Kubernetes. The times of files are later than their last write.
+// unknownTime is the placeholder for a time that cannot be determined, as for data without Kubernetes leases. File
+// times are no substitute, because they are later than the last write.
 var unknownTime = time.Unix(0, 0)
 
-// end returns the moment up to which a restore has every write.
+// end returns the moment up to which a restore from s includes every write.
 func (v *View) end(s *source) Moment {
 	if s.way != salvages {
 		return v.storeEnd()
 	}
+
 	end := Moment{v.Salvage.Revision, later(v.Salvage.Time, unknownTime)}
-	if v.Backup != nil { // the salvage has come at least as far
+	if v.Backup != nil { // the salvaged data is at least as new as the store
 		end.Time = later(end.Time, v.storeEnd().Time)
 	}
 	return end
 }
 
-// risks returns a plan without steps. [View.Next] must not have failed.
+// risks returns a Plan with only its risks filled in. Call it only if [View.Next] succeeds.
 func (v *View) risks() *Plan {
 	p, s := &Plan{view: v}, v.source()
 	if v.Rollback.isPending(&s) {
@@ -64,6 +73,7 @@ func (v *View) risks() *Plan {
 	if s.way != restores && s.way != salvages {
 		return p
 	}
+
 	p.Abandoned = v.missing(&s)
 	if s.way == restores || !v.Salvage.isComplete() {
 		p.Loss = new(v.end(&s))
@@ -71,7 +81,8 @@ func (v *View) risks() *Plan {
 	return p
 }
 
-// Unanswered returns an error with all risks that the options do not accept, and with the flags that do.
+// Unanswered returns an error that lists the risks that the user has not accepted yet, or nil. The hint names the flags
+// that accept them.
 func (p *Plan) Unanswered() error {
 	risks, flags := p.OpenRisks()
 	if len(risks) == 0 {
@@ -81,14 +92,17 @@ func (p *Plan) Unanswered() error {
 		p.beforeReturn())
 }
 
-// beforeReturn says how to use an abandoned host instead. An etcd on an empty disk votes under its old id,
-// and would elect that host even if it lacks acknowledged writes.
+// abandonedHint returns a hint on how to bring back an unreachable host instead of abandoning it.
+//
+// Members on empty disks must be stopped first. They vote under their old IDs, and would elect the returning host even
+// if it lacks acknowledged writes.
 func (p *Plan) beforeReturn() string {
 	s := p.view.source()
 	empty := p.view.where(func(h *Host) bool {
 		d := h.Etcd.Data
 		return h.Etcd.Enabled && d != nil && d.Empty && d.sameIDs(s.state)
 	})
+
 	switch {
 	case len(p.Abandoned) == 0:
 		return ""
@@ -99,18 +113,20 @@ func (p *Plan) beforeReturn() string {
 		"Before you start a missing host, run on %s: etcdha host stop etcd", names(empty))
 }
 
-// OpenRisks returns the risks that the options do not accept, and the flags to append to a command line that does.
+// OpenRisks returns the risks that the user has not accepted yet, and the command-line flags that accept them.
 func (p *Plan) OpenRisks() (risks []string, flags string) {
 	for _, u := range filter(p.Abandoned, func(u *Unreachable) bool { return !p.view.isDeclaredGone(u) }) {
 		risks = append(risks, u.Label()+" is unreachable and may have newer data")
 		flags += " --gone " + text.Quote(u.Label())
 	}
+
 	accepted := p.view.LoseAfter
-	isUnanswered := accepted.IsZero() && !p.view.GoesBack() // the moment of a rollback is an answer
+	isUnanswered := accepted.IsZero() && !p.view.GoesBack() // requesting a rollback implies accepting its loss
 	if p.Loss != nil && (isUnanswered || p.Loss.Time.Before(accepted)) {
 		risks = append(risks, "writes after "+p.Loss.String()+" may be lost")
 		flags += " --lose-after " + p.Loss.Time.UTC().Format(time.RFC3339)
 	}
+
 	return risks, flags
 }
 
@@ -121,31 +137,35 @@ func (m Moment) String() string {
 	return fmt.Sprintf("revision %d (which has all writes up to %s)", m.Revision, clock(m.Time))
 }
 
-// covers reports whether an approved plan has the next step of a view, and all of its risks. p may be nil.
+// covers reports whether the approved plan includes the step and all current risks. p may be nil.
 func (p *Plan) covers(v *View, step *Step) bool {
 	if p == nil {
 		return false
 	}
+
 	now := v.risks()
 	losesMore := now.Loss != nil && (p.Loss == nil || now.Loss.Revision < p.Loss.Revision)
 	abandonsMore := slices.ContainsFunc(now.Abandoned, func(u *Unreachable) bool {
 		return !slices.Contains(p.Abandoned, p.view.unreachableAt(u.Addresses...))
 	})
-	// The first steps of a restore can be those of another plan.
+
+	// Check that a restore was approved, because its first steps also occur in plans without a restore.
 	restoresNow := v.source().way < starts && step.Commands != nil && !slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Kind == Restore })
+
 	return !losesMore && !abandonsMore && !restoresNow && !slices.ContainsFunc(step.On, func(h *Host) bool { return !p.has(step, h) })
 }
 
-// has reports whether the plan has a step for a host. A wait needs no approval, nor does a start that kubelet or systemd would repeat anyway.
-// A join includes taking it back if it fails.
+// allows reports whether the plan permits a step on a host. Waiting needs no approval. Neither does starting a program
+// that kubelet or systemd would start anyway. Approving a join also permits stopping etcd if the join fails.
 func (p *Plan) has(step *Step, h *Host) bool {
 	isHost := func(other *Host) bool { return other.Destination == h.Destination }
+
 	switch {
 	case step.Commands == nil, step.Kind == StartEtcd && h.Etcd.Enabled, step.Kind == StartAPIServer && h.APIServer.Enabled:
 		return true
 	case step.Kind == Resume:
 		return h.Etcd.Enabled || p.does(isHost, Resume, Rejoin)
-	case step.Kind == Mark: // only the restored cluster shows which Nodes it lacks
+	case step.Kind == Mark: // missing Nodes are known only after the restore
 		return p.does(isHost, Mark, StartAPIServer)
 	case step.Kind == Remove:
 		return len(filter(step.removes, p.removes)) == len(step.removes)
@@ -155,7 +175,7 @@ func (p *Plan) has(step *Step, h *Host) bool {
 	return !slices.ContainsFunc(step.parts(), func(k Kind) bool { return !p.does(isHost, k) })
 }
 
-// does reports whether the plan has a step of one of these kinds on a matching host.
+// hasStep reports whether the plan has a step of one of these kinds on a matching host.
 func (p *Plan) does(on func(*Host) bool, kinds ...Kind) bool {
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return intersect(kinds, s.parts()) && slices.ContainsFunc(s.On, on) })
 }

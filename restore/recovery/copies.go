@@ -7,7 +7,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// ignoreCopies handles a data directory that was copied to other hosts. One of them counts, because a member has one vote.
+// ignoreCopies hides data directories that were copied from another host, so that no member is counted twice toward quorum.
 func (v *View) ignoreCopies() {
 	for _, h := range v.where((*Host).mayHaveCopy) {
 		d := h.Etcd.Data
@@ -18,13 +18,14 @@ func (v *View) ignoreCopies() {
 			}
 			return o.Cluster == d.Cluster && o.isSound() && o.Revision+o.Pending >= d.Revision
 		}
+
 		if slices.ContainsFunc(v.Hosts, isBetter) {
 			h.Etcd.Data, h.hasCopy = nil, true
 		}
 	}
 }
 
-// mayHaveCopy reports whether a host that does not serve has the data of a member at another address.
+// mayHaveCopy reports whether the host is not serving, and its data belongs to a member at a different address.
 func (h *Host) mayHaveCopy() bool {
 	d := h.Etcd.Data
 	if d == nil || d.Busy || h.Etcd.Serving != nil {

@@ -11,17 +11,18 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// Endpoint is what a host finds at the controlPlaneEndpoint, where users and nodes connect.
+// Endpoint is the result of a host's check of the controlPlaneEndpoint, the address at which users and nodes connect.
 type Endpoint struct {
 	State   EndpointState `json:"state"`
 	Address string        `json:"address,omitempty"`
 	Reason  string        `json:"reason,omitempty"`
 }
 
-// EndpointState is the outcome of a check. If the hosts differ, the highest counts: some load balancers do not let a host reach itself.
+// EndpointState is the outcome of an endpoint check. If hosts disagree, the highest value wins, because some load
+// balancers do not let a host reach itself.
 type EndpointState int
 
-// The outcomes.
+// The outcomes of an endpoint check.
 const (
 	NoEndpoint EndpointState = iota
 	EndpointUnknown
@@ -31,23 +32,26 @@ const (
 )
 
 const (
-	// endpointLimit allows for a load balancer that needs five health checks, 30 seconds apart.
+	// endpointLimit is how long to wait for the endpoint to work. It allows for a load balancer that needs five health
+	// checks, 30 seconds apart.
 	endpointLimit = 3 * time.Minute
-	// shortEndpointLimit allows for an election of kube-vip. It applies unless the recovery should have repaired the endpoint.
+
+	// shortEndpointLimit is how long to wait if the recovery is not expected to have repaired the endpoint. It allows
+	// for a leader election of kube-vip.
 	shortEndpointLimit = 30 * time.Second
 )
 
-// JudgeEndpoint combines what the hosts have found.
+// JudgeEndpoint combines the results of all hosts. It returns the result with the highest [EndpointState].
 func JudgeEndpoint(all []Endpoint) Endpoint {
 	return slices.MaxFunc(append(all, Endpoint{}), func(a, b Endpoint) int { return cmp.Compare(a.State, b.State) })
 }
 
-// IsFine reports whether the endpoint leads to the cluster, or the cluster has none.
+// IsFine reports whether the endpoint points to the cluster, or the cluster has no endpoint.
 func (e Endpoint) IsFine() bool { return e.State == EndpointServes || e.State == NoEndpoint }
 
 func (e Endpoint) fails() bool { return e.State == EndpointDown || e.State == EndpointElsewhere }
 
-// String returns the sentence for a report, or "" if the cluster has no endpoint.
+// String describes the result in one sentence. It returns "" if the cluster has no endpoint.
 func (e Endpoint) String() string {
 	switch name := "The controlPlaneEndpoint " + e.Address; e.State {
 	case EndpointUnknown:
@@ -63,7 +67,7 @@ func (e Endpoint) String() string {
 	}
 }
 
-// AwaitEndpoint checks the endpoint until it is fine, or the time is over. v is the result of [Recovery.Run].
+// AwaitEndpoint polls the endpoint until it works or the wait times out. v is the result of [Recovery.Run].
 func (r *Recovery) AwaitEndpoint(ctx context.Context, v *View) Endpoint {
 	isExpected := len(v.done) > 0 && len(v.Target) == 0 && len(v.LeftOut()) == 0
 	return r.pollEndpoint(ctx, func(e Endpoint) time.Duration {
@@ -77,30 +81,36 @@ func (r *Recovery) AwaitEndpoint(ctx context.Context, v *View) Endpoint {
 	})
 }
 
-// pollEndpoint checks the endpoint until the limit for the result is over.
+// pollEndpoint checks the endpoint repeatedly, and returns the last result. limit returns the total time to keep
+// trying, given the latest result.
 func (r *Recovery) pollEndpoint(ctx context.Context, limit func(Endpoint) time.Duration) Endpoint {
 	if r.Endpoint == nil {
 		return Endpoint{}
 	}
+
 	for began := r.Now(); ; {
 		e := r.Endpoint(ctx)
 		if r.Now().Sub(began) >= limit(e) {
 			return e
 		}
+
 		if r.WaitingForEndpoint(limit(e)); r.Sleep(ctx, pause) != nil {
 			return e
 		}
 	}
 }
 
-// guardEndpoint holds back a step that writes through the endpoint, because another site accepts the same certificates.
-// On new hosts, the endpoint has to be seen to lead to them.
+// guardEndpoint delays a step that writes through the endpoint while the endpoint points to another cluster, and fails
+// on timeout. Another site would accept the writes, because it trusts the same certificates. For new hosts, the
+// endpoint must be confirmed to point to this cluster.
 func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error {
 	if step.Kind != Mark && step.Kind != Rewire {
 		return nil
 	}
+
 	isNew := slices.ContainsFunc(step.On, func(h *Host) bool { return v.targetOf(h) != nil })
 	blocks := func(e Endpoint) bool { return e.State == EndpointElsewhere || isNew && !e.IsFine() }
+
 	e := r.pollEndpoint(ctx, func(e Endpoint) time.Duration {
 		if blocks(e) {
 			return endpointLimit
@@ -110,12 +120,14 @@ func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error
 	if ctx.Err() != nil || !blocks(e) {
 		return ctx.Err()
 	}
+
 	return fail.WithHint(fmt.Errorf("the cluster is up, but the step %q needs a working controlPlaneEndpoint. %s", step.Kind, e),
 		"point the controlPlaneEndpoint only at %s, and repeat the command", names(v.readyAPIServers()))
 }
 
-// EndpointTasks returns what to do about an endpoint whose failure is not an error. People often move it to the hosts of a target only
-// after the recovery. A single host may be unable to reach itself through a healthy load balancer.
+// EndpointTasks returns follow-up tasks for endpoint failures that are not errors. There are two cases: operators often
+// point the endpoint at new hosts only after the recovery, and a single host may be unable to reach itself through a
+// healthy load balancer.
 func (v *View) EndpointTasks(e Endpoint) []Task {
 	switch ready := v.readyAPIServers(); {
 	case e.fails() && len(v.Target) > 0:
@@ -129,7 +141,7 @@ func (v *View) EndpointTasks(e Endpoint) []Task {
 	return nil
 }
 
-// EndpointErr returns an error if the endpoint fails, unless [View.EndpointTasks] covers that.
+// EndpointErr returns an error if the endpoint does not work, unless [View.EndpointTasks] reports the failure as a task.
 func (v *View) EndpointErr(e Endpoint) error {
 	if !e.fails() || v.EndpointTasks(e) != nil {
 		return nil
@@ -145,7 +157,8 @@ func (v *View) readyAPIServers() []*Host {
 	return v.where(func(h *Host) bool { return h.APIServer.Ready })
 }
 
-// checkAgain returns a line that checks the endpoint. The typed line would not do after a rollback.
+// recheckCommand returns a command that checks the endpoint again. The user's original command cannot be repeated after
+// a rollback.
 func (v *View) checkAgain() string {
 	return "etcdha recover --hosts " + text.Quote(cmp.Or(first(v.readyAPIServers()), v.Hosts[0]).Destination)
 }

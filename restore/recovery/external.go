@@ -9,25 +9,28 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// With etcd.external, as on Kubespray, kubeadm writes nothing for etcd, and gives each kube-apiserver the endpoints of its configuration.
+// This file handles clusters that use kubeadm's etcd.external setting, as Kubespray does. kubeadm does not set up etcd
+// for them, and gives each kube-apiserver the etcd endpoints listed in that setting.
 
-// isExternal reports whether kubeadm is known not to run the etcd of the cluster.
+// isExternal reports whether the cluster is known to use an external etcd, which kubeadm does not manage.
 func (s *State) isExternal() bool { return len(s.KubeadmServers) > 0 }
 
-// checkTopologyIsKnown refuses to set up nodes for new units of etcd, if kubeadm might point their kube-apiservers at the old etcd.
+// checkTopologyIsKnown refuses to set up nodes if the new hosts run etcd under systemd and kubeadm's configuration is
+// unknown. kubeadm might point their kube-apiservers at the old etcd.
 func (v *View) checkTopologyIsKnown(s *State, nodes []*Host) error {
-	isKnown := s.isExternal() || !s.KubeadmUnread && s.UID != "" // with another prefix, no object is found
+	isKnown := s.isExternal() || !s.KubeadmUnread && s.UID != "" // UID is empty if the cluster uses another key prefix
 	units := v.where(func(h *Host) bool { return v.targetOf(h) != nil && h.Etcd.Service == membership.RenderSystemd })
 	if isKnown || len(units) == 0 || len(nodes) == 0 {
 		return nil
 	}
+
 	return fail.WithHint(fail.Unsafef("cannot read the ConfigMap kubeadm-config, so kubeadm might point %s at the old etcd", names(nodes)),
 		"repeat the command\nif no backup has the key of ConfigMaps, or they use another prefix, that will not help. In that case:\n"+
 			"remove kubeadm from the PATH of the hosts, so that etcdha does not run it, and repeat the command;\n"+
 			"then set up each node yourself with the output of: etcdha restore kubeadm-config --now --etcd-servers URLS")
 }
 
-// etcdHasOwnHosts reports whether a kube-apiserver runs apart from etcd. The hosts of a target are then only members.
+// etcdHasOwnHosts reports whether a kube-apiserver runs on a host without etcd. If so, the hosts in --target run only etcd.
 func (v *View) etcdHasOwnHosts() bool {
 	return slices.ContainsFunc(v.Hosts, func(h *Host) bool {
 		usesOthers := h.APIServer.File != "" && !h.APIServer.Stacked
@@ -35,7 +38,7 @@ func (v *View) etcdHasOwnHosts() bool {
 	})
 }
 
-// externalServers returns the servers for a new manifest of kube-apiserver, or none if etcd is stacked.
+// externalServers returns the etcd servers for a new kube-apiserver manifest. The list is empty if etcd is stacked.
 func (v *View) externalServers(s *source) []string {
 	hasSameMembers := len(v.Target) == 0 && !v.namesRemoved(s.state.KubeadmServers)
 	if hasSameMembers || !s.state.isExternal() {
@@ -57,10 +60,10 @@ func (v *View) kubeadmHasLostServers(s *State, h *Host) bool {
 	return isNew && slices.ContainsFunc(s.KubeadmServers, isOther) && !slices.ContainsFunc(h.APIServer.Servers, isOther)
 }
 
-// rewire returns the command that gives all members to a kube-apiserver, and to the configuration of kubeadm.
+// rewire returns the command that sets the current members as the etcd servers of kube-apiserver and of kubeadm's configuration.
 func rewire(s *State) remote.Command {
 	args := []string{"--from-members", "--yes"}
-	if s.isExternal() { // a list with only the member of the host looks stacked
+	if s.isExternal() { // a list with only the local member would be mistaken for a stacked etcd
 		args = append(args, "--topology=external")
 	}
 	return etcdha("apiserver rewire", args...)

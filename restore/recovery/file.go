@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// SnapshotCopy is where a host gets the snapshot file of a recovery, unpacked.
+// SnapshotCopy is the path on a host to which the unpacked snapshot file is copied.
 const SnapshotCopy = "/var/lib/etcdha-recover-file/snapshot.db"
 
-// FileBackup returns the backup that stands for a verified snapshot file. It has every write up to a time, which may be zero.
+// FileBackup returns a Backup that represents a verified snapshot file. The file includes every write before until,
+// which is zero if unknown.
 func FileBackup(name string, c *Content, until time.Time) *Backup {
 	return &Backup{
 		ID: name, IsFile: true, Opens: true, Content: c, Size: c.Size, Revision: c.Revision, Log: Log{Revision: c.Revision},
@@ -20,15 +21,17 @@ func FileBackup(name string, c *Content, until time.Time) *Backup {
 
 func (v *View) hasFile() bool { return v.Backup != nil && v.Backup.IsFile }
 
-// identifyFile gives a file the id of the cluster with which it shares a member: a db does not have that id. Without such a cluster,
-// any other number will do.
+// identifyFile assigns a cluster ID to a snapshot file, because a db does not store one. It uses the ID of the cluster
+// that shares a member with the file, or else an arbitrary nonzero number.
 func (v *View) identifyFile() {
 	if !v.hasFile() {
 		return
 	}
+
 	ids := v.Backup.Content.ids()
 	v.Backup = new(*v.Backup)
 	v.Backup.Cluster = cmp.Or(first(ids), 1)
+
 	for _, h := range v.Hosts {
 		if s := h.state(); s != nil && intersect(s.ids(), ids) {
 			v.Backup.Cluster = cmp.Or(s.Cluster, v.Backup.Cluster)
@@ -36,14 +39,15 @@ func (v *View) identifyFile() {
 	}
 }
 
-// isNewerThanFile reports whether the cluster of the file serves a newer revision, and so has the newer list of members.
+// isNewerThanFile reports whether the running cluster has reached the snapshot file's revision. If so, the cluster has
+// the more recent member list.
 func (v *View) isNewerThanFile() bool {
 	return v.hasFile() && slices.ContainsFunc(v.serving(), func(s *State) bool {
 		return s.sameHistory(v.Backup.state()) && s.Revision >= v.Backup.Revision && !v.replaces(s)
 	})
 }
 
-// ReplaceFlag returns the flag with which the file replaces the data of the hosts, or "" if it is restored anyway.
+// ReplaceFlag returns the flag that lets the snapshot file overwrite the hosts' data, or "" if no flag is needed.
 func (v *View) ReplaceFlag() string {
 	s := v.sourceOnHosts()
 	if s.way < salvages {
@@ -52,12 +56,13 @@ func (v *View) ReplaceFlag() string {
 	return " --replace " + s.state.Fingerprint()
 }
 
-// UnusedFile says why a plan does not restore the file. It returns "" for any other plan.
+// UnusedFile explains why the snapshot file will not be restored. It returns "" if the file is restored, or there is no file.
 func (v *View) UnusedFile() string {
 	s := v.source()
 	if !v.hasFile() || s.way == restores || v.hasRestored(&s) {
 		return ""
 	}
+
 	newest := s.state
 	if s.way == salvages {
 		newest = &v.Salvage.Content.State
