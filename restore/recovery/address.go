@@ -61,7 +61,8 @@ func (v *View) findMoves() {
 // moveHost updates the report of a host that has moved away from the given address.
 func (v *View) moveHost(h *Host, from string) {
 	e := &h.Etcd
-	h.hasMoved, h.Aliases = true, append(slices.Clip(h.Aliases), from)
+	h.hasMoved = true
+	h.Aliases = append(slices.Clip(h.Aliases), from)
 
 	if v.isOld(e.PeerURLs...) { // the error applies only to the old address
 		e.AddressErr = nil
@@ -69,7 +70,8 @@ func (v *View) moveHost(h *Host, from string) {
 
 	// Keep only the expiry faults. The other faulty certificates will be reissued for the new address.
 	h.Certificates = filter(h.Certificates, func(c Certificate) bool { return c.Expired })
-	e.PeerURLs, e.ClientURLs = v.Moves.ApplyAll(e.PeerURLs), v.Moves.ApplyAll(e.ClientURLs)
+	e.PeerURLs = v.Moves.ApplyAll(e.PeerURLs)
+	e.ClientURLs = v.Moves.ApplyAll(e.ClientURLs)
 
 	if e.Data != nil {
 		e.Data = new(*e.Data)

@@ -66,11 +66,12 @@ func (h *Host) hasRecordOf(s *source) bool {
 // isAfterSource reports whether a member record was written after the source. It compares both revision and time,
 // because a snapshot file may have no time, and a rebuilt cluster starts its revisions over.
 func (v *View) isAfterSource(r *host.MemberRecord, s *source) bool {
-	revision, at := s.state.Revision, s.state.InstalledAt
+	revision := s.state.Revision
 	if s.way == restores {
 		revision = v.Backup.Revision // a replay of the change log raises the revision, but keeps the members
 	}
 
+	at := s.state.InstalledAt
 	if v.Backup != nil {
 		at = later(at, v.Backup.began())
 	}

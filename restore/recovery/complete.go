@@ -34,7 +34,8 @@ func (v *View) complete(s *source) (*Step, error) {
 	}
 
 	// Starting a kube-apiserver has priority until one is running. After that, the members have priority.
-	early, late := v.startAPIServers(s), cmp.Or(v.resume(s), v.join(s))
+	early := v.startAPIServers(s)
+	late := cmp.Or(v.resume(s), v.join(s))
 	if slices.ContainsFunc(v.apiServers(s), func(h *Host) bool { return h.APIServer.Runs }) {
 		early, late = late, early
 	}
@@ -89,10 +90,12 @@ const eventsResource = "/events"
 // startEvents returns the step that starts the separate etcd for events, if kube-apiserver needs one to start. That
 // etcd has no backup, because events expire within an hour.
 func (v *View) startEvents(*source) (*Step, error) {
-	members, voters := v.where(func(h *Host) bool { return h.Events != nil }), 0
+	members := v.where(func(h *Host) bool { return h.Events != nil })
+	voters := 0
 	for _, h := range v.Hosts {
 		for resource, servers := range h.APIServer.DownOverrides {
-			if voters = len(servers); resource != eventsResource || len(members) == 0 {
+			voters = len(servers)
+			if resource != eventsResource || len(members) == 0 {
 				return nil, fail.WithHint(fmt.Errorf("kube-apiserver on %s stores %s in a separate etcd, which is unavailable: %s",
 					h.Name, resource, strings.Join(servers, ", ")),
 					"start that etcd, or remove it from --etcd-servers-overrides")

@@ -65,9 +65,11 @@ func (v *View) end(s *source) Moment {
 
 // risks returns a Plan with only its risks filled in. Call it only if [View.Next] succeeds.
 func (v *View) risks() *Plan {
-	p, s := &Plan{view: v}, v.source()
+	p := &Plan{view: v}
+	s := v.source()
 	if v.Rollback.isPending(&s) {
-		p.Abandoned, p.Loss = v.missing(&s), new(v.storeEnd())
+		p.Abandoned = v.missing(&s)
+		p.Loss = new(v.storeEnd())
 		return p
 	}
 	if s.way != restores && s.way != salvages {

@@ -20,7 +20,8 @@ func (v *View) ignoreCopies() {
 		}
 
 		if slices.ContainsFunc(v.Hosts, isBetter) {
-			h.Etcd.Data, h.hasCopy = nil, true
+			h.Etcd.Data = nil
+			h.hasCopy = true
 		}
 	}
 }

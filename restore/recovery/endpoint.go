@@ -94,7 +94,8 @@ func (r *Recovery) pollEndpoint(ctx context.Context, limit func(Endpoint) time.D
 			return e
 		}
 
-		if r.WaitingForEndpoint(limit(e)); r.Sleep(ctx, pause) != nil {
+		r.WaitingForEndpoint(limit(e))
+		if r.Sleep(ctx, pause) != nil {
 			return e
 		}
 	}
