@@ -13,20 +13,20 @@ import (
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
-// Host is the report of one host.
+// Host is what one host reports about its etcd, its kube-apiserver and its backups.
 type Host struct {
-	Destination string   `json:"-"` // by which it was reached first; it identifies the host
-	Aliases     []string `json:"-"` // all names by which it was reached
-	Named       bool     `json:"-"` // by the user
-	Unmovable   error    `json:"-"` // why it cannot get the new addresses; see [View.Moves]
-	hasMoved    bool     // it has a new address
-	hasCopy     bool     // of the data of another host, which is not used
+	Destination string   `json:"-"` // the name or address of the first login; identifies the host
+	Aliases     []string `json:"-"` // all names under which the host was reached
+	Named       bool     `json:"-"` // whether the user named the host
+	Unmovable   error    `json:"-"` // why [View.Moves] cannot be applied to the host
+	hasMoved    bool     // whether the host has a new address
+	hasCopy     bool     // whether the host's data is an ignored copy from another host
 
 	Name      string    `json:"name"`
 	Addresses []string  `json:"addresses"`
 	Clock     time.Time `json:"clock"`
-	Free      int64     `json:"free"`      // bytes on the disk of etcd
-	Workspace string    `json:"workspace"` // a name for a temporary directory on that disk
+	Free      int64     `json:"free"`      // free bytes on etcd's disk
+	Workspace string    `json:"workspace"` // path for a temporary directory on etcd's disk
 
 	Etcd      Etcd      `json:"etcd"`
 	Events    *Events   `json:"events,omitempty"`
@@ -36,87 +36,98 @@ type Host struct {
 
 	EtcdCAs       []string        `json:"etcdCAs,omitempty"` // fingerprints of public keys
 	KubernetesCAs []string        `json:"kubernetesCAs,omitempty"`
-	Certificates  []Certificate   `json:"certificates,omitempty"` // only those with a fault
-	Unprepared    *remote.Failure `json:"unprepared,omitempty"`   // why a program could not be stopped and started
+	Certificates  []Certificate   `json:"certificates,omitempty"` // faulty certificates only
+	Unprepared    *remote.Failure `json:"unprepared,omitempty"`   // why etcd or kube-apiserver would fail to restart
 
-	Hints   []dbfile.Member   `json:"hints,omitempty"`   // members by its settings and old data, which can be out of date
-	Roster  *Roster           `json:"roster,omitempty"`  // of a recovery that has not ended
-	Links   map[string]Link   `json:"links,omitempty"`   // by the peer URLs of the query
-	Serving map[string]*State `json:"serving,omitempty"` // by the client URLs of the query
+	// Hints lists the members that the host's settings and old data mention. The list may be out of date.
+	Hints []dbfile.Member `json:"hints,omitempty"`
+
+	Roster  *Roster           `json:"roster,omitempty"`  // left by an unfinished recovery
+	Links   map[string]Link   `json:"links,omitempty"`   // probe results for [Query.PeerURLs]
+	Serving map[string]*State `json:"serving,omitempty"` // the state served at each of [Query.ClientURLs]
 
 	MemberRecord *host.MemberRecord `json:"memberRecord,omitempty"`
+
 	// StrandedBackup is the newest backup in the directories of a retired host, or nil.
 	StrandedBackup *Backup `json:"-"`
 
-	Backup     *Backup `json:"backup,omitempty"`     // what a restore would give there
-	BackupErr  string  `json:"backupErr,omitempty"`  // why it can read none
-	BackupHint string  `json:"backupHint,omitempty"` // if its stores lack the moment of a rollback, or have a wrong URL
-	// IsNameShared means that BackupErr lists several clusters with one name, of which the user has to choose.
+	Backup    *Backup `json:"backup,omitempty"`    // the backup that this host would restore
+	BackupErr string  `json:"backupErr,omitempty"` // why the host cannot read any backup
+
+	// BackupHint is the hint for BackupErr. It is set if a store URL is wrong, or no store covers the time of a rollback.
+	BackupHint string `json:"backupHint,omitempty"`
+
+	// IsNameShared means that several clusters have the same name. BackupErr lists them, and the user must choose one.
 	IsNameShared bool `json:"isNameShared,omitempty"`
 
-	MissingFiles []string `json:"missingFiles,omitempty"` // among the kept files of the query
+	MissingFiles []string `json:"missingFiles,omitempty"` // the entries of [Query.KeptFiles] that do not exist
 
-	Unfinished []unfinished.Work `json:"unfinished,omitempty"` // with a record on the host
-	RolledBack *Rollback         `json:"rolledBack,omitempty"` // from [RollbackFile]
+	Unfinished []unfinished.Work `json:"unfinished,omitempty"` // interrupted operations recorded on the host
+	RolledBack *Rollback         `json:"rolledBack,omitempty"` // the content of [RollbackFile]
 }
 
-// A Query says what a host is to observe besides itself.
+// A Query specifies the additional checks that a host runs for its report.
 type Query struct {
-	Prepare    bool     `json:"prepare,omitempty"` // check manifests and images
+	Prepare    bool     `json:"prepare,omitempty"` // whether to check manifests and images
 	PeerURLs   []string `json:"peerURLs,omitempty"`
 	ClientURLs []string `json:"clientURLs,omitempty"`
 	Damaged    []Copy   `json:"damaged,omitempty"`   // backups to skip
-	KeptFiles  []string `json:"keptFiles,omitempty"` // as in [Options.WithFiles]
-	Data       *Data    `json:"data,omitempty"`      // of its last report; unchanged files are not judged again
-	At         string   `json:"at,omitempty"`        // as in [Rollback]; "" for the newest backup
+	KeptFiles  []string `json:"keptFiles,omitempty"` // host files to check for; see [Options.WithFiles]
+	Data       *Data    `json:"data,omitempty"`      // the previous result, reused if the files are unchanged
+	At         string   `json:"at,omitempty"`        // the value of [Rollback.At], or "" for the newest backup
 
-	StoresAreImplied bool `json:"storesAreImplied,omitempty"` // as in [Options]
+	StoresAreImplied bool `json:"storesAreImplied,omitempty"` // see [Options.StoresAreImplied]
 	After            Kind `json:"after,omitempty"`            // the step that has succeeded on the host since its last report
 }
 
-// Etcd is the etcd of a host.
+// Etcd describes the settings, the process and the data of etcd on a host.
 type Etcd struct {
-	Manager string `json:"manager,omitempty"` // the installer that runs it, such as k3s
+	Manager string `json:"manager,omitempty"` // the installer that manages etcd, such as k3s
 
-	Service    string   `json:"service"` // a form of --render; "" if nothing on the host says how etcd is started
+	// Service is how etcd is started: membership.RenderStaticPod or membership.RenderSystemd. It is "" if the host has
+	// neither a manifest nor a unit.
+	Service string `json:"service"`
+
 	Name       string   `json:"name"`
 	PeerURLs   []string `json:"peerURLs"`
 	ClientURLs []string `json:"clientURLs"`
 	DataDir    string   `json:"dataDir"`
-	WALDir     string   `json:"walDir,omitempty"`  // if it is not in DataDir
-	WALFree    int64    `json:"walFree,omitempty"` // bytes on its disk
-	User       string   `json:"user,omitempty"`    // of its unit
+	WALDir     string   `json:"walDir,omitempty"`  // "" if the WAL is in DataDir
+	WALFree    int64    `json:"walFree,omitempty"` // free bytes on the disk of WALDir
+	User       string   `json:"user,omitempty"`    // the user of the systemd unit
 
-	// ForcedIn is its unit or manifest, if the settings have --force-new-cluster.
+	// ForcedIn is the path of the unit or manifest if it sets --force-new-cluster, and "" otherwise.
 	ForcedIn string `json:"forcedIn,omitempty"`
 
 	Server etcdversion.Server `json:"server,omitzero"`
-	Logins []string           `json:"logins,omitempty"` // the users as which etcdha can connect there
+	Logins []string           `json:"logins,omitempty"` // the etcd users as which etcdha can log in on this host
 
-	Enabled    bool              `json:"enabled"`              // it runs, or would be started again
-	Runs       bool              `json:"runs"`                 // it has a process now
-	Aside      bool              `json:"aside,omitempty"`      // it runs without its manifest, until kubelet notices that
-	Serving    *State            `json:"serves,omitempty"`     // as a voter with a quorum
-	Alarm      string            `json:"alarm,omitempty"`      // of the cluster, such as NOSPACE
-	Unfinished []unfinished.Work `json:"unfinished,omitempty"` // with a record in the cluster
+	Enabled    bool              `json:"enabled"`              // etcd is running, or would be restarted automatically
+	Runs       bool              `json:"runs"`                 // an etcd process exists
+	Aside      bool              `json:"aside,omitempty"`      // the manifest was moved, but kubelet has not stopped etcd yet
+	Serving    *State            `json:"serves,omitempty"`     // nil unless the member is a voter with a quorum
+	Alarm      string            `json:"alarm,omitempty"`      // an active alarm, such as NOSPACE
+	Unfinished []unfinished.Work `json:"unfinished,omitempty"` // interrupted operations recorded in etcd
 
-	// Unmarked means that Kubernetes has no Node of this host with the label of the control plane.
+	// Unmarked means that the host's Node is missing, or lacks the control-plane label.
 	Unmarked bool `json:"unmarked,omitempty"`
+
 	// SeesDivergence means that this host has found different data on the voters of its cluster.
 	SeesDivergence bool `json:"seesDivergence,omitempty"`
-	// CannotCompare means that a voter runs, and does not answer this host at its client URL.
+
+	// CannotCompare means that this host cannot reach the client URL of a running voter, so their data was not compared.
 	CannotCompare bool `json:"cannotCompare,omitempty"`
 
 	Data    *Data    `json:"data,omitempty"`
 	OldData []string `json:"oldData,omitempty"` // directories that were set aside
 
-	ClientErr  *remote.Failure `json:"clientErr,omitempty"`  // it refuses a client, so Serving is not known
-	PathErr    *remote.Failure `json:"pathErr,omitempty"`    // its directories cannot be found, so Data is not known
-	AddressErr *remote.Failure `json:"addressErr,omitempty"` // it listens at an address that the host has lost
-	DiskErr    *remote.Failure `json:"diskErr,omitempty"`    // a disk that it needs is full or read-only
+	ClientErr  *remote.Failure `json:"clientErr,omitempty"`  // etcd rejects the client, so Serving is unknown
+	PathErr    *remote.Failure `json:"pathErr,omitempty"`    // etcd's directories cannot be found, so Data is unknown
+	AddressErr *remote.Failure `json:"addressErr,omitempty"` // etcd is set to listen on an address that the host no longer has
+	DiskErr    *remote.Failure `json:"diskErr,omitempty"`    // a disk that etcd needs is full or read-only
 }
 
-// Events is the member of a second etcd, in which kube-apiserver keeps events.
+// Events describes a host's member of the separate etcd cluster in which kube-apiserver stores events.
 type Events struct {
 	Name     string   `json:"name"`
 	PeerURLs []string `json:"peerURLs"`
@@ -124,48 +135,49 @@ type Events struct {
 	Runs     bool     `json:"runs"`
 }
 
-// APIServer is the kube-apiserver of a host.
+// APIServer describes the kube-apiserver of a host.
 type APIServer struct {
-	File    string   `json:"file"`              // "" if the host has none
-	Address string   `json:"address,omitempty"` // that it advertises
+	File    string   `json:"file"`              // path of the settings; "" if the host has no kube-apiserver
+	Address string   `json:"address,omitempty"` // the value of --advertise-address
 	Servers []string `json:"servers"`
-	Stacked bool     `json:"stacked"`         // it uses the etcd of its own host
-	Enabled bool     `json:"enabled"`         // it runs, or would be started again
-	Runs    bool     `json:"runs"`            // it has a process now
-	Aside   bool     `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
+	Stacked bool     `json:"stacked"`         // kube-apiserver uses the etcd on the same host
+	Enabled bool     `json:"enabled"`         // kube-apiserver is running, or would be restarted automatically
+	Runs    bool     `json:"runs"`            // a kube-apiserver process exists
+	Aside   bool     `json:"aside,omitempty"` // the manifest was moved, but kubelet has not stopped the pod yet
 	Ready   bool     `json:"ready"`
-	Unready string   `json:"unready,omitempty"` // why its probe has failed
+	Unready string   `json:"unready,omitempty"` // why the readiness probe failed
 
-	KeysFile string             `json:"keysFile,omitempty"` // of --encryption-provider-config
+	KeysFile string             `json:"keysFile,omitempty"` // the file named by --encryption-provider-config
 	Keys     kubernetes.Keyring `json:"keys"`
 
-	// DownOverrides has the servers of --etcd-servers-overrides by resource, such as "/events", if none of them serves.
+	// DownOverrides has the entries of --etcd-servers-overrides whose servers are all down. The key is the resource,
+	// such as "/events".
 	DownOverrides map[string][]string `json:"downOverrides,omitempty"`
 }
 
-// Kubeadm is what a host has of kubeadm.
+// Kubeadm describes which of kubeadm's files exist on a host.
 type Kubeadm struct {
-	Program      bool `json:"program"`
-	CA           bool `json:"ca"`           // of Kubernetes, with its key
-	Authorities  bool `json:"authorities"`  // that CA and the CA of etcd, with their keys
-	Certificates bool `json:"certificates"` // of kube-apiserver and of its connection to a stacked etcd
-	LacksShared  bool `json:"lacksShared"`  // the key of service accounts, or the front-proxy CA
-	Kubelet      bool `json:"kubelet"`      // its kubeconfig and its settings
-	Embedded     bool `json:"embedded"`     // kubelet renews a certificate, but its kubeconfig embeds another one
+	Program      bool `json:"program"`      // kubeadm is installed
+	CA           bool `json:"ca"`           // the key of the Kubernetes CA exists
+	Authorities  bool `json:"authorities"`  // the keys of both the Kubernetes CA and the etcd CA exist
+	Certificates bool `json:"certificates"` // kube-apiserver's certificates exist, including the one for a stacked etcd
+	LacksShared  bool `json:"lacksShared"`  // the service account key or the front-proxy CA is missing
+	Kubelet      bool `json:"kubelet"`      // kubelet's kubeconfig and settings exist
+	Embedded     bool `json:"embedded"`     // kubelet's kubeconfig embeds a certificate instead of using the rotated file
 
-	CertificatesDir string `json:"certificatesDir,omitempty"` // "": the default
+	CertificatesDir string `json:"certificatesDir,omitempty"` // "" for the default directory
 }
 
-// A Certificate is a certificate that cannot be used.
+// A Certificate describes an unusable certificate file.
 type Certificate struct {
 	File      string `json:"file"`
-	Fault     string `json:"fault"`             // for people
-	Expired   bool   `json:"expired,omitempty"` // otherwise it is not valid yet, or for another host
-	OfEtcd    bool   `json:"ofEtcd,omitempty"`  // the CA of etcd signs it
+	Fault     string `json:"fault"`             // a description for messages
+	Expired   bool   `json:"expired,omitempty"` // false if the certificate is not yet valid, or is for another host
+	OfEtcd    bool   `json:"ofEtcd,omitempty"`  // whether the etcd CA is the issuer
 	OfKubelet bool   `json:"ofKubelet,omitempty"`
 }
 
-// A Link is what a host finds at a peer URL.
+// A Link is the result of probing a peer URL from a host.
 type Link struct {
 	State   LinkState `json:"state"`
 	Err     string    `json:"err,omitempty"`
@@ -176,17 +188,17 @@ type Link struct {
 // LinkState is the outcome of a request to a URL.
 type LinkState string
 
-// The outcomes, in the order of how far the request has come.
+// The link states, ordered by how far the request got.
 const (
-	Blocked  LinkState = "blocked"  // no answer to the connection, no route, or no address
+	Blocked  LinkState = "blocked"  // the connection timed out, has no route, or the name does not resolve
 	Closed   LinkState = "closed"   // the connection is refused
-	Listens  LinkState = "listens"  // no answer after the connection
+	Listens  LinkState = "listens"  // the connection was accepted, but no response came
 	OtherCA  LinkState = "other CA" // the server's certificate has an unknown issuer
-	Rejected LinkState = "rejected" // another error of TLS
+	Rejected LinkState = "rejected" // any other TLS error
 	Answers  LinkState = "answers"
 )
 
-// Is reports whether the host has an address or a name.
+// Is reports whether address is one of the host's addresses or names.
 func (h *Host) Is(address string) bool {
 	return address == h.Name || slices.Contains(slices.Concat(h.Aliases, h.Addresses, etcdclient.Hosts(h.Etcd.PeerURLs...)), address)
 }
@@ -194,13 +206,13 @@ func (h *Host) Is(address string) bool {
 // runs reports whether a member is on this host.
 func (h *Host) runs(m dbfile.Member) bool { return slices.ContainsFunc(addressesOf(m), h.Is) }
 
-// in returns the member of this host in a list.
+// memberIn returns the first of the members that is on this host.
 func (h *Host) in(members []dbfile.Member) (m dbfile.Member, ok bool) {
 	own := filter(members, h.runs)
 	return first(own), len(own) > 0
 }
 
-// state returns what the etcd of the host serves or has on its disk, or nil.
+// state returns the state that the host's etcd serves, or else the state on its disk, or nil.
 func (h *Host) state() *State {
 	if h.Etcd.Serving == nil && h.Etcd.Data != nil {
 		return &h.Etcd.Data.State
@@ -222,7 +234,7 @@ func (h *Host) hasSoundData(s *State) bool {
 	return d != nil && d.isSound() && d.sameHistory(s) && slices.Contains(s.ids(), d.Member)
 }
 
-// hasLostData reports whether the etcd of the host is known not to be a member of a cluster with its data.
+// hasLostData reports whether the host is known to lack usable data of cluster s.
 func (h *Host) hasLostData(s *State) bool {
 	isKnown := h.Etcd.PathErr == nil && !h.isBusy()
 	return isKnown && !h.votes(s) && !h.hasSoundData(s)
@@ -231,7 +243,7 @@ func (h *Host) hasLostData(s *State) bool {
 func (h *Host) isBusy() bool { return h.Etcd.Serving == nil && h.Etcd.Data != nil && h.Etcd.Data.Busy }
 
 func addressesOf(m dbfile.Member) []string {
-	if len(m.PeerURLs) == 0 { // it is from the list of a kube-apiserver
+	if len(m.PeerURLs) == 0 { // members taken from kube-apiserver's flags have only client URLs
 		return etcdclient.Hosts(m.ClientURLs...)
 	}
 	return etcdclient.Hosts(m.PeerURLs...)

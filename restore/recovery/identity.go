@@ -24,12 +24,15 @@ func (v *View) checkIdentity() error {
 	return v.CheckStore()
 }
 
+// checkHosts returns an error if the hosts belong to different clusters, or if an installer manages their etcd.
 func (v *View) checkHosts() error {
 	for i, a := range v.Hosts {
-		if a.Etcd.Manager != "" { // a new host of the same cluster does not show that
+		// One managed host rules out the whole cluster, because a new host shows no sign of the installer.
+		if a.Etcd.Manager != "" {
 			return fail.WithHint(fail.Unsafef("%s manages etcd on %s, so etcdha will not change this cluster", a.Etcd.Manager, a.Name),
 				"see docs/hosts.md for that installer's recovery procedure")
 		}
+
 		for _, b := range v.Hosts[i+1:] {
 			if why := v.difference(a, b); why != "" {
 				return fail.WithHint(fail.Unsafef("the hosts belong to two clusters (they have %s):\n  %s\n  %s", why, a.identity(),
@@ -42,7 +45,7 @@ func (v *View) checkHosts() error {
 	return nil
 }
 
-// difference returns what shows that two hosts belong to different clusters, or "".
+// difference returns the evidence that two hosts belong to different clusters, or "" if there is none.
 func (v *View) difference(a, b *Host) string {
 	s, t := a.state(), b.state()
 	switch {
@@ -58,8 +61,8 @@ func (v *View) difference(a, b *Host) string {
 	return "different members"
 }
 
-// members returns those of the host's cluster. If damage has hit their list, or a restore with default flags has put localhost there,
-// its own one is still known.
+// members returns the members of the host's cluster. It falls back to the host's own member if the list is damaged, or
+// if a restore with default flags has left only localhost in it.
 func (h *Host) members() []dbfile.Member {
 	listed := h.state().Members
 	isLocal := len(listed) == 1 && slices.ContainsFunc(listed[0].PeerURLs, etcdclient.OnLoopback)
@@ -69,26 +72,28 @@ func (h *Host) members() []dbfile.Member {
 	return []dbfile.Member{h.member(0)}
 }
 
-// differ reports whether two sets of CAs are both known, and share none.
+// differ reports whether two lists of CAs are both nonempty and have no CA in common.
 func differ(a, b []string) bool { return len(a) > 0 && len(b) > 0 && !intersect(a, b) }
 
-// wereListedTogether reports whether one host, or the backup, knows all of these members. Some may have bootstrapped clusters of their own since.
+// wereListedTogether reports whether a single host or the backup lists all of the members. Some of the members may
+// since have bootstrapped their own clusters.
 func (v *View) wereListedTogether(members []dbfile.Member) bool {
 	all := func(is func(dbfile.Member) bool) bool { return len(filter(members, is)) == len(members) }
 	if v.Backup != nil && all(v.Backup.lists) {
 		return true
 	}
+
 	return slices.ContainsFunc(v.Hosts, func(h *Host) bool {
 		return all(func(m dbfile.Member) bool { return lists(h.knownMembers(), m) })
 	})
 }
 
-// lists reports whether one of the members is at an address of m.
+// lists reports whether any of the members shares an address with m.
 func lists(members []dbfile.Member, m dbfile.Member) bool {
 	return slices.ContainsFunc(members, func(other dbfile.Member) bool { return intersect(addressesOf(other), addressesOf(m)) })
 }
 
-// lists reports whether the backup has a member. Its manifest has only the names.
+// lists reports whether m is a member in the backup. Until the content has been read, it compares only names.
 func (b *Backup) lists(m dbfile.Member) bool {
 	if b.Content == nil {
 		return m.Name != "" && slices.Contains(b.Members, m.Name)
@@ -101,13 +106,17 @@ func (v *View) CheckStore() error {
 	if v.Backup == nil {
 		return nil
 	}
+
 	h, why := v.strangerToBackup()
 	if h == nil {
 		return nil
 	}
-	if v.Backup.Content == nil && v.checkBackup() != nil { // its content may show that they belong together
+
+	// Report an unreadable backup first, because its content might prove that it belongs to these hosts.
+	if v.Backup.Content == nil && v.checkBackup() != nil {
 		return v.checkBackup()
 	}
+
 	if v.hasFile() {
 		return fail.WithHint(fail.Unsafef("the file belongs to one cluster and the hosts to another (they have %s):\n  %s\n  %s",
 			why, h.identity(), v.Backup.identity()), "name a file of this cluster\nto restore this file on new hosts, "+addTarget)
@@ -118,12 +127,14 @@ func (v *View) CheckStore() error {
 			"to restore the store's backup on new hosts, "+addTarget)
 }
 
-// strangerToBackup returns a host that shows that the backup is of another cluster, and how.
+// findForeignHost returns a host that belongs to a different cluster than the backup, and the evidence. It returns nil
+// if there is no such host.
 func (v *View) strangerToBackup() (_ *Host, why string) {
 	b, stored := v.Backup, v.Backup.state()
 	if slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.state() != nil && h.state().sameInstallation(stored) }) {
 		return nil, ""
 	}
+
 	placed, rebuilt := len(v.Target) > 0, false
 	for _, h := range v.Hosts {
 		s := cmp.Or(h.state(), new(State))
@@ -132,32 +143,38 @@ func (v *View) strangerToBackup() (_ *Host, why string) {
 				return h, "different installations of Kubernetes"
 			}
 		}
+
 		hasItsID := s.Cluster == b.Cluster || h.MemberRecord != nil && h.MemberRecord.Cluster == b.Cluster
 		placed = placed || hasItsID || slices.ContainsFunc(h.knownMembers(), b.lists)
 	}
+
 	for _, h := range v.Hosts {
 		if h.isSetUp() && !placed {
 			return h, "different members"
 		}
-		if b.Content != nil && !rebuilt && differ(h.KubernetesCAs, b.Content.KubernetesCAs) { // see checkRivals for a rebuilt cluster
+		// A rebuilt cluster is left to checkNoOtherCluster.
+		if b.Content != nil && !rebuilt && differ(h.KubernetesCAs, b.Content.KubernetesCAs) {
 			return h, "different CAs"
 		}
 	}
 	return nil, ""
 }
 
-// checkRivals refuses to replace another cluster on the same hosts, unless it is empty or the user has named it.
+// checkNoOtherCluster refuses to overwrite a different cluster on the same hosts, unless that cluster is empty or is
+// named in --replace.
 func (v *View) checkRivals(s *source) error {
 	for _, u := range v.Unreachable {
 		if u.serving != nil && !u.serving.Empty && !u.serving.sameHistory(s.state) {
 			return u.refusal("is serving another " + u.serving.identity())
 		}
 	}
+
 	for _, h := range v.Hosts {
 		rival := h.state()
 		if rival == nil || rival.Empty || h.isBusy() || v.replaces(rival) {
 			continue
 		}
+
 		isSource := s.way != restores && rival.sameHistory(s.state)
 		couldServe := !v.roster(s).replaces(rival) && v.canFormQuorum(rival, v.where(func(h *Host) bool { return h.hasSoundData(rival) }))
 		if !isSource && (h.Etcd.Serving != nil || couldServe || rival.otherInstallation(s.state)) {
@@ -167,7 +184,8 @@ func (v *View) checkRivals(s *source) error {
 	return nil
 }
 
-// checkRebuiltCAs refuses to restore under the CAs of a rebuilt cluster if the backup has the old ones, which all other nodes trust.
+// checkRebuiltCAs refuses to restore onto hosts that got new CAs in a rebuild, if the backup has the old CAs. All other
+// nodes still trust only the old CAs.
 func (v *View) checkRebuiltCAs() error {
 	b := v.Backup
 	rebuilt := v.where(func(h *Host) bool {
@@ -176,6 +194,7 @@ func (v *View) checkRebuiltCAs() error {
 	if len(rebuilt) == 0 {
 		return nil
 	}
+
 	return fail.WithHint(fail.Unsafef("cannot restore on %s: the CAs there differ from the CAs in the backup. "+
 		"The CAs there belong to the cluster that you named with --replace, "+
 		"so the nodes of the backed-up cluster would not trust them", names(rebuilt)),
@@ -186,6 +205,7 @@ func (v *View) rivalError(s *source, rival *Host) error {
 	source, keep := cmp.Or(names(s.hosts), "other hosts")+": "+s.state.identity(),
 		"--replace "+s.state.Fingerprint()+" (the first cluster must be running)"
 	what := rival.Name + " has the data of a different cluster, and the recovery would overwrite that data"
+
 	if s.way == restores {
 		source, keep = v.Backup.identity(), "repeat the command with --config /dev/null and without a store, and then take a backup"
 	}
@@ -196,6 +216,7 @@ func (v *View) rivalError(s *source, rival *Host) error {
 		what = "etcd on " + rival.Name + " has lost its data, and lacks the namespace kube-system. The recovery would overwrite what " +
 			"clients have written there since"
 	}
+
 	return fail.WithHint(fail.Unsafef("%s:\n  %s\n  %s", what, rival.identity(), source),
 		"to overwrite the first cluster listed above and lose its objects: --replace %s\nto keep that cluster: %s",
 		rival.state().Fingerprint(), keep)
@@ -220,6 +241,7 @@ func (s *State) identity() string {
 		members = append(members, m.Name+"="+first(addressesOf(m)))
 	}
 	slices.Sort(members)
+
 	what := fmt.Sprintf("cluster %s (%s), revision %s", s.Fingerprint(), strings.Join(members, " "), humanize.Comma(s.Revision))
 	if s.Keys > 0 {
 		what += ", " + english.Plural(int(s.Keys), "object", "")

@@ -14,12 +14,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// resume brings back the members that have their data, and do not serve.
+// resume returns the next step for members that have intact data but are not serving, or nil.
 func (v *View) resume(s *source) *Step {
 	idle := v.where(func(h *Host) bool { return h.hasSoundData(s.state) && !h.votes(s.state) && v.joinObstacle(h, s) == nil })
 	learners := filter(idle, func(h *Host) bool { return h.isLearner(s.state) && !v.shouldVote(h, s) && !h.Etcd.Runs })
 	voters := filter(idle, func(h *Host) bool { return !h.isLearner(s.state) })
 	stopped := filter(voters, func(h *Host) bool { return !h.Etcd.Runs })
+
 	return cmp.Or(
 		newStep(StartEtcd, learners, startEtcd),
 		v.resumeVoter(first(stopped), s),
@@ -27,11 +28,14 @@ func (v *View) resume(s *source) *Step {
 	)
 }
 
-// setAside allows member join to replace a member that has data.
+// setAside is the flag that lets "etcdha member join" replace a member that has data.
 const setAside = "--set-aside"
 
-// resumeVoter starts a stopped voter, if h is not nil. The step may replace it only if its db has none of the cluster's writes: an etcd
-// that has bootstrapped on an empty disk leaves sound files with its old id, and exits when the leader reaches it.
+// resumeVoter returns the step that starts a stopped voter, or nil if h is nil.
+//
+// The step may replace the member only if its db has none of the cluster's writes. An etcd that bootstrapped on an
+// empty disk leaves such a db: the files are intact and have the old member ID, but etcd exits when the leader contacts
+// it.
 func (v *View) resumeVoter(h *Host, s *source) *Step {
 	const firstRevision = 1
 	switch {
@@ -43,7 +47,8 @@ func (v *View) resumeVoter(h *Host, s *source) *Step {
 	return newStep(Resume, []*Host{h}, always(v.joinCommand(s, h)))
 }
 
-// join gives one host the data of the cluster. etcd adds no member while a voter is down or a learner exists, so lost members are removed first.
+// join returns the next step toward adding one host to the cluster, or nil. Lost members are removed first, because
+// etcd refuses to add a member while a voter is down or a learner exists.
 func (v *View) join(s *source) *Step {
 	due := v.where(func(h *Host) bool { return v.shouldVote(h, s) && !h.votes(s.state) && v.joinObstacle(h, s) == nil })
 	begun := filter(due, func(h *Host) bool { m, _ := h.in(s.state.Members); return m.IsLearner })
@@ -51,16 +56,19 @@ func (v *View) join(s *source) *Step {
 	if h == nil {
 		return nil
 	}
+
 	if step := v.repoint(s); step != nil {
 		return step
 	}
 	if h.isLearner(s.state) {
 		return newStep(Join, []*Host{h}, always(v.joinCommand(s, h, setAside)))
 	}
+
 	lost := v.inTheWayOf(h, s)
 	if len(lost) == 0 {
 		return newStep(Join, []*Host{h}, always(etcdha("host set-aside"), v.joinCommand(s, h, setAside)))
 	}
+
 	var commands []remote.Command
 	for _, m := range lost {
 		commands = append(commands, etcdha("member remove", fmt.Sprintf("%x", m.ID), "--yes", "--apiservers=none", v.endpoints(s)))
@@ -68,7 +76,8 @@ func (v *View) join(s *source) *Step {
 	return &Step{Kind: Remove, On: []*Host{h}, Commands: always(commands...), removes: lost}
 }
 
-// repoint lets other hosts reach the only member, to which a restore with default flags has given a peer URL at localhost.
+// repoint returns the step that replaces the localhost peer URL of a single member, so that other hosts can reach it. A
+// restore with default flags leaves such a URL.
 func (v *View) repoint(s *source) *Step {
 	m, h := first(s.state.Members), first(s.hosts)
 	isLocal := func(urls []string) bool { return slices.ContainsFunc(urls, etcdclient.OnLoopback) }
@@ -76,11 +85,12 @@ func (v *View) repoint(s *source) *Step {
 	if !isAlone || !isLocal(m.PeerURLs) || isLocal(h.Etcd.PeerURLs) {
 		return nil
 	}
+
 	urls := "--peer-urls=" + strings.Join(h.Etcd.PeerURLs, ",")
 	return newStep(Repoint, []*Host{h}, always(etcdha("member update", fmt.Sprintf("%x", m.ID), urls, "--yes", v.endpoints(s))))
 }
 
-// inTheWayOf returns the members that keep etcd from adding a host.
+// membersBlocking returns the members that prevent etcd from adding h.
 func (v *View) inTheWayOf(h *Host, s *source) []dbfile.Member {
 	return filter(s.state.Members, func(m dbfile.Member) bool { return (!h.runs(m) || v.isOld(m.PeerURLs...)) && !v.isUp(m, s) })
 }
@@ -90,7 +100,7 @@ func (v *View) isUp(m dbfile.Member, s *source) bool {
 	if h := v.hostOf(m); h != nil {
 		return h.votes(s.state)
 	}
-	if members := s.state.Members; s.way == serves && len(members) == 1 && members[0].ID == m.ID { // its peer URL may be localhost
+	if members := s.state.Members; s.way == serves && len(members) == 1 && members[0].ID == m.ID { // a sole member may be listed at localhost
 		return true
 	}
 	return !m.IsLearner && v.unreachableOf(m).isUpIn(s.state)
@@ -104,18 +114,22 @@ func (v *View) joinObstacle(h *Host, s *source) error {
 	if err := v.obstacle(h, s.hosts); err != nil || h.hasSoundData(s.state) || h.isLearner(s.state) {
 		return err
 	}
+
 	for _, m := range v.inTheWayOf(h, s) {
 		if err := v.checkRemovable(m, s); err != nil {
 			return fmt.Errorf("%s cannot join: %w", h.Name, err)
 		}
 	}
+
 	return h.checkTakes(s.state)
 }
 
-// checkRemovable returns an error unless a member has lost its data or its host, or a recovery has only begun to add it.
+// checkRemovable returns an error if m must not be removed. A member is removable if its data or its host is lost, or
+// if it is a learner left by an unfinished recovery.
 func (v *View) checkRemovable(m dbfile.Member, s *source) error {
 	h, u := v.hostOf(m), v.unreachableOf(m)
 	meantToVote := lists((&State{Members: v.roster(s).Members}).voters(), m)
+
 	switch {
 	case h != nil && h.hasLostData(s.state), u != nil && v.isDeclaredGone(u) && !u.runsEtcd(), m.IsLearner && meantToVote:
 		return nil

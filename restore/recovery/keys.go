@@ -13,26 +13,29 @@ import (
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
-// checkKeys refuses to take an API that serves back to data that its kube-apiservers cannot decrypt.
+// checkKeys refuses to roll back a working cluster to data that its kube-apiservers cannot decrypt.
 func (v *View) checkKeys(s *source) error {
 	isUp := s.way == serves && slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.APIServer.Ready })
 	lacking := v.keysLackedByHosts(v.Backup.Content)
 	if !isUp || lacking == nil {
 		return nil
 	}
+
 	return fail.WithHint(fail.Unsafef("the rollback could take the API down, because the backup contains objects "+
 		"that a kube-apiserver cannot read: %v", lacking),
 		"%s\nthen repeat the command\nto roll back without the key and accept that the API may stay down, "+
 			"first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
 }
 
-// MissingKeys returns warnings about keys that the restored objects need. For a plan without steps, they are about a loss of all disks.
+// MissingKeys returns warnings about missing encryption keys for the restored objects. If the plan has no steps, the
+// warnings describe what would be missing after a loss of all disks.
 func (v *View) MissingKeys(p *Plan) []error {
 	stored := cmp.Or(v.Backup, new(Backup)).Content
 	restored, isTrial := stored, len(p.Steps) == 0
 	if v.Salvage != nil && v.source().way == salvages && !v.GoesBack() {
 		restored = &v.Salvage.Content
 	}
+
 	anyHost := func(*Host) bool { return true }
 	var all []error
 	if isTrial || p.does(anyHost, Restore) || v.hasRestoredBackup() {
@@ -41,10 +44,11 @@ func (v *View) MissingKeys(p *Plan) []error {
 	if isTrial || p.does(anyHost, Certify) {
 		all = append(all, v.keysLackedByBackup(stored, isTrial))
 	}
+
 	return filter(all, func(err error) bool { return err != nil })
 }
 
-// keysLackedByHosts names the keys that kube-apiservers are known to lack. c may be nil.
+// keysLackedByHosts returns an error that lists the encryption keys that c needs and a kube-apiserver lacks. c may be nil.
 func (v *View) keysLackedByHosts(c *Content) (err error) {
 	var hints []string
 	for _, u := range cmp.Or(c, new(Content)).Encryption {
@@ -55,18 +59,22 @@ func (v *View) keysLackedByHosts(c *Content) (err error) {
 			} else if on[0].APIServer.Keys[u.Name] != nil {
 				lack = "has a different key named"
 			}
+
 			err = errors.Join(err, fmt.Errorf("kube-apiserver on %s %s %s (%s)", names(on), lack, u.Name, text.Count(u.Objects, "object")))
 			hints = append(hints, v.howToAdd(u, on[0].APIServer.KeysFile))
 		}
 	}
+
 	return fail.WithHint(err, "%s", strings.Join(hints, "\n"))
 }
 
-// howToAdd says how a key gets into the file of a kube-apiserver, which may have none.
+// addKeyHint explains how to add a key to the encryption configuration of a kube-apiserver. file is "" if no such
+// configuration exists.
 func (v *View) howToAdd(u kubernetes.KeyUse, file string) string {
 	if u.Name == kubernetes.Identity {
 		return `these Secrets are not encrypted: on each of these hosts, add "- identity: {}" as the last provider in ` + file
 	}
+
 	add := fmt.Sprintf("on each of these hosts, add %s as the last provider in %s\n", u.Name,
 		cmp.Or(file, "a file for --encryption-provider-config"))
 	if u.File == "" {
@@ -77,15 +85,17 @@ func (v *View) howToAdd(u kubernetes.KeyUse, file string) string {
 
 const inOtherBackup = "look for the key in a backup from the time when it was in use: etcdha restore files ID --print "
 
-// keysLackedByBackup names the keys that a new host does not get from the kept files. c may be nil.
+// keysLackedByBackup returns an error that lists the encryption keys that are missing from the backup's host files. c may be nil.
 func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 	if c == nil {
 		return nil
 	}
-	// Without kept files, users keep their keys elsewhere. Only a real recovery reminds them.
+
+	// Users who back up no host files store their keys elsewhere. Remind them only in a real recovery.
 	if len(c.KeptFiles) == 0 && (isTrial || v.Backup.Files) {
 		return nil
 	}
+
 	var keys []string
 	for _, u := range filter(c.Encryption, func(u kubernetes.KeyUse) bool { return u.Unread > 0 && !u.IsKMS }) {
 		keys = append(keys, fmt.Sprintf("the key %s (%s)", u.Name, text.Count(u.Unread, "object")))
@@ -93,6 +103,7 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 	if len(keys) == 0 {
 		return nil
 	}
+
 	err := fmt.Errorf("a new host needs %s, which backup %s does not include", strings.Join(keys, " and "), v.Backup.ID)
 	if isTrial {
 		return fail.WithHint(err, installer.KeepKeys)

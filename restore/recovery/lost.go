@@ -10,13 +10,15 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// findLost returns what the verdict would report of a cluster, or nil. A file counts as the newest backup in a store.
+// findLost returns the loss of data that "etcdha status" would report for the cluster, or nil. A snapshot file is
+// treated as the newest backup in a store.
 func (v *View) findLost(s *source) *status.Lost {
 	b := v.Backup
 	isRestored := v.hasDone(Restore) || v.RolledBack() != nil
 	if b == nil || isRestored || v.isOfOtherHosts(s.state) {
 		return nil
 	}
+
 	trusted := status.Backup{
 		ID: b.ID, Lineage: cmp.Or(b.Lineage, fmt.Sprintf("%x-", b.Cluster)), Revision: b.Revision, Members: slices.Clone(b.Members),
 		KubeSystem: b.KubeSystem || b.state().UID != "",
@@ -24,10 +26,12 @@ func (v *View) findLost(s *source) *status.Lost {
 	for _, m := range b.state().Members {
 		trusted.Members = append(trusted.Members, m.Name)
 	}
+
 	store := status.Store{Name: b.Store.Place, Read: b.Started, Backups: append([]status.Backup{trusted}, b.Suspicious...)}
 	for _, later := range b.Suspicious {
 		store.Read = later.Started
 	}
+
 	o := status.Observation{
 		ID: fmt.Sprintf("%x", s.state.Cluster), Revision: s.state.Revision, LacksKubeSystem: s.state.LacksSystem,
 		Restore: status.Restore{Store: store.Name, Backup: trusted, Revision: b.Log.Revision, HasBranched: b.HasBranched},
@@ -38,25 +42,30 @@ func (v *View) findLost(s *source) *status.Lost {
 			o.Revision = max(o.Revision, h.Etcd.Data.Revision+h.Etcd.Data.Pending)
 		}
 	}
+
 	return status.FindLost(&o, []status.Store{store})
 }
 
-// isOfOtherHosts reports whether the backup is of a copy of the cluster that was restored elsewhere, as for a drill.
+// isOfOtherHosts reports whether the backup was taken from a copy of the cluster on other hosts, for example during a drill.
 func (v *View) isOfOtherHosts(s *State) bool {
 	addresses := etcdclient.Hosts(v.Backup.ClientURLs...)
 	for _, m := range v.Backup.state().Members {
 		addresses = append(addresses, addressesOf(m)...)
 	}
+
 	mayBeHere := func(address string) bool { return etcdclient.IsLoopback(address) || v.hostAt(address) != nil }
 	return v.Backup.Cluster != s.Cluster && len(addresses) > 0 && !slices.ContainsFunc(addresses, mayBeHere)
 }
 
-// checkWorthRepairing refuses to spread data that are older than the backup. Members with the ids of the backup start anyway, and
-// a cluster that has reached its old revision again gets its members back: only the end of that repair reports the loss.
+// checkWorthRepairing refuses to repair a cluster whose data is older than the backup.
+//
+// There are two exceptions if the cluster ID matches the backup: stopped members are started, and a cluster that has
+// regained its old revision gets its missing members back. In these cases, the loss is reported after the repair.
 func (v *View) checkWorthRepairing(s *source) error {
 	if v.Backup == nil || s.way < starts || len(v.done) > 0 {
 		return nil
 	}
+
 	hasCaughtUp := s.state.Revision >= v.Backup.Log.Revision && len(s.hosts) < len(s.state.voters())
 	if s.state.Cluster == v.Backup.Cluster && (s.way == starts || hasCaughtUp) {
 		return nil
@@ -64,8 +73,9 @@ func (v *View) checkWorthRepairing(s *source) error {
 	return v.CheckNotLost()
 }
 
-// CheckNotLost returns an error if the verdict would report that the cluster has lost data. Only the user knows whether it was
-// restored to an earlier moment on purpose, so the hint has both ways on.
+// CheckNotLost returns an error if "etcdha status" would report that the cluster has lost data. The cluster may have
+// been restored to an earlier moment on purpose, so the hint explains both how to keep and how to replace the current
+// data.
 func (v *View) CheckNotLost() error {
 	s, b := v.source(), v.Backup
 	lost := v.findLost(&s)
@@ -75,6 +85,7 @@ func (v *View) CheckNotLost() error {
 	if !b.Opens && v.mayBeWiped(s.state) {
 		return fmt.Errorf("the cluster seems to have lost its data: %w", v.checkBackup())
 	}
+
 	err := fail.Unsafef("the cluster has lost writes: it has %s, and lacks some of %s", s.state.describe(), v.Stored())
 	keep := "etcdha snapshot save, and then etcdha snapshot accept ID"
 	if len(v.serving()) > len(s.hosts) && len(s.hosts) > 0 { // other hosts serve other clusters
@@ -83,6 +94,7 @@ func (v *View) CheckNotLost() error {
 	if s.way != serves {
 		keep = "run etcdha host start etcd on " + names(s.hosts) + ", then " + keep
 	}
+
 	switch {
 	case b.IsFile:
 		return fail.WithHint(err, "to restore the file and lose what was written since, add:%s\n"+

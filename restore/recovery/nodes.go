@@ -7,7 +7,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A Node is the object that Kubernetes has for a host. Of a worker, only the name is known.
+// A Node describes a Kubernetes Node. For a worker, Addresses and Heard are not set.
 type Node struct {
 	Name      string    `json:"name"`
 	Addresses []string  `json:"addresses"`
@@ -15,11 +15,12 @@ type Node struct {
 	Heard     time.Time `json:"heard"` // when its kubelet last renewed its lease
 }
 
-// DeadNodes returns the names of the control-plane Nodes whose hosts are retired or were not reached, have no member, and were not
-// heard since a time.
+// DeadNodes returns the names of the control-plane Nodes that appear to be gone. Such a Node has a retired or unreached
+// host, has no etcd member, and has not renewed its lease since the given time.
 func (v *View) DeadNodes(nodes []Node, since time.Time) (names []string) {
 	members := v.source().state.Members
 	hosts := v.where(func(h *Host) bool { return !v.IsRetired(h) })
+
 	for _, n := range filter(nodes, func(n Node) bool { return !n.IsWorker }) {
 		addresses := append([]string{n.Name}, n.Addresses...)
 		isReached := slices.ContainsFunc(hosts, func(h *Host) bool { return slices.ContainsFunc(addresses, h.Is) })
@@ -31,7 +32,7 @@ func (v *View) DeadNodes(nodes []Node, since time.Time) (names []string) {
 	return names
 }
 
-// HasStaleClients reports whether this recovery has undone writes of Kubernetes, which the caches of its clients may still have.
+// HasStaleClients reports whether the recovery has undone writes that Kubernetes clients may still have in their caches.
 func (v *View) HasStaleClients() bool {
 	isKubernetes := v.source().state.UID != "" || v.Backup != nil && v.Backup.IsKubernetes
 	return v.Loss() != nil && isKubernetes

@@ -12,7 +12,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// obstacle returns why the etcd of a host cannot work with some peers, or nil. No step mends that.
+// obstacle returns the problem that prevents the host's etcd from working with the peers, or nil. It reports only
+// problems that no recovery step can fix.
 func (v *View) obstacle(h *Host, peers []*Host) error {
 	err := v.failed[h.Destination]
 	if err == nil {
@@ -27,6 +28,7 @@ func (v *View) obstacle(h *Host, peers []*Host) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", h.Name, err)
 	}
+
 	for _, peer := range peers {
 		if err := h.linkErr(peer); err != nil {
 			return err
@@ -38,7 +40,7 @@ func (v *View) obstacle(h *Host, peers []*Host) error {
 	return nil
 }
 
-// unprepared returns why the programs of the host would not start again.
+// prepareErr returns the reason why etcd or kube-apiserver on the host would fail to restart, or nil.
 func (h *Host) unprepared() error {
 	if h.Unmovable != nil {
 		return h.Unmovable
@@ -46,19 +48,20 @@ func (h *Host) unprepared() error {
 	return cmp.Or(h.Etcd.AddressErr, h.Unprepared).Err()
 }
 
-// unknown returns why the host cannot say what its etcd has or does.
+// observeErr returns the reason why the state of the host's etcd is unknown, or nil.
 func (h *Host) unknown() error {
-	if h.canRenew() { // that mends the error of the client
+	if h.canRenew() { // renewing the certificates will fix ClientErr
 		return h.Etcd.PathErr.Err()
 	}
 	return cmp.Or(h.Etcd.PathErr, h.Etcd.ClientErr).Err()
 }
 
-// linkErr returns why the etcd of h cannot connect to that of another host.
+// linkErr returns an error if h cannot connect to the peer URL of another host.
 func (h *Host) linkErr(to *Host) error {
 	url := first(to.Etcd.PeerURLs)
 	link := h.Links[url]
 	err := fmt.Errorf("%s cannot reach %s at %s: %s", h.Name, to.Name, url, link.Err)
+
 	switch {
 	case h == to:
 	case link.State == Blocked, link.State == Closed && to.Links[url].State == Answers:
@@ -69,12 +72,14 @@ func (h *Host) linkErr(to *Host) error {
 	return nil
 }
 
-// checkUnreachablePeers returns an error if a group needs members without a login for its quorum, and cannot connect to them.
+// checkUnreachablePeers returns an error if the group cannot connect to enough peers for a quorum. It checks the peers
+// on hosts to which etcdha cannot log in.
 func (v *View) checkUnreachablePeers(s *State, group []*Host) (err error) {
 	isConnected := func(m dbfile.Member) bool {
 		if !v.unreachableOf(m).isUpIn(s) {
 			return slices.ContainsFunc(group, func(h *Host) bool { return h.Etcd.Data.Member == m.ID })
 		}
+
 		peer := &Host{Name: m.Name, Etcd: Etcd{PeerURLs: m.PeerURLs}}
 		return slices.ContainsFunc(group, func(h *Host) bool {
 			linkErr := h.linkErr(peer)
@@ -82,14 +87,15 @@ func (v *View) checkUnreachablePeers(s *State, group []*Host) (err error) {
 			return linkErr == nil
 		})
 	}
+
 	if s.isMajority(isConnected) {
 		return nil
 	}
 	return err
 }
 
-// connected returns the largest group of the hosts whose members can work together, and why the others cannot. It is exact for a partition
-// into sides, and otherwise a greedy choice.
+// connectedGroup returns the largest group of hosts whose members can work together, and an error that explains why the
+// other hosts are excluded. The search is greedy, but is exact if the network is split into disjoint parts.
 func (v *View) connected(hosts []*Host) (best []*Host, err error) {
 	for i := range hosts {
 		var group []*Host
@@ -102,19 +108,21 @@ func (v *View) connected(hosts []*Host) (best []*Host, err error) {
 			best = group
 		}
 	}
+
 	for _, h := range hosts {
 		err = errors.Join(err, v.obstacle(h, best))
 	}
 	return filter(hosts, func(h *Host) bool { return slices.Contains(best, h) }), err
 }
 
-// checkRoom returns an error unless the host can take a db of this many bytes beside its old data.
+// checkFreeSpace returns an error unless the host has disk space for a db of size bytes in addition to its old data.
 func (h *Host) checkRoom(size int64) error {
-	const wal = 128 << 20 // its first two files
+	const wal = 128 << 20 // size of the first two WAL files
 	if h.Etcd.WALDir != "" && h.Etcd.WALFree < wal {
 		return fail.WithHint(fmt.Errorf("%s has less than %s free for %s", h.Name, humanize.IBytes(wal), h.Etcd.WALDir),
 			"free up space on that disk")
 	}
+
 	if need := size + size/16 + wal; h.Free < need {
 		return fail.WithHint(fmt.Errorf("%s has %s free on disk, but the data needs %s", h.Name,
 			humanize.IBytes(uint64(h.Free)), humanize.IBytes(uint64(need))),

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// LeftOut returns why hosts that were reached do not serve, in a view without a next step.
+// LeftOut returns an error for each host that should be serving but is not. Call it only when no step is left.
 func (v *View) LeftOut() (all []error) {
 	s := v.source()
 	for _, h := range v.Hosts {
@@ -25,6 +25,7 @@ func (v *View) LeftOut() (all []error) {
 			all = append(all, v.obstacle(h, nil))
 		}
 	}
+
 	for _, m := range v.Target {
 		u := v.unreachableOf(dbfile.Member{PeerURLs: m.PeerURLs})
 		if u != nil && len(v.done) == 0 && !v.isDeclaredGone(u) {
@@ -32,23 +33,26 @@ func (v *View) LeftOut() (all []error) {
 				"check its address in the file of --target, or start the host; then repeat the command"))
 		}
 	}
+
 	return filter(all, func(err error) bool { return err != nil })
 }
 
-// A Task is left for people.
+// A Task is a follow-up action that the operator must take after the recovery.
 type Task struct {
 	Why, Command string
 	NeedsStore   bool
 }
 
-// Tasks returns what remains to be done, in a view without a next step.
+// Tasks returns the follow-up actions for the operator. Call it only when no step is left.
 func (v *View) Tasks() (all []Task) {
 	s := v.source()
 	all = v.rollbackTasks()
+
 	for _, u := range filter(v.missing(&s), func(u *Unreachable) bool { return !u.isUpIn(s.state) }) {
 		hosts := text.Quote(cmp.Or(first(s.hosts), v.Hosts[0]).Destination + "," + u.Addresses[0])
 		all = append(all, Task{"When " + u.Label() + " is back", "etcdha recover --hosts " + hosts, true})
 	}
+
 	for _, m := range v.roster(&s).Members {
 		if m.IsLearner && !lists(s.state.Members, m) {
 			m.Name = cmp.Or(m.Name, first(addressesOf(m)))
@@ -56,6 +60,7 @@ func (v *View) Tasks() (all []Task) {
 				Command: advice.ByHand.Line(advice.Change{Verb: "add", Names: []string{m.Name}, PeerURLs: m.PeerURLs}) + " --learner"})
 		}
 	}
+
 	if dropped := v.where(func(h *Host) bool { return v.wasDropped(h, &s) }); len(dropped) > 0 && len(s.state.Members) == 1 {
 		all = append(all, Task{"The cluster has only one member, and no longer lists " + names(dropped) + ". To add them again",
 			"etcdha recover" + HostsFlag(slices.Concat(s.hosts, dropped)), true})
@@ -63,10 +68,12 @@ func (v *View) Tasks() (all []Task) {
 	for _, h := range v.where(func(h *Host) bool { return v.wasDropped(h, &s) && len(s.state.Members) > 1 }) {
 		all = append(all, h.cleanUp(&s))
 	}
+
 	for _, h := range filter(s.hosts, (*Host).lacksFiles) {
 		all = append(all, Task{Why: "etcd on " + h.Name + " is serving requests, but its files are not in " + h.Etcd.DataDir + ". " +
 			"Wait until etcd has exited, then run", Command: "etcdha recover"})
 	}
+
 	for _, h := range v.where(func(h *Host) bool { return v.isBare(h) && h.Named }) {
 		join := "kubeadm join --control-plane ..."
 		if slices.ContainsFunc(s.hosts, func(h *Host) bool { return h.APIServer.Stacked }) {
@@ -75,6 +82,7 @@ func (v *View) Tasks() (all []Task) {
 		all = append(all, Task{Why: h.Name + " is not a control-plane node. To add it to the control plane (see " +
 			"docs/control-plane-nodes.md)", Command: join})
 	}
+
 	if v.lacksBackup(&s) {
 		all = append(all, Task{"No backup of the restored cluster was taken. Take one", v.saveByHand(), true})
 	}
@@ -109,7 +117,8 @@ func (h *Host) cleanUp(s *source) Task {
 	return Task{Why: h.Name + " has left the cluster. To clean it up, run on a host of the cluster", Command: line}
 }
 
-// saveByHand returns a command whose backup is protected as the old ones are.
+// saveByHand returns a backup command for the operator, with the flags needed to match the encryption, signing and host
+// files of the old backups.
 func (v *View) saveByHand() string {
 	line := "etcdha snapshot save"
 	if v.hasFile() {
@@ -121,6 +130,7 @@ func (v *View) saveByHand() string {
 	if v.Backup == nil {
 		return line + " --store URL"
 	}
+
 	if len(v.Backup.Keys) > 0 && !v.ConfigEncrypts {
 		line += " --encrypt-to KEY"
 	}
@@ -138,7 +148,8 @@ func (v *View) saveByHand() string {
 	return line
 }
 
-// Loss returns the moment after which a restore of this recovery may have lost writes, also one of an interrupted call. It is nil without any.
+// Loss returns the moment after which the restore may have lost writes, or nil if no writes were lost. This includes a
+// restore by an earlier, interrupted run.
 func (v *View) Loss() *Moment {
 	if s := v.source(); v.hasRestored(&s) {
 		return v.roster(&s).Loss
@@ -146,13 +157,13 @@ func (v *View) Loss() *Moment {
 	return nil
 }
 
-// hasRestored reports whether this call or an interrupted one has restored the cluster.
+// hasRestored reports whether this run or an earlier, interrupted run has restored the cluster.
 func (v *View) hasRestored(s *source) bool {
 	return v.roster(s).Cluster != s.state.Cluster || v.hasDone(Restore)
 }
 
-// hasRestoredBackup reports whether the cluster was restored to the moment that this call reads from the store. An interrupted
-// call may have had another --at, or may have taken a newer backup.
+// hasRestoredBackup reports whether the cluster was restored to the moment that v.Backup describes. An interrupted run
+// may have used a different --at, or may have taken a newer backup.
 func (v *View) hasRestoredBackup() bool {
 	loss := v.Loss()
 	return loss != nil && v.Backup != nil && loss.Revision == v.storeEnd().Revision

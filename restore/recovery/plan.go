@@ -24,6 +24,7 @@ func (v *View) Next() (*Step, error) {
 	if v.Rollback != nil && v.Backup == nil {
 		return nil, ErrNoData
 	}
+
 	s := v.source()
 	switch s.way {
 	case unclear:
@@ -35,15 +36,18 @@ func (v *View) Next() (*Step, error) {
 		return nil, v.lostError(&s)
 	default:
 	}
+
 	if err := v.checkRivals(&s); err != nil {
 		return nil, err
 	}
 	if err := v.checkOneGroup(&s); err != nil {
 		return nil, err
 	}
+
 	if v.Rollback.isPending(&s) {
 		return v.goBack(&s)
 	}
+
 	if err := v.checkNoRollback(&s); err != nil {
 		return nil, err
 	}
@@ -53,6 +57,7 @@ func (v *View) Next() (*Step, error) {
 	if err := v.checkWorthRepairing(&s); err != nil {
 		return nil, err
 	}
+
 	switch s.way {
 	case serves:
 		return v.complete(&s)
@@ -72,19 +77,21 @@ func (v *View) lostError(s *source) error {
 			names(s.hosts), ErrNoData),
 			"specify the backup store with --store URL, or a snapshot file: etcdha recover FILE\nor %s", takeWhatIsLeft(s.hosts[0]))
 	}
+
 	return fail.WithHint(fmt.Errorf("no reachable host has the cluster's data, and %w", ErrNoData),
 		"specify the backup store with --store URL, and all control-plane hosts with --hosts cp1,cp2,cp3\n"+
 			"if you have a snapshot file: etcdha recover FILE")
 }
 
-// takeWhatIsLeft is the hint for data that give no exact state.
+// salvageHint returns the hint for damaged data from which no consistent state can be recovered.
 func takeWhatIsLeft(h *Host) string {
 	return fmt.Sprintf("salvage the remaining data on %s (see docs/restore.md#salvage): etcdha restore salvage %s --accept-missing "+
 		"--out salvaged.db",
 		h.Name, text.Quote(h.Etcd.DataDir))
 }
 
-// checkAllSeen returns an error if an etcd may have the data, or serve, and cannot be observed. --gone does not change that.
+// checkAllSeen returns an error if etcdha cannot inspect an etcd that may be serving or may have the data. --gone does
+// not override this check.
 func (v *View) checkAllSeen() (err error) {
 	for _, h := range v.where(func(h *Host) bool { return h.unknown() != nil }) {
 		err = errors.Join(err, v.obstacle(h, nil))
@@ -95,7 +102,8 @@ func (v *View) checkAllSeen() (err error) {
 	return err
 }
 
-// start starts the members that have their data. Before that, every other etcd stops: it can have the ids of a member, and vote without its log.
+// start returns the next step toward starting the members that have intact data. Every other etcd is stopped first,
+// because it may have a member's ID and vote without that member's raft log.
 func (v *View) start(s *source) (*Step, error) {
 	group, err := v.connected(s.hosts)
 	if !v.canFormQuorum(s.state, group) {
@@ -104,6 +112,7 @@ func (v *View) start(s *source) (*Step, error) {
 	if err := v.checkUnreachablePeers(s.state, group); err != nil {
 		return nil, err
 	}
+
 	others := v.where(func(h *Host) bool { return h.Etcd.Enabled && h.hasLostData(s.state) })
 	if step := cmp.Or(stop(others), newStep(Renew, filter(group, (*Host).canRenew), renew)); step != nil {
 		return step, nil
@@ -111,12 +120,13 @@ func (v *View) start(s *source) (*Step, error) {
 	if without := filter(group, func(h *Host) bool { return h.Etcd.Service == "" }); len(without) > 0 {
 		return setUpEtcd(without)
 	}
+
 	stopped := filter(group, func(h *Host) bool { return !h.Etcd.Runs || h.Etcd.Aside })
 	both := newStep(StartBoth, filter(stopped, v.startsBoth), always(etcdha("host start", "etcd", "apiserver")))
 	return cmp.Or(both, newStep(StartEtcd, stopped, startEtcd), newStep(AwaitEtcd, group, nil)), nil
 }
 
-// restore makes a cluster of one member from the newest data. The others join it later.
+// restore returns the next step toward restoring the newest data as a single-member cluster. The other members join later.
 func (v *View) restore(s *source) (*Step, error) {
 	if err := v.checkRestore(s); err != nil {
 		return nil, err
@@ -124,6 +134,7 @@ func (v *View) restore(s *source) (*Step, error) {
 	if err := v.checkEtcdLogin(s); err != nil {
 		return nil, err
 	}
+
 	on, err := v.restoreHost(s)
 	if err != nil {
 		return nil, err
@@ -133,19 +144,23 @@ func (v *View) restore(s *source) (*Step, error) {
 			return nil, fmt.Errorf("salvage on %s: %w", on.Name, v.Salvage.Err)
 		}
 	}
+
 	if step, err := v.certify(s); step != nil || err != nil {
 		return step, err
 	}
+
 	restore := newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))
 	restore.From = v.sourceName(s)
 	return cmp.Or(v.stopAll(), v.readdress(v.Hosts), restore), on.checkTakes(s.state)
 }
 
+// checkRestore returns an error if a restore from s would be unsafe or cannot succeed.
 func (v *View) checkRestore(s *source) error {
 	if v.hasDone(Restore) {
 		return fail.WithHint(errors.New("this recovery has already restored the data, but the restored data is now missing or damaged"),
 			"to see the current state of the hosts: etcdha recover --dry-run")
 	}
+
 	err := v.checkAllSeen()
 	if err == nil {
 		err = v.checkNoOriginal()
@@ -162,21 +177,25 @@ func (v *View) checkRestore(s *source) error {
 	if err != nil || s.way != restores {
 		return err
 	}
+
 	if err := v.checkBackup(); err != nil {
 		return err
 	}
 	return v.checkRebuiltCAs()
 }
 
-// restoreHost returns the host of the first member. It reaches the most others, and if possible it has the store and the newest data.
+// restoreHost chooses the host on which the data is restored. The host is in the largest connected group. Hosts that
+// can read the store and have the newest data are preferred.
 func (v *View) restoreHost(s *source) (*Host, error) {
 	group, err := v.connected(v.where(func(h *Host) bool { return v.shouldVote(h, s) }))
+
 	readers := v.Readers()
 	preferred := readers
 	if s.way == salvages {
 		preferred = slices.Concat(filter(s.hosts, func(h *Host) bool { return slices.Contains(readers, h) }), readers, s.hosts, group)
 	}
 	preferred = append(withOldestEtcd(preferred, group), preferred...)
+
 	for _, h := range filter(preferred, func(h *Host) bool { return slices.Contains(group, h) }) {
 		unfit := h.checkTakes(s.state)
 		if unfit == nil {
@@ -184,6 +203,7 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 		}
 		err = cmp.Or(err, unfit)
 	}
+
 	if err == nil && len(group) > 0 {
 		return nil, fail.WithHint(fail.Usagef("no etcd host can read backup %s: %s", v.Backup.ID,
 			cmp.Or(group[0].BackupErr, "the backups that the hosts can read are all older than this one")),
@@ -193,7 +213,8 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 		"specify the voters' hosts with --hosts cp1,cp2,cp3\nfor new hosts, "+addTarget))
 }
 
-// stop stops the kube-apiservers of some hosts first, and then etcd: no apiserver sees another cluster.
+// stop returns the next step toward stopping the hosts. kube-apiserver stops before etcd, so that it never sees a
+// different cluster.
 func stop(on []*Host) *Step {
 	return cmp.Or(
 		newStep(StopAPIServer, filter(on, func(h *Host) bool { return h.APIServer.Enabled }), stopAPIServer),
@@ -201,22 +222,25 @@ func stop(on []*Host) *Step {
 	)
 }
 
-// stopAll stops everything before a restore. Nothing needs a clean shutdown: the data are replaced, and etcd's WAL survives a kill.
+// stopAll returns the step that kills etcd and kube-apiserver on all hosts before a restore. No clean shutdown is
+// needed: the data will be replaced, and etcd's WAL survives a kill.
 func (v *View) stopAll() *Step {
 	kill := func(k Kind, programs ...string) *Step {
 		runs := func(h *Host) bool { return h.APIServer.Enabled || h.Etcd.Enabled }
 		return newStep(k, v.where(runs), always(etcdha("host stop --kill", programs...)))
 	}
+
 	if slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.APIServer.Enabled }) {
 		return kill(StopBoth, "apiserver", "etcd")
 	}
 	return kill(StopEtcd, "etcd")
 }
 
-// startsBoth reports whether the kube-apiserver of a restored host can start with its etcd, so that it loads during the election.
+// startsBoth reports whether a restored host can start kube-apiserver together with etcd. This lets kube-apiserver
+// initialize while etcd elects a leader.
 func (v *View) startsBoth(h *Host) bool {
 	isFirstStart := v.hasDone(Restore) && !v.hasDone(StartBoth) && !slices.Contains(v.skipped, StartBoth)
 	needsOnlyThis := h.APIServer.Stacked && len(h.APIServer.DownOverrides) == 0
-	loadsQuickly := h.Etcd.Data.Size < 128<<20 // otherwise kube-apiserver backs off, or exits
+	loadsQuickly := h.Etcd.Data.Size < 128<<20 // with a larger db, kube-apiserver would back off or exit
 	return isFirstStart && needsOnlyThis && loadsQuickly
 }

@@ -16,46 +16,56 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// maxSteps is more than the largest cluster needs.
+// maxSteps limits the length of a plan. It is more than the largest cluster needs.
 const maxSteps = 200
 
-// Plan returns all steps. It has the error of any of them, so that nothing stops for a plan that cannot end.
+// Plan predicts all steps of the recovery. It fails if any step would be refused, so that nothing is stopped for a
+// recovery that cannot finish.
 func (v *View) Plan() (*Plan, error) {
-	if err := v.checkIdentity(); err != nil { // a roster would tie the clusters together
+	// Check before the hosts get a shared roster, which would make two clusters look like one.
+	if err := v.checkIdentity(); err != nil {
 		return nil, err
 	}
+
 	var steps []*Step
 	now, roster := v.clone(), v.approvedRoster()
 	for _, h := range now.Hosts {
 		h.Roster = roster
 	}
+
 	for range maxSteps {
 		step, err := now.Next()
 		if err != nil {
 			return nil, err
 		}
+
 		if step == nil {
 			if err := v.checkKeepsVoters(now); err != nil {
 				return nil, err
 			}
+
 			p := v.risks()
 			p.Steps, p.LeftOut = steps, now.LeftOut()
 			return p, nil
 		}
+
 		if step.Commands != nil {
 			steps = append(steps, step)
 		}
 		now = now.after(step)
 	}
+
 	return nil, fail.WithHint(errors.New("cannot find a recovery plan for the hosts' current state"), "see docs/disasters.md#by-hand")
 }
 
-// checkKeepsVoters refuses a rollback at whose end a healthy voter is left out. A rollback that has already stopped etcd goes on.
+// checkKeepsVoters refuses a rollback that would leave out a healthy voter. end is the predicted final view. A rollback
+// that has already stopped etcd is allowed to continue.
 func (v *View) checkKeepsVoters(end *View) error {
 	before, after := v.source(), end.source()
 	if !v.GoesBack() || before.way != serves && v.isPresentSaved(&before) {
 		return nil
 	}
+
 	var all error
 	for i, h := range end.Hosts {
 		was := v.Hosts[i]
@@ -65,6 +75,7 @@ func (v *View) checkKeepsVoters(end *View) error {
 			all = errors.Join(all, end.joinObstacle(h, &after))
 		}
 	}
+
 	if all == nil {
 		return nil
 	}
@@ -74,6 +85,7 @@ func (v *View) checkKeepsVoters(end *View) error {
 func (v *View) clone() *View {
 	c := *v
 	c.Hosts, c.Unreachable, c.done = nil, nil, slices.Clone(v.done)
+
 	for _, h := range v.Hosts {
 		c.Hosts = append(c.Hosts, new(*h))
 	}
@@ -83,10 +95,11 @@ func (v *View) clone() *View {
 	return &c
 }
 
-// after returns what the hosts report when a step has succeeded.
+// predict returns the view that is expected after the step succeeds.
 func (v *View) after(step *Step) *View {
 	s, next := v.source(), v.clone()
 	next.done = append(next.done, step.Kind)
+
 	for i, h := range v.Hosts {
 		if slices.Contains(step.On, h) {
 			for _, k := range step.parts() {
@@ -94,18 +107,21 @@ func (v *View) after(step *Step) *View {
 				v.predictNode(k, &s, next.Hosts[i])
 			}
 		}
-		next.Hosts[i].Etcd.SeesDivergence = false // it may have been caused by an etcd that the step has stopped
+
+		next.Hosts[i].Etcd.SeesDivergence = false // the step may have stopped the diverging etcd
 		if step.Kind == Restore && v.isNewerThanBackup(h, &s) {
 			next.Hosts[i].Etcd.Unmarked = true
 		}
 		if step.Kind == SavePresent {
 			next.Hosts[i].Roster = v.withSaved(&Saved{Revision: s.state.Revision})
 		}
-		if step.Kind == Renew { // errors of TLS end
+		if step.Kind == Renew { // new certificates fix the TLS errors
 			next.Hosts[i].Links = maps.Clone(h.Links)
 			maps.DeleteFunc(next.Hosts[i].Links, func(_ string, l Link) bool { return l.State == Rejected })
 		}
 	}
+
+	// Predict the member list.
 	members := filter(s.state.Members, func(m dbfile.Member) bool { return !lists(step.removes, m) })
 	if h := step.On[0]; step.Kind == Join {
 		members = append(slices.DeleteFunc(members, h.runs), h.member(uint64(len(next.done))))
@@ -117,13 +133,14 @@ func (v *View) after(step *Step) *View {
 		s.state = new(*s.state)
 		s.state.KubeadmServers = clientURLs(members)
 	}
+
 	if s.way == serves {
 		next.setMembers(s.state, members)
 	}
 	return next
 }
 
-// isNewerThanBackup reports whether a host has joined after the backup that is restored, which may therefore lack its Node.
+// isNewerThanBackup reports whether the host joined after the backup was taken. If so, the restored data may lack its Node.
 func (v *View) isNewerThanBackup(h *Host, s *source) bool {
 	if s.way != restores && !v.GoesBack() {
 		return false
@@ -132,6 +149,7 @@ func (v *View) isNewerThanBackup(h *Host, s *source) bool {
 	return h.APIServer.Stacked && !isListed
 }
 
+// predictEtcd updates h.Etcd with the expected effect of a step.
 func (v *View) predictEtcd(k Kind, s *source, h *Host) {
 	switch e := &h.Etcd; k {
 	case StopEtcd:
@@ -142,6 +160,7 @@ func (v *View) predictEtcd(k Kind, s *source, h *Host) {
 		d := &Data{State: *s.state}
 		d.Storage = v.restoredStorage(s)
 		d.Revision, d.Empty, e.Data = v.highestRevision()+2*RestoredRevision, false, d
+
 		id := math.MaxUint64 - uint64(d.Revision) // each restore gives new ids
 		d.Cluster, d.Member, d.Members = id, id, []dbfile.Member{h.member(id)}
 	case Join:
@@ -156,6 +175,7 @@ func (v *View) predictEtcd(k Kind, s *source, h *Host) {
 	}
 }
 
+// predictNode updates h with the expected effect of a step on kube-apiserver, the certificates and the Node.
 func (v *View) predictNode(k Kind, s *source, h *Host) {
 	switch a := &h.APIServer; k {
 	case Renew:
@@ -194,10 +214,11 @@ func (v *View) predictNode(k Kind, s *source, h *Host) {
 	}
 }
 
-// setMembers changes the member list of a cluster, as every member serves it.
+// setMembers replaces the member list in the state of every host that serves cluster s.
 func (v *View) setMembers(s *State, members []dbfile.Member) {
 	changed := *s
 	changed.Members = members
+
 	for _, h := range v.where(func(h *Host) bool { return h.votes(s) }) {
 		h.Etcd.Serving = &changed
 	}
