@@ -130,16 +130,19 @@ func (v *View) CheckStore() error {
 // findForeignHost returns a host that belongs to a different cluster than the backup, and the evidence. It returns nil
 // if there is no such host.
 func (v *View) strangerToBackup() (_ *Host, why string) {
-	b, stored := v.Backup, v.Backup.state()
+	b := v.Backup
+	stored := v.Backup.state()
 	if slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.state() != nil && h.state().sameInstallation(stored) }) {
 		return nil, ""
 	}
 
-	placed, rebuilt := len(v.Target) > 0, false
+	placed := len(v.Target) > 0
+	rebuilt := false
 	for _, h := range v.Hosts {
 		s := cmp.Or(h.state(), new(State))
 		if s.otherInstallation(stored) && !s.Empty {
-			if rebuilt = true; s.InstalledAt.Before(b.Started) { // both have existed at the same time
+			rebuilt = true
+			if s.InstalledAt.Before(b.Started) { // the two installations existed at the same time
 				return h, "different installations of Kubernetes"
 			}
 		}
@@ -202,12 +205,13 @@ func (v *View) checkRebuiltCAs() error {
 }
 
 func (v *View) rivalError(s *source, rival *Host) error {
-	source, keep := cmp.Or(names(s.hosts), "other hosts")+": "+s.state.identity(),
-		"--replace "+s.state.Fingerprint()+" (the first cluster must be running)"
+	source := cmp.Or(names(s.hosts), "other hosts") + ": " + s.state.identity()
+	keep := "--replace " + s.state.Fingerprint() + " (the first cluster must be running)"
 	what := rival.Name + " has the data of a different cluster, and the recovery would overwrite that data"
 
 	if s.way == restores {
-		source, keep = v.Backup.identity(), "repeat the command with --config /dev/null and without a store, and then take a backup"
+		source = v.Backup.identity()
+		keep = "repeat the command with --config /dev/null and without a store, and then take a backup"
 	}
 	if s.way == restores && v.hasFile() {
 		keep = "repeat the command without the file"

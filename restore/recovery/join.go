@@ -79,7 +79,8 @@ func (v *View) join(s *source) *Step {
 // repoint returns the step that replaces the localhost peer URL of a single member, so that other hosts can reach it. A
 // restore with default flags leaves such a URL.
 func (v *View) repoint(s *source) *Step {
-	m, h := first(s.state.Members), first(s.hosts)
+	m := first(s.state.Members)
+	h := first(s.hosts)
 	isLocal := func(urls []string) bool { return slices.ContainsFunc(urls, etcdclient.OnLoopback) }
 	isAlone := len(s.state.Members) == 1 && h != nil
 	if !isAlone || !isLocal(m.PeerURLs) || isLocal(h.Etcd.PeerURLs) {
@@ -127,7 +128,8 @@ func (v *View) joinObstacle(h *Host, s *source) error {
 // checkRemovable returns an error if m must not be removed. A member is removable if its data or its host is lost, or
 // if it is a learner left by an unfinished recovery.
 func (v *View) checkRemovable(m dbfile.Member, s *source) error {
-	h, u := v.hostOf(m), v.unreachableOf(m)
+	h := v.hostOf(m)
+	u := v.unreachableOf(m)
 	meantToVote := lists((&State{Members: v.roster(s).Members}).voters(), m)
 
 	switch {

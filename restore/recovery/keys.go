@@ -31,7 +31,8 @@ func (v *View) checkKeys(s *source) error {
 // warnings describe what would be missing after a loss of all disks.
 func (v *View) MissingKeys(p *Plan) []error {
 	stored := cmp.Or(v.Backup, new(Backup)).Content
-	restored, isTrial := stored, len(p.Steps) == 0
+	restored := stored
+	isTrial := len(p.Steps) == 0
 	if v.Salvage != nil && v.source().way == salvages && !v.GoesBack() {
 		restored = &v.Salvage.Content
 	}

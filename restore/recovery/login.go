@@ -12,7 +12,8 @@ var kubeadmClients = []string{"kube-apiserver-etcd-client", "kube-etcd-healthche
 // checkEtcdLogin refuses to restore data with authentication enabled if no host could log in afterward. Without a
 // login, the other members could not join. Only user names are checked, not passwords.
 func (v *View) checkEtcdLogin(s *source) error {
-	users, voters := s.state.Users, v.where(func(h *Host) bool { return v.shouldVote(h, s) })
+	users := s.state.Users
+	voters := v.where(func(h *Host) bool { return v.shouldVote(h, s) })
 	mayLogIn := func(h *Host) bool {
 		return intersect(h.Etcd.Logins, users) || v.isBare(h) && intersect(kubeadmClients, users)
 	}

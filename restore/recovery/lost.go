@@ -77,7 +77,8 @@ func (v *View) checkWorthRepairing(s *source) error {
 // been restored to an earlier moment on purpose, so the hint explains both how to keep and how to replace the current
 // data.
 func (v *View) CheckNotLost() error {
-	s, b := v.source(), v.Backup
+	s := v.source()
+	b := v.Backup
 	lost := v.findLost(&s)
 	if lost == nil {
 		return nil

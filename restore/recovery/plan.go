@@ -140,7 +140,8 @@ func (v *View) restore(s *source) (*Step, error) {
 		return nil, err
 	}
 	if s.way == salvages {
-		if on = v.salvageHost(); v.Salvage.Err != nil {
+		on = v.salvageHost()
+		if v.Salvage.Err != nil {
 			return nil, fmt.Errorf("salvage on %s: %w", on.Name, v.Salvage.Err)
 		}
 	}

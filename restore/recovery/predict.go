@@ -28,7 +28,8 @@ func (v *View) Plan() (*Plan, error) {
 	}
 
 	var steps []*Step
-	now, roster := v.clone(), v.approvedRoster()
+	now := v.clone()
+	roster := v.approvedRoster()
 	for _, h := range now.Hosts {
 		h.Roster = roster
 	}
@@ -45,7 +46,8 @@ func (v *View) Plan() (*Plan, error) {
 			}
 
 			p := v.risks()
-			p.Steps, p.LeftOut = steps, now.LeftOut()
+			p.Steps = steps
+			p.LeftOut = now.LeftOut()
 			return p, nil
 		}
 
@@ -84,7 +86,9 @@ func (v *View) checkKeepsVoters(end *View) error {
 
 func (v *View) clone() *View {
 	c := *v
-	c.Hosts, c.Unreachable, c.done = nil, nil, slices.Clone(v.done)
+	c.Hosts = nil
+	c.Unreachable = nil
+	c.done = slices.Clone(v.done)
 
 	for _, h := range v.Hosts {
 		c.Hosts = append(c.Hosts, new(*h))
@@ -97,7 +101,8 @@ func (v *View) clone() *View {
 
 // predict returns the view that is expected after the step succeeds.
 func (v *View) after(step *Step) *View {
-	s, next := v.source(), v.clone()
+	s := v.source()
+	next := v.clone()
 	next.done = append(next.done, step.Kind)
 
 	for i, h := range v.Hosts {
@@ -153,21 +158,33 @@ func (v *View) isNewerThanBackup(h *Host, s *source) bool {
 func (v *View) predictEtcd(k Kind, s *source, h *Host) {
 	switch e := &h.Etcd; k {
 	case StopEtcd:
-		e.Enabled, e.Runs, e.Aside, e.Serving, e.Alarm = false, false, false, nil, ""
+		e.Enabled = false
+		e.Runs = false
+		e.Aside = false
+		e.Serving = nil
+		e.Alarm = ""
 	case SetUpEtcd, StartEtcd:
-		e.Service, e.Enabled, e.Runs, e.Aside = cmp.Or(e.Service, membership.RenderStaticPod), true, true, false
+		e.Service = cmp.Or(e.Service, membership.RenderStaticPod)
+		e.Enabled = true
+		e.Runs = true
+		e.Aside = false
 	case Restore:
 		d := &Data{State: *s.state}
 		d.Storage = v.restoredStorage(s)
-		d.Revision, d.Empty, e.Data = v.highestRevision()+2*RestoredRevision, false, d
+		d.Revision = v.highestRevision() + 2*RestoredRevision
+		d.Empty = false
+		e.Data = d
 
 		id := math.MaxUint64 - uint64(d.Revision) // each restore gives new ids
-		d.Cluster, d.Member, d.Members = id, id, []dbfile.Member{h.member(id)}
+		d.Cluster = id
+		d.Member = id
+		d.Members = []dbfile.Member{h.member(id)}
 	case Join:
 		e.Data = &Data{State: *s.state}
 		fallthrough
 	case Resume, Rejoin, AwaitEtcd:
-		e.Enabled, e.Runs = true, true
+		e.Enabled = true
+		e.Runs = true
 		if !h.isLearner(s.state) {
 			e.Serving = s.state
 		}
@@ -180,10 +197,13 @@ func (v *View) predictNode(k Kind, s *source, h *Host) {
 	switch a := &h.APIServer; k {
 	case Renew:
 		h.Kubeadm.Embedded = h.Kubeadm.Embedded || h.kubeletHasExpired()
-		h.Certificates, h.Etcd.ClientErr, a.DownOverrides = nil, nil, nil
+		h.Certificates = nil
+		h.Etcd.ClientErr = nil
+		a.DownOverrides = nil
 	case Certify:
 		h.Kubeadm = Kubeadm{Program: true, CA: true, Authorities: !s.state.isExternal(), Certificates: true, Kubelet: true, Embedded: true}
-		h.Etcd.Service, h.Etcd.Unmarked = cmp.Or(h.Etcd.Service, membership.RenderStaticPod), true
+		h.Etcd.Service = cmp.Or(h.Etcd.Service, membership.RenderStaticPod)
+		h.Etcd.Unmarked = true
 		if v.Backup.Files {
 			h.MissingFiles = nil
 		}
@@ -199,13 +219,18 @@ func (v *View) predictNode(k Kind, s *source, h *Host) {
 		a.Stacked = h.Etcd.Name != "" && !s.state.isExternal()
 		h.Etcd.Unmarked = true
 	case StopAPIServer:
-		a.Enabled, a.Runs, a.Aside, a.Ready = false, false, false, false
+		a.Enabled = false
+		a.Runs = false
+		a.Aside = false
+		a.Ready = false
 		if path.Dir(a.File) == path.Dir(etcdflags.Manifest) {
 			a.File = host.StoppedAPIServer
 		}
 	case StartAPIServer:
 		a.Servers = v.serversFor(s, h)
-		a.Enabled, a.Runs, a.Aside = true, true, false
+		a.Enabled = true
+		a.Runs = true
+		a.Aside = false
 	case Rewire:
 		a.Servers = clientURLs(s.state.Members)
 	case AwaitAPIServer:
