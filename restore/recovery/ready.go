@@ -9,25 +9,28 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// clocksApart is how far the clocks of the hosts may differ.
+// maxClockSkew is how far the clocks of the hosts may differ.
 const clocksApart = 30 * time.Second
 
-// Obstacles returns what would prevent a recovery of a cluster that serves, if all disks were lost now.
+// Obstacles returns the problems that would prevent a recovery if the running cluster lost all of its disks now.
 func (v *View) Obstacles() (all []error) {
 	s := v.source()
 	for _, u := range filter(v.missing(&s), func(u *Unreachable) bool { return !v.isDeclaredGone(u) }) {
 		all = append(all, fmt.Errorf("%s does not answer: %w", u.Label(), u.Err))
 	}
+
 	for _, h := range v.Hosts {
 		if all = append(all, v.obstacle(h, nil)); v.shouldVote(h, &s) {
 			all = append(all, h.checkRoom(s.state.Size))
 		}
 	}
+
 	byClock := func(a, b *Host) int { return a.Clock.Compare(b.Clock) }
 	behind, ahead := slices.MinFunc(v.Hosts, byClock), slices.MaxFunc(v.Hosts, byClock)
 	if apart := ahead.Clock.Sub(behind.Clock); apart > clocksApart {
 		all = append(all, fmt.Errorf("the clock on %s is %s ahead of the clock on %s", ahead.Name, apart.Round(time.Second), behind.Name))
 	}
+
 	if v.Backup == nil {
 		h := v.BestInformed()
 		all = append(all, fail.WithHint(errors.New("no host can read a backup: "+h.BackupErr), "%s", h.BackupHint))
@@ -38,14 +41,17 @@ func (v *View) Obstacles() (all []error) {
 		_, err := v.withoutData().Plan()
 		all = append(all, err)
 	}
+
 	return filter(all, func(err error) bool { return err != nil })
 }
 
-// BestInformed returns the host that knows the most about why there is no backup. A host without the store knows the least.
+// BestInformed returns the host with the most helpful explanation of why no backup was found. It prefers a host with a
+// hint, because other hosts may not have the store at all.
 func (v *View) BestInformed() *Host {
 	return v.Hosts[max(0, slices.IndexFunc(v.Hosts, func(h *Host) bool { return h.BackupHint != "" }))]
 }
 
+// withoutData returns a copy of the view in which every host has lost its data.
 func (v *View) withoutData() *View {
 	lost := v.clone()
 	for _, h := range lost.Hosts {

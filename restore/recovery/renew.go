@@ -12,7 +12,7 @@ import (
 // canRenew reports whether the host has invalid certificates, and kubeadm can renew them all.
 func (h *Host) canRenew() bool { return len(h.Certificates) > 0 && h.certificateErr() == nil }
 
-// certificateErr names a certificate that only people can mend.
+// certificateErr returns an error for the first faulty certificate that kubeadm cannot renew, or nil.
 func (h *Host) certificateErr() error {
 	for _, c := range h.Certificates {
 		canSign := h.Kubeadm.Authorities || h.Kubeadm.CA && !c.OfEtcd
@@ -24,16 +24,18 @@ func (h *Host) certificateErr() error {
 	return nil
 }
 
-// renew renews the certificates of kubeadm. Not all programs read them again while they run.
+// renew returns the commands that renew kubeadm's certificates. They end with a restart, because not all programs
+// reload certificates while running.
 func renew(h *Host) []remote.Command {
 	commands := []remote.Command{command(kubeadm.RenewAll(h.Kubeadm.CertificatesDir)...)}
 	if h.kubeletHasExpired() {
 		commands = append(commands, kubeadmConfig("--node-only"))
-		if h.Kubeadm.Kubelet { // kubeadm keeps a file that exists
+		if h.Kubeadm.Kubelet { // kubeadm does not overwrite an existing kubeconfig
 			commands = append(commands, command("mv", "-f", host.KubeletKubeconfig, host.KubeletKubeconfig+".old"))
 		}
 		commands = append(commands, phase("kubeconfig", "kubelet"), command("systemctl", "restart", "kubelet"))
 	}
+
 	var running []string
 	if h.Etcd.Enabled && h.Kubeadm.Authorities {
 		running = append(running, "etcd")
@@ -47,7 +49,7 @@ func renew(h *Host) []remote.Command {
 // rotate replaces the embedded certificate in kubelet's kubeconfig with the path of its rotating certificate.
 var rotate = always(kubeadmConfig("--node-only"), phase("kubelet-finalize", "all"))
 
-// kubeletHasExpired reports whether kubelet cannot start, because its certificate ended while the host was off.
+// kubeletHasExpired reports whether kubelet cannot start because its certificate expired while the host was off.
 func (h *Host) kubeletHasExpired() bool {
 	return slices.ContainsFunc(h.Certificates, func(c Certificate) bool { return c.OfKubelet })
 }

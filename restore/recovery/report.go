@@ -33,6 +33,7 @@ func (v *View) Table() (rows [][3]string) {
 		}
 		rows = append(rows, [3]string{h.Name, etcd, h.APIServer.describe()})
 	}
+
 	for _, u := range v.shownUnreachable() {
 		etcd := "not seen"
 		if u.serving != nil {
@@ -44,6 +45,7 @@ func (v *View) Table() (rows [][3]string) {
 		}
 		rows = append(rows, [3]string{u.Label(), etcd, "not seen"})
 	}
+
 	slices.SortStableFunc(rows, func(a, b [3]string) int { return strings.Compare(a[0], b[0]) })
 	return rows
 }
@@ -53,11 +55,12 @@ func (v *View) shownUnreachable() []*Unreachable {
 	return filter(v.Unreachable, func(u *Unreachable) bool { return u.runsEtcd() || slices.Contains(missing, u) })
 }
 
-// Faults returns the details that the table has no room for.
+// Faults returns the details of problems that do not fit into [View.Table].
 func (v *View) Faults() (all []error) {
 	for _, old := range slices.Sorted(maps.Keys(v.Moves)) {
 		all = append(all, fmt.Errorf("the address %s has changed to %s", old, v.Moves[old]))
 	}
+
 	for _, h := range v.Hosts {
 		if d := h.Etcd.Data; d != nil && d.Damage != "" {
 			all = append(all, fmt.Errorf("%s: %s", h.Name, d.Damage))
@@ -67,13 +70,15 @@ func (v *View) Faults() (all []error) {
 				h.Name, strings.Join(old, ", ")),
 				"if that is the newest data, stop etcd and rename the directory back to its original name"))
 		}
-		if s := v.source(); h.Etcd.Data != nil && v.hasRestored(&s) && v.hasLeft(h, &s) { // otherwise [View.Tasks] has the line
+		// Warn only after a restore. Without a restore, [View.Tasks] reports the removed host.
+		if s := v.source(); h.Etcd.Data != nil && v.hasRestored(&s) && v.hasLeft(h, &s) {
 			all = append(all, fail.WithHint(fmt.Errorf("%s has left the cluster, and still has its old data", h.Name), advice.CleanUp))
 		}
 		for _, c := range h.Certificates {
 			all = append(all, fmt.Errorf("%s: %s %s", h.Name, c.File, c.Fault))
 		}
 	}
+
 	if s := v.source(); s.way == restores && len(s.hosts) > 0 && v.Salvage.Err != nil {
 		all = append(all, fail.WithHint(fmt.Errorf("the data on %s may contain writes that are missing from the backups",
 			names(s.hosts)),
@@ -82,6 +87,7 @@ func (v *View) Faults() (all []error) {
 	if s := v.source(); len(s.hosts) > 1 && !slices.ContainsFunc(s.hosts, func(h *Host) bool { return !h.Etcd.CannotCompare }) {
 		all = append(all, errors.New("not all members were compared with each other: no host gets an answer at all their client URLs"))
 	}
+
 	for _, u := range v.shownUnreachable() {
 		if !v.isDeclaredGone(u) {
 			all = append(all, fmt.Errorf("%s: no login: %w", u.Label(), u.Err))
@@ -136,7 +142,7 @@ func (s *State) describe() string {
 	return "revision " + humanize.Comma(s.Revision)
 }
 
-// Diagnosis says where the data of the cluster are. It is true only of a view that has a plan.
+// Diagnosis describes where the cluster's data is. The text is valid only if [View.Plan] succeeds.
 func (v *View) Diagnosis() string {
 	s, store := v.source(), ""
 	switch {
@@ -148,6 +154,7 @@ func (v *View) Diagnosis() string {
 	if s.way == salvages && v.Salvage.Unverified > 0 {
 		store = " " + text.Count(v.Salvage.Unverified, "value") + " could not be compared with a second copy." + store
 	}
+
 	switch {
 	case v.Rollback.isPending(&s):
 		return v.describeRollback(&s)
@@ -179,13 +186,16 @@ func (v *View) describeServing(s *source) string {
 	if unknown := v.where(func(h *Host) bool { return h.Etcd.ClientErr != nil }); len(unknown) > 0 {
 		return "The cluster serves requests. The state of " + names(unknown) + " is not known."
 	}
+
 	var without []string
 	for _, m := range v.approvedRoster().Members {
-		isNowhere := v.hostOf(m) == nil && slices.ContainsFunc(m.PeerURLs, etcdclient.OnLoopback) // from a restore with default flags
+		// A restore with default flags leaves a member at localhost, which matches no host.
+		isNowhere := v.hostOf(m) == nil && slices.ContainsFunc(m.PeerURLs, etcdclient.OnLoopback)
 		if !m.IsLearner && !isNowhere && !v.isUp(m, s) {
 			without = append(without, cmp.Or(m.Name, first(addressesOf(m))))
 		}
 	}
+
 	if slices.Sort(without); len(without) > 0 {
 		return "The cluster serves requests without " + strings.Join(without, ", ") + "."
 	}
@@ -194,19 +204,21 @@ func (v *View) describeServing(s *source) string {
 
 func clock(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05 MST") }
 
-// EarlierWork returns what other commands have not finished. [View.Unfinished] describes a rollback.
+// EarlierWork returns the operations that earlier commands left unfinished. It omits rollbacks, which [View.Unfinished]
+// describes.
 func (v *View) EarlierWork() []membership.Finding {
 	var all []unfinished.Work
 	for _, h := range v.Hosts {
 		all = slices.Concat(all, h.Unfinished, h.Etcd.Unfinished)
 	}
+
 	isRollback := func(w unfinished.Work) bool {
 		return w.Code == finding.RecoveryUnfinished && v.CurrentRollback() != nil
 	}
 	return unfinished.Findings(slices.DeleteFunc(all, isRollback)...)
 }
 
-// Unfinished names an earlier rollback that the plan continues or abandons, or returns "".
+// Unfinished returns a message about an interrupted rollback that the plan completes or abandons, or "".
 func (v *View) Unfinished() string {
 	switch r := v.CurrentRollback(); {
 	case v.GoesBack():

@@ -12,23 +12,31 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
-// A Rollback replaces a cluster with its own past. It differs from other recoveries only until the data are restored: they then have the
-// highest revision, and so count as the newest. The [Roster] keeps it until it has ended, and [RollbackFile] from the restore on.
+// A Rollback restores a cluster to an earlier moment of its own history.
+//
+// Once the data is restored, a rollback continues like any other recovery, because the restored data has the highest
+// revision. The Rollback is stored in the [Roster] while it is in progress, and in [RollbackFile] after the restore.
 type Rollback struct {
 	At       string `json:"at"`                 // a time in RFC 3339, or the id of a backup
-	Relative string `json:"relative,omitempty"` // what the user typed, if that was a duration
+	Relative string `json:"relative,omitempty"` // the original value of --at, if the user gave a duration
 
-	From  uint64 `json:"from"`            // id of the cluster that is replaced; 0: its data were lost
-	Above int64  `json:"above"`           // a revision that it had not reached at the beginning; later rollbacks have higher ones
-	Saved *Saved `json:"saved,omitempty"` // its last backup, taken without kube-apiservers
+	// From is the ID of the cluster that is replaced, or 0 if the cluster's data was lost.
+	From uint64 `json:"from"`
+
+	// Above is higher than any revision that the cluster had when the rollback began. It increases with each rollback.
+	Above int64 `json:"above"`
+
+	// Saved is the final backup of the replaced cluster, taken while the kube-apiservers were stopped.
+	Saved *Saved `json:"saved,omitempty"`
 
 	Result uint64    `json:"result,omitempty"` // id of the restored cluster
 	Ended  time.Time `json:"ended,omitzero"`
-	// Unfinished means that steps were left at that time.
+
+	// Unfinished means that steps remained when this record was written.
 	Unfinished bool `json:"unfinished,omitempty"`
 }
 
-// Saved is the output of [SavePresent]: a part of the manifest of the backup.
+// Saved identifies the backup that the [SavePresent] step took. Its fields are a subset of the backup's manifest.
 type Saved struct {
 	ID       string `json:"id"`
 	Revision int64  `json:"revision"`
@@ -43,23 +51,24 @@ func ParseSaved(printed string) (*Saved, error) {
 	return saved, json.Unmarshal([]byte(printed), saved)
 }
 
-// RollbackFile has the last [Rollback] whose data were restored, in JSON.
+// RollbackFile is the path of a JSON file that records the last [Rollback] whose data was restored.
 const RollbackFile = "/var/lib/etcdha-rollback.json"
 
-// isSame reports whether two command lines ask for the same. A duration means another time in each call.
+// isSame reports whether two rollbacks were requested with the same --at. Durations are compared as typed, because they
+// resolve to a different time in each run.
 func (r *Rollback) isSame(other Rollback) bool {
 	return r.At == other.At || r.Relative != "" && r.Relative == other.Relative
 }
 
-// isPending reports whether the data still have to be restored. r may be nil.
+// isPending reports whether the rollback has yet to restore its data. r may be nil.
 func (r *Rollback) isPending(s *source) bool {
 	return r != nil && s.state.Revision-r.Above < RestoredRevision
 }
 
-// awaitsBackup reports whether the present has yet to be saved. Until then, a rollback does not stop etcd.
+// awaitsBackup reports whether the current data has yet to be backed up. A rollback does not stop etcd before that backup.
 func (r *Rollback) awaitsBackup() bool { return r.Saved == nil && r.From != 0 }
 
-// CurrentRollback returns the rollback of this call, or else an unfinished one, or nil.
+// CurrentRollback returns the rollback of this run, or else an unfinished earlier rollback, or nil.
 func (v *View) CurrentRollback() *Rollback {
 	all := []*Rollback{v.Rollback}
 	for _, h := range v.Hosts {
@@ -69,13 +78,14 @@ func (v *View) CurrentRollback() *Rollback {
 	if len(all) == 0 {
 		return nil
 	}
+
 	savedAt := func(r *Rollback) int64 { return cmp.Or(r.Saved, new(Saved)).Revision }
 	return slices.MaxFunc(all, func(a, b *Rollback) int {
 		return cmp.Or(cmp.Compare(a.Above, b.Above), cmp.Compare(savedAt(a), savedAt(b)))
 	})
 }
 
-// hasEnded reports whether a rollback in a roster has finished, or was given up for a plain recovery that has restored the present.
+// hasEnded reports whether a rollback has finished, or was abandoned for an ordinary recovery that restored the newest data.
 func (v *View) hasEnded(r *Rollback) bool {
 	records := filter(v.recordedRollbacks(), func(last *Rollback) bool { return last.Above == r.Above && last.From == r.From })
 	if len(records) > 0 {
@@ -84,12 +94,13 @@ func (v *View) hasEnded(r *Rollback) bool {
 	return r != v.Rollback && r.awaitsBackup() && !r.isPending(new(v.source()))
 }
 
-// rollbackRecord returns the content of [RollbackFile], or nil unless a host has the data of a rollback.
+// rollbackRecord returns the record to write to [RollbackFile], or nil if no rollback has restored its data yet.
 func (v *View) rollbackRecord(now time.Time) *Rollback {
 	r, s := v.RolledBack(), v.source()
 	if r == nil || s.way < starts {
 		return nil
 	}
+
 	record := *r
 	record.Result, record.Ended = s.state.Cluster, now
 	return &record
@@ -102,7 +113,7 @@ func (v *View) recordedRollbacks() (all []*Rollback) {
 	return all
 }
 
-// GoesBack reports whether the user has asked for a rollback whose data are not restored yet.
+// GoesBack reports whether the user has requested a rollback that has not restored its data yet.
 func (v *View) GoesBack() bool { return v.Rollback.isPending(new(v.source())) }
 
 // RolledBack returns the rollback whose data the hosts have now, or nil.
@@ -113,8 +124,11 @@ func (v *View) RolledBack() *Rollback {
 	return nil
 }
 
-// BeginRollback returns the value for [Options.Rollback]: an interrupted rollback to the same moment, or a new one. It needs a view
-// with the newest backup. The step, which may be nil, takes a backup at once: only the live cluster may still have the moment.
+// BeginRollback returns the value for [Options.Rollback]. It resumes an interrupted rollback to the same moment, or
+// else begins a new rollback. v must have the newest backup.
+//
+// The returned step, if not nil, takes a backup and should run at once, because the requested moment may exist only in
+// the live cluster.
 func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, error) {
 	s, unfinished := v.source(), v.CurrentRollback()
 	if err := v.checkIdentity(); err != nil {
@@ -123,21 +137,25 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 	if err := v.checkRivals(&s); err != nil {
 		return nil, nil, err
 	}
-	if err := errors.Join(v.checkNotForced(), v.checkOneGroup(&s)); err != nil { // a backup of one part would become the newest
+	// Refuse a split cluster, because a backup of one of its parts would become the newest backup.
+	if err := errors.Join(v.checkNotForced(), v.checkOneGroup(&s)); err != nil {
 		return nil, nil, err
 	}
 	if err := v.checkCanSave(); err != nil {
 		return nil, nil, err
 	}
+
 	if unfinished != nil && unfinished.isSame(wanted) {
 		return unfinished, nil, nil
 	}
+
 	if err := v.checkNotRepeated(&s, wanted, now); err != nil {
 		return nil, nil, err
 	}
 	if err := v.checkAllSeen(); err != nil {
 		return nil, nil, err
 	}
+
 	wanted.Above = v.highestRevision() + 1
 	for _, last := range v.recordedRollbacks() {
 		wanted.Above = max(wanted.Above, last.Above+1)
@@ -148,6 +166,7 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 	if unfinished.isPending(&s) {
 		wanted.Saved = unfinished.Saved
 	}
+
 	if s.way != serves {
 		return &wanted, nil, nil
 	}
@@ -155,7 +174,8 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 	return &wanted, step, err
 }
 
-// checkCanSave refuses a rollback without new backups. It could not be undone, and the store would still end with the replaced data.
+// checkCanSave refuses a rollback if a key for new backups is missing. Without new backups, the rollback could not be
+// undone, and the newest backup would still hold the replaced data.
 func (v *View) checkCanSave() error {
 	if !v.lacksSaveKey() {
 		return nil
@@ -165,7 +185,8 @@ func (v *View) checkCanSave() error {
 		"pass the --encrypt-to and --sign-key that you use for backups, or run this on a host with the configuration and its keys")
 }
 
-// checkNotRepeated refuses the command line that has made the present cluster. A duration counts as the same line for a day.
+// checkNotRepeated refuses to repeat the rollback that produced the current cluster. If --at is a duration, the same
+// duration is refused for one day.
 func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error {
 	for _, last := range filter(v.recordedRollbacks(), func(r *Rollback) bool { return r.Result == s.state.Cluster }) {
 		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < unfinished.RosterLife
@@ -179,8 +200,8 @@ func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error
 	return nil
 }
 
-// checkNoRollback keeps a plain recovery from starting the data that an interrupted rollback may have replaced already. The host with
-// the restored data may be lost, or only not seen.
+// checkNoRollback refuses an ordinary recovery of data that an interrupted rollback may already have replaced. The host
+// with the rolled-back data may be lost, or merely unreachable.
 func (v *View) checkNoRollback(s *source) error {
 	r := v.CurrentRollback()
 	if !r.isPending(s) || s.way == serves {
@@ -189,15 +210,18 @@ func (v *View) checkNoRollback(s *source) error {
 	if r.awaitsBackup() {
 		return nil
 	}
+
 	return fail.WithHint(fail.Unsafef("the rollback to %s has not finished", r.At),
 		"to continue, add: --at %s\nto abandon the rollback and keep the data written after that point, "+
 			"remove %s on each host, and repeat the command",
 		r.At, RosterFile)
 }
 
-// checkNotReplaced refuses the data that a rollback has replaced, as from a store that lacks the backups since.
+// checkNotReplaced refuses to recover data that an earlier rollback discarded. Such data can come from a store that
+// lacks the backups taken after the rollback.
 func (v *View) checkNotReplaced(s *source) error {
-	seen := later(s.state.InstalledAt, cmp.Or(v.Backup, new(Backup)).Started) // a later cluster can have the same id
+	// Compare times as well as IDs, because a later cluster can have the same ID.
+	seen := later(s.state.InstalledAt, cmp.Or(v.Backup, new(Backup)).Started)
 	for _, last := range v.recordedRollbacks() {
 		isReplaced := last.From != 0 && s.state.Cluster == last.From
 		if isReplaced && s.way != serves && seen.Before(last.Ended) {
@@ -211,7 +235,8 @@ func (v *View) checkNotReplaced(s *source) error {
 	return nil
 }
 
-// goBack returns the next step of a rollback, up to the restore. s is the present, whose members stay.
+// rollBack returns the next step of a rollback, up to and including the restore. s is the current cluster, whose
+// members are kept.
 func (v *View) goBack(s *source) (*Step, error) {
 	if err := v.checkRestore(s); err != nil {
 		return nil, err
@@ -225,6 +250,8 @@ func (v *View) goBack(s *source) (*Step, error) {
 	if err := v.checkKeys(s); err != nil {
 		return nil, err
 	}
+
+	// Back up the current data first.
 	isSaved := v.isPresentSaved(s)
 	stopped := newStep(StopAPIServer, v.where(func(h *Host) bool { return h.APIServer.Enabled }), stopAPIServer)
 	switch {
@@ -242,16 +269,19 @@ func (v *View) goBack(s *source) (*Step, error) {
 		return nil, fail.WithHint(fail.Unsafef("the current state cannot be backed up: too few members have intact data to form a "+
 			"majority"), "%s", hint)
 	}
+
+	// Restore the backup's data with the current members.
 	past := source{way: s.way, state: new(*s.state)}
 	past.state.Size, past.state.Storage = v.Backup.state().Size, v.restoredStorage(s)
 	past.state.Users = v.Backup.state().Users
-	if s.way == salvages { // the salvage is not used
+	if s.way == salvages { // restore the backup, not the salvaged snapshot
 		past.way = starts
 	}
 	return v.restore(&past)
 }
 
-// isPresentSaved reports whether a cluster that is down needs no backup. It may have served again since that of an earlier call.
+// isPresentSaved reports whether the rollback has an up-to-date backup of the stopped cluster. A backup from an earlier
+// run is outdated if the cluster has accepted writes since.
 func (v *View) isPresentSaved(s *source) bool {
 	saved := v.CurrentRollback().Saved
 	isAhead := func(h *Host) bool { return h.hasSoundData(s.state) && h.Etcd.Data.Revision > saved.Revision }
@@ -265,18 +295,19 @@ func (v *View) savePresent(s *source) (*Step, error) {
 			"no host has both a working etcd and access to the store"),
 			"first run this command without --at to recover the cluster, then repeat it with --at")
 	}
+
 	return newStep(SavePresent, on[:1], func(h *Host) []remote.Command {
 		return []remote.Command{etcdha("recover save", v.saveArgs(h)...)}
 	}), nil
 }
 
-// PreviewStep returns the step that prints which objects a rollback changes. It changes nothing.
+// PreviewStep returns a read-only step that prints which objects a rollback would change.
 func (v *View) PreviewStep() *Step {
 	on := slices.Concat(v.savers(new(v.source())), v.Readers())
 	return newStep(Preview, on[:1], always(etcdha("recover preview", v.BackupArgs()...)))
 }
 
-// withSaved returns the roster after [SavePresent].
+// withSaved returns a roster that records the backup taken by the [SavePresent] step.
 func (v *View) withSaved(saved *Saved) *Roster {
 	roster := v.approvedRoster()
 	roster.Rollback = new(*roster.Rollback)
@@ -292,11 +323,12 @@ func (v *View) describeRollback(s *source) string {
 	return what
 }
 
-// rollbackTasks names the control-plane nodes that have joined after the moment of a rollback.
+// rollbackTasks returns a task for each control-plane node that joined after the moment to which the cluster was rolled back.
 func (v *View) rollbackTasks() (all []Task) {
 	if v.RolledBack() == nil {
 		return nil
 	}
+
 	for _, h := range v.where(func(h *Host) bool { return h.Etcd.Unmarked && h.Kubeadm.Kubelet && h.APIServer.File != "" }) {
 		all = append(all, Task{
 			Why:     h.Name + " was not a control-plane Node at the restored time. To make it one again, run on that host",

@@ -11,21 +11,22 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A Roster is what a cluster consisted of when its recovery began. The hosts keep it in [RosterFile] until the recovery has ended, because a
-// restored cluster lists only one member, and a voter that joins is a learner at first.
+// A Roster records the members that a cluster had when its recovery began. The hosts keep it in [RosterFile] until the
+// recovery ends. etcd's own list cannot serve this purpose: a restored cluster has only one member, and each voter
+// joins as a learner.
 type Roster struct {
 	Cluster    uint64          `json:"cluster"`
 	Members    []dbfile.Member `json:"members"`
-	APIServers map[string]bool `json:"apiServers,omitempty"` // as in [State]
-	Loss       *Moment         `json:"loss,omitempty"`       // of the approved restore
+	APIServers map[string]bool `json:"apiServers,omitempty"` // see [State.APIServers]
+	Loss       *Moment         `json:"loss,omitempty"`       // the [Plan.Loss] that the user approved
 	Rollback   *Rollback       `json:"rollback,omitempty"`
 	Moves      provision.Moves `json:"moves,omitempty"`
 }
 
-// RosterFile is the file with a [Roster] in JSON.
+// RosterFile is the path of the JSON file in which a host stores the [Roster].
 const RosterFile = unfinished.RosterFile
 
-// roster returns the roster of an unfinished recovery, with the members of the source.
+// roster merges the rosters stored on the hosts with the members of the source.
 func (v *View) roster(s *source) *Roster {
 	r := &Roster{APIServers: make(map[string]bool), Rollback: v.CurrentRollback(), Moves: v.Moves}
 	for _, h := range v.Hosts {
@@ -34,8 +35,9 @@ func (v *View) roster(s *source) *Roster {
 			r.Loss = cmp.Or(r.Loss, h.Roster.Loss)
 		}
 	}
+
 	r.add(s.state.Cluster, v.lastMembers(s), s.state.APIServers)
-	if len(r.Members) == 0 { // damage has hit the list
+	if len(r.Members) == 0 { // the member list is damaged
 		r.add(0, filter(v.knownMembers(), func(m dbfile.Member) bool { return m.Name != "" }), nil)
 	}
 	return r
@@ -44,6 +46,7 @@ func (v *View) roster(s *source) *Roster {
 func (r *Roster) add(cluster uint64, members []dbfile.Member, apiServers map[string]bool) {
 	r.Cluster = cmp.Or(r.Cluster, cluster)
 	maps.Copy(r.APIServers, apiServers)
+
 	for _, m := range members {
 		m.PeerURLs, m.ClientURLs = r.Moves.ApplyAll(m.PeerURLs), r.Moves.ApplyAll(m.ClientURLs)
 		if !lists(r.Members, m) {
@@ -60,8 +63,9 @@ func (r *Roster) replaces(s *State) bool {
 	return r.isOf(s) || r.Rollback != nil && r.Rollback.From == s.Cluster
 }
 
-// shouldVote reports whether a host is meant to have a voter. A learner is not promoted. A removed member comes back only if the
-// user names its host, and one member is left, as after --force-new-cluster.
+// shouldVote reports whether the host should run a voter after the recovery. Learners are not promoted. A removed
+// member is added again only if the user names its host and the cluster has a single member, as after
+// --force-new-cluster.
 func (v *View) shouldVote(h *Host, s *source) bool {
 	if len(v.Target) > 0 {
 		m := v.targetOf(h)
@@ -70,6 +74,7 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 	if m, ok := h.in(v.roster(s).Members); ok {
 		return !m.IsLearner && h.Etcd.Name != ""
 	}
+
 	if v.hasLeft(h, s) {
 		return false
 	}
@@ -79,11 +84,12 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 			return false
 		}
 	}
+
 	isWanted := h.Etcd.Enabled || h.Named || slices.ContainsFunc(v.mayHaveJoined(s), h.runs)
 	return isWanted && h.Etcd.Service != ""
 }
 
-// approvedRoster adds the members that the source does not list.
+// approvedRoster returns the roster to store once a plan is approved. It also has the members that the source does not list.
 func (v *View) approvedRoster() *Roster {
 	s := v.source()
 	r := v.roster(&s)
@@ -98,12 +104,12 @@ func (h *Host) member(id uint64) dbfile.Member {
 	return dbfile.Member{ID: id, Name: h.Etcd.Name, PeerURLs: h.Etcd.PeerURLs, ClientURLs: h.Etcd.ClientURLs}
 }
 
-// knownMembers returns all members that a host knows of, the best evidence first.
+// knownMembers returns all members that the host's report mentions, from the most reliable source first.
 func (h *Host) knownMembers() []dbfile.Member {
 	return slices.Concat(cmp.Or(h.state(), new(State)).Members, cmp.Or(h.Roster, new(Roster)).Members, []dbfile.Member{h.member(0)}, h.Hints)
 }
 
-// knownMembers returns those of all hosts, and those of a backup of their cluster.
+// knownMembers returns the members that any host mentions, and the members in the cluster's backup.
 func (v *View) knownMembers() (all []dbfile.Member) {
 	for _, h := range v.Hosts {
 		all = append(all, h.knownMembers()...)
@@ -117,8 +123,9 @@ func (v *View) knownMembers() (all []dbfile.Member) {
 	return append(all, v.ownBackup().Members...)
 }
 
-// ownBackup returns the state of the backup, or an empty one if that is of another cluster. A rollback keeps the present hosts,
-// and so does a cluster that is newer than its file.
+// ownBackup returns the backup's state if its members are relevant, and an empty state otherwise. They are irrelevant
+// if the backup belongs to another cluster, during a rollback, and if the running cluster is newer than the snapshot
+// file.
 func (v *View) ownBackup() *State {
 	keepsHosts := v.Rollback != nil && v.Rollback.From != 0
 	if v.Backup == nil || keepsHosts || v.isNewerThanFile() {
@@ -141,18 +148,20 @@ func (v *View) knownAPIServers() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// Undiscovered returns the addresses of the cluster's hosts that were not tried yet. With two clusters in view it returns none, so that no
-// login reaches further into the other one.
+// Undiscovered returns the addresses of the cluster's hosts that have not been tried yet. It returns nil if the known
+// hosts belong to two clusters, to avoid logging in to more hosts of the wrong cluster.
 func (v *View) Undiscovered() []string {
 	if v.checkHosts() != nil {
 		return nil
 	}
+
 	all := v.knownAPIServers()
 	for _, m := range v.knownMembers() {
 		if v.hostOf(m) == nil {
 			all = append(all, addressesOf(m)...)
 		}
 	}
+
 	slices.Sort(all)
 	return filter(slices.Compact(all), func(address string) bool {
 		return !etcdclient.IsLoopback(address) && v.hostAt(address) == nil && v.unreachableAt(address) == nil
@@ -168,7 +177,7 @@ func (v *View) hostAt(address string) *Host {
 	return first(v.where(func(h *Host) bool { return h.Is(address) }))
 }
 
-// IsGone reports whether the user has declared an address gone, or the member there.
+// IsGone reports whether --gone names the address, or the member at that address.
 func (v *View) IsGone(address string) bool {
 	return slices.Contains(v.Gone, address) || slices.ContainsFunc(v.knownMembers(), func(m dbfile.Member) bool {
 		return slices.Contains(v.Gone, m.Name) && slices.Contains(addressesOf(m), address)

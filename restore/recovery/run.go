@@ -13,33 +13,43 @@ import (
 	"github.com/etcdha/etcdha/internal/remote"
 )
 
-// An Executor holds the locks of the hosts, and acts on them.
+// An Executor locks the hosts of a recovery, observes them, and runs commands on them.
 type Executor interface {
-	// Observe returns a resolved view, with the salvage and the content of the backup that it needs.
+	// Observe returns a view on which [View.Resolve] was called. The view includes the salvage result and the backup's
+	// content if a plan needs them.
 	Observe(context.Context) (*View, error)
-	// Run runs the commands of a step on one of its hosts, and returns their output. If the host is lost, the error is a [remote.ErrDisconnected].
+
+	// Run runs the commands of a step on one host, and returns their output. If the connection is lost, the error is a
+	// [remote.ErrDisconnected].
 	Run(ctx context.Context, step *Step, on *Host, limit time.Duration) (string, error)
+
 	// SetRoster writes [RosterFile] on all hosts, or removes it if the roster is nil.
 	SetRoster(context.Context, *Roster) error
+
 	// SetRolledBack writes [RollbackFile] on all hosts.
 	SetRolledBack(context.Context, *Rollback) error
 }
 
-// Recovery brings a control plane back.
+// A Recovery runs the steps that repair a control plane.
 type Recovery struct {
 	Executor Executor
 	Now      func() time.Time
 	Sleep    func(context.Context, time.Duration) error
-	// Approve shows the plan of a view, and returns it if the user agrees. It is called first, and again if the hosts need a step or a risk
-	// that the plan does not have.
+
+	// Approve shows the plan for a view, and returns the plan if the user agrees. It is called before the first step,
+	// and again whenever a step or a risk arises that the approved plan does not include.
 	Approve func(v *View, again bool) (*Plan, error)
+
 	// Waiting is called about every second during a wait.
 	Waiting func(step *Step, limit time.Duration)
+
 	// Did is called after each step.
 	Did func(step *Step, took time.Duration, printed string, err error)
-	// Endpoint checks the controlPlaneEndpoint from the hosts. If it is nil, the cluster has none.
+
+	// Endpoint checks the controlPlaneEndpoint from the hosts. A nil function means that the cluster has no endpoint.
 	Endpoint func(context.Context) Endpoint
-	// WaitingForEndpoint is called between two checks.
+
+	// WaitingForEndpoint is called between two checks of the endpoint.
 	WaitingForEndpoint func(limit time.Duration)
 
 	progress
@@ -54,11 +64,13 @@ type attempt struct {
 
 const (
 	pause = time.Second
-	// maxStarts allows for a program that ends because another one is not up yet.
+
+	// maxAttempts is how often a step is tried on a host. A program may exit at first because another program is not up yet.
 	maxStarts = 3
 )
 
-// Observe returns a view that is fit for a plan: no etcd is busy, and a second observation has confirmed any obstacle.
+// Observe returns a view that is stable enough for planning: no etcd is busy, and a second observation has confirmed
+// any obstacle.
 func (r *Recovery) Observe(ctx context.Context) (*View, error) {
 	for confirmed := false; ; {
 		v, err := r.observe(ctx)
@@ -68,6 +80,7 @@ func (r *Recovery) Observe(ctx context.Context) (*View, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		p, err := v.Plan()
 		isPlain := err == nil && len(p.LeftOut) == 0
 		if confirmed || isPlain {
@@ -85,7 +98,7 @@ func (r *Recovery) observe(ctx context.Context) (*View, error) {
 	return v, err
 }
 
-// settle waits until no etcd is busy with its data.
+// awaitNotBusy waits until no etcd is loading or changing its data.
 func (r *Recovery) settle(ctx context.Context, v *View) (*View, error) {
 	return r.wait(ctx, v, func(v *View) *Step {
 		if v.checkIdentity() != nil {
@@ -95,15 +108,17 @@ func (r *Recovery) settle(ctx context.Context, v *View) (*View, error) {
 	})
 }
 
-// Run takes one step after the other until none is left, and returns the last view. It ends if a step fails.
+// Run runs steps until none is left, and returns the last view. It stops at the first failure that it cannot tolerate.
 func (r *Recovery) Run(ctx context.Context) (*View, error) {
 	r.failed, r.attempts = make(map[string]error), make(map[attempt]int)
 	v, err := r.Observe(ctx)
 	if err == nil {
 		v, err = r.approve(ctx, v)
 	}
+
 	for confirmed := false; err == nil; {
 		r.recordRestored(ctx, v)
+
 		step, refusal := v.Next()
 		switch isDone := refusal == nil && step == nil; {
 		case refusal == nil && step != nil && r.plan.covers(v, step):
@@ -111,9 +126,9 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 			confirmed = false
 		case isDone && len(v.LeftOut()) == 0:
 			return v, r.finish(ctx, v)
-		case isDone && confirmed: // the next call goes on with the roster
+		case isDone && confirmed: // keep the roster, so that a later run can add the missing hosts
 			return v, nil
-		case !confirmed: // the hosts were not observed at the same instant
+		case !confirmed: // observe again: reports taken at different times may be inconsistent
 			v, err = r.Observe(ctx)
 			confirmed = true
 		case refusal != nil:
@@ -123,6 +138,7 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 			confirmed = false
 		}
 	}
+
 	return nil, err
 }
 
@@ -136,22 +152,26 @@ func (r *Recovery) finish(ctx context.Context, v *View) error {
 	return r.Executor.SetRoster(ctx, nil)
 }
 
-// recordRestored records a rollback as soon as its data are restored, so that its command line is not run twice by mistake.
+// recordRestored records a rollback as soon as its data is restored, so that the user does not repeat it by mistake.
 func (r *Recovery) recordRestored(ctx context.Context, v *View) {
 	record := v.rollbackRecord(r.Now())
 	if record == nil || slices.ContainsFunc(v.recordedRollbacks(), func(last *Rollback) bool { return last.Result == record.Result }) {
 		return
 	}
+
 	record.Unfinished = true
-	_ = r.Executor.SetRolledBack(ctx, record) // the API must come back anyway; the next step tries again, and finish reports a failure
+	// A failed write must not stop the recovery. It is retried before the next step, and finish reports a lasting failure.
+	_ = r.Executor.SetRolledBack(ctx, record)
 }
 
-// markDone notes a successful step. The hosts keep the id of a backup of the present, for a call that goes on later.
+// markDone records a successful step. After [SavePresent], it stores the backup's ID on the hosts, so that a later run
+// can resume the rollback.
 func (r *Recovery) markDone(ctx context.Context, v *View, k Kind, printed string) error {
 	r.done = append(r.done, k)
 	if k != SavePresent {
 		return nil
 	}
+
 	saved, err := ParseSaved(printed)
 	if err != nil {
 		return fmt.Errorf("%s: %w", k, err)
@@ -159,11 +179,13 @@ func (r *Recovery) markDone(ctx context.Context, v *View, k Kind, printed string
 	return r.Executor.SetRoster(ctx, v.withSaved(saved))
 }
 
-// approve has a plan approved, and returns a new view, because the user may have thought for long.
+// approve asks the user to approve the plan, and stores the roster. It returns a fresh view, because the answer may
+// have taken a long time.
 func (r *Recovery) approve(ctx context.Context, v *View) (_ *View, err error) {
 	if r.plan, err = r.Approve(v, r.plan != nil); err != nil || len(r.plan.Steps) == 0 {
 		return v, err
 	}
+
 	roster := v.approvedRoster()
 	roster.Loss = cmp.Or(r.plan.Loss, roster.Loss)
 	if err := r.Executor.SetRoster(ctx, roster); err != nil {
@@ -172,34 +194,40 @@ func (r *Recovery) approve(ctx context.Context, v *View) (_ *View, err error) {
 	return r.observe(ctx)
 }
 
-// take takes a step, and returns the view after it.
+// runStep runs a step, and returns the resulting view.
 func (r *Recovery) take(ctx context.Context, v *View, step *Step) (*View, error) {
 	if step.Commands == nil {
 		return r.wait(ctx, v, func(v *View) *Step {
-			if next, _ := v.Next(); next != nil && next.Kind == step.Kind { // Run finds an error again
+			if next, _ := v.Next(); next != nil && next.Kind == step.Kind { // Run calls Next again, and handles its error
 				return next
 			}
 			return nil
 		})
 	}
+
 	if err := r.guardEndpoint(ctx, v, step); err != nil {
 		return nil, err
 	}
+
 	began := r.Now()
 	printed, errs := r.runOnAll(ctx, step, step.Limit(v.source().state.Size))
+
 	var all, fatal error
 	for i, h := range step.On {
 		if errs[i] == nil {
 			continue
 		}
+
 		err := fmt.Errorf("%s on %s: %w", step.Kind, h.Name, errs[i])
 		if all = errors.Join(all, err); !r.survives(step.Kind, h, errs[i]) {
 			fatal = errors.Join(fatal, err)
 		}
 	}
+
 	if r.Did(step, r.Now().Sub(began), printed, all); fatal != nil {
 		return nil, errors.Join(r.lostSince(ctx, v), fatal)
 	}
+
 	if all == nil {
 		if err := r.markDone(ctx, v, step.Kind, printed); err != nil {
 			return nil, err
@@ -208,18 +236,20 @@ func (r *Recovery) take(ctx context.Context, v *View, step *Step) (*View, error)
 	return r.observe(ctx)
 }
 
-// lostSince names the hosts that were lost after a view, which is the likely cause of a failure on another host.
+// lostSince returns an error that names the hosts that have disconnected since v was observed, or nil. A lost host is
+// the likely cause of a failure on another host.
 func (r *Recovery) lostSince(ctx context.Context, v *View) error {
-	now, _ := r.observe(ctx) // the failure says more than this error
+	now, _ := r.observe(ctx) // best effort: the caller already has an error to report
 	lost := v.where(func(h *Host) bool { return now != nil && now.hostAt(h.Name) == nil })
 	if len(lost) == 0 {
 		return nil
 	}
+
 	return fail.WithHint(fmt.Errorf("%s: %w", names(lost), remote.ErrDisconnected),
 		"repeat the command, preferably after that host is reachable again")
 }
 
-// survives reports whether the recovery goes on after a failure on a host.
+// tolerateFailure records that a step has failed on a host, and reports whether the recovery can continue.
 func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 	switch {
 	case errors.Is(err, remote.ErrDisconnected):
@@ -227,30 +257,33 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 	case (k == Save || k == Compare) && !errors.Is(err, context.Canceled):
 		v := r.plan.view
 		isOptional := v.StoresAreImplied && v.source().way != restores && v.CurrentRollback() == nil
-		// After the restore of an earlier call, users may have changed much.
+		// The comparison is optional if an earlier run did the restore, because users may have changed a lot since.
 		isOptional = isOptional || k == Compare && !slices.Contains(r.done, Restore)
-		if k == Compare && !isOptional { // it only reads, and members that have just joined can be slow
+		// Retry the comparison. It is read-only, and members that have just joined can be slow.
+		if k == Compare && !isOptional {
 			return r.attempts[attempt{k, h.Destination}] < maxStarts
 		}
 		r.skipped = append(r.skipped, k)
 		return isOptional
-	case k == StartBoth && !errors.Is(err, context.Canceled): // separate starts show which one fails
+	case k == StartBoth && !errors.Is(err, context.Canceled): // retry separately, to see which program fails
 		r.skipped = append(r.skipped, k)
 		return true
-	case k == StartEtcd && r.failed[h.Destination] == nil: // the others may be a quorum
+	case k == StartEtcd && r.failed[h.Destination] == nil: // the other members may still form a quorum
 		r.failed[h.Destination] = fail.WithHint(err,
 			"the member's data is intact, so a restore would not help; check the log on its host: etcdha host log etcd")
 		return true
-	case slices.Contains([]Kind{Join, Resume, Rejoin}, k) && !errors.Is(err, context.Canceled): // the others may still join
+	case slices.Contains([]Kind{Join, Resume, Rejoin}, k) && !errors.Is(err, context.Canceled): // the other hosts may still join
 		r.failed[h.Destination] = err
 		return true
 	}
 	return k == StartAPIServer && r.attempts[attempt{k, h.Destination}] < maxStarts
 }
 
-// runOnAll runs a step on all of its hosts at the same time. A step that comes again and again has failed, whatever its commands report.
+// runOnAll runs a step on all of its hosts concurrently. A step that is needed more than maxAttempts times fails, even
+// if its commands succeeded.
 func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration) (string, []error) {
 	printed, errs := make([]string, len(step.On)), make([]error, len(step.On))
+
 	var running fail.Group
 	for i, h := range step.On {
 		key := attempt{step.Kind, h.Destination}
@@ -259,6 +292,7 @@ func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration
 				"present", maxStarts), step.Kind, h)
 			continue
 		}
+
 		running.Go(func() { printed[i], errs[i] = r.Executor.Run(ctx, step, h, limit) })
 	}
 	running.Wait()
@@ -272,10 +306,12 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 		if step == nil {
 			return v, nil
 		}
+
 		limit := step.Limit(cmp.Or(step.On[0].state(), v.source().state).Size)
 		if r.Now().Sub(began) >= limit {
 			return nil, r.withLogs(ctx, step.timedOut(limit), step.Kind, step.On...)
 		}
+
 		r.Waiting(step, limit)
 		if err = r.Sleep(ctx, pause); err == nil {
 			v, err = r.observe(ctx)
@@ -284,18 +320,21 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 	return nil, err
 }
 
-// withLogs adds the end of the logs of the program that a step is about.
+// withLogs appends the last log lines of etcd or kube-apiserver to err, depending on the kind of step.
 func (r *Recovery) withLogs(ctx context.Context, err error, k Kind, hosts ...*Host) error {
 	program, hint := "etcd",
 		"cannot check a member's data while etcd is running: run etcdha host stop etcd on its host, and repeat the command"
 	if k == AwaitAPIServer || k == StartAPIServer {
 		program, hint = "apiserver", "to see more of the log, run on its host: etcdha host log apiserver"
 	}
+
 	for _, h := range hosts {
-		log, _ := r.Executor.Run(ctx, &Step{Kind: k, Commands: always(etcdha("host log", "--lines=3", program))}, h, time.Minute) // err says more
+		// Ignore a failure to read the log, because err is more important.
+		log, _ := r.Executor.Run(ctx, &Step{Kind: k, Commands: always(etcdha("host log", "--lines=3", program))}, h, time.Minute)
 		for line := range strings.Lines(log) {
 			err = fmt.Errorf("%w\n  %s: %s", err, h.Name, strings.TrimSpace(line))
 		}
 	}
+
 	return fail.WithHint(err, "%s", hint)
 }

@@ -10,47 +10,50 @@ import (
 	"github.com/etcdha/etcdha/restore/salvage"
 )
 
-// A Salvage makes a snapshot from copies of data directories and from the backups. It runs before anything stops, so that the plan has its verdict.
+// A Salvage builds a snapshot from copies of the data directories and from the backups. It runs before anything is
+// stopped, so that the plan can take its verdict into account.
 type Salvage struct {
 	From []*Host
 	On   *Host
 
-	File     string // of the snapshot
+	File     string // path of the resulting snapshot
 	Verdict  salvage.Verdict
-	Revision int64     // up to which it has every acknowledged write
-	Time     time.Time // of that revision; zero: not known
-	Content  Content   // of the snapshot
-	Err      error     // why there is no snapshot
+	Revision int64     // the snapshot has every acknowledged write up to this revision
+	Time     time.Time // when Revision was written; zero if unknown
+	Content  Content
+	Err      error // why the salvage failed
 
-	Unverified int // as in [salvage.Plan]
+	Unverified int // number of values without a second copy to compare with
 }
 
-// SalvageDue returns the salvage whose result a plan needs, or nil.
+// SalvageDue returns the salvage that must run before a plan can be made, or nil.
 func (v *View) SalvageDue() *Salvage {
 	s := v.sourceOnHosts()
 	if s.way != salvages || v.checkIdentity() != nil || v.Salvage.isOf(s.hosts) && v.salvageHost() != nil {
 		return nil
 	}
+
 	on, err := v.restoreHost(&s)
-	if err != nil { // the plan has it
+	if err != nil { // [View.Plan] reports this error
 		return nil
 	}
 	return &Salvage{From: s.hosts, On: on}
 }
 
-// isOf reports whether the salvage has used the present data of these hosts.
+// isOf reports whether the salvage was made from the current data of these hosts.
 func (s *Salvage) isOf(hosts []*Host) bool {
 	return s != nil && slices.EqualFunc(s.From, hosts, func(a, b *Host) bool {
 		return a.Destination == b.Destination && a.Etcd.Data.Last == b.Etcd.Data.Last
 	})
 }
 
-// salvageHost returns the host that has the snapshot, or nil if it is lost.
+// salvageHost returns the host that has the salvaged snapshot, or nil if that host has disconnected.
 func (v *View) salvageHost() *Host {
 	return first(v.where(func(h *Host) bool { return h.Destination == v.Salvage.On.Destination }))
 }
 
-// prefersSalvage reports whether the store has nothing better. An error that says nothing about the data, such as a full disk, is no reason to lose them.
+// prefersSalvage reports whether to restore the salvaged data instead of the backup. It also reports true if the
+// salvage failed for an unrelated reason, such as a full disk, so that the data is not discarded.
 func (v *View) prefersSalvage() bool {
 	if v.Salvage.Err != nil {
 		return !errors.Is(v.Salvage.Err, fail.ErrVerification)
@@ -58,7 +61,7 @@ func (v *View) prefersSalvage() bool {
 	return v.Backup == nil || v.Salvage.Revision >= v.storeEnd().Revision || v.Salvage.Content.otherInstallation(v.Backup.state())
 }
 
-// completed returns the state of damaged data, with what only their snapshot shows.
+// completeState returns a copy of the state of damaged data, with missing fields filled in from the salvaged snapshot.
 func (s *Salvage) completed(state State) *State {
 	if state.UID == "" && s.Err == nil {
 		state.UID, state.InstalledAt, state.APIServers = s.Content.UID, s.Content.InstalledAt, s.Content.APIServers
@@ -71,7 +74,8 @@ func (s *Salvage) completed(state State) *State {
 	return &state
 }
 
-// isComplete reports whether the snapshot has every acknowledged write. A cluster may have been restored from moved data, and have gone on.
+// isComplete reports whether the snapshot has every acknowledged write. Data that was moved aside never qualifies,
+// because the cluster may have been restored and written to afterward.
 func (s *Salvage) isComplete() bool {
 	return s.Verdict == salvage.Complete && !slices.ContainsFunc(s.From, func(h *Host) bool { return h.Etcd.Data.Moved })
 }

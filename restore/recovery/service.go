@@ -6,7 +6,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 )
 
-// Service is the state of the daemon of etcdha on a host. It is "" if that is not known.
+// Service is the state of the etcdha daemon on a host, or "" if unknown.
 type Service string
 
 // The states of a service.
@@ -16,18 +16,20 @@ const (
 	ServiceRuns    Service = "runs"
 )
 
-// Installation is what the configuration in a backup says about new backups. It has no secrets, and is empty without the recovery key.
+// Installation holds the settings for new backups, taken from the configuration stored in a backup. It contains no
+// secrets. It is empty if the recovery key is not available.
 type Installation struct {
 	Recipients []string `json:"recipients,omitempty"`
-	Files      []string `json:"files,omitempty"` // as in [Options.WithFiles]
+	Files      []string `json:"files,omitempty"` // the host files to back up
 	Signs      bool     `json:"signs,omitempty"`
 }
 
-// useInstallation completes the options of a recovery that has no configuration.
+// useInstallation takes the settings for new backups from the old backup, unless the local configuration provides them.
 func (v *View) useInstallation() {
 	if v.Backup == nil || v.Backup.Installation == nil || v.ConfigEncrypts {
 		return
 	}
+
 	kept := v.Backup.Installation
 	v.WithFiles = kept.Files
 	if !v.CanEncrypt && len(kept.Recipients) > 0 {
@@ -36,7 +38,7 @@ func (v *View) useInstallation() {
 	}
 }
 
-// Services says where the daemon of etcdha is, and where it should be.
+// Services groups hosts by the state of their etcdha daemon.
 type Services struct {
 	Running, Stopped, Missing []*Host
 }
@@ -44,16 +46,18 @@ type Services struct {
 // AreComplete reports whether no service is known to be stopped or missing.
 func (s Services) AreComplete() bool { return len(s.Stopped)+len(s.Missing) == 0 }
 
-// Services judges the hosts that serve, in a view without a next step. If none has the service, it is missed only after a restore,
-// or if a backup shows that there was one.
+// Services returns the state of the daemon on the serving hosts. Call it only when no step is left. If no host has the
+// daemon, it is reported as missing only after a restore, or if a backup shows that it was installed.
 func (v *View) Services() Services {
 	s := v.source()
 	voters, apiServers := v.where(func(h *Host) bool { return h.votes(s.state) }), v.apiServers(&s)
 	with := func(state Service, hosts []*Host) []*Host {
 		return filter(hosts, func(h *Host) bool { return h.Service == state })
 	}
+
 	serving := v.where(func(h *Host) bool { return slices.Contains(voters, h) || slices.Contains(apiServers, h) })
 	all := Services{Running: with(ServiceRuns, serving), Stopped: with(ServiceStopped, serving)}
+
 	installed := slices.Concat(all.Running, all.Stopped)
 	wasInstalled := v.Backup != nil && (v.Backup.Installation != nil || v.hasRestored(&s))
 	switch {
@@ -62,7 +66,7 @@ func (v *View) Services() Services {
 	case len(installed) > 0:
 		all.Missing = with(ServiceMissing, apiServers)
 	case !wasInstalled, v.hasFile():
-	case slices.Contains(v.WithFiles, kubeadm.Word) && len(apiServers) > 0: // an external etcd lacks those files
+	case slices.Contains(v.WithFiles, kubeadm.Word) && len(apiServers) > 0: // external etcd hosts lack kubeadm's files
 		all.Missing = with(ServiceMissing, apiServers)
 	default:
 		all.Missing = with(ServiceMissing, voters)

@@ -17,9 +17,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// kubeadm writes what a host needs for its part of the control plane, with the configuration and the CAs of the old cluster.
+// This file sets up new or reset hosts. It runs kubeadm with the configuration and the CAs of the old cluster.
 
-// targetOf returns the member that the target has for a host, or nil.
+// targetOf returns the host's entry in --target, or nil.
 func (v *View) targetOf(h *Host) *membership.TargetMember {
 	for _, m := range v.Target {
 		if h.runs(dbfile.Member{PeerURLs: m.PeerURLs}) {
@@ -29,13 +29,15 @@ func (v *View) targetOf(h *Host) *membership.TargetMember {
 	return nil
 }
 
-// nameNewHosts gives the hosts that do not show how etcd is started the names and URLs that the target, or the cluster, has for them.
+// nameNewHosts fills in the member name and URLs of hosts that have no etcd unit or manifest. The values come from
+// --target, or else from the cluster's member list.
 func (v *View) nameNewHosts() {
 	var known []dbfile.Member
 	for _, m := range v.Target {
 		known = append(known, dbfile.Member{Name: m.Name, PeerURLs: m.PeerURLs})
 	}
 	known = append(known, filter(v.roster(new(v.source())).Members, func(m dbfile.Member) bool { return m.Name != "" })...)
+
 	for _, h := range v.where(func(h *Host) bool { return h.Etcd.Service == "" }) {
 		m, ok := h.in(known)
 		if ok && len(m.ClientURLs) == 0 {
@@ -45,23 +47,25 @@ func (v *View) nameNewHosts() {
 	}
 }
 
-// isNode reports whether kubeadm is to run a kube-apiserver on a host.
+// isNode reports whether the host should run a kube-apiserver that kubeadm sets up.
 func (v *View) isNode(h *Host) bool {
 	isNew := v.targetOf(h) != nil && !v.etcdHasOwnHosts()
 	return h.Kubeadm.Program && (isNew || slices.ContainsFunc(v.knownAPIServers(), h.Is))
 }
 
-// isBare reports whether a node is new, or was reset. kubelet is set up last, so a setup that was interrupted counts, too.
+// isBare reports whether a node is new or was reset. It also detects an interrupted setup, because kubelet is set up last.
 func (v *View) isBare(h *Host) bool {
 	return v.isNode(h) && h.APIServer.File == "" && (!h.Kubeadm.Certificates || !h.Kubeadm.Kubelet)
 }
 
-// certify writes the CAs and certificates of bare nodes, and the manifest of their etcd as that of a stopped one.
+// certify returns the step that writes the CAs and certificates on new or reset nodes. The step also writes etcd's
+// manifest, in a place where kubelet does not start it yet.
 func (v *View) certify(s *source) (*Step, error) {
 	bare := v.where(func(h *Host) bool { return v.isBare(h) && v.shouldVote(h, s) })
 	if err := v.checkTopologyIsKnown(s.state, bare); err != nil {
 		return nil, err
 	}
+
 	for _, h := range bare {
 		hasCAs := h.Kubeadm.Authorities || h.Kubeadm.CA && s.state.isExternal()
 		switch {
@@ -81,10 +85,12 @@ func (v *View) certify(s *source) (*Step, error) {
 			return nil, v.Backup.errWithoutKeys(h, s.state)
 		}
 	}
+
 	return newStep(Certify, bare, v.certifyCommands), nil
 }
 
-// lacksKeys names the keys that the backup does not have, and that kubeadm would replace with new ones.
+// lacksKeys names the cluster keys that are missing from the backup, or returns "". kubeadm would generate new keys in
+// their place.
 func (b *Backup) lacksKeys(s *State) string {
 	keys := cmp.Or(b.Content, new(Content)).HostKeys
 	if s.isExternal() {
@@ -100,6 +106,7 @@ func (b *Backup) errWithoutKeys(h *Host, s *State) error {
 		why = "the files in the backup cannot be read: " + c.FilesErr
 	}
 	err := fail.Unsafef("%s lacks the cluster's CAs, and %s", h.Name, why)
+
 	hint := "copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts"
 	if c.KeysIn != "" {
 		hint = "an earlier backup has host files. Unless the CAs were replaced since, run on each new host, " +
@@ -114,7 +121,8 @@ func (v *View) kubeadmKeys() string {
 	return cmp.Or(cmp.Or(v.Backup, new(Backup)).Content, new(Content)).KubeadmKeys
 }
 
-// withKeys adds the kept keys to the arguments of restore kubeadm-config, for a host without a kube-apiserver that names them.
+// withKeys appends --encryption-config to the arguments of "restore kubeadm-config" if kubeadm's ConfigMaps are
+// encrypted. A new host has no kube-apiserver manifest from which to learn that path.
 func (v *View) withKeys(args ...string) []string {
 	if file := v.kubeadmKeys(); file != "" {
 		return append(slices.Clip(args), "--encryption-config="+file)
@@ -127,14 +135,16 @@ func (v *View) certifyCommands(h *Host) (commands []remote.Command) {
 		commands = append(commands, etcdha("restore files", v.Backup.ID, "--apply"))
 	}
 	commands = append(commands, h.kubeadmConfig(v.withKeys(v.BackupArgs()...)...), phase("certs", "all"), phase("kubeconfig", "all"))
+
 	if h.Etcd.Service == "" { // kubelet must not see the manifest before the host has its data
 		write, move := kubeadmversion.DryRun(phase("etcd", "local").Args, "etcd.yaml", staticpod.AsideDir)
 		commands = append(commands, command(write...), command(move...))
 	}
+
 	return append(commands, command("mkdir", "-p", "-m", "700", staticpod.Dir), phase("kubelet-start"))
 }
 
-// setUpEtcd writes what starts the etcd of hosts that have its data.
+// setUpEtcd returns the step that writes etcd's manifest on hosts that already have the data.
 func setUpEtcd(on []*Host) (*Step, error) {
 	for _, h := range on {
 		if !h.Kubeadm.Program || !h.Kubeadm.Authorities {
@@ -142,17 +152,20 @@ func setUpEtcd(on []*Host) (*Step, error) {
 				"create etcd's unit or manifest, using another host as a model, and repeat the command")
 		}
 	}
+
 	return newStep(SetUpEtcd, on, func(h *Host) []remote.Command {
 		return []remote.Command{h.kubeadmConfig(h.Etcd.DataDir), phase("etcd", "local")}
 	}), nil
 }
 
-// setUpAPIServers writes the manifests of nodes that can run a kube-apiserver now. It overwrites no invalid one.
+// setUpAPIServers returns the step that writes the control-plane manifests on nodes that are ready to run
+// kube-apiserver. It does not overwrite an invalid manifest.
 func (v *View) setUpAPIServers(s *source) (*Step, error) {
 	without := v.where(func(h *Host) bool {
 		hasEtcd := h.Etcd.Name == "" || h.votes(s.state)
 		return v.isNode(h) && h.APIServer.File == "" && h.Kubeadm.Certificates && hasEtcd
 	})
+
 	if err := v.checkTopologyIsKnown(s.state, without); err != nil {
 		return nil, err
 	}
@@ -161,6 +174,7 @@ func (v *View) setUpAPIServers(s *source) (*Step, error) {
 			return nil, err
 		}
 	}
+
 	args := v.withKeys("--now")
 	if s.state.isExternal() {
 		args = append(args, "--etcd-servers="+strings.Join(v.externalServers(s), ","))
@@ -170,24 +184,26 @@ func (v *View) setUpAPIServers(s *source) (*Step, error) {
 	}), nil
 }
 
-// isUnmarked reports whether the recovery has to give the Node of a host the label and the taint of the control plane. kubelet
-// registers a Node without them: on a host that was set up anew, and on a host that is newer than the restored data.
+// isUnmarked reports whether the recovery must add the control-plane label and taint to the host's Node. kubelet
+// registers a Node without them if the host was set up again, or is newer than the restored data.
 func (v *View) isUnmarked(h *Host) bool {
 	if !h.Etcd.Unmarked || !h.Kubeadm.Program || !h.Kubeadm.Kubelet {
 		return false
 	}
 
-	// The embedded certificate shows a setup by an interrupted call.
+	// An embedded kubelet certificate indicates that an interrupted run has set up the host.
 	isSetUpAnew := v.targetOf(h) != nil || v.hasDone(SetUpAPIServer) || h.Kubeadm.Embedded
 	return isSetUpAnew || v.hasRestored(new(v.source()))
 }
 
-// mark sets the label last, so that an interrupted step is repeated.
+// mark returns the commands that annotate, taint and label the host's Node. The label is set last, so that an
+// interrupted step is repeated.
 func mark(h *Host) []remote.Command {
 	return []remote.Command{h.kubeadmConfig("--now"), etcdha("host annotate-node"), phase("mark-control-plane")}
 }
 
-// kubeadmConfig returns the command that writes kubeadm's configuration for this host and its member. from names the data of the cluster.
+// kubeadmConfig returns the command that writes kubeadm's configuration for this host and its member. The arguments
+// select the backup or data from which the configuration is read.
 func (h *Host) kubeadmConfig(from ...string) remote.Command {
 	if h.Etcd.Name != "" {
 		from = append(slices.Clip(from), "--name="+h.Etcd.Name, "--peer-urls="+strings.Join(h.Etcd.PeerURLs, ","))
