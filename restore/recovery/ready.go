@@ -20,13 +20,15 @@ func (v *View) Obstacles() (all []error) {
 	}
 
 	for _, h := range v.Hosts {
-		if all = append(all, v.obstacle(h, nil)); v.shouldVote(h, &s) {
+		all = append(all, v.obstacle(h, nil))
+		if v.shouldVote(h, &s) {
 			all = append(all, h.checkRoom(s.state.Size))
 		}
 	}
 
 	byClock := func(a, b *Host) int { return a.Clock.Compare(b.Clock) }
-	behind, ahead := slices.MinFunc(v.Hosts, byClock), slices.MaxFunc(v.Hosts, byClock)
+	behind := slices.MinFunc(v.Hosts, byClock)
+	ahead := slices.MaxFunc(v.Hosts, byClock)
 	if apart := ahead.Clock.Sub(behind.Clock); apart > clocksApart {
 		all = append(all, fmt.Errorf("the clock on %s is %s ahead of the clock on %s", ahead.Name, apart.Round(time.Second), behind.Name))
 	}
@@ -55,7 +57,9 @@ func (v *View) BestInformed() *Host {
 func (v *View) withoutData() *View {
 	lost := v.clone()
 	for _, h := range lost.Hosts {
-		h.Etcd.Serving, h.Etcd.Data, h.APIServer.Ready = nil, nil, false
+		h.Etcd.Serving = nil
+		h.Etcd.Data = nil
+		h.APIServer.Ready = false
 	}
 	return lost
 }

@@ -144,7 +144,8 @@ func (s *State) describe() string {
 
 // Diagnosis describes where the cluster's data is. The text is valid only if [View.Plan] succeeds.
 func (v *View) Diagnosis() string {
-	s, store := v.source(), ""
+	s := v.source()
+	store := ""
 	switch {
 	case s.way == salvages && v.Backup != nil && v.Backup.Log.Unread != "":
 		store = " The changes in the store may be newer, but could not be read: " + v.Backup.Log.Unread + "."
@@ -196,7 +197,8 @@ func (v *View) describeServing(s *source) string {
 		}
 	}
 
-	if slices.Sort(without); len(without) > 0 {
+	slices.Sort(without)
+	if len(without) > 0 {
 		return "The cluster serves requests without " + strings.Join(without, ", ") + "."
 	}
 	return "The cluster serves, with " + english.Plural(len(s.state.voters()), "voter", "") + "."

@@ -96,13 +96,15 @@ func (v *View) hasEnded(r *Rollback) bool {
 
 // rollbackRecord returns the record to write to [RollbackFile], or nil if no rollback has restored its data yet.
 func (v *View) rollbackRecord(now time.Time) *Rollback {
-	r, s := v.RolledBack(), v.source()
+	r := v.RolledBack()
+	s := v.source()
 	if r == nil || s.way < starts {
 		return nil
 	}
 
 	record := *r
-	record.Result, record.Ended = s.state.Cluster, now
+	record.Result = s.state.Cluster
+	record.Ended = now
 	return &record
 }
 
@@ -130,7 +132,8 @@ func (v *View) RolledBack() *Rollback {
 // The returned step, if not nil, takes a backup and should run at once, because the requested moment may exist only in
 // the live cluster.
 func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, error) {
-	s, unfinished := v.source(), v.CurrentRollback()
+	s := v.source()
+	unfinished := v.CurrentRollback()
 	if err := v.checkIdentity(); err != nil {
 		return nil, nil, err
 	}
@@ -272,7 +275,8 @@ func (v *View) goBack(s *source) (*Step, error) {
 
 	// Restore the backup's data with the current members.
 	past := source{way: s.way, state: new(*s.state)}
-	past.state.Size, past.state.Storage = v.Backup.state().Size, v.restoredStorage(s)
+	past.state.Size = v.Backup.state().Size
+	past.state.Storage = v.restoredStorage(s)
 	past.state.Users = v.Backup.state().Users
 	if s.way == salvages { // restore the backup, not the salvaged snapshot
 		past.way = starts

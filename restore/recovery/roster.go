@@ -48,7 +48,8 @@ func (r *Roster) add(cluster uint64, members []dbfile.Member, apiServers map[str
 	maps.Copy(r.APIServers, apiServers)
 
 	for _, m := range members {
-		m.PeerURLs, m.ClientURLs = r.Moves.ApplyAll(m.PeerURLs), r.Moves.ApplyAll(m.ClientURLs)
+		m.PeerURLs = r.Moves.ApplyAll(m.PeerURLs)
+		m.ClientURLs = r.Moves.ApplyAll(m.ClientURLs)
 		if !lists(r.Members, m) {
 			r.Members = append(r.Members, m)
 		}

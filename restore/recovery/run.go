@@ -110,7 +110,8 @@ func (r *Recovery) settle(ctx context.Context, v *View) (*View, error) {
 
 // Run runs steps until none is left, and returns the last view. It stops at the first failure that it cannot tolerate.
 func (r *Recovery) Run(ctx context.Context) (*View, error) {
-	r.failed, r.attempts = make(map[string]error), make(map[attempt]int)
+	r.failed = make(map[string]error)
+	r.attempts = make(map[attempt]int)
 	v, err := r.Observe(ctx)
 	if err == nil {
 		v, err = r.approve(ctx, v)
@@ -182,7 +183,8 @@ func (r *Recovery) markDone(ctx context.Context, v *View, k Kind, printed string
 // approve asks the user to approve the plan, and stores the roster. It returns a fresh view, because the answer may
 // have taken a long time.
 func (r *Recovery) approve(ctx context.Context, v *View) (_ *View, err error) {
-	if r.plan, err = r.Approve(v, r.plan != nil); err != nil || len(r.plan.Steps) == 0 {
+	r.plan, err = r.Approve(v, r.plan != nil)
+	if err != nil || len(r.plan.Steps) == 0 {
 		return v, err
 	}
 
@@ -219,12 +221,14 @@ func (r *Recovery) take(ctx context.Context, v *View, step *Step) (*View, error)
 		}
 
 		err := fmt.Errorf("%s on %s: %w", step.Kind, h.Name, errs[i])
-		if all = errors.Join(all, err); !r.survives(step.Kind, h, errs[i]) {
+		all = errors.Join(all, err)
+		if !r.survives(step.Kind, h, errs[i]) {
 			fatal = errors.Join(fatal, err)
 		}
 	}
 
-	if r.Did(step, r.Now().Sub(began), printed, all); fatal != nil {
+	r.Did(step, r.Now().Sub(began), printed, all)
+	if fatal != nil {
 		return nil, errors.Join(r.lostSince(ctx, v), fatal)
 	}
 
@@ -282,12 +286,14 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 // runOnAll runs a step on all of its hosts concurrently. A step that is needed more than maxAttempts times fails, even
 // if its commands succeeded.
 func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration) (string, []error) {
-	printed, errs := make([]string, len(step.On)), make([]error, len(step.On))
+	printed := make([]string, len(step.On))
+	errs := make([]error, len(step.On))
 
 	var running fail.Group
 	for i, h := range step.On {
 		key := attempt{step.Kind, h.Destination}
-		if r.attempts[key]++; r.attempts[key] > maxStarts {
+		r.attempts[key]++
+		if r.attempts[key] > maxStarts {
 			errs[i] = r.withLogs(ctx, fmt.Errorf("giving up after %d attempts: the problem that this step should fix is still "+
 				"present", maxStarts), step.Kind, h)
 			continue
@@ -322,10 +328,11 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 
 // withLogs appends the last log lines of etcd or kube-apiserver to err, depending on the kind of step.
 func (r *Recovery) withLogs(ctx context.Context, err error, k Kind, hosts ...*Host) error {
-	program, hint := "etcd",
-		"cannot check a member's data while etcd is running: run etcdha host stop etcd on its host, and repeat the command"
+	program := "etcd"
+	hint := "cannot check a member's data while etcd is running: run etcdha host stop etcd on its host, and repeat the command"
 	if k == AwaitAPIServer || k == StartAPIServer {
-		program, hint = "apiserver", "to see more of the log, run on its host: etcdha host log apiserver"
+		program = "apiserver"
+		hint = "to see more of the log, run on its host: etcdha host log apiserver"
 	}
 
 	for _, h := range hosts {

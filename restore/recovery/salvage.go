@@ -64,11 +64,14 @@ func (v *View) prefersSalvage() bool {
 // completeState returns a copy of the state of damaged data, with missing fields filled in from the salvaged snapshot.
 func (s *Salvage) completed(state State) *State {
 	if state.UID == "" && s.Err == nil {
-		state.UID, state.InstalledAt, state.APIServers = s.Content.UID, s.Content.InstalledAt, s.Content.APIServers
+		state.UID = s.Content.UID
+		state.InstalledAt = s.Content.InstalledAt
+		state.APIServers = s.Content.APIServers
 		state.Size = max(state.Size, s.Content.Size)
 	}
 	if s.Err == nil {
-		state.KubeadmServers, state.KubeadmUnread = s.Content.KubeadmServers, s.Content.KubeadmUnread
+		state.KubeadmServers = s.Content.KubeadmServers
+		state.KubeadmUnread = s.Content.KubeadmUnread
 	}
 	state.Storage = cmp.Or(s.Content.Storage, state.Storage)
 	return &state

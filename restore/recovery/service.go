@@ -33,7 +33,8 @@ func (v *View) useInstallation() {
 	kept := v.Backup.Installation
 	v.WithFiles = kept.Files
 	if !v.CanEncrypt && len(kept.Recipients) > 0 {
-		v.CanEncrypt, v.recipients = true, kept.Recipients
+		v.CanEncrypt = true
+		v.recipients = kept.Recipients
 		v.LacksSignKey = v.LacksSignKey || kept.Signs && !v.CanSign
 	}
 }
@@ -50,7 +51,8 @@ func (s Services) AreComplete() bool { return len(s.Stopped)+len(s.Missing) == 0
 // daemon, it is reported as missing only after a restore, or if a backup shows that it was installed.
 func (v *View) Services() Services {
 	s := v.source()
-	voters, apiServers := v.where(func(h *Host) bool { return h.votes(s.state) }), v.apiServers(&s)
+	voters := v.where(func(h *Host) bool { return h.votes(s.state) })
+	apiServers := v.apiServers(&s)
 	with := func(state Service, hosts []*Host) []*Host {
 		return filter(hosts, func(h *Host) bool { return h.Service == state })
 	}

@@ -43,7 +43,9 @@ func (v *View) nameNewHosts() {
 		if ok && len(m.ClientURLs) == 0 {
 			m.ClientURLs = []string{"https://" + net.JoinHostPort(addressesOf(m)[0], "2379")}
 		}
-		h.Etcd.Name, h.Etcd.PeerURLs, h.Etcd.ClientURLs = m.Name, m.PeerURLs, m.ClientURLs
+		h.Etcd.Name = m.Name
+		h.Etcd.PeerURLs = m.PeerURLs
+		h.Etcd.ClientURLs = m.ClientURLs
 	}
 }
 
