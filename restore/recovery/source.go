@@ -8,26 +8,30 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// way is how the cluster comes back.
+// mode is how the cluster is recovered. The modes are ordered from the worst case to the best.
 type way int
 
 const (
-	lost     way = iota // neither data nor a backup are known
-	unclear             // an etcd is busy with its data
-	restores            // from the backup and its log
-	salvages            // from the data directories
-	starts              // a majority has sound data
-	serves              // it has a quorum
+	lost     way = iota // neither data nor a backup was found
+	unclear             // undecided, because an etcd is still loading or changing its data
+	restores            // restore the backup and its change log
+	salvages            // salvage the data directories
+	starts              // start the members, because a majority has intact data
+	serves              // the cluster already has a quorum
 )
 
-// source is where the cluster comes back from.
+// A source is the data from which the cluster is recovered.
 type source struct {
-	way   way
-	state *State  // of the newest data; empty if they are lost or unclear
-	hosts []*Host // that have its data, the newest first; unclear: the busy ones
+	way way
+
+	// state describes the newest data. It is empty if no data was found, or an etcd is busy.
+	state *State
+
+	// hosts lists the hosts that have the data, newest first. In modeBusy, it lists the busy hosts.
+	hosts []*Host
 }
 
-// sourceName says in a few words what a restore reads.
+// sourceName returns a short description of the data that a restore reads.
 func (v *View) sourceName(s *source) string {
 	switch {
 	case s.way == salvages:
@@ -41,7 +45,7 @@ func (v *View) sourceName(s *source) string {
 	}
 }
 
-// source finds the newest data.
+// source chooses the newest data among the hosts, the salvage and the backup.
 func (v *View) source() source {
 	s := v.sourceOnHosts()
 	if s.way == salvages && v.Salvage.isOf(s.hosts) {
@@ -53,18 +57,21 @@ func (v *View) source() source {
 	if s.way == lost && v.Backup != nil {
 		s.way, s.state = restores, v.Backup.state()
 	}
-	if s.state.KubeadmUnread && v.kubeadmKeys() != "" { // a new host does not know its keys yet
+
+	// Take kubeadm's settings from the backup if the hosts cannot decrypt them. A new host has no encryption keys yet.
+	if s.state.KubeadmUnread && v.kubeadmKeys() != "" {
 		s.state = new(*s.state)
 		s.state.KubeadmServers, s.state.KubeadmUnread = v.Backup.Content.KubeadmServers, v.Backup.Content.KubeadmUnread
 	}
+
 	if s.way != serves {
 		s.state = v.withAttributes(*s.state)
 	}
 	return s
 }
 
-// withAttributes adds the names and client URLs that the db of an early etcd 3.5 lacks, as far as the hosts know them.
-// A voter whose host has lost its settings is named after that host, as by kubeadm.
+// withAttributes fills in missing member names and client URLs from the hosts' reports. Early releases of etcd 3.5 do
+// not store them in the db. If a voter's name is still unknown, its host name is used, as kubeadm does.
 func (v *View) withAttributes(s State) *State {
 	s.Members = slices.Clone(s.Members)
 	for i := range s.Members {
@@ -72,6 +79,7 @@ func (v *View) withAttributes(s State) *State {
 		if m.Name != "" && len(m.ClientURLs) > 0 {
 			continue
 		}
+
 		own := v.where(func(h *Host) bool { return h.runs(*m) })
 		for _, h := range slices.Concat(own, v.Hosts) {
 			for _, known := range filter(h.knownMembers(), func(k dbfile.Member) bool { return intersect(k.PeerURLs, m.PeerURLs) }) {
@@ -81,6 +89,7 @@ func (v *View) withAttributes(s State) *State {
 				}
 			}
 		}
+
 		if len(own) > 0 && !m.IsLearner {
 			m.Name = cmp.Or(m.Name, strings.ToLower(own[0].Name))
 		}
@@ -88,7 +97,7 @@ func (v *View) withAttributes(s State) *State {
 	return &s
 }
 
-// sourceOnHosts finds the cluster that serves, or else the directories of the newest history.
+// sourceOnHosts chooses a source among the hosts only: the serving cluster, or else the data directories with the newest history.
 func (v *View) sourceOnHosts() source {
 	serving, newest := v.bestServing(), v.bestData()
 	if serving != nil && (newest == nil || newest.sameHistory(serving) || !newest.outranks(serving)) {
@@ -100,15 +109,18 @@ func (v *View) sourceOnHosts() source {
 	if newest == nil {
 		return source{lost, new(State), nil}
 	}
+
 	s := source{salvages, new(newest.State), v.where(func(h *Host) bool { return h.Etcd.Data != nil && h.Etcd.Data.sameHistory(&newest.State) })}
 	slices.SortStableFunc(s.hosts, func(a, b *Host) int { return b.Etcd.Data.Last.Compare(a.Etcd.Data.Last) })
-	for _, h := range s.hosts { // damaged data can know of a later change
+	// Use the most recent member list, even if it comes from damaged data.
+	for _, h := range s.hosts {
 		if d := h.Etcd.Data; d.changes() > s.state.changes() {
 			s.state.Members, s.state.Removed = d.Members, d.Removed
 		}
 	}
+
 	sound := filter(s.hosts, func(h *Host) bool { return h.hasSoundData(s.state) })
-	// The log in the store is ahead of a majority if their disks were rolled back.
+	// If the store is ahead of the members, their disks were reverted to an earlier state.
 	rolledBack := v.Backup != nil && v.Backup.Cluster == newest.Cluster && v.storeEnd().Revision > newest.Revision+newest.Pending
 	if v.canFormQuorum(s.state, sound) && !rolledBack {
 		s.way, s.hosts = starts, sound
@@ -116,14 +128,14 @@ func (v *View) sourceOnHosts() source {
 	return s
 }
 
-// canFormQuorum reports whether some hosts are a majority, with the members that run on unreachable hosts.
+// canFormQuorum reports whether the hosts, together with the members running on unreachable hosts, are a majority of the voters.
 func (v *View) canFormQuorum(s *State, hosts []*Host) bool {
 	return len(hosts) > 0 && s.isMajority(func(m dbfile.Member) bool {
 		return slices.ContainsFunc(hosts, func(h *Host) bool { return h.Etcd.Data.Member == m.ID }) || v.unreachableOf(m).isUpIn(s)
 	})
 }
 
-// serving returns what each member serves.
+// serving returns the state of every member that is serving.
 func (v *View) serving() (all []*State) {
 	for _, h := range v.Hosts {
 		all = append(all, h.Etcd.Serving)
@@ -134,9 +146,10 @@ func (v *View) serving() (all []*State) {
 	return filter(all, func(s *State) bool { return s != nil })
 }
 
+// bestServing returns the serving cluster that is the best source, or nil.
 func (v *View) bestServing() (best *State) {
 	for _, s := range v.serving() {
-		// Members that have bootstrapped on empty disks vote under their old ids.
+		// Check that the quorum is real. Members that bootstrapped on empty disks vote under their old IDs.
 		isTrue := s.isMajority(func(m dbfile.Member) bool { h := v.hostOf(m); return h == nil || !h.hasLostData(s) })
 		isCurrent := v.Backup == nil || !s.beganAfter(v.Backup)
 		if isTrue && isCurrent && v.canWin(s) && (best == nil || s.outranks(best)) {
@@ -146,13 +159,15 @@ func (v *View) bestServing() (best *State) {
 	return best
 }
 
+// bestData returns the data directory that is the best source, or nil.
 func (v *View) bestData() (best *Data) {
 	for _, h := range v.Hosts {
 		d := h.Etcd.Data
 		if d == nil || d.Busy || !v.canWin(&d.State) {
 			continue
 		}
-		// The files of a running member show only an upper limit of its revision.
+
+		// Also check the served state, because the files of a running member give only an upper bound for its revision.
 		servesLess := v.Backup != nil && h.Etcd.Serving != nil && h.Etcd.Serving.beganAfter(v.Backup)
 		isOlder := servesLess || v.Backup != nil && d.isOlderThan(v.Backup)
 		if !isOlder && (best == nil || d.isBetterThan(best)) {
@@ -162,7 +177,7 @@ func (v *View) bestData() (best *Data) {
 	return best
 }
 
-// isBetterThan reports whether data are of a better history, or describe the same one better.
+// isBetterThan reports whether d is a better source for a recovery than other.
 func (d *Data) isBetterThan(other *Data) bool {
 	switch {
 	case !d.sameHistory(&other.State):
@@ -175,17 +190,21 @@ func (d *Data) isBetterThan(other *Data) bool {
 	return d.Last.Compare(other.Last) > 0
 }
 
-// canWin reports whether a cluster may be the source. An empty one may only if its own backup shows that it never had more. One that the user
-// replaces may not while another one serves, beside a snapshot file, or if it is behind the backup.
+// canBeSource reports whether a recovery may use the data of cluster s.
+//
+// An empty cluster qualifies only if its own backup is empty, too. A cluster named in --replace does not qualify if
+// another cluster is serving, if a snapshot file was given, or if it is behind the backup.
 func (v *View) canWin(s *State) bool {
 	isOutdated := v.hasFile() || v.Backup != nil && s.beganAfter(v.Backup)
 	if isOutdated && v.replaces(s) {
 		return false
 	}
+
 	if s.Empty {
 		return v.Backup != nil && v.Backup.state().sameHistory(s)
 	}
 	return !v.replaces(s) || !slices.ContainsFunc(v.serving(), func(other *State) bool { return !other.Empty && !v.replaces(other) })
 }
 
+// replaces reports whether --replace names the cluster.
 func (v *View) replaces(s *State) bool { return slices.Contains(v.Replace, s.Fingerprint()) }

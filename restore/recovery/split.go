@@ -9,27 +9,32 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// A restore on each host by itself, or --force-new-cluster, leaves several clusters with one id and one past. Each takes its own writes.
+// This file detects split clusters. Restoring each host separately, or using --force-new-cluster, leaves several
+// clusters that share an ID and a history but accept writes independently.
 
-// isApartFrom reports whether two members that serve cannot be in one raft group.
+// isApartFrom reports whether two serving members must belong to different raft groups.
 func (s *State) isApartFrom(other *State) bool {
 	areBothAlone := len(s.voters()) == 1 && len(other.voters()) == 1
 	isUnlisted := other.Member != 0 && other.Member != s.Member && !slices.Contains(s.ids(), other.Member)
 	return s != other && (areBothAlone || isUnlisted)
 }
 
-// haveDiverged reports whether the members serve different data: a member that was restored with its old id applies the leader's log
-// a second time. An etcd that runs without the data of the cluster also differs. It is stopped first, and the rest is compared again.
+// haveDiverged reports whether the members serve different data. This happens when a member is restored with its old
+// ID, and applies the leader's log a second time.
+//
+// It reports false while an etcd serves a different history. The recovery first stops that etcd, and then compares again.
 func (v *View) haveDiverged(s *source) bool {
 	hasStray := slices.ContainsFunc(v.serving(), func(other *State) bool { return !other.sameHistory(s.state) })
 	return !hasStray && slices.ContainsFunc(s.hosts, func(h *Host) bool { return h.Etcd.SeesDivergence })
 }
 
-// checkOneGroup refuses to choose among such clusters, because each may have writes that the others lack.
+// checkOneGroup returns an error if the cluster has split. The user must choose a part, because each part may have
+// writes that the others lack.
 func (v *View) checkOneGroup(s *source) error {
 	isAhead := func(h *Host) bool {
 		return v.wasDropped(h, s) && h.Etcd.Data.isSound() && h.Etcd.Data.Revision > s.state.Revision
 	}
+
 	serving, what := filter(v.serving(), s.state.sameHistory), ""
 	switch {
 	case s.way != serves:
@@ -43,10 +48,12 @@ func (v *View) checkOneGroup(s *source) error {
 	default:
 		return nil
 	}
+
 	return v.splitError(what, first(v.where(isAhead)))
 }
 
-// splitError lists the data of each host, and has the lines that make one cluster again. stopped may be nil.
+// splitError returns an error that lists each host's data, with the commands that reunite the cluster. stopped is a
+// host that has newer data but is not serving, or nil.
 func (v *View) splitError(what string, stopped *Host) error {
 	var clusters []string
 	for _, h := range v.Hosts {
@@ -58,6 +65,7 @@ func (v *View) splitError(what string, stopped *Host) error {
 	for _, u := range filter(v.Unreachable, func(u *Unreachable) bool { return u.serving != nil }) {
 		what += "\n  " + u.Label() + ", without a login: " + u.serving.identity()
 	}
+
 	slices.Sort(clusters)
 	flags := HostsFlag(v.Hosts) + " --replace " + strings.Join(slices.Compact(clusters), ",")
 	hint := "to keep the data of one host that serves, and lose what only the others have, run on that host:\n" +
@@ -67,16 +75,18 @@ func (v *View) splitError(what string, stopped *Host) error {
 			"  etcdha host stop etcd && etcdha restore salvage %s --out kept.db && etcdha recover kept.db%s",
 			stopped.Name, text.Quote(stopped.Etcd.DataDir), flags)
 	}
+
 	return fail.WithHint(fail.Unsafef("%s", what), "%s\n%s", hint, v.fromBackup(flags))
 }
 
-// checkNotForced refuses to work with an etcd whose next start would split the cluster again.
+// checkNotForced returns an error if an etcd has --force-new-cluster, because its next start would split the cluster.
 func (v *View) checkNotForced() error {
 	forced := v.where(func(h *Host) bool { return h.Etcd.ForcedIn != "" })
 	etcdHosts := len(v.where(func(h *Host) bool { return h.Etcd.Service != "" })) + len(v.Unreachable)
 	if len(forced) == 0 || etcdHosts < 2 {
 		return nil
 	}
+
 	hint := "remove that setting from these files, or from the files that they name, and repeat the command:"
 	for _, h := range forced {
 		hint += "\n  " + h.Name + ":" + h.Etcd.ForcedIn
@@ -85,8 +95,8 @@ func (v *View) checkNotForced() error {
 		"%s", hint)
 }
 
-// wasDropped reports whether a host has the data of a voter that the cluster no longer lists. It was removed in order, or by
-// --force-new-cluster on another host.
+// wasDropped reports whether the host has the data of a voter that the cluster no longer lists. The voter was removed
+// either normally, or by --force-new-cluster on another host.
 func (v *View) wasDropped(h *Host, s *source) bool {
 	d := h.Etcd.Data
 	_, isListed := h.in(s.state.Members)

@@ -10,58 +10,81 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// State identifies a cluster, and says how far it has come.
+// State describes a cluster's identity, members and revision.
 type State struct {
-	Cluster  uint64          `json:"cluster"` // 0: the WAL is lost
+	Cluster  uint64          `json:"cluster"` // 0 if the WAL is lost
 	Member   uint64          `json:"member"`
 	Members  []dbfile.Member `json:"members"`
-	Removed  int             `json:"removed,omitempty"` // number of former members, by a db
+	Removed  int             `json:"removed,omitempty"` // number of removed members; set only when read from a db
 	Revision int64           `json:"revision"`
-	Size     int64           `json:"size"`           // bytes of the db
-	Keys     int64           `json:"keys,omitempty"` // 0: not counted
+	Size     int64           `json:"size"`           // size of the db in bytes
+	Keys     int64           `json:"keys,omitempty"` // number of keys; 0 if not counted
 
 	Storage string `json:"storage,omitempty"` // the storage version of the db
 
-	// UID and InstalledAt are those of the namespace kube-system, which a restore keeps. They are zero without Kubernetes.
+	// UID and InstalledAt are the UID and the creation time of the kube-system namespace. A restore preserves both.
+	// They are zero if the cluster has no Kubernetes data.
 	UID         string    `json:"uid,omitempty"`
 	InstalledAt time.Time `json:"born,omitzero"`
-	// LacksSystem means that the namespace is known to be missing. UID is also zero if it could not be read.
+
+	// LacksSystem means that the kube-system namespace is known to be missing. An empty UID does not prove this,
+	// because the namespace may be unreadable.
 	LacksSystem bool `json:"lacksSystem,omitempty"`
-	// DeletedSystem means that the db still has records of the missing namespace.
+
+	// DeletedSystem means that kube-system is missing, but the db still has earlier revisions of it.
 	DeletedSystem bool `json:"deletedSystem,omitempty"`
-	// Users are those of a db with authentication enabled.
+
+	// Users lists the etcd users in the db, if authentication is enabled.
 	Users []string `json:"users,omitempty"`
-	// Empty means that it was not restored, and has only the objects that Kubernetes creates by itself.
+
+	// Empty means that the cluster was never restored, and has only the objects that Kubernetes creates automatically.
 	Empty bool `json:"empty,omitempty"`
-	// APIServers has the addresses of recent kube-apiservers. The value is false if one has ended.
+
+	// APIServers has the addresses of recently active kube-apiservers. The value is false for a kube-apiserver that has stopped.
 	APIServers map[string]bool `json:"apiServers,omitempty"`
-	// KubeadmServers are the endpoints of kubeadm's etcd.external. In a data directory, only the oldest records are searched.
-	KubeadmServers  []string `json:"kubeadmServers,omitempty"`
-	KubeadmUnread   bool     `json:"kubeadmUnread,omitempty"` // they are unknown, as in an encrypted ConfigMap
-	CertificatesDir string   `json:"-"`                       // of kubeadm; only for the host that has read it
+
+	// KubeadmServers are the endpoints in kubeadm's etcd.external setting. For a data directory, the setting is found
+	// only if it is among the oldest records of the db.
+	KubeadmServers []string `json:"kubeadmServers,omitempty"`
+
+	// KubeadmUnread means that KubeadmServers is unknown, for example because kubeadm's ConfigMap is encrypted.
+	KubeadmUnread bool `json:"kubeadmUnread,omitempty"`
+
+	// CertificatesDir is kubeadm's certificatesDir setting. It is available only on the host that read the data.
+	CertificatesDir string `json:"-"`
 }
 
-// Data are the files of a member.
+// Data describes the data directory of a member.
 type Data struct {
 	State
-	Last    salvage.Position `json:"last"`    // entry of the raft log
-	Pending int64            `json:"pending"` // entries that the db does not have yet; each adds at most one revision
+	Last    salvage.Position `json:"last"`    // the last entry of the raft log
+	Pending int64            `json:"pending"` // log entries not yet applied to the db; each adds at most one revision
 	Damage  string           `json:"damage,omitempty"`
-	Moved   bool             `json:"moved,omitempty"` // they are in member.lost, where earlier versions put them before a restore
-	Busy    bool             `json:"busy,omitempty"`  // etcd is loading or changing them, so that nothing else here is reliable
 
-	Files map[string]string `json:"files,omitempty"` // paths, by their names below member
-	Stamp string            `json:"stamp,omitempty"` // of the sizes and times of the files; "": they are in use, and were not checked
+	// Moved means that the files are in member.lost, where earlier versions of etcdha put them before a restore.
+	Moved bool `json:"moved,omitempty"`
 
-	Displaced bool `json:"-"` // they list their member at an address that the host has lost
+	// Busy means that etcd is loading or changing the files, so the other fields are unreliable.
+	Busy bool `json:"busy,omitempty"`
+
+	// Files maps names relative to the member directory, such as "snap/db", to full paths.
+	Files map[string]string `json:"files,omitempty"`
+
+	// Stamp is a hash of the files' sizes and modification times. It is "" if the files are in use and were not checked.
+	Stamp string `json:"stamp,omitempty"`
+
+	// Displaced means that the data lists its own member at an address that the host no longer has.
+	Displaced bool `json:"-"`
 }
 
 func (d *Data) isSound() bool { return d.Damage == "" && !d.Moved && !d.Displaced }
 
-// RestoredRevision is less than a restore for Kubernetes adds to the revision, and more than a cluster writes between two backups.
+// RestoredRevision is the revision gap that indicates a restore. It is less than the bump of a Kubernetes restore, and
+// more than a cluster writes between two backups.
 const RestoredRevision = restore.KubernetesBump / 2
 
-// Fingerprint names a cluster for people. Unlike its id, it changes when Kubernetes is installed again.
+// Fingerprint returns a short identifier of the cluster for messages and flags. Unlike the cluster ID, it changes when
+// Kubernetes is reinstalled.
 func (s *State) Fingerprint() string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Append(nil, s.Cluster, s.UID)))
 }
@@ -80,7 +103,7 @@ func (s *State) voters() []dbfile.Member {
 	return filter(s.Members, func(m dbfile.Member) bool { return !m.IsLearner })
 }
 
-// isMajority reports whether a condition holds for most voters.
+// isMajority reports whether a condition holds for a majority of the voters.
 func (s *State) isMajority(is func(dbfile.Member) bool) bool {
 	return 2*len(filter(s.voters(), is)) > len(s.voters())
 }
@@ -91,14 +114,15 @@ func (s *State) otherInstallation(other *State) bool {
 	return s.UID != "" && other.UID != "" && s.UID != other.UID
 }
 
-// lacksSystemOf reports whether a cluster was bootstrapped again since it had the other state, whatever its ids. A kube-apiserver
-// creates kube-system only at startup. If it keeps running, it writes to the empty etcd and does not create the namespace again.
+// lacksSystemOf reports whether s lacks the kube-system namespace that other has. This shows that etcd was bootstrapped
+// again, even if the IDs match. kube-apiserver creates kube-system only at startup, so a running kube-apiserver writes
+// to the empty etcd without recreating the namespace.
 func (s *State) lacksSystemOf(other *State) bool {
 	isNew := s.LacksSystem && !s.DeletedSystem && s.Revision < RestoredRevision
 	return isNew && other.UID != ""
 }
 
-// sameIDs reports whether etcd would take two states for one cluster.
+// sameIDs reports whether etcd would treat the two states as the same cluster.
 func (s *State) sameIDs(other *State) bool {
 	if s.Cluster != 0 && other.Cluster != 0 {
 		return s.Cluster == other.Cluster
@@ -106,7 +130,8 @@ func (s *State) sameIDs(other *State) bool {
 	return len(s.Members) == 0 || len(other.Members) == 0 || intersect(s.ids(), other.ids())
 }
 
-// sameHistory reports whether two states can be of one raft log. Ids do not prove it: an etcd that bootstraps on an empty disk gets its old ones.
+// sameHistory reports whether two states can come from the same raft log. Equal IDs are not enough, because an etcd
+// that bootstraps on an empty disk gets its old IDs again.
 func (s *State) sameHistory(other *State) bool {
 	if !s.sameIDs(other) || s.Empty != other.Empty || s.otherInstallation(other) {
 		return false
@@ -114,13 +139,15 @@ func (s *State) sameHistory(other *State) bool {
 	if s.lacksSystemOf(other) || other.lacksSystemOf(s) {
 		return false
 	}
+
 	isAlone := func(a, b *State) bool {
 		return len(a.Members) == 1 && len(b.Members) > 1 && a.Revision < RestoredRevision
 	}
 	return s.sameInstallation(other) || !isAlone(s, other) && !isAlone(other, s)
 }
 
-// outranks reports whether a cluster is kept rather than one of another history. The later of two installations began on empty disks.
+// outranks reports whether s should be kept in preference to other, a cluster with a different history. The older
+// Kubernetes installation wins, because the newer installation began on empty disks.
 func (s *State) outranks(other *State) bool {
 	if s.otherInstallation(other) {
 		return s.InstalledAt.Before(other.InstalledAt)
@@ -131,8 +158,9 @@ func (s *State) outranks(other *State) bool {
 	return s.Revision > other.Revision
 }
 
-// beganAfter reports whether the cluster began anew after a backup, so that it cannot be the source. A lower revision with other ids does
-// not show that: it can have been restored to an earlier moment on purpose. See [View.CheckNotLost].
+// beganAfter reports whether the cluster was created anew after the backup, which rules it out as the source. A lower
+// revision under a different cluster ID is not enough, because the user may have restored an earlier moment on purpose.
+// See [View.CheckNotLost].
 func (s *State) beganAfter(b *Backup) bool {
 	if s.UID != "" {
 		return s.InstalledAt.After(b.Started) || s.otherInstallation(b.state())
@@ -140,7 +168,7 @@ func (s *State) beganAfter(b *Backup) bool {
 	return s.lacksSystemOf(b.state()) || s.Cluster == b.Cluster && s.Revision < b.Revision
 }
 
-// isOlderThan reports whether a backup has all that these data could give.
+// isOlderThan reports whether the backup supersedes this data, so that the data can be ignored.
 func (d *Data) isOlderThan(b *Backup) bool {
 	switch {
 	case d.UID != "" && d.beganAfter(b), d.lacksSystemOf(b.state()):

@@ -43,12 +43,12 @@ const (
 	Preview        Kind = "compare with the present"
 	Compare        Kind = "compare with the old backup"
 
-	// These have no commands.
+	// The following kinds only wait, and have no commands.
 	AwaitEtcd      Kind = "wait for etcd"
 	AwaitAPIServer Kind = "wait for kube-apiserver"
 )
 
-// parts returns the kinds whose work a step does.
+// parts returns the individual kinds that a combined kind consists of, or else k itself.
 func (k Kind) parts() []Kind {
 	switch k {
 	case StopBoth:
@@ -60,7 +60,7 @@ func (k Kind) parts() []Kind {
 	}
 }
 
-// A Step is done on all of its hosts at the same time.
+// A Step is one action of a recovery. It runs on all of its hosts concurrently.
 type Step struct {
 	Kind
 	On       []*Host
@@ -71,10 +71,11 @@ type Step struct {
 
 	removes []dbfile.Member
 
-	lackedKeys error // may keep the awaited kube-apiservers from getting ready
+	// lackedKeys describes missing encryption keys that may prevent kube-apiserver from becoming ready.
+	lackedKeys error
 }
 
-// Causes returns what is known about why a wait for a host goes on.
+// Causes returns the known reasons why the step is still waiting for a host.
 func (s *Step) Causes(h *Host) (causes []string) {
 	if s.Kind == AwaitAPIServer && h.APIServer.Unready != "" {
 		causes = append(causes, h.APIServer.Unready)
@@ -93,7 +94,7 @@ func newStep(k Kind, on []*Host, commands func(*Host) []remote.Command) *Step {
 	return &Step{Kind: k, On: on, Commands: commands}
 }
 
-// Label returns the hosts of a step, and what is done there.
+// Label returns the step's hosts and action, such as "cp1, cp2: stop etcd".
 func (s *Step) Label() string { return names(s.On) + ": " + string(s.Kind) }
 
 // NeedsStore reports whether the commands need the store and its keys.
@@ -109,7 +110,7 @@ func (k Kind) Limit(size int64) time.Duration {
 		return 3*time.Minute + transfer
 	case AwaitAPIServer:
 		return 7*time.Minute + transfer
-	default: // the commands have limits of their own, with better messages
+	default: // a fallback: the commands have their own timeouts, with better messages
 		return 15*time.Minute + transfer
 	}
 }
@@ -122,6 +123,7 @@ func (s *Step) timedOut(limit time.Duration) error {
 			err = fmt.Errorf("%w\n  %s: %s", err, h.Name, cause)
 		}
 	}
+
 	if s.lackedKeys != nil {
 		return fail.WithHint(err, "%s\nthen run etcdha host restart apiserver there, and repeat the command", fail.Hint(s.lackedKeys))
 	}

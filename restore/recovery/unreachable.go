@@ -9,25 +9,26 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Unreachable is a host without a login. The other hosts still ask its etcd.
+// Unreachable is a host to which etcdha cannot log in. The other hosts still probe its etcd.
 type Unreachable struct {
-	Addresses []string // the first one was tried
-	Named     bool     // by the user
-	Refuses   bool     // its sshd answers
+	Addresses []string // the login used Addresses[0]
+	Named     bool     // whether the user named the host
+	Refuses   bool     // whether sshd answered although the login failed
 	Err       error
 
-	name    string // of its member
-	link    Link   // the best one that any host has to its peer URL
+	name    string // the member's name
+	link    Link   // the best result of any host's probe of the peer URL
 	serving *State
 }
 
-// Label returns the name of its member, or its address.
+// Label returns the name of the host's member, or else the host's address.
 func (u *Unreachable) Label() string { return cmp.Or(u.name, u.Addresses[0]) }
 
-// describeUnreachable merges the names of one host, and adds what its etcd has answered.
+// describeUnreachable merges the entries of v.Unreachable that refer to the same host, and adds the results of probing its etcd.
 func (v *View) describeUnreachable() {
 	tried, members := v.Unreachable, v.knownMembers()
 	v.Unreachable = nil
+
 	for _, attempt := range filter(tried, func(u *Unreachable) bool { return v.hostAt(u.Addresses[0]) == nil }) {
 		u := *attempt
 		for _, m := range members {
@@ -36,6 +37,7 @@ func (v *View) describeUnreachable() {
 				u.addAnswers(v.Hosts, m)
 			}
 		}
+
 		if same := v.unreachableAt(u.Addresses...); same != nil {
 			same.Addresses, same.name = slices.Concat(same.Addresses, u.Addresses), cmp.Or(same.name, u.name)
 			same.Refuses = same.Refuses || u.Refuses
@@ -62,12 +64,12 @@ func (v *View) unreachableAt(addresses ...string) *Unreachable {
 
 func (v *View) unreachableOf(m dbfile.Member) *Unreachable { return v.unreachableAt(addressesOf(m)...) }
 
-// runsEtcd reports whether an etcd listens there that can be of this cluster.
+// runsEtcd reports whether the host runs an etcd that may belong to this cluster.
 func (u *Unreachable) runsEtcd() bool {
 	return u.serving != nil || slices.Contains([]LinkState{Listens, Rejected, Answers}, u.link.State)
 }
 
-// isUpIn reports whether its etcd runs with the data of a cluster. u may be nil.
+// isUpIn reports whether the host's etcd is running with the data of cluster s. u may be nil.
 func (u *Unreachable) isUpIn(s *State) bool {
 	if u != nil && u.serving != nil {
 		return u.serving.sameHistory(s)
@@ -78,7 +80,7 @@ func (u *Unreachable) isUpIn(s *State) bool {
 // isDeclaredGone reports whether the user has said that a host will never start again.
 func (v *View) isDeclaredGone(u *Unreachable) bool { return slices.ContainsFunc(u.Addresses, v.IsGone) }
 
-// refusal returns the error of a plan that cannot do without the host.
+// refusal returns the error for a recovery that cannot proceed without a login to this host.
 func (u *Unreachable) refusal(because string) error {
 	return fail.WithHint(fail.Unsafef("etcd on %s %s, but etcdha cannot inspect it, because etcdha is not logged in to that host: %v",
 		u.Label(), because, u.Err),
@@ -94,15 +96,17 @@ func (v *View) missing(s *source) []*Unreachable {
 	return filter(v.Unreachable, func(u *Unreachable) bool {
 		isMember := slices.ContainsFunc(members, func(m dbfile.Member) bool { return v.unreachableOf(m) == u })
 		hasAPIServer := slices.ContainsFunc(u.Addresses, func(address string) bool { return r.APIServers[address] })
-		if isStacked && slices.ContainsFunc(u.Addresses, v.wasRemoved) { // the kube-apiserver has left with its member
+		if isStacked && slices.ContainsFunc(u.Addresses, v.wasRemoved) { // a stacked kube-apiserver is removed with its member
 			hasAPIServer = false
 		}
 		return u.Named || isMember || hasAPIServer
 	})
 }
 
-// mayHaveJoined returns members that can be newer than the source of a restore. The settings of an etcd name the members from when it joined, so they
-// do not count if the source has that etcd, and has removed members.
+// mayHaveJoined returns the members that may have joined after the data to be restored was written.
+//
+// The candidates come from the hosts' settings, which list the members at the time when each host joined. Such a list
+// is ignored as outdated if the restored data already includes the host, and records removed members.
 func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 	if s.way >= starts || s.way == salvages && v.Salvage != nil && v.Salvage.isComplete() {
 		return nil
@@ -122,21 +126,25 @@ func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 	return filter(all, func(m dbfile.Member) bool { return !lists(removed, m) })
 }
 
-// Query returns which members the hosts are to ask. A host that is off costs a timeout, so it is not asked again while the cluster serves.
+// Query returns the query for the next reports, with the member URLs to probe. While the cluster is serving, it skips
+// hosts that are down, because each probe would wait for a timeout.
 func (v *View) Query() (q Query) {
 	q.KeptFiles = v.WithFiles
 	way := v.sourceOnHosts().way
+
 	for _, m := range v.knownMembers() {
 		u := v.unreachableOf(m)
 		isOff, isLeft := u != nil && u.link.State == Blocked, v.isOld(m.PeerURLs...) && way >= starts
 		if isOff && way == serves || isLeft {
 			continue
 		}
+
 		q.PeerURLs = append(q.PeerURLs, m.PeerURLs...)
 		if u != nil {
 			q.ClientURLs = append(q.ClientURLs, filter(m.ClientURLs, func(url string) bool { return !etcdclient.OnLoopback(url) })...)
 		}
 	}
+
 	slices.Sort(q.PeerURLs)
 	slices.Sort(q.ClientURLs)
 	q.PeerURLs, q.ClientURLs = slices.Compact(q.PeerURLs), slices.Compact(q.ClientURLs)

@@ -7,7 +7,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdversion"
 )
 
-// checkTakes returns an error if the etcd of the host cannot start with the data of a cluster, or has no room for them.
+// checkCanLoad returns an error if the host's etcd version cannot load the cluster's data, or the host lacks disk space.
 func (h *Host) checkTakes(s *State) error {
 	if err := h.Etcd.Server.Check(s.Storage); err != nil {
 		return fmt.Errorf("%s: %w", h.Name, err)
@@ -15,8 +15,8 @@ func (h *Host) checkTakes(s *State) error {
 	return h.checkRoom(s.Size)
 }
 
-// withOldestEtcd returns the hosts whose etcd is not newer than another one of the group. The first member sets the version of a
-// restored cluster, and no older etcd can join it.
+// withOldestEtcd returns the hosts that have the oldest etcd version in the group. The first member sets the version of
+// a restored cluster, and an older etcd could not join.
 func withOldestEtcd(hosts, group []*Host) []*Host {
 	return filter(hosts, func(h *Host) bool {
 		return !slices.ContainsFunc(group, func(other *Host) bool { return etcdversion.Older(other.Etcd.Server.Version, h.Etcd.Server.Version) })
@@ -31,7 +31,8 @@ func (v *View) restoredStorage(s *source) string {
 	return s.state.Storage
 }
 
-// UnknownVersions names the hosts of a planned restore whose etcd could not be compared with the data, or returns "".
+// UnknownVersions returns a warning about hosts whose etcd version is unknown, and may be unable to load the restored
+// data. It returns "" if there is nothing to warn about.
 func (v *View) UnknownVersions(p *Plan) string {
 	s := v.source()
 	unknown := v.where(func(h *Host) bool { return v.shouldVote(h, &s) && h.Etcd.Server.Version == "" })

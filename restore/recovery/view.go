@@ -1,16 +1,18 @@
-// Package recovery plans how a control plane whose etcd is lost comes back on all of its hosts, and runs that plan.
+// Package recovery plans and runs the recovery of a control plane whose etcd is lost, across all of its hosts.
 //
-// [View.Next] is a pure function of what the hosts report: it returns the next step, or none. [View.Plan] predicts all steps with it, and
-// [Recovery.Run] observes the hosts again after each one. So the same call continues after a crash, a lost connection or Ctrl-C.
+// [View.Next] computes the next step as a pure function of the hosts' reports. [View.Plan] calls it repeatedly to predict
+// all steps. [Recovery.Run] observes the hosts again after each step, so repeating the command resumes a recovery after
+// a crash, a lost connection or Ctrl-C.
 //
 // These rules always hold:
 //
 //   - Nothing changes while the hosts, or the hosts and the store, belong to two clusters.
-//   - The cluster comes back with its newest data. An empty cluster does not count, and another one is replaced only on request.
-//   - Only a loss of data or of addresses, or a [Rollback], leads to a restore. An unseen host, a partition and an etcd that does
-//     not start do not.
-//   - No etcd starts that could bootstrap a cluster, and no kube-apiserver uses two clusters.
-//   - Only approved steps run, and nothing is deleted: old data get another name.
+//   - The cluster is recovered with its newest data. An empty cluster is ignored, and a different cluster is replaced
+//     only on request.
+//   - Only a loss of data, a change of addresses or a [Rollback] leads to a restore. An unreachable host, a network
+//     partition or an etcd that fails to start is not a reason to restore.
+//   - etcd is never started if it could bootstrap a new cluster, and no kube-apiserver uses two clusters.
+//   - Only approved steps run. Old data is renamed, never deleted.
 //
 // It is not offered to other programs: see docs/testing.md.
 package recovery
@@ -27,46 +29,52 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A View is all that a plan depends on.
+// A View holds all inputs of a plan: the hosts' reports, the backup and the user's options.
 type View struct {
 	Hosts       []*Host
 	Unreachable []*Unreachable
-	Backup      *Backup         // the newest usable one; nil: none is known
+	Backup      *Backup         // the newest usable backup, or nil
 	Salvage     *Salvage        // the result of the last [View.SalvageDue], or nil
-	Witnesses   *Witnesses      // nil until [View.NeedsWitnesses] was true
-	Moves       provision.Moves // of the hosts that have new addresses; set by [View.Resolve]
+	Witnesses   *Witnesses      // collected only when [View.NeedsWitnesses] reports true
+	Moves       provision.Moves // maps old host addresses to new addresses; set by [View.Resolve]
 	Options
 
-	recipients []string // of a new backup, if only the installation names them
+	// recipients are the public keys for a new backup, if they were taken from [Backup.Installation].
+	recipients []string
+
 	progress
 }
 
 // Options are the choices of the user.
 type Options struct {
 	Gone      []string                  // hosts that will never start again, by name or address
-	LoseAfter time.Time                 // writes after it may be lost; zero: none
+	LoseAfter time.Time                 // the user accepts losing writes after this time; zero accepts no loss
 	Replace   []string                  // clusters that may be replaced, by [State.Fingerprint]
-	Revision  int64                     // up to which the log of the backup is restored; 0: its end
-	Target    []membership.TargetMember // the members that the cluster will have; none: its old ones
-	Rollback  *Rollback                 // from [View.BeginRollback]; View.Backup then ends at its moment
+	Revision  int64                     // the revision to restore; 0 for the end of the change log
+	Target    []membership.TargetMember // the members after the recovery; empty to keep the old members
 
-	RestoreID    string // gives a restored cluster ids that no earlier restore had
-	CanEncrypt   bool   // a new backup
-	CanSign      bool   // a new backup
-	LacksSignKey bool   // backups have to be signed, and a new one cannot be
-	LacksKey     bool   // the configuration names a key for new backups that cannot be read
+	// Rollback is the result of [View.BeginRollback], or nil. If it is set, View.Backup ends at the requested moment.
+	Rollback *Rollback
 
-	ConfigEncrypts bool     // the configuration has the recipients of a new backup
-	WithFiles      []string // that it keeps in a new backup
-	// StoresAreImplied means that only the default configuration names the stores. Their failure does not prevent a recovery from the disks.
+	RestoreID    string // makes the IDs of the restored cluster unique
+	CanEncrypt   bool   // whether a new backup can be encrypted
+	CanSign      bool   // whether a new backup can be signed
+	LacksSignKey bool   // backups must be signed, but the signing key is missing
+	LacksKey     bool   // a configured key for new backups cannot be read
+
+	ConfigEncrypts bool     // whether the configuration names recipients for new backups
+	WithFiles      []string // the host files to include in a new backup
+
+	// StoresAreImplied means that the stores come from the default configuration, not from the user. A failure of such
+	// stores does not prevent a recovery from the members' disks.
 	StoresAreImplied bool
 }
 
-// progress is what a run knows and no host reports.
+// progress records the outcome of the steps of the current run, which the hosts do not report.
 type progress struct {
 	done    []Kind
-	skipped []Kind           // they have failed, and the recovery does without them
-	failed  map[string]error // why the etcd of a host has not started, by its destination
+	skipped []Kind           // failed steps that the recovery can do without
+	failed  map[string]error // why etcd failed to start, keyed by [Host.Destination]
 }
 
 func (p *progress) hasDone(k Kind) bool { return slices.Contains(p.done, k) }
@@ -119,6 +127,7 @@ func HostsFlag(hosts []*Host) string {
 	if len(hosts) == 0 {
 		return ""
 	}
+
 	var all []string
 	for _, h := range hosts {
 		all = append(all, cmp.Or(h.Destination, h.Name))

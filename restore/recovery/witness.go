@@ -9,14 +9,14 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Witnesses say whether a cluster still serves on hosts that cannot be reached.
+// Witnesses holds evidence of whether a cluster is still serving on unreachable hosts.
 type Witnesses struct {
-	Stored int64 `json:"stored"` // the revision at which the stores end; 0: not known
-	Grows  bool  `json:"grows"`  // the cluster has written to them during the question
-	Served int64 `json:"served"` // the revision that the Kubernetes API has served; 0: it does not answer
+	Stored int64 `json:"stored"` // the newest revision in the stores; 0 if unknown
+	Grows  bool  `json:"grows"`  // whether the cluster wrote to the stores during the check
+	Served int64 `json:"served"` // the revision served by the Kubernetes API; 0 if the API is down
 }
 
-// Evidence returns what shows that a cluster still serves which had reached a revision, or "".
+// Evidence describes why the cluster appears to be still serving, or returns "". revision is its last known revision.
 func (w Witnesses) Evidence(revision int64) string {
 	switch {
 	case w.Grows:
@@ -27,28 +27,32 @@ func (w Witnesses) Evidence(revision int64) string {
 	return ""
 }
 
-// NeedsWitnesses reports whether a restore would give up hosts that can be a quorum by themselves. Hosts with new addresses
-// can be clones of such hosts.
+// NeedsWitnesses reports whether a restore would abandon enough hosts to form a quorum on their own. Hosts with new
+// addresses are included, because they may be clones whose originals are still running.
 func (v *View) NeedsWitnesses() bool {
 	s := v.source()
 	isRestore := s.way == restores || s.way == salvages
 	return isRestore && s.state.isMajority(func(m dbfile.Member) bool { return v.unreachableOf(m) != nil || v.isOld(m.PeerURLs...) })
 }
 
-// checkNotAlive refuses to make a second cluster. --gone does not change that.
+// checkNotAlive refuses a restore while the cluster is serving elsewhere, because the result would be a second cluster.
+// --gone does not override this check.
 func (v *View) checkNotAlive(s *source) error {
 	if v.Witnesses == nil || !v.NeedsWitnesses() {
 		return nil
 	}
+
 	evidence := v.Witnesses.Evidence(s.state.Revision)
 	isOfSeen := slices.ContainsFunc(v.serving(), func(other *State) bool { return other.Revision >= s.state.Revision })
 	if isOfSeen || evidence == "" {
 		return nil
 	}
+
 	var others []string
 	for _, u := range v.missing(s) {
 		others = append(others, u.Label())
 	}
+
 	hint := "repair the network between " + names(v.Hosts) + " and " + strings.Join(others, ", ") + "; the members then catch up"
 	if len(v.Target) > 0 {
 		hint = "for a drill on isolated hosts, use a copy of the backup in another store: etcdha snapshot copy latest --to URL"
@@ -57,7 +61,8 @@ func (v *View) checkNotAlive(s *source) error {
 		"%s\nto give up the other hosts anyway, first turn them off", hint)
 }
 
-// checkLogins refuses to give up a host whose sshd answers, unless the user has named it: another machine may have its address.
+// checkLogins refuses to abandon a host whose sshd answers. --gone overrides this check, because another machine may
+// have taken over the address.
 func (v *View) checkLogins(s *source) (err error) {
 	for _, u := range v.missing(s) {
 		if u.Refuses && !v.isDeclaredGone(u) {

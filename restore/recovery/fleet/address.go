@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// runner is a host as a [provision.Runner].
+// runner adapts a host connection to [provision.Runner].
 type runner struct{ *connected }
 
 func (r runner) Run(ctx context.Context, request remote.Request) (string, error) {
@@ -18,7 +18,8 @@ func (r runner) Run(ctx context.Context, request remote.Request) (string, error)
 	return r.Host.Run(ctx, request, nil)
 }
 
-// prepareMoves signs the certificates for new addresses, so that the plan knows whether that works. It writes nothing.
+// prepareMoves signs the certificates for the new addresses in advance, so that the plan can report a failure. It does
+// not write to the hosts.
 func (f *Fleet) prepareMoves(ctx context.Context, moves provision.Moves) {
 	for _, c := range f.hosts {
 		outdated, err := provision.FindOutdated.On(ctx, runner{c}, moves)
@@ -29,6 +30,7 @@ func (f *Fleet) prepareMoves(ctx context.Context, moves provision.Moves) {
 	}
 }
 
+// sign issues a certificate on the first host that has the key of its CA.
 func (f *Fleet) sign(ctx context.Context, cert *provision.Certificate) error {
 	for _, c := range f.hosts {
 		can, err := provision.CanSign.On(ctx, runner{c}, *cert)
@@ -39,6 +41,7 @@ func (f *Fleet) sign(ctx context.Context, cert *provision.Certificate) error {
 			return err
 		}
 	}
+
 	return fail.WithHint(fail.Unsafef("%s lacks the new address %s, and no host has the key of its CA", cert.CertFile, cert.Own[0]),
 		"name the host with that key in --hosts, or install certificates with the new addresses; then repeat the command")
 }

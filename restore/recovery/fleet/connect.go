@@ -21,17 +21,17 @@ import (
 
 // A login is an attempt to reach a host.
 type login struct {
-	recovery.Host // its destination and aliases
+	recovery.Host // only Destination, Aliases and Named are set
 	target        remote.Target
 	machine       *remote.Machine
-	connected     *connected // nil unless it was the first to reach its machine
-	refuses       bool       // as in [recovery.Unreachable]
+	connected     *connected // nil unless this login was the first to reach the machine
+	refuses       bool       // whether sshd answered although the login failed
 }
 
 var errDeclaredGone = fail.WithHint(errors.New("the host was skipped, because --gone lists it as permanently lost"),
 	"stop etcd on that host permanently, or remove the host from --gone")
 
-// Connect logs in to the hosts that the user has named, and to those of the target. Without any, it begins with this host.
+// Connect logs in to the named hosts and to the hosts in --target. If there are none, it connects to the local host.
 func (f *Fleet) Connect(ctx context.Context, named []string) error {
 	var logins []*login
 	add := func(destination string, aliases ...string) {
@@ -39,13 +39,16 @@ func (f *Fleet) Connect(ctx context.Context, named []string) error {
 		h := recovery.Host{Destination: destination, Aliases: append([]string{d.Host}, aliases...), Named: true}
 		logins = append(logins, &login{Host: h, target: remote.Target{Typed: d}})
 	}
-	for _, m := range f.Target { // its peer URLs can have DNS names, which a new host does not know
+
+	// Record the hosts of the peer URLs as aliases, because a new host may not know its own DNS name.
+	for _, m := range f.Target {
 		hosts := etcdclient.Hosts(m.PeerURLs...)
 		add(cmp.Or(m.SSH, hosts[0]), hosts...)
 	}
 	for _, destination := range named {
 		add(destination)
 	}
+
 	if len(logins) == 0 {
 		name, err := os.Hostname()
 		if err != nil {
@@ -54,10 +57,11 @@ func (f *Fleet) Connect(ctx context.Context, named []string) error {
 		add(name)
 		logins[0].Named = false
 	}
+
 	return f.connect(ctx, logins)
 }
 
-// discover logs in to the hosts that the reports name.
+// discover logs in to the additional hosts that the reports mention.
 func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 	var logins []*login
 	for _, address := range v.Undiscovered() {
@@ -65,6 +69,7 @@ func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: resolved(ctx, address), Err: errDeclaredGone})
 			continue
 		}
+
 		t := remote.Target{Address: address, Name: v.NameAt(address), Check: func(m *remote.Machine, way remote.Destination) error {
 			return checkName(ctx, m, way, address)
 		}}
@@ -74,11 +79,13 @@ func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 	return f.connect(ctx, logins)
 }
 
-// checkName refuses a host that only has the name of a member. That name may mean another host to ssh, such as one of another cluster.
+// checkName verifies that a host reached by a member's name also has that member's address. ssh may resolve the name to
+// a different host, even in another cluster.
 func checkName(ctx context.Context, m *remote.Machine, way remote.Destination, address string) error {
 	if way.Host == address {
 		return nil
 	}
+
 	report, err := provision.Look.On(ctx, runner{&connected{Machine: m}}, "")
 	if err == nil && !report.Has(ctx, address) {
 		err = fmt.Errorf("%s does not have the address %s", report.Name, address)
@@ -86,11 +93,13 @@ func checkName(ctx context.Context, m *remote.Machine, way remote.Destination, a
 	return err
 }
 
+// connect runs the logins concurrently, and adds each host to f.hosts or f.unreachable.
 func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
-	var taken sync.Map // of the machines
+	var taken sync.Map // the set of machines that already have a connection
 	for _, c := range f.hosts {
 		taken.Store(c.Machine, true)
 	}
+
 	for i, err := range each(logins, func(l *login) error { return f.login(ctx, l, &taken) }) {
 		switch l := logins[i]; {
 		case remote.IsLockedOut(err):
@@ -103,32 +112,39 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 			f.hosts = append(f.hosts, l.connected)
 		}
 	}
-	for _, l := range logins { // a further name of a host
+
+	// If several logins reached the same machine, keep their names as aliases.
+	for _, l := range logins {
 		for _, c := range f.hosts {
 			if h := &c.report; l.connected == nil && l.machine == c.Machine {
 				h.Aliases, h.Named = slices.Concat(h.Aliases, l.Aliases), h.Named || l.Named
 			}
 		}
 	}
+
 	return cmp.Or(context.Cause(ctx), locked)
 }
 
-// login reaches a host, and gets its first report, unless another login has taken it.
+// login connects to a host and fetches its first report. It skips the report if another login has reached the same machine.
 func (f *Fleet) login(ctx context.Context, l *login, taken *sync.Map) (err error) {
 	defer f.announce(l.Destination, "log in, and inspect the host")()
+
 	if l.machine, err = f.Reach(ctx, l.target); err != nil {
-		l.target.Name = "" // it may be that of another host
+		l.target.Name = "" // the name may resolve to a different host
 		l.refuses = f.HasSSHD != nil && slices.ContainsFunc(f.Ways(l.target), func(d remote.Destination) bool { return f.HasSSHD(ctx, d) })
 		return err
 	}
+
 	if _, isTaken := taken.LoadOrStore(l.machine, true); isTaken {
 		return nil
 	}
+
 	c := &connected{Machine: l.machine, report: l.Host, isConfigured: l.machine.IsHere && f.Configured != nil && f.Configured.IsHere}
 	c.mayBeRetired = !l.Named && !l.machine.IsHere
 	if err := f.report(ctx, c, recovery.Query{Prepare: true}); err != nil {
 		return err
 	}
+
 	f.removeOldSpool(ctx, c)
 	l.connected = c
 	return nil
@@ -145,10 +161,11 @@ func (f *Fleet) announce(host, what string) (done func()) {
 	return cancel
 }
 
-// resolved adds the addresses of a host's first name, so that the host counts once.
+// withAddresses returns the names of a host plus the IP addresses of its first name, so that duplicates can be detected.
 func resolved(ctx context.Context, names ...string) []string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	addresses, _ := net.DefaultResolver.LookupHost(ctx, names[0]) // DNS may be lost, too
+
+	addresses, _ := net.DefaultResolver.LookupHost(ctx, names[0]) // best effort: DNS may be down, too
 	return slices.Concat(names, addresses)
 }

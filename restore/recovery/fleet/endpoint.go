@@ -15,6 +15,7 @@ func (f *Fleet) Endpoint(ctx context.Context) recovery.Endpoint {
 	errs := each(ready, func(c *connected) error {
 		return c.decode(ctx, f.withLogin(etcdha(time.Minute, "recover", "look", "--public-address"), c), &found[slices.Index(ready, c)])
 	})
+
 	for i, err := range errs {
 		if err != nil {
 			found[i] = recovery.Endpoint{State: recovery.EndpointUnknown, Reason: ready[i].report.Name + ": " + err.Error()}

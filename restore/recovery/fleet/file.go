@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// A File is a snapshot that takes the place of the stores.
+// A File is a snapshot file that a recovery uses instead of the stores.
 type File struct {
 	*recovery.Backup
 	Plain io.ReaderAt
@@ -32,6 +32,7 @@ func (f *Fleet) sendFile(ctx context.Context, c *connected) error {
 	if f.File == nil || c.hasFile {
 		return nil
 	}
+
 	defer f.announce(c.report.Name, "copy "+f.File.ID)()
 	err := c.TempDir(ctx, path.Dir(recovery.SnapshotCopy))
 	if err == nil {
@@ -40,6 +41,7 @@ func (f *Fleet) sendFile(ctx context.Context, c *connected) error {
 	if err != nil {
 		return fmt.Errorf("copy %s to %s: %w", f.File.ID, c.report.Name, err)
 	}
+
 	c.hasFile = true
 	return nil
 }

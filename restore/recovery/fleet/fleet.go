@@ -1,5 +1,5 @@
-// Package fleet is the [recovery.Executor] that reaches the hosts by ssh. It locks each host before it observes it, and finds the other hosts
-// by the reports.
+// Package fleet implements [recovery.Executor] over ssh. It locks each host before observing it, and discovers further
+// hosts from the reports.
 //
 // It is not offered to other programs: see docs/testing.md.
 package fleet
@@ -23,63 +23,83 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// A Fleet has the connections of one recovery. Close it after use.
+// A Fleet holds the connections to the hosts of one recovery. Close it after use.
 type Fleet struct {
 	recovery.Options
 	*remote.Session
-	// Settings and Credentials are for the commands on the hosts. Only a command that needs the stores gets them.
+
+	// Settings and Credentials are passed to commands on the hosts. Store settings and credentials go only to commands
+	// that need the stores.
 	Settings    remote.Settings
 	Credentials remote.Environment
-	// User and Password are the login to etcd that the user has typed. Every host gets them, in place of those in Settings.
+
+	// User and Password are the etcd login from the command line. They override the login in Settings on every host.
 	User, Password string
-	// Resolve adds the credentials in the user's files to a request, and reports whether there are any. It is for a host that cannot read
-	// the stores without them. They can expire, so each request gets new ones. It may be nil.
+
+	// Resolve, if not nil, adds the credentials from the user's files to a request, and reports whether it found any.
+	// It is used for hosts that cannot otherwise read the stores. It is called for each request, because credentials
+	// can expire.
 	Resolve func(*remote.Request) bool
-	// Configured is set if Settings come from a file that the user has not named. Only the hosts of its cluster get them.
+
+	// Configured is set if Settings comes from a file that the user did not name. Settings is then sent only to hosts
+	// of the configured cluster.
 	Configured *recovery.Configured
-	// ReadHere returns the newest backup as this host reads it, or nil. It is called at most once, and may be nil.
+
+	// ReadHere, if not nil, returns the newest backup that the local host can read, or nil. It is called at most once.
 	ReadHere func(context.Context) *recovery.Backup
-	File     *File // nil unless the user has named a snapshot file
+
+	// File is the snapshot file that the user has named, or nil.
+	File *File
+
 	// Thorough verifies the backup even if no plan needs it.
 	Thorough bool
-	SpoolDir string // for the hosts whose temporary directory is too small; "": the disk of etcd
-	Log      *slog.Logger
-	HasSSHD  func(context.Context, remote.Destination) bool // after a failed login; may be nil
-	// Progress gets what a host is doing. It is called concurrently.
+
+	// SpoolDir holds temporary files on hosts whose temporary directory is too small. If it is "", etcd's disk is used.
+	SpoolDir string
+
+	Log *slog.Logger
+
+	// HasSSHD, if not nil, reports whether sshd answers at a destination. It is called after a failed login.
+	HasSSHD func(context.Context, remote.Destination) bool
+
+	// Progress receives messages about what a host is doing. It is called concurrently.
 	Progress func(host, line string)
 
 	hosts       []*connected
 	unreachable []*recovery.Unreachable
-	backup      *recovery.Backup // once its content was read
+	backup      *recovery.Backup // the chosen backup; nil until its content has been read
 	damaged     []recovery.Copy
 	salvage     *recovery.Salvage
 	witnesses   *recovery.Witnesses
 
-	installation *recovery.Installation // of the newest backup, during a rollback
+	// installation keeps the settings of the newest backup while a rollback uses an older backup.
+	installation *recovery.Installation
 }
 
-// connected is a host that is locked.
+// A hostConn is the connection to a host that the recovery has locked.
 type connected struct {
 	*remote.Machine
-	report recovery.Host // the latest one
+	report recovery.Host // the latest report
 	move   provision.Move
 
-	isConfigured  bool // it may get the settings of Fleet.Configured
-	mayBeRetired  bool // it gets no secrets; see [Fleet.confirmMembers]
-	isSearched    bool // see [Fleet.searchRetired]
+	isConfigured  bool // the host belongs to the cluster of Fleet.Configured
+	mayBeRetired  bool // the host gets no secrets until [Fleet.confirmMembers] clears this flag
+	isSearched    bool // [Fleet.searchRetired] has searched the host for backups
 	hasReadStores bool
-	isResolved    bool   // it gets the result of Fleet.Resolve
-	cacheDir      string // may have the verified backup, so that a restore does not fetch it again
+	isResolved    bool   // requests to the host need credentials from Fleet.Resolve
+	cacheDir      string // caches the verified backup, so that a restore need not fetch it again
 	hasFile       bool
-	after         recovery.Kind // as in [recovery.Query]
+	after         recovery.Kind // the step that has succeeded since the last report
 }
 
-// Observe implements [recovery.Executor]. The store is read once: a later backup is of the cluster that has come back.
+// Observe implements [recovery.Executor]. It does not reread the stores on later calls, because a newer backup would
+// come from the recovered cluster.
 func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 	for isFresh := false; ; {
 		if len(f.hosts) == 0 {
 			return nil, fmt.Errorf("no host answers: %s: %w", f.unreachable[0].Label(), f.unreachable[0].Err)
 		}
+
 		var err error
 		switch v := f.view(); {
 		case len(v.Undiscovered()) > 0:
@@ -117,6 +137,7 @@ func (f *Fleet) needsContent(v *recovery.View) bool {
 	return f.Thorough || v.NeedsContent()
 }
 
+// view combines the latest reports into a resolved view.
 func (f *Fleet) view() *recovery.View {
 	v := &recovery.View{Unreachable: f.unreachable, Salvage: f.salvage, Witnesses: f.witnesses, Options: f.Options}
 	for _, c := range f.hosts {
@@ -125,23 +146,27 @@ func (f *Fleet) view() *recovery.View {
 			v.Backup = b
 		}
 	}
-	if f.backup != nil && v.Backup != nil && v.Backup.IsNewer(f.backup) { // on a host that the first one has named
+
+	if f.backup != nil && v.Backup != nil && v.Backup.IsNewer(f.backup) { // a newly discovered host has a newer backup
 		f.backup = nil
 	}
 	slices.SortStableFunc(v.Hosts, func(a, b *recovery.Host) int { return cmp.Compare(a.Name, b.Name) })
+
 	v.Backup = cmp.Or(f.backup, v.Backup)
-	if f.Rollback != nil && v.Backup != nil { // the keys of new backups do not go back in time
+	if f.Rollback != nil && v.Backup != nil { // new backups use the current keys, even after a rollback
 		v.Backup = new(*v.Backup)
 		v.Backup.Installation = f.installation
 	}
+
 	v.Resolve()
 	return v
 }
 
-// refresh lets all hosts report at the same time. A host whose connection is lost becomes unreachable.
+// refresh fetches new reports from all hosts concurrently. A host whose connection is lost becomes unreachable.
 func (f *Fleet) refresh(ctx context.Context, q recovery.Query) error {
 	all := f.hosts
 	f.hosts = nil
+
 	var failed error
 	for i, err := range each(all, func(c *connected) error { return f.report(ctx, c, q) }) {
 		h := &all[i].report
@@ -149,6 +174,7 @@ func (f *Fleet) refresh(ctx context.Context, q recovery.Query) error {
 			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: slices.Concat(h.Aliases, etcdclient.Hosts(h.Etcd.PeerURLs...)), Named: true, Err: err})
 			continue
 		}
+
 		if f.hosts = append(f.hosts, all[i]); err != nil {
 			failed = fmt.Errorf("observe %s: %w", h.Name, err)
 		}
@@ -156,10 +182,10 @@ func (f *Fleet) refresh(ctx context.Context, q recovery.Query) error {
 	return failed
 }
 
-// reportLimit allows for checking a db of 8 GiB, and for pulling images.
+// reportLimit is the timeout for a host's report. It allows for checking a db of 8 GiB, and for pulling images.
 const reportLimit = 10 * time.Minute
 
-// report lets a host report. It reads the stores in the first report for which it may get them.
+// fetchReport updates c.report. The host reads the stores only once, as soon as it is allowed to receive their settings.
 func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) error {
 	old := c.report
 	q.After, c.after = c.after, ""
@@ -171,6 +197,7 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	if err != nil {
 		return err
 	}
+
 	r := f.withLogin(etcdha(reportLimit, "recover", "look", "--query="+string(query)), c)
 	h := recovery.Host{Destination: old.Destination, Aliases: old.Aliases, Named: old.Named, Unprepared: old.Unprepared}
 	h.Unmovable = old.Unmovable
@@ -185,14 +212,18 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	default:
 		h.BackupErr = f.Configured.Withheld()
 	}
+
 	if err := c.decode(ctx, r, &h); err != nil {
 		return err
 	}
+
+	// If the host could not read a store, try once more with the user's credentials.
 	mayLackCredentials := !c.isResolved && (h.Backup == nil || len(h.Backup.Failed) > 0)
 	if mayLackCredentials && f.Resolve != nil && f.Resolve(&r) {
 		c.isResolved = true
 		return f.report(ctx, c, q)
 	}
+
 	if f.File != nil {
 		h.Backup = f.File.Backup
 	}
@@ -204,7 +235,7 @@ func etcdha(limit time.Duration, args ...string) remote.Request {
 	return remote.Request{Commands: []remote.Command{{Args: append([]string{"etcdha"}, args...)}}, Limit: limit}
 }
 
-// decode runs a request whose output is JSON.
+// decode runs a request, and decodes its JSON output into result.
 func (c *connected) decode(ctx context.Context, r remote.Request, result any) error {
 	printed, err := c.Run(ctx, r, nil)
 	if err != nil {
@@ -213,7 +244,7 @@ func (c *connected) decode(ctx context.Context, r remote.Request, result any) er
 	return json.Unmarshal([]byte(printed), result)
 }
 
-// connection returns that of a host in the latest view.
+// connection returns the connection to a host, which must be in the latest view.
 func (f *Fleet) connection(h *recovery.Host) *connected {
 	return f.hosts[slices.IndexFunc(f.hosts, func(c *connected) bool { return c.report.Destination == h.Destination })]
 }
@@ -223,6 +254,7 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 	c := f.connection(on)
 	r := f.withLogin(remote.Request{Commands: step.Commands(on), Limit: limit}, c)
 	progress := func(line string) { f.Progress(on.Name, cmp.Or(line, string(step.Kind))) }
+
 	if step.Kind == recovery.Readdress {
 		_, err := provision.Readdress.On(ctx, runner{c}, c.move)
 		return "", err
@@ -234,6 +266,7 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 	if step.Kind == recovery.SavePresent {
 		return f.write(ctx, r, on, progress)
 	}
+
 	if step.NeedsStore() {
 		if err := f.sendFile(ctx, c); err != nil {
 			return "", err
@@ -243,6 +276,7 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 	if step.Kind == recovery.Restore {
 		r.Settings.Backups.CacheDir = c.cacheDir
 	}
+
 	printed, err := c.Run(ctx, r, progress)
 	if err == nil {
 		c.after = step.Kind
@@ -250,7 +284,7 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 	return printed, err
 }
 
-// GoBack turns the recovery into a rollback. The hosts read the stores again, for its moment.
+// GoBack turns the recovery into a rollback. The hosts will reread the stores to find the requested moment.
 func (f *Fleet) GoBack(r *recovery.Rollback) {
 	f.installation = f.view().Backup.Installation
 	f.Rollback = r
@@ -267,30 +301,35 @@ func (f *Fleet) SetRolledBack(ctx context.Context, r *recovery.Rollback) error {
 	return setFile(ctx, f.hosts, recovery.RollbackFile, r)
 }
 
-// setFile writes a file as JSON, or removes it for nil. One host is enough, because the disks of others can be full.
+// setFile writes content as JSON to a file on all hosts, or removes the file if content is nil. Success on one host is
+// enough, because other hosts may have full disks.
 func setFile[T any](ctx context.Context, hosts []*connected, name string, content *T) error {
 	data, err := json.Marshal(content)
 	if err != nil {
 		return err
 	}
+
 	errs := each(hosts, func(c *connected) error {
 		commands := []remote.Command{{Args: []string{"rm", "-f", name}}}
 		if content != nil {
 			if err := remote.Send(ctx, c, name, bytes.NewReader(data)); err != nil {
 				return err
 			}
-			commands = []remote.Command{{Args: []string{"chmod", "644", name}}, {Args: []string{"sync", name}}} // the service reads it
+			// The etcdha daemon must be able to read the file.
+			commands = []remote.Command{{Args: []string{"chmod", "644", name}}, {Args: []string{"sync", name}}}
 		}
+
 		_, err := c.Run(ctx, remote.Request{Commands: commands, Limit: time.Minute}, nil)
 		return err
 	})
+
 	if slices.Contains(errs, nil) {
 		return nil
 	}
 	return errors.Join(errs...)
 }
 
-// each calls fn for all items at the same time.
+// parallel calls fn for all items concurrently, and returns the errors in the order of the items.
 func each[T any](items []T, fn func(T) error) []error {
 	errs := make([]error, len(items))
 	var all fail.Group

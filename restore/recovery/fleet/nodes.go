@@ -7,7 +7,7 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// Nodes returns the Nodes, from a host that serves.
+// Nodes reads the Kubernetes Nodes from the first host whose etcd is serving.
 func (f *Fleet) Nodes(ctx context.Context) (nodes []recovery.Node, err error) {
 	for _, c := range f.hosts {
 		if c.report.Etcd.Serving != nil {

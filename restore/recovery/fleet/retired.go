@@ -7,8 +7,8 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// confirmMembers allows secrets for the discovered hosts that are not retired, and reports whether there are new ones. It needs the
-// reports of all hosts, because only one of them may have the record of a removal.
+// confirmMembers allows discovered hosts to receive secrets, unless they have left the cluster. It reports whether any
+// host was newly confirmed. v must have the reports of all hosts, because a removal may be recorded on only one host.
 func (f *Fleet) confirmMembers(v *recovery.View) (hasNew bool) {
 	for _, h := range v.Hosts {
 		if c := f.connection(h); c.mayBeRetired && !v.IsRetired(h) {
@@ -19,11 +19,11 @@ func (f *Fleet) confirmMembers(v *recovery.View) (hasNew bool) {
 	return hasNew
 }
 
-// isUnsearched reports whether [Fleet.searchRetired] is due for a host.
+// isUnsearched reports whether [Fleet.searchRetired] has yet to search the host.
 func (c *connected) isUnsearched() bool { return c.mayBeRetired && !c.isSearched }
 
-// searchRetired finds the newest backup in the directories of each retired host, which needs no secret. A command that has removed
-// its own host has saved there.
+// searchRetired finds the newest backup in the store directories of each host that has left the cluster. A command that
+// removed its own host has saved a backup there. The search sends no secrets to these hosts.
 func (f *Fleet) searchRetired(ctx context.Context) {
 	r := etcdha(reportLimit, "recover", "look")
 	r.Settings.Backups = remote.Backups{Cluster: f.Settings.Backups.Cluster, VerifyKeys: f.Settings.Backups.VerifyKeys}
