@@ -31,6 +31,9 @@ type source struct {
 	hosts []*Host
 }
 
+// canUseOwnData reports whether a majority of the members has intact data, so that neither a restore nor a salvage is needed.
+func (s source) canUseOwnData() bool { return s.way >= starts }
+
 // sourceName returns a short description of the data that a restore reads.
 func (v *View) sourceName(s *source) string {
 	switch {
@@ -55,13 +58,15 @@ func (v *View) source() source {
 		}
 	}
 	if s.way == lost && v.Backup != nil {
-		s.way, s.state = restores, v.Backup.state()
+		s.way = restores
+		s.state = v.Backup.state()
 	}
 
 	// Take kubeadm's settings from the backup if the hosts cannot decrypt them. A new host has no encryption keys yet.
 	if s.state.KubeadmUnread && v.kubeadmKeys() != "" {
 		s.state = new(*s.state)
-		s.state.KubeadmServers, s.state.KubeadmUnread = v.Backup.Content.KubeadmServers, v.Backup.Content.KubeadmUnread
+		s.state.KubeadmServers = v.Backup.Content.KubeadmServers
+		s.state.KubeadmUnread = v.Backup.Content.KubeadmUnread
 	}
 
 	if s.way != serves {
@@ -99,7 +104,8 @@ func (v *View) withAttributes(s State) *State {
 
 // sourceOnHosts chooses a source among the hosts only: the serving cluster, or else the data directories with the newest history.
 func (v *View) sourceOnHosts() source {
-	serving, newest := v.bestServing(), v.bestData()
+	serving := v.bestServing()
+	newest := v.bestData()
 	if serving != nil && (newest == nil || newest.sameHistory(serving) || !newest.outranks(serving)) {
 		return source{serves, serving, v.where(func(h *Host) bool { return h.votes(serving) })}
 	}
@@ -115,7 +121,8 @@ func (v *View) sourceOnHosts() source {
 	// Use the most recent member list, even if it comes from damaged data.
 	for _, h := range s.hosts {
 		if d := h.Etcd.Data; d.changes() > s.state.changes() {
-			s.state.Members, s.state.Removed = d.Members, d.Removed
+			s.state.Members = d.Members
+			s.state.Removed = d.Removed
 		}
 	}
 
@@ -123,7 +130,8 @@ func (v *View) sourceOnHosts() source {
 	// If the store is ahead of the members, their disks were reverted to an earlier state.
 	rolledBack := v.Backup != nil && v.Backup.Cluster == newest.Cluster && v.storeEnd().Revision > newest.Revision+newest.Pending
 	if v.canFormQuorum(s.state, sound) && !rolledBack {
-		s.way, s.hosts = starts, sound
+		s.way = starts
+		s.hosts = sound
 	}
 	return s
 }

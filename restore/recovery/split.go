@@ -35,7 +35,8 @@ func (v *View) checkOneGroup(s *source) error {
 		return v.wasDropped(h, s) && h.Etcd.Data.isSound() && h.Etcd.Data.Revision > s.state.Revision
 	}
 
-	serving, what := filter(v.serving(), s.state.sameHistory), ""
+	serving := filter(v.serving(), s.state.sameHistory)
+	what := ""
 	switch {
 	case s.way != serves:
 		return nil

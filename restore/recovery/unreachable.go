@@ -26,22 +26,26 @@ func (u *Unreachable) Label() string { return cmp.Or(u.name, u.Addresses[0]) }
 
 // describeUnreachable merges the entries of v.Unreachable that refer to the same host, and adds the results of probing its etcd.
 func (v *View) describeUnreachable() {
-	tried, members := v.Unreachable, v.knownMembers()
+	tried := v.Unreachable
+	members := v.knownMembers()
 	v.Unreachable = nil
 
 	for _, attempt := range filter(tried, func(u *Unreachable) bool { return v.hostAt(u.Addresses[0]) == nil }) {
 		u := *attempt
 		for _, m := range members {
 			if isThere := intersect(u.Addresses, addressesOf(m)) || m.Name == u.Addresses[0]; isThere && v.hostOf(m) == nil {
-				u.name, u.Addresses = cmp.Or(u.name, m.Name), slices.Concat(u.Addresses, addressesOf(m))
+				u.name = cmp.Or(u.name, m.Name)
+				u.Addresses = slices.Concat(u.Addresses, addressesOf(m))
 				u.addAnswers(v.Hosts, m)
 			}
 		}
 
 		if same := v.unreachableAt(u.Addresses...); same != nil {
-			same.Addresses, same.name = slices.Concat(same.Addresses, u.Addresses), cmp.Or(same.name, u.name)
+			same.Addresses = slices.Concat(same.Addresses, u.Addresses)
+			same.name = cmp.Or(same.name, u.name)
 			same.Refuses = same.Refuses || u.Refuses
-			same.link, same.serving = cmp.Or(same.link, u.link), cmp.Or(same.serving, u.serving)
+			same.link = cmp.Or(same.link, u.link)
+			same.serving = cmp.Or(same.serving, u.serving)
 		} else {
 			v.Unreachable = append(v.Unreachable, &u)
 		}
@@ -134,7 +138,8 @@ func (v *View) Query() (q Query) {
 
 	for _, m := range v.knownMembers() {
 		u := v.unreachableOf(m)
-		isOff, isLeft := u != nil && u.link.State == Blocked, v.isOld(m.PeerURLs...) && way >= starts
+		isOff := u != nil && u.link.State == Blocked
+		isLeft := v.isOld(m.PeerURLs...) && way >= starts
 		if isOff && way == serves || isLeft {
 			continue
 		}
@@ -147,6 +152,7 @@ func (v *View) Query() (q Query) {
 
 	slices.Sort(q.PeerURLs)
 	slices.Sort(q.ClientURLs)
-	q.PeerURLs, q.ClientURLs = slices.Compact(q.PeerURLs), slices.Compact(q.ClientURLs)
+	q.PeerURLs = slices.Compact(q.PeerURLs)
+	q.ClientURLs = slices.Compact(q.ClientURLs)
 	return q
 }

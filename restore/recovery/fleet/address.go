@@ -26,7 +26,8 @@ func (f *Fleet) prepareMoves(ctx context.Context, moves provision.Moves) {
 		for i := range outdated {
 			err = errors.Join(err, f.sign(ctx, &outdated[i]))
 		}
-		c.move, c.report.Unmovable = provision.Move{Moves: moves, Certificates: outdated}, err
+		c.move = provision.Move{Moves: moves, Certificates: outdated}
+		c.report.Unmovable = err
 	}
 }
 

@@ -117,7 +117,8 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 	for _, l := range logins {
 		for _, c := range f.hosts {
 			if h := &c.report; l.connected == nil && l.machine == c.Machine {
-				h.Aliases, h.Named = slices.Concat(h.Aliases, l.Aliases), h.Named || l.Named
+				h.Aliases = slices.Concat(h.Aliases, l.Aliases)
+				h.Named = h.Named || l.Named
 			}
 		}
 	}
@@ -129,7 +130,8 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 func (f *Fleet) login(ctx context.Context, l *login, taken *sync.Map) (err error) {
 	defer f.announce(l.Destination, "log in, and inspect the host")()
 
-	if l.machine, err = f.Reach(ctx, l.target); err != nil {
+	l.machine, err = f.Reach(ctx, l.target)
+	if err != nil {
 		l.target.Name = "" // the name may resolve to a different host
 		l.refuses = f.HasSSHD != nil && slices.ContainsFunc(f.Ways(l.target), func(d remote.Destination) bool { return f.HasSSHD(ctx, d) })
 		return err

@@ -103,9 +103,11 @@ func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 		var err error
 		switch v := f.view(); {
 		case len(v.Undiscovered()) > 0:
-			isFresh, err = false, f.discover(ctx, v)
+			isFresh = false
+			err = f.discover(ctx, v)
 		case f.admit(ctx, v) || !isFresh:
-			isFresh, err = true, f.refresh(ctx, v.Query())
+			isFresh = true
+			err = f.refresh(ctx, v.Query())
 		case slices.ContainsFunc(f.hosts, func(c *connected) bool { return !maps.Equal(c.move.Moves, v.Moves) }):
 			f.prepareMoves(ctx, v.Moves)
 		case f.needsContent(v):
@@ -175,7 +177,8 @@ func (f *Fleet) refresh(ctx context.Context, q recovery.Query) error {
 			continue
 		}
 
-		if f.hosts = append(f.hosts, all[i]); err != nil {
+		f.hosts = append(f.hosts, all[i])
+		if err != nil {
 			failed = fmt.Errorf("observe %s: %w", h.Name, err)
 		}
 	}
@@ -188,8 +191,11 @@ const reportLimit = 10 * time.Minute
 // fetchReport updates c.report. The host reads the stores only once, as soon as it is allowed to receive their settings.
 func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) error {
 	old := c.report
-	q.After, c.after = c.after, ""
-	q.Data, q.Damaged, q.StoresAreImplied = old.Etcd.Data, f.damaged, f.StoresAreImplied
+	q.After = c.after
+	c.after = ""
+	q.Data = old.Etcd.Data
+	q.Damaged = f.damaged
+	q.StoresAreImplied = f.StoresAreImplied
 	if f.Rollback != nil {
 		q.At = f.Rollback.At
 	}
@@ -204,7 +210,10 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	h.StrandedBackup = old.StrandedBackup
 	switch {
 	case c.hasReadStores:
-		h.Backup, h.BackupErr, h.BackupHint, h.IsNameShared = old.Backup, old.BackupErr, old.BackupHint, old.IsNameShared
+		h.Backup = old.Backup
+		h.BackupErr = old.BackupErr
+		h.BackupHint = old.BackupHint
+		h.IsNameShared = old.IsNameShared
 	case f.mayGetStores(c):
 		r = f.withStores(r, c, f.allStores()...)
 	case c.mayBeRetired:
@@ -227,7 +236,8 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	if f.File != nil {
 		h.Backup = f.File.Backup
 	}
-	c.report, c.hasReadStores = h, c.hasReadStores || f.mayGetStores(c)
+	c.report = h
+	c.hasReadStores = c.hasReadStores || f.mayGetStores(c)
 	return nil
 }
 
