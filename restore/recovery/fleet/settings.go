@@ -9,7 +9,8 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// admit lets the hosts of the configured cluster get its settings. It reports whether there are new ones, which have to report again.
+// admit allows the hosts of the configured cluster to receive the settings. It reports whether any host was newly
+// admitted, in which case the reports must be refreshed.
 func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 	hasNew = f.confirmMembers(v)
 	if f.Configured == nil {
@@ -18,10 +19,13 @@ func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 
 	isAdmitted := func(h *recovery.Host) bool { return f.connection(h).isConfigured }
 	isUnidentified := len(f.Configured.Endpoints) == 0 && len(v.HostsOf(f.Configured, isAdmitted)) == 0
-	if isUnidentified && f.ReadHere != nil { // the file may be a copy from a member, with an endpoint on loopback
+	// Identify the cluster by its backup. The configuration may have been copied from a member, and have only a
+	// loopback endpoint.
+	if isUnidentified && f.ReadHere != nil {
 		f.Configured.Cluster = cmp.Or(f.ReadHere(ctx), new(recovery.Backup)).Cluster
 		f.ReadHere = nil
 	}
+
 	for _, h := range v.HostsOf(f.Configured, isAdmitted) {
 		hasNew = hasNew || !isAdmitted(h)
 		f.connection(h).isConfigured = true
@@ -31,8 +35,8 @@ func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 
 func (f *Fleet) mayGetLogin(c *connected) bool { return f.Configured == nil || c.isConfigured }
 
-// mayGetStores reports whether a host may get the stores and the keys. Stores that the user has named are for all hosts
-// that are not retired.
+// mayGetStores reports whether a host may receive the store settings and keys. Stores that the user has named go to all
+// hosts that have not left the cluster.
 func (f *Fleet) mayGetStores(c *connected) bool {
 	return !c.mayBeRetired && (!f.StoresAreImplied || f.mayGetLogin(c))
 }
@@ -49,22 +53,26 @@ func (f *Fleet) withLogin(r remote.Request, c *connected) remote.Request {
 	return r
 }
 
-// withStores returns a request with the keys, and with the stores at some indexes in that order.
+// withStores adds the keys and the selected stores to a request. indexes selects the stores and their order.
 func (f *Fleet) withStores(r remote.Request, c *connected, indexes ...int) remote.Request {
-	if h := &c.report; h.Backup != nil { // a step can have two copies of the db, which may have grown
+	// Reserve three times the size: a step may hold two copies of the db, and the db may have grown.
+	if h := &c.report; h.Backup != nil {
 		r.Spool = remote.Spool{Bytes: 3 * h.Backup.Size, Spare: f.spoolOf(h)}
 	}
+
 	if len(indexes) == 0 || !f.mayGetStores(c) {
 		return r
 	}
+
 	backups := f.Settings.Backups
 	backups.Stores = nil
 	for _, i := range indexes {
 		backups.Stores = append(backups.Stores, f.Settings.Backups.Stores[i])
 	}
-	if b := c.report.Backup; b != nil && backups.Cluster == "" { // it was the only cluster of the stores
+	if b := c.report.Backup; b != nil && backups.Cluster == "" { // no name was given, so use the only cluster in the stores
 		backups.Cluster = b.Name
 	}
+
 	r.Settings.Backups, r.Environment = backups, f.Credentials
 	if c.isResolved {
 		f.Resolve(&r)

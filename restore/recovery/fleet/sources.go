@@ -16,11 +16,12 @@ import (
 	"github.com/etcdha/etcdha/restore/salvage"
 )
 
-// inspect fetches and verifies the backup with its changes, from one store after the other. If no copy is sound, the hosts choose
-// again without those in which the backup itself is damaged.
+// inspect fetches and verifies the backup and its changes, trying each store in turn. If all fail, the hosts choose a
+// backup again, and skip the copies whose snapshot is damaged.
 func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 	on, known := v.Readers()[0], len(f.damaged)
 	defer f.announce(on.Name, "fetch and verify backup "+v.Backup.ID)()
+
 	for _, store := range append([]recovery.Store{on.Backup.Store}, on.Backup.Copies...) {
 		b := *v.Backup
 		b.Store = store
@@ -30,6 +31,8 @@ func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 			f.backup = &b
 			return nil
 		}
+
+		// Retry without the changes, to find out whether the snapshot itself is damaged.
 		if len(v.BackupArgs()) > 1 {
 			b.Content, err = f.readContent(ctx, on, store, b.ID)
 		}
@@ -40,8 +43,10 @@ func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 			f.Log.Warn("cannot restore the backup from this store, which is one of several that have it", "store", store.Place,
 				"error", b.ContentErr)
 		}
+
 		f.backup = cmp.Or(f.backup, &b)
 	}
+
 	if len(f.damaged) == known {
 		return nil
 	}
@@ -49,7 +54,7 @@ func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 	return f.refresh(ctx, v.Query())
 }
 
-// forgetBackup lets the hosts read the stores again in their next report.
+// forgetBackup discards the chosen backup, so that the hosts reread the stores for their next report.
 func (f *Fleet) forgetBackup() {
 	f.backup = nil
 	for _, c := range f.hosts {
@@ -59,35 +64,39 @@ func (f *Fleet) forgetBackup() {
 
 func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recovery.Store, backup ...string) (*recovery.Content, error) {
 	c, args := f.connection(on), append([]string{"recover", "inspect"}, backup...)
-	// The disk of etcd has to have room for the db anyway, but the copy would slow down a member that serves.
+
+	// Cache the backup on etcd's disk, which needs space for the db anyway. Skip this if it would slow down a serving member.
 	isIdle := on.Etcd.Serving == nil || on.Etcd.Serving.Empty
 	c.cacheDir = ""
 	if spool := f.spoolOf(on); isIdle && c.TempDir(ctx, spool) == nil {
 		args, c.cacheDir = append(args, "--spool-dir="+spool), spool
 	}
+
 	r := f.withStores(etcdha(recovery.Restore.Limit(on.Backup.Size), args...), c, from.Index)
 	r.Settings.Backups.CacheDir = c.cacheDir
+
 	var content *recovery.Content
 	err := c.decode(ctx, r, &content)
 	return content, err
 }
 
-// emptyCache frees the room of the verified backup.
+// emptyCache deletes the cached backup to free disk space.
 func (c *connected) emptyCache(ctx context.Context) {
 	if c.cacheDir != "" {
-		_ = c.TempDir(ctx, c.cacheDir) // the end of the connection tries again
+		_ = c.TempDir(ctx, c.cacheDir) // best effort: closing the connection also removes the directory
 	}
 	c.cacheDir = ""
 }
 
-// removeOldSpool removes the decrypted backup that a power cut has left on a host.
+// removeOldSpool removes any decrypted backup that an earlier recovery left on a host after a power failure.
 func (f *Fleet) removeOldSpool(ctx context.Context, c *connected) {
 	remove := remote.Command{Args: []string{"rm", "-rf", "--", f.spoolOf(&c.report)}}
-	// The spool was in a parent of the data directory if that was missing.
+	// Include the parent directories. The spool is created in a parent if the data directory does not exist.
 	for dir := c.report.Workspace; dir != path.Dir(dir); dir = path.Dir(dir) {
 		remove.Args = append(remove.Args, path.Join(path.Dir(dir), path.Base(f.spoolOf(&c.report))))
 	}
 	remove.Args = slices.Compact(remove.Args)
+
 	if _, err := c.Run(ctx, remote.Request{Commands: []remote.Command{remove}, Limit: time.Minute}, nil); err != nil {
 		f.Log.Warn("cannot remove the temporary files of an earlier recovery, which may include a decrypted backup",
 			"host", c.report.Name, "error", err)
@@ -97,11 +106,13 @@ func (f *Fleet) removeOldSpool(ctx context.Context, c *connected) {
 // runSalvage copies the data directories to one host, and makes a snapshot there.
 func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 	defer f.announce(s.On.Name, "copy the data directories and salvage them")()
+
 	c, copies := f.connection(s.On), path.Join(s.On.Workspace, "copies")
 	c.emptyCache(ctx)
 	if err := c.TempDir(ctx, s.On.Workspace); err != nil {
 		return err
 	}
+
 	s.File = path.Join(s.On.Workspace, "salvaged.db")
 	args, size := []string{"restore", "salvage", "--write-out=json", "--out=" + s.File, "--spool-dir=" + s.On.Workspace}, int64(0)
 	for i, h := range s.From {
@@ -114,12 +125,14 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 			}
 		}
 	}
-	if f.File != nil { // it can replace a damaged db
+
+	if f.File != nil { // the snapshot file can stand in for a damaged db
 		if err := f.sendFile(ctx, c); err != nil {
 			return err
 		}
 		args = append(args, recovery.SnapshotCopy)
 	}
+
 	var result struct {
 		Verdict    salvage.Verdict
 		Unverified int
@@ -128,6 +141,7 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 			CertainTime     time.Time
 		}
 	}
+
 	r := etcdha(recovery.Restore.Limit(size), args...)
 	err := c.decode(ctx, f.withStores(r, c, f.storesOf(s.On)...), &result)
 	s.Verdict, s.Revision, s.Time = result.Verdict, result.Snapshot.CertainRevision, result.Snapshot.CertainTime
@@ -135,6 +149,8 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 	if err == nil {
 		err = c.decode(ctx, etcdha(r.Limit, "recover", "inspect", s.File), &s.Content)
 	}
-	emptyErr := c.TempDir(ctx, copies) // also after a failure: the restore needs their room
+
+	// Delete the copies even after a failure, because the restore needs the disk space.
+	emptyErr := c.TempDir(ctx, copies)
 	return cmp.Or(err, emptyErr)
 }

@@ -11,15 +11,18 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// storesOf returns the indexes of the stores that have answered a host. The first one has its backup, if possible the verified copy.
+// storesOf returns the indexes of the stores that a host can read. The first store holds the host's backup, preferably
+// the copy that was verified.
 func (f *Fleet) storesOf(h *recovery.Host) []int {
 	if h.Backup == nil || h.Backup.IsFile {
 		return f.allStores()
 	}
+
 	first := h.Backup.Store.Index
 	if f.backup != nil && slices.Contains(h.Backup.Copies, f.backup.Store) {
 		first = f.backup.Store.Index
 	}
+
 	isOmitted := func(i int) bool { return i == first || slices.Contains(h.Backup.Failed, i) }
 	return append([]int{first}, slices.DeleteFunc(f.allStores(), isOmitted)...)
 }
@@ -31,7 +34,7 @@ func (f *Fleet) allStores() (indexes []int) {
 	return indexes
 }
 
-// write runs a request with one store after the other until it succeeds, beginning with that of the host.
+// write runs a request against each store in turn until it succeeds. It begins with the store that holds the host's backup.
 func (f *Fleet) write(ctx context.Context, r remote.Request, on *recovery.Host, progress func(string)) (_ string, all error) {
 	c := f.connection(on)
 	for _, store := range slices.Concat(f.storesOf(on), on.Backup.Failed) {
@@ -49,9 +52,11 @@ func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, p
 	for _, name := range on.MissingFiles {
 		f.Log.Warn("a configured host file is missing, so the new backup will not include it", "host", on.Name, "file", name)
 	}
+
 	if _, err := f.write(ctx, r, on, progress); err != nil || len(f.allStores()) == 1 {
 		return err
 	}
+
 	c := f.connection(on)
 	r = f.withStores(etcdha(r.Limit, "recover", "look", "--copy", "--cluster="+on.Backup.Name), c, f.allStores()...)
 	if _, err := c.Run(ctx, r, progress); err != nil {
@@ -67,7 +72,7 @@ func (f *Fleet) RecordTried(ctx context.Context, on *recovery.Host) error {
 	return err
 }
 
-// dropStores goes on with only the data on the hosts.
+// dropStores makes the recovery ignore the stores, and use only the data on the hosts.
 func (f *Fleet) dropStores(why error) {
 	f.Settings.Backups, f.backup = remote.Backups{}, nil
 	for _, c := range f.hosts {
@@ -75,19 +80,23 @@ func (f *Fleet) dropStores(why error) {
 	}
 }
 
-// VerifyHere verifies the newest backup of each store on this host, with the settings that a step gets. It takes no lock.
+// VerifyHere verifies the newest backup of each store on the local host, using the same settings as a recovery step. It
+// does not lock the host.
 func (f *Fleet) VerifyHere(ctx context.Context) error {
 	f.Holder = remote.Holder{}
 	defer f.Close()
+
 	here, err := f.Reach(ctx, remote.Target{Address: "localhost"})
 	if err != nil {
 		return err
 	}
+
 	c := &connected{Machine: here, isConfigured: true}
 	if err := f.report(ctx, c, recovery.Query{}); err != nil || c.report.Backup == nil {
 		return cmp.Or(err, errors.New(c.report.BackupErr))
 	}
-	c.report.Workspace += "-check" // a recovery may be using the usual one
+
+	c.report.Workspace += "-check" // a running recovery may be using the default workspace
 	verify := etcdha(recovery.Restore.Limit(c.report.Backup.Size), "snapshot", "verify", "latest")
 	for _, store := range f.allStores() {
 		_, failed := c.Run(ctx, f.withStores(verify, c, store), nil)

@@ -9,14 +9,15 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// witnessLimit allows for the longest wait for a change log, and for slow stores.
+// witnessLimit is the timeout for askWitnesses. It allows for the longest gap between change log segments, and for slow stores.
 const witnessLimit = 3 * time.Minute
 
-// askWitnesses lets each host look for signs of life.
+// askWitnesses has each host check whether the cluster is still serving elsewhere, and stores the result in f.witnesses.
 func (f *Fleet) askWitnesses(ctx context.Context, v *recovery.View) {
 	found := make([]recovery.Witnesses, len(f.hosts))
 	errs := each(f.hosts, func(c *connected) error {
 		defer f.announce(c.report.Name, "check that the cluster does not serve elsewhere, for at most "+witnessLimit.String())()
+
 		r := etcdha(witnessLimit, "recover", "look", "--witnesses")
 		if c.report.Backup != nil {
 			r = f.withStores(r, c, f.storesOf(&c.report)...)
@@ -26,12 +27,15 @@ func (f *Fleet) askWitnesses(ctx context.Context, v *recovery.View) {
 	if err := errors.Join(errs...); err != nil && ctx.Err() == nil {
 		f.Log.Warn("cannot check whether the cluster serves elsewhere", "error", err)
 	}
+
 	all := new(recovery.Witnesses)
 	for _, w := range found {
 		all.Stored, all.Served, all.Grows = max(all.Stored, w.Stored), max(all.Served, w.Served), all.Grows || w.Grows
 	}
 	f.witnesses = all
-	if v.Backup != nil && all.Stored > v.Backup.Log.Revision && !all.Grows { // the last segment has come late
+
+	// Reread the stores if a last segment of the change log has arrived since they were read.
+	if v.Backup != nil && all.Stored > v.Backup.Log.Revision && !all.Grows {
 		f.forgetBackup()
 	}
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/hidden"
 )
 
-// Backup describes what a restore from the stores would give, without the damaged backups. urls has all stores, by their index.
+// Backup describes the backup that a restore from the stores would use, skipping q.Damaged. urls lists all stores, and
+// defines their indexes.
 func Backup(ctx context.Context, stores *source.Stores, urls []string, q recovery.Query) (*recovery.Backup, error) {
 	identify := func(s source.Store) recovery.Store {
 		return recovery.Store{Index: slices.Index(urls, s.URL), Place: source.Place(s.URL)}
@@ -31,6 +32,7 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 	if err != nil {
 		return nil, err
 	}
+
 	found, err := describe(ctx, choice.Catalog, choice.Backup)
 	if err != nil {
 		return nil, err
@@ -38,21 +40,25 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 	if found.IsUnjudged, err = hasOneLineage(ctx, *choice.Catalog); err != nil {
 		return nil, err
 	}
+
 	found.Store, found.Log, found.End = identify(choice.Store), logOf(choice), choice.End()
 	found.HasBranched = q.At == "" && choice.HasBranched()
 	for _, other := range choice.Copies {
 		found.Copies = append(found.Copies, identify(other.Store))
 	}
+
 	for _, later := range choice.Later {
 		if !later.Trusted() {
 			found.Suspicious = append(found.Suspicious, observed.Backup(later))
 		}
 	}
 	found.Suspicious = withoutMiddle(found.Suspicious)
+
 	for _, p := range stores.Failed {
 		found.Failed = append(found.Failed, slices.Index(urls, p.URL))
 	}
 	addPassed(found, choice)
+
 	if q.At != "" {
 		endAt(found, choice, q.At)
 	} else {
@@ -61,7 +67,7 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 	return found, nil
 }
 
-// withoutMiddle keeps the first and the last backup of each run of one lineage, so that a report stays small.
+// withoutMiddle keeps only the first and the last of consecutive backups of the same lineage, so that the report stays small.
 func withoutMiddle(all []status.Backup) (kept []status.Backup) {
 	for i, b := range all {
 		isInner := i > 0 && i < len(all)-1
@@ -83,7 +89,7 @@ func alternatives(ctx context.Context, choice *source.Choice) (all []recovery.Al
 			"To use it, first run: etcdha snapshot accept %[1]s", b.ID, b.Suspicious)
 	}
 
-	other, _ := source.FindOtherName(ctx, choice.Catalog, choice.Backup) // credentials may be limited to one name
+	other, _ := source.FindOtherName(ctx, choice.Catalog, choice.Backup) // best effort: credentials may cover only one cluster name
 	if other != nil && other.Newest.Started.After(choice.Until) {
 		add("the newer backup "+other.Newest.ID+" under the name "+other.Name,
 			"the newer backup %s under the name %[2]s. To use it, add --cluster %[2]s", other.Newest.ID, other.Name)
@@ -109,11 +115,12 @@ func alternatives(ctx context.Context, choice *source.Choice) (all []recovery.Al
 	return all
 }
 
-// choose returns the newest state, or that at the moment of a rollback.
+// choose selects the state to restore: the newest state if at is "", and otherwise the state at that moment.
 func choose(ctx context.Context, s *source.Stores, at string, isDamaged func(source.Store, snapshot.Listing) bool) (*source.Choice, error) {
 	if at == "" {
 		return s.Choose(ctx, source.Query{Ref: source.Now, Unattended: true, Skip: isDamaged})
 	}
+
 	choice, err := chooseMoment(ctx, s, at)
 	if err == nil && isDamaged(choice.Store, snapshot.Listing{ID: choice.Backup.ID}) {
 		return nil, fail.Verificationf("backup %s is damaged", choice.Backup.ID)
@@ -121,6 +128,7 @@ func choose(ctx context.Context, s *source.Stores, at string, isDamaged func(sou
 	return choice, err
 }
 
+// addPassed records in found which stores and backups were skipped, and why.
 func addPassed(found *recovery.Backup, choice *source.Choice) {
 	for _, p := range choice.Passed {
 		if p.ID == "" {
@@ -128,6 +136,7 @@ func addPassed(found *recovery.Backup, choice *source.Choice) {
 		} else {
 			found.Passed = append(found.Passed, fmt.Sprintf("in %s, %v", source.Place(p.URL), p.Reason))
 		}
+
 		mayBeSound := errors.Is(p.Reason, snapshot.ErrUnreadable) && !errors.Is(p.Reason, fail.ErrVerification)
 		if mayBeSound && choice.Unreadable != nil {
 			found.Unavailable = p.Reason.Error()
@@ -146,12 +155,13 @@ func describe(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup
 	if err != nil {
 		return nil, err
 	}
+
 	found := &recovery.Backup{
 		ID: b.ID, Name: catalog.Cluster, Cluster: cluster, Started: b.Started, Revision: b.Revision, Size: b.DB.Size,
 		Last: salvage.Position{Term: b.RaftTerm, Index: b.RaftIndex}, Opens: true, Files: b.Files != nil,
 		Lineage: b.Cluster.Lineage, Misdated: catalog.IsFuture(b.Started), Hidden: hidden.Describe(hidden.In(catalog.Store)),
 		IsKubernetes: b.Values.HasKubernetes(), KubeSystem: b.KubeSystem,
-		Members: []string{b.Member.Name}, // the db can lack its name
+		Members: []string{b.Member.Name}, // b.Members may lack the name of the backed-up member
 	}
 	for _, m := range b.Members {
 		found.Members = append(found.Members, m.Name)
@@ -159,11 +169,13 @@ func describe(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup
 	if b.Origin != nil {
 		found.ClientURLs = slices.Concat(slices.Collect(maps.Values(b.Origin.ClientURLs))...)
 	}
+
 	if b.Encryption != nil {
 		found.Keys = b.Encryption.Recipients
 		found.Opens, err = catalog.Decrypts(ctx, b)
 	}
-	if errors.Is(err, fail.ErrVerification) { // its verification finds that again, and leads to another backup
+	// Ignore damage here. The later verification detects it again, and falls back to another backup.
+	if errors.Is(err, fail.ErrVerification) {
 		found.Opens, err = true, nil
 	}
 	return found, err
@@ -180,6 +192,7 @@ func logOf(c *source.Choice) recovery.Log {
 	if c.Damage != nil {
 		log.Damage = c.Damage.Error()
 	}
+
 	for _, later := range slices.Backward(c.Later) {
 		if later.Cluster.Lineage == c.Backup.Cluster.Lineage && !later.Trusted() {
 			log.Suspicion = "backup " + later.ID + " " + later.Suspicious
@@ -188,7 +201,7 @@ func logOf(c *source.Choice) recovery.Log {
 	return log
 }
 
-// Content returns what identifies the cluster of a verified snapshot.
+// Content reads the cluster's identity and state from a verified snapshot.
 func Content(ctx context.Context, db *dbfile.File, report *dbfile.Report) (*recovery.Content, error) {
 	c, _, err := readDB(ctx, db)
 	c.Keys = report.TotalKeys

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// Fingerprints identifies the CAs in a file by their keys, which stay when a certificate is renewed. A missing file has none.
+// Fingerprints returns a hash of the public key of each CA in a file, or nil if the file is missing. Renewing a
+// certificate does not change its fingerprint.
 func Fingerprints(file string) []string { return fingerprints(readIfAny(file)) }
 
 func fingerprints(data []byte) (all []string) {
@@ -27,7 +28,7 @@ func readIfAny(name string) []byte {
 	return data
 }
 
-// invalidCertificates returns the certificates of this host that are not valid now, or not for it.
+// invalidCertificates returns the host's certificates that are expired, not yet valid, or issued for other addresses.
 func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recovery.Certificate) {
 	check := func(c recovery.Certificate, data []byte, urls ...string) {
 		if chain := textfile.Certificates(data); len(chain) > 0 {
@@ -36,18 +37,22 @@ func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recove
 			}
 		}
 	}
-	if embedded := host.EmbeddedKubeletCertificate(); embedded != nil { // kubelet starts with that one
+
+	if embedded := host.EmbeddedKubeletCertificate(); embedded != nil { // kubelet starts with the embedded certificate
 		check(recovery.Certificate{File: host.KubeletKubeconfig, OfKubelet: true}, embedded)
 	} else {
 		check(recovery.Certificate{File: host.KubeletCertificate, OfKubelet: true}, readIfAny(host.KubeletCertificate))
 	}
+
 	dir := host.CertificatesDir()
 	check(recovery.Certificate{File: dir + "/apiserver.crt"}, readIfAny(dir+"/apiserver.crt"))
+
 	checkFile := func(name string, urls ...string) {
 		check(recovery.Certificate{File: name, OfEtcd: true}, readIfAny(name), urls...)
 	}
 	checkFile(dir + "/apiserver-etcd-client.crt")
 	checkFile(setup.OnHost(setup.Value("cert-file")), e.ClientURLs...)
 	checkFile(setup.OnHost(setup.Value("peer-cert-file")), e.PeerURLs...)
+
 	return all
 }

@@ -18,13 +18,17 @@ import (
 
 const (
 	registry = apiserver.DefaultEtcdPrefix + "/"
-	// rootCA is nearly as old as [dbfile.KubeSystem].
+
+	// rootCA is the key of the ConfigMap with the Kubernetes CA. It is created shortly after [dbfile.KubeSystem].
 	rootCA = registry + "configmaps/kube-system/kube-root-ca.crt"
-	// apiServerLeases has a key for each kube-apiserver, which renews it every 10 seconds and deletes it when it ends.
+
+	// apiServerLeases is a prefix with one key for each kube-apiserver. A kube-apiserver renews its key every 10
+	// seconds, and deletes the key on shutdown.
 	apiServerLeases = registry + "masterleases/"
 )
 
-// automatic has the prefixes of what kube-apiserver, its controllers and kubelets write into an empty cluster, below [registry].
+// automaticPrefixes lists the key prefixes, relative to [registry], that kube-apiserver, controllers and kubelets write
+// to an empty cluster.
 var automatic = strings.Fields(`
 	apiregistration.k8s.io/ certificatesigningrequests/ clusterrolebindings/ clusterroles/ clustertrustbundles/ csinodes/ events/ flowschemas/
 	ipaddresses/ leases/ masterleases/ minions/ peerserverleases/ priorityclasses/ prioritylevelconfigurations/ ranges/ servicecidrs/
@@ -32,7 +36,7 @@ var automatic = strings.Fields(`
 	endpointslices/default/kubernetes services/endpoints/default/kubernetes services/specs/default/kubernetes
 	configmaps/kube-system/extension-apiserver-authentication configmaps/kube-system/kube-apiserver-legacy-service-account-token-tracking`)
 
-// isAutomatic reports whether an empty cluster gets a key without people.
+// isAutomatic reports whether a key appears in an empty cluster without any user action.
 func isAutomatic(key string) bool {
 	name, isObject := strings.CutPrefix(key, registry)
 	if !isObject {
@@ -41,6 +45,7 @@ func isAutomatic(key string) bool {
 	return path.Base(name) == path.Base(rootCA) || slices.ContainsFunc(automatic, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
+// setInstallation sets s.UID and s.InstalledAt from the encoded kube-system namespace.
 func setInstallation(s *recovery.State, value []byte) {
 	var namespace corev1.Namespace
 	if kubeobject.Decode(value, &namespace) == nil {
@@ -48,30 +53,34 @@ func setInstallation(s *recovery.State, value []byte) {
 	}
 }
 
-// readDB returns the content of a db as far as it can be read, and the index of its last entry.
+// readDB returns as much of a db's content as is readable, and the index of the last applied raft entry.
 func readDB(ctx context.Context, db *dbfile.File) (c *recovery.Content, applied uint64, err error) {
 	c = &recovery.Content{State: recovery.State{Size: db.Size()}}
 	content, err := db.Content(ctx)
 	if err != nil {
 		return c, 0, err
 	}
+
 	c.Storage = content.StorageVersion
 	last, err := db.LastRevision(ctx)
 	c.Members, c.Removed, c.Revision = content.Members, content.Removed, max(last, content.CompactRevision)
+
 	var usersErr error
 	if content.AuthEnabled {
 		c.Users, usersErr = usersOf(ctx, db)
 	}
+
 	return c, content.RaftIndex, errors.Join(err, usersErr, readOldest(ctx, db, c), readAPIServers(ctx, db, &c.State))
 }
 
-// errEnough ends an iteration.
+// errStopIteration ends an iteration over the records early.
 var errEnough = errors.New("enough was read")
 
-// readOldest reads the objects that identify a cluster. They are among its first ones, unless they were edited.
+// readOldest reads the objects that identify a cluster. They are among the oldest records of the db, unless they were edited.
 func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error {
 	left, isKubernetes, isEmpty := 100_000, false, c.Revision < recovery.RestoredRevision
 	hasSystem := false
+
 	err := db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		key := string(r.Key)
 		var ca corev1.ConfigMap
@@ -84,12 +93,14 @@ func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error
 		case key == rootCA && kubeobject.Decode(r.Value, &ca) == nil:
 			c.KubernetesCAs = fingerprints([]byte(ca.Data["ca.crt"]))
 		}
+
 		left, isKubernetes, isEmpty = left-1, isKubernetes || strings.HasPrefix(key, registry), isEmpty && isAutomatic(key)
 		if isIdentified := c.UID != "" || !isKubernetes; left <= 0 && isIdentified && !isEmpty {
 			return errEnough
 		}
 		return nil
 	})
+
 	c.Empty, c.LacksSystem = isEmpty && err == nil, !hasSystem && err == nil
 	if errors.Is(err, errEnough) {
 		return nil
@@ -97,6 +108,7 @@ func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error
 	return err
 }
 
+// readAPIServers sets s.APIServers from the leases in the most recent revisions.
 func readAPIServers(ctx context.Context, db *dbfile.File, s *recovery.State) error {
 	const newest = 50_000
 	s.APIServers = make(map[string]bool)

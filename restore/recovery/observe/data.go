@@ -19,14 +19,15 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// movedData is where the runbooks and recoveries of earlier versions put the data before they restored them.
+// movedData is the directory to which earlier versions of etcdha and their runbooks moved the data before a restore.
 const movedData = "member.lost"
 
-// findData returns the data of an etcd, or nil if it has none. known is the last result, or nil.
+// findData describes etcd's data directory, or returns nil if it has no data. known is the previous result, or nil.
 func findData(ctx context.Context, dir, walDir string, known *recovery.Data) *recovery.Data {
 	if d := readData(ctx, dir, walDir, known); d != nil {
 		return d
 	}
+
 	d := readData(ctx, filepath.Join(dir, movedData), "", known)
 	if d != nil {
 		d.Moved = true
@@ -44,6 +45,7 @@ func readData(ctx context.Context, dir, walDir string, known *recovery.Data) *re
 	if known != nil && known.Stamp == stamp {
 		return known
 	}
+
 	var d *recovery.Data
 	switch plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{dir}, WALDir: walDir}); {
 	case errors.Is(err, fail.ErrUnsafe):
@@ -54,27 +56,30 @@ func readData(ctx context.Context, dir, walDir string, known *recovery.Data) *re
 		defer plan.Close()
 		d = judged(ctx, plan, files)
 	}
+
 	if d != nil {
 		d.Files, d.Stamp = paths, stamp
 	}
 	return d
 }
 
-// readRestoredData reads only the ends of files that a restore has just verified: to judge them takes 3 seconds a GiB, without an API.
-// It returns nil if they have to be judged anyway.
+// readRestoredData describes a data directory that a restore has just verified. It skips the full check, which would
+// prolong the outage by 3 seconds per GiB. It returns nil if the full check is needed after all.
 func readRestoredData(ctx context.Context, dir, walDir string) *recovery.Data {
 	files := datadir.In(dir)
 	files.WAL = cmp.Or(walDir, files.WAL)
 	paths, stamp := listFiles(files)
+
 	d := readUsedData(ctx, files)
 	if d == nil || d.Busy || datadir.InUse(files.DB) {
 		return nil
 	}
+
 	d.Files, d.Stamp = paths, stamp
 	return d
 }
 
-// listFiles returns the files that a salvage reads, and a text that changes with them.
+// listFiles returns the files that a salvage reads, and a hash of their names, sizes and modification times.
 func listFiles(files datadir.Files) (paths map[string]string, stamp string) {
 	paths = make(map[string]string)
 	hash := sha256.New()
@@ -89,30 +94,33 @@ func listFiles(files datadir.Files) (paths map[string]string, stamp string) {
 			}
 		}
 	}
+
 	return paths, hex.EncodeToString(hash.Sum(nil))
 }
 
-// judged returns the data as a salvage of them alone sees them.
+// dataFromPlan describes a data directory, given a salvage plan for that directory alone.
 func judged(ctx context.Context, plan *salvage.Plan, files datadir.Files) *recovery.Data {
 	m := plan.Members[0]
 	d := &recovery.Data{Last: m.Last, Pending: int64(plan.Entries)}
-	_, err := addDB(ctx, d, files.DB) // the plan has its damage
+	_, err := addDB(ctx, d, files.DB) // the plan already reports any damage to the db
 	if neverRan := plan.Verdict == salvage.Lost || err == nil && d.Revision == 0; neverRan && errors.Is(m.LogErr, fs.ErrNotExist) {
-		return nil // etcd has ended before it found a cluster
+		return nil // etcd exited before it joined a cluster
 	}
+
 	d.Cluster, d.Member = m.Cluster, m.Member
-	// The log has added members. Without a base, it has only a part of the list.
+	// Prefer the plan's member list if the raft log has added members. The list is complete only if the salvage is exact.
 	if plan.OtherKeys.IsExact() && len(plan.Cluster) > len(d.Members) {
 		d.Members = plan.Cluster
 	}
-	if m.Err() != nil { // the log can be all that is left
+
+	if m.Err() != nil { // the data is damaged, and only the raft log may be left
 		d.Damage, d.Revision, d.Empty = m.Err().Error(), max(d.Revision, plan.Revision+d.Pending), false
 		d.LacksSystem = false
 	}
 	return d
 }
 
-// readUsedData reads only the ends of the files of an etcd that runs.
+// readLiveData describes the data directory of a running etcd. It reads only the start and the end of the files.
 func readUsedData(ctx context.Context, files datadir.Files) *recovery.Data {
 	d := new(recovery.Data)
 	applied, dbErr := addDB(ctx, d, files.DB)
@@ -120,13 +128,14 @@ func readUsedData(ctx context.Context, files datadir.Files) *recovery.Data {
 	if errors.Is(ownerErr, fs.ErrNotExist) && d.Revision == 0 {
 		return nil
 	}
+
 	last, _, logErr := salvage.LastEntry(files.WAL, applied)
 	d.Cluster, d.Member, d.Last, d.Pending = owner.Cluster, owner.Member, last, int64(max(last.Index, applied)-applied)
 	d.Busy = cmp.Or(ownerErr, dbErr, logErr) != nil
 	return d
 }
 
-// addDB sets the state by a db, and returns the index of its last entry.
+// loadState sets d.State from a db file, and returns the index of the last applied raft entry.
 func addDB(ctx context.Context, d *recovery.Data, name string) (applied uint64, err error) {
 	err = dbfile.View(name, func(db *dbfile.File) (err error) {
 		var c *recovery.Content

@@ -12,7 +12,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// compareVoters adds whether the voters that run have different data, by the comparison of etcdha member status.
+// compareVoters records in h whether the running voters have different data. It uses the same comparison as "etcdha
+// member status".
 func (all clients) compareVoters(ctx context.Context, h *recovery.Host, now func() time.Time) {
 	voters := runningVoters(h)
 	if len(voters) < 2 {
@@ -53,8 +54,8 @@ func runningVoters(h *recovery.Host) (voters []dbfile.Member) {
 	return voters
 }
 
-// observeOnly observes some members of a cluster. The comparison of their revisions has to be quick, because new writes hide a
-// difference. So it waits neither for logins nor for members that are down.
+// observeOnly observes the members at the given URLs. Their revisions must be compared quickly, because new writes hide
+// a difference. It therefore logs in beforehand, and skips members that are down.
 func observeOnly(ctx context.Context, config etcdclient.Config, urls []string, now func() time.Time) (*membership.Observation, error) {
 	config.CommandTimeout = answerTimeout
 	client := membership.Connect(config, now)
@@ -71,7 +72,7 @@ func observeOnly(ctx context.Context, config etcdclient.Config, urls []string, n
 	return membership.Observe(ctx, limitedReader{client, urls}, membership.ObserveOptions{Endpoints: urls, Timeout: connectTimeout, Now: now})
 }
 
-// A limitedReader asks only some endpoints.
+// A limitedReader is a membership.Reader that contacts only the listed endpoints.
 type limitedReader struct {
 	membership.Reader
 	endpoints []string

@@ -9,7 +9,8 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// Endpoint connects to the controlPlaneEndpoint with the kubeconfig of the administrator, which is "" if this host has none.
+// Endpoint checks whether the controlPlaneEndpoint points to this cluster. kubeconfig is the path of the admin
+// kubeconfig, or "" if the host has none.
 func Endpoint(ctx context.Context, kubeconfig string) recovery.Endpoint {
 	f := host.FindAPIServer()
 	if isKubeadm := kubeconfig != "" || kubeadmOf().Program; f == nil || !isKubeadm {
@@ -18,6 +19,7 @@ func Endpoint(ctx context.Context, kubeconfig string) recovery.Endpoint {
 	if kubeconfig == "" {
 		return recovery.Endpoint{State: recovery.EndpointUnknown, Reason: "the host has no admin.conf"}
 	}
+
 	switch address, err := apiserver.CheckEndpoint(ctx, kubeconfig, apiserver.OwnAddress(f)); {
 	case err == nil && address == "":
 		return recovery.Endpoint{}

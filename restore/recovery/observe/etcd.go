@@ -29,27 +29,31 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 	if setup.IsManaged() {
 		e.Manager = setup.Installer.Name
 	}
+
 	inUse := datadir.InUse(datadir.In(e.DataDir).DB)
 	e.Runs, e.User = inUse || program.HasProcess(ctx), program.User(ctx)
 	switch e.Service {
 	case membership.RenderStaticPod:
-		e.Enabled = setup.Path == etcdflags.Manifest // kubelet may be stopped, but not for ever
+		e.Enabled = setup.Path == etcdflags.Manifest // even if kubelet is stopped, it will start the pod eventually
 		e.Aside = e.Runs && !e.Enabled
 	case membership.RenderSystemd:
 		e.Enabled = e.Runs || !host.IsStopped(ctx, setup.Name) || host.IsEnabled(ctx, setup.Name)
 	}
+
 	if e.Enabled = e.Enabled || e.Runs; e.Runs {
 		askOwn(ctx, client, &e)
 	}
 	if e.PathErr != nil {
 		return e
 	}
+
 	e.DiskErr = remote.NewFailure(host.CheckWritable(setup, e.DataDir, e.User))
 	if e.WALDir != "" {
 		e.OldData, _ = filepath.Glob(filepath.Clean(e.WALDir) + ".[0-9a-f]*.*")
 	}
 	members, _ := filepath.Glob(filepath.Join(e.DataDir, `member[._\-]*`))
 	e.OldData = append(e.OldData, members...)
+
 	switch e.Data = findData(ctx, e.DataDir, e.WALDir, known); {
 	case e.Data == nil:
 	case e.Serving != nil:
@@ -69,9 +73,12 @@ func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
 	if e.PathErr = remote.NewFailure(err); setup.Path == "" {
 		return e
 	}
-	values := func(name, unset string) []string { // the last flag counts
+
+	// The default goes first, because the last occurrence of a flag wins.
+	values := func(name, unset string) []string {
 		return etcdflags.Values(append([]string{"--" + name + "=" + unset}, setup.Flags...), name)
 	}
+
 	e.Name, e.Service = cmp.Or(setup.Value("name"), host.DefaultName), membership.RenderSystemd
 	e.PeerURLs, e.ClientURLs = values("initial-advertise-peer-urls", host.DefaultPeerURL), values("advertise-client-urls", "http://localhost:2379")
 	if etcdflags.IsOn(setup.Flags, "force-new-cluster") {
@@ -83,32 +90,36 @@ func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
 	return e
 }
 
-// isLoading reports whether an etcd has not accepted its data yet. It answers its peers only afterwards, and with damaged data it ends instead.
+// isLoading reports whether a running etcd is still loading its data. etcd answers its peers only after loading, and
+// exits if the data is damaged.
 func isLoading(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) bool {
 	if len(e.PeerURLs) == 0 || e.ClientErr != nil || len(invalidCertificates(setup, e)) > 0 {
 		return false
 	}
+
 	state := askPeer(ctx, setup, e.PeerURLs[0]).State
 	return state == recovery.Listens || state == recovery.Closed
 }
 
-// clientOf returns how the commands of etcdha connect on this host, with its own member as the endpoint.
+// clientOf returns the client configuration with which etcdha connects to the member on this host.
 func clientOf(setup *etcdflags.Setup, apiServer *etcdservers.File) etcdclient.Config {
 	pki := host.CertificatesDir()
 	config, source := host.FindEtcd(nil, setup, pki)
 	if source == "" {
 		config.Endpoints = []string{"http://" + host.DefaultEndpoint}
 	}
+
 	if other, _ := host.FindEtcd(apiServer, setup, pki); other.Cert != "" {
 		config.CACert, config.Cert, config.Key = other.CACert, other.Cert, other.Key
 	}
 	return config
 }
 
-// clients are ways to connect to etcd. The next one is tried if the server refuses one.
+// clients is a list of etcd client configurations. They are tried in order until the server accepts one.
 type clients []etcdclient.Config
 
-// clientsOf puts the login of the configuration before the connection of this host. That login may be out of date.
+// clientsOf returns the configured login, if any, followed by the host's own credentials. These are a fallback, because
+// the configured login may be out of date.
 func clientsOf(own etcdclient.Config, login *etcdclient.Config) clients {
 	if login == nil {
 		return clients{own}
@@ -118,7 +129,8 @@ func clientsOf(own etcdclient.Config, login *etcdclient.Config) clients {
 	return clients{first, own}
 }
 
-// withQuorum tries each client until the server accepts one. The error is that of the first client.
+// withQuorum calls fn with the first client that the server accepts, if a voter with a quorum serves at url. If all
+// clients are rejected, it returns the first error.
 func (all clients) withQuorum(ctx context.Context, url string, fn func(context.Context, *clientv3.Client, *recovery.State)) error {
 	err := withQuorum(ctx, all[0], url, fn)
 	if err != nil && len(all) > 1 && all[1:].withQuorum(ctx, url, fn) == nil {
@@ -127,7 +139,7 @@ func (all clients) withQuorum(ctx context.Context, url string, fn func(context.C
 	return err
 }
 
-// askOwn adds what the member of this host serves, or why it refuses to say.
+// queryOwnMember records in e the state that the local member serves, or the error if the member rejects the client.
 func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 	config := all[0]
 	endpoint := config.Endpoints[0]
@@ -139,6 +151,7 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 			e.Alarm = alarms.Alarms[0].Alarm.String()
 		}
 	})
+
 	hint := "no data loss was detected; check that this command works on that host: etcdha member status"
 	if isDenied(err) {
 		hint = "etcd asks for a login: add --user NAME for a user with the root role"
@@ -149,11 +162,12 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 	}
 }
 
-// lacksLabelAt is [lacksLabel] at the first of some servers that serves.
+// lacksLabelAt calls [lacksLabel] on the first of the etcd servers that has a quorum.
 func (all clients) lacksLabelAt(ctx context.Context, urls []string) (lacks bool) {
 	hasServed := false
 	for i := 0; i < len(urls) && !hasServed; i++ {
-		_ = all.withQuorum(ctx, urls[i], func(ctx context.Context, client *clientv3.Client, s *recovery.State) { // the next one may accept
+		// Ignore a rejection, because the next server may accept the client.
+		_ = all.withQuorum(ctx, urls[i], func(ctx context.Context, client *clientv3.Client, s *recovery.State) {
 			hasServed = true
 			lacks = s.UID != "" && lacksLabel(ctx, client)
 		})
@@ -161,16 +175,19 @@ func (all clients) lacksLabelAt(ctx context.Context, urls []string) (lacks bool)
 	return lacks
 }
 
-// lacksLabel reports whether the Node of this host is missing, or lacks the label of the control plane. It reports false if that cannot be read.
+// lacksLabel reports whether this host's Node is missing, or lacks the control-plane label. It reports false if the
+// Node cannot be read.
 func lacksLabel(ctx context.Context, client clientv3.KV) bool {
 	name, err := host.NodeName()
 	if err != nil {
 		return false
 	}
+
 	found, err := client.Get(ctx, registry+"minions/"+name)
 	if err != nil {
 		return false
 	}
+
 	var node corev1.Node
 	if len(found.Kvs) > 0 && kubeobject.Decode(found.Kvs[0].Value, &node) != nil {
 		return false
@@ -179,13 +196,14 @@ func lacksLabel(ctx context.Context, client clientv3.KV) bool {
 	return !marked
 }
 
-// eventsOf returns the member of a second etcd for events, or nil.
+// eventsOf describes this host's member of the separate etcd for events, or returns nil if there is none.
 func eventsOf(ctx context.Context) *recovery.Events {
 	setup := etcdflags.OfEvents("/")
 	e := settingsOf(setup)
 	if setup.Path == "" || e.PathErr != nil {
 		return nil
 	}
+
 	d := readData(ctx, e.DataDir, e.WALDir, nil)
 	return &recovery.Events{Name: e.Name, PeerURLs: e.PeerURLs, HasData: d != nil && d.Damage == "", Runs: host.Events().HasProcess(ctx)}
 }

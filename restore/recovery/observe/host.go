@@ -1,5 +1,5 @@
-// Package observe makes the report of this host for a recovery. What cannot be seen is reported with its cause, and never as absent.
-// It changes nothing, except that it pulls missing images on request.
+// Package observe builds the local host's report for a recovery. Anything that cannot be inspected is reported with the
+// error, never as absent. The package does not modify the host, except to pull missing images on request.
 //
 // It is not offered to other programs: see docs/testing.md.
 package observe
@@ -30,18 +30,22 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Host returns the report of this host, without its backup. login has the user and the certificates of the configuration, or is nil.
+// Host returns the report of this host, without the backup. login holds the configured etcd user and certificates, or is nil.
 func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now func() time.Time) (_ *recovery.Host, err error) {
 	h := &recovery.Host{Clock: now(), Kubeadm: kubeadmOf(), MemberRecord: host.ReadMemberRecord(host.MemberRecordFile)}
 	unfinished.ReadRoster(h.Clock, &h.Roster)
+
 	if h.Name, err = os.Hostname(); err != nil {
 		return nil, err
 	}
+
 	if h.Addresses, err = host.Addresses(); err != nil {
 		return nil, err
 	}
 	h.Addresses = slices.DeleteFunc(h.Addresses, func(address string) bool { return !net.ParseIP(address).IsGlobalUnicast() })
-	_ = json.Unmarshal(readIfAny(recovery.RollbackFile), &h.RolledBack) // most hosts have none
+
+	_ = json.Unmarshal(readIfAny(recovery.RollbackFile), &h.RolledBack) // most hosts do not have this file
+
 	setup, apiServer := etcdflags.OfHost("/"), host.FindAPIServer()
 	own := clientOf(setup, apiServer)
 	client := clientsOf(own, login)
@@ -49,6 +53,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now f
 		e := settingsOf(setup)
 		q.Data = readRestoredData(ctx, e.DataDir, e.WALDir)
 	}
+
 	var parts fail.Group
 	parts.Go(func() { h.Etcd = etcdOf(ctx, setup, client, q.Data) })
 	parts.Go(func() { h.Events = eventsOf(ctx) })
@@ -64,7 +69,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now f
 		h.Etcd.Unmarked = client.lacksLabelAt(ctx, h.APIServer.Servers)
 	}
 
-	h.Unfinished = unfinished.OnHost(h.Clock, false) // the recovery has the lock
+	h.Unfinished = unfinished.OnHost(h.Clock, false) // false: this recovery holds the host's lock, so no other command does
 	if q.Prepare {
 		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}
@@ -72,6 +77,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now f
 	h.EtcdCAs, h.KubernetesCAs = Fingerprints(own.CACert), Fingerprints(host.CertificatesDir()+"/ca.crt")
 	h.MissingFiles = host.MissingFiles(q.KeptFiles)
 	h.Certificates, h.Hints = invalidCertificates(setup, &h.Etcd), hints(ctx, setup, h)
+
 	if h.Etcd.WALDir != "" {
 		_, h.Etcd.WALFree = freeAt(h.Etcd.WALDir)
 	}
@@ -89,6 +95,7 @@ func freeAt(dir string) (existing string, free int64) {
 	return dir, free
 }
 
+// prepare checks the manifests and images that kube-apiserver and etcd need to restart.
 func prepare(ctx context.Context) error {
 	for _, p := range append(host.APIServer(ctx), host.Etcd()) {
 		if err := p.Prepare(ctx); err != nil {
@@ -98,16 +105,18 @@ func prepare(ctx context.Context) error {
 	return nil
 }
 
-// hints returns the members that the settings of this host name, and the data that were set aside last.
+// hints returns the members named in this host's settings, and in the data that was most recently set aside.
 func hints(ctx context.Context, setup *etcdflags.Setup, h *recovery.Host) (all []dbfile.Member) {
 	if old := h.Etcd.OldData; len(old) > 0 {
 		all = host.ReadDB(ctx, slog.New(slog.DiscardHandler), filepath.Join(old[len(old)-1], "snap", "db")).Members
 	}
+
 	for _, member := range etcdflags.Values(setup.Flags, "initial-cluster") {
 		name, url, _ := strings.Cut(member, "=")
 		clients := host.OtherClientURLs(slices.Concat(setup.Flags, []string{"--initial-cluster=" + member}))
 		all = append(all, dbfile.Member{Name: name, PeerURLs: []string{url}, ClientURLs: clients})
 	}
+
 	for _, servers := range append(slices.Collect(maps.Values(h.APIServer.DownOverrides)), h.APIServer.Servers) {
 		for _, url := range slices.DeleteFunc(slices.Clone(servers), host.IsLocal) {
 			all = append(all, dbfile.Member{ClientURLs: []string{url}})
@@ -116,17 +125,20 @@ func hints(ctx context.Context, setup *etcdflags.Setup, h *recovery.Host) (all [
 	return all
 }
 
-// apiServerOf does not probe a kube-apiserver that has just started: it would answer only after seconds, in which a member can join.
+// apiServerOf describes this host's kube-apiserver. If isNew is set, kube-apiserver has just started, and the readiness
+// probe is skipped. The probe would block for seconds, and delay the next member's join.
 func apiServerOf(ctx context.Context, f *etcdservers.File, client clients, isNew bool) (a recovery.APIServer) {
 	if f == nil {
 		return a
 	}
+
 	program := host.OnlyAPIServer(ctx)
 	a.File, a.Servers, a.Stacked, a.Runs = f.Path, f.Servers, host.IsStacked(f), program.HasProcess(ctx)
 	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || program.Runs(ctx)
 	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
 	a.Address, _ = f.Value("--advertise-address")
 	a.KeysFile, a.Keys = keysOf(f)
+
 	if a.Runs && !isNew {
 		err := checkReady(ctx, client[0], f.Servers, func(ctx context.Context) error { return host.APIServerReady(ctx, f) })
 		a.Ready = err == nil
@@ -134,19 +146,22 @@ func apiServerOf(ctx context.Context, f *etcdservers.File, client clients, isNew
 			a.Unready = err.Error()
 		}
 	}
+
 	if overrides, _ := f.Value("--etcd-servers-overrides"); overrides != "" && !a.Ready {
 		a.DownOverrides = downOverrides(ctx, client, overrides, f.Servers)
 	}
 	return a
 }
 
-// withoutEtcd is the time for the answer of a kube-apiserver whose servers all refuse connections. It listens then, and does not answer.
+// noEtcdTimeout is the timeout of the readiness probe if all etcd servers refuse connections. In that state,
+// kube-apiserver accepts the probe but does not answer.
 const withoutEtcd = 100 * time.Millisecond
 
-// checkReady runs the probe of a kube-apiserver with these servers.
+// checkReady runs the readiness probe of a kube-apiserver. It gives up early if all etcd servers refuse connections.
 func checkReady(ctx context.Context, config etcdclient.Config, servers []string, probe func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout/2)
 	defer cancel()
+
 	mayServe := func(url string) bool {
 		link, _ := get(ctx, config, url, "/version")
 		return link.State != recovery.Closed
@@ -156,10 +171,12 @@ func checkReady(ctx context.Context, config etcdclient.Config, servers []string,
 			cancel()
 		}
 	}).Stop()
+
 	return probe(ctx)
 }
 
-// downOverrides returns the other etcds that do not serve. overrides has the form GROUP/RESOURCE#URL;URL,...
+// downOverrides returns the entries of --etcd-servers-overrides whose servers are all down. overrides has the form
+// GROUP/RESOURCE#URL;URL,...
 func downOverrides(ctx context.Context, client clients, overrides string, main []string) map[string][]string {
 	down := make(map[string][]string)
 	for override := range strings.SplitSeq(overrides, ",") {

@@ -24,29 +24,35 @@ func kubeadmOf() (k recovery.Kubeadm) {
 	exists := func(names ...string) bool {
 		return !slices.ContainsFunc(names, func(name string) bool { _, err := os.Stat(name); return err != nil })
 	}
+
 	dir := host.CertificatesDir()
 	if dir != host.KubeadmPKI {
 		k.CertificatesDir = dir
 	}
+
 	k.Program, k.CA = kubeadm.IsInstalled(), exists(dir+"/ca.key")
 	k.Authorities = k.CA && exists(dir+"/etcd/ca.key")
 	k.LacksShared = !exists(dir+"/sa.key", dir+"/front-proxy-ca.crt")
-	hasEtcdClient := exists(dir+"/apiserver-etcd-client.crt") || !exists(dir+"/etcd/server.crt") // kubeadm writes both, or neither
+
+	hasEtcdClient := exists(dir+"/apiserver-etcd-client.crt") || !exists(dir+"/etcd/server.crt") // kubeadm writes both files, or neither
 	k.Certificates = exists(dir+"/apiserver.crt") && hasEtcdClient
+
 	k.Kubelet = exists(host.KubeletKubeconfig, host.KubeletSettings)
 	k.Embedded = exists(host.KubeletCertificate) && host.EmbeddedKubeletCertificate() != nil
 	return k
 }
 
-// setKubeadmServers sets the endpoints of etcd.external by kubeadm's ConfigMap.
+// setKubeadmServers sets s.KubeadmServers and the related fields from the encoded kubeadm-config ConfigMap.
 func setKubeadmServers(s *recovery.State, value []byte) {
 	if kubeobject.Decode(value, new(corev1.ConfigMap)) != nil {
 		keys := kubernetes.KeysIn(readIfAny(host.EncryptionFile(host.FindAPIServer())))
-		value, _ = keys.Decrypt([]byte(kubeadmConfig), value) // nil cannot be decoded either
+		value, _ = keys.Decrypt([]byte(kubeadmConfig), value) // a failure returns nil, which fails to decode below
 	}
+
 	var config corev1.ConfigMap
 	undecoded := kubeobject.Decode(value, &config)
 	settings, err := (&host.KubeadmCluster{Configuration: config.Data["ClusterConfiguration"]}).Settings()
+
 	s.KubeadmServers, s.KubeadmUnread = nil, undecoded != nil || err != nil
 	if !s.KubeadmUnread {
 		s.CertificatesDir = settings.CertificatesDir
@@ -73,14 +79,15 @@ func readKubeadmServers(ctx context.Context, db *dbfile.File, s *recovery.State)
 	})
 }
 
-// decryptKubeadm reads kubeadm's settings with the kept files, if they are encrypted at rest. ConfigMaps are encrypted at their
-// next write, so either of the two can be.
+// decryptKubeadm finds the host file that decrypts kubeadm's settings, and reads the settings. It checks both
+// kubeadm-config and kubelet-config, because each ConfigMap is encrypted only when it is next written.
 func decryptKubeadm(ctx context.Context, c *recovery.Content, db *dbfile.File, files map[string][]byte) error {
 	return db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		isKubeadm := string(r.Key) == kubeadmConfig
 		if !isKubeadm && string(r.Key) != registry+"configmaps/kube-system/kubelet-config" {
 			return nil
 		}
+
 		for _, name := range slices.Sorted(maps.Keys(files)) {
 			plain, err := kubernetes.KeysIn(files[name]).Decrypt(r.Key, r.Value)
 			if err == nil && !bytes.Equal(plain, r.Value) {

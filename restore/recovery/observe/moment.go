@@ -10,17 +10,19 @@ import (
 	"github.com/etcdha/etcdha/restore/source"
 )
 
-// chooseMoment returns the state for [recovery.Rollback.At], in whichever lineage has it.
+// chooseMoment selects the state to restore for [recovery.Rollback.At]. It searches all lineages.
 func chooseMoment(ctx context.Context, stores *source.Stores, at string) (*source.Choice, error) {
 	when, isTime := timeOf(at)
 	if !isTime {
 		return stores.Choose(ctx, source.Query{Ref: at})
 	}
+
 	choice, err := stores.Choose(ctx, source.Query{Ref: source.Now, Time: when})
 	isInHole := err == nil && choice.Moment == nil && when.Before(choice.Backup.Period().Since)
 	if !isInHole && !errors.Is(err, source.ErrNoMoment) {
 		return choice, err
 	}
+
 	hint := "to list all restorable moments: etcdha snapshot list --history"
 	if before, err := stores.Choose(ctx, source.Query{Ref: "@" + at, Unattended: true, AnyLineage: true}); err == nil {
 		hint = "to restore the last backup before that time, use: --at " + before.Backup.ID + "\nthe change log may have a later " +
@@ -34,9 +36,10 @@ func timeOf(at string) (_ time.Time, ok bool) {
 	return when, err == nil
 }
 
-// endAt lets a backup end at the moment of a rollback. Later backups and changes do not matter.
+// endAt adjusts b to end at the moment of a rollback, ignoring later backups and changes.
 func endAt(b *recovery.Backup, choice *source.Choice, at string) {
 	b.Log, b.Suspicious = recovery.Log{Revision: choice.Revision}, nil
+
 	switch when, isTime := timeOf(at); {
 	case !isTime:
 	case choice.Moment == nil:
