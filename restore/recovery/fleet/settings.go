@@ -73,7 +73,8 @@ func (f *Fleet) withStores(r remote.Request, c *connected, indexes ...int) remot
 		backups.Cluster = b.Name
 	}
 
-	r.Settings.Backups, r.Environment = backups, f.Credentials
+	r.Settings.Backups = backups
+	r.Environment = f.Credentials
 	if c.isResolved {
 		f.Resolve(&r)
 	}

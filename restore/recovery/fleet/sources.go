@@ -19,7 +19,8 @@ import (
 // inspect fetches and verifies the backup and its changes, trying each store in turn. If all fail, the hosts choose a
 // backup again, and skip the copies whose snapshot is damaged.
 func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
-	on, known := v.Readers()[0], len(f.damaged)
+	on := v.Readers()[0]
+	known := len(f.damaged)
 	defer f.announce(on.Name, "fetch and verify backup "+v.Backup.ID)()
 
 	for _, store := range append([]recovery.Store{on.Backup.Store}, on.Backup.Copies...) {
@@ -63,13 +64,15 @@ func (f *Fleet) forgetBackup() {
 }
 
 func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recovery.Store, backup ...string) (*recovery.Content, error) {
-	c, args := f.connection(on), append([]string{"recover", "inspect"}, backup...)
+	c := f.connection(on)
+	args := append([]string{"recover", "inspect"}, backup...)
 
 	// Cache the backup on etcd's disk, which needs space for the db anyway. Skip this if it would slow down a serving member.
 	isIdle := on.Etcd.Serving == nil || on.Etcd.Serving.Empty
 	c.cacheDir = ""
 	if spool := f.spoolOf(on); isIdle && c.TempDir(ctx, spool) == nil {
-		args, c.cacheDir = append(args, "--spool-dir="+spool), spool
+		args = append(args, "--spool-dir="+spool)
+		c.cacheDir = spool
 	}
 
 	r := f.withStores(etcdha(recovery.Restore.Limit(on.Backup.Size), args...), c, from.Index)
@@ -107,17 +110,20 @@ func (f *Fleet) removeOldSpool(ctx context.Context, c *connected) {
 func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 	defer f.announce(s.On.Name, "copy the data directories and salvage them")()
 
-	c, copies := f.connection(s.On), path.Join(s.On.Workspace, "copies")
+	c := f.connection(s.On)
+	copies := path.Join(s.On.Workspace, "copies")
 	c.emptyCache(ctx)
 	if err := c.TempDir(ctx, s.On.Workspace); err != nil {
 		return err
 	}
 
 	s.File = path.Join(s.On.Workspace, "salvaged.db")
-	args, size := []string{"restore", "salvage", "--write-out=json", "--out=" + s.File, "--spool-dir=" + s.On.Workspace}, int64(0)
+	args := []string{"restore", "salvage", "--write-out=json", "--out=" + s.File, "--spool-dir=" + s.On.Workspace}
+	size := int64(0)
 	for i, h := range s.From {
 		dir := path.Join(copies, strconv.Itoa(i))
-		args, size = append(args, dir), size+h.Etcd.Data.Size
+		args = append(args, dir)
+		size = size + h.Etcd.Data.Size
 		for name, file := range h.Etcd.Data.Files {
 			if err := remote.Copy(ctx, c.Host, path.Join(dir, "member", name), f.connection(h).Host, file); err != nil {
 				return fail.WithHint(fmt.Errorf("copy the data of %s: %w", h.Name, err),
@@ -144,7 +150,9 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 
 	r := etcdha(recovery.Restore.Limit(size), args...)
 	err := c.decode(ctx, f.withStores(r, c, f.storesOf(s.On)...), &result)
-	s.Verdict, s.Revision, s.Time = result.Verdict, result.Snapshot.CertainRevision, result.Snapshot.CertainTime
+	s.Verdict = result.Verdict
+	s.Revision = result.Snapshot.CertainRevision
+	s.Time = result.Snapshot.CertainTime
 	s.Unverified = result.Unverified
 	if err == nil {
 		err = c.decode(ctx, etcdha(r.Limit, "recover", "inspect", s.File), &s.Content)

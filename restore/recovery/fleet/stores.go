@@ -74,9 +74,12 @@ func (f *Fleet) RecordTried(ctx context.Context, on *recovery.Host) error {
 
 // dropStores makes the recovery ignore the stores, and use only the data on the hosts.
 func (f *Fleet) dropStores(why error) {
-	f.Settings.Backups, f.backup = remote.Backups{}, nil
+	f.Settings.Backups = remote.Backups{}
+	f.backup = nil
 	for _, c := range f.hosts {
-		c.report.Backup, c.report.BackupErr, c.hasReadStores = nil, why.Error(), true
+		c.report.Backup = nil
+		c.report.BackupErr = why.Error()
+		c.hasReadStores = true
 	}
 }
 

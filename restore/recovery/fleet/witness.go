@@ -30,7 +30,9 @@ func (f *Fleet) askWitnesses(ctx context.Context, v *recovery.View) {
 
 	all := new(recovery.Witnesses)
 	for _, w := range found {
-		all.Stored, all.Served, all.Grows = max(all.Stored, w.Stored), max(all.Served, w.Served), all.Grows || w.Grows
+		all.Stored = max(all.Stored, w.Stored)
+		all.Served = max(all.Served, w.Served)
+		all.Grows = all.Grows || w.Grows
 	}
 	f.witnesses = all
 

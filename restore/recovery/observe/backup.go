@@ -37,11 +37,14 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 	if err != nil {
 		return nil, err
 	}
-	if found.IsUnjudged, err = hasOneLineage(ctx, *choice.Catalog); err != nil {
+	found.IsUnjudged, err = hasOneLineage(ctx, *choice.Catalog)
+	if err != nil {
 		return nil, err
 	}
 
-	found.Store, found.Log, found.End = identify(choice.Store), logOf(choice), choice.End()
+	found.Store = identify(choice.Store)
+	found.Log = logOf(choice)
+	found.End = choice.End()
 	found.HasBranched = q.At == "" && choice.HasBranched()
 	for _, other := range choice.Copies {
 		found.Copies = append(found.Copies, identify(other.Store))
@@ -176,7 +179,8 @@ func describe(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup
 	}
 	// Ignore damage here. The later verification detects it again, and falls back to another backup.
 	if errors.Is(err, fail.ErrVerification) {
-		found.Opens, err = true, nil
+		found.Opens = true
+		err = nil
 	}
 	return found, err
 }

@@ -32,7 +32,8 @@ func readIfAny(name string) []byte {
 func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recovery.Certificate) {
 	check := func(c recovery.Certificate, data []byte, urls ...string) {
 		if chain := textfile.Certificates(data); len(chain) > 0 {
-			if c.Fault, c.Expired = host.CertificateFault(chain[0], urls); c.Fault != "" {
+			c.Fault, c.Expired = host.CertificateFault(chain[0], urls)
+			if c.Fault != "" {
 				all = append(all, c)
 			}
 		}

@@ -49,7 +49,8 @@ func isAutomatic(key string) bool {
 func setInstallation(s *recovery.State, value []byte) {
 	var namespace corev1.Namespace
 	if kubeobject.Decode(value, &namespace) == nil {
-		s.UID, s.InstalledAt = string(namespace.UID), namespace.CreationTimestamp.Time
+		s.UID = string(namespace.UID)
+		s.InstalledAt = namespace.CreationTimestamp.Time
 	}
 }
 
@@ -63,7 +64,9 @@ func readDB(ctx context.Context, db *dbfile.File) (c *recovery.Content, applied 
 
 	c.Storage = content.StorageVersion
 	last, err := db.LastRevision(ctx)
-	c.Members, c.Removed, c.Revision = content.Members, content.Removed, max(last, content.CompactRevision)
+	c.Members = content.Members
+	c.Removed = content.Removed
+	c.Revision = max(last, content.CompactRevision)
 
 	var usersErr error
 	if content.AuthEnabled {
@@ -78,7 +81,9 @@ var errEnough = errors.New("enough was read")
 
 // readOldest reads the objects that identify a cluster. They are among the oldest records of the db, unless they were edited.
 func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error {
-	left, isKubernetes, isEmpty := 100_000, false, c.Revision < recovery.RestoredRevision
+	left := 100_000
+	isKubernetes := false
+	isEmpty := c.Revision < recovery.RestoredRevision
 	hasSystem := false
 
 	err := db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
@@ -94,14 +99,17 @@ func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error
 			c.KubernetesCAs = fingerprints([]byte(ca.Data["ca.crt"]))
 		}
 
-		left, isKubernetes, isEmpty = left-1, isKubernetes || strings.HasPrefix(key, registry), isEmpty && isAutomatic(key)
+		left--
+		isKubernetes = isKubernetes || strings.HasPrefix(key, registry)
+		isEmpty = isEmpty && isAutomatic(key)
 		if isIdentified := c.UID != "" || !isKubernetes; left <= 0 && isIdentified && !isEmpty {
 			return errEnough
 		}
 		return nil
 	})
 
-	c.Empty, c.LacksSystem = isEmpty && err == nil, !hasSystem && err == nil
+	c.Empty = isEmpty && err == nil
+	c.LacksSystem = !hasSystem && err == nil
 	if errors.Is(err, errEnough) {
 		return nil
 	}

@@ -49,7 +49,8 @@ func readData(ctx context.Context, dir, walDir string, known *recovery.Data) *re
 	var d *recovery.Data
 	switch plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{dir}, WALDir: walDir}); {
 	case errors.Is(err, fail.ErrUnsafe):
-		d, stamp = readUsedData(ctx, files), ""
+		d = readUsedData(ctx, files)
+		stamp = ""
 	case err != nil:
 		d = &recovery.Data{Damage: err.Error()}
 	default:
@@ -58,7 +59,8 @@ func readData(ctx context.Context, dir, walDir string, known *recovery.Data) *re
 	}
 
 	if d != nil {
-		d.Files, d.Stamp = paths, stamp
+		d.Files = paths
+		d.Stamp = stamp
 	}
 	return d
 }
@@ -75,7 +77,8 @@ func readRestoredData(ctx context.Context, dir, walDir string) *recovery.Data {
 		return nil
 	}
 
-	d.Files, d.Stamp = paths, stamp
+	d.Files = paths
+	d.Stamp = stamp
 	return d
 }
 
@@ -107,14 +110,17 @@ func judged(ctx context.Context, plan *salvage.Plan, files datadir.Files) *recov
 		return nil // etcd exited before it joined a cluster
 	}
 
-	d.Cluster, d.Member = m.Cluster, m.Member
+	d.Cluster = m.Cluster
+	d.Member = m.Member
 	// Prefer the plan's member list if the raft log has added members. The list is complete only if the salvage is exact.
 	if plan.OtherKeys.IsExact() && len(plan.Cluster) > len(d.Members) {
 		d.Members = plan.Cluster
 	}
 
 	if m.Err() != nil { // the data is damaged, and only the raft log may be left
-		d.Damage, d.Revision, d.Empty = m.Err().Error(), max(d.Revision, plan.Revision+d.Pending), false
+		d.Damage = m.Err().Error()
+		d.Revision = max(d.Revision, plan.Revision+d.Pending)
+		d.Empty = false
 		d.LacksSystem = false
 	}
 	return d
@@ -130,7 +136,10 @@ func readUsedData(ctx context.Context, files datadir.Files) *recovery.Data {
 	}
 
 	last, _, logErr := salvage.LastEntry(files.WAL, applied)
-	d.Cluster, d.Member, d.Last, d.Pending = owner.Cluster, owner.Member, last, int64(max(last.Index, applied)-applied)
+	d.Cluster = owner.Cluster
+	d.Member = owner.Member
+	d.Last = last
+	d.Pending = int64(max(last.Index, applied) - applied)
 	d.Busy = cmp.Or(ownerErr, dbErr, logErr) != nil
 	return d
 }

@@ -24,14 +24,17 @@ import (
 
 // etcdOf returns how this host runs etcd, which data it has, and whether it serves.
 func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *recovery.Data) recovery.Etcd {
-	e, program := settingsOf(setup), host.ProgramOf(setup)
-	e.Server, e.Logins = setup.Server(), client.logins()
+	e := settingsOf(setup)
+	program := host.ProgramOf(setup)
+	e.Server = setup.Server()
+	e.Logins = client.logins()
 	if setup.IsManaged() {
 		e.Manager = setup.Installer.Name
 	}
 
 	inUse := datadir.InUse(datadir.In(e.DataDir).DB)
-	e.Runs, e.User = inUse || program.HasProcess(ctx), program.User(ctx)
+	e.Runs = inUse || program.HasProcess(ctx)
+	e.User = program.User(ctx)
 	switch e.Service {
 	case membership.RenderStaticPod:
 		e.Enabled = setup.Path == etcdflags.Manifest // even if kubelet is stopped, it will start the pod eventually
@@ -40,7 +43,8 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 		e.Enabled = e.Runs || !host.IsStopped(ctx, setup.Name) || host.IsEnabled(ctx, setup.Name)
 	}
 
-	if e.Enabled = e.Enabled || e.Runs; e.Runs {
+	e.Enabled = e.Enabled || e.Runs
+	if e.Runs {
 		askOwn(ctx, client, &e)
 	}
 	if e.PathErr != nil {
@@ -54,11 +58,13 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 	members, _ := filepath.Glob(filepath.Join(e.DataDir, `member[._\-]*`))
 	e.OldData = append(e.OldData, members...)
 
-	switch e.Data = findData(ctx, e.DataDir, e.WALDir, known); {
+	e.Data = findData(ctx, e.DataDir, e.WALDir, known)
+	switch {
 	case e.Data == nil:
 	case e.Serving != nil:
 		e.Serving.DeletedSystem = e.Serving.LacksSystem && e.Data.UID != ""
-		if e.Data.Empty = e.Serving.Empty; !e.Data.Busy {
+		e.Data.Empty = e.Serving.Empty
+		if !e.Data.Busy {
 			e.Serving.APIServers = e.Data.APIServers
 		}
 	case e.Data.Stamp == "" && isLoading(ctx, setup, &e):
@@ -70,7 +76,8 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
 	var err error
 	e.DataDir, e.WALDir, err = host.Directories(setup)
-	if e.PathErr = remote.NewFailure(err); setup.Path == "" {
+	e.PathErr = remote.NewFailure(err)
+	if setup.Path == "" {
 		return e
 	}
 
@@ -79,8 +86,10 @@ func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
 		return etcdflags.Values(append([]string{"--" + name + "=" + unset}, setup.Flags...), name)
 	}
 
-	e.Name, e.Service = cmp.Or(setup.Value("name"), host.DefaultName), membership.RenderSystemd
-	e.PeerURLs, e.ClientURLs = values("initial-advertise-peer-urls", host.DefaultPeerURL), values("advertise-client-urls", "http://localhost:2379")
+	e.Name = cmp.Or(setup.Value("name"), host.DefaultName)
+	e.Service = membership.RenderSystemd
+	e.PeerURLs = values("initial-advertise-peer-urls", host.DefaultPeerURL)
+	e.ClientURLs = values("advertise-client-urls", "http://localhost:2379")
 	if etcdflags.IsOn(setup.Flags, "force-new-cluster") {
 		e.ForcedIn = setup.Path
 	}
@@ -110,7 +119,9 @@ func clientOf(setup *etcdflags.Setup, apiServer *etcdservers.File) etcdclient.Co
 	}
 
 	if other, _ := host.FindEtcd(apiServer, setup, pki); other.Cert != "" {
-		config.CACert, config.Cert, config.Key = other.CACert, other.Cert, other.Key
+		config.CACert = other.CACert
+		config.Cert = other.Cert
+		config.Key = other.Key
 	}
 	return config
 }
@@ -144,7 +155,8 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 	config := all[0]
 	endpoint := config.Endpoints[0]
 	err := all.withQuorum(ctx, endpoint, func(ctx context.Context, client *clientv3.Client, s *recovery.State) {
-		e.Serving, e.Unmarked = s, s.UID != "" && lacksLabel(ctx, client)
+		e.Serving = s
+		e.Unmarked = s.UID != "" && lacksLabel(ctx, client)
 		askKubeadmServers(ctx, client, s)
 		e.Unfinished = unfinished.InCluster(ctx, client.ActiveConnection())
 		if alarms, err := client.AlarmList(ctx); err == nil && len(alarms.Alarms) > 0 {

@@ -35,18 +35,21 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now f
 	h := &recovery.Host{Clock: now(), Kubeadm: kubeadmOf(), MemberRecord: host.ReadMemberRecord(host.MemberRecordFile)}
 	unfinished.ReadRoster(h.Clock, &h.Roster)
 
-	if h.Name, err = os.Hostname(); err != nil {
+	h.Name, err = os.Hostname()
+	if err != nil {
 		return nil, err
 	}
 
-	if h.Addresses, err = host.Addresses(); err != nil {
+	h.Addresses, err = host.Addresses()
+	if err != nil {
 		return nil, err
 	}
 	h.Addresses = slices.DeleteFunc(h.Addresses, func(address string) bool { return !net.ParseIP(address).IsGlobalUnicast() })
 
 	_ = json.Unmarshal(readIfAny(recovery.RollbackFile), &h.RolledBack) // most hosts do not have this file
 
-	setup, apiServer := etcdflags.OfHost("/"), host.FindAPIServer()
+	setup := etcdflags.OfHost("/")
+	apiServer := host.FindAPIServer()
 	own := clientOf(setup, apiServer)
 	client := clientsOf(own, login)
 	if q.After == recovery.Restore {
@@ -74,15 +77,18 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now f
 		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}
 	h.Etcd.AddressErr = remote.NewFailure(host.CheckAddresses(setup))
-	h.EtcdCAs, h.KubernetesCAs = Fingerprints(own.CACert), Fingerprints(host.CertificatesDir()+"/ca.crt")
+	h.EtcdCAs = Fingerprints(own.CACert)
+	h.KubernetesCAs = Fingerprints(host.CertificatesDir() + "/ca.crt")
 	h.MissingFiles = host.MissingFiles(q.KeptFiles)
-	h.Certificates, h.Hints = invalidCertificates(setup, &h.Etcd), hints(ctx, setup, h)
+	h.Certificates = invalidCertificates(setup, &h.Etcd)
+	h.Hints = hints(ctx, setup, h)
 
 	if h.Etcd.WALDir != "" {
 		_, h.Etcd.WALFree = freeAt(h.Etcd.WALDir)
 	}
 	dir, free := freeAt(cmp.Or(h.Etcd.DataDir, datadir.Default))
-	h.Workspace, h.Free = filepath.Join(dir, ".etcdha-recover"), free
+	h.Workspace = filepath.Join(dir, ".etcdha-recover")
+	h.Free = free
 	return h, nil
 }
 
@@ -133,7 +139,10 @@ func apiServerOf(ctx context.Context, f *etcdservers.File, client clients, isNew
 	}
 
 	program := host.OnlyAPIServer(ctx)
-	a.File, a.Servers, a.Stacked, a.Runs = f.Path, f.Servers, host.IsStacked(f), program.HasProcess(ctx)
+	a.File = f.Path
+	a.Servers = f.Servers
+	a.Stacked = host.IsStacked(f)
+	a.Runs = program.HasProcess(ctx)
 	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || program.Runs(ctx)
 	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
 	a.Address, _ = f.Value("--advertise-address")

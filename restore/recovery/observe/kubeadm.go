@@ -30,7 +30,8 @@ func kubeadmOf() (k recovery.Kubeadm) {
 		k.CertificatesDir = dir
 	}
 
-	k.Program, k.CA = kubeadm.IsInstalled(), exists(dir+"/ca.key")
+	k.Program = kubeadm.IsInstalled()
+	k.CA = exists(dir + "/ca.key")
 	k.Authorities = k.CA && exists(dir+"/etcd/ca.key")
 	k.LacksShared = !exists(dir+"/sa.key", dir+"/front-proxy-ca.crt")
 
@@ -53,7 +54,8 @@ func setKubeadmServers(s *recovery.State, value []byte) {
 	undecoded := kubeobject.Decode(value, &config)
 	settings, err := (&host.KubeadmCluster{Configuration: config.Data["ClusterConfiguration"]}).Settings()
 
-	s.KubeadmServers, s.KubeadmUnread = nil, undecoded != nil || err != nil
+	s.KubeadmServers = nil
+	s.KubeadmUnread = undecoded != nil || err != nil
 	if !s.KubeadmUnread {
 		s.CertificatesDir = settings.CertificatesDir
 	}

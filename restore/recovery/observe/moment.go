@@ -38,12 +38,14 @@ func timeOf(at string) (_ time.Time, ok bool) {
 
 // endAt adjusts b to end at the moment of a rollback, ignoring later backups and changes.
 func endAt(b *recovery.Backup, choice *source.Choice, at string) {
-	b.Log, b.Suspicious = recovery.Log{Revision: choice.Revision}, nil
+	b.Log = recovery.Log{Revision: choice.Revision}
+	b.Suspicious = nil
 
 	switch when, isTime := timeOf(at); {
 	case !isTime:
 	case choice.Moment == nil:
-		b.Cut, b.Log.Revision = when, 0 // a host with the change log is more exact, and is preferred
+		b.Cut = when
+		b.Log.Revision = 0 // rank this host below hosts that have the change log, which is more exact
 	case choice.Moment.Uncaptured.IsZero():
 		b.Log.Until = when
 	default:
