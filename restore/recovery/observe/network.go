@@ -31,29 +31,36 @@ import (
 )
 
 const (
-	// connectTimeout allows for one lost packet, and for the handshake on an overloaded host.
+	// connectTimeout limits each phase of connecting. It allows for one lost packet, and for a handshake on an overloaded host.
 	connectTimeout = 2 * time.Second
-	// answerTimeout is for the requests to a server that is up.
+
+	// answerTimeout limits requests to a server that is up.
 	answerTimeout = 10 * time.Second
 
-	maxAnswer = 1 << 20 // bytes of a member list
-	// maxEmptyKeys is more than an empty cluster has, with a Node, a Lease and some events for each of a few hundred kubelets.
+	// maxAnswer is the maximum size of a response, such as a member list, in bytes.
+	maxAnswer = 1 << 20
+
+	// maxEmptyKeys is an upper bound for the number of keys in an empty cluster. It allows for a Node, a Lease and some
+	// events for each of a few hundred kubelets.
 	maxEmptyKeys = 5000
 )
 
-// get requests a path, and returns how far that has come, with the body.
+// get sends an HTTP GET request, and returns the state of the link and the response body.
 func get(ctx context.Context, config etcdclient.Config, base, path string) (link recovery.Link, body []byte) {
 	security, err := config.TLS()
 	if err != nil {
 		return recovery.Link{State: recovery.Rejected, Err: err.Error()}, nil
 	}
+
 	dialer := &net.Dialer{Timeout: connectTimeout}
 	transport := &http.Transport{
 		DialContext: dialer.DialContext, TLSClientConfig: security, DisableKeepAlives: true,
 		TLSHandshakeTimeout: connectTimeout, ResponseHeaderTimeout: connectTimeout,
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+
 	var answer *http.Response
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(base, "/")+path, nil)
 	if err == nil {
@@ -63,15 +70,18 @@ func get(ctx context.Context, config etcdclient.Config, base, path string) (link
 		return recovery.Link{State: stateAfter(err), Err: err.Error()}, nil
 	}
 	defer answer.Body.Close()
-	body, _ = io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // a part is not valid JSON
+
+	body, _ = io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // a truncated body fails later, as invalid JSON
 	cluster, _ := strconv.ParseUint(answer.Header.Get("X-Etcd-Cluster-ID"), 16, 64)
 	return recovery.Link{State: recovery.Answers, Cluster: cluster}, body
 }
 
+// linkStateOf classifies the error of a request.
 func stateAfter(err error) recovery.LinkState {
 	op := new(net.OpError)
 	errors.As(err, &op)
-	isAlert := op.Op == "remote error" // crypto/tls has no other type for an alert of the server
+	isAlert := op.Op == "remote error" // this is how crypto/tls reports an alert from the server
+
 	switch {
 	case errors.Is(err, unix.ECONNREFUSED):
 		return recovery.Closed
@@ -85,40 +95,45 @@ func stateAfter(err error) recovery.LinkState {
 	return recovery.Listens
 }
 
-// askPeer connects to a peer URL as the etcd of this host does. A member answers there also without a quorum.
+// probePeer connects to a peer URL with the credentials of this host's etcd. A member answers at its peer URL even
+// without a quorum.
 func askPeer(ctx context.Context, setup *etcdflags.Setup, url string) recovery.Link {
 	value := func(name string) string { return setup.OnHost(setup.Value(name)) }
 	config := etcdclient.Config{
 		CACert: value("peer-trusted-ca-file"),
 		Cert:   cmp.Or(value("peer-client-cert-file"), value("peer-cert-file")), Key: cmp.Or(value("peer-client-key-file"), value("peer-key-file")),
 	}
-	if config.Cert == "" { // the host has no member, or one with --peer-auto-tls, which verifies nothing
+	if config.Cert == "" { // the host has no member, or uses --peer-auto-tls, which verifies nothing
 		config = clientOf(setup, host.FindAPIServer())
 		config.InsecureSkipVerify = setup.Path != "" || config.CACert == ""
 	}
+
 	link, body := get(ctx, config, url, "/members")
-	if setup.Path == "" && link.State == recovery.Rejected { // the peer is right to refuse a client
+	if setup.Path == "" && link.State == recovery.Rejected { // expected, because this host has no peer certificate
 		link.State = recovery.Listens
 	}
+
 	var members []dbfile.Member
-	_ = json.Unmarshal(body, &members) // without a list, nothing is known of its data
+	_ = json.Unmarshal(body, &members) // on error, HasData stays false
 	link.HasData = slices.ContainsFunc(members, func(m dbfile.Member) bool { return slices.Contains(m.PeerURLs, url) && len(m.ClientURLs) > 0 })
 	return link
 }
 
-// withQuorum calls fn if a voter serves at a client URL. The error is that of TLS or of a login, after which that is not known.
+// withQuorum calls fn if a voter with a quorum serves at the client URL. It returns an error only if TLS or the login
+// fails, in which case the member's state is unknown.
 func withQuorum(ctx context.Context, config etcdclient.Config, url string, fn func(context.Context, *clientv3.Client, *recovery.State)) error {
 	switch link, _ := get(ctx, config, url, "/version"); link.State {
 	case recovery.Rejected, recovery.OtherCA:
 		return errors.New(link.Err)
 	case recovery.Closed, recovery.Blocked:
 		return nil
-	case recovery.Listens: // it waits for its first quorum, or speaks only gRPC at this URL
+	case recovery.Listens: // etcd is waiting for its first quorum, or speaks only gRPC at this URL
 		if config.Answers(ctx, url) != nil {
 			return nil //nolint:nilerr // it does not serve
 		}
 	case recovery.Answers:
 	}
+
 	config.DialTimeout = max(config.DialTimeout, answerTimeout) // a busy host needs seconds to hash a password
 	client, err := config.Dial(url)
 	if errors.Is(err, etcdclient.ErrLoginNeedsQuorum) || errors.Is(err, etcdclient.ErrLearnerLogin) {
@@ -128,8 +143,10 @@ func withQuorum(ctx context.Context, config etcdclient.Config, url string, fn fu
 		return err
 	}
 	defer client.Close()
+
 	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), answerTimeout)
 	defer cancel()
+
 	s, err := readState(ctx, client)
 	if isDenied(err) {
 		return err
@@ -151,15 +168,18 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 	if err != nil || status.Leader == 0 || status.IsLearner {
 		return nil, err
 	}
-	list, err := client.MemberList(ctx) // linearizable, so that it needs a quorum
+
+	list, err := client.MemberList(ctx) // a linearizable request, which proves that there is a quorum
 	if err != nil {
 		return nil, err
 	}
+
 	s := &recovery.State{Cluster: status.Header.ClusterId, Member: status.Header.MemberId, Revision: status.Header.Revision, Size: status.DbSize}
 	s.Storage = status.StorageVersion
 	for _, m := range list.Members {
 		s.Members = append(s.Members, dbfile.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.IsLearner})
 	}
+
 	keys, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithLimit(maxEmptyKeys))
 	if isDenied(err) { // a cluster with users is not empty
 		return s, nil
@@ -167,8 +187,10 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 	if err != nil {
 		return nil, err
 	}
+
 	hasOwn := keys.More || slices.ContainsFunc(keys.Kvs, func(kv *mvccpb.KeyValue) bool { return !isAutomatic(string(kv.Key)) })
 	s.Revision, s.Keys, s.Empty = keys.Header.Revision, keys.Count, !hasOwn && keys.Header.Revision < recovery.RestoredRevision
+
 	found, err := client.Get(ctx, dbfile.KubeSystem)
 	if err != nil {
 		return s, err
@@ -180,23 +202,25 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 	return s, nil
 }
 
-// askServers returns what is served at some client URLs, or nil for each.
+// queryServers returns the state served at each client URL. The state is nil if the member is not serving.
 func askServers(ctx context.Context, client clients, urls []string) map[string]*recovery.State {
 	return askAll(urls, func(url string) (state *recovery.State) {
-		// If it refuses, its peer URL shows that it runs.
+		// Ignore a rejected client. The probe of the peer URL still shows that the member is running.
 		_ = client.withQuorum(ctx, url, func(_ context.Context, _ *clientv3.Client, s *recovery.State) { state = s })
 		return state
 	})
 }
 
-// askAll asks URLs at the same time.
+// queryAll calls ask for all URLs concurrently, and returns the results by URL.
 func askAll[T any](urls []string, ask func(url string) T) map[string]T {
 	answers := make(map[string]T)
 	var mu sync.Mutex
 	var asking fail.Group
+
 	for _, url := range urls {
 		asking.Go(func() {
 			answer := ask(url)
+
 			mu.Lock()
 			defer mu.Unlock()
 			answers[url] = answer

@@ -16,10 +16,10 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// nodesPage limits the memory for the Nodes of a large cluster.
+// nodesPage is the number of Nodes read per request. It limits memory use in a large cluster.
 const nodesPage = 200
 
-// Nodes returns the Nodes, from the member of this host. login is as for [Host].
+// Nodes reads the Kubernetes Nodes from this host's member. login holds the configured etcd user and certificates, or is nil.
 func Nodes(ctx context.Context, login *etcdclient.Config) (nodes []recovery.Node, _ error) {
 	all, readErr := clientsOf(clientOf(etcdflags.OfHost("/"), host.FindAPIServer()), login), errors.New("etcd does not serve")
 	err := all.withQuorum(ctx, all[0].Endpoints[0], func(ctx context.Context, client *clientv3.Client, _ *recovery.State) {
@@ -36,16 +36,19 @@ func readNodes(ctx context.Context, client clientv3.KV) (all []recovery.Node, _ 
 			return nil, err
 		}
 		more = page.More
+
 		for _, kv := range page.Kvs {
 			from = string(kv.Key) + "\x00"
 			var node corev1.Node
 			if err := kubeobject.Decode(kv.Value, &node); err != nil {
 				return nil, err
 			}
+
 			if _, isMarked := node.Labels[host.ControlPlaneRole]; !isMarked {
 				all = append(all, recovery.Node{Name: node.Name, IsWorker: true})
 				continue
 			}
+
 			n, err := describeNode(ctx, client, &node)
 			if err != nil {
 				return nil, err
@@ -61,10 +64,12 @@ func describeNode(ctx context.Context, client clientv3.KV, node *corev1.Node) (r
 	for _, a := range node.Status.Addresses {
 		n.Addresses = append(n.Addresses, a.Address)
 	}
+
 	found, err := client.Get(ctx, registry+"leases/kube-node-lease/"+node.Name)
 	if err != nil || len(found.Kvs) == 0 {
 		return n, err
 	}
+
 	var lease coordinationv1.Lease
 	err = kubeobject.Decode(found.Kvs[0].Value, &lease)
 	if lease.Spec.RenewTime != nil {

@@ -11,32 +11,36 @@ import (
 	"github.com/etcdha/etcdha/restore/source"
 )
 
+// pollInterval is the time between two reads of the stores.
 const pulsePause = 2 * time.Second
 
-// A Watch looks for signs that a cluster serves on other hosts. Use one for as long as this host sees no quorum.
+// A Watch checks whether a cluster is still serving on other hosts. Reuse the same Watch for as long as this host sees no quorum.
 type Watch struct {
 	Kubeconfig string // may be ""
 	Read       func(context.Context) (source.Pulse, error)
 	Now        func() time.Time
-	Patience   time.Duration // all calls together wait for the stores at most this long
+	Patience   time.Duration // limits the total wait for the stores, across all calls to Ask
 
 	began       time.Time
 	first, last source.Pulse
 	hasGrown    bool
 }
 
-// Ask asks the server in the kubeconfig, and then the stores. A witness that fails says nothing.
+// Ask collects evidence from the Kubernetes API, and then from the stores. A failed request yields no evidence.
 func (w *Watch) Ask(ctx context.Context) recovery.Witnesses {
 	served := apiserver.ServedRevision(ctx, w.Kubeconfig)
+
 	w.began = cmp.Or(w.began, w.Now())
 	w.read(ctx)
 	for served < w.last.Revision && w.expectsPulse() && timer.Sleep(ctx, pulsePause) == nil {
 		w.read(ctx)
 	}
+
 	isRecent := w.Now().Before(w.last.Due) && w.Now().Sub(w.last.Time) < 2*source.PulseGap
 	return recovery.Witnesses{Served: served, Stored: w.last.Revision, Grows: w.hasGrown && isRecent}
 }
 
+// expectsPulse reports whether it is worth waiting for the cluster's next write to the stores.
 func (w *Watch) expectsPulse() bool {
 	left := w.last.Due.Sub(w.Now())
 	isDueSoon := left > 0 && left < 2*source.PulseGap
@@ -48,7 +52,9 @@ func (w *Watch) read(ctx context.Context) {
 	case err != nil || !next.Time.After(w.last.Time):
 	case w.first.Time.IsZero():
 		w.first, w.last = next, next
-	default: // a capture can store one more segment after the end of its cluster; two show life even if its clock is behind
+	default:
+		// A capture can store one last segment after its cluster has stopped. Two new segments prove that the cluster
+		// is alive, even if the writer's clock is behind.
 		w.hasGrown = next.Time.After(w.began) || w.last != w.first
 		w.last = next
 	}
