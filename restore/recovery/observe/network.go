@@ -189,7 +189,9 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 	}
 
 	hasOwn := keys.More || slices.ContainsFunc(keys.Kvs, func(kv *mvccpb.KeyValue) bool { return !isAutomatic(string(kv.Key)) })
-	s.Revision, s.Keys, s.Empty = keys.Header.Revision, keys.Count, !hasOwn && keys.Header.Revision < recovery.RestoredRevision
+	s.Revision = keys.Header.Revision
+	s.Keys = keys.Count
+	s.Empty = !hasOwn && keys.Header.Revision < recovery.RestoredRevision
 
 	found, err := client.Get(ctx, dbfile.KubeSystem)
 	if err != nil {

@@ -21,7 +21,8 @@ const nodesPage = 200
 
 // Nodes reads the Kubernetes Nodes from this host's member. login holds the configured etcd user and certificates, or is nil.
 func Nodes(ctx context.Context, login *etcdclient.Config) (nodes []recovery.Node, _ error) {
-	all, readErr := clientsOf(clientOf(etcdflags.OfHost("/"), host.FindAPIServer()), login), errors.New("etcd does not serve")
+	all := clientsOf(clientOf(etcdflags.OfHost("/"), host.FindAPIServer()), login)
+	readErr := errors.New("etcd does not serve")
 	err := all.withQuorum(ctx, all[0].Endpoints[0], func(ctx context.Context, client *clientv3.Client, _ *recovery.State) {
 		nodes, readErr = readNodes(ctx, client)
 	})

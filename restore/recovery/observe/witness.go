@@ -51,7 +51,8 @@ func (w *Watch) read(ctx context.Context) {
 	switch next, err := w.Read(ctx); {
 	case err != nil || !next.Time.After(w.last.Time):
 	case w.first.Time.IsZero():
-		w.first, w.last = next, next
+		w.first = next
+		w.last = next
 	default:
 		// A capture can store one last segment after its cluster has stopped. Two new segments prove that the cluster
 		// is alive, even if the writer's clock is behind.
