@@ -22,7 +22,7 @@ import (
 // findMoves records the changed addresses in v.Moves, and updates the reports of the moved hosts to their new addresses.
 func (v *View) findMoves() {
 	v.Moves = make(provision.Moves)
-	note := func(h *Host, from, to string) {
+	recordMove := func(h *Host, from, to string) {
 		isLost := net.ParseIP(from).IsGlobalUnicast() && !slices.Contains(h.Addresses, from)
 		if isLost && slices.Contains(h.Addresses, to) {
 			v.Moves[from] = to
@@ -37,9 +37,9 @@ func (v *View) findMoves() {
 			}
 
 			to := first(etcdclient.Hosts(m.PeerURLs...))
-			note(h, first(etcdclient.Hosts(h.Etcd.PeerURLs...)), to)
+			recordMove(h, first(etcdclient.Hosts(h.Etcd.PeerURLs...)), to)
 			// Check the data as well, because the settings may already have the new address.
-			note(h, first(etcdclient.Hosts(h.Etcd.Data.ownPeerURLs()...)), to)
+			recordMove(h, first(etcdclient.Hosts(h.Etcd.Data.ownPeerURLs()...)), to)
 		}
 	}
 
@@ -47,7 +47,7 @@ func (v *View) findMoves() {
 	for _, h := range v.where(func(h *Host) bool { return h.Named && h.Etcd.Service == "" && !h.APIServer.Ready }) {
 		isShared := len(v.where(func(other *Host) bool { return other.APIServer.Address == h.APIServer.Address })) > 1
 		if len(v.Moves) > 0 && !isShared { // a shared address belongs to a load balancer
-			note(h, h.APIServer.Address, first(h.Aliases))
+			recordMove(h, h.APIServer.Address, first(h.Aliases))
 		}
 	}
 
@@ -64,7 +64,7 @@ func (v *View) moveHost(h *Host, from string) {
 	h.hasMoved = true
 	h.Aliases = append(slices.Clip(h.Aliases), from)
 
-	if v.isOld(e.PeerURLs...) { // the error applies only to the old address
+	if v.isOldURL(e.PeerURLs...) { // the error applies only to the old address
 		e.AddressErr = nil
 	}
 
@@ -75,7 +75,7 @@ func (v *View) moveHost(h *Host, from string) {
 
 	if e.Data != nil {
 		e.Data = new(*e.Data)
-		e.Data.Displaced = v.isOld(e.Data.ownPeerURLs()...)
+		e.Data.Displaced = v.isOldURL(e.Data.ownPeerURLs()...)
 	}
 }
 
@@ -89,7 +89,7 @@ func (v *View) checkNoOriginal() error {
 	for _, h := range v.Hosts {
 		for url, link := range h.Links {
 			isOther := link.Cluster != 0 && link.Cluster != v.source().state.Cluster
-			if v.isOld(url) && !isOther && (&Unreachable{link: link}).runsEtcd() {
+			if v.isOldURL(url) && !isOther && (&Unreachable{link: link}).runsEtcd() {
 				return fail.WithHint(fail.Unsafef("an etcd still answers at the old address %s: a restore would make a second cluster", url),
 					"if these hosts are copies, first turn off the originals")
 			}
@@ -99,14 +99,14 @@ func (v *View) checkNoOriginal() error {
 }
 
 // isOldURL reports whether any of the URLs contains the former address of a moved host.
-func (v *View) isOld(urls ...string) bool { return !slices.Equal(urls, v.Moves.ApplyAll(urls)) }
+func (v *View) isOldURL(urls ...string) bool { return !slices.Equal(urls, v.Moves.ApplyAll(urls)) }
 
 // checkMoves returns an error for address changes that cannot be applied by replacing text in the settings.
 func (v *View) checkMoves() error {
 	const hint = "give the hosts their old addresses again, or see docs/recover.md#new-addresses"
 	for from, to := range v.Moves {
-		if taker := v.where(func(h *Host) bool { return slices.Contains(h.Addresses, from) }); len(taker) > 0 {
-			return fail.WithHint(fail.Unsafef("%s has taken the old address of another member, %s", names(taker), from), hint)
+		if newOwners := v.where(func(h *Host) bool { return slices.Contains(h.Addresses, from) }); len(newOwners) > 0 {
+			return fail.WithHint(fail.Unsafef("%s has taken the old address of another member, %s", names(newOwners), from), hint)
 		}
 		if strings.Contains(from, ":") != strings.Contains(to, ":") {
 			return fail.WithHint(fail.Unsafef("cannot change %s to an address of another family, %s", from, to), hint)

@@ -158,9 +158,9 @@ func (b *Backup) IsNewer(other *Backup) bool {
 		return b.suspects(other)
 	}
 	if b.ID == other.ID || b.Lineage == other.Lineage {
-		return cmp.Or(cmp.Compare(b.Log.Revision, other.Log.Revision), b.began().Compare(other.began())) > 0
+		return cmp.Or(cmp.Compare(b.Log.Revision, other.Log.Revision), b.snapshotTime().Compare(other.snapshotTime())) > 0
 	}
-	return b.until().After(other.until())
+	return b.endTime().After(other.endTime())
 }
 
 // suspects reports whether b's store marks the lineage of other as suspicious, while other's store could not judge it.
@@ -170,7 +170,7 @@ func (b *Backup) suspects(other *Backup) bool {
 }
 
 // snapshotTime returns a time up to which the backup includes every write. The result is never in the future.
-func (b *Backup) began() time.Time {
+func (b *Backup) snapshotTime() time.Time {
 	switch {
 	case b.Misdated:
 		return unknownTime
@@ -181,7 +181,7 @@ func (b *Backup) began() time.Time {
 }
 
 // endTime returns a time up to which the backup and its change log include every write.
-func (b *Backup) until() time.Time { return later(b.began(), b.Log.Until) }
+func (b *Backup) endTime() time.Time { return later(b.snapshotTime(), b.Log.Until) }
 
 // PassedOver describes the skipped stores and backups that may have newer data than v.Backup. It omits stores that fail
 // only on hosts other than the one that reported v.Backup, because a directory often exists on only one host.
@@ -222,7 +222,7 @@ func (v *View) NeedsContent() bool {
 	if v.mayBeWiped(s.state) || s.state.KubeadmUnread && len(v.Target) > 0 {
 		return true
 	}
-	return s.way < starts || s.state.Cluster != v.Backup.Cluster || len(v.where(v.isBare)) > 0
+	return !s.canUseOwnData() || s.state.Cluster != v.Backup.Cluster || len(v.where(v.isBare)) > 0
 }
 
 // mayBeWiped reports whether a cluster may have lost its kube-system namespace. Backups by earlier versions do not
@@ -252,9 +252,9 @@ func (v *View) storeEnd() Moment {
 		return Moment{b.state().Revision, b.Cut.Add(-cutMargin)}
 	}
 	if v.Revision != 0 && v.Revision != b.Log.Revision {
-		return Moment{v.Revision, b.began()} // the revision's time is unknown, so use the backup's time
+		return Moment{v.Revision, b.snapshotTime()} // the revision's time is unknown, so use the backup's time
 	}
-	return Moment{b.Log.Revision, b.until()}
+	return Moment{b.Log.Revision, b.endTime()}
 }
 
 func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
@@ -277,7 +277,7 @@ func (v *View) BackupArgs() []string {
 // Stored describes the data that a restore from the store would produce, for use in messages.
 func (v *View) Stored() string {
 	b := v.Backup
-	backup := fmt.Sprintf("backup %s of %s", b.ID, clock(b.Started))
+	backup := fmt.Sprintf("backup %s of %s", b.ID, formatTime(b.Started))
 	if b.Misdated {
 		backup = "backup " + b.ID + " (dated in the future)"
 	}
@@ -286,11 +286,11 @@ func (v *View) Stored() string {
 	case b.IsFile:
 		return fmt.Sprintf("%s (revision %d)", b.ID, b.Revision)
 	case !b.Cut.IsZero():
-		return fmt.Sprintf("%s (revision %d), from the history in backup %s", clock(b.Cut), end.Revision, b.ID)
+		return fmt.Sprintf("%s (revision %d), from the history in backup %s", formatTime(b.Cut), end.Revision, b.ID)
 	case end.Revision <= b.Revision:
 		return backup
 	case end.Revision == b.Log.Revision && end.Time.After(unknownTime):
-		return fmt.Sprintf("%s with its changes up to %s (revision %d)", backup, clock(end.Time), end.Revision)
+		return fmt.Sprintf("%s with its changes up to %s (revision %d)", backup, formatTime(end.Time), end.Revision)
 	default:
 		return fmt.Sprintf("%s with its changes up to revision %d", backup, end.Revision)
 	}
@@ -311,7 +311,7 @@ func (v *View) checkBackup() error {
 				"Changes after that revision are then not restored", b.Log.Revision)
 	case v.Revision == 0 && b.Log.Damage != "":
 		return fail.WithHint(fail.Verificationf("some changes after backup %s cannot be restored: %s", b.ID, b.Log.Damage),
-			"to restore only the changes that can be verified (up to %s), add --rev %d", clock(b.Log.Until), b.Log.Revision)
+			"to restore only the changes that can be verified (up to %s), add --rev %d", formatTime(b.Log.Until), b.Log.Revision)
 	case v.Revision != b.Revision && b.Log.Unread != "":
 		return fail.WithHint(fmt.Errorf("cannot read the changes after backup %s: %s", b.ID, b.Log.Unread),
 			"repeat the command; if the store keeps failing, add --rev %d to restore the backup without the later changes", b.Revision)

@@ -33,7 +33,7 @@ func (v *View) lastMembers(s *source) []dbfile.Member {
 // newerRecord returns the newest member record that was written after the source, or nil. Records are ignored if a
 // quorum of members is intact, because the cluster's own member list is more reliable.
 func (v *View) newerRecord(s *source) (newest *host.MemberRecord) {
-	if s.way >= starts || s.way == unclear {
+	if s.canUseOwnData() || s.mode == modeBusy {
 		return nil
 	}
 
@@ -54,7 +54,7 @@ func (v *View) newerRecord(s *source) (newest *host.MemberRecord) {
 func (h *Host) hasRecordOf(s *source) bool {
 	r := h.MemberRecord
 	// Without a source there is nothing to compare with, but the record may point to a host that has the data or the store.
-	if s.way == lost {
+	if s.mode == modeLost {
 		return slices.ContainsFunc(r.Members, h.runs)
 	}
 
@@ -67,13 +67,13 @@ func (h *Host) hasRecordOf(s *source) bool {
 // because a snapshot file may have no time, and a rebuilt cluster starts its revisions over.
 func (v *View) isAfterSource(r *host.MemberRecord, s *source) bool {
 	revision := s.state.Revision
-	if s.way == restores {
+	if s.mode == modeRestore {
 		revision = v.Backup.Revision // a replay of the change log raises the revision, but keeps the members
 	}
 
 	at := s.state.InstalledAt
 	if v.Backup != nil {
-		at = later(at, v.Backup.began())
+		at = later(at, v.Backup.snapshotTime())
 	}
 
 	return r.Revision >= revision && !r.At.Before(at)
@@ -101,7 +101,7 @@ func (v *View) removedMembers(s *source) (removed []dbfile.Member) {
 // hasLeft reports whether the host's member was removed and should not rejoin. The user can override this with
 // --target, or by naming a host whose etcd is enabled.
 func (v *View) hasLeft(h *Host, s *source) bool {
-	_, isMember := h.in(v.roster(s).Members)
+	_, isMember := h.memberIn(v.roster(s).Members)
 	isRequested := v.targetOf(h) != nil || h.Named && h.Etcd.Enabled
 	if isMember || isRequested {
 		return false
@@ -114,7 +114,7 @@ func (v *View) hasLeft(h *Host, s *source) bool {
 func (v *View) seemsRemoved(h *Host, s *source) bool {
 	// A restore clears etcd's list of removed members, so any restored cluster may have removed some.
 	mayHaveRemoved := s.state.Removed > 0 || s.state.Revision >= RestoredRevision
-	if s.way >= starts || len(s.state.Members) == 0 || !mayHaveRemoved {
+	if s.canUseOwnData() || len(s.state.Members) == 0 || !mayHaveRemoved {
 		return false
 	}
 
@@ -127,13 +127,13 @@ func (v *View) seemsRemoved(h *Host, s *source) bool {
 	}
 
 	isFromBeforeRestore := s.state.Revision-d.Revision >= RestoredRevision
-	return isFromBeforeRestore || s.way == restores && d.isOlderThan(v.Backup)
+	return isFromBeforeRestore || s.mode == modeRestore && d.isOlderThan(v.Backup)
 }
 
 // CheckNoStrandedBackup refuses a restore while a retired host has a newer backup than the members can read.
 func (v *View) CheckNoStrandedBackup() error {
 	s := v.source()
-	if s.way >= starts || v.Rollback != nil {
+	if s.canUseOwnData() || v.Rollback != nil {
 		return nil
 	}
 
@@ -176,7 +176,7 @@ func (v *View) ChangedMembers() (lines []string) {
 		}
 	}
 	for _, m := range s.state.Members {
-		if !lists(members, m) && !v.isOld(m.PeerURLs...) {
+		if !lists(members, m) && !v.isOldURL(m.PeerURLs...) {
 			lines = append(lines, fmt.Sprintf("%s has been removed since these data were written, and is left out.", label(m)))
 		}
 	}

@@ -46,7 +46,7 @@ func (v *View) endpoints(s *source) string {
 // restoreCommand returns the command that restores the source on h as a single-member cluster.
 func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 	var args []string
-	if s.way == salvages {
+	if s.mode == modeSalvage {
 		args = []string{v.Salvage.File}
 	} else {
 		args = v.BackupArgs()

@@ -24,7 +24,7 @@ func (v *View) complete(s *source) (*Step, error) {
 			"save the data immediately on that host: ETCDHA_STORE= etcdha snapshot save FILE")
 	}
 
-	if step := v.secure(s); step != nil {
+	if step := v.stabilize(s); step != nil {
 		return step, nil
 	}
 	for _, next := range []func(*source) (*Step, error){v.certify, v.startEvents, v.setUpAPIServers} {
@@ -43,11 +43,11 @@ func (v *View) complete(s *source) (*Step, error) {
 }
 
 // stabilize returns a step that keeps the voters running, or that stops programs that could serve a different cluster.
-func (v *View) secure(s *source) *Step {
+func (v *View) stabilize(s *source) *Step {
 	stray := v.where(func(h *Host) bool { return h.hasLostData(s.state) && !h.isLearner(s.state) })
 	moved := filter(stray, func(h *Host) bool {
 		isDue := h.hasMoved && !h.APIServer.Ready && !v.hasDone(Readdress)
-		return isDue && h.unprepared() == nil
+		return isDue && h.prepareErr() == nil
 	})
 
 	return cmp.Or(
@@ -67,7 +67,7 @@ func (h *Host) lacksFiles() bool { return h.Etcd.Data == nil && h.Etcd.PathErr =
 
 // isLearner reports whether the host has the files of a listed learner, which may not have received any data yet.
 func (h *Host) isLearner(s *State) bool {
-	m, _ := h.in(s.Members)
+	m, _ := h.memberIn(s.Members)
 	return m.IsLearner && h.Etcd.Data != nil && h.Etcd.Data.Member == m.ID && h.Etcd.Data.isSound()
 }
 
@@ -132,7 +132,7 @@ func (v *View) awaitAPIServers(all []*Host) *Step {
 func (v *View) finishNodes(s *source) *Step {
 	all := v.apiServers(s)
 	behind := filter(all, func(h *Host) bool {
-		return s.state.isMoreThan(h.APIServer.Servers) || v.kubeadmHasLostServers(s.state, h) || v.isOld(h.APIServer.Servers...)
+		return s.state.isPartlyListedIn(h.APIServer.Servers) || v.kubeadmHasLostServers(s.state, h) || v.isOldURL(h.APIServer.Servers...)
 	})
 
 	return cmp.Or(
@@ -145,7 +145,7 @@ func (v *View) finishNodes(s *source) *Step {
 
 // isPartlyListedIn reports whether servers lists some of the cluster's voters, but not all. It reports false if the
 // list has any other address, such as a load balancer.
-func (s *State) isMoreThan(servers []string) bool {
+func (s *State) isPartlyListedIn(servers []string) bool {
 	named := len(filter(s.voters(), func(m dbfile.Member) bool { return intersect(m.ClientURLs, servers) }))
 	return named > 0 && named == len(servers) && named < len(s.voters())
 }

@@ -39,17 +39,17 @@ func (v *View) HostsOf(c *Configured, isKnown func(*Host) bool) []*Host {
 	}
 
 	isOwn := func(h *Host) bool {
-		isPeer := slices.ContainsFunc(known, func(k *Host) bool { return k == h || k.knows(h) || h.knows(k) })
+		isPeer := slices.ContainsFunc(known, func(k *Host) bool { return k == h || k.listsPeer(h) || h.listsPeer(k) })
 		return isPeer || slices.ContainsFunc(v.ownBackup().Members, h.runs)
 	}
-	if slices.ContainsFunc(v.Hosts, func(h *Host) bool { return !isOwn(h) && c.seemsOther(h) }) {
+	if slices.ContainsFunc(v.Hosts, func(h *Host) bool { return !isOwn(h) && c.seemsForeign(h) }) {
 		return v.where(isOwn)
 	}
 	return v.Hosts
 }
 
 // seemsForeign reports whether an unconfirmed host shows signs of belonging to another cluster.
-func (c *Configured) seemsOther(h *Host) bool {
+func (c *Configured) seemsForeign(h *Host) bool {
 	if s := h.state(); s != nil && !s.Empty {
 		return true
 	}
@@ -60,7 +60,7 @@ func (c *Configured) seemsOther(h *Host) bool {
 }
 
 // listsPeer reports whether the data or the settings of h name a member that runs on other.
-func (h *Host) knows(other *Host) bool {
+func (h *Host) listsPeer(other *Host) bool {
 	return slices.ContainsFunc(h.knownMembers(), func(m dbfile.Member) bool {
 		return other.runs(m) && !slices.ContainsFunc(addressesOf(m), etcdclient.IsLoopback)
 	})

@@ -31,13 +31,13 @@ type Plan struct {
 // from the cluster, so revisions cannot show whether writes will be lost.
 func (p *Plan) Overwritten() (all []string) {
 	s := p.view.source()
-	if s.way < starts || p.view.GoesBack() { // p.Loss already covers a restore or rollback
+	if !s.canUseOwnData() || p.view.GoesBack() { // p.Loss already covers a restore or rollback
 		return nil
 	}
 
 	for _, h := range p.view.Hosts {
 		d := h.Etcd.Data
-		joins := p.does(func(other *Host) bool { return other.Destination == h.Destination }, Join)
+		joins := p.hasStep(func(other *Host) bool { return other.Destination == h.Destination }, Join)
 		isIntact := d != nil && d.isSound() && !d.Empty
 		if joins && isIntact && !h.isLearner(s.state) {
 			all = append(all, fmt.Sprintf("%s has data of its own (%s). Writes that only %[1]s has will be lost.", h.Name, d.describe()))
@@ -52,7 +52,7 @@ var unknownTime = time.Unix(0, 0)
 
 // end returns the moment up to which a restore from s includes every write.
 func (v *View) end(s *source) Moment {
-	if s.way != salvages {
+	if s.mode != modeSalvage {
 		return v.storeEnd()
 	}
 
@@ -72,12 +72,12 @@ func (v *View) risks() *Plan {
 		p.Loss = new(v.storeEnd())
 		return p
 	}
-	if s.way != restores && s.way != salvages {
+	if s.mode != modeRestore && s.mode != modeSalvage {
 		return p
 	}
 
 	p.Abandoned = v.missing(&s)
-	if s.way == restores || !v.Salvage.isComplete() {
+	if s.mode == modeRestore || !v.Salvage.isComplete() {
 		p.Loss = new(v.end(&s))
 	}
 	return p
@@ -91,14 +91,14 @@ func (p *Plan) Unanswered() error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("%s", strings.Join(risks, "; ")), "nothing was changed; to accept the risk, add:%s%s", flags,
-		p.beforeReturn())
+		p.abandonedHint())
 }
 
 // abandonedHint returns a hint on how to bring back an unreachable host instead of abandoning it.
 //
 // Members on empty disks must be stopped first. They vote under their old IDs, and would elect the returning host even
 // if it lacks acknowledged writes.
-func (p *Plan) beforeReturn() string {
+func (p *Plan) abandonedHint() string {
 	s := p.view.source()
 	empty := p.view.where(func(h *Host) bool {
 		d := h.Etcd.Data
@@ -136,7 +136,7 @@ func (m Moment) String() string {
 	if m.Time.Equal(unknownTime) {
 		return fmt.Sprintf("revision %d (time unknown)", m.Revision)
 	}
-	return fmt.Sprintf("revision %d (which has all writes up to %s)", m.Revision, clock(m.Time))
+	return fmt.Sprintf("revision %d (which has all writes up to %s)", m.Revision, formatTime(m.Time))
 }
 
 // covers reports whether the approved plan includes the step and all current risks. p may be nil.
@@ -152,38 +152,38 @@ func (p *Plan) covers(v *View, step *Step) bool {
 	})
 
 	// Check that a restore was approved, because its first steps also occur in plans without a restore.
-	restoresNow := v.source().way < starts && step.Commands != nil && !slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Kind == Restore })
+	restoresNow := !v.source().canUseOwnData() && step.Commands != nil && !slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Kind == Restore })
 
-	return !losesMore && !abandonsMore && !restoresNow && !slices.ContainsFunc(step.On, func(h *Host) bool { return !p.has(step, h) })
+	return !losesMore && !abandonsMore && !restoresNow && !slices.ContainsFunc(step.On, func(h *Host) bool { return !p.allows(step, h) })
 }
 
 // allows reports whether the plan permits a step on a host. Waiting needs no approval. Neither does starting a program
 // that kubelet or systemd would start anyway. Approving a join also permits stopping etcd if the join fails.
-func (p *Plan) has(step *Step, h *Host) bool {
+func (p *Plan) allows(step *Step, h *Host) bool {
 	isHost := func(other *Host) bool { return other.Destination == h.Destination }
 
 	switch {
 	case step.Commands == nil, step.Kind == StartEtcd && h.Etcd.Enabled, step.Kind == StartAPIServer && h.APIServer.Enabled:
 		return true
 	case step.Kind == Resume:
-		return h.Etcd.Enabled || p.does(isHost, Resume, Rejoin)
+		return h.Etcd.Enabled || p.hasStep(isHost, Resume, Rejoin)
 	case step.Kind == Mark: // missing Nodes are known only after the restore
-		return p.does(isHost, Mark, StartAPIServer)
+		return p.hasStep(isHost, Mark, StartAPIServer)
 	case step.Kind == Remove:
 		return len(filter(step.removes, p.removes)) == len(step.removes)
 	case step.Kind == StopEtcd:
-		return p.does(isHost, StopEtcd, Join, Rejoin)
+		return p.hasStep(isHost, StopEtcd, Join, Rejoin)
 	}
-	return !slices.ContainsFunc(step.parts(), func(k Kind) bool { return !p.does(isHost, k) })
+	return !slices.ContainsFunc(step.parts(), func(k Kind) bool { return !p.hasStep(isHost, k) })
 }
 
 // hasStep reports whether the plan has a step of one of these kinds on a matching host.
-func (p *Plan) does(on func(*Host) bool, kinds ...Kind) bool {
+func (p *Plan) hasStep(on func(*Host) bool, kinds ...Kind) bool {
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return intersect(kinds, s.parts()) && slices.ContainsFunc(s.On, on) })
 }
 
 // removes reports whether the plan removes a member, or replaces it.
 func (p *Plan) removes(m dbfile.Member) bool {
-	isReplaced := p.does(func(h *Host) bool { return h.runs(m) }, Join, Rejoin)
+	isReplaced := p.hasStep(func(h *Host) bool { return h.runs(m) }, Join, Rejoin)
 	return isReplaced || slices.ContainsFunc(p.Steps, func(s *Step) bool { return lists(s.removes, m) })
 }

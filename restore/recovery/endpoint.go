@@ -95,7 +95,7 @@ func (r *Recovery) pollEndpoint(ctx context.Context, limit func(Endpoint) time.D
 		}
 
 		r.WaitingForEndpoint(limit(e))
-		if r.Sleep(ctx, pause) != nil {
+		if r.Sleep(ctx, pollInterval) != nil {
 			return e
 		}
 	}
@@ -133,7 +133,7 @@ func (v *View) EndpointTasks(e Endpoint) []Task {
 	switch ready := v.readyAPIServers(); {
 	case e.fails() && len(v.Target) > 0:
 		why := "Users and nodes cannot reach this cluster yet. Point " + e.Address + " at " + names(ready) + ". Then check the endpoint"
-		return []Task{{Why: why, Command: v.checkAgain()}}
+		return []Task{{Why: why, Command: v.recheckCommand()}}
 	case e.State == EndpointDown && len(ready) == 1 && len(v.done) == 0:
 		why := "The controlPlaneEndpoint was tested only from " + names(ready) + ", and that test failed. " +
 			"Some load balancers do not let a host reach itself, so check the endpoint from another machine"
@@ -151,7 +151,7 @@ func (v *View) EndpointErr(e Endpoint) error {
 		names(v.readyAPIServers()), e.Address),
 		"the data needs no further recovery: point the load balancer or the DNS name only at %s\n"+
 			"if kube-vip has an old certificate, run on each of these hosts: etcdha host restart clients\n"+
-			"then check the endpoint: %s", names(v.readyAPIServers()), v.checkAgain())
+			"then check the endpoint: %s", names(v.readyAPIServers()), v.recheckCommand())
 }
 
 func (v *View) readyAPIServers() []*Host {
@@ -160,6 +160,6 @@ func (v *View) readyAPIServers() []*Host {
 
 // recheckCommand returns a command that checks the endpoint again. The user's original command cannot be repeated after
 // a rollback.
-func (v *View) checkAgain() string {
+func (v *View) recheckCommand() string {
 	return "etcdha recover --hosts " + text.Quote(cmp.Or(first(v.readyAPIServers()), v.Hosts[0]).Destination)
 }

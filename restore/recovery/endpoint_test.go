@@ -88,7 +88,7 @@ func TestNoStepWritesToAnotherSite(t *testing.T) {
 			return Endpoint{State: c.later}
 		})
 		r.Executor, r.attempts, r.Did = hosts, make(map[attempt]int), func(*Step, time.Duration, string, error) {}
-		if _, err := r.take(t.Context(), v, newStep(c.kind, v.Hosts, always())); hosts.ran != c.runs || (err == nil) != c.runs {
+		if _, err := r.runStep(t.Context(), v, newStep(c.kind, v.Hosts, always())); hosts.ran != c.runs || (err == nil) != c.runs {
 			t.Errorf("%s: ran: %t, %v", name, hosts.ran, err)
 		}
 	}

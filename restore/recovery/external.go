@@ -55,7 +55,7 @@ func (v *View) namesRemoved(servers []string) bool {
 // kubeadmHasLostServers reports whether kubeadm upgrade would point the kube-apiserver of a new node at hosts outside the cluster.
 func (v *View) kubeadmHasLostServers(s *State, h *Host) bool {
 	isOther := func(server string) bool { return !slices.Contains(clientURLs(s.Members), server) }
-	isOutdated := v.isOld(s.KubeadmServers...) || v.namesRemoved(s.KubeadmServers)
+	isOutdated := v.isOldURL(s.KubeadmServers...) || v.namesRemoved(s.KubeadmServers)
 	isNew := (v.targetOf(h) != nil || isOutdated) && h.Kubeadm.Program
 	return isNew && slices.ContainsFunc(s.KubeadmServers, isOther) && !slices.ContainsFunc(h.APIServer.Servers, isOther)
 }

@@ -50,7 +50,7 @@ func (v *View) isNewerThanFile() bool {
 // ReplaceFlag returns the flag that lets the snapshot file overwrite the hosts' data, or "" if no flag is needed.
 func (v *View) ReplaceFlag() string {
 	s := v.sourceOnHosts()
-	if s.way < salvages {
+	if s.mode < modeSalvage {
 		return ""
 	}
 	return " --replace " + s.state.Fingerprint()
@@ -59,12 +59,12 @@ func (v *View) ReplaceFlag() string {
 // UnusedFile explains why the snapshot file will not be restored. It returns "" if the file is restored, or there is no file.
 func (v *View) UnusedFile() string {
 	s := v.source()
-	if !v.hasFile() || s.way == restores || v.hasRestored(&s) {
+	if !v.hasFile() || s.mode == modeRestore || v.hasRestored(&s) {
 		return ""
 	}
 
 	newest := s.state
-	if s.way == salvages {
+	if s.mode == modeSalvage {
 		newest = &v.Salvage.Content.State
 	}
 	return fmt.Sprintf("%s (%s) is not restored, because the hosts have %s.", v.Backup.ID, v.Backup.state().describe(), newest.describe())

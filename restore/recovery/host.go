@@ -207,7 +207,7 @@ func (h *Host) Is(address string) bool {
 func (h *Host) runs(m dbfile.Member) bool { return slices.ContainsFunc(addressesOf(m), h.Is) }
 
 // memberIn returns the first of the members that is on this host.
-func (h *Host) in(members []dbfile.Member) (m dbfile.Member, ok bool) {
+func (h *Host) memberIn(members []dbfile.Member) (m dbfile.Member, ok bool) {
 	own := filter(members, h.runs)
 	return first(own), len(own) > 0
 }

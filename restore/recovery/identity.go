@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-const addTarget = "list their names and peer URLs in a second file (docs/recover.md#new-hosts), and add --target cluster.yaml"
+const targetHint = "list their names and peer URLs in a second file (docs/recover.md#new-hosts), and add --target cluster.yaml"
 
 // checkIdentity returns an error if the hosts and the store do not all belong to one cluster.
 func (v *View) checkIdentity() error {
@@ -107,7 +107,7 @@ func (v *View) CheckStore() error {
 		return nil
 	}
 
-	h, why := v.strangerToBackup()
+	h, why := v.findForeignHost()
 	if h == nil {
 		return nil
 	}
@@ -119,24 +119,24 @@ func (v *View) CheckStore() error {
 
 	if v.hasFile() {
 		return fail.WithHint(fail.Unsafef("the file belongs to one cluster and the hosts to another (they have %s):\n  %s\n  %s",
-			why, h.identity(), v.Backup.identity()), "name a file of this cluster\nto restore this file on new hosts, "+addTarget)
+			why, h.identity(), v.Backup.identity()), "name a file of this cluster\nto restore this file on new hosts, "+targetHint)
 	}
 	return fail.WithHint(fail.Unsafef("the store belongs to one cluster and the hosts to another "+
 		"(the two clusters have %s):\n  %s\n  %s", why, h.identity(), v.Backup.identity()),
 		"pass the --store and --cluster that belong to these hosts, or use --config /dev/null without a store\n"+
-			"to restore the store's backup on new hosts, "+addTarget)
+			"to restore the store's backup on new hosts, "+targetHint)
 }
 
 // findForeignHost returns a host that belongs to a different cluster than the backup, and the evidence. It returns nil
 // if there is no such host.
-func (v *View) strangerToBackup() (_ *Host, why string) {
+func (v *View) findForeignHost() (_ *Host, why string) {
 	b := v.Backup
 	stored := v.Backup.state()
 	if slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.state() != nil && h.state().sameInstallation(stored) }) {
 		return nil, ""
 	}
 
-	placed := len(v.Target) > 0
+	matchesHosts := len(v.Target) > 0
 	rebuilt := false
 	for _, h := range v.Hosts {
 		s := cmp.Or(h.state(), new(State))
@@ -148,11 +148,11 @@ func (v *View) strangerToBackup() (_ *Host, why string) {
 		}
 
 		hasItsID := s.Cluster == b.Cluster || h.MemberRecord != nil && h.MemberRecord.Cluster == b.Cluster
-		placed = placed || hasItsID || slices.ContainsFunc(h.knownMembers(), b.lists)
+		matchesHosts = matchesHosts || hasItsID || slices.ContainsFunc(h.knownMembers(), b.lists)
 	}
 
 	for _, h := range v.Hosts {
-		if h.isSetUp() && !placed {
+		if h.isSetUp() && !matchesHosts {
 			return h, "different members"
 		}
 		// A rebuilt cluster is left to checkNoOtherCluster.
@@ -165,7 +165,7 @@ func (v *View) strangerToBackup() (_ *Host, why string) {
 
 // checkNoOtherCluster refuses to overwrite a different cluster on the same hosts, unless that cluster is empty or is
 // named in --replace.
-func (v *View) checkRivals(s *source) error {
+func (v *View) checkNoOtherCluster(s *source) error {
 	for _, u := range v.Unreachable {
 		if u.serving != nil && !u.serving.Empty && !u.serving.sameHistory(s.state) {
 			return u.refusal("is serving another " + u.serving.identity())
@@ -173,15 +173,15 @@ func (v *View) checkRivals(s *source) error {
 	}
 
 	for _, h := range v.Hosts {
-		rival := h.state()
-		if rival == nil || rival.Empty || h.isBusy() || v.replaces(rival) {
+		other := h.state()
+		if other == nil || other.Empty || h.isBusy() || v.replaces(other) {
 			continue
 		}
 
-		isSource := s.way != restores && rival.sameHistory(s.state)
-		couldServe := !v.roster(s).replaces(rival) && v.canFormQuorum(rival, v.where(func(h *Host) bool { return h.hasSoundData(rival) }))
-		if !isSource && (h.Etcd.Serving != nil || couldServe || rival.otherInstallation(s.state)) {
-			return v.rivalError(s, h)
+		isSource := s.mode != modeRestore && other.sameHistory(s.state)
+		couldServe := !v.roster(s).replaces(other) && v.canFormQuorum(other, v.where(func(h *Host) bool { return h.hasSoundData(other) }))
+		if !isSource && (h.Etcd.Serving != nil || couldServe || other.otherInstallation(s.state)) {
+			return v.otherClusterError(s, h)
 		}
 	}
 	return nil
@@ -204,26 +204,26 @@ func (v *View) checkRebuiltCAs() error {
 		"before you retry, back up and reset those hosts: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
 }
 
-func (v *View) rivalError(s *source, rival *Host) error {
+func (v *View) otherClusterError(s *source, other *Host) error {
 	source := cmp.Or(names(s.hosts), "other hosts") + ": " + s.state.identity()
 	keep := "--replace " + s.state.Fingerprint() + " (the first cluster must be running)"
-	what := rival.Name + " has the data of a different cluster, and the recovery would overwrite that data"
+	what := other.Name + " has the data of a different cluster, and the recovery would overwrite that data"
 
-	if s.way == restores {
+	if s.mode == modeRestore {
 		source = v.Backup.identity()
 		keep = "repeat the command with --config /dev/null and without a store, and then take a backup"
 	}
-	if s.way == restores && v.hasFile() {
+	if s.mode == modeRestore && v.hasFile() {
 		keep = "repeat the command without the file"
 	}
-	if rival.state().lacksSystemOf(s.state) {
-		what = "etcd on " + rival.Name + " has lost its data, and lacks the namespace kube-system. The recovery would overwrite what " +
+	if other.state().lacksSystemOf(s.state) {
+		what = "etcd on " + other.Name + " has lost its data, and lacks the namespace kube-system. The recovery would overwrite what " +
 			"clients have written there since"
 	}
 
-	return fail.WithHint(fail.Unsafef("%s:\n  %s\n  %s", what, rival.identity(), source),
+	return fail.WithHint(fail.Unsafef("%s:\n  %s\n  %s", what, other.identity(), source),
 		"to overwrite the first cluster listed above and lose its objects: --replace %s\nto keep that cluster: %s",
-		rival.state().Fingerprint(), keep)
+		other.state().Fingerprint(), keep)
 }
 
 func (h *Host) identity() string {
@@ -251,7 +251,7 @@ func (s *State) identity() string {
 		what += ", " + english.Plural(int(s.Keys), "object", "")
 	}
 	if s.UID != "" {
-		what += ", installed " + clock(s.InstalledAt)
+		what += ", installed " + formatTime(s.InstalledAt)
 	}
 	return what
 }

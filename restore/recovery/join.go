@@ -28,8 +28,8 @@ func (v *View) resume(s *source) *Step {
 	)
 }
 
-// setAside is the flag that lets "etcdha member join" replace a member that has data.
-const setAside = "--set-aside"
+// setAsideFlag is the flag that lets "etcdha member join" replace a member that has data.
+const setAsideFlag = "--set-aside"
 
 // resumeVoter returns the step that starts a stopped voter, or nil if h is nil.
 //
@@ -42,7 +42,7 @@ func (v *View) resumeVoter(h *Host, s *source) *Step {
 	case h == nil:
 		return nil
 	case h.Etcd.Data.Revision <= firstRevision && s.state.Revision > firstRevision:
-		return newStep(Rejoin, []*Host{h}, always(v.joinCommand(s, h, setAside)))
+		return newStep(Rejoin, []*Host{h}, always(v.joinCommand(s, h, setAsideFlag)))
 	}
 	return newStep(Resume, []*Host{h}, always(v.joinCommand(s, h)))
 }
@@ -50,9 +50,9 @@ func (v *View) resumeVoter(h *Host, s *source) *Step {
 // join returns the next step toward adding one host to the cluster, or nil. Lost members are removed first, because
 // etcd refuses to add a member while a voter is down or a learner exists.
 func (v *View) join(s *source) *Step {
-	due := v.where(func(h *Host) bool { return v.shouldVote(h, s) && !h.votes(s.state) && v.joinObstacle(h, s) == nil })
-	begun := filter(due, func(h *Host) bool { m, _ := h.in(s.state.Members); return m.IsLearner })
-	h := cmp.Or(first(begun), first(due))
+	candidates := v.where(func(h *Host) bool { return v.shouldVote(h, s) && !h.votes(s.state) && v.joinObstacle(h, s) == nil })
+	learners := filter(candidates, func(h *Host) bool { m, _ := h.memberIn(s.state.Members); return m.IsLearner })
+	h := cmp.Or(first(learners), first(candidates))
 	if h == nil {
 		return nil
 	}
@@ -61,12 +61,12 @@ func (v *View) join(s *source) *Step {
 		return step
 	}
 	if h.isLearner(s.state) {
-		return newStep(Join, []*Host{h}, always(v.joinCommand(s, h, setAside)))
+		return newStep(Join, []*Host{h}, always(v.joinCommand(s, h, setAsideFlag)))
 	}
 
-	lost := v.inTheWayOf(h, s)
+	lost := v.membersBlocking(h, s)
 	if len(lost) == 0 {
-		return newStep(Join, []*Host{h}, always(etcdha("host set-aside"), v.joinCommand(s, h, setAside)))
+		return newStep(Join, []*Host{h}, always(etcdha("host set-aside"), v.joinCommand(s, h, setAsideFlag)))
 	}
 
 	var commands []remote.Command
@@ -92,8 +92,8 @@ func (v *View) repoint(s *source) *Step {
 }
 
 // membersBlocking returns the members that prevent etcd from adding h.
-func (v *View) inTheWayOf(h *Host, s *source) []dbfile.Member {
-	return filter(s.state.Members, func(m dbfile.Member) bool { return (!h.runs(m) || v.isOld(m.PeerURLs...)) && !v.isUp(m, s) })
+func (v *View) membersBlocking(h *Host, s *source) []dbfile.Member {
+	return filter(s.state.Members, func(m dbfile.Member) bool { return (!h.runs(m) || v.isOldURL(m.PeerURLs...)) && !v.isUp(m, s) })
 }
 
 // isUp reports whether a member is known to vote.
@@ -101,7 +101,7 @@ func (v *View) isUp(m dbfile.Member, s *source) bool {
 	if h := v.hostOf(m); h != nil {
 		return h.votes(s.state)
 	}
-	if members := s.state.Members; s.way == serves && len(members) == 1 && members[0].ID == m.ID { // a sole member may be listed at localhost
+	if members := s.state.Members; s.mode == modeServing && len(members) == 1 && members[0].ID == m.ID { // a sole member may be listed at localhost
 		return true
 	}
 	return !m.IsLearner && v.unreachableOf(m).isUpIn(s.state)
@@ -116,13 +116,13 @@ func (v *View) joinObstacle(h *Host, s *source) error {
 		return err
 	}
 
-	for _, m := range v.inTheWayOf(h, s) {
+	for _, m := range v.membersBlocking(h, s) {
 		if err := v.checkRemovable(m, s); err != nil {
 			return fmt.Errorf("%s cannot join: %w", h.Name, err)
 		}
 	}
 
-	return h.checkTakes(s.state)
+	return h.checkCanLoad(s.state)
 }
 
 // checkRemovable returns an error if m must not be removed. A member is removable if its data or its host is lost, or

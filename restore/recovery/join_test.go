@@ -14,7 +14,7 @@ func TestOnlyAVoterWithoutWritesMayBeReplacedIfItDoesNotStart(t *testing.T) {
 		p, err := v.observed().Plan()
 		expect.NoError(t, err)
 		join := p.Steps[0].Commands(v.Hosts[2])[0]
-		if slices.Contains(join.Args, setAside) != want || p.removes(member(3)) != want {
+		if slices.Contains(join.Args, setAsideFlag) != want || p.removes(member(3)) != want {
 			t.Errorf("revision %d: %s; a removal is approved: %t", revision, join, p.removes(member(3)))
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 // checkKeys refuses to roll back a working cluster to data that its kube-apiservers cannot decrypt.
 func (v *View) checkKeys(s *source) error {
-	isUp := s.way == serves && slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.APIServer.Ready })
+	isUp := s.mode == modeServing && slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.APIServer.Ready })
 	lacking := v.keysLackedByHosts(v.Backup.Content)
 	if !isUp || lacking == nil {
 		return nil
@@ -33,16 +33,16 @@ func (v *View) MissingKeys(p *Plan) []error {
 	stored := cmp.Or(v.Backup, new(Backup)).Content
 	restored := stored
 	isTrial := len(p.Steps) == 0
-	if v.Salvage != nil && v.source().way == salvages && !v.GoesBack() {
+	if v.Salvage != nil && v.source().mode == modeSalvage && !v.GoesBack() {
 		restored = &v.Salvage.Content
 	}
 
 	anyHost := func(*Host) bool { return true }
 	var all []error
-	if isTrial || p.does(anyHost, Restore) || v.hasRestoredBackup() {
+	if isTrial || p.hasStep(anyHost, Restore) || v.hasRestoredBackup() {
 		all = append(all, v.keysLackedByHosts(restored))
 	}
-	if isTrial || p.does(anyHost, Certify) {
+	if isTrial || p.hasStep(anyHost, Certify) {
 		all = append(all, v.keysLackedByBackup(stored, isTrial))
 	}
 
@@ -62,7 +62,7 @@ func (v *View) keysLackedByHosts(c *Content) (err error) {
 			}
 
 			err = errors.Join(err, fmt.Errorf("kube-apiserver on %s %s %s (%s)", names(on), lack, u.Name, text.Count(u.Objects, "object")))
-			hints = append(hints, v.howToAdd(u, on[0].APIServer.KeysFile))
+			hints = append(hints, v.addKeyHint(u, on[0].APIServer.KeysFile))
 		}
 	}
 
@@ -71,7 +71,7 @@ func (v *View) keysLackedByHosts(c *Content) (err error) {
 
 // addKeyHint explains how to add a key to the encryption configuration of a kube-apiserver. file is "" if no such
 // configuration exists.
-func (v *View) howToAdd(u kubernetes.KeyUse, file string) string {
+func (v *View) addKeyHint(u kubernetes.KeyUse, file string) string {
 	if u.Name == kubernetes.Identity {
 		return `these Secrets are not encrypted: on each of these hosts, add "- identity: {}" as the last provider in ` + file
 	}
@@ -79,12 +79,12 @@ func (v *View) howToAdd(u kubernetes.KeyUse, file string) string {
 	add := fmt.Sprintf("on each of these hosts, add %s as the last provider in %s\n", u.Name,
 		cmp.Or(file, "a file for --encryption-provider-config"))
 	if u.File == "" {
-		return add + inOtherBackup + text.Quote(cmp.Or(file, "FILE"))
+		return add + otherBackupHint + text.Quote(cmp.Or(file, "FILE"))
 	}
 	return add + "to print the key: etcdha restore files " + v.Backup.ID + " --print " + text.Quote(u.File)
 }
 
-const inOtherBackup = "look for the key in a backup from the time when it was in use: etcdha restore files ID --print "
+const otherBackupHint = "look for the key in a backup from the time when it was in use: etcdha restore files ID --print "
 
 // keysLackedByBackup returns an error that lists the encryption keys that are missing from the backup's host files. c may be nil.
 func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
@@ -111,5 +111,5 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 	}
 	return fail.WithHint(err,
 		"on each new host, add the key to the --encryption-provider-config file of kube-apiserver. "+
-			"The file must have the same path as on the old hosts\n%sFILE", inOtherBackup)
+			"The file must have the same path as on the old hosts\n%sFILE", otherBackupHint)
 }

@@ -53,8 +53,8 @@ func (v *View) isOfOtherHosts(s *State) bool {
 		addresses = append(addresses, addressesOf(m)...)
 	}
 
-	mayBeHere := func(address string) bool { return etcdclient.IsLoopback(address) || v.hostAt(address) != nil }
-	return v.Backup.Cluster != s.Cluster && len(addresses) > 0 && !slices.ContainsFunc(addresses, mayBeHere)
+	mayBeOwnHost := func(address string) bool { return etcdclient.IsLoopback(address) || v.hostAt(address) != nil }
+	return v.Backup.Cluster != s.Cluster && len(addresses) > 0 && !slices.ContainsFunc(addresses, mayBeOwnHost)
 }
 
 // checkWorthRepairing refuses to repair a cluster whose data is older than the backup.
@@ -62,12 +62,12 @@ func (v *View) isOfOtherHosts(s *State) bool {
 // There are two exceptions if the cluster ID matches the backup: stopped members are started, and a cluster that has
 // regained its old revision gets its missing members back. In these cases, the loss is reported after the repair.
 func (v *View) checkWorthRepairing(s *source) error {
-	if v.Backup == nil || s.way < starts || len(v.done) > 0 {
+	if v.Backup == nil || !s.canUseOwnData() || len(v.done) > 0 {
 		return nil
 	}
 
 	hasCaughtUp := s.state.Revision >= v.Backup.Log.Revision && len(s.hosts) < len(s.state.voters())
-	if s.state.Cluster == v.Backup.Cluster && (s.way == starts || hasCaughtUp) {
+	if s.state.Cluster == v.Backup.Cluster && (s.mode == modeStart || hasCaughtUp) {
 		return nil
 	}
 	return v.CheckNotLost()
@@ -92,7 +92,7 @@ func (v *View) CheckNotLost() error {
 	if len(v.serving()) > len(s.hosts) && len(s.hosts) > 0 { // other hosts serve other clusters
 		keep = "on " + s.hosts[0].Name + ", " + keep
 	}
-	if s.way != serves {
+	if s.mode != modeServing {
 		keep = "run etcdha host start etcd on " + names(s.hosts) + ", then " + keep
 	}
 

@@ -20,10 +20,10 @@ func (v *View) obstacle(h *Host, peers []*Host) error {
 		err = h.certificateErr()
 	}
 	if err == nil {
-		err = h.unknown()
+		err = h.observeErr()
 	}
 	if err == nil {
-		err = h.unprepared()
+		err = h.prepareErr()
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", h.Name, err)
@@ -41,7 +41,7 @@ func (v *View) obstacle(h *Host, peers []*Host) error {
 }
 
 // prepareErr returns the reason why etcd or kube-apiserver on the host would fail to restart, or nil.
-func (h *Host) unprepared() error {
+func (h *Host) prepareErr() error {
 	if h.Unmovable != nil {
 		return h.Unmovable
 	}
@@ -49,7 +49,7 @@ func (h *Host) unprepared() error {
 }
 
 // observeErr returns the reason why the state of the host's etcd is unknown, or nil.
-func (h *Host) unknown() error {
+func (h *Host) observeErr() error {
 	if h.canRenew() { // renewing the certificates will fix ClientErr
 		return h.Etcd.PathErr.Err()
 	}
@@ -96,7 +96,7 @@ func (v *View) checkUnreachablePeers(s *State, group []*Host) (err error) {
 
 // connectedGroup returns the largest group of hosts whose members can work together, and an error that explains why the
 // other hosts are excluded. The search is greedy, but is exact if the network is split into disjoint parts.
-func (v *View) connected(hosts []*Host) (best []*Host, err error) {
+func (v *View) connectedGroup(hosts []*Host) (best []*Host, err error) {
 	for i := range hosts {
 		var group []*Host
 		for _, h := range slices.Concat(hosts[i:], hosts[:i]) {
@@ -116,7 +116,7 @@ func (v *View) connected(hosts []*Host) (best []*Host, err error) {
 }
 
 // checkFreeSpace returns an error unless the host has disk space for a db of size bytes in addition to its old data.
-func (h *Host) checkRoom(size int64) error {
+func (h *Host) checkFreeSpace(size int64) error {
 	const wal = 128 << 20 // size of the first two WAL files
 	if h.Etcd.WALDir != "" && h.Etcd.WALFree < wal {
 		return fail.WithHint(fmt.Errorf("%s has less than %s free for %s", h.Name, humanize.IBytes(wal), h.Etcd.WALDir),

@@ -91,7 +91,7 @@ func (v *View) Tasks() (all []Task) {
 
 // cleanUp returns the task for a host whose member was removed.
 func (h *Host) cleanUp(s *source) Task {
-	own, _ := h.in(h.Etcd.Data.Members)
+	own, _ := h.memberIn(h.Etcd.Data.Members)
 	isCurrent := func(address string) bool { return slices.Contains(h.Addresses, address) }
 	removed := advice.RemovedHost{
 		Addresses:   filter(slices.Concat(addressesOf(own), h.Aliases, h.Addresses), isCurrent),

@@ -26,10 +26,10 @@ func (v *View) Next() (*Step, error) {
 	}
 
 	s := v.source()
-	switch s.way {
-	case unclear:
+	switch s.mode {
+	case modeBusy:
 		return newStep(AwaitEtcd, s.hosts, nil), nil
-	case lost:
+	case modeLost:
 		if err := v.checkAllSeen(); err != nil {
 			return nil, err
 		}
@@ -37,7 +37,7 @@ func (v *View) Next() (*Step, error) {
 	default:
 	}
 
-	if err := v.checkRivals(&s); err != nil {
+	if err := v.checkNoOtherCluster(&s); err != nil {
 		return nil, err
 	}
 	if err := v.checkOneGroup(&s); err != nil {
@@ -45,7 +45,7 @@ func (v *View) Next() (*Step, error) {
 	}
 
 	if v.Rollback.isPending(&s) {
-		return v.goBack(&s)
+		return v.rollBack(&s)
 	}
 
 	if err := v.checkNoRollback(&s); err != nil {
@@ -58,10 +58,10 @@ func (v *View) Next() (*Step, error) {
 		return nil, err
 	}
 
-	switch s.way {
-	case serves:
+	switch s.mode {
+	case modeServing:
 		return v.complete(&s)
-	case starts:
+	case modeStart:
 		return v.start(&s)
 	default:
 		return v.restore(&s)
@@ -75,7 +75,7 @@ func (v *View) lostError(s *source) error {
 	if len(s.hosts) > 0 {
 		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s: that would need a backup, but %w",
 			names(s.hosts), ErrNoData),
-			"specify the backup store with --store URL, or a snapshot file: etcdha recover FILE\nor %s", takeWhatIsLeft(s.hosts[0]))
+			"specify the backup store with --store URL, or a snapshot file: etcdha recover FILE\nor %s", salvageHint(s.hosts[0]))
 	}
 
 	return fail.WithHint(fmt.Errorf("no reachable host has the cluster's data, and %w", ErrNoData),
@@ -84,7 +84,7 @@ func (v *View) lostError(s *source) error {
 }
 
 // salvageHint returns the hint for damaged data from which no consistent state can be recovered.
-func takeWhatIsLeft(h *Host) string {
+func salvageHint(h *Host) string {
 	return fmt.Sprintf("salvage the remaining data on %s (see docs/restore.md#salvage): etcdha restore salvage %s --accept-missing "+
 		"--out salvaged.db",
 		h.Name, text.Quote(h.Etcd.DataDir))
@@ -93,7 +93,7 @@ func takeWhatIsLeft(h *Host) string {
 // checkAllSeen returns an error if etcdha cannot inspect an etcd that may be serving or may have the data. --gone does
 // not override this check.
 func (v *View) checkAllSeen() (err error) {
-	for _, h := range v.where(func(h *Host) bool { return h.unknown() != nil }) {
+	for _, h := range v.where(func(h *Host) bool { return h.observeErr() != nil }) {
 		err = errors.Join(err, v.obstacle(h, nil))
 	}
 	for _, u := range filter(v.Unreachable, (*Unreachable).runsEtcd) {
@@ -105,7 +105,7 @@ func (v *View) checkAllSeen() (err error) {
 // start returns the next step toward starting the members that have intact data. Every other etcd is stopped first,
 // because it may have a member's ID and vote without that member's raft log.
 func (v *View) start(s *source) (*Step, error) {
-	group, err := v.connected(s.hosts)
+	group, err := v.connectedGroup(s.hosts)
 	if !v.canFormQuorum(s.state, group) {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func (v *View) restore(s *source) (*Step, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.way == salvages {
+	if s.mode == modeSalvage {
 		on = v.salvageHost()
 		if v.Salvage.Err != nil {
 			return nil, fmt.Errorf("salvage on %s: %w", on.Name, v.Salvage.Err)
@@ -152,7 +152,7 @@ func (v *View) restore(s *source) (*Step, error) {
 
 	restore := newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))
 	restore.From = v.sourceName(s)
-	return cmp.Or(v.stopAll(), v.readdress(v.Hosts), restore), on.checkTakes(s.state)
+	return cmp.Or(v.stopAll(), v.readdress(v.Hosts), restore), on.checkCanLoad(s.state)
 }
 
 // checkRestore returns an error if a restore from s would be unsafe or cannot succeed.
@@ -172,10 +172,10 @@ func (v *View) checkRestore(s *source) error {
 	if err == nil {
 		err = v.checkLogins(s)
 	}
-	for _, h := range v.where(func(h *Host) bool { return h.unprepared() != nil }) {
+	for _, h := range v.where(func(h *Host) bool { return h.prepareErr() != nil }) {
 		err = errors.Join(err, v.obstacle(h, nil))
 	}
-	if err != nil || s.way != restores {
+	if err != nil || s.mode != modeRestore {
 		return err
 	}
 
@@ -188,21 +188,21 @@ func (v *View) checkRestore(s *source) error {
 // restoreHost chooses the host on which the data is restored. The host is in the largest connected group. Hosts that
 // can read the store and have the newest data are preferred.
 func (v *View) restoreHost(s *source) (*Host, error) {
-	group, err := v.connected(v.where(func(h *Host) bool { return v.shouldVote(h, s) }))
+	group, err := v.connectedGroup(v.where(func(h *Host) bool { return v.shouldVote(h, s) }))
 
 	readers := v.Readers()
 	preferred := readers
-	if s.way == salvages {
+	if s.mode == modeSalvage {
 		preferred = slices.Concat(filter(s.hosts, func(h *Host) bool { return slices.Contains(readers, h) }), readers, s.hosts, group)
 	}
 	preferred = append(withOldestEtcd(preferred, group), preferred...)
 
 	for _, h := range filter(preferred, func(h *Host) bool { return slices.Contains(group, h) }) {
-		unfit := h.checkTakes(s.state)
-		if unfit == nil {
+		loadErr := h.checkCanLoad(s.state)
+		if loadErr == nil {
 			return h, nil
 		}
-		err = cmp.Or(err, unfit)
+		err = cmp.Or(err, loadErr)
 	}
 
 	if err == nil && len(group) > 0 {
@@ -211,7 +211,7 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 			"if the store is a directory, copy it to one of the etcd hosts")
 	}
 	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host with a voting member is reachable"),
-		"specify the voters' hosts with --hosts cp1,cp2,cp3\nfor new hosts, "+addTarget))
+		"specify the voters' hosts with --hosts cp1,cp2,cp3\nfor new hosts, "+targetHint))
 }
 
 // stop returns the next step toward stopping the hosts. kube-apiserver stops before etcd, so that it never sees a

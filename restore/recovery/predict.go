@@ -54,7 +54,7 @@ func (v *View) Plan() (*Plan, error) {
 		if step.Commands != nil {
 			steps = append(steps, step)
 		}
-		now = now.after(step)
+		now = now.predict(step)
 	}
 
 	return nil, fail.WithHint(errors.New("cannot find a recovery plan for the hosts' current state"), "see docs/disasters.md#by-hand")
@@ -64,14 +64,14 @@ func (v *View) Plan() (*Plan, error) {
 // that has already stopped etcd is allowed to continue.
 func (v *View) checkKeepsVoters(end *View) error {
 	before, after := v.source(), end.source()
-	if !v.GoesBack() || before.way != serves && v.isPresentSaved(&before) {
+	if !v.GoesBack() || before.mode != modeServing && v.isPresentSaved(&before) {
 		return nil
 	}
 
 	var all error
 	for i, h := range end.Hosts {
 		was := v.Hosts[i]
-		canStart := before.way == starts && was.hasSoundData(before.state) && v.joinObstacle(was, &before) == nil
+		canStart := before.mode == modeStart && was.hasSoundData(before.state) && v.joinObstacle(was, &before) == nil
 		isHealthy := was.votes(before.state) || canStart
 		if isHealthy && end.shouldVote(h, &after) && !h.votes(after.state) {
 			all = errors.Join(all, end.joinObstacle(h, &after))
@@ -100,7 +100,7 @@ func (v *View) clone() *View {
 }
 
 // predict returns the view that is expected after the step succeeds.
-func (v *View) after(step *Step) *View {
+func (v *View) predict(step *Step) *View {
 	s := v.source()
 	next := v.clone()
 	next.done = append(next.done, step.Kind)
@@ -139,7 +139,7 @@ func (v *View) after(step *Step) *View {
 		s.state.KubeadmServers = clientURLs(members)
 	}
 
-	if s.way == serves {
+	if s.mode == modeServing {
 		next.setMembers(s.state, members)
 	}
 	return next
@@ -147,10 +147,10 @@ func (v *View) after(step *Step) *View {
 
 // isNewerThanBackup reports whether the host joined after the backup was taken. If so, the restored data may lack its Node.
 func (v *View) isNewerThanBackup(h *Host, s *source) bool {
-	if s.way != restores && !v.GoesBack() {
+	if s.mode != modeRestore && !v.GoesBack() {
 		return false
 	}
-	_, isListed := h.in(v.Backup.state().Members)
+	_, isListed := h.memberIn(v.Backup.state().Members)
 	return h.APIServer.Stacked && !isListed
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // maxClockSkew is how far the clocks of the hosts may differ.
-const clocksApart = 30 * time.Second
+const maxClockSkew = 30 * time.Second
 
 // Obstacles returns the problems that would prevent a recovery if the running cluster lost all of its disks now.
 func (v *View) Obstacles() (all []error) {
@@ -22,14 +22,14 @@ func (v *View) Obstacles() (all []error) {
 	for _, h := range v.Hosts {
 		all = append(all, v.obstacle(h, nil))
 		if v.shouldVote(h, &s) {
-			all = append(all, h.checkRoom(s.state.Size))
+			all = append(all, h.checkFreeSpace(s.state.Size))
 		}
 	}
 
 	byClock := func(a, b *Host) int { return a.Clock.Compare(b.Clock) }
 	behind := slices.MinFunc(v.Hosts, byClock)
 	ahead := slices.MaxFunc(v.Hosts, byClock)
-	if apart := ahead.Clock.Sub(behind.Clock); apart > clocksApart {
+	if apart := ahead.Clock.Sub(behind.Clock); apart > maxClockSkew {
 		all = append(all, fmt.Errorf("the clock on %s is %s ahead of the clock on %s", ahead.Name, apart.Round(time.Second), behind.Name))
 	}
 

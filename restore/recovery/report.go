@@ -79,10 +79,10 @@ func (v *View) Faults() (all []error) {
 		}
 	}
 
-	if s := v.source(); s.way == restores && len(s.hosts) > 0 && v.Salvage.Err != nil {
+	if s := v.source(); s.mode == modeRestore && len(s.hosts) > 0 && v.Salvage.Err != nil {
 		all = append(all, fail.WithHint(fmt.Errorf("the data on %s may contain writes that are missing from the backups",
 			names(s.hosts)),
-			"instead of this recovery, you can %s", takeWhatIsLeft(s.hosts[0])))
+			"instead of this recovery, you can %s", salvageHint(s.hosts[0])))
 	}
 	if s := v.source(); len(s.hosts) > 1 && !slices.ContainsFunc(s.hosts, func(h *Host) bool { return !h.Etcd.CannotCompare }) {
 		all = append(all, errors.New("not all members were compared with each other: no host gets an answer at all their client URLs"))
@@ -147,31 +147,31 @@ func (v *View) Diagnosis() string {
 	s := v.source()
 	store := ""
 	switch {
-	case s.way == salvages && v.Backup != nil && v.Backup.Log.Unread != "":
+	case s.mode == modeSalvage && v.Backup != nil && v.Backup.Log.Unread != "":
 		store = " The changes in the store may be newer, but could not be read: " + v.Backup.Log.Unread + "."
 	case v.Revision != 0:
 		store = " The store is not needed, so --rev has no effect."
 	}
-	if s.way == salvages && v.Salvage.Unverified > 0 {
+	if s.mode == modeSalvage && v.Salvage.Unverified > 0 {
 		store = " " + text.Count(v.Salvage.Unverified, "value") + " could not be compared with a second copy." + store
 	}
 
 	switch {
 	case v.Rollback.isPending(&s):
 		return v.describeRollback(&s)
-	case s.way == serves:
+	case s.mode == modeServing:
 		return v.describeServing(&s)
-	case s.way == restores && v.hasFile():
+	case s.mode == modeRestore && v.hasFile():
 		return "The cluster will be restored from " + v.Stored() + "."
-	case s.way == starts:
+	case s.mode == modeStart:
 		voters := filter(s.hosts, func(h *Host) bool { return !h.isLearner(s.state) })
 		return fmt.Sprintf("No quorum: the data is intact on %d of %s. Restarting etcd on those hosts will not lose any data.",
 			len(voters), text.Count(len(s.state.voters()), "member")) + store
-	case s.way == salvages && v.Salvage.isComplete() && len(v.Moves) > 0:
+	case s.mode == modeSalvage && v.Salvage.isComplete() && len(v.Moves) > 0:
 		return fmt.Sprintf("The members have new addresses. A salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
-	case s.way == salvages && v.Salvage.isComplete():
+	case s.mode == modeSalvage && v.Salvage.isComplete():
 		return fmt.Sprintf("The data is damaged, but a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
-	case s.way == salvages:
+	case s.mode == modeSalvage:
 		return fmt.Sprintf("Too few members have intact data to form a majority. The remaining data is on %s.", names(s.hosts)) + store
 	case len(s.hosts) > 0 && v.Salvage.Err != nil:
 		return fmt.Sprintf("Cannot recover a complete, consistent state from %s. The store has %s.", names(s.hosts), v.Stored())
@@ -191,8 +191,8 @@ func (v *View) describeServing(s *source) string {
 	var without []string
 	for _, m := range v.approvedRoster().Members {
 		// A restore with default flags leaves a member at localhost, which matches no host.
-		isNowhere := v.hostOf(m) == nil && slices.ContainsFunc(m.PeerURLs, etcdclient.OnLoopback)
-		if !m.IsLearner && !isNowhere && !v.isUp(m, s) {
+		hasNoHost := v.hostOf(m) == nil && slices.ContainsFunc(m.PeerURLs, etcdclient.OnLoopback)
+		if !m.IsLearner && !hasNoHost && !v.isUp(m, s) {
 			without = append(without, cmp.Or(m.Name, first(addressesOf(m))))
 		}
 	}
@@ -204,7 +204,7 @@ func (v *View) describeServing(s *source) string {
 	return "The cluster serves, with " + english.Plural(len(s.state.voters()), "voter", "") + "."
 }
 
-func clock(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05 MST") }
+func formatTime(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05 MST") }
 
 // EarlierWork returns the operations that earlier commands left unfinished. It omits rollbacks, which [View.Unfinished]
 // describes.

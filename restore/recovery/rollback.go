@@ -98,7 +98,7 @@ func (v *View) hasEnded(r *Rollback) bool {
 func (v *View) rollbackRecord(now time.Time) *Rollback {
 	r := v.RolledBack()
 	s := v.source()
-	if r == nil || s.way < starts {
+	if r == nil || !s.canUseOwnData() {
 		return nil
 	}
 
@@ -137,7 +137,7 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 	if err := v.checkIdentity(); err != nil {
 		return nil, nil, err
 	}
-	if err := v.checkRivals(&s); err != nil {
+	if err := v.checkNoOtherCluster(&s); err != nil {
 		return nil, nil, err
 	}
 	// Refuse a split cluster, because a backup of one of its parts would become the newest backup.
@@ -163,14 +163,14 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 	for _, last := range v.recordedRollbacks() {
 		wanted.Above = max(wanted.Above, last.Above+1)
 	}
-	if s.way > restores {
+	if s.mode > modeRestore {
 		wanted.From = s.state.Cluster
 	}
 	if unfinished.isPending(&s) {
 		wanted.Saved = unfinished.Saved
 	}
 
-	if s.way != serves {
+	if s.mode != modeServing {
 		return &wanted, nil, nil
 	}
 	step, err := v.savePresent(&s)
@@ -195,7 +195,7 @@ func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error
 		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < unfinished.RosterLife
 		if isRepeated && !v.replaces(s.state) {
 			return fail.WithHint(fail.Unsafef("the cluster was already rolled back to %s (that rollback finished at %s)", last.At,
-				clock(last.Ended)),
+				formatTime(last.Ended)),
 				"nothing was changed; to roll back again and lose all writes since the last rollback, add: --replace %s\n"+
 					"to bring back missing members, omit --at", s.state.Fingerprint())
 		}
@@ -207,7 +207,7 @@ func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error
 // with the rolled-back data may be lost, or merely unreachable.
 func (v *View) checkNoRollback(s *source) error {
 	r := v.CurrentRollback()
-	if !r.isPending(s) || s.way == serves {
+	if !r.isPending(s) || s.mode == modeServing {
 		return nil
 	}
 	if r.awaitsBackup() {
@@ -227,12 +227,12 @@ func (v *View) checkNotReplaced(s *source) error {
 	seen := later(s.state.InstalledAt, cmp.Or(v.Backup, new(Backup)).Started)
 	for _, last := range v.recordedRollbacks() {
 		isReplaced := last.From != 0 && s.state.Cluster == last.From
-		if isReplaced && s.way != serves && seen.Before(last.Ended) {
+		if isReplaced && s.mode != modeServing && seen.Before(last.Ended) {
 			return fail.WithHint(fail.Unsafef("the newest data that etcdha found is from before an earlier rollback. "+
 				"That rollback, to %s, discarded this data", last.At),
 				"specify the store that has the backups taken since %s, or roll back again with --at %s\nto use the discarded data "+
 					"anyway, remove %s on each host",
-				clock(last.Ended), last.At, RollbackFile)
+				formatTime(last.Ended), last.At, RollbackFile)
 		}
 	}
 	return nil
@@ -240,7 +240,7 @@ func (v *View) checkNotReplaced(s *source) error {
 
 // rollBack returns the next step of a rollback, up to and including the restore. s is the current cluster, whose
 // members are kept.
-func (v *View) goBack(s *source) (*Step, error) {
+func (v *View) rollBack(s *source) (*Step, error) {
 	if err := v.checkRestore(s); err != nil {
 		return nil, err
 	}
@@ -258,13 +258,13 @@ func (v *View) goBack(s *source) (*Step, error) {
 	isSaved := v.isPresentSaved(s)
 	stopped := newStep(StopAPIServer, v.where(func(h *Host) bool { return h.APIServer.Enabled }), stopAPIServer)
 	switch {
-	case s.way == serves && !v.hasDone(SavePresent):
+	case s.mode == modeServing && !v.hasDone(SavePresent):
 		step, err := v.savePresent(s)
 		return cmp.Or(stopped, step), err
-	case s.way == starts && !isSaved:
+	case s.mode == modeStart && !isSaved:
 		step, err := v.start(s)
 		return cmp.Or(stopped, step), err
-	case s.way == salvages && !isSaved:
+	case s.mode == modeSalvage && !isSaved:
 		hint := "first run this command without --at to recover the cluster, then repeat it with --at"
 		if v.checkNoRollback(s) != nil {
 			hint = "remove " + RosterFile + " on each host; then run this command twice: first without --at, then with --at"
@@ -274,12 +274,12 @@ func (v *View) goBack(s *source) (*Step, error) {
 	}
 
 	// Restore the backup's data with the current members.
-	past := source{way: s.way, state: new(*s.state)}
+	past := source{mode: s.mode, state: new(*s.state)}
 	past.state.Size = v.Backup.state().Size
 	past.state.Storage = v.restoredStorage(s)
 	past.state.Users = v.Backup.state().Users
-	if s.way == salvages { // restore the backup, not the salvaged snapshot
-		past.way = starts
+	if s.mode == modeSalvage { // restore the backup, not the salvaged snapshot
+		past.mode = modeStart
 	}
 	return v.restore(&past)
 }
@@ -321,7 +321,7 @@ func (v *View) withSaved(saved *Saved) *Roster {
 
 func (v *View) describeRollback(s *source) string {
 	what := "The cluster will be rolled back to " + v.Stored() + "."
-	if s.way == restores {
+	if s.mode == modeRestore {
 		return what + " No host has the cluster's current data, so the current state will not be backed up."
 	}
 	return what

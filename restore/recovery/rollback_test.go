@@ -109,13 +109,13 @@ func (m *model) checkRollback(ctx context.Context, wanted Rollback, random *rand
 		v, err = m.goBack(ctx, wanted)
 	}
 	switch {
-	case before.way == salvages && errors.Is(err, fail.ErrUnsafe) && len(m.taken) == 0:
+	case before.mode == modeSalvage && errors.Is(err, fail.ErrUnsafe) && len(m.taken) == 0:
 		return nil
 	case err != nil:
 		return err
 	case restored != 1 || len(v.source().hosts) != len(v.Hosts) || v.source().state.Revision <= before.state.Revision:
 		return fmt.Errorf("%d restores have led to %+v", restored, v.source())
-	case before.way != restores && v.RolledBack().Saved.Revision != before.state.Revision:
+	case before.mode != modeRestore && v.RolledBack().Saved.Revision != before.state.Revision:
 		return errors.New("the backup lacks the present")
 	}
 	if _, err := m.goBack(ctx, wanted); !errors.Is(err, fail.ErrUnsafe) {

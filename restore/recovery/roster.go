@@ -72,7 +72,7 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 		m := v.targetOf(h)
 		return m != nil && !m.Learner
 	}
-	if m, ok := h.in(v.roster(s).Members); ok {
+	if m, ok := h.memberIn(v.roster(s).Members); ok {
 		return !m.IsLearner && h.Etcd.Name != ""
 	}
 
@@ -81,7 +81,7 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 	}
 	if d := h.Etcd.Data; d != nil {
 		isNamedAgain := h.Named && len(s.state.Members) == 1
-		if m, _ := h.in(d.Members); m.IsLearner || v.wasDropped(h, s) && !isNamedAgain {
+		if m, _ := h.memberIn(d.Members); m.IsLearner || v.wasDropped(h, s) && !isNamedAgain {
 			return false
 		}
 	}

@@ -63,10 +63,10 @@ type attempt struct {
 }
 
 const (
-	pause = time.Second
+	pollInterval = time.Second
 
 	// maxAttempts is how often a step is tried on a host. A program may exit at first because another program is not up yet.
-	maxStarts = 3
+	maxAttempts = 3
 )
 
 // Observe returns a view that is stable enough for planning: no etcd is busy, and a second observation has confirmed
@@ -75,15 +75,15 @@ func (r *Recovery) Observe(ctx context.Context) (*View, error) {
 	for confirmed := false; ; {
 		v, err := r.observe(ctx)
 		if err == nil {
-			v, err = r.settle(ctx, v)
+			v, err = r.awaitNotBusy(ctx, v)
 		}
 		if err != nil {
 			return nil, err
 		}
 
 		p, err := v.Plan()
-		isPlain := err == nil && len(p.LeftOut) == 0
-		if confirmed || isPlain {
+		hasNoObstacle := err == nil && len(p.LeftOut) == 0
+		if confirmed || hasNoObstacle {
 			return v, nil
 		}
 		confirmed = true
@@ -99,7 +99,7 @@ func (r *Recovery) observe(ctx context.Context) (*View, error) {
 }
 
 // awaitNotBusy waits until no etcd is loading or changing its data.
-func (r *Recovery) settle(ctx context.Context, v *View) (*View, error) {
+func (r *Recovery) awaitNotBusy(ctx context.Context, v *View) (*View, error) {
 	return r.wait(ctx, v, func(v *View) *Step {
 		if v.checkIdentity() != nil {
 			return nil
@@ -123,7 +123,7 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 		step, refusal := v.Next()
 		switch isDone := refusal == nil && step == nil; {
 		case refusal == nil && step != nil && r.plan.covers(v, step):
-			v, err = r.take(ctx, v, step)
+			v, err = r.runStep(ctx, v, step)
 			confirmed = false
 		case isDone && len(v.LeftOut()) == 0:
 			return v, r.finish(ctx, v)
@@ -197,7 +197,7 @@ func (r *Recovery) approve(ctx context.Context, v *View) (_ *View, err error) {
 }
 
 // runStep runs a step, and returns the resulting view.
-func (r *Recovery) take(ctx context.Context, v *View, step *Step) (*View, error) {
+func (r *Recovery) runStep(ctx context.Context, v *View, step *Step) (*View, error) {
 	if step.Commands == nil {
 		return r.wait(ctx, v, func(v *View) *Step {
 			if next, _ := v.Next(); next != nil && next.Kind == step.Kind { // Run calls Next again, and handles its error
@@ -222,7 +222,7 @@ func (r *Recovery) take(ctx context.Context, v *View, step *Step) (*View, error)
 
 		err := fmt.Errorf("%s on %s: %w", step.Kind, h.Name, errs[i])
 		all = errors.Join(all, err)
-		if !r.survives(step.Kind, h, errs[i]) {
+		if !r.tolerateFailure(step.Kind, h, errs[i]) {
 			fatal = errors.Join(fatal, err)
 		}
 	}
@@ -254,18 +254,18 @@ func (r *Recovery) lostSince(ctx context.Context, v *View) error {
 }
 
 // tolerateFailure records that a step has failed on a host, and reports whether the recovery can continue.
-func (r *Recovery) survives(k Kind, h *Host, err error) bool {
+func (r *Recovery) tolerateFailure(k Kind, h *Host, err error) bool {
 	switch {
 	case errors.Is(err, remote.ErrDisconnected):
 		return true
 	case (k == Save || k == Compare) && !errors.Is(err, context.Canceled):
 		v := r.plan.view
-		isOptional := v.StoresAreImplied && v.source().way != restores && v.CurrentRollback() == nil
+		isOptional := v.StoresAreImplied && v.source().mode != modeRestore && v.CurrentRollback() == nil
 		// The comparison is optional if an earlier run did the restore, because users may have changed a lot since.
 		isOptional = isOptional || k == Compare && !slices.Contains(r.done, Restore)
 		// Retry the comparison. It is read-only, and members that have just joined can be slow.
 		if k == Compare && !isOptional {
-			return r.attempts[attempt{k, h.Destination}] < maxStarts
+			return r.attempts[attempt{k, h.Destination}] < maxAttempts
 		}
 		r.skipped = append(r.skipped, k)
 		return isOptional
@@ -280,7 +280,7 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 		r.failed[h.Destination] = err
 		return true
 	}
-	return k == StartAPIServer && r.attempts[attempt{k, h.Destination}] < maxStarts
+	return k == StartAPIServer && r.attempts[attempt{k, h.Destination}] < maxAttempts
 }
 
 // runOnAll runs a step on all of its hosts concurrently. A step that is needed more than maxAttempts times fails, even
@@ -293,9 +293,9 @@ func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration
 	for i, h := range step.On {
 		key := attempt{step.Kind, h.Destination}
 		r.attempts[key]++
-		if r.attempts[key] > maxStarts {
+		if r.attempts[key] > maxAttempts {
 			errs[i] = r.withLogs(ctx, fmt.Errorf("giving up after %d attempts: the problem that this step should fix is still "+
-				"present", maxStarts), step.Kind, h)
+				"present", maxAttempts), step.Kind, h)
 			continue
 		}
 
@@ -319,7 +319,7 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 		}
 
 		r.Waiting(step, limit)
-		if err = r.Sleep(ctx, pause); err == nil {
+		if err = r.Sleep(ctx, pollInterval); err == nil {
 			v, err = r.observe(ctx)
 		}
 	}

@@ -51,7 +51,7 @@ func (m *model) apply(step *Step, on ...*Host) {
 	own.On = m.view.where(func(h *Host) bool {
 		return slices.ContainsFunc(on, func(other *Host) bool { return other.Name == h.Name })
 	})
-	m.view = m.view.after(&own)
+	m.view = m.view.predict(&own)
 }
 
 func (m *model) Observe(context.Context) (*View, error) { return m.view.observed().clone(), nil }
@@ -198,7 +198,7 @@ func TestAnInterruptedRecoveryGoesOn(t *testing.T) {
 
 func TestAFailedComparisonIsRepeated(t *testing.T) {
 	slow := errors.New("no answer in time")
-	for failures, want := range map[int]error{maxStarts - 1: nil, maxStarts: slow} {
+	for failures, want := range map[int]error{maxAttempts - 1: nil, maxAttempts: slow} {
 		attempts := 0
 		m := &model{view: world("empty off, empty off"), during: func(s *Step, _ *Host) error {
 			if s.Kind != Compare {
@@ -210,7 +210,7 @@ func TestAFailedComparisonIsRepeated(t *testing.T) {
 			}
 			return slow
 		}}
-		if _, err := m.recover(t.Context()); !errors.Is(err, want) || attempts != maxStarts {
+		if _, err := m.recover(t.Context()); !errors.Is(err, want) || attempts != maxAttempts {
 			t.Errorf("%d failures: %v after %q", failures, err, m.taken)
 		}
 	}

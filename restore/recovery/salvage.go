@@ -29,7 +29,7 @@ type Salvage struct {
 // SalvageDue returns the salvage that must run before a plan can be made, or nil.
 func (v *View) SalvageDue() *Salvage {
 	s := v.sourceOnHosts()
-	if s.way != salvages || v.checkIdentity() != nil || v.Salvage.isOf(s.hosts) && v.salvageHost() != nil {
+	if s.mode != modeSalvage || v.checkIdentity() != nil || v.Salvage.isOf(s.hosts) && v.salvageHost() != nil {
 		return nil
 	}
 
@@ -62,7 +62,7 @@ func (v *View) prefersSalvage() bool {
 }
 
 // completeState returns a copy of the state of damaged data, with missing fields filled in from the salvaged snapshot.
-func (s *Salvage) completed(state State) *State {
+func (s *Salvage) completeState(state State) *State {
 	if state.UID == "" && s.Err == nil {
 		state.UID = s.Content.UID
 		state.InstalledAt = s.Content.InstalledAt

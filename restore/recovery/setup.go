@@ -39,7 +39,7 @@ func (v *View) nameNewHosts() {
 	known = append(known, filter(v.roster(new(v.source())).Members, func(m dbfile.Member) bool { return m.Name != "" })...)
 
 	for _, h := range v.where(func(h *Host) bool { return h.Etcd.Service == "" }) {
-		m, ok := h.in(known)
+		m, ok := h.memberIn(known)
 		if ok && len(m.ClientURLs) == 0 {
 			m.ClientURLs = []string{"https://" + net.JoinHostPort(addressesOf(m)[0], "2379")}
 		}

@@ -97,8 +97,8 @@ func TestRenewalLeavesAnExternalEtcdAlone(t *testing.T) {
 func TestASalvageKnowsThatEtcdIsExternal(t *testing.T) {
 	v := world("whole damaged off").observed()
 	v.Salvage.Content.KubeadmServers = member(1).ClientURLs
-	if s := v.source(); s.way != salvages || !s.state.isExternal() {
-		t.Errorf("way %d: %+v", s.way, s.state)
+	if s := v.source(); s.mode != modeSalvage || !s.state.isExternal() {
+		t.Errorf("way %d: %+v", s.mode, s.state)
 	}
 }
 

@@ -9,20 +9,20 @@ import (
 )
 
 // mode is how the cluster is recovered. The modes are ordered from the worst case to the best.
-type way int
+type mode int
 
 const (
-	lost     way = iota // neither data nor a backup was found
-	unclear             // undecided, because an etcd is still loading or changing its data
-	restores            // restore the backup and its change log
-	salvages            // salvage the data directories
-	starts              // start the members, because a majority has intact data
-	serves              // the cluster already has a quorum
+	modeLost    mode = iota // neither data nor a backup was found
+	modeBusy                // undecided, because an etcd is still loading or changing its data
+	modeRestore             // restore the backup and its change log
+	modeSalvage             // salvage the data directories
+	modeStart               // start the members, because a majority has intact data
+	modeServing             // the cluster already has a quorum
 )
 
 // A source is the data from which the cluster is recovered.
 type source struct {
-	way way
+	mode mode
 
 	// state describes the newest data. It is empty if no data was found, or an etcd is busy.
 	state *State
@@ -32,12 +32,12 @@ type source struct {
 }
 
 // canUseOwnData reports whether a majority of the members has intact data, so that neither a restore nor a salvage is needed.
-func (s source) canUseOwnData() bool { return s.way >= starts }
+func (s source) canUseOwnData() bool { return s.mode >= modeStart }
 
 // sourceName returns a short description of the data that a restore reads.
 func (v *View) sourceName(s *source) string {
 	switch {
-	case s.way == salvages:
+	case s.mode == modeSalvage:
 		return "what is left on " + names(s.hosts)
 	case v.hasFile():
 		return v.Backup.ID
@@ -51,14 +51,14 @@ func (v *View) sourceName(s *source) string {
 // source chooses the newest data among the hosts, the salvage and the backup.
 func (v *View) source() source {
 	s := v.sourceOnHosts()
-	if s.way == salvages && v.Salvage.isOf(s.hosts) {
-		s.state = v.Salvage.completed(*s.state)
+	if s.mode == modeSalvage && v.Salvage.isOf(s.hosts) {
+		s.state = v.Salvage.completeState(*s.state)
 		if !v.prefersSalvage() {
-			s.way = lost
+			s.mode = modeLost
 		}
 	}
-	if s.way == lost && v.Backup != nil {
-		s.way = restores
+	if s.mode == modeLost && v.Backup != nil {
+		s.mode = modeRestore
 		s.state = v.Backup.state()
 	}
 
@@ -69,7 +69,7 @@ func (v *View) source() source {
 		s.state.KubeadmUnread = v.Backup.Content.KubeadmUnread
 	}
 
-	if s.way != serves {
+	if s.mode != modeServing {
 		s.state = v.withAttributes(*s.state)
 	}
 	return s
@@ -107,20 +107,20 @@ func (v *View) sourceOnHosts() source {
 	serving := v.bestServing()
 	newest := v.bestData()
 	if serving != nil && (newest == nil || newest.sameHistory(serving) || !newest.outranks(serving)) {
-		return source{serves, serving, v.where(func(h *Host) bool { return h.votes(serving) })}
+		return source{modeServing, serving, v.where(func(h *Host) bool { return h.votes(serving) })}
 	}
 	if busy := v.where((*Host).isBusy); len(busy) > 0 {
-		return source{unclear, new(State), busy}
+		return source{modeBusy, new(State), busy}
 	}
 	if newest == nil {
-		return source{lost, new(State), nil}
+		return source{modeLost, new(State), nil}
 	}
 
-	s := source{salvages, new(newest.State), v.where(func(h *Host) bool { return h.Etcd.Data != nil && h.Etcd.Data.sameHistory(&newest.State) })}
+	s := source{modeSalvage, new(newest.State), v.where(func(h *Host) bool { return h.Etcd.Data != nil && h.Etcd.Data.sameHistory(&newest.State) })}
 	slices.SortStableFunc(s.hosts, func(a, b *Host) int { return b.Etcd.Data.Last.Compare(a.Etcd.Data.Last) })
 	// Use the most recent member list, even if it comes from damaged data.
 	for _, h := range s.hosts {
-		if d := h.Etcd.Data; d.changes() > s.state.changes() {
+		if d := h.Etcd.Data; d.memberChanges() > s.state.memberChanges() {
 			s.state.Members = d.Members
 			s.state.Removed = d.Removed
 		}
@@ -130,7 +130,7 @@ func (v *View) sourceOnHosts() source {
 	// If the store is ahead of the members, their disks were reverted to an earlier state.
 	rolledBack := v.Backup != nil && v.Backup.Cluster == newest.Cluster && v.storeEnd().Revision > newest.Revision+newest.Pending
 	if v.canFormQuorum(s.state, sound) && !rolledBack {
-		s.way = starts
+		s.mode = modeStart
 		s.hosts = sound
 	}
 	return s
@@ -158,9 +158,9 @@ func (v *View) serving() (all []*State) {
 func (v *View) bestServing() (best *State) {
 	for _, s := range v.serving() {
 		// Check that the quorum is real. Members that bootstrapped on empty disks vote under their old IDs.
-		isTrue := s.isMajority(func(m dbfile.Member) bool { h := v.hostOf(m); return h == nil || !h.hasLostData(s) })
+		hasRealQuorum := s.isMajority(func(m dbfile.Member) bool { h := v.hostOf(m); return h == nil || !h.hasLostData(s) })
 		isCurrent := v.Backup == nil || !s.beganAfter(v.Backup)
-		if isTrue && isCurrent && v.canWin(s) && (best == nil || s.outranks(best)) {
+		if hasRealQuorum && isCurrent && v.canBeSource(s) && (best == nil || s.outranks(best)) {
 			best = s
 		}
 	}
@@ -171,7 +171,7 @@ func (v *View) bestServing() (best *State) {
 func (v *View) bestData() (best *Data) {
 	for _, h := range v.Hosts {
 		d := h.Etcd.Data
-		if d == nil || d.Busy || !v.canWin(&d.State) {
+		if d == nil || d.Busy || !v.canBeSource(&d.State) {
 			continue
 		}
 
@@ -202,7 +202,7 @@ func (d *Data) isBetterThan(other *Data) bool {
 //
 // An empty cluster qualifies only if its own backup is empty, too. A cluster named in --replace does not qualify if
 // another cluster is serving, if a snapshot file was given, or if it is behind the backup.
-func (v *View) canWin(s *State) bool {
+func (v *View) canBeSource(s *State) bool {
 	isOutdated := v.hasFile() || v.Backup != nil && s.beganAfter(v.Backup)
 	if isOutdated && v.replaces(s) {
 		return false

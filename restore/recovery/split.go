@@ -38,7 +38,7 @@ func (v *View) checkOneGroup(s *source) error {
 	serving := filter(v.serving(), s.state.sameHistory)
 	what := ""
 	switch {
-	case s.way != serves:
+	case s.mode != modeServing:
 		return nil
 	case slices.ContainsFunc(serving, func(one *State) bool { return slices.ContainsFunc(serving, one.isApartFrom) }):
 		what = "the hosts serve separate clusters with one id, as after a restore on each host by itself"
@@ -77,7 +77,7 @@ func (v *View) splitError(what string, stopped *Host) error {
 			stopped.Name, text.Quote(stopped.Etcd.DataDir), flags)
 	}
 
-	return fail.WithHint(fail.Unsafef("%s", what), "%s\n%s", hint, v.fromBackup(flags))
+	return fail.WithHint(fail.Unsafef("%s", what), "%s\n%s", hint, v.restoreHint(flags))
 }
 
 // checkNotForced returns an error if an etcd has --force-new-cluster, because its next start would split the cluster.
@@ -100,13 +100,13 @@ func (v *View) checkNotForced() error {
 // either normally, or by --force-new-cluster on another host.
 func (v *View) wasDropped(h *Host, s *source) bool {
 	d := h.Etcd.Data
-	_, isListed := h.in(s.state.Members)
-	hasItsData := s.way != restores && d != nil && d.sameHistory(s.state)
+	_, isListed := h.memberIn(s.state.Members)
+	hasItsData := s.mode != modeRestore && d != nil && d.sameHistory(s.state)
 	return hasItsData && !isListed && !h.votes(s.state)
 }
 
-// fromBackup returns a hint with the command that restores the backup on all hosts. The hint says which writes are lost.
-func (v *View) fromBackup(flags string) string {
+// restoreHint returns a hint with the command that restores the backup on all hosts. The hint says which writes are lost.
+func (v *View) restoreHint(flags string) string {
 	const format = "to restore %s, and lose what was written on every host since:\n  %setcdha recover %s%s"
 	switch {
 	case v.hasFile():

@@ -96,8 +96,8 @@ func (s *State) ids() (ids []uint64) {
 	return ids
 }
 
-// changes returns how often a member was added or removed.
-func (s *State) changes() int { return len(s.Members) + 2*s.Removed }
+// memberChanges returns how often a member was added or removed.
+func (s *State) memberChanges() int { return len(s.Members) + 2*s.Removed }
 
 func (s *State) voters() []dbfile.Member {
 	return filter(s.Members, func(m dbfile.Member) bool { return !m.IsLearner })

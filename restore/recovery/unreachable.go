@@ -33,7 +33,7 @@ func (v *View) describeUnreachable() {
 	for _, attempt := range filter(tried, func(u *Unreachable) bool { return v.hostAt(u.Addresses[0]) == nil }) {
 		u := *attempt
 		for _, m := range members {
-			if isThere := intersect(u.Addresses, addressesOf(m)) || m.Name == u.Addresses[0]; isThere && v.hostOf(m) == nil {
+			if matches := intersect(u.Addresses, addressesOf(m)) || m.Name == u.Addresses[0]; matches && v.hostOf(m) == nil {
 				u.name = cmp.Or(u.name, m.Name)
 				u.Addresses = slices.Concat(u.Addresses, addressesOf(m))
 				u.addAnswers(v.Hosts, m)
@@ -112,7 +112,7 @@ func (v *View) missing(s *source) []*Unreachable {
 // The candidates come from the hosts' settings, which list the members at the time when each host joined. Such a list
 // is ignored as outdated if the restored data already includes the host, and records removed members.
 func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
-	if s.way >= starts || s.way == salvages && v.Salvage != nil && v.Salvage.isComplete() {
+	if s.canUseOwnData() || s.mode == modeSalvage && v.Salvage != nil && v.Salvage.isComplete() {
 		return nil
 	}
 
@@ -120,7 +120,7 @@ func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 		if v.hasLeft(h, s) {
 			continue
 		}
-		_, isListed := h.in(s.state.Members)
+		_, isListed := h.memberIn(s.state.Members)
 		all = append(all, filter(h.Hints, func(m dbfile.Member) bool {
 			return !isListed || s.state.Removed == 0 || intersect(m.ClientURLs, h.APIServer.Servers)
 		})...)
@@ -134,13 +134,13 @@ func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 // hosts that are down, because each probe would wait for a timeout.
 func (v *View) Query() (q Query) {
 	q.KeptFiles = v.WithFiles
-	way := v.sourceOnHosts().way
+	mode := v.sourceOnHosts().mode
 
 	for _, m := range v.knownMembers() {
 		u := v.unreachableOf(m)
 		isOff := u != nil && u.link.State == Blocked
-		isLeft := v.isOld(m.PeerURLs...) && way >= starts
-		if isOff && way == serves || isLeft {
+		isOutdated := v.isOldURL(m.PeerURLs...) && mode >= modeStart
+		if isOff && mode == modeServing || isOutdated {
 			continue
 		}
 

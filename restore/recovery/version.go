@@ -8,11 +8,11 @@ import (
 )
 
 // checkCanLoad returns an error if the host's etcd version cannot load the cluster's data, or the host lacks disk space.
-func (h *Host) checkTakes(s *State) error {
+func (h *Host) checkCanLoad(s *State) error {
 	if err := h.Etcd.Server.Check(s.Storage); err != nil {
 		return fmt.Errorf("%s: %w", h.Name, err)
 	}
-	return h.checkRoom(s.Size)
+	return h.checkFreeSpace(s.Size)
 }
 
 // withOldestEtcd returns the hosts that have the oldest etcd version in the group. The first member sets the version of

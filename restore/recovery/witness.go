@@ -31,8 +31,8 @@ func (w Witnesses) Evidence(revision int64) string {
 // addresses are included, because they may be clones whose originals are still running.
 func (v *View) NeedsWitnesses() bool {
 	s := v.source()
-	isRestore := s.way == restores || s.way == salvages
-	return isRestore && s.state.isMajority(func(m dbfile.Member) bool { return v.unreachableOf(m) != nil || v.isOld(m.PeerURLs...) })
+	isRestore := s.mode == modeRestore || s.mode == modeSalvage
+	return isRestore && s.state.isMajority(func(m dbfile.Member) bool { return v.unreachableOf(m) != nil || v.isOldURL(m.PeerURLs...) })
 }
 
 // checkNotAlive refuses a restore while the cluster is serving elsewhere, because the result would be a second cluster.
@@ -43,8 +43,8 @@ func (v *View) checkNotAlive(s *source) error {
 	}
 
 	evidence := v.Witnesses.Evidence(s.state.Revision)
-	isOfSeen := slices.ContainsFunc(v.serving(), func(other *State) bool { return other.Revision >= s.state.Revision })
-	if isOfSeen || evidence == "" {
+	isFromKnownMember := slices.ContainsFunc(v.serving(), func(other *State) bool { return other.Revision >= s.state.Revision })
+	if isFromKnownMember || evidence == "" {
 		return nil
 	}
 

@@ -11,7 +11,7 @@ import (
 )
 
 // runner adapts a host connection to [provision.Runner].
-type runner struct{ *connected }
+type runner struct{ *hostConn }
 
 func (r runner) Run(ctx context.Context, request remote.Request) (string, error) {
 	request.Limit = recovery.Readdress.Limit(0)

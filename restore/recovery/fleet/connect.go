@@ -24,8 +24,8 @@ type login struct {
 	recovery.Host // only Destination, Aliases and Named are set
 	target        remote.Target
 	machine       *remote.Machine
-	connected     *connected // nil unless this login was the first to reach the machine
-	refuses       bool       // whether sshd answered although the login failed
+	conn          *hostConn // nil unless this login was the first to reach the machine
+	refuses       bool      // whether sshd answered although the login failed
 }
 
 var errDeclaredGone = fail.WithHint(errors.New("the host was skipped, because --gone lists it as permanently lost"),
@@ -66,12 +66,12 @@ func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 	var logins []*login
 	for _, address := range v.Undiscovered() {
 		if v.IsGone(address) {
-			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: resolved(ctx, address), Err: errDeclaredGone})
+			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: withAddresses(ctx, address), Err: errDeclaredGone})
 			continue
 		}
 
-		t := remote.Target{Address: address, Name: v.NameAt(address), Check: func(m *remote.Machine, way remote.Destination) error {
-			return checkName(ctx, m, way, address)
+		t := remote.Target{Address: address, Name: v.NameAt(address), Check: func(m *remote.Machine, dest remote.Destination) error {
+			return checkName(ctx, m, dest, address)
 		}}
 		h := recovery.Host{Destination: address, Aliases: []string{address}}
 		logins = append(logins, &login{Host: h, target: t})
@@ -81,12 +81,12 @@ func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 
 // checkName verifies that a host reached by a member's name also has that member's address. ssh may resolve the name to
 // a different host, even in another cluster.
-func checkName(ctx context.Context, m *remote.Machine, way remote.Destination, address string) error {
-	if way.Host == address {
+func checkName(ctx context.Context, m *remote.Machine, dest remote.Destination, address string) error {
+	if dest.Host == address {
 		return nil
 	}
 
-	report, err := provision.Look.On(ctx, runner{&connected{Machine: m}}, "")
+	report, err := provision.Look.On(ctx, runner{&hostConn{Machine: m}}, "")
 	if err == nil && !report.Has(ctx, address) {
 		err = fmt.Errorf("%s does not have the address %s", report.Name, address)
 	}
@@ -100,23 +100,23 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 		taken.Store(c.Machine, true)
 	}
 
-	for i, err := range each(logins, func(l *login) error { return f.login(ctx, l, &taken) }) {
+	for i, err := range parallel(logins, func(l *login) error { return f.login(ctx, l, &taken) }) {
 		switch l := logins[i]; {
 		case remote.IsLockedOut(err):
 			locked = err
 		case err != nil:
 			f.unreachable = append(f.unreachable, &recovery.Unreachable{
-				Addresses: resolved(ctx, l.Aliases...), Named: l.Named, Refuses: l.refuses, Err: err,
+				Addresses: withAddresses(ctx, l.Aliases...), Named: l.Named, Refuses: l.refuses, Err: err,
 			})
-		case l.connected != nil:
-			f.hosts = append(f.hosts, l.connected)
+		case l.conn != nil:
+			f.hosts = append(f.hosts, l.conn)
 		}
 	}
 
 	// If several logins reached the same machine, keep their names as aliases.
 	for _, l := range logins {
 		for _, c := range f.hosts {
-			if h := &c.report; l.connected == nil && l.machine == c.Machine {
+			if h := &c.report; l.conn == nil && l.machine == c.Machine {
 				h.Aliases = slices.Concat(h.Aliases, l.Aliases)
 				h.Named = h.Named || l.Named
 			}
@@ -141,14 +141,14 @@ func (f *Fleet) login(ctx context.Context, l *login, taken *sync.Map) (err error
 		return nil
 	}
 
-	c := &connected{Machine: l.machine, report: l.Host, isConfigured: l.machine.IsHere && f.Configured != nil && f.Configured.IsHere}
+	c := &hostConn{Machine: l.machine, report: l.Host, isConfigured: l.machine.IsHere && f.Configured != nil && f.Configured.IsHere}
 	c.mayBeRetired = !l.Named && !l.machine.IsHere
-	if err := f.report(ctx, c, recovery.Query{Prepare: true}); err != nil {
+	if err := f.fetchReport(ctx, c, recovery.Query{Prepare: true}); err != nil {
 		return err
 	}
 
 	f.removeOldSpool(ctx, c)
-	l.connected = c
+	l.conn = c
 	return nil
 }
 
@@ -164,7 +164,7 @@ func (f *Fleet) announce(host, what string) (done func()) {
 }
 
 // withAddresses returns the names of a host plus the IP addresses of its first name, so that duplicates can be detected.
-func resolved(ctx context.Context, names ...string) []string {
+func withAddresses(ctx context.Context, names ...string) []string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 

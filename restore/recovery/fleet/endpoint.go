@@ -10,9 +10,9 @@ import (
 
 // Endpoint checks the controlPlaneEndpoint from each host with a ready kube-apiserver.
 func (f *Fleet) Endpoint(ctx context.Context) recovery.Endpoint {
-	ready := slices.DeleteFunc(slices.Clone(f.hosts), func(c *connected) bool { return !c.report.APIServer.Ready })
+	ready := slices.DeleteFunc(slices.Clone(f.hosts), func(c *hostConn) bool { return !c.report.APIServer.Ready })
 	found := make([]recovery.Endpoint, len(ready))
-	errs := each(ready, func(c *connected) error {
+	errs := parallel(ready, func(c *hostConn) error {
 		return c.decode(ctx, f.withLogin(etcdha(time.Minute, "recover", "look", "--public-address"), c), &found[slices.Index(ready, c)])
 	})
 

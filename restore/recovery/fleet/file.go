@@ -28,7 +28,7 @@ func (f *Fleet) SendFile(ctx context.Context, plan *recovery.Plan) (err error) {
 	return err
 }
 
-func (f *Fleet) sendFile(ctx context.Context, c *connected) error {
+func (f *Fleet) sendFile(ctx context.Context, c *hostConn) error {
 	if f.File == nil || c.hasFile {
 		return nil
 	}

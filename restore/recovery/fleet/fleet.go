@@ -65,7 +65,7 @@ type Fleet struct {
 	// Progress receives messages about what a host is doing. It is called concurrently.
 	Progress func(host, line string)
 
-	hosts       []*connected
+	hosts       []*hostConn
 	unreachable []*recovery.Unreachable
 	backup      *recovery.Backup // the chosen backup; nil until its content has been read
 	damaged     []recovery.Copy
@@ -77,7 +77,7 @@ type Fleet struct {
 }
 
 // A hostConn is the connection to a host that the recovery has locked.
-type connected struct {
+type hostConn struct {
 	*remote.Machine
 	report recovery.Host // the latest report
 	move   provision.Move
@@ -108,13 +108,13 @@ func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 		case f.admit(ctx, v) || !isFresh:
 			isFresh = true
 			err = f.refresh(ctx, v.Query())
-		case slices.ContainsFunc(f.hosts, func(c *connected) bool { return !maps.Equal(c.move.Moves, v.Moves) }):
+		case slices.ContainsFunc(f.hosts, func(c *hostConn) bool { return !maps.Equal(c.move.Moves, v.Moves) }):
 			f.prepareMoves(ctx, v.Moves)
 		case f.needsContent(v):
 			err = f.inspect(ctx, v)
 		case f.StoresAreImplied && v.CheckStore() != nil:
 			f.dropStores(v.CheckStore())
-		case slices.ContainsFunc(f.hosts, (*connected).isUnsearched):
+		case slices.ContainsFunc(f.hosts, (*hostConn).isUnsearched):
 			f.searchRetired(ctx)
 		case f.witnesses == nil && v.NeedsWitnesses():
 			f.askWitnesses(ctx, v)
@@ -170,7 +170,7 @@ func (f *Fleet) refresh(ctx context.Context, q recovery.Query) error {
 	f.hosts = nil
 
 	var failed error
-	for i, err := range each(all, func(c *connected) error { return f.report(ctx, c, q) }) {
+	for i, err := range parallel(all, func(c *hostConn) error { return f.fetchReport(ctx, c, q) }) {
 		h := &all[i].report
 		if errors.Is(err, remote.ErrDisconnected) {
 			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: slices.Concat(h.Aliases, etcdclient.Hosts(h.Etcd.PeerURLs...)), Named: true, Err: err})
@@ -189,7 +189,7 @@ func (f *Fleet) refresh(ctx context.Context, q recovery.Query) error {
 const reportLimit = 10 * time.Minute
 
 // fetchReport updates c.report. The host reads the stores only once, as soon as it is allowed to receive their settings.
-func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) error {
+func (f *Fleet) fetchReport(ctx context.Context, c *hostConn, q recovery.Query) error {
 	old := c.report
 	q.After = c.after
 	c.after = ""
@@ -230,7 +230,7 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	mayLackCredentials := !c.isResolved && (h.Backup == nil || len(h.Backup.Failed) > 0)
 	if mayLackCredentials && f.Resolve != nil && f.Resolve(&r) {
 		c.isResolved = true
-		return f.report(ctx, c, q)
+		return f.fetchReport(ctx, c, q)
 	}
 
 	if f.File != nil {
@@ -246,7 +246,7 @@ func etcdha(limit time.Duration, args ...string) remote.Request {
 }
 
 // decode runs a request, and decodes its JSON output into result.
-func (c *connected) decode(ctx context.Context, r remote.Request, result any) error {
+func (c *hostConn) decode(ctx context.Context, r remote.Request, result any) error {
 	printed, err := c.Run(ctx, r, nil)
 	if err != nil {
 		return err
@@ -255,8 +255,8 @@ func (c *connected) decode(ctx context.Context, r remote.Request, result any) er
 }
 
 // connection returns the connection to a host, which must be in the latest view.
-func (f *Fleet) connection(h *recovery.Host) *connected {
-	return f.hosts[slices.IndexFunc(f.hosts, func(c *connected) bool { return c.report.Destination == h.Destination })]
+func (f *Fleet) connection(h *recovery.Host) *hostConn {
+	return f.hosts[slices.IndexFunc(f.hosts, func(c *hostConn) bool { return c.report.Destination == h.Destination })]
 }
 
 // Run implements [recovery.Executor].
@@ -313,13 +313,13 @@ func (f *Fleet) SetRolledBack(ctx context.Context, r *recovery.Rollback) error {
 
 // setFile writes content as JSON to a file on all hosts, or removes the file if content is nil. Success on one host is
 // enough, because other hosts may have full disks.
-func setFile[T any](ctx context.Context, hosts []*connected, name string, content *T) error {
+func setFile[T any](ctx context.Context, hosts []*hostConn, name string, content *T) error {
 	data, err := json.Marshal(content)
 	if err != nil {
 		return err
 	}
 
-	errs := each(hosts, func(c *connected) error {
+	errs := parallel(hosts, func(c *hostConn) error {
 		commands := []remote.Command{{Args: []string{"rm", "-f", name}}}
 		if content != nil {
 			if err := remote.Send(ctx, c, name, bytes.NewReader(data)); err != nil {
@@ -340,7 +340,7 @@ func setFile[T any](ctx context.Context, hosts []*connected, name string, conten
 }
 
 // parallel calls fn for all items concurrently, and returns the errors in the order of the items.
-func each[T any](items []T, fn func(T) error) []error {
+func parallel[T any](items []T, fn func(T) error) []error {
 	errs := make([]error, len(items))
 	var all fail.Group
 	for i, item := range items {

@@ -20,7 +20,7 @@ func (f *Fleet) confirmMembers(v *recovery.View) (hasNew bool) {
 }
 
 // isUnsearched reports whether [Fleet.searchRetired] has yet to search the host.
-func (c *connected) isUnsearched() bool { return c.mayBeRetired && !c.isSearched }
+func (c *hostConn) isUnsearched() bool { return c.mayBeRetired && !c.isSearched }
 
 // searchRetired finds the newest backup in the store directories of each host that has left the cluster. A command that
 // removed its own host has saved a backup there. The search sends no secrets to these hosts.

@@ -33,15 +33,15 @@ func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 	return hasNew
 }
 
-func (f *Fleet) mayGetLogin(c *connected) bool { return f.Configured == nil || c.isConfigured }
+func (f *Fleet) mayGetLogin(c *hostConn) bool { return f.Configured == nil || c.isConfigured }
 
 // mayGetStores reports whether a host may receive the store settings and keys. Stores that the user has named go to all
 // hosts that have not left the cluster.
-func (f *Fleet) mayGetStores(c *connected) bool {
+func (f *Fleet) mayGetStores(c *hostConn) bool {
 	return !c.mayBeRetired && (!f.StoresAreImplied || f.mayGetLogin(c))
 }
 
-func (f *Fleet) withLogin(r remote.Request, c *connected) remote.Request {
+func (f *Fleet) withLogin(r remote.Request, c *hostConn) remote.Request {
 	if c.mayBeRetired {
 		return r
 	}
@@ -54,7 +54,7 @@ func (f *Fleet) withLogin(r remote.Request, c *connected) remote.Request {
 }
 
 // withStores adds the keys and the selected stores to a request. indexes selects the stores and their order.
-func (f *Fleet) withStores(r remote.Request, c *connected, indexes ...int) remote.Request {
+func (f *Fleet) withStores(r remote.Request, c *hostConn, indexes ...int) remote.Request {
 	// Reserve three times the size: a step may hold two copies of the db, and the db may have grown.
 	if h := &c.report; h.Backup != nil {
 		r.Spool = remote.Spool{Bytes: 3 * h.Backup.Size, Spare: f.spoolOf(h)}

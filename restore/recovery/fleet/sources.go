@@ -84,7 +84,7 @@ func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recover
 }
 
 // emptyCache deletes the cached backup to free disk space.
-func (c *connected) emptyCache(ctx context.Context) {
+func (c *hostConn) emptyCache(ctx context.Context) {
 	if c.cacheDir != "" {
 		_ = c.TempDir(ctx, c.cacheDir) // best effort: closing the connection also removes the directory
 	}
@@ -92,7 +92,7 @@ func (c *connected) emptyCache(ctx context.Context) {
 }
 
 // removeOldSpool removes any decrypted backup that an earlier recovery left on a host after a power failure.
-func (f *Fleet) removeOldSpool(ctx context.Context, c *connected) {
+func (f *Fleet) removeOldSpool(ctx context.Context, c *hostConn) {
 	remove := remote.Command{Args: []string{"rm", "-rf", "--", f.spoolOf(&c.report)}}
 	// Include the parent directories. The spool is created in a parent if the data directory does not exist.
 	for dir := c.report.Workspace; dir != path.Dir(dir); dir = path.Dir(dir) {

@@ -89,13 +89,13 @@ func (f *Fleet) VerifyHere(ctx context.Context) error {
 	f.Holder = remote.Holder{}
 	defer f.Close()
 
-	here, err := f.Reach(ctx, remote.Target{Address: "localhost"})
+	local, err := f.Reach(ctx, remote.Target{Address: "localhost"})
 	if err != nil {
 		return err
 	}
 
-	c := &connected{Machine: here, isConfigured: true}
-	if err := f.report(ctx, c, recovery.Query{}); err != nil || c.report.Backup == nil {
+	c := &hostConn{Machine: local, isConfigured: true}
+	if err := f.fetchReport(ctx, c, recovery.Query{}); err != nil || c.report.Backup == nil {
 		return cmp.Or(err, errors.New(c.report.BackupErr))
 	}
 

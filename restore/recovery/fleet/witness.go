@@ -15,7 +15,7 @@ const witnessLimit = 3 * time.Minute
 // askWitnesses has each host check whether the cluster is still serving elsewhere, and stores the result in f.witnesses.
 func (f *Fleet) askWitnesses(ctx context.Context, v *recovery.View) {
 	found := make([]recovery.Witnesses, len(f.hosts))
-	errs := each(f.hosts, func(c *connected) error {
+	errs := parallel(f.hosts, func(c *hostConn) error {
 		defer f.announce(c.report.Name, "check that the cluster does not serve elsewhere, for at most "+witnessLimit.String())()
 
 		r := etcdha(witnessLimit, "recover", "look", "--witnesses")

@@ -29,7 +29,7 @@ const (
 
 // automaticPrefixes lists the key prefixes, relative to [registry], that kube-apiserver, controllers and kubelets write
 // to an empty cluster.
-var automatic = strings.Fields(`
+var automaticPrefixes = strings.Fields(`
 	apiregistration.k8s.io/ certificatesigningrequests/ clusterrolebindings/ clusterroles/ clustertrustbundles/ csinodes/ events/ flowschemas/
 	ipaddresses/ leases/ masterleases/ minions/ peerserverleases/ priorityclasses/ prioritylevelconfigurations/ ranges/ servicecidrs/
 	namespaces/default namespaces/kube- pods/kube-system/ rolebindings/kube- roles/kube- serviceaccounts/default/default serviceaccounts/kube-
@@ -42,7 +42,7 @@ func isAutomatic(key string) bool {
 	if !isObject {
 		return key == "compact_rev_key" || strings.HasPrefix(key, apiserver.Prefix)
 	}
-	return path.Base(name) == path.Base(rootCA) || slices.ContainsFunc(automatic, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	return path.Base(name) == path.Base(rootCA) || slices.ContainsFunc(automaticPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // setInstallation sets s.UID and s.InstalledAt from the encoded kube-system namespace.
@@ -77,7 +77,7 @@ func readDB(ctx context.Context, db *dbfile.File) (c *recovery.Content, applied 
 }
 
 // errStopIteration ends an iteration over the records early.
-var errEnough = errors.New("enough was read")
+var errStopIteration = errors.New("enough was read")
 
 // readOldest reads the objects that identify a cluster. They are among the oldest records of the db, unless they were edited.
 func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error {
@@ -103,14 +103,14 @@ func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error
 		isKubernetes = isKubernetes || strings.HasPrefix(key, registry)
 		isEmpty = isEmpty && isAutomatic(key)
 		if isIdentified := c.UID != "" || !isKubernetes; left <= 0 && isIdentified && !isEmpty {
-			return errEnough
+			return errStopIteration
 		}
 		return nil
 	})
 
 	c.Empty = isEmpty && err == nil
 	c.LacksSystem = !hasSystem && err == nil
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopIteration) {
 		return nil
 	}
 	return err

@@ -49,13 +49,13 @@ func readData(ctx context.Context, dir, walDir string, known *recovery.Data) *re
 	var d *recovery.Data
 	switch plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{dir}, WALDir: walDir}); {
 	case errors.Is(err, fail.ErrUnsafe):
-		d = readUsedData(ctx, files)
+		d = readLiveData(ctx, files)
 		stamp = ""
 	case err != nil:
 		d = &recovery.Data{Damage: err.Error()}
 	default:
 		defer plan.Close()
-		d = judged(ctx, plan, files)
+		d = dataFromPlan(ctx, plan, files)
 	}
 
 	if d != nil {
@@ -72,7 +72,7 @@ func readRestoredData(ctx context.Context, dir, walDir string) *recovery.Data {
 	files.WAL = cmp.Or(walDir, files.WAL)
 	paths, stamp := listFiles(files)
 
-	d := readUsedData(ctx, files)
+	d := readLiveData(ctx, files)
 	if d == nil || d.Busy || datadir.InUse(files.DB) {
 		return nil
 	}
@@ -102,10 +102,10 @@ func listFiles(files datadir.Files) (paths map[string]string, stamp string) {
 }
 
 // dataFromPlan describes a data directory, given a salvage plan for that directory alone.
-func judged(ctx context.Context, plan *salvage.Plan, files datadir.Files) *recovery.Data {
+func dataFromPlan(ctx context.Context, plan *salvage.Plan, files datadir.Files) *recovery.Data {
 	m := plan.Members[0]
 	d := &recovery.Data{Last: m.Last, Pending: int64(plan.Entries)}
-	_, err := addDB(ctx, d, files.DB) // the plan already reports any damage to the db
+	_, err := loadState(ctx, d, files.DB) // the plan already reports any damage to the db
 	if neverRan := plan.Verdict == salvage.Lost || err == nil && d.Revision == 0; neverRan && errors.Is(m.LogErr, fs.ErrNotExist) {
 		return nil // etcd exited before it joined a cluster
 	}
@@ -127,9 +127,9 @@ func judged(ctx context.Context, plan *salvage.Plan, files datadir.Files) *recov
 }
 
 // readLiveData describes the data directory of a running etcd. It reads only the start and the end of the files.
-func readUsedData(ctx context.Context, files datadir.Files) *recovery.Data {
+func readLiveData(ctx context.Context, files datadir.Files) *recovery.Data {
 	d := new(recovery.Data)
-	applied, dbErr := addDB(ctx, d, files.DB)
+	applied, dbErr := loadState(ctx, d, files.DB)
 	owner, ownerErr := files.Owner()
 	if errors.Is(ownerErr, fs.ErrNotExist) && d.Revision == 0 {
 		return nil
@@ -145,7 +145,7 @@ func readUsedData(ctx context.Context, files datadir.Files) *recovery.Data {
 }
 
 // loadState sets d.State from a db file, and returns the index of the last applied raft entry.
-func addDB(ctx context.Context, d *recovery.Data, name string) (applied uint64, err error) {
+func loadState(ctx context.Context, d *recovery.Data, name string) (applied uint64, err error) {
 	err = dbfile.View(name, func(db *dbfile.File) (err error) {
 		var c *recovery.Content
 		c, applied, err = readDB(ctx, db)

@@ -61,7 +61,7 @@ func observeOnly(ctx context.Context, config etcdclient.Config, urls []string, n
 	client := membership.Connect(config, now)
 	defer client.Close()
 
-	errs := askAll(urls, func(url string) error {
+	errs := queryAll(urls, func(url string) error {
 		ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
 		defer cancel()
 		_, err := client.Status(ctx, url)

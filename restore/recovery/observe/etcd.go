@@ -45,7 +45,7 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 
 	e.Enabled = e.Enabled || e.Runs
 	if e.Runs {
-		askOwn(ctx, client, &e)
+		queryOwnMember(ctx, client, &e)
 	}
 	if e.PathErr != nil {
 		return e
@@ -106,7 +106,7 @@ func isLoading(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) bo
 		return false
 	}
 
-	state := askPeer(ctx, setup, e.PeerURLs[0]).State
+	state := probePeer(ctx, setup, e.PeerURLs[0]).State
 	return state == recovery.Listens || state == recovery.Closed
 }
 
@@ -151,13 +151,13 @@ func (all clients) withQuorum(ctx context.Context, url string, fn func(context.C
 }
 
 // queryOwnMember records in e the state that the local member serves, or the error if the member rejects the client.
-func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
+func queryOwnMember(ctx context.Context, all clients, e *recovery.Etcd) {
 	config := all[0]
 	endpoint := config.Endpoints[0]
 	err := all.withQuorum(ctx, endpoint, func(ctx context.Context, client *clientv3.Client, s *recovery.State) {
 		e.Serving = s
 		e.Unmarked = s.UID != "" && lacksLabel(ctx, client)
-		askKubeadmServers(ctx, client, s)
+		queryKubeadmServers(ctx, client, s)
 		e.Unfinished = unfinished.InCluster(ctx, client.ActiveConnection())
 		if alarms, err := client.AlarmList(ctx); err == nil && len(alarms.Alarms) > 0 {
 			e.Alarm = alarms.Alarms[0].Alarm.String()

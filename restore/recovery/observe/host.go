@@ -61,9 +61,9 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now f
 	parts.Go(func() { h.Etcd = etcdOf(ctx, setup, client, q.Data) })
 	parts.Go(func() { h.Events = eventsOf(ctx) })
 	parts.Go(func() { h.APIServer = apiServerOf(ctx, apiServer, client, q.After == recovery.StartBoth) })
-	parts.Go(func() { h.Serving = askServers(ctx, client, q.ClientURLs) })
+	parts.Go(func() { h.Serving = queryServers(ctx, client, q.ClientURLs) })
 	parts.Go(func() {
-		h.Links = askAll(q.PeerURLs, func(url string) recovery.Link { return askPeer(ctx, setup, url) })
+		h.Links = queryAll(q.PeerURLs, func(url string) recovery.Link { return probePeer(ctx, setup, url) })
 	})
 	parts.Wait()
 
@@ -164,7 +164,7 @@ func apiServerOf(ctx context.Context, f *etcdservers.File, client clients, isNew
 
 // noEtcdTimeout is the timeout of the readiness probe if all etcd servers refuse connections. In that state,
 // kube-apiserver accepts the probe but does not answer.
-const withoutEtcd = 100 * time.Millisecond
+const noEtcdTimeout = 100 * time.Millisecond
 
 // checkReady runs the readiness probe of a kube-apiserver. It gives up early if all etcd servers refuse connections.
 func checkReady(ctx context.Context, config etcdclient.Config, servers []string, probe func(context.Context) error) error {
@@ -175,7 +175,7 @@ func checkReady(ctx context.Context, config etcdclient.Config, servers []string,
 		link, _ := get(ctx, config, url, "/version")
 		return link.State != recovery.Closed
 	}
-	defer time.AfterFunc(withoutEtcd, func() {
+	defer time.AfterFunc(noEtcdTimeout, func() {
 		if !slices.ContainsFunc(servers, mayServe) {
 			cancel()
 		}
@@ -191,7 +191,7 @@ func downOverrides(ctx context.Context, client clients, overrides string, main [
 	for override := range strings.SplitSeq(overrides, ",") {
 		resource, list, _ := strings.Cut(override, "#")
 		servers := strings.Split(list, ";")
-		states := askServers(ctx, client, servers)
+		states := queryServers(ctx, client, servers)
 		if !slices.ContainsFunc(servers, func(url string) bool { return states[url] != nil || slices.Contains(main, url) }) {
 			down[resource] = servers
 		}

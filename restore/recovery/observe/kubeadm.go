@@ -64,7 +64,7 @@ func setKubeadmServers(s *recovery.State, value []byte) {
 	}
 }
 
-func askKubeadmServers(ctx context.Context, client clientv3.KV, s *recovery.State) {
+func queryKubeadmServers(ctx context.Context, client clientv3.KV, s *recovery.State) {
 	if found, err := client.Get(ctx, kubeadmConfig); err != nil {
 		s.KubeadmUnread = true
 	} else if len(found.Kvs) > 0 {

@@ -50,7 +50,7 @@ func (m *member) put(key, value string) *clientv3.PutResponse {
 // serving repeats the request, because its time limits can pass on a busy machine.
 func (m *member) serving() (s *recovery.State) {
 	wait.Until(m.t, "the member serves", func(ctx context.Context) error {
-		s = askServers(ctx, clients{m.cluster.Config()}, []string{m.ClientURL})[m.ClientURL]
+		s = queryServers(ctx, clients{m.cluster.Config()}, []string{m.ClientURL})[m.ClientURL]
 		return wait.That(s != nil, "no state")
 	})
 	return s
@@ -60,7 +60,7 @@ func (m *member) serving() (s *recovery.State) {
 func (m *member) link(files etcdclient.Config, want recovery.LinkState) (link recovery.Link) {
 	setup := unitWith(m.t, "--peer-trusted-ca-file="+files.CACert, "--peer-cert-file="+files.Cert, "--peer-key-file="+files.Key)
 	wait.Until(m.t, "the link is "+string(want), func(ctx context.Context) error {
-		link = askPeer(ctx, setup, m.PeerURL)
+		link = probePeer(ctx, setup, m.PeerURL)
 		return wait.That(link.State == want, "%+v", link)
 	})
 	return link
@@ -102,7 +102,7 @@ func TestAMemberServesUntilItLosesQuorum(t *testing.T) {
 		return errors.Join(errors.New("it has a leader"), err)
 	})
 	own := m.cluster.Config()
-	equal(t, "state without quorum", askServers(t.Context(), clients{own}, []string{m.ClientURL})[m.ClientURL], nil)
+	equal(t, "state without quorum", queryServers(t.Context(), clients{own}, []string{m.ClientURL})[m.ClientURL], nil)
 	equal(t, "link", m.link(own, recovery.Answers), recovery.Link{State: recovery.Answers, Cluster: last.ClusterId, HasData: true})
 	equal(t, "overrides", downOverrides(t.Context(), clients{own}, "/events#"+m.ClientURL, nil), map[string][]string{"/events": {m.ClientURL}})
 
@@ -136,7 +136,7 @@ func TestOnlyAnAPIServerWithAnEtcdMayAnswerSlowly(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
 	config, servers := m.cluster.Config(), []string{m.ClientURL}
-	slow := func(ctx context.Context) error { return timer.Sleep(ctx, 2*withoutEtcd) }
+	slow := func(ctx context.Context) error { return timer.Sleep(ctx, 2*noEtcdTimeout) }
 	equal(t, "ready with etcd", checkReady(t.Context(), config, servers, slow) == nil, true)
 
 	m.cluster.Kill()
@@ -160,7 +160,7 @@ func TestAnExternalEtcdIsSeenOrUnknown(t *testing.T) {
 	})
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	askKubeadmServers(ended, m.client, s)
+	queryKubeadmServers(ended, m.client, s)
 	equal(t, "unknown after a failed request", s.KubeadmUnread, true)
 	setKubeadmServers(s, []byte("k8s:enc:aescbc:v1:key:data"))
 	equal(t, "unknown if encrypted", s.KubeadmUnread, true)

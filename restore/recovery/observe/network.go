@@ -47,14 +47,14 @@ const (
 
 // get sends an HTTP GET request, and returns the state of the link and the response body.
 func get(ctx context.Context, config etcdclient.Config, base, path string) (link recovery.Link, body []byte) {
-	security, err := config.TLS()
+	tlsConfig, err := config.TLS()
 	if err != nil {
 		return recovery.Link{State: recovery.Rejected, Err: err.Error()}, nil
 	}
 
 	dialer := &net.Dialer{Timeout: connectTimeout}
 	transport := &http.Transport{
-		DialContext: dialer.DialContext, TLSClientConfig: security, DisableKeepAlives: true,
+		DialContext: dialer.DialContext, TLSClientConfig: tlsConfig, DisableKeepAlives: true,
 		TLSHandshakeTimeout: connectTimeout, ResponseHeaderTimeout: connectTimeout,
 	}
 
@@ -67,7 +67,7 @@ func get(ctx context.Context, config etcdclient.Config, base, path string) (link
 		answer, err = transport.RoundTrip(request)
 	}
 	if err != nil {
-		return recovery.Link{State: stateAfter(err), Err: err.Error()}, nil
+		return recovery.Link{State: linkStateOf(err), Err: err.Error()}, nil
 	}
 	defer answer.Body.Close()
 
@@ -77,7 +77,7 @@ func get(ctx context.Context, config etcdclient.Config, base, path string) (link
 }
 
 // linkStateOf classifies the error of a request.
-func stateAfter(err error) recovery.LinkState {
+func linkStateOf(err error) recovery.LinkState {
 	op := new(net.OpError)
 	errors.As(err, &op)
 	isAlert := op.Op == "remote error" // this is how crypto/tls reports an alert from the server
@@ -97,7 +97,7 @@ func stateAfter(err error) recovery.LinkState {
 
 // probePeer connects to a peer URL with the credentials of this host's etcd. A member answers at its peer URL even
 // without a quorum.
-func askPeer(ctx context.Context, setup *etcdflags.Setup, url string) recovery.Link {
+func probePeer(ctx context.Context, setup *etcdflags.Setup, url string) recovery.Link {
 	value := func(name string) string { return setup.OnHost(setup.Value(name)) }
 	config := etcdclient.Config{
 		CACert: value("peer-trusted-ca-file"),
@@ -205,8 +205,8 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 }
 
 // queryServers returns the state served at each client URL. The state is nil if the member is not serving.
-func askServers(ctx context.Context, client clients, urls []string) map[string]*recovery.State {
-	return askAll(urls, func(url string) (state *recovery.State) {
+func queryServers(ctx context.Context, client clients, urls []string) map[string]*recovery.State {
+	return queryAll(urls, func(url string) (state *recovery.State) {
 		// Ignore a rejected client. The probe of the peer URL still shows that the member is running.
 		_ = client.withQuorum(ctx, url, func(_ context.Context, _ *clientv3.Client, s *recovery.State) { state = s })
 		return state
@@ -214,7 +214,7 @@ func askServers(ctx context.Context, client clients, urls []string) map[string]*
 }
 
 // queryAll calls ask for all URLs concurrently, and returns the results by URL.
-func askAll[T any](urls []string, ask func(url string) T) map[string]T {
+func queryAll[T any](urls []string, ask func(url string) T) map[string]T {
 	answers := make(map[string]T)
 	var mu sync.Mutex
 	var asking fail.Group

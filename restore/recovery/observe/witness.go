@@ -12,7 +12,7 @@ import (
 )
 
 // pollInterval is the time between two reads of the stores.
-const pulsePause = 2 * time.Second
+const pollInterval = 2 * time.Second
 
 // A Watch checks whether a cluster is still serving on other hosts. Reuse the same Watch for as long as this host sees no quorum.
 type Watch struct {
@@ -32,7 +32,7 @@ func (w *Watch) Ask(ctx context.Context) recovery.Witnesses {
 
 	w.began = cmp.Or(w.began, w.Now())
 	w.read(ctx)
-	for served < w.last.Revision && w.expectsPulse() && timer.Sleep(ctx, pulsePause) == nil {
+	for served < w.last.Revision && w.expectsPulse() && timer.Sleep(ctx, pollInterval) == nil {
 		w.read(ctx)
 	}
 

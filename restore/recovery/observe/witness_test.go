@@ -15,7 +15,7 @@ func TestTheLogShowsWhetherAClusterLives(t *testing.T) {
 		"it serves":           {10 * time.Second, time.Hour, 0, 15 * time.Second},
 		"it is idle":          {time.Minute, time.Hour, 0, 65 * time.Second},
 		"its clock is behind": {10 * time.Second, time.Hour, -40 * time.Second, 25 * time.Second},
-		"it has just stopped": {time.Second, -time.Second, 0, source.PulseGap + pulsePause},
+		"it has just stopped": {time.Second, -time.Second, 0, source.PulseGap + pollInterval},
 		"it stopped long ago": {10 * time.Second, -2 * time.Minute, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
