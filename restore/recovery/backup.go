@@ -19,7 +19,7 @@ import (
 type Backup struct {
 	ID       string           `json:"id"`
 	Name     string           `json:"name"`             // the cluster's name in the store
-	Hidden   string           `json:"hidden,omitempty"` // describes the hidden backups of the store, if any
+	Hidden   string           `json:"hidden,omitempty"` // describes deleted or overwritten backups in a versioned store
 	Cluster  uint64           `json:"cluster"`
 	Started  time.Time        `json:"started"`
 	Revision int64            `json:"revision"`

@@ -49,12 +49,13 @@ func (v *View) stabilize(s *source) *Step {
 		isDue := h.hasMoved && !h.APIServer.Ready && !v.hasDone(Readdress)
 		return isDue && h.prepareErr() == nil
 	})
+	busy := v.where(func(h *Host) bool { return h.isBusy() && v.obstacle(h, s.hosts) == nil })
 
 	return cmp.Or(
 		// Readdress comes before Renew, because its certificates were signed for the private keys that a renewal replaces.
 		stop(moved), v.readdress(moved),
 		newStep(Renew, v.where((*Host).canRenew), renew),
-		newStep(AwaitEtcd, v.where(func(h *Host) bool { return h.isBusy() && v.obstacle(h, s.hosts) == nil }), nil), // a busy etcd may be a slow voter
+		newStep(AwaitEtcd, busy, nil), // a busy etcd may be a slow voter
 		newStep(StartEtcd, filter(s.hosts, func(h *Host) bool { return h.Etcd.Aside }), startEtcd),
 		newStep(StopAPIServer, filter(stray, func(h *Host) bool { return h.APIServer.Stacked && h.APIServer.Enabled }), stopAPIServer),
 		newStep(StopEtcd, filter(stray, func(h *Host) bool { return h.Etcd.Enabled }), stopEtcd),

@@ -13,7 +13,7 @@ import (
 type Configured struct {
 	File      string
 	IsHere    bool     // false if the local host runs the etcd of another cluster
-	Endpoints []string // client URLs of the members, except loopback URLs
+	Endpoints []string // the members' endpoints, except on loopback
 	EtcdCAs   []string // fingerprints of the CAs' public keys
 
 	// Cluster is the cluster ID in the newest backup. It is read only if nothing else identifies the cluster.

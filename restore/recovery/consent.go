@@ -152,9 +152,13 @@ func (p *Plan) covers(v *View, step *Step) bool {
 	})
 
 	// Check that a restore was approved, because its first steps also occur in plans without a restore.
-	restoresNow := !v.source().canUseOwnData() && step.Commands != nil && !slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Kind == Restore })
+	hasRestore := slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Kind == Restore })
+	addsRestore := !v.source().canUseOwnData() && step.Commands != nil && !hasRestore
 
-	return !losesMore && !abandonsMore && !restoresNow && !slices.ContainsFunc(step.On, func(h *Host) bool { return !p.allows(step, h) })
+	if losesMore || abandonsMore || addsRestore {
+		return false
+	}
+	return !slices.ContainsFunc(step.On, func(h *Host) bool { return !p.allows(step, h) })
 }
 
 // allows reports whether the plan permits a step on a host. Waiting needs no approval. Neither does starting a program

@@ -174,13 +174,15 @@ func (v *View) checkNoOtherCluster(s *source) error {
 
 	for _, h := range v.Hosts {
 		other := h.state()
-		if other == nil || other.Empty || h.isBusy() || v.replaces(other) {
+		hasNoData := other == nil || other.Empty
+		if hasNoData || h.isBusy() || v.replaces(other) {
 			continue
 		}
 
 		isSource := s.mode != modeRestore && other.sameHistory(s.state)
 		couldServe := !v.roster(s).replaces(other) && v.canFormQuorum(other, v.where(func(h *Host) bool { return h.hasSoundData(other) }))
-		if !isSource && (h.Etcd.Serving != nil || couldServe || other.otherInstallation(s.state)) {
+		needsConsent := h.Etcd.Serving != nil || couldServe || other.otherInstallation(s.state)
+		if !isSource && needsConsent {
 			return v.otherClusterError(s, h)
 		}
 	}

@@ -101,7 +101,9 @@ func (v *View) isUp(m dbfile.Member, s *source) bool {
 	if h := v.hostOf(m); h != nil {
 		return h.votes(s.state)
 	}
-	if members := s.state.Members; s.mode == modeServing && len(members) == 1 && members[0].ID == m.ID { // a sole member may be listed at localhost
+
+	// A sole member is the one that serves. It may match no host, because its peer URL can be localhost.
+	if members := s.state.Members; s.mode == modeServing && len(members) == 1 && members[0].ID == m.ID {
 		return true
 	}
 	return !m.IsLearner && v.unreachableOf(m).isUpIn(s.state)

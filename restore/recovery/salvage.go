@@ -29,7 +29,10 @@ type Salvage struct {
 // SalvageDue returns the salvage that must run before a plan can be made, or nil.
 func (v *View) SalvageDue() *Salvage {
 	s := v.sourceOnHosts()
-	if s.mode != modeSalvage || v.checkIdentity() != nil || v.Salvage.isOf(s.hosts) && v.salvageHost() != nil {
+	if s.mode != modeSalvage || v.checkIdentity() != nil {
+		return nil
+	}
+	if v.Salvage.isOf(s.hosts) && v.salvageHost() != nil { // the last salvage is still valid
 		return nil
 	}
 

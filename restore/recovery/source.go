@@ -116,7 +116,8 @@ func (v *View) sourceOnHosts() source {
 		return source{modeLost, new(State), nil}
 	}
 
-	s := source{modeSalvage, new(newest.State), v.where(func(h *Host) bool { return h.Etcd.Data != nil && h.Etcd.Data.sameHistory(&newest.State) })}
+	withData := v.where(func(h *Host) bool { return h.Etcd.Data != nil && h.Etcd.Data.sameHistory(&newest.State) })
+	s := source{modeSalvage, new(newest.State), withData}
 	slices.SortStableFunc(s.hosts, func(a, b *Host) int { return b.Etcd.Data.Last.Compare(a.Etcd.Data.Last) })
 	// Use the most recent member list, even if it comes from damaged data.
 	for _, h := range s.hosts {
@@ -160,7 +161,8 @@ func (v *View) bestServing() (best *State) {
 		// Check that the quorum is real. Members that bootstrapped on empty disks vote under their old IDs.
 		hasRealQuorum := s.isMajority(func(m dbfile.Member) bool { h := v.hostOf(m); return h == nil || !h.hasLostData(s) })
 		isCurrent := v.Backup == nil || !s.beganAfter(v.Backup)
-		if hasRealQuorum && isCurrent && v.canBeSource(s) && (best == nil || s.outranks(best)) {
+		isCandidate := hasRealQuorum && isCurrent && v.canBeSource(s)
+		if isCandidate && (best == nil || s.outranks(best)) {
 			best = s
 		}
 	}

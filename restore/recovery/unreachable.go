@@ -112,7 +112,8 @@ func (v *View) missing(s *source) []*Unreachable {
 // The candidates come from the hosts' settings, which list the members at the time when each host joined. Such a list
 // is ignored as outdated if the restored data already includes the host, and records removed members.
 func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
-	if s.canUseOwnData() || s.mode == modeSalvage && v.Salvage != nil && v.Salvage.isComplete() {
+	isFullySalvaged := s.mode == modeSalvage && v.Salvage != nil && v.Salvage.isComplete()
+	if s.canUseOwnData() || isFullySalvaged {
 		return nil
 	}
 

@@ -42,7 +42,9 @@ func isAutomatic(key string) bool {
 	if !isObject {
 		return key == "compact_rev_key" || strings.HasPrefix(key, apiserver.Prefix)
 	}
-	return path.Base(name) == path.Base(rootCA) || slices.ContainsFunc(automaticPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	return path.Base(name) == path.Base(rootCA) || slices.ContainsFunc(automaticPrefixes, hasPrefix)
 }
 
 // setInstallation sets s.UID and s.InstalledAt from the encoded kube-system namespace.

@@ -9,7 +9,6 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -123,8 +122,13 @@ func hints(ctx context.Context, setup *etcdflags.Setup, h *recovery.Host) (all [
 		all = append(all, dbfile.Member{Name: name, PeerURLs: []string{url}, ClientURLs: clients})
 	}
 
-	for _, servers := range append(slices.Collect(maps.Values(h.APIServer.DownOverrides)), h.APIServer.Servers) {
-		for _, url := range slices.DeleteFunc(slices.Clone(servers), host.IsLocal) {
+	var servers []string
+	for _, urls := range h.APIServer.DownOverrides {
+		servers = append(servers, urls...)
+	}
+	servers = append(servers, h.APIServer.Servers...)
+	for _, url := range servers {
+		if !host.IsLocal(url) {
 			all = append(all, dbfile.Member{ClientURLs: []string{url}})
 		}
 	}

@@ -22,7 +22,12 @@ const kubeadmConfig = registry + "configmaps/kube-system/kubeadm-config"
 
 func kubeadmOf() (k recovery.Kubeadm) {
 	exists := func(names ...string) bool {
-		return !slices.ContainsFunc(names, func(name string) bool { _, err := os.Stat(name); return err != nil })
+		for _, name := range names {
+			if _, err := os.Stat(name); err != nil {
+				return false
+			}
+		}
+		return true
 	}
 
 	dir := host.CertificatesDir()

@@ -129,7 +129,7 @@ func withQuorum(ctx context.Context, config etcdclient.Config, url string, fn fu
 		return nil
 	case recovery.Listens: // etcd is waiting for its first quorum, or speaks only gRPC at this URL
 		if config.Answers(ctx, url) != nil {
-			return nil //nolint:nilerr // it does not serve
+			return nil //nolint:nilerr // a member that is not serving is not an error
 		}
 	case recovery.Answers:
 	}
