@@ -319,7 +319,8 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 		}
 
 		r.Waiting(step, limit)
-		if err = r.Sleep(ctx, pollInterval); err == nil {
+		err = r.Sleep(ctx, pollInterval)
+		if err == nil {
 			v, err = r.observe(ctx)
 		}
 	}

@@ -123,7 +123,7 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 	for i, h := range s.From {
 		dir := path.Join(copies, strconv.Itoa(i))
 		args = append(args, dir)
-		size = size + h.Etcd.Data.Size
+		size += h.Etcd.Data.Size
 		for name, file := range h.Etcd.Data.Files {
 			if err := remote.Copy(ctx, c.Host, path.Join(dir, "member", name), f.connection(h).Host, file); err != nil {
 				return fail.WithHint(fmt.Errorf("copy the data of %s: %w", h.Name, err),
