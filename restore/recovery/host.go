@@ -172,7 +172,7 @@ type Kubeadm struct {
 type Certificate struct {
 	File      string `json:"file"`
 	Fault     string `json:"fault"`             // a description for messages
-	Expired   bool   `json:"expired,omitempty"` // false if the certificate is not yet valid, or is for another host
+	Expired   bool   `json:"expired,omitempty"` // whether expiry is the fault, rather than a future date or a wrong host
 	OfEtcd    bool   `json:"ofEtcd,omitempty"`  // whether the etcd CA is the issuer
 	OfKubelet bool   `json:"ofKubelet,omitempty"`
 }

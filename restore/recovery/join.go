@@ -102,7 +102,7 @@ func (v *View) isUp(m dbfile.Member, s *source) bool {
 		return h.votes(s.state)
 	}
 
-	// A sole member is the one that serves. It may match no host, because its peer URL can be localhost.
+	// The only member of a serving cluster must be up. It may match no host, because its peer URL can be localhost.
 	if members := s.state.Members; s.mode == modeServing && len(members) == 1 && members[0].ID == m.ID {
 		return true
 	}

@@ -56,10 +56,10 @@ func (r *Roster) add(cluster uint64, members []dbfile.Member, apiServers map[str
 	}
 }
 
-// isOf reports whether the recovery began with this cluster. r may be nil.
+// isOf reports whether the roster was recorded for cluster s. r may be nil.
 func (r *Roster) isOf(s *State) bool { return r != nil && r.Cluster == s.Cluster }
 
-// replaces reports whether the recovery, or a rollback during it, began with this cluster.
+// replaces reports whether s is the old cluster that the recovery or its rollback replaces.
 func (r *Roster) replaces(s *State) bool {
 	return r.isOf(s) || r.Rollback != nil && r.Rollback.From == s.Cluster
 }

@@ -118,7 +118,7 @@ func alternatives(ctx context.Context, choice *source.Choice) (all []recovery.Al
 	return all
 }
 
-// choose selects the state to restore: the newest state if at is "", and otherwise the state at that moment.
+// choose selects the state at the moment of a rollback, or the newest state if no moment is given.
 func choose(ctx context.Context, s *source.Stores, at string, isDamaged func(source.Store, snapshot.Listing) bool) (*source.Choice, error) {
 	if at == "" {
 		return s.Choose(ctx, source.Query{Ref: source.Now, Unattended: true, Skip: isDamaged})
@@ -131,7 +131,7 @@ func choose(ctx context.Context, s *source.Stores, at string, isDamaged func(sou
 	return choice, err
 }
 
-// addPassed records in found which stores and backups were skipped, and why.
+// addPassed adds the skipped stores and backups to the report, each with its reason.
 func addPassed(found *recovery.Backup, choice *source.Choice) {
 	for _, p := range choice.Passed {
 		if p.ID == "" {

@@ -71,7 +71,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now f
 		h.Etcd.Unmarked = client.lacksLabelAt(ctx, h.APIServer.Servers)
 	}
 
-	h.Unfinished = unfinished.OnHost(h.Clock, false) // false: this recovery holds the host's lock, so no other command does
+	h.Unfinished = unfinished.OnHost(h.Clock, false) // no other command is running, because the recovery holds the lock
 	if q.Prepare {
 		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}

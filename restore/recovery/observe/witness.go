@@ -16,7 +16,7 @@ const pollInterval = 2 * time.Second
 
 // A Watch checks whether a cluster is still serving on other hosts. Reuse the same Watch for as long as this host sees no quorum.
 type Watch struct {
-	Kubeconfig string // may be ""
+	Kubeconfig string // path of the admin kubeconfig, or ""
 	Read       func(context.Context) (source.Pulse, error)
 	Now        func() time.Time
 	Patience   time.Duration // limits the total wait for the stores, across all calls to Ask
