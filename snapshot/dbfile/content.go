@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Bucket names (server/storage/schema of etcd).
+// Names of the bbolt buckets in an etcd db (server/storage/schema of etcd).
 const (
 	BucketKey            = "key"
 	bucketMeta           = "meta"
@@ -22,23 +22,26 @@ const (
 	bucketAuth           = "auth"
 )
 
-// Content is the content of the small buckets: facts about the cluster.
+// Content holds the cluster metadata that etcd stores outside of the key bucket.
 type Content struct {
-	// CompactRevision is the newest scheduled compaction, finished or not. History
-	// below it cannot be read. 0 if there was none.
+	// CompactRevision is the revision of the newest scheduled compaction, finished or not. Older revisions cannot be
+	// read. It is 0 if the db was never compacted.
 	CompactRevision int64
-	// FinishedCompact is the newest compaction that was finished.
+
+	// FinishedCompact is the revision of the newest finished compaction.
 	FinishedCompact int64
 
-	RaftTerm       uint64 // of the last applied entry; 0 before etcd 3.5
-	RaftIndex      uint64 // consistent index
-	StorageVersion string // "3.6.0"; empty before etcd 3.6
+	RaftTerm       uint64 // term of the last applied entry; 0 before etcd 3.5
+	RaftIndex      uint64 // index of the last applied entry (etcd's consistent index)
+	StorageVersion string // such as "3.6.0"; empty before etcd 3.6
 	ClusterVersion string
 	DowngradeTo    string // target version of a downgrade in progress; empty if there is none
 
-	// Members are the voters and the learners: the members bucket, corrected by the configuration of raft.
+	// Members lists the voters and learners. The list comes from the members bucket, and is corrected to match the raft
+	// configuration.
 	Members []Member
-	// StaleMembers are the entries of that bucket that were corrected: removed members, and learners that were promoted.
+
+	// StaleMembers lists the outdated entries of the members bucket: removed members, and learners that were promoted.
 	StaleMembers []Member
 
 	Removed int // number of members that were ever removed from the cluster
@@ -46,7 +49,7 @@ type Content struct {
 	Alarms  []Alarm
 
 	AuthEnabled  bool
-	AuthRevision uint64 // rises with each change of users and roles
+	AuthRevision uint64 // increases with each change to users or roles
 }
 
 // Alarm is an alarm that was active in the cluster.
@@ -58,14 +61,13 @@ type Alarm struct {
 // Lease is an entry of the lease bucket.
 type Lease struct {
 	ID  int64
-	TTL int64 // seconds, as granted
+	TTL int64 // granted time to live, in seconds
 
-	// RemainingTTL is the rest of TTL at the last checkpoint, in seconds; 0 without a checkpoint.
+	// RemainingTTL is the time that the lease had left at its last checkpoint, in seconds. It is 0 if there was no checkpoint.
 	RemainingTTL int64
 }
 
-// Content reads the small buckets. An entry that etcd does not write is a
-// [*CorruptError].
+// Content reads the cluster metadata from the db. It returns a [*CorruptError] if an entry is invalid.
 func (f *File) Content(ctx context.Context) (*Content, error) {
 	c, damaged := f.ReadableContent(ctx)
 	for _, r := range c.readers() {
@@ -76,7 +78,8 @@ func (f *File) Content(ctx context.Context) (*Content, error) {
 	return c, nil
 }
 
-// ReadableContent is like [File.Content], but continues after a bucket that is damaged or missing. It returns their errors by name.
+// ReadableContent is like [File.Content], but continues after a damaged or missing bucket. The returned map holds the
+// error of each such bucket, by bucket name.
 func (f *File) ReadableContent(ctx context.Context) (c *Content, damaged map[string]error) {
 	c, damaged = new(Content), make(map[string]error)
 	for _, r := range c.readers() {
@@ -84,6 +87,7 @@ func (f *File) ReadableContent(ctx context.Context) (c *Content, damaged map[str
 			damaged[r.bucket] = err
 		}
 	}
+
 	c.CompactRevision = max(c.CompactRevision, c.FinishedCompact)
 	return c, damaged
 }
@@ -119,6 +123,7 @@ func (c *Content) addMeta(key, value []byte) error {
 		if err != nil {
 			return err
 		}
+
 		if string(key) == "finishedCompactRev" {
 			c.FinishedCompact = r.Main
 		} else {
@@ -140,7 +145,7 @@ func (c *Content) addCluster(key, value []byte) error {
 	switch string(key) {
 	case "clusterVersion":
 		c.ClusterVersion = string(value)
-	case "downgrade": // server/etcdserver/version.DowngradeInfo of etcd
+	case "downgrade": // the value is etcd's server/etcdserver/version.DowngradeInfo
 		var d struct {
 			Target  string `json:"target-version"`
 			Enabled bool   `json:"enabled"`
@@ -148,6 +153,7 @@ func (c *Content) addCluster(key, value []byte) error {
 		if err := json.Unmarshal(value, &d); err != nil {
 			return corruptRecord("downgrade record %q is not readable: %v", abbreviate(value), err)
 		}
+
 		if d.Enabled {
 			c.DowngradeTo = d.Target
 		}
@@ -174,6 +180,7 @@ func (c *Content) addAlarm(key, _ []byte) error {
 		}
 		return bytes == nil
 	})
+
 	c.Alarms = append(c.Alarms, a)
 	return err
 }
@@ -203,8 +210,7 @@ func (f *File) ForEachLease(ctx context.Context, fn func(Lease) error) error {
 	return err
 }
 
-// parseLease reads leasepb.Lease: ID, TTL, and the remaining TTL at the last
-// checkpoint. The key repeats the id.
+// parseLease decodes an entry of the lease bucket. The value is a leasepb.Lease, and the key must equal the lease's id.
 func parseLease(key, value []byte) (Lease, error) {
 	var l Lease
 	err := parseFields(value, func(num protowire.Number, bytes []byte, varint int64) bool {
@@ -223,6 +229,7 @@ func parseLease(key, value []byte) (Lease, error) {
 	if err != nil {
 		return l, err
 	}
+
 	if len(key) != 8 || int64(binary.BigEndian.Uint64(key)) != l.ID {
 		return l, corruptRecord("lease %x is stored under the wrong key %x", l.ID, abbreviate(key))
 	}

@@ -4,11 +4,11 @@ import "hash/crc32"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// crc is the CRC-32C of pairs. The crc of the pairs behind them can be computed at the same
-// time, and joined.
+// crc is a running CRC-32C of key-value pairs. Consecutive ranges of pairs can be summed in parallel, and then combined
+// with join.
 type crc struct {
 	sum  uint32
-	size int64 // bytes
+	size int64 // number of bytes summed
 }
 
 func (c *crc) add(key, value []byte) {
@@ -16,21 +16,23 @@ func (c *crc) add(key, value []byte) {
 	c.size += int64(len(key) + len(value))
 }
 
-// join appends the pairs of next. A CRC is a polynomial, and each byte behind it multiplies
-// it by x^8.
+// join extends c as if the data summed by next had been added to c.
+//
+// A CRC is a polynomial. Each appended byte multiplies it by x^8.
 func (c *crc) join(next crc) {
-	factor := uint32(1 << (31 - 8)) // x^8
+	factor := uint32(1 << (31 - 8)) // the polynomial x^8
 	for n := next.size; n > 0; n /= 2 {
 		if n%2 != 0 {
 			c.sum = multiply(c.sum, factor)
 		}
 		factor = multiply(factor, factor)
 	}
+
 	c.sum ^= next.sum
 	c.size += next.size
 }
 
-// multiply multiplies two polynomials modulo that of CRC-32C. The highest bit is x^0.
+// multiply returns the product of two polynomials modulo the CRC-32C polynomial. The highest bit is the coefficient of x^0.
 func multiply(a, b uint32) uint32 {
 	var product uint32
 	for ; a != 0; a <<= 1 {

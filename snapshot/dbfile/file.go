@@ -4,9 +4,9 @@
 // The format is that of bbolt (a copy-on-write B+tree of pages) with etcd's
 // buckets. This package does not use bbolt, because the bytes cannot be trusted.
 // It checks every length, offset and page number before it uses it. It never
-// panics, never maps the file and never writes. In memory it holds at most one
-// page run for each level of the tree. Damage is a [*CorruptError], which names
-// the page if it is known.
+// panics, never maps the file and never writes. For each level of the tree, it
+// keeps at most one run of consecutive pages in memory. Damage is reported as a
+// [*CorruptError], which names the page if it is known.
 //
 // [File.Digest] compares the bytes with the trailer. [File.Inspect] checks the
 // structure and the records in one pass, and returns the values of etcdutl's
@@ -31,9 +31,8 @@ const (
 	// appends to a snapshot stream.
 	DigestSize = sha256.Size
 
-	// digestModulus distinguishes a trailer from a page. Every page size is a
-	// multiple of it, so if the size of a file has the remainder DigestSize, the
-	// file ends with a trailer. etcdutl uses the same rule.
+	// digestModulus is used to detect a digest trailer: a file has a trailer if size%digestModulus == DigestSize. This
+	// works because every page size is a multiple of digestModulus. etcdutl uses the same rule.
 	digestModulus = 512
 
 	minPageSize = 1024
@@ -41,7 +40,7 @@ const (
 
 	metaMagic   = 0xED0CDAED
 	metaVersion = 2
-	metaSize    = 64 // bytes of the meta structure, checksum included
+	metaSize    = 64 // size of bbolt's meta structure in bytes, including its checksum
 
 	noFreelist = ^pageID(0)
 )
@@ -49,15 +48,15 @@ const (
 // ErrCorrupt is wrapped by every [*CorruptError].
 var ErrCorrupt = errors.New("corrupt db file")
 
-// ErrNoDigest means that a file has no digest trailer, so that its bytes cannot be
-// verified: it is a copy of a data directory's db, or the trailer was lost.
+// ErrNoDigest means that a file has no digest trailer, so its bytes cannot be verified. Either the file was copied from
+// a data directory, or the trailer was lost.
 var ErrNoDigest = errors.New("no digest trailer")
 
 // CorruptError describes the damage in a db file.
 type CorruptError struct {
 	Page   int64  // page where the damage was found; -1 if unknown
-	Bucket string // top-level bucket being read; empty outside of one
-	Record bool   // the structure is valid, but etcd does not write such an entry
+	Bucket string // top-level bucket that contains the damage, if any
+	Record bool   // true if the page structure is valid, but an entry is not
 	What   string
 }
 
@@ -89,10 +88,10 @@ func corruptFile(format string, args ...any) error {
 // File is an opened db file. It is safe for concurrent use if its reader is.
 type File struct {
 	r         io.ReaderAt
-	dbSize    int64 // without the trailer
+	dbSize    int64 // file size in bytes, without the digest trailer
 	hasDigest bool
 	meta      meta
-	metaErr   [2]error // why a meta page is not valid
+	metaErr   [2]error // the error of each meta page; nil if the page is valid
 	metas     [2]meta
 }
 
@@ -105,30 +104,33 @@ type meta struct {
 	txid     uint64
 }
 
-// Open reads the meta pages of the db in the first size bytes of r.
-// A file with no valid meta page is corrupt.
+// Open opens the db in the first size bytes of r, and reads its meta pages. A file without a valid meta page is
+// reported as corrupt.
 func Open(r io.ReaderAt, size int64) (*File, error) {
 	f := &File{r: r, dbSize: size}
 	if size%digestModulus == DigestSize {
 		f.hasDigest = true
 		f.dbSize -= DigestSize
 	}
+
 	if size == 0 {
 		return nil, corruptFile("the file is empty")
 	}
 	if f.dbSize < 2*minPageSize {
 		return nil, f.notDB(corruptFile("the file is too small for an etcd db (%d bytes)", size))
 	}
+
 	if err := f.readMetas(); err != nil {
 		return nil, err
 	}
 	if err := f.checkExtent(); err != nil {
 		return nil, err
 	}
+
 	return f, nil
 }
 
-// readMetas fills both meta pages and picks the newest valid one.
+// readMetas reads both meta pages, and sets f.meta to the newest valid page.
 func (f *File) readMetas() error {
 	f.metas[0], f.metaErr[0] = f.readMeta(0, 0)
 	if f.metaErr[0] == nil {
@@ -136,6 +138,7 @@ func (f *File) readMetas() error {
 	} else {
 		f.searchSecondMeta()
 	}
+
 	for i, err := range f.metaErr {
 		var broken *CorruptError
 		if err != nil && !errors.As(err, &broken) {
@@ -145,13 +148,14 @@ func (f *File) readMetas() error {
 			f.meta = f.metas[i]
 		}
 	}
+
 	if f.meta.pageSize == 0 {
 		return f.notDB(fmt.Errorf("no valid meta page, not an etcd db: %w", f.metaErr[0]))
 	}
 	return nil
 }
 
-// notDB returns an error that names the type of the file, or err if it is unknown.
+// notDB returns an error that says what kind of file f is. If the file type is unknown, it returns err.
 func (f *File) notDB(err error) error {
 	if is := f.contentType(); is != "" {
 		return corruptFile("%s, not an etcd db", is)
@@ -159,8 +163,8 @@ func (f *File) notDB(err error) error {
 	return err
 }
 
-// searchSecondMeta tries every legal page size to find the second meta page, because
-// the page size cannot be read from a damaged first one.
+// searchSecondMeta finds the second meta page by trying every legal page size. It is needed when the first meta page,
+// which records the page size, is damaged.
 func (f *File) searchSecondMeta() {
 	for size := int64(minPageSize); size <= maxPageSize && size < f.dbSize; size *= 2 {
 		m, err := f.readMeta(1, size)
@@ -169,6 +173,7 @@ func (f *File) searchSecondMeta() {
 			return
 		}
 	}
+
 	if f.metaErr[1] == nil {
 		f.metaErr[1] = corrupt(1, "meta page offset does not match its page size")
 	}
@@ -179,6 +184,7 @@ func (f *File) readMeta(page pageID, off int64) (meta, error) {
 	if err := f.readAt(b[:], off); err != nil {
 		return meta{}, err
 	}
+
 	h := parseHeader(b[:])
 	le := binary.LittleEndian
 	c := b[pageHeaderSize:]
@@ -189,8 +195,10 @@ func (f *File) readMeta(page pageID, off int64) (meta, error) {
 		pages:    pageID(le.Uint64(c[40:])),
 		txid:     le.Uint64(c[48:]),
 	}
+
 	sum := fnv.New64a()
-	_, _ = sum.Write(c[:56]) // a hash never fails
+	_, _ = sum.Write(c[:56]) // writing to a hash never fails
+
 	switch {
 	case le.Uint32(c[0:]) != metaMagic:
 		return m, corrupt(page, "meta page: wrong magic number %08x", le.Uint32(c[0:]))
@@ -203,11 +211,12 @@ func (f *File) readMeta(page pageID, off int64) (meta, error) {
 	case m.pageSize < minPageSize || m.pageSize > maxPageSize || m.pageSize&(m.pageSize-1) != 0:
 		return m, corrupt(page, "meta page: invalid page size %d", m.pageSize)
 	}
+
 	return m, nil
 }
 
-// checkExtent compares the number of pages with the size of the file, so that no later
-// allocation can be larger than the file.
+// checkExtent checks that the pages described by the meta page fit in the file. This ensures that no later allocation
+// is larger than the file.
 func (f *File) checkExtent() error {
 	m := f.meta
 	have := pageID(f.dbSize / int64(m.pageSize))
@@ -227,8 +236,8 @@ func (f *File) checkExtent() error {
 // Size returns the size of the db in bytes, without a digest trailer.
 func (f *File) Size() int64 { return f.dbSize }
 
-// Extent returns the size in bytes that the meta page gives. The file of a running
-// member can be larger, the file of a snapshot cannot.
+// Extent returns the size of the db in bytes, according to its meta page. A running member's file can be larger than
+// its extent, but a snapshot's db cannot.
 func (f *File) Extent() int64 { return int64(f.meta.pages) * int64(f.meta.pageSize) }
 
 // HasDigest reports whether the file ends with a digest trailer.
@@ -242,52 +251,59 @@ func (f *File) Trailer() (digest [DigestSize]byte, err error) {
 	return digest, f.readAt(digest[:], f.dbSize)
 }
 
-// Digest reads the whole file and compares its SHA-256 with the trailer.
-// Without a trailer the error is [ErrNoDigest]; a difference is a [*CorruptError].
+// Digest reads the whole file and compares its SHA-256 with the trailer. It returns [ErrNoDigest] if there is no
+// trailer, and a [*CorruptError] if the sums differ.
 func (f *File) Digest(ctx context.Context) error {
 	want, err := f.Trailer()
 	if err != nil {
 		return err
 	}
+
 	h := sha256.New()
 	buf := make([]byte, min(1<<20, f.dbSize))
 	for off := int64(0); off < f.dbSize; off += int64(len(buf)) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+
 		chunk := buf[:min(int64(len(buf)), f.dbSize-off)]
 		if err := f.readAt(chunk, off); err != nil {
 			return err
 		}
-		_, _ = h.Write(chunk) // a hash never fails
+		_, _ = h.Write(chunk) // writing to a hash never fails
 	}
+
 	if got := h.Sum(nil); [DigestSize]byte(got) != want {
 		return corruptFile("SHA-256 is %x, but the digest trailer says %x", got, want)
 	}
 	return nil
 }
 
-// CheckSnapshotForm checks properties that a snapshot stream has and a live db may not
-// have: both meta pages are valid, have the same content and are one transaction apart,
-// and the file ends with its last page. bbolt silently uses the older meta page if the
-// newer one is invalid. A snapshot that needs this is damaged.
+// CheckSnapshotForm checks the properties that every snapshot has, but a live db may lack. Both meta pages must be
+// valid, have the same content and be one transaction apart. The file must end with its last page.
+//
+// bbolt silently falls back to the older meta page if the newer page is invalid. A snapshot that needs this fallback is damaged.
 func (f *File) CheckSnapshotForm() error {
 	for _, err := range f.metaErr {
 		if err != nil {
 			return err
 		}
 	}
+
 	a, b := f.metas[0], f.metas[1]
 	if a.txid != b.txid+1 {
 		return corrupt(1, "meta page: transactions %d and %d must be consecutive in a snapshot", b.txid, a.txid)
 	}
+
 	b.txid = a.txid
 	if a != b {
 		return corrupt(1, "meta page differs from meta page 0")
 	}
+
 	if f.dbSize != f.Extent() {
 		return corruptFile("the pages total %d bytes, but the meta page says %d bytes", f.dbSize, f.Extent())
 	}
+
 	return nil
 }
 
@@ -309,13 +325,16 @@ func View(name string, fn func(*File) error) error {
 		return err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
+
 	db, err := Open(f, info.Size())
 	if err != nil {
 		return err
 	}
+
 	return fn(db)
 }

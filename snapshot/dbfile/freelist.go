@@ -2,9 +2,8 @@ package dbfile
 
 import "encoding/binary"
 
-// freePages returns the number of free pages. It compares a stored freelist with the
-// pages that a complete walk has reached. A snapshot has no stored freelist, and every
-// page that was not reached is free.
+// freePages returns the number of free pages. It must be called after a complete walk: every page that the walk did not
+// reach is free. If the db stores a freelist, the list must name exactly these pages. Snapshots store no freelist.
 func (w *walk) freePages() (int64, error) {
 	f := w.file
 	freed := newBitmap(f.meta.pages)
@@ -13,6 +12,7 @@ func (w *walk) freePages() (int64, error) {
 			return 0, err
 		}
 	}
+
 	var free int64
 	for id := pageID(2); id < f.meta.pages; id++ {
 		switch {
@@ -25,6 +25,7 @@ func (w *walk) freePages() (int64, error) {
 			free++
 		}
 	}
+
 	return free, nil
 }
 
@@ -34,6 +35,7 @@ func (w *walk) readFreelist(freed bitmap) error {
 	if err != nil {
 		return err
 	}
+
 	h := parseHeader(data)
 	if h.flags != flagFreelist {
 		return corrupt(at, "expected a freelist page, found type %#x", h.flags)
@@ -41,14 +43,17 @@ func (w *walk) readFreelist(freed bitmap) error {
 	if err := w.reach(at, h.overflow); err != nil {
 		return err
 	}
+
 	le := binary.LittleEndian
 	ids, count := data[pageHeaderSize:], uint64(h.count)
-	if h.count == 0xFFFF { // too many for the header: the first entry is the number
+	// If the count is too large for the header, bbolt stores it in the first entry.
+	if h.count == 0xFFFF {
 		count, ids = le.Uint64(ids), ids[8:]
 	}
 	if count > uint64(len(ids)/8) {
 		return corrupt(at, "freelist claims %d entries, more than fit in its page", count)
 	}
+
 	for i := range count {
 		id := pageID(le.Uint64(ids[i*8:]))
 		if id < 2 || id >= w.file.meta.pages {
@@ -59,5 +64,6 @@ func (w *walk) readFreelist(freed bitmap) error {
 		}
 		freed.set(id)
 	}
+
 	return nil
 }

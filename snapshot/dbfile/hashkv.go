@@ -10,14 +10,13 @@ import (
 // that the hash covers.
 var ErrNotComparable = errors.New("not comparable")
 
-// HashKV computes the hash that Maintenance.HashKV of a live member returns for
-// revision, if the response has compactRevision. It is a CRC-32C over the records of the
-// key bucket, without those that the compaction removes or will remove
-// (server/storage/mvcc/hash.go of etcd).
+// HashKV computes the hash that a live member's Maintenance.HashKV returns for the given revision and compact revision.
+// The hash is a CRC-32C over the records of the key bucket, except records that the compaction has removed or will
+// remove (server/storage/mvcc/hash.go of etcd).
 //
-// The file must have the records: the error is [ErrNotComparable] unless the file's own
-// compact revision <= compactRevision <= revision <= the file's revision. It is also
-// returned if members can return different hashes for the same data; see ambiguous.
+// It returns [ErrNotComparable] unless the file has the needed records, that is, unless the file's compact revision <=
+// compactRevision <= revision <= the file's revision. It also returns that error if members can report different hashes
+// for the same data; see kvHash.ambiguous.
 func (f *File) HashKV(ctx context.Context, revision, compactRevision int64) (uint32, error) {
 	c, err := f.Content(ctx)
 	if err != nil {
@@ -27,16 +26,20 @@ func (f *File) HashKV(ctx context.Context, revision, compactRevision int64) (uin
 	if err != nil {
 		return 0, err
 	}
-	last = max(last, 1, c.CompactRevision)    // a cluster begins at 1; the newest record can be compacted away
+
+	// The last record may understate the revision: a new cluster starts at 1, and a compaction can remove the newest record.
+	last = max(last, 1, c.CompactRevision)
 	compactRevision = max(compactRevision, 0) // a member returns -1 before its first compaction
 	if compactRevision < c.CompactRevision || revision < compactRevision || last < revision {
 		return 0, fmt.Errorf("%w: the snapshot contains revisions %d to %d, but the hash to compare it with covers revisions %d to %d",
 			ErrNotComparable, c.CompactRevision, last, compactRevision, revision)
 	}
+
 	h, err := f.newKVHash(ctx, c, revision, compactRevision)
 	if err != nil {
 		return 0, err
 	}
+
 	err = f.ForEach(ctx, BucketKey, nil, func(key, value []byte) error {
 		r, err := ParseRecord(key, value)
 		if err != nil {
@@ -52,10 +55,11 @@ func (f *File) HashKV(ctx context.Context, revision, compactRevision int64) (uin
 	if err != nil {
 		return 0, err
 	}
+
 	return h.sum(), nil
 }
 
-// LastRevision returns the newest main revision, 0 if there are no records.
+// LastRevision returns the main revision of the newest record, or 0 if there are no records.
 func (f *File) LastRevision(ctx context.Context) (int64, error) {
 	where, key, err := f.lastKey(ctx, BucketKey)
 	if err != nil || key == nil {
@@ -68,20 +72,24 @@ func (f *File) LastRevision(ctx context.Context) (int64, error) {
 // errStop ends an iteration early.
 var errStop = errors.New("stop")
 
-// kvHash is the hash while it is computed. Of the records at or below the compact
-// revision, etcd hashes only the newest of each key at or below the hashed revision, and
-// no tombstones. If no key is live, it hashes all records.
+// kvHash holds the state of a HashKV computation.
+//
+// etcd filters the records at or below the compact revision. It skips tombstones, and it skips records that a later
+// change, up to the hashed revision, has superseded. If no key is live, however, etcd hashes all records.
 type kvHash struct {
 	revision, compact int64
-	superseded        *keySet // newest records above the finished compaction; nil without a compaction
+
+	// superseded holds the newest record of each key that changed after the last finished compaction. It is nil if
+	// there was no compaction.
+	superseded *keySet
 
 	filtered crc
-	all      crc // not continued once a key is live
+	all      crc // CRC of the unfiltered records; only updated until a live key is found
 	anyLive  bool
 }
 
-// newKVHash collects the keys that have changed since the finished compaction, because
-// only these can have more than one record.
+// newKVHash prepares a HashKV computation. It collects the keys that changed after the last finished compaction,
+// because only these keys can have more than one record.
 func (f *File) newKVHash(ctx context.Context, c *Content, revision, compact int64) (*kvHash, error) {
 	var seed crc
 	seed.add([]byte(BucketKey), nil)
@@ -89,6 +97,7 @@ func (f *File) newKVHash(ctx context.Context, c *Content, revision, compact int6
 	if compact == 0 {
 		return h, nil
 	}
+
 	h.superseded = newKeySet()
 	err := f.ForEach(ctx, BucketKey, revisionKey(c.FinishedCompact+1), func(key, value []byte) error {
 		r, err := ParseRecord(key, value)
@@ -112,12 +121,15 @@ func (h *kvHash) add(r Record, key, value []byte) {
 	if r.Main > h.revision {
 		return
 	}
+	// etcd never hashes a tombstone at the compact revision, although some versions keep it in the db.
 	if r.Tombstone && r.Main == h.compact {
-		return // removed by some versions, kept by others, hashed by none
+		return
 	}
+
 	if !h.anyLive {
 		h.all.add(key, value)
 	}
+
 	if !h.isNewest(r) {
 		if r.Main <= h.compact {
 			return
@@ -127,6 +139,7 @@ func (h *kvHash) add(r Record, key, value []byte) {
 	} else if r.Main <= h.compact {
 		return
 	}
+
 	h.filtered.add(key, value)
 }
 
@@ -135,7 +148,9 @@ func (h *kvHash) isNewest(r Record) bool {
 		return true
 	}
 	main, deleted, ok := h.superseded.newest(r.Key)
-	return !ok || main == r.Main && deleted == r.Tombstone // a transaction can put and delete a key
+
+	// The revision alone is not enough, because one transaction can both put and delete a key.
+	return !ok || main == r.Main && deleted == r.Tombstone
 }
 
 func (h *kvHash) sum() uint32 {
@@ -145,15 +160,16 @@ func (h *kvHash) sum() uint32 {
 	return h.all.sum
 }
 
-// ambiguous reports whether members can return different hashes for the same pair of
-// revisions. This happens if no key is live: then etcd hashes all records that its
-// compaction has not removed yet, but not if the answer comes from its cache.
+// ambiguous reports whether members can return different hashes for the same revision and compact revision.
+//
+// This can happen if no key is live. etcd then hashes all records that the compaction has not removed yet, unless it
+// answers from its cache.
 func (h *kvHash) ambiguous() bool {
 	return h.superseded != nil && !h.anyLive && h.all.sum != h.filtered.sum
 }
 
-// behind returns a hash for the records behind those of h, which is joined when both are
-// complete.
+// fork returns an empty hash with the same parameters as h, for use on the second half of the records. When both halves
+// are complete, join combines them.
 func (h *kvHash) behind() *kvHash {
 	return &kvHash{revision: h.revision, compact: h.compact, superseded: h.superseded}
 }

@@ -10,32 +10,33 @@ import (
 type Report struct {
 	Content
 
-	// The values of etcdutl snapshot status.
+	// These fields hold the values that "etcdutl snapshot status" prints, and the number of events.
 	Hash      uint32 // CRC-32C over every bucket name, key and value in order
 	Revision  int64  // main revision of the last record
 	TotalKeys int64  // live keys, counted as etcdutl 3.6 and later do
-	Events    int64  // live keys of Kubernetes' events, which expire; -1 if they cannot be counted
-	TotalSize int64  // bytes
+	Events    int64  // number of live Kubernetes events, which expire; -1 if unknown
+	TotalSize int64  // in bytes
 
-	KubeSystem bool // the key [KubeSystem] is live; false if Events cannot be counted
+	// KubeSystem reports whether the key [KubeSystem] is live. It is always false if Events is -1.
+	KubeSystem bool
 
-	HashKV    uint32 // at Revision and CompactRevision
+	HashKV    uint32 // etcd's HashKV at Revision and CompactRevision
 	Records   int64  // records in the key bucket, tombstones included
 	Values    Values
-	SizeInUse int64 // bytes of TotalSize in pages that are not free
+	SizeInUse int64 // TotalSize minus the free pages, in bytes
 	PageSize  int64
 	FreePages int64
 
-	ambiguous bool   // HashKV is not comparable; see kvHash.ambiguous
-	reached   bitmap // pages with data
+	ambiguous bool   // true if members can disagree on HashKV; see kvHash.ambiguous
+	reached   bitmap // the pages that are in use
 }
 
 // CurrentRevision returns the revision of a member with this db. It can be higher than
 // Revision: a new cluster is at revision 1, and a compaction can remove the newest record.
 func (r *Report) CurrentRevision() int64 { return max(r.Revision, r.CompactRevision, 1) }
 
-// HashKVAt returns the result of [File.HashKV] for a pair of revisions, if it is the one in
-// the report. Then nothing has to be read again.
+// HashKVAt returns r.HashKV, and reports whether [File.HashKV] would return that value for the given revisions. If ok
+// is true, the caller need not read the file again.
 func (r *Report) HashKVAt(revision, compactRevision int64) (hash uint32, ok bool) {
 	ok = revision == r.CurrentRevision() && max(compactRevision, 0) == r.CompactRevision && !r.ambiguous
 	return r.HashKV, ok
@@ -49,6 +50,7 @@ func (f *File) Inspect(ctx context.Context) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	i := &inspection{
 		file:   f,
 		seen:   make(map[string]bool),
@@ -57,59 +59,71 @@ func (f *File) Inspect(ctx context.Context) (*Report, error) {
 	if err := i.prepare(ctx); err != nil {
 		return nil, err
 	}
+
 	i.walk = f.newWalk(ctx)
 	if err := i.walk.buckets(i.bucket); err != nil {
 		return nil, err
 	}
+
 	return i.finish()
 }
 
-// inspection is what is known of the buckets so far, or of the second half of the key bucket.
+// inspection accumulates the results of [File.Inspect] during the walk. A separate inspection can process the second
+// half of the key bucket in parallel.
 type inspection struct {
-	kubeSystem int64 // creations less deletions of that key
+	kubeSystem int64 // creations minus deletions of the key KubeSystem
 
 	file   *File
 	walk   *walk
 	report Report
 
-	hash    crc
-	seen    map[string]bool // buckets
-	kv      *kvHash
-	history *keySet // all keys, where an unfinished compaction makes them uncountable otherwise
+	hash crc
+	seen map[string]bool // names of the buckets found so far
+	kv   *kvHash
+
+	// history tracks every key, so that live keys can be counted despite an unfinished compaction. It is nil if no
+	// compaction is unfinished.
+	history *keySet
+
 	hasBump bool
 
-	first, last Record // only their revisions are valid
+	first, last Record // first and last record seen; only their revision fields stay valid
 }
 
-// prepare reads the facts that the pass needs from the beginning.
+// prepare reads the last revision and sets up the HashKV computation, before the main pass over the file.
 func (i *inspection) prepare(ctx context.Context) error {
 	last, err := i.file.LastRevision(ctx)
 	if err != nil {
 		return err
 	}
 	i.report.Revision = last
+
 	i.kv, err = i.file.newKVHash(ctx, &i.report.Content, last, i.report.CompactRevision)
 	if errors.Is(err, ErrNoBucket) {
 		err = corrupt(i.file.meta.root, "the db has been used by etcd, but its bbolt bucket %q is missing", BucketKey)
 	}
+
 	if i.report.FinishedCompact != i.report.CompactRevision {
 		i.history = newKeySet()
 	}
+
 	return err
 }
 
 func (i *inspection) bucket(name []byte, read readFunc) error {
 	i.hash.add(name, nil)
 	i.seen[string(name)] = true
+
 	switch {
 	case string(name) != BucketKey:
 		return read(func(key, value []byte) error {
 			i.hash.add(key, value)
 			return nil
 		})
-	case i.history != nil: // needs the records in their order
+	case i.history != nil: // tracking every key requires a sequential walk
 		return read(i.record)
 	}
+
 	behind := &inspection{report: Report{Content: i.report.Content}, kv: i.kv.behind()}
 	if err := read(i.record, behind.record); err != nil {
 		return err
@@ -117,30 +131,33 @@ func (i *inspection) bucket(name []byte, read readFunc) error {
 	return i.join(behind)
 }
 
-// record adds a pair of the key bucket.
+// record checks, hashes and counts one entry of the key bucket.
 func (i *inspection) record(key, value []byte) error {
 	i.hash.add(key, value)
 	r, err := ParseRecord(key, value)
 	if err != nil {
 		return err
 	}
+
 	if i.report.Records == 0 {
 		i.first = r
 	} else if err := checkDistinct(i.last, r); err != nil {
 		return err
 	}
 	i.last = r
+
 	i.report.Records++
 	i.kv.add(r, key, value)
 	i.count(r)
 	if !r.Tombstone {
 		i.report.Values.add(r.Value)
 	}
+
 	return nil
 }
 
-// checkDistinct compares a record with the one before it. Their keys can differ although
-// the revision is the same.
+// checkDistinct returns an error if two adjacent records have the same revision. The check of the key order misses this
+// case, because a tombstone's bbolt key has an extra suffix.
 func checkDistinct(before, r Record) error {
 	if r.Main == before.Main && r.Sub == before.Sub {
 		return corruptRecord("two records at revision %d.%d", r.Main, r.Sub)
@@ -148,13 +165,14 @@ func checkDistinct(before, r Record) error {
 	return nil
 }
 
-// join adds the records behind those of i.
+// join adds the results for the second half of the key bucket to i.
 func (i *inspection) join(next *inspection) error {
 	if i.report.Records > 0 && next.report.Records > 0 {
 		if err := checkDistinct(i.last, next.first); err != nil {
 			return err
 		}
 	}
+
 	i.hash.join(next.hash)
 	i.kv.join(next.kv)
 	i.report.Records += next.report.Records
@@ -166,10 +184,11 @@ func (i *inspection) join(next *inspection) error {
 	return nil
 }
 
-// count updates TotalKeys without remembering keys. A finished compaction leaves one
-// record for each live key. Above it, a put of version 1 adds a key and a tombstone
-// removes one. An unfinished compaction can leave any records, and then the keys have to
-// be remembered.
+// count updates the number of live keys for one record.
+//
+// It usually does not have to remember keys. A finished compaction leaves one record for each live key. After the
+// compact revision, a put of version 1 adds a key, and a tombstone removes a key. An unfinished compaction can leave
+// arbitrary records, so in that case all keys are tracked in i.history.
 func (i *inspection) count(r Record) {
 	switch {
 	case r.isBump():
@@ -185,7 +204,7 @@ func (i *inspection) count(r Record) {
 	}
 }
 
-// change counts a key that was added or removed.
+// adjustCounts updates the key counters when a key is created (+1) or deleted (-1).
 func (i *inspection) change(key []byte, by int64) {
 	i.report.TotalKeys += by
 	if isEvent(key) {
@@ -196,11 +215,12 @@ func (i *inspection) change(key []byte, by int64) {
 	}
 }
 
-// KubeSystem is the key of the namespace kube-system, with the default --etcd-prefix. It is as old as Kubernetes in its cluster.
+// KubeSystem is the etcd key of the kube-system namespace, with the default --etcd-prefix. Kubernetes creates this key
+// when it first starts in a cluster.
 const KubeSystem = "/registry/namespaces/kube-system"
 
-// isEvent reports whether kube-apiserver stores an event under a key, such as
-// /registry/events/NAMESPACE/NAME. --etcd-prefix can change its first part.
+// isEvent reports whether key belongs to a Kubernetes event, such as /registry/events/NAMESPACE/NAME. It ignores the
+// first path element, which --etcd-prefix can change.
 func isEvent(key []byte) bool {
 	if len(key) == 0 || key[0] != '/' {
 		return false
@@ -212,6 +232,7 @@ func isEvent(key []byte) bool {
 func (i *inspection) finish() (*Report, error) {
 	r := &i.report
 	r.KubeSystem = i.kubeSystem > 0
+
 	if i.history != nil {
 		r.TotalKeys, r.Events = i.history.live(), -1
 	}
@@ -219,20 +240,24 @@ func (i *inspection) finish() (*Report, error) {
 		return nil, corruptRecord("the db has more key deletions than key creations")
 	}
 	if i.hasBump {
-		r.TotalKeys++ // etcdutl counts the marker as the key ""
+		r.TotalKeys++ // etcdutl counts the marker of a revision bump as the key ""
 	}
+
 	r.Hash = i.hash.sum
 	r.HashKV, r.ambiguous = i.kv.sum(), i.kv.ambiguous()
+
 	var err error
 	if r.FreePages, err = i.walk.freePages(); err != nil {
 		return nil, err
 	}
 	r.reached = i.walk.reached
 	r.SizeInUse = r.TotalSize - r.FreePages*r.PageSize
-	for _, name := range []string{BucketKey, bucketMeta} { // etcd creates them first
+
+	for _, name := range []string{BucketKey, bucketMeta} { // etcd creates these two buckets first
 		if !i.seen[name] {
 			return nil, corrupt(i.file.meta.root, "no bucket %q, not an etcd db", name)
 		}
 	}
+
 	return r, nil
 }

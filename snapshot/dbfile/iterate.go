@@ -11,9 +11,8 @@ import (
 // ErrNoBucket is returned by [File.ForEach] if the bucket does not exist.
 var ErrNoBucket = errors.New("no such bucket")
 
-// ForEach calls fn for every pair of a top-level bucket in key order, starting
-// at the first key not below from. The slices are valid only during the call.
-// An error from fn ends the iteration and is returned as it is.
+// ForEach calls fn for every key-value pair of a top-level bucket, in key order, starting at the first key >= from. The
+// slices are valid only during the call. An error from fn ends the iteration and is returned unchanged.
 func (f *File) ForEach(ctx context.Context, bucket string, from []byte, fn func(key, value []byte) error) error {
 	w := f.newWalk(ctx)
 	where, header, err := w.find(bucket)
@@ -23,8 +22,8 @@ func (f *File) ForEach(ctx context.Context, bucket string, from []byte, fn func(
 	return inBucket([]byte(bucket), w.bucket(where, header, from, 0, fn))
 }
 
-// find returns a copy of the header of a top-level bucket, with its inline page if it has
-// one, and the number of the page that has the header.
+// find looks up a top-level bucket. It returns the page that holds the bucket's header, and a copy of the header. For
+// an inline bucket, the copy includes the inline page.
 func (w *walk) find(bucket string) (where pageID, header []byte, err error) {
 	err = w.tree(alone(w.file.meta.root), bounds{}, nil, 0, func(id pageID, e element, _ int) error {
 		if string(e.key) == bucket && e.isBucket {
@@ -49,6 +48,7 @@ func (f *File) lastKey(ctx context.Context, bucket string) (pageID, []byte, erro
 	if err != nil {
 		return 0, nil, err
 	}
+
 	where, key, err := w.rightmost(where, header)
 	return where, bytes.Clone(key), inBucket([]byte(bucket), atPage(where, err))
 }
@@ -57,6 +57,7 @@ func (w *walk) rightmost(where pageID, header []byte) (pageID, []byte, error) {
 	if len(header) < bucketSize {
 		return where, nil, corrupt(where, "bucket header is too short: %d bytes", len(header))
 	}
+
 	var p page
 	var err error
 	if root := pageID(binary.LittleEndian.Uint64(header)); root != 0 {
@@ -75,11 +76,12 @@ func (w *walk) rightmost(where pageID, header []byte) (pageID, []byte, error) {
 	if err != nil || !p.isLeaf() || p.count == 0 {
 		return where, nil, err
 	}
+
 	return where, p.element(int(p.count) - 1).key, nil
 }
 
-// ForEachRecord calls fn for every record whose main revision is at least from, in order
-// of revision. The record's slices are valid only during the call.
+// ForEachRecord calls fn for every record with a main revision >= from, in revision order. The record's slices are
+// valid only during the call.
 func (f *File) ForEachRecord(ctx context.Context, from int64, fn func(Record) error) error {
 	return f.ForEach(ctx, BucketKey, revisionKey(from), func(key, value []byte) error {
 		r, err := ParseRecord(key, value)

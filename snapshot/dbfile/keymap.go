@@ -5,10 +5,11 @@ import (
 	"math/bits"
 )
 
-// KeyMap maps keys to numbers, in at most 24 bytes a key. Instead of the key it stores a
-// 64-bit digest, in slots of 16 bytes. Tables grow by a quarter and one shard at a time.
-// With 10 million keys, two have the same digest in one of 400,000 runs. The seed is
-// different in each run, so another run gives the right result.
+// KeyMap is a compact map from keys to numbers. It uses at most 24 bytes per key, because it stores a 64-bit digest
+// instead of the key, in a 16-byte slot. Each shard grows separately, by a quarter at a time.
+//
+// With 10 million keys, two digests collide in one of 400,000 runs. The seed differs in each run, so a second run gives
+// the right result.
 type KeyMap struct {
 	seed   maphash.Seed
 	shards [256]shard
@@ -20,11 +21,11 @@ type shard struct {
 }
 
 type slot struct {
-	digest uint64 // 0 is empty
+	digest uint64 // 0 marks an empty slot
 	number uint64
 }
 
-// Probing takes long if a table is more than five sixths full.
+// A shard starts with firstSlots slots, and grows when it is five sixths full. Probing is slow in a fuller table.
 const (
 	fullNumerator   = 5
 	fullDenominator = 6
@@ -34,13 +35,14 @@ const (
 // NewKeyMap returns an empty map.
 func NewKeyMap() *KeyMap { return &KeyMap{seed: maphash.MakeSeed()} }
 
-// Set gives a key a number, in place of the one that it has.
+// Set maps key to number, replacing any previous number.
 func (m *KeyMap) Set(key []byte, number uint64) {
 	h := m.hash(key)
 	shard := &m.shards[h>>56]
 	if (shard.used+1)*fullDenominator > len(shard.slots)*fullNumerator {
 		shard.grow()
 	}
+
 	slot := shard.find(h)
 	if slot.digest == 0 {
 		shard.used++
@@ -48,7 +50,7 @@ func (m *KeyMap) Set(key []byte, number uint64) {
 	slot.digest, slot.number = h, number
 }
 
-// Get returns the number of a key; ok is false if it has none.
+// Get returns the number stored for key, and reports whether the key is in the map.
 func (m *KeyMap) Get(key []byte) (number uint64, ok bool) {
 	h := m.hash(key)
 	shard := &m.shards[h>>56]
@@ -63,9 +65,9 @@ func (m *KeyMap) hash(key []byte) uint64 {
 	return max(1, maphash.Bytes(m.seed, key))
 }
 
-// find returns the slot of digest h, or the empty one where it belongs.
+// find returns the slot that holds digest h, or else the empty slot where h belongs.
 func (s *shard) find(h uint64) *slot {
-	// The top byte chose the shard; the rest, scaled, chooses the slot.
+	// The top byte of h selected the shard. The remaining bits, scaled to the table size, select the slot.
 	i, _ := bits.Mul64(h<<8, uint64(len(s.slots)))
 	for s.slots[i].digest != 0 && s.slots[i].digest != h {
 		if i++; i == uint64(len(s.slots)) {

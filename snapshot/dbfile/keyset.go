@@ -3,7 +3,8 @@ package dbfile
 // keySet remembers the newest record of each key: its revision, and whether it is a
 // tombstone.
 type keySet struct {
-	KeyMap // main revision << 1 | tombstone; a main revision has 63 bits
+	// KeyMap stores main<<1 | tombstone for each key. This fits, because a main revision has 63 bits.
+	KeyMap
 }
 
 func newKeySet() *keySet { return &keySet{*NewKeyMap()} }
@@ -17,8 +18,8 @@ func (s *keySet) put(r Record) {
 	s.Set(r.Key, newest)
 }
 
-// newest returns the revision of the newest record of key and whether it is a
-// tombstone; ok is false if there is none.
+// newest returns the revision of the key's newest record, and whether that record is a tombstone. ok is false if the
+// key is not in the set.
 func (s *keySet) newest(key []byte) (main int64, tombstone, ok bool) {
 	newest, ok := s.Get(key)
 	return int64(newest >> 1), newest&1 != 0, ok

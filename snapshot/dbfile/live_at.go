@@ -5,14 +5,16 @@ import (
 	"errors"
 )
 
-// ForEachLiveAt is [File.ForEachLive] for an older revision: it calls fn for the newest record at or below revision of
-// every key that existed then. The file must have that state: revision must not be below its compact revision.
+// ForEachLiveAt is like [File.ForEachLive], but shows the state at an older revision. For every key that existed at
+// that revision, it calls fn with the record that was current. The revision must not be below the file's compact
+// revision.
 func (f *File) ForEachLiveAt(ctx context.Context, revision int64, fn func(Record) error) error {
 	content, err := f.Content(ctx)
 	if err != nil {
 		return err
 	}
-	// A finished compaction leaves one record of each key, so that only later ones can supersede another.
+
+	// Find the keys that changed after the last finished compaction. All other keys have only one record.
 	newest := newKeySet()
 	err = f.forEachUntil(ctx, content.FinishedCompact+1, revision, func(r Record) error {
 		newest.put(r)
@@ -21,16 +23,18 @@ func (f *File) ForEachLiveAt(ctx context.Context, revision int64, fn func(Record
 	if err != nil {
 		return err
 	}
+
 	return f.forEachUntil(ctx, 0, revision, func(r Record) error {
 		main, deleted, changed := newest.newest(r.Key)
+		// Skip deleted keys and superseded records. A put and the key's deletion can share one revision.
 		if r.Tombstone || changed && (deleted || main != r.Main) {
-			return nil // deleted: a transaction can put and delete a key
+			return nil
 		}
 		return fn(r)
 	})
 }
 
-// forEachUntil is [File.ForEachRecord] for the records up to a revision.
+// forEachUntil is like [File.ForEachRecord], but stops after the given revision.
 func (f *File) forEachUntil(ctx context.Context, from, revision int64, fn func(Record) error) error {
 	err := f.ForEachRecord(ctx, from, func(r Record) error {
 		if r.Main > revision {

@@ -7,9 +7,9 @@ import (
 	"errors"
 )
 
-// LocateRecords calls fn with the offset in the file of every page that [File.ForEachRecord] would read for the records
-// from a revision on, as far as the pages above them tell: a large value also has the pages that follow. It reads only one
-// of the pages with records.
+// LocateRecords calls fn with the file offset of each leaf page that [File.ForEachRecord] would read for the same start
+// revision. It takes the offsets from the branch pages, and reads only one leaf page. It therefore does not report the
+// overflow pages of large values.
 func (f *File) LocateRecords(ctx context.Context, from int64, fn func(offset int64)) error {
 	w := f.newWalk(ctx)
 	where, header, err := w.find(BucketKey)
@@ -19,21 +19,24 @@ func (f *File) LocateRecords(ctx context.Context, from int64, fn func(offset int
 	if err != nil {
 		return err
 	}
+
 	if len(header) < bucketSize {
 		return corrupt(where, "bucket header is too short: %d bytes", len(header))
 	}
 	root := pageID(binary.LittleEndian.Uint64(header))
 	if root == 0 {
-		return nil // the records are in the page of the header
+		return nil // an inline bucket has no pages of its own
 	}
+
 	height, err := f.newWalk(ctx).height(root)
 	if err != nil {
 		return err
 	}
+
 	return w.locate(root, height, revisionKey(from), func(leaf pageID) { fn(int64(leaf) * int64(f.meta.pageSize)) })
 }
 
-// height returns how many levels of branch pages are above the leaf pages. In a B+tree, it is the same everywhere.
+// height returns the number of branch levels above the leaf pages. In a B+tree, all leaves are at the same depth.
 func (w *walk) height(id pageID) (int, error) {
 	for height := 0; ; height++ {
 		p, err := w.read(alone(id), height)
@@ -52,6 +55,7 @@ func (w *walk) locate(id pageID, height int, from []byte, fn func(leaf pageID)) 
 		fn(id)
 		return nil
 	}
+
 	p, err := w.read(alone(id), height)
 	if err != nil {
 		return err
@@ -59,13 +63,15 @@ func (w *walk) locate(id pageID, height int, from []byte, fn func(leaf pageID)) 
 	if p.isLeaf() {
 		return corrupt(id, "leaf page above others")
 	}
+
 	for i := range int(p.count) {
 		if i+1 < int(p.count) && bytes.Compare(p.element(i+1).key, from) <= 0 {
-			continue // all its keys are before from
+			continue // all keys of this child precede the start key
 		}
 		if err := w.locate(p.element(i).child, height-1, from, fn); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }

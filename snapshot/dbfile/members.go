@@ -7,7 +7,8 @@ import (
 
 // Member is a member of the cluster.
 //
-// etcd 3.5.1 to 3.5.19 write a member only once, when it is added. It then has no client URLs, and no name if it has joined later.
+// etcd 3.5.1 to 3.5.19 write a member's entry only once, when the member is added. Such an entry has no client URLs. If
+// the member joined an existing cluster, the entry also has no name.
 type Member struct {
 	ID         uint64   `json:"id"`
 	Name       string   `json:"name"`
@@ -25,25 +26,30 @@ func (c *Content) addMember(key, value []byte) error {
 	return nil
 }
 
-// confState is the configuration of raft. Since 3.5, etcd writes it to the meta bucket with each change of the members.
+// confState is the raft configuration. Since 3.5, etcd writes it to the meta bucket on each membership change.
 type confState struct{ Voters, Learners []uint64 }
 
-// correctMembers corrects the members by the configuration of raft, if this entry of the meta bucket is that. etcd before 3.5.20
-// did not write promotions to the members bucket, and early versions can leave removed members in it.
+// correctMembers updates c.Members to match the raft configuration in the meta bucket. It ignores all other entries of
+// that bucket.
+//
+// etcd before 3.5.20 did not write promotions to the members bucket, and early versions can leave removed members there.
 func (c *Content) correctMembers(key, value []byte) error {
 	if string(key) != "confState" {
 		return nil
 	}
+
 	var raft confState
 	if err := json.Unmarshal(value, &raft); err != nil {
 		return corruptRecord("raft configuration %q is not readable: %v", abbreviate(value), err)
 	}
+
 	listed, isCurrent := c.Members, raft.isCurrent(c)
 	c.Members = nil
 	for _, m := range listed {
 		votes := slices.Contains(raft.Voters, m.ID)
 		wasPromoted := votes && m.IsLearner
 		wasRemoved := isCurrent && !votes && !slices.Contains(raft.Learners, m.ID)
+
 		if wasPromoted || wasRemoved {
 			c.StaleMembers = append(c.StaleMembers, m)
 		}
@@ -52,12 +58,16 @@ func (c *Content) correctMembers(key, value []byte) error {
 			c.Members = append(c.Members, m)
 		}
 	}
+
 	return nil
 }
 
-// isCurrent reports whether the configuration is known to be that of the listed members. A restore replaces the members, and keeps
-// the configuration of the old cluster until they change. Ids do not always show that: one member can be restored as the first of
-// three, with its old id. But a restore leaves no learner, no removed member and no two members with one peer URL.
+// isCurrent reports whether the raft configuration is known to describe the members listed in c.
+//
+// A restore replaces the members, but keeps the old cluster's raft configuration until the next membership change.
+// Comparing ids does not always reveal this: a single member can be restored as the first of three, with its old id. So
+// isCurrent also requires proof of a membership change: a learner, a removed member, or two members with the same peer
+// URL. A restore leaves none of these.
 func (raft confState) isCurrent(c *Content) bool {
 	hasChanged := c.Removed > 0
 	ids, urls := make(map[uint64]bool), make(map[string]bool)
@@ -69,6 +79,7 @@ func (raft confState) isCurrent(c *Content) bool {
 			urls[url] = true
 		}
 	}
+
 	hasOthers := slices.ContainsFunc(raft.Voters, func(id uint64) bool { return !ids[id] })
 	return len(raft.Voters) > 0 && hasChanged && !hasOthers
 }

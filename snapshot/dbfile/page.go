@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// pageID numbers the pages of a file from 0, in units of the page size.
+// pageID is a page number: the page's offset in the file divided by the page size.
 type pageID uint64
 
 // Page layout as in internal/common/page.go of bbolt, little-endian.
@@ -21,9 +21,9 @@ const (
 
 	elementIsBucket = 0x01
 
-	// maxRun is the largest size of a page with its overflow pages. bbolt puts at most
-	// three oversized values in one page, and etcd supports requests of 10 MiB. 256 MiB
-	// is eight times as much, and still fits into memory.
+	// maxRun is the maximum size in bytes of a page together with its overflow pages. bbolt puts at most three
+	// oversized values in one page, and etcd supports requests of 10 MiB. The limit is eight times those 30 MiB, and
+	// still fits in memory.
 	maxRun = 256 << 20
 )
 
@@ -44,36 +44,39 @@ func parseHeader(b []byte) header {
 	}
 }
 
-// page is a branch or leaf page with a valid element table: every element is inside data,
-// so that the methods cannot go out of bounds.
+// page is a branch or leaf page whose element table has been validated. Every element lies within data, so the methods
+// cannot go out of bounds.
 type page struct {
 	header
-	data []byte // the whole run, header included
+	data []byte // the page and its overflow pages, including the header
 }
 
 type element struct {
 	key      []byte
-	value    []byte // leaf only
-	child    pageID // branch only
-	isBucket bool   // leaf only
+	value    []byte // set only in leaf pages
+	child    pageID // set only in branch pages
+	isBucket bool   // set only in leaf pages
 }
 
-// parsePage checks the header and the element table of the run in data. Errors name the
-// page where; for an inline page that is the page around it.
+// parsePage checks the header and the element table of the page in data. The where argument is the page number to
+// report in errors. For an inline page, pass the number of the enclosing page.
 func parsePage(where pageID, data []byte) (page, error) {
 	if len(data) < pageHeaderSize {
 		return page{}, corrupt(where, "page of %d bytes is too small for a header", len(data))
 	}
+
 	p := page{header: parseHeader(data), data: data}
 	if p.flags != flagBranch && p.flags != flagLeaf {
 		return page{}, corrupt(where, "expected a branch or leaf page, found type %#x", p.flags)
 	}
-	// bbolt writes keys and values without gaps, in the order of the table. Checking
-	// this finds a changed position that is still in bounds.
+
+	// bbolt writes keys and values without gaps, in the order of the element table. Checking this detects a corrupted
+	// offset even if the offset is still in bounds.
 	next := pageHeaderSize + elementSize*int(p.count)
 	if next > len(data) {
 		return page{}, corrupt(where, "%d elements do not fit in the page", p.count)
 	}
+
 	le := binary.LittleEndian
 	for i := range int(p.count) {
 		at := pageHeaderSize + elementSize*i
@@ -88,6 +91,7 @@ func parsePage(where pageID, data []byte) (page, error) {
 			pos = uint64(le.Uint32(data[at:]))
 			size = uint64(le.Uint32(data[at+4:]))
 		}
+
 		start := uint64(at) + pos
 		if start != uint64(next) {
 			return page{}, corrupt(where, "element %d starts at byte %d instead of %d", i, start, next)
@@ -97,6 +101,7 @@ func parsePage(where pageID, data []byte) (page, error) {
 		}
 		next = int(start + size)
 	}
+
 	return p, nil
 }
 
@@ -108,6 +113,7 @@ func (p page) element(i int) element {
 	le := binary.LittleEndian
 	at := pageHeaderSize + elementSize*i
 	e := p.data[at : at+elementSize]
+
 	if p.isLeaf() {
 		start := at + int(le.Uint32(e[4:]))
 		k, v := int(le.Uint32(e[8:])), int(le.Uint32(e[12:]))
@@ -117,6 +123,7 @@ func (p page) element(i int) element {
 			isBucket: le.Uint32(e)&elementIsBucket != 0,
 		}
 	}
+
 	start, k := at+int(le.Uint32(e)), int(le.Uint32(e[4:]))
 	return element{
 		key:   p.data[start : start+k : start+k],
@@ -124,7 +131,7 @@ func (p page) element(i int) element {
 	}
 }
 
-// bitmap marks pages; its size is bounded by the number of pages in the file.
+// bitmap is a set of page numbers, with one bit for each page of the file.
 type bitmap []uint64
 
 func newBitmap(pages pageID) bitmap { return make(bitmap, (pages+63)/64) }
@@ -133,7 +140,7 @@ func (b bitmap) has(id pageID) bool { return b[id/64]&(1<<(id%64)) != 0 }
 
 func (b bitmap) set(id pageID) { b[id/64] |= 1 << (id % 64) }
 
-// claim sets id, and reports whether it was not set. Several goroutines can call it.
+// claim adds id to the set, and reports whether id was new. It is safe for concurrent use.
 func (b bitmap) claim(id pageID) bool {
 	bit := uint64(1) << (id % 64)
 	return atomic.OrUint64(&b[id/64], bit)&bit == 0
