@@ -81,7 +81,8 @@ func (f *File) Content(ctx context.Context) (*Content, error) {
 // ReadableContent is like [File.Content], but continues after a damaged or missing bucket. The returned map holds the
 // error of each such bucket, by bucket name.
 func (f *File) ReadableContent(ctx context.Context) (c *Content, damaged map[string]error) {
-	c, damaged = new(Content), make(map[string]error)
+	c = new(Content)
+	damaged = make(map[string]error)
 	for _, r := range c.readers() {
 		if err := f.ForEach(ctx, r.bucket, nil, r.entry); err != nil {
 			damaged[r.bucket] = err

@@ -30,7 +30,8 @@ func OpenDamaged(ctx context.Context, r io.ReaderAt, size int64) []*File {
 		}
 
 		state := *f
-		state.meta, state.meta.pages = m, min(m.pages, f.meta.pages)
+		state.meta = m
+		state.meta.pages = min(m.pages, f.meta.pages)
 		if state.raftIndex(ctx) > 0 {
 			states = append(states, &state)
 		}
@@ -68,7 +69,8 @@ const maxRoots = 256
 
 // searchRoot scans the file for the root page with the highest raft index. It returns at most one File.
 func (f *File) searchRoot(ctx context.Context) (found []*File) {
-	newest, tried := uint64(0), 0
+	newest := uint64(0)
+	tried := 0
 	for p := range f.leaves(ctx) {
 		if !p.element(0).isBucket {
 			continue
@@ -77,10 +79,12 @@ func (f *File) searchRoot(ctx context.Context) (found []*File) {
 		state := *f
 		state.meta.root = p.id
 		if index := state.raftIndex(ctx); index > newest {
-			newest, found = index, []*File{&state}
+			newest = index
+			found = []*File{&state}
 		}
 
-		if tried++; tried == maxRoots {
+		tried++
+		if tried == maxRoots {
 			break
 		}
 	}

@@ -45,10 +45,12 @@ func (w *walk) readFreelist(freed bitmap) error {
 	}
 
 	le := binary.LittleEndian
-	ids, count := data[pageHeaderSize:], uint64(h.count)
+	ids := data[pageHeaderSize:]
+	count := uint64(h.count)
 	// If the count is too large for the header, bbolt stores it in the first entry.
 	if h.count == 0xFFFF {
-		count, ids = le.Uint64(ids), ids[8:]
+		count = le.Uint64(ids)
+		ids = ids[8:]
 	}
 	if count > uint64(len(ids)/8) {
 		return corrupt(at, "freelist claims %d entries, more than fit in its page", count)

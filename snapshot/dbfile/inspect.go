@@ -234,7 +234,8 @@ func (i *inspection) finish() (*Report, error) {
 	r.KubeSystem = i.kubeSystem > 0
 
 	if i.history != nil {
-		r.TotalKeys, r.Events = i.history.live(), -1
+		r.TotalKeys = i.history.live()
+		r.Events = -1
 	}
 	if r.TotalKeys < 0 {
 		return nil, corruptRecord("the db has more key deletions than key creations")
@@ -244,7 +245,8 @@ func (i *inspection) finish() (*Report, error) {
 	}
 
 	r.Hash = i.hash.sum
-	r.HashKV, r.ambiguous = i.kv.sum(), i.kv.ambiguous()
+	r.HashKV = i.kv.sum()
+	r.ambiguous = i.kv.ambiguous()
 
 	var err error
 	if r.FreePages, err = i.walk.freePages(); err != nil {

@@ -47,7 +47,8 @@ func (m *KeyMap) Set(key []byte, number uint64) {
 	if slot.digest == 0 {
 		shard.used++
 	}
-	slot.digest, slot.number = h, number
+	slot.digest = h
+	slot.number = number
 }
 
 // Get returns the number stored for key, and reports whether the key is in the map.
@@ -70,7 +71,8 @@ func (s *shard) find(h uint64) *slot {
 	// The top byte of h selected the shard. The remaining bits, scaled to the table size, select the slot.
 	i, _ := bits.Mul64(h<<8, uint64(len(s.slots)))
 	for s.slots[i].digest != 0 && s.slots[i].digest != h {
-		if i++; i == uint64(len(s.slots)) {
+		i++
+		if i == uint64(len(s.slots)) {
 			i = 0
 		}
 	}

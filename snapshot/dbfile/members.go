@@ -43,7 +43,8 @@ func (c *Content) correctMembers(key, value []byte) error {
 		return corruptRecord("raft configuration %q is not readable: %v", abbreviate(value), err)
 	}
 
-	listed, isCurrent := c.Members, raft.isCurrent(c)
+	listed := c.Members
+	isCurrent := raft.isCurrent(c)
 	c.Members = nil
 	for _, m := range listed {
 		votes := slices.Contains(raft.Voters, m.ID)
@@ -70,7 +71,8 @@ func (c *Content) correctMembers(key, value []byte) error {
 // URL. A restore leaves none of these.
 func (raft confState) isCurrent(c *Content) bool {
 	hasChanged := c.Removed > 0
-	ids, urls := make(map[uint64]bool), make(map[string]bool)
+	ids := make(map[uint64]bool)
+	urls := make(map[string]bool)
 	for _, m := range c.Members {
 		ids[m.ID] = true
 		hasChanged = hasChanged || m.IsLearner

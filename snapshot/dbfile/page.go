@@ -116,7 +116,8 @@ func (p page) element(i int) element {
 
 	if p.isLeaf() {
 		start := at + int(le.Uint32(e[4:]))
-		k, v := int(le.Uint32(e[8:])), int(le.Uint32(e[12:]))
+		k := int(le.Uint32(e[8:]))
+		v := int(le.Uint32(e[12:]))
 		return element{
 			key:      p.data[start : start+k : start+k],
 			value:    p.data[start+k : start+k+v : start+k+v],
@@ -124,7 +125,8 @@ func (p page) element(i int) element {
 		}
 	}
 
-	start, k := at+int(le.Uint32(e)), int(le.Uint32(e[4:]))
+	start := at + int(le.Uint32(e))
+	k := int(le.Uint32(e[4:]))
 	return element{
 		key:   p.data[start : start+k : start+k],
 		child: pageID(le.Uint64(e[8:])),
