@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Lengths of a revision key: main u64, '_', sub u64, big-endian, and 't' for a
-// tombstone (server/storage/mvcc/revision.go of etcd).
+// Lengths in bytes of the keys in the key bucket. A key consists of the main revision, '_' and the sub revision. Both
+// revisions are big-endian uint64s. A tombstone's key has the suffix 't' (server/storage/mvcc/revision.go of etcd).
 const (
 	revisionLen  = 17
 	tombstoneLen = 18
@@ -15,8 +15,8 @@ const (
 
 // Record is one entry of the key bucket: the result of one put or delete.
 type Record struct {
-	Main, Sub int64 // revision
-	Tombstone bool  // a delete; only Key is set besides the revision
+	Main, Sub int64 // main and sub revision
+	Tombstone bool  // true for a delete, which sets only Key and the revision
 
 	Key            []byte
 	Value          []byte
@@ -26,8 +26,7 @@ type Record struct {
 	Lease          int64
 }
 
-// isBump reports whether the record is the marker of a restore with a revision bump: an
-// empty record at the new revision.
+// isBump reports whether r marks a revision bump. A restore that bumps the revision writes an empty record at the new revision.
 func (r Record) isBump() bool { return !r.Tombstone && len(r.Key) == 0 && r.isBare() }
 
 // isBare reports whether only the key is set, as in a tombstone.
@@ -35,8 +34,8 @@ func (r Record) isBare() bool {
 	return len(r.Value) == 0 && r.CreateRevision == 0 && r.ModRevision == 0 && r.Version == 0 && r.Lease == 0
 }
 
-// ParseRecord parses a pair of the key bucket. Key and Value of the record point into
-// value. If etcd does not write such a record, the error is a [*CorruptError].
+// ParseRecord parses an entry of the key bucket. The record's Key and Value point into the value argument. It returns a
+// [*CorruptError] if etcd could not have written the entry.
 func ParseRecord(key, value []byte) (Record, error) {
 	r, err := parseRevision(key)
 	if err != nil {
@@ -53,9 +52,11 @@ func parseRevision(key []byte) (Record, error) {
 	if len(key) != revisionLen && len(key) != tombstoneLen {
 		return r, corruptRecord("revision key has an invalid length: %d bytes", len(key))
 	}
+
 	r.Main = int64(binary.BigEndian.Uint64(key))
 	r.Sub = int64(binary.BigEndian.Uint64(key[9:]))
 	r.Tombstone = len(key) == tombstoneLen
+
 	if key[8] != '_' || r.Main < 0 || r.Sub < 0 || r.Tombstone && key[revisionLen] != 't' {
 		return r, corruptRecord("%x is not a revision key", key)
 	}
@@ -97,18 +98,20 @@ func (r *Record) parseKeyValue(b []byte) error {
 		default:
 			return false
 		}
+
 		isBytes := num == fieldKey || num == fieldValue
 		return isBytes == (bytes != nil)
 	})
 	if err != nil {
 		return corruptRecord("revision %d.%d is not a valid key-value pair: %v", r.Main, r.Sub, err)
 	}
+
 	return nil
 }
 
-// parseFields calls field for every field of a protobuf message that has only integers
-// and byte strings. bytes is nil for an integer. It returns an error if the message is
-// malformed, or if field does.
+// parseFields calls field for every field of a protobuf message, which must contain only integers and byte strings. For
+// an integer, the bytes argument is nil. parseFields returns an error if the message is malformed, or if field returns
+// false.
 func parseFields(b []byte, field func(num protowire.Number, bytes []byte, varint int64) bool) error {
 	for len(b) > 0 {
 		num, typ, n := protowire.ConsumeTag(b)
@@ -116,6 +119,7 @@ func parseFields(b []byte, field func(num protowire.Number, bytes []byte, varint
 			return corruptRecord("malformed protobuf tag")
 		}
 		b = b[n:]
+
 		var bytes []byte
 		var varint uint64
 		switch typ {
@@ -132,15 +136,17 @@ func parseFields(b []byte, field func(num protowire.Number, bytes []byte, varint
 		if n < 0 {
 			return corruptRecord("protobuf field %d is cut off or malformed", num)
 		}
+
 		if !field(num, bytes, int64(varint)) {
 			return corruptRecord("unexpected protobuf field %d", num)
 		}
 		b = b[n:]
 	}
+
 	return nil
 }
 
-// check returns an error if etcd does not write such a record.
+// check returns an error if etcd could not have written r.
 func (r *Record) check() error {
 	var what string
 	switch {
@@ -159,6 +165,7 @@ func (r *Record) check() error {
 	case r.Version <= 0:
 		what = "has an impossible version"
 	}
+
 	if what == "" {
 		return nil
 	}

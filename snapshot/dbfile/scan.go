@@ -7,16 +7,20 @@ import (
 	"iter"
 )
 
-// ScanRecords iterates over the records in all leaf pages of a db, in the order of the file, and needs no tree. Free pages are among them, so a
-// record can occur several times, and may have been compacted long ago. A record is valid until the next one. The iteration ends with ctx.
+// ScanRecords iterates over the records in all leaf pages of a db, in file order. It works without an intact tree. It
+// also reads free pages, so a record can occur several times, or may have been compacted long ago.
+//
+// Each record is valid only until the next iteration. The iteration stops when ctx is canceled.
 func ScanRecords(ctx context.Context, r io.ReaderAt, size int64) iter.Seq[RawRecord] {
 	return func(yield func(RawRecord) bool) {
 		for p := range openPages(r, size).leaves(ctx) {
 			for i := range int(p.count) {
 				record, err := p.record(i)
-				if err == nil && i+1 < int(p.count) { // damage of the next record can begin in this value
+				// Skip this record if the next record is damaged, because the damage may start in this record's value.
+				if err == nil && i+1 < int(p.count) {
 					_, err = p.record(i + 1)
 				}
+
 				if err == nil && !yield(record) {
 					return
 				}
@@ -38,7 +42,8 @@ func (f *File) leaves(ctx context.Context) iter.Seq[page] {
 	}
 }
 
-// maxPasses is how many times the size of a damaged file may be read in one iteration. Only pages that are made to loop or to overlap take more.
+// maxPasses limits the bytes that one iteration reads from a damaged file, as a multiple of the file size. Only pages
+// that are crafted to form cycles or to overlap exceed the limit.
 const maxPasses = 8
 
 // pageReader reads pages that may be referenced more than once.
@@ -53,7 +58,7 @@ func (f *File) newPageReader(ctx context.Context) *pageReader {
 	return &pageReader{ctx: ctx, file: f, left: maxPasses * f.dbSize}
 }
 
-// ended returns why no more pages are read, or nil.
+// stopReason returns an error if reading must stop, because the byte budget is used up or the context is canceled.
 func (r *pageReader) ended() error {
 	if r.left < 0 {
 		return corruptFile("the db's pages overlap or form a cycle")
@@ -70,9 +75,11 @@ func (r *pageReader) read(s span, depth int) (page, error) {
 	if depth >= maxDepth {
 		return page{}, corrupt(id, "tree deeper than %d levels", maxDepth)
 	}
+
 	w := &r.windows[depth]
 	data, err := r.file.readRun(s, w)
-	if err != nil && !errors.Is(err, ErrCorrupt) { // a bad sector of the disk may be in another page
+	// After an I/O error, retry without read-ahead. The bad disk sector may belong to another page.
+	if err != nil && !errors.Is(err, ErrCorrupt) {
 		w.data = w.data[:0]
 		data, err = r.file.readRun(alone(id), new(window))
 	}
@@ -80,11 +87,14 @@ func (r *pageReader) read(s span, depth int) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
+
 	p, err := parsePage(id, data)
-	for i := range pageID(p.overflow) { // the overflow pages of a free page may have been used again
+	// If this page is free, its overflow pages may have been reused as separate pages.
+	for i := range pageID(p.overflow) {
 		if h := parseHeader(data[(i+1)*pageID(r.file.meta.pageSize):]); h.id == id+i+1 && (h.flags == flagLeaf || h.flags == flagBranch) && h.count > 0 {
 			return page{}, corrupt(id, "overflow page %d is also used as a separate page", h.id)
 		}
 	}
+
 	return p, err
 }

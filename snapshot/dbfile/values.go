@@ -7,16 +7,15 @@ import (
 	"strings"
 )
 
-// Values counts the values of all puts in the key bucket by their encoding in Kubernetes.
-// It includes superseded values.
+// Values counts the values in the key bucket by their Kubernetes encoding. The counts include superseded values.
 type Values struct {
-	Protobuf  int64            `json:"protobuf"`            // prefix "k8s\x00"
-	JSON      int64            `json:"json"`                // first byte '{'
-	Encrypted map[string]int64 `json:"encrypted,omitempty"` // by "provider:version:key name", see below
+	Protobuf  int64            `json:"protobuf"`            // values that start with "k8s\x00"
+	JSON      int64            `json:"json"`                // values that start with '{'
+	Encrypted map[string]int64 `json:"encrypted,omitempty"` // keyed by "provider:version:key name"
 	Other     int64            `json:"other"`
 }
 
-// HasKubernetes reports whether some values are of Kubernetes.
+// HasKubernetes reports whether any value has a Kubernetes-specific encoding.
 func (v *Values) HasKubernetes() bool { return v.Protobuf > 0 || len(v.Encrypted) > 0 }
 
 // encryptedPrefix begins every value that kube-apiserver encrypts at rest:
@@ -25,8 +24,8 @@ func (v *Values) HasKubernetes() bool { return v.Protobuf > 0 || len(v.Encrypted
 const encryptedPrefix = "k8s:enc:"
 
 const (
-	maxEncryptionName = 256 // longer than any key or plugin name
-	maxEncryptions    = 64  // distinct names counted; more are "(others)"
+	maxEncryptionName = 256 // in bytes; longer than any key name or plugin name
+	maxEncryptions    = 64  // limit on distinct names; further names are counted as "(others)"
 )
 
 func (v *Values) add(value []byte) {

@@ -7,15 +7,15 @@ import (
 	"errors"
 )
 
-// maxDepth limits nested pages and buckets. In bbolt each page has at least two keys, so
-// 40 levels would need more pages than any disk has.
+// maxDepth limits the nesting of pages and buckets. Each bbolt page has at least two keys, so 40 levels would need more
+// pages than any disk can hold.
 const maxDepth = 40
 
 // checkEvery is how many pages are read between two checks of the context.
 const checkEvery = 1024
 
-// pairFunc is called for pairs in key order. value is nil for a nested bucket. The slices are
-// valid only during the call.
+// pairFunc is called for each key-value pair of a bucket, in key order. value is nil for a nested bucket. The slices
+// are valid only during the call.
 type pairFunc func(key, value []byte) error
 
 // walk reads B+trees and makes all the checks of bbolt's Tx.Check: page numbers are in
@@ -25,7 +25,7 @@ type walk struct {
 	ctx     context.Context
 	file    *File
 	reached bitmap
-	pages   int // pages read
+	pages   int // number of pages read so far
 	windows [maxDepth]window
 }
 
@@ -52,22 +52,24 @@ func (w *walk) buckets(visit func(name []byte, read readFunc) error) error {
 	})
 }
 
-// bucket walks the bucket with the given header value, calling pair for its pairs from key
-// from on. With behind, a large bucket is walked on two processors, and behind gets the
-// pairs of its second half.
+// bucket walks the bucket whose header is in value, and calls pair for each key >= from. If secondHalf is given and the
+// db is large, the two halves of the bucket are walked in parallel, and secondHalf receives the later keys.
 func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc, behind ...pairFunc) error {
 	if len(value) < bucketSize {
 		return corrupt(where, "bucket header is too short: %d bytes", len(value))
 	}
+
 	root := pageID(binary.LittleEndian.Uint64(value))
 	switch {
 	case root != 0 && len(behind) > 0 && w.file.meta.pages >= manyPages:
 		return atPage(where, w.halves(root, depth+1, pair, behind[0]))
 	case root != 0:
 		return atPage(where, w.tree(alone(root), bounds{}, from, depth+1, w.pairs(from, pair)))
-	case depth >= maxDepth: // nested inline buckets need no page of their own
+	case depth >= maxDepth: // inline buckets bypass the depth check in w.read
 		return corrupt(where, "buckets nested deeper than %d levels", maxDepth)
 	}
+
+	// The bucket is inline: its only page follows the header.
 	p, err := parsePage(where, value[bucketSize:])
 	if err != nil {
 		return err
@@ -75,10 +77,12 @@ func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc
 	if !p.isLeaf() || p.overflow != 0 {
 		return corrupt(where, "inline bucket is not a single leaf page")
 	}
+
 	return w.leaf(where, p, bounds{}, depth+1, w.pairs(from, pair))
 }
 
-// pairs returns the function for the elements of a bucket, which also walks nested buckets.
+// pairs returns a leafFunc that passes a bucket's elements to pair. The leafFunc also walks nested buckets, to check
+// their structure.
 func (w *walk) pairs(from []byte, pair pairFunc) leafFunc {
 	return func(where pageID, e element, depth int) error {
 		if !e.isBucket {
@@ -87,6 +91,7 @@ func (w *walk) pairs(from []byte, pair pairFunc) leafFunc {
 			}
 			return pair(e.key, e.value)
 		}
+
 		if err := w.bucket(where, e.value, nil, depth, func(_, _ []byte) error { return nil }); err != nil {
 			return err
 		}
@@ -96,29 +101,31 @@ func (w *walk) pairs(from []byte, pair pairFunc) leafFunc {
 
 type leafFunc func(where pageID, e element, depth int) error
 
-// tree walks the subtree at the first page of s. It skips pages whose keys are all before
-// from.
+// tree walks the subtree rooted at the first page of s. It skips pages that hold only keys < from.
 func (w *walk) tree(s span, b bounds, from []byte, depth int, leaf leafFunc) error {
 	id := s.first
 	p, err := w.read(s, depth)
 	if err != nil {
 		return err
 	}
+
 	if p.isLeaf() {
 		return w.leaf(id, p, b, depth, leaf)
 	}
+
 	if err := checkBranch(id, p, b); err != nil {
 		return err
 	}
 	return w.children(p, 0, int(p.count), b, from, depth, leaf)
 }
 
-// checkBranch checks a branch page before its children, so that none of them is blamed for a
-// wrong key in this page.
+// checkBranch checks the key order of a branch page. It runs before the children are read, so that a wrong key in this
+// page is not blamed on a child.
 func checkBranch(id pageID, p page, b bounds) error {
 	if p.count == 0 {
 		return corrupt(id, "branch page without children")
 	}
+
 	var previous []byte
 	for i := range int(p.count) {
 		key := p.element(i).key
@@ -127,10 +134,11 @@ func checkBranch(id pageID, p page, b bounds) error {
 		}
 		previous = key
 	}
+
 	return nil
 }
 
-// children walks the subtrees of a branch page from child first up to end.
+// children walks the children of a branch page that have an index in [first, end).
 func (w *walk) children(p page, first, end int, b bounds, from []byte, depth int, leaf leafFunc) error {
 	var siblings span
 	for i := first; i < end; i++ {
@@ -138,6 +146,7 @@ func (w *walk) children(p page, first, end int, b bounds, from []byte, depth int
 		if siblings = siblings.from(e.child); siblings.empty() {
 			siblings = p.adjacent(i, w.file.readAhead())
 		}
+
 		child := bounds{min: e.key, max: b.max}
 		if i+1 < int(p.count) {
 			child.max = p.element(i + 1).key
@@ -145,10 +154,12 @@ func (w *walk) children(p page, first, end int, b bounds, from []byte, depth int
 		if from != nil && child.max != nil && bytes.Compare(child.max, from) <= 0 {
 			continue
 		}
+
 		if err := w.tree(siblings, child, from, depth+1, leaf); err != nil {
 			return atPage(p.id, err)
 		}
 	}
+
 	return nil
 }
 
@@ -156,6 +167,7 @@ func (w *walk) leaf(where pageID, p page, b bounds, depth int, visit leafFunc) e
 	if p.count == 0 && b.min != nil {
 		return corrupt(where, "empty leaf page below a branch page")
 	}
+
 	var previous []byte
 	for i := range int(p.count) {
 		e := p.element(i)
@@ -163,10 +175,12 @@ func (w *walk) leaf(where pageID, p page, b bounds, depth int, visit leafFunc) e
 			return err
 		}
 		previous = e.key
+
 		if err := visit(where, e, depth); err != nil {
 			return atPage(where, err)
 		}
 	}
+
 	return nil
 }
 
@@ -190,12 +204,14 @@ func (w *walk) read(s span, depth int) (page, error) {
 	if depth >= maxDepth {
 		return page{}, corrupt(id, "tree deeper than %d levels", maxDepth)
 	}
+
 	w.pages++
 	if w.pages%checkEvery == 0 {
 		if err := w.ctx.Err(); err != nil {
 			return page{}, err
 		}
 	}
+
 	data, err := w.file.readRun(s, &w.windows[depth])
 	if err != nil {
 		return page{}, err
@@ -204,6 +220,7 @@ func (w *walk) read(s span, depth int) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
+
 	return p, w.reach(id, p.overflow)
 }
 
@@ -216,7 +233,7 @@ func (w *walk) reach(id pageID, overflow uint32) error {
 	return nil
 }
 
-// inBucket adds the bucket's name to damage found in it.
+// inBucket adds the bucket name to err, if err is a [*CorruptError] that names no bucket yet.
 func inBucket(name []byte, err error) error {
 	if e, ok := errors.AsType[*CorruptError](err); ok && e.Bucket == "" {
 		e.Bucket = string(abbreviate(name))
@@ -224,7 +241,7 @@ func inBucket(name []byte, err error) error {
 	return err
 }
 
-// atPage adds the page number to an error about a record.
+// atPage adds the page number to err, if err is a [*CorruptError] that names no page yet.
 func atPage(where pageID, err error) error {
 	if e, ok := errors.AsType[*CorruptError](err); ok && e.Page < 0 {
 		e.Page = int64(where)

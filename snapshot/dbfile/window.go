@@ -1,26 +1,26 @@
 package dbfile
 
-// Pages that lie side by side in the tree often lie side by side in the file, because
-// bbolt writes them in one go. Reading them in one go, too, takes half the time.
+// Limits for reading ahead. Sibling pages are often adjacent in the file, because bbolt writes them together. Reading
+// them in a single call takes half the time.
 const (
 	readAheadBytes = 64 << 10
 
-	// maxGap is how many pages may lie between two siblings: the overflow pages of the
-	// first one, or free pages.
+	// maxGap is the maximum number of pages between two siblings that are read together. Such a gap holds overflow
+	// pages or free pages.
 	maxGap = 2
 )
 
 // readAhead returns how many pages are read at a time.
 func (f *File) readAhead() pageID { return max(readAheadBytes/pageID(f.meta.pageSize), 1) }
 
-// span is a range of pages, of which the first one is wanted now and others soon.
+// span is a range of pages to read. The first page is needed now, and the rest is read ahead.
 type span struct{ first, end pageID }
 
 func alone(id pageID) span { return span{id, id + 1} }
 
 func (s span) empty() bool { return s.first >= s.end }
 
-// from returns the rest of the span from page id on, or an empty one if it is not in it.
+// from returns the part of the span that starts at page id. It returns an empty span if id is outside of s.
 func (s span) from(id pageID) span {
 	if id < s.first || id >= s.end {
 		return span{}
@@ -28,8 +28,8 @@ func (s span) from(id pageID) span {
 	return span{id, s.end}
 }
 
-// adjacent returns child i of a branch page and the next ones, as far as they follow it
-// in the file. The numbers were not checked.
+// adjacent returns a span that starts at child i of a branch page, and includes the later children that closely follow
+// it in the file. The page numbers are not validated.
 func (p page) adjacent(i int, most pageID) span {
 	s := alone(p.element(i).child)
 	for i++; i < int(p.count); i++ {
@@ -42,13 +42,13 @@ func (p page) adjacent(i int, most pageID) span {
 	return s
 }
 
-// window has consecutive pages of a file in memory.
+// window caches consecutive pages of a file in memory.
 type window struct {
 	first pageID
 	data  []byte
 }
 
-// from returns the bytes from page id on, none if the page is not in the window.
+// from returns the cached bytes starting at page id, or nil if that page is not in the window.
 func (w *window) from(id pageID, pageSize int) []byte {
 	if id < w.first || id-w.first >= pageID(len(w.data)/pageSize) {
 		return nil
@@ -56,8 +56,8 @@ func (w *window) from(id pageID, pageSize int) []byte {
 	return w.data[int(id-w.first)*pageSize:]
 }
 
-// load moves the window to n bytes from page id on. It reads only those that the window
-// does not have: what was checked must not change.
+// load fills the window with n bytes, starting at page id. It does not reread bytes that are already in the window,
+// because data that was checked must not change.
 func (w *window) load(f *File, id pageID, n int) error {
 	size := int(f.meta.pageSize)
 	have := w.from(id, size)
@@ -65,6 +65,7 @@ func (w *window) load(f *File, id pageID, n int) error {
 	if len(data) < n {
 		data = make([]byte, n)
 	}
+
 	kept := copy(data, have)
 	w.first, w.data = id, data[:n]
 	return atPage(id, f.readAt(w.data[kept:], int64(id)*int64(size)+int64(kept)))
@@ -77,11 +78,13 @@ func (f *File) readRun(s span, w *window) ([]byte, error) {
 	if id < 2 || id >= f.meta.pages {
 		return nil, corruptFile("page number %d is out of range (valid pages: 2 to %d)", id, f.meta.pages-1)
 	}
+
 	if w.from(id, size) == nil {
 		if err := w.load(f, id, int(min(s.end, f.meta.pages)-id)*size); err != nil {
 			return nil, err
 		}
 	}
+
 	h := parseHeader(w.from(id, size))
 	if h.id != id {
 		return nil, corrupt(id, "the page header has the wrong page number, %d", h.id)
@@ -89,6 +92,7 @@ func (f *File) readRun(s span, w *window) ([]byte, error) {
 	if pageID(h.overflow) >= f.meta.pages-id {
 		return nil, corrupt(id, "%d overflow pages extend past the end of the file", h.overflow)
 	}
+
 	run := (int64(h.overflow) + 1) * int64(size)
 	if run > maxRun {
 		return nil, corrupt(id, "a page is larger than etcd can write: %d bytes, including overflow pages", run)
@@ -98,5 +102,6 @@ func (f *File) readRun(s span, w *window) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	return w.from(id, size)[:run], nil
 }
