@@ -91,7 +91,9 @@ func (r *pageReader) read(s span, depth int) (page, error) {
 	p, err := parsePage(id, data)
 	// If this page is free, its overflow pages may have been reused as separate pages.
 	for i := range pageID(p.overflow) {
-		if h := parseHeader(data[(i+1)*pageID(r.file.meta.pageSize):]); h.id == id+i+1 && (h.flags == flagLeaf || h.flags == flagBranch) && h.count > 0 {
+		h := parseHeader(data[(i+1)*pageID(r.file.meta.pageSize):])
+		isTreePage := h.flags == flagLeaf || h.flags == flagBranch
+		if h.id == id+i+1 && isTreePage && h.count > 0 {
 			return page{}, corrupt(id, "overflow page %d is also used as a separate page", h.id)
 		}
 	}

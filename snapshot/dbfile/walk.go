@@ -143,7 +143,8 @@ func (w *walk) children(p page, first, end int, b bounds, from []byte, depth int
 	var siblings span
 	for i := first; i < end; i++ {
 		e := p.element(i)
-		if siblings = siblings.from(e.child); siblings.empty() {
+		siblings = siblings.from(e.child)
+		if siblings.empty() {
 			siblings = p.adjacent(i, w.file.readAhead())
 		}
 

@@ -67,14 +67,16 @@ func (w *window) load(f *File, id pageID, n int) error {
 	}
 
 	kept := copy(data, have)
-	w.first, w.data = id, data[:n]
+	w.first = id
+	w.data = data[:n]
 	return atPage(id, f.readAt(w.data[kept:], int64(id)*int64(size)+int64(kept)))
 }
 
 // readRun returns the first page of s and its overflow pages, after checking that all of
 // them exist. They are valid until the next call with the same window.
 func (f *File) readRun(s span, w *window) ([]byte, error) {
-	id, size := s.first, int(f.meta.pageSize)
+	id := s.first
+	size := int(f.meta.pageSize)
 	if id < 2 || id >= f.meta.pages {
 		return nil, corruptFile("page number %d is out of range (valid pages: 2 to %d)", id, f.meta.pages-1)
 	}
