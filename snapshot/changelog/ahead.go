@@ -12,15 +12,16 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// maxAhead is the size in bytes up to which an object is fetched before its turn.
+// maxAhead is the size in bytes of the largest object that is prefetched.
 const maxAhead = 1 << 20
 
-// readAhead yields objects in order. It fetches the next small ones meanwhile, which hides the round trips of a remote store.
-// If a fetch fails, the object has no content, and its reader tries again.
+// readAhead yields the objects in order, and prefetches upcoming small objects to hide the latency of a remote store.
+// If a prefetch fails, the object's content stays nil, and the caller reads the object from the store.
 func (l *Log) readAhead(ctx context.Context, objects []*object) iter.Seq[*object] {
 	return func(yield func(*object) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
+
 		fetches := make([]fail.Group, len(objects))
 		next := 1
 		for i, o := range objects {
@@ -29,6 +30,7 @@ func (l *Log) readAhead(ctx context.Context, objects []*object) iter.Seq[*object
 					fetches[next].Go(func() { l.fetch(ctx, later) })
 				}
 			}
+
 			fetches[i].Wait()
 			if !yield(o) {
 				return
@@ -50,33 +52,36 @@ func (l *Log) fetch(ctx context.Context, o *object) {
 }
 
 const (
-	// batchSize is how many plain bytes one goroutine opens at least. Most segments are too small to be worth their own.
+	// batchSize is the minimum number of plaintext bytes that one goroutine decrypts and decompresses. Most segments
+	// are too small to be worth a goroutine each.
 	batchSize = 1 << 20
-	// batchesAhead keeps some processors busy, and limits the memory.
+
+	// batchesAhead is how many batches may wait for the reader. The value keeps several processors busy, but limits memory use.
 	batchesAhead = 3
 )
 
-// batch is some segments that are opened together.
+// batch is a group of segments that one goroutine decrypts and decompresses.
 type batch struct {
 	sealed []sealedSegment
 	size   int64
 
 	opening fail.Group
 	opened  []*Segment
-	err     error // of the segment after those
+	err     error // error of the first segment that could not be opened
 }
 
 type sealedSegment struct {
 	*Header
-	key  string // of its object
+	key  string // key of the store object that holds the segment
 	body []byte
 }
 
-// openAll calls each for the segments of a walk, in order. It opens the next ones on other processors meanwhile: the key
-// exchange of age takes longer than everything else that is done with a small segment.
+// openAll opens the segments that walk visits, and passes them to the callback in order. It opens upcoming segments in
+// parallel, because age's key exchange takes longer than all other work on a small segment.
 func (l *Log) openAll(ctx context.Context, from Position, each func(*Segment) error, walk func(context.Context, visitor) error) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	batches := make(chan *batch, batchesAhead)
 	var walkErr error
 	go func() {
@@ -84,6 +89,7 @@ func (l *Log) openAll(ctx context.Context, from Position, each func(*Segment) er
 		defer fail.Catch(&walkErr)
 		walkErr = l.sendBatches(ctx, from, walk, batches)
 	}()
+
 	for b := range batches {
 		b.opening.Wait()
 		for _, s := range b.opened {
@@ -95,10 +101,12 @@ func (l *Log) openAll(ctx context.Context, from Position, each func(*Segment) er
 			return b.err
 		}
 	}
+
 	return walkErr
 }
 
-// sendBatches collects the segments of a walk, and starts to open each batch that it sends.
+// sendBatches groups the segments that walk visits into batches. It starts opening each batch in the background, and
+// sends the batch to the channel.
 func (l *Log) sendBatches(ctx context.Context, from Position, walk func(context.Context, visitor) error, batches chan<- *batch) error {
 	next := new(batch)
 	send := func() error {
@@ -112,24 +120,30 @@ func (l *Log) sendBatches(ctx context.Context, from Position, walk func(context.
 			return ctx.Err()
 		}
 	}
+
 	err := walk(ctx, func(in *object, h *Header, sealed io.Reader) error {
 		if h.Last < from.revision {
 			return nil
 		}
+
 		body := bytes.NewBuffer(make([]byte, 0, min(h.Stored.Size, batchSize)+bytes.MinRead))
 		if _, err := body.ReadFrom(sealed); err != nil {
 			return err
 		}
 		next.sealed, next.size = append(next.sealed, sealedSegment{h, in.key, body.Bytes()}), next.size+max(h.Size, h.Stored.Size)
+
 		if next.size < batchSize {
 			return nil
 		}
 		return send()
 	})
-	return cmp.Or(send(), err) // the segments before an error are good
+
+	// Send the last batch even if the walk failed: the segments before the error are valid.
+	return cmp.Or(send(), err)
 }
 
-// openBatch stops at the first error. The reader has the revision base.
+// openBatch verifies and opens the segments of b, and stops at the first error. base is the revision that the reader
+// already has. A segment that ends at base is skipped if it uses other encryption or signing keys.
 func (l *Log) openBatch(b *batch, base int64) {
 	defer func() { b.sealed = nil }()
 	for _, sealed := range b.sealed {
@@ -140,6 +154,7 @@ func (l *Log) openBatch(b *batch, base int64) {
 			s, err = l.open(sealed.Header, bytes.NewReader(sealed.body))
 			otherKeys = errors.Is(err, seal.ErrNoIdentity)
 		}
+
 		switch {
 		case err == nil:
 			b.opened = append(b.opened, s)

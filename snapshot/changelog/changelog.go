@@ -1,9 +1,11 @@
-// Package changelog keeps every change of a cluster in a store, beside the backups of its lineage.
+// Package changelog stores every change of a cluster, next to the backups of the cluster's lineage.
 //
-// A log is a sequence of numbered segments. Each has the records of contiguous revisions as etcd stores them, sealed like
-// a backup, and the hash of the segment before it. A new segment is an object that is named by its number alone, so that
-// only one of two writers can create it, if the store has conditional writes. [Log.Merge] later joins segments into larger
-// objects without changing a byte of them, and needs no identity for that. docs/store-format.md has the format.
+// A log is a sequence of numbered segments. Each segment holds the records of consecutive revisions in etcd's own format,
+// and the hash of the previous segment. It is sealed (compressed and optionally encrypted) like a backup.
+//
+// A new segment is stored as an object whose name is just its number. If the store supports conditional writes, only one
+// of two competing writers can create the object. [Log.Merge] later concatenates segments into larger objects. Merging
+// does not change their bytes, so it needs no decryption key. docs/store-format.md describes the format.
 //
 // It is not offered to other programs: see docs/testing.md.
 package changelog
@@ -26,21 +28,26 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Dir is the directory of the log in that of a lineage.
+// Dir is the name of the log's directory within a lineage's directory.
 const Dir = "log"
 
-// Log is the log of one lineage. One goroutine may call Append while another one calls the other methods.
+// Log is the change log of one lineage. One goroutine may call Append while a second goroutine calls the other methods.
 type Log struct {
 	Store            storage.Store
 	Cluster, Lineage string
 
-	VerifyKeys []ed25519.PublicKey // one of them must have signed each segment that is used; none: signatures are not checked
-	Identities *seal.Identities    // decrypt segments; only Read, Poll and ReadingsAt need them
+	// VerifyKeys are the trusted signing keys. Each segment that is used must be signed by one of these keys. If
+	// VerifyKeys is empty, signatures are not checked.
+	VerifyKeys []ed25519.PublicKey
 
-	// Cache saves the requests for segments that were appended or indexed before. It may be nil.
+	// Identities are the private keys that decrypt segments. Only Read, Poll and ReadingsAt need them.
+	Identities *seal.Identities
+
+	// Cache avoids store requests for segments that were appended or indexed earlier. It may be nil.
 	Cache *Cache
 
-	damaged map[string]error // by key: what Merge has found in the bodies of segments
+	// damaged holds the damage that Merge has found in segment bodies, by object key.
+	damaged map[string]error
 }
 
 func (l *Log) prefix() string { return path.Join(l.Cluster, l.Lineage, Dir) + "/" }
@@ -51,6 +58,7 @@ func Exists(ctx context.Context, store storage.Store, cluster string) (bool, err
 		if err != nil {
 			return false, fmt.Errorf("list %s: %w", store, err)
 		}
+
 		for o, err := range store.List(ctx, lineage+Dir+"/") {
 			if err != nil {
 				return false, fmt.Errorf("list %s: %w", store, err)
@@ -60,11 +68,14 @@ func Exists(ctx context.Context, store storage.Store, cluster string) (bool, err
 			}
 		}
 	}
+
 	return false, nil
 }
 
-// Append seals s and stores it as the segment after end, which is [Index.End] or the header of the last Append. It
-// completes the header of s. signKey may be nil. If another writer was first, the error is [storage.ErrExist].
+// Append seals s, fills in its header, and stores it as the next segment of the log. end is the header of the previous
+// segment, taken from [Index.End] or from the last Append. signKey may be nil.
+//
+// Append returns [storage.ErrExist] if another writer has already stored a segment with the same number.
 func (l *Log) Append(ctx context.Context, end Header, s *Segment, o seal.Options, signKey ed25519.PrivateKey) error {
 	plain, size, err := s.body()
 	if err != nil {
@@ -73,30 +84,35 @@ func (l *Log) Append(ctx context.Context, end Header, s *Segment, o seal.Options
 	if size > maxBody {
 		return fmt.Errorf("revisions %d to %d are too large for a segment: %d bytes (limit: %d)", s.First, s.Last, size, maxBody)
 	}
+
 	sealing, err := seal.NewReader(ctx, plain, size, o)
 	if err != nil {
 		return err
 	}
 	defer sealing.Close()
+
 	var sealed bytes.Buffer
 	if _, err := sealed.ReadFrom(sealing); err != nil {
 		return fmt.Errorf("seal segment: %w", err)
 	}
+
 	s.Format, s.Lineage, s.Number, s.Previous = format, l.Lineage, end.Number+1, end.hash
 	s.Compression, s.Encrypted, s.Size, s.Stored = o.Format().Compression, o.Format().Encrypted, size, sealing.Sum()
 	s.Keys = KeysOf(o, signKey)
 	if err := s.encode(signKey); err != nil {
 		return err
 	}
+
 	stored := slices.Concat(s.lines, sealed.Bytes())
 	if err := l.Store.Put(ctx, l.key(s.Number), appended{bytes.NewReader(stored)}); err != nil {
 		return err
 	}
+
 	l.Cache.add(s.Header, stored)
 	return nil
 }
 
-// KeysOf returns the [Header.Keys] of segments that are sealed and signed in this way. signKey may be nil.
+// KeysOf returns the value of [Header.Keys] for segments that are sealed with o and signed with signKey. signKey may be nil.
 func KeysOf(o seal.Options, signKey ed25519.PrivateKey) string {
 	var keys []string
 	if o.Recipients != nil {
@@ -105,17 +121,19 @@ func KeysOf(o seal.Options, signKey ed25519.PrivateKey) string {
 	if signKey != nil {
 		keys = append(keys, fmt.Sprintf("%x", signKey.Public()))
 	}
+
 	sum := sha256.Sum256([]byte(strings.Join(keys, " ")))
 	return hex.EncodeToString(sum[:4])
 }
 
-// appended reads a new segment. A follower may rely on it before its writer knows that it exists.
+// appended marks the content of a new segment as [storage.Appended]. A reader of the log may already use the segment
+// before the writer knows that the write has succeeded.
 type appended struct{ io.Reader }
 
 // Appended implements [storage.Appended].
 func (appended) Appended() {}
 
-// lasting reads a merged object.
+// lasting marks the content of a merged object as [storage.Lasting].
 type lasting struct {
 	io.Reader
 	size int64
@@ -127,13 +145,17 @@ func (lasting) Lasting() {}
 // MaxSize implements [storage.Sized].
 func (l lasting) MaxSize() int64 { return l.size }
 
-// CheckWrites puts an object of size bytes into the log and deletes it. Segments that stay after a merge would add up to millions.
-// A store with versions only hides a locked object. If a lock prevents even that, the error is a [fail.ErrUsage].
+// CheckWrites checks that objects in the log can be written and deleted, using a test object of the given size in
+// bytes. Deletion must work, because otherwise millions of already merged segments would pile up.
+//
+// A versioned store deletes a locked object by hiding it, which is enough. If a lock prevents the deletion altogether,
+// the error is a [fail.ErrUsage].
 func (l *Log) CheckWrites(ctx context.Context, size int64) error {
 	key := l.prefix() + "check"
 	if err := l.Store.Put(ctx, key, bytes.NewReader(make([]byte, size))); err != nil && !errors.Is(err, storage.ErrExist) {
 		return err
 	}
+
 	switch err := storage.DeleteAll(ctx, l.Store, []string{key}); {
 	case errors.Is(err, storage.ErrLocked):
 		return fail.WithHint(fail.Usagef("store %s locks its objects without keeping versions, so they cannot be deleted. "+
@@ -142,5 +164,6 @@ func (l *Log) CheckWrites(ctx context.Context, size int64) error {
 	case err != nil:
 		return fmt.Errorf("to maintain the change log, etcdha needs permission to delete objects under %s: %w", l.prefix(), err)
 	}
+
 	return nil
 }

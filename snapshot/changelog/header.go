@@ -17,73 +17,90 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// format is that of the store.
+// format is the version of the store format.
 const format = 1
 
-// maxBody is the largest body of a segment in bytes. A revision is never split, and this holds the deletion of ten million
-// keys in one.
+// maxBody is the maximum size of a segment's body in bytes. A revision is never split across segments, and this limit
+// allows for a revision that deletes ten million keys.
 const maxBody = 1 << 30
 
 // Header describes a segment. It is not encrypted.
 type Header struct {
 	Format   int    `json:"format"`
 	Lineage  string `json:"lineage"`
-	Number   int64  `json:"number"`             // from 1
-	Previous string `json:"previous,omitempty"` // hash of the segment before it; "" if that could not be read
+	Number   int64  `json:"number"`             // starts at 1
+	Previous string `json:"previous,omitempty"` // hash of the previous segment; "" if it was unreadable
 
-	First int64     `json:"first"` // revision
-	Last  int64     `json:"last"`  // First-1 if the segment has only notes
+	First int64     `json:"first"` // first revision in the segment
+	Last  int64     `json:"last"`  // last revision; First-1 if the segment has no records
 	Since time.Time `json:"since"`
-	Until time.Time `json:"until"`           // nothing that is known to be older is in a later segment
-	Late  bool      `json:"late,omitempty"`  // the revisions may have been written seconds or more before they were received
-	Check string    `json:"check,omitempty"` // [Check] of revision Last; "" if it is not in the log
 
-	// Complete is a time before which the cluster wrote nothing that is after Last. Read it by [Header.CompleteAt].
-	Complete time.Time     `json:"complete,omitzero"`
-	Interval time.Duration `json:"interval,omitempty"` // of the capture; 0 for [DefaultInterval]
+	// Until is the end of the period that the segment covers. No later segment holds a change that is known to be older.
+	Until time.Time `json:"until"`
 
-	Keys        string           `json:"keys,omitempty"` // changes with the recipients and the signing key; "" in earlier versions
+	// Late reports that the capture may have received the revisions seconds or more after the cluster wrote them.
+	Late bool `json:"late,omitempty"`
+
+	// Check is the checksum of revision Last, as computed by [Check]. It is "" if that revision is not in the log.
+	Check string `json:"check,omitempty"`
+
+	// Complete is the time up to which the log is known to be complete: no revision after Last was written earlier. Use
+	// [Header.CompleteAt] to read it.
+	Complete time.Time `json:"complete,omitzero"`
+
+	// Interval is the capture's time between two segments. 0 means [DefaultInterval].
+	Interval time.Duration `json:"interval,omitempty"`
+
+	// Keys is a fingerprint of the recipients and the signing key. Earlier versions of etcdha left it empty.
+	Keys string `json:"keys,omitempty"`
+
 	Compression seal.Compression `json:"compression"`
 	Encrypted   bool             `json:"encrypted,omitempty"`
-	Size        int64            `json:"size"`   // bytes of the plain body
-	Stored      seal.Sum         `json:"stored"` // of the sealed body
+	Size        int64            `json:"size"`   // size of the plaintext body, in bytes
+	Stored      seal.Sum         `json:"stored"` // size and SHA-256 of the sealed body
 
-	hash  string // SHA-256 of the first line, in hex
-	lines []byte // as they are stored
+	hash  string // SHA-256 of the header's JSON line, in hex
+	lines []byte // the two header lines, exactly as stored
 }
 
 // Next returns the position of the segment after h.
 func (h Header) Next() Position { return Position{Number: h.Number + 1, Previous: h.hash} }
 
-// CompleteAt returns the time before which the cluster wrote nothing that is in a later segment, or zero if that is not known.
+// CompleteAt returns the time up to which the log is known to be complete: no change in a later segment was written
+// earlier. It returns zero if that time is unknown.
 func (h Header) CompleteAt() time.Time {
-	if h.Keys == "" && !h.Late { // of an earlier version
+	if h.Keys == "" && !h.Late { // earlier versions of etcdha did not set Keys
 		return h.Until
 	}
 	return h.Complete
 }
 
-// encode sets the two lines of the header: its JSON, and then the hash and the signature of that line.
+// encode sets h.lines and h.hash. The first line is the header as JSON. The second line holds the hash of the first
+// line and, if signKey is set, its signature.
 func (h *Header) encode(signKey ed25519.PrivateKey) error {
 	line, err := json.Marshal(h)
 	if err != nil {
 		return err
 	}
 	line = append(line, '\n')
+
 	h.hash = fmt.Sprintf("%x", sha256.Sum256(line))
 	proof := h.hash
 	if signKey != nil {
 		proof += fmt.Sprintf(" %x", ed25519.Sign(signKey, line))
 	}
+
 	h.lines = fmt.Appendf(line, "%s\n", proof)
 	return nil
 }
 
-// readHeader returns io.EOF at the end of an object. Damage is [fail.ErrVerification]. It does not check the signature.
+// readHeader reads and validates the next segment header, but does not check its signature. It returns io.EOF at the
+// end of an object, and a [fail.ErrVerification] if the header is damaged.
 func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 	if _, err := r.Peek(1); err != nil {
 		return nil, err
 	}
+
 	line, err := readLine(r)
 	if err != nil {
 		return nil, err
@@ -92,11 +109,13 @@ func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	h := &Header{hash: fmt.Sprintf("%x", sha256.Sum256(line)), lines: slices.Concat(line, proof)}
 	hash, _, _ := bytes.Cut(proof[:len(proof)-1], []byte(" "))
 	if string(hash) != h.hash {
 		return nil, fail.Verificationf("a segment header does not match its SHA-256")
 	}
+
 	err = json.Unmarshal(line, h)
 	switch {
 	case h.Format > format:
@@ -108,6 +127,7 @@ func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 	case h.First < 1 || h.Last < h.First-1 || h.Size < 1 || h.Size > maxBody || h.Stored.Size < 1 || h.Stored.Size > 2*maxBody:
 		return nil, fail.Verificationf("segment %d has invalid revisions or sizes in its header", h.Number)
 	}
+
 	return h, nil
 }
 
@@ -124,12 +144,14 @@ func (l *Log) checkSignature(h *Header) error {
 	if len(l.VerifyKeys) == 0 {
 		return nil
 	}
+
 	line := h.lines[:bytes.IndexByte(h.lines, '\n')+1]
 	_, signatureHex, _ := bytes.Cut(h.lines[len(line):len(h.lines)-1], []byte(" "))
-	signature, _ := hex.DecodeString(string(signatureHex)) // an invalid one is verified by no key
+	signature, _ := hex.DecodeString(string(signatureHex)) // an invalid signature fails the verification below
 	if !slices.ContainsFunc(l.VerifyKeys, func(key ed25519.PublicKey) bool { return ed25519.Verify(key, line, signature) }) {
 		return fail.Verificationf("segment %d is not signed by any of the given keys", h.Number)
 	}
+
 	return nil
 }
 

@@ -9,18 +9,22 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Hidden returns the oldest versions of the objects since a time that were deleted or overwritten, unless a merge has replaced them.
+// Hidden finds the log's objects that were written since the given time, and later deleted or overwritten. It returns
+// the oldest version of each object. Objects that a merge has replaced are omitted.
 func (l *Log) Hidden(ctx context.Context, v storage.Versioner, since time.Time) ([]storage.Version, error) {
 	current, err := l.objects(ctx)
 	if err != nil {
 		return nil, err
 	}
+
+	// Start the walk after the merged objects that are too old to matter.
 	w := &versionWalk{Log: l, since: since, canSkip: true}
 	for _, o := range current {
 		if o.merged && o.Until.Before(since) {
 			w.covered = o.to
 		}
 	}
+
 	for more := true; more; {
 		if more, err = w.walk(ctx, v); err != nil {
 			return nil, err
@@ -29,24 +33,29 @@ func (l *Log) Hidden(ctx context.Context, v storage.Versioner, since time.Time) 
 	if len(w.hidden) == 0 {
 		return nil, nil
 	}
-	if current, err = l.objects(ctx); err != nil { // a listing is not atomic, and a merge may have passed it
+
+	// List the log again. A listing is not atomic, so the walk may have missed the result of a concurrent merge.
+	if current, err = l.objects(ctx); err != nil {
 		return nil, err
 	}
+
 	var found []storage.Version
 	for _, h := range w.hidden {
 		if !slices.ContainsFunc(current, func(o *object) bool { return o.key != h.Key && o.from <= h.from && h.to <= o.to }) {
 			found = append(found, h.Version)
 		}
 	}
+
 	return found, nil
 }
 
-// versionWalk goes through the versions of a log. Nearly all of them are of segments that were merged.
+// versionWalk searches the object versions of a log for hidden objects. Nearly all versions belong to segments that a
+// merge has deleted.
 type versionWalk struct {
 	*Log
 	since   time.Time
-	covered int64 // the last segment of the objects so far
-	canSkip bool  // the store begins a listing where it is asked to
+	covered int64 // highest segment number in the objects seen so far
+	canSkip bool  // false if the store ignores the start key of a listing
 	hidden  []hiddenObject
 }
 
@@ -55,19 +64,23 @@ type hiddenObject struct {
 	from, to int64
 }
 
-// worthSkipping is how many deleted segments fill a page of a listing.
+// worthSkipping is the number of deleted segments above which it pays to restart a listing after them. This many
+// segments fill one page of a listing.
 const worthSkipping = 500
 
-// walk lists from the end of what is covered. It returns true if it has stopped, to skip the parts of a large object.
+// walk lists the object versions after segment w.covered. It stops early to skip the deleted parts of a large merged
+// object. In that case more is true, and the caller must call walk again.
 func (w *versionWalk) walk(ctx context.Context, v storage.Versioner) (more bool, _ error) {
 	start, after := w.covered, ""
 	if start > 0 {
 		after = w.key(start)
 	}
+
 	for all, err := range v.Versions(ctx, w.prefix(), after) {
 		if err != nil {
 			return false, err
 		}
+
 		o, ok := parseName(strings.TrimPrefix(all[0].Key, w.prefix()))
 		switch {
 		case !ok:
@@ -79,10 +92,11 @@ func (w *versionWalk) walk(ctx context.Context, v storage.Versioner) (more bool,
 			return true, nil
 		}
 	}
+
 	return false, nil
 }
 
-// add notes an object that leads further than all before it.
+// add advances w.covered to the end of o, and records o if its oldest version is hidden.
 func (w *versionWalk) add(o *object, all []storage.Version) {
 	w.covered = o.to
 	if n := len(w.hidden); n > 0 && w.hidden[n-1].from == o.from {

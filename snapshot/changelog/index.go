@@ -16,46 +16,49 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Index says which revisions a log has.
+// Index describes which revisions a log contains.
 type Index struct {
 	Spans []Span // oldest first
-	// End is the header of the newest segment. If that cannot be read, only its Number is set. It is zero for an empty log.
+
+	// End is the header of the newest segment. If the header is unreadable, only End.Number is set. End is zero for an empty log.
 	End Header
+
 	// Damage is the newest [fail.ErrVerification] in the log, or nil.
 	Damage error
 }
 
 // Span is a part of a log in which no revision is missing.
 type Span struct {
-	First, Last  int64 // revisions
+	First, Last  int64 // first and last revision
 	Since, Until time.Time
 	Complete     time.Time // see [Header.CompleteAt]
-	Size         int64     // stored bytes
+	Size         int64     // size in the store, in bytes
+
 	// Damage is a [fail.ErrVerification] if the span ends because the next segment is damaged or missing.
 	Damage error
 
 	objects []*object
 }
 
-// Continues reports whether the span has the changes after a revision, up to its own end.
+// Continues reports whether the span can be replayed on top of the given revision without a gap.
 func (s Span) Continues(revision int64) bool { return s.First-1 <= revision && revision <= s.Last }
 
-// Position returns where to read the span for the records of a revision and all later ones.
+// Position returns the position from which to read the given revision and all later revisions of the span.
 func (s Span) Position(revision int64) Position {
 	return Position{Number: s.objectOf(revision).from, revision: revision}
 }
 
-// objectOf returns the first object that has a revision of the span.
+// objectOf returns the first object that contains the given revision, which must be in the span.
 func (s Span) objectOf(revision int64) *object {
 	i := slices.IndexFunc(s.objects, func(o *object) bool { return o.Last >= revision })
 	return s.objects[max(i, 0)]
 }
 
-// NotBefore returns a time at which a revision of the span had not been received yet.
+// NotBefore returns a lower bound for the time at which the capture received the given revision of the span.
 func (s Span) NotBefore(revision int64) time.Time { return s.objectOf(revision).Since }
 
-// Signed returns how far the span leads from a revision before a segment lacks a valid signature, and that error. It knows
-// only the segments that were not merged.
+// Signed returns the last revision that can be reached from the given revision through validly signed segments. If a
+// segment lacks a valid signature, Signed also returns that segment's error. Only unmerged segments are checked.
 func (s Span) Signed(from int64) (until int64, _ error) {
 	for _, o := range s.objects {
 		if o.unsigned != nil && o.Last > from {
@@ -65,7 +68,7 @@ func (s Span) Signed(from int64) (until int64, _ error) {
 	return s.Last, nil
 }
 
-// Bytes returns the stored size of the objects that lead from one revision to another.
+// Bytes returns the stored size of the objects that hold the revisions in the range (from, to].
 func (s Span) Bytes(from, to int64) (size int64) {
 	for _, o := range s.objects {
 		if o.Last > from && o.First <= to {
@@ -75,10 +78,10 @@ func (s Span) Bytes(from, to int64) (size int64) {
 	return size
 }
 
-// parallelReads hides the round trips of a remote store.
+// parallelReads is the number of objects that are read concurrently, to hide the latency of a remote store.
 const parallelReads = 8
 
-// attempts is how often a log is listed while a merge replaces its objects.
+// attempts is the maximum number of times that a log is listed when a concurrent merge keeps replacing its objects.
 const attempts = 4
 
 // Index lists the log, and reads the headers of the segments that were not merged yet. It does not check their bodies.
@@ -89,10 +92,14 @@ func (l *Log) Index(ctx context.Context) (*Index, error) {
 		if err != nil {
 			return nil, err
 		}
+
+		// Confirm new gaps with another listing. A listing is not atomic, so during a merge it can miss both the old
+		// objects and their replacement.
 		before := missing
 		if missing = gaps(objects); !slices.Equal(missing, before) && attempt < attempts {
-			continue // a listing is not atomic: it can miss both the parts and what replaced them
+			continue
 		}
+
 		index, err := l.describe(ctx, objects)
 		if !errors.Is(err, storage.ErrNotExist) || attempt == attempts {
 			return index, err
@@ -100,12 +107,14 @@ func (l *Log) Index(ctx context.Context) (*Index, error) {
 	}
 }
 
-// LastRevision returns the revision at which the log ends, or 0. Unlike [Log.Index], it reads at most one header.
+// LastRevision returns the revision at which the log ends, or 0 if it is unknown. Unlike [Log.Index], it reads at most
+// one header.
 func (l *Log) LastRevision(ctx context.Context) (int64, error) {
 	objects, err := l.objects(ctx)
 	if err != nil || len(objects) == 0 {
 		return 0, err
 	}
+
 	index, err := l.describe(ctx, objects[len(objects)-1:])
 	if err != nil {
 		return 0, err
@@ -123,7 +132,7 @@ func gaps(objects []*object) (missing []int64) {
 	return missing
 }
 
-// describe reads the headers of single segments, and joins all objects to spans.
+// describe builds the index for the listed objects. It reads the headers of unmerged segments, and groups all objects into spans.
 func (l *Log) describe(ctx context.Context, objects []*object) (*Index, error) {
 	index := new(Index)
 	group, ctx := errgroup.WithContext(ctx)
@@ -131,10 +140,12 @@ func (l *Log) describe(ctx context.Context, objects []*object) (*Index, error) {
 	if n := len(objects); n > 0 {
 		index.End.Number = objects[n-1].to
 	}
+
 	for i, o := range objects {
 		if o.Damage = l.damaged[o.key]; o.merged || o.Damage != nil {
 			continue
 		}
+
 		group.Go(func() (err error) {
 			defer fail.Catch(&err)
 			h, err := l.firstHeader(ctx, o)
@@ -152,11 +163,12 @@ func (l *Log) describe(ctx context.Context, objects []*object) (*Index, error) {
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
+
 	index.Spans, index.Damage = l.join(objects)
 	return index, nil
 }
 
-// firstHeader reads the header of a single segment, and completes its object.
+// firstHeader returns the header of an unmerged segment, and copies its revisions and times to o.
 func (l *Log) firstHeader(ctx context.Context, o *object) (*Header, error) {
 	known, ok := l.Cache.get(o)
 	h := &known.header
@@ -172,33 +184,39 @@ func (l *Log) firstHeader(ctx context.Context, o *object) (*Header, error) {
 		}
 		l.Cache.add(*h, nil)
 	}
+
 	o.First, o.Last, o.Since, o.Until = h.First, h.Last, h.Since, h.Until
 	if o.unsigned = l.checkSignature(h); o.unsigned == nil {
 		o.Complete = h.CompleteAt()
 	}
+
 	return h, nil
 }
 
-// headSize is twice the size of a signed header, in bytes.
+// headSize is the number of bytes that are downloaded to read a segment's header. It is twice the size of a signed header.
 const headSize = 2 << 10
 
-// head returns o with only its beginning as the content, so that the body is not downloaded and billed. If that fails, it returns o.
+// head downloads only the start of o, which avoids paying for the transfer of the body. It returns a copy of o with
+// that partial content, or o itself if a partial download is unnecessary or fails.
 func (l *Log) head(ctx context.Context, o *object) *object {
 	const headerLines = 2
 	store, ok := l.Store.(storage.Ranger)
 	if !ok || o.Size <= headSize {
 		return o
 	}
+
 	head := *o
 	head.content = make([]byte, headSize)
 	if err := store.ReadRange(ctx, o.key, head.content, 0); err != nil || bytes.Count(head.content, []byte("\n")) < headerLines {
 		return o
 	}
+
 	return &head
 }
 
+// join groups objects into spans of consecutive revisions. It also returns the newest damage, if any.
 func (l *Log) join(objects []*object) (spans []Span, newest error) {
-	var open *Span // nil after damage
+	var open *Span // the span being extended; nil after damage
 	for i, o := range objects {
 		damage := o.Damage
 		if i > 0 && o.from > objects[i-1].to+1 {
@@ -207,20 +225,25 @@ func (l *Log) join(objects []*object) (spans []Span, newest error) {
 		if newest = cmp.Or(damage, newest); open != nil && damage != nil {
 			open.Damage, open = damage, nil
 		}
+
 		if o.Damage != nil {
 			continue
 		}
-		if open == nil || o.First != open.Last+1 && o.from > objects[i-1].to { // objects of two merges can overlap
+
+		// Start a new span at a gap in the revisions. Overlapping objects, which two merges can produce, stay in one span.
+		if open == nil || o.First != open.Last+1 && o.from > objects[i-1].to {
 			spans = append(spans, Span{First: o.First, Since: o.Since})
 			open = &spans[len(spans)-1]
 		}
+
 		open.Last, open.Until, open.Size, open.objects = o.Last, o.Until, open.Size+o.Size, append(open.objects, o)
 		open.Complete = cmp.Or(o.Complete, open.Complete)
 	}
+
 	return spans, newest
 }
 
-// missing names some segments.
+// formatRange formats a range of segment numbers for an error message.
 func (l *Log) missing(from, to int64) string {
 	if from == to {
 		return l.key(from)

@@ -12,21 +12,23 @@ func (l *Log) IsLocked(ctx context.Context, s Span) (bool, error) {
 	return l.isLocked(ctx, s.objects[len(s.objects)-1])
 }
 
-// FirstLocked returns the last revision of the oldest locked object, but at most limit.
+// FirstLocked returns the last revision in the oldest locked object, or limit if that is lower or no object is locked.
 func (l *Log) FirstLocked(ctx context.Context, index *Index, limit int64) (int64, error) {
 	for _, span := range index.Spans {
 		for _, o := range span.objects {
 			if o.Last >= limit {
 				return limit, nil
 			}
+
 			switch locked, err := l.isLocked(ctx, o); {
-			case locked, errors.Is(err, storage.ErrNotExist): // a merge has replaced it with a new object
+			case locked, errors.Is(err, storage.ErrNotExist): // a missing object was replaced by a merge
 				return o.Last, nil
 			case err != nil:
 				return 0, err
 			}
 		}
 	}
+
 	return limit, nil
 }
 

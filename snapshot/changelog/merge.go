@@ -13,29 +13,39 @@ import (
 )
 
 const (
-	// MergeAtOnce is how many objects become one: segments first, and then the results once more. With a segment every 750 ms,
-	// that is an object for 51 minutes, or 850 a month, and each byte is stored three times.
+	// MergeAtOnce is the number of objects that are merged into one. Merging has two levels: first segments are merged,
+	// and later the resulting objects, so each byte is written three times. With a segment every 750 ms, a final object
+	// covers 51 minutes, which makes 850 objects a month.
 	MergeAtOnce = 64
-	// maxMerged limits the size of an object in bytes, because a reader of one segment reads all that are before it.
+
+	// maxMerged is the maximum size of a merged object in bytes. The size matters because reading one segment requires
+	// reading all earlier segments in the same object.
 	maxMerged = 256 << 20
-	// keptSingle is how many of the newest segments stay single. Followers find them without a listing, and a writer that
-	// was suspended cannot pass them.
+
+	// keptSingle is the number of newest segments that are not merged. Followers can find these segments by number,
+	// without a listing. A stale writer that resumes after a suspension collides with them, and cannot overtake the
+	// log.
 	keptSingle = 16
 )
 
-// Merge joins small objects into larger ones, and removes the small ones after it has read the result back. It returns
-// the index as it was before the merge. It does not merge what is damaged; later indexes of this Log show that damage.
+// Merge joins small objects into larger objects. It deletes the originals after it has read the result back. It returns
+// the index from before the merge.
+//
+// Damaged objects are not merged. Later calls of [Log.Index] on this Log report their damage.
 func (l *Log) Merge(ctx context.Context) (*Index, error) {
 	for {
 		index, err := l.Index(ctx)
 		if err != nil {
 			return nil, err
 		}
+
 		err = l.merge(ctx, index)
 		damage, ok := errors.AsType[*damageError](err)
 		if !ok || l.damaged[damage.key] != nil {
 			return index, err
 		}
+
+		// Remember the damage, and retry without the damaged object.
 		if l.damaged == nil {
 			l.damaged = make(map[string]error)
 		}
@@ -45,12 +55,15 @@ func (l *Log) Merge(ctx context.Context) (*Index, error) {
 
 func (l *Log) merge(ctx context.Context, index *Index) error {
 	for _, span := range index.Spans {
+		// Clean up after interrupted merges.
 		for _, o := range span.objects {
-			if err := l.removeCovered(ctx, o); err != nil { // of a merge that was interrupted
+			if err := l.removeCovered(ctx, o); err != nil {
 				return err
 			}
 		}
-		for _, run := range span.runs() { // the name of an object must have all its times between its ends
+
+		// Never merge across a backward jump of the clock. The time range in an object's name must cover all its segments.
+		for _, run := range span.runs() {
 			for _, group := range groups(run, index.End.Number-keptSingle) {
 				if err := l.mergeGroup(ctx, group); err != nil {
 					return err
@@ -58,10 +71,11 @@ func (l *Log) merge(ctx context.Context, index *Index) error {
 			}
 		}
 	}
+
 	return nil
 }
 
-// level is 0 for a single segment, 1 for the result of one merge, and 2 for an object that stays.
+// level returns 0 for an unmerged segment, 1 for the result of a first merge, and 2 for an object that is not merged again.
 func (o *object) level() int {
 	switch {
 	case !o.merged:
@@ -72,21 +86,24 @@ func (o *object) level() int {
 	return 2
 }
 
-// groups returns the objects of a span that are merged now, up to the segment newest. A group is merged when it cannot
-// grow any more.
+// groups returns the groups of objects that are ready to merge, because they cannot grow any further. No group extends
+// past the segment number given by newest.
 func groups(objects []*object, newest int64) (all [][]*object) {
 	for len(objects) > 0 {
 		level, n, size := objects[0].level(), 1, objects[0].Size
 		for n < min(len(objects), MergeAtOnce) && objects[n].level() == level && size+objects[n].Size <= maxMerged {
 			n, size = n+1, size+objects[n].Size
 		}
+
 		group := objects[:n]
 		objects = objects[n:]
+
 		grows := n < MergeAtOnce && len(objects) > 0 && objects[0].level() < level
 		if group[n-1].to <= newest && !grows && (level == 0 || level == 1 && n > 1) {
 			all = append(all, group)
 		}
 	}
+
 	return all
 }
 
@@ -97,23 +114,26 @@ func (l *Log) mergeGroup(ctx context.Context, group []*object) error {
 	for _, o := range group {
 		merged.Size, merged.covers = merged.Size+o.Size, append(merged.covers, o.key)
 	}
+
 	r, w := io.Pipe()
 	var copying fail.Group
 	copying.Go(func() {
-		err := io.ErrUnexpectedEOF // after a panic
+		err := io.ErrUnexpectedEOF // reported to the reader if copyChecked panics
 		defer func() { w.CloseWithError(err) }()
 		err = l.copyChecked(ctx, w, group)
 	})
+
 	err := l.Store.Put(ctx, merged.key, lasting{r, merged.Size})
 	_ = r.Close()
 	copying.Wait()
 	if err != nil {
 		return fmt.Errorf("merge segments %d to %d: %w", merged.from, merged.to, err)
 	}
+
 	return l.removeCovered(ctx, merged)
 }
 
-// copyChecked writes the segments of some objects to w, and checks their chain and their bodies.
+// copyChecked writes the segments of the objects to w. It checks the hash chain and the checksum of each body.
 func (l *Log) copyChecked(ctx context.Context, w io.Writer, objects []*object) error {
 	at := Position{Number: objects[0].from}
 	for _, o := range objects {
@@ -130,16 +150,21 @@ func (l *Log) copyChecked(ctx context.Context, w io.Writer, objects []*object) e
 	return nil
 }
 
-// removeCovered removes the objects whose segments o has as well, after it has checked all of o. If o is damaged and they
-// are complete, it removes o instead: readers would prefer it to them.
+// removeCovered verifies the merged object o, and then deletes the objects that o replaces.
+//
+// If o is damaged and the replaced objects still hold all its segments, removeCovered deletes o instead. Readers would
+// otherwise prefer the damaged object.
 func (l *Log) removeCovered(ctx context.Context, o *object) error {
 	if len(o.covers) == 0 {
 		return nil
 	}
+
 	err := l.copyChecked(ctx, io.Discard, []*object{o})
 	if err == nil {
 		return storage.DeleteAll(ctx, l.Store, o.covers)
 	}
+
+	// Find out whether the replaced objects still hold every segment of o.
 	next := o.from
 	for _, key := range o.covers {
 		if part, _ := parseName(path.Base(key)); part.from <= next {
@@ -149,11 +174,12 @@ func (l *Log) removeCovered(ctx context.Context, o *object) error {
 	if next <= o.to || !errors.Is(err, fail.ErrVerification) {
 		return err
 	}
+
 	return errors.Join(fmt.Errorf("read back: %s", err.Error()), storage.DeleteAll(ctx, l.Store, []string{o.key}))
 }
 
-// Before returns the objects that end before a revision, as one thing to remove, or nil. The newest object is never among
-// them: the next writer continues its number.
+// Before returns a Leftover that deletes the objects ending before the given revision, or nil if there are no such
+// objects. The newest object is always kept, because the next writer continues from its segment number.
 func (l *Log) Before(index *Index, revision int64) *storage.Leftover {
 	var old []*object
 	for _, span := range index.Spans {
@@ -165,6 +191,7 @@ func (l *Log) Before(index *Index, revision int64) *storage.Leftover {
 	if len(old) == 0 {
 		return nil
 	}
+
 	last := old[len(old)-1]
 	return &storage.Leftover{
 		Name: fmt.Sprintf("changes of revisions %d to %d", old[0].First, last.Last), Since: last.Until,
@@ -172,7 +199,7 @@ func (l *Log) Before(index *Index, revision int64) *storage.Leftover {
 	}
 }
 
-// Whole returns all segments of an index as one thing to remove, for a lineage that has ended.
+// Whole returns a Leftover that deletes all segments of the index. Use it for a lineage that has ended.
 func (l *Log) Whole(index *Index) storage.Leftover {
 	return storage.Leftover{
 		Name: "changes of the lineage " + l.Lineage, Since: index.End.Until,
@@ -181,7 +208,8 @@ func (l *Log) Whole(index *Index) storage.Leftover {
 }
 
 func (l *Log) removeUpTo(ctx context.Context, number int64) error {
-	objects, err := l.objects(ctx) // also damaged ones, and what was merged since
+	// A new listing also includes damaged objects, and objects that were merged after the index was read.
+	objects, err := l.objects(ctx)
 	for _, o := range objects {
 		if err == nil && o.to <= number {
 			err = storage.DeleteAll(ctx, l.Store, append(o.covers, o.key))

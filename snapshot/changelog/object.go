@@ -9,20 +9,23 @@ import (
 	"time"
 )
 
-// object is a single segment, or several that were merged.
+// object describes a store object that holds either one segment or several merged segments.
 type object struct {
-	Span     // from the name of a merged object, or from the header of a single segment
+	// Span holds the object's revisions and times. They come from the name of a merged object, or from the header of an
+	// unmerged segment.
+	Span
+
 	key      string
-	from, to int64 // numbers of its segments
+	from, to int64 // first and last segment number
 	merged   bool
-	covers   []string // keys of objects whose segments it has as well
-	content  []byte   // if it was read ahead
-	unsigned error    // why the signature of a single segment does not count
+	covers   []string // keys of the objects that this object replaces
+	content  []byte   // nil unless the object was prefetched
+	unsigned error    // signature error of an unmerged segment, if any
 }
 
 const (
 	singleName = "%012d"
-	mergedName = "%012d-%012d-r%d-r%d-%s-%s" // numbers, revisions and times
+	mergedName = "%012d-%012d-r%d-r%d-%s-%s" // ranges of segment numbers, revisions and times
 	timeFormat = "20060102T150405.000Z"
 )
 
@@ -36,21 +39,24 @@ func (o *object) name() string {
 	return fmt.Sprintf(mergedName, o.from, o.to, o.First, o.Last, o.Since.UTC().Format(timeFormat), o.Until.UTC().Format(timeFormat))
 }
 
-// parseName returns false for the name of anything else.
+// parseName parses the name of an object in the log. ok is false if the name has any other form.
 func parseName(name string) (o *object, ok bool) {
 	o = new(object)
 	var since, until string
 	n, _ := fmt.Sscanf(strings.ReplaceAll(name, "-", " "), "%d %d r%d r%d %s %s", &o.from, &o.to, &o.First, &o.Last, &since, &until)
+
 	if o.merged = n > 1; o.merged {
-		o.Since, _ = time.Parse(timeFormat, since) // any error changes the name
+		// Parse errors are caught below, because o.name() then differs from name.
+		o.Since, _ = time.Parse(timeFormat, since)
 		o.Until, _ = time.Parse(timeFormat, until)
 	} else {
 		o.to = o.from
 	}
+
 	return o, o.name() == name && 0 < o.from && o.from <= o.to
 }
 
-// objects lists as few objects as have all segments, in order.
+// objects lists the objects of the log in segment order. It omits objects whose segments are all contained in another object.
 func (l *Log) objects(ctx context.Context) ([]*object, error) {
 	var all []*object
 	for listed, err := range l.Store.List(ctx, l.prefix()) {
@@ -62,9 +68,11 @@ func (l *Log) objects(ctx context.Context) ([]*object, error) {
 			all = append(all, o)
 		}
 	}
+
 	slices.SortFunc(all, func(a, b *object) int {
 		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(b.to, a.to), strings.Compare(b.key, a.key))
 	})
+
 	var needed []*object
 	for _, o := range all {
 		if n := len(needed); n > 0 && o.to <= needed[n-1].to {
@@ -73,11 +81,12 @@ func (l *Log) objects(ctx context.Context) ([]*object, error) {
 			needed = append(needed, o)
 		}
 	}
+
 	l.Cache.trim(needed)
 	return needed, nil
 }
 
-// Size returns the stored bytes of the log. It takes one listing.
+// Size returns the stored size of the log in bytes. It lists the store once.
 func (l *Log) Size(ctx context.Context) (size int64, _ error) {
 	objects, err := l.objects(ctx)
 	for _, o := range objects {

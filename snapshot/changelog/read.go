@@ -13,31 +13,35 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Position is where a reader goes on.
+// Position is the place in a log at which a reader continues.
 type Position struct {
-	Number   int64  `json:"number"`             // of the next segment
-	Previous string `json:"previous,omitempty"` // hash of the one before it; "" if that was not read
+	Number   int64  `json:"number"`             // number of the next segment
+	Previous string `json:"previous,omitempty"` // hash of the previous segment; "" if unknown
 
-	revision int64 // see After
+	revision int64 // revision that the reader already has; see [Position.After]
 }
 
-// After returns the position for a reader that has a revision from a backup. It does not get the segments that end before
-// that revision. Those that end at it may have other keys than the backup, and are then skipped as well.
+// After returns p adjusted for a reader that already has the given revision from a backup. Segments that end before the
+// revision are skipped. A segment that ends exactly at the revision is skipped only if the reader's keys cannot verify
+// or decrypt it.
 func (p Position) After(revision int64) Position {
 	p.revision = revision
 	return p
 }
 
-// errEnough ends a scan.
+// errStop is returned by a visitor to end a scan early.
 var errEnough = errors.New("enough was read")
 
-// Read calls each for the segments from a position on, to the end of a listing or to a missing one. It returns an error of each
-// unchanged. Damage is [fail.ErrVerification], and names the object. The caller checks that no revision is missing.
+// Read passes the segments to the callback in order, starting at the given position. It stops at the end of the log as
+// listed, or at a missing segment. The caller must check that no revision is missing.
+//
+// An error from the callback is returned unchanged. Damage is reported as a [fail.ErrVerification] that names the object.
 func (l *Log) Read(ctx context.Context, from Position, each func(*Segment) error) error {
 	return l.openAll(ctx, from, each, func(ctx context.Context, visit visitor) error { return l.walk(ctx, from, visit) })
 }
 
-// Poll is Read for a few segments near the end, where nothing is merged yet. Without new segments, it takes one request.
+// Poll is like Read, but reads only a few unmerged segments near the end of the log, without listing the store. If
+// there is no new segment, it makes a single request.
 func (l *Log) Poll(ctx context.Context, from Position, each func(*Segment) error) error {
 	return l.openAll(ctx, from, each, func(ctx context.Context, visit visitor) (err error) {
 		for at := from; err == nil && at.Number < from.Number+keptSingle; {
@@ -50,16 +54,17 @@ func (l *Log) Poll(ctx context.Context, from Position, each func(*Segment) error
 	})
 }
 
-// visitor gets a segment whose body was not checked yet. It need not read the body.
+// visitor is called for each segment of a walk. The sealed body has not been verified yet, and the visitor need not read it.
 type visitor func(in *object, h *Header, sealed io.Reader) error
 
-// walk visits the segments from a position on, and checks their chain.
+// walk visits the segments starting at the given position, and checks their hash chain.
 func (l *Log) walk(ctx context.Context, at Position, visit visitor) error {
 	for failures := 0; ; {
 		objects, err := l.objects(ctx)
 		if err != nil || len(objects) == 0 {
 			return err
 		}
+
 		before, last := at.Number, objects[len(objects)-1].to
 		for o := range l.readAhead(ctx, slices.DeleteFunc(objects, func(o *object) bool { return o.to < before })) {
 			if o.from > at.Number {
@@ -69,6 +74,7 @@ func (l *Log) walk(ctx context.Context, at Position, visit visitor) error {
 				break
 			}
 		}
+
 		switch {
 		case err == nil && (at.Number == before || at.Number > last):
 			return nil
@@ -82,7 +88,7 @@ func (l *Log) walk(ctx context.Context, at Position, visit visitor) error {
 	}
 }
 
-// walkObject visits the segments of an object from a position on, and moves the position.
+// walkObject visits the segments of o starting at the given position, and advances the position.
 func (l *Log) walkObject(ctx context.Context, o *object, at *Position, visit visitor) error {
 	first := at.Number
 	err := l.scan(ctx, o, func(_ *object, h *Header, sealed io.Reader) error {
@@ -94,25 +100,29 @@ func (l *Log) walkObject(ctx context.Context, o *object, at *Position, visit vis
 		case h.Previous != at.Previous && h.Previous != "" && at.Previous != "":
 			return fail.Verificationf("segment %d contains the wrong hash for the previous segment", h.Number)
 		}
+
 		if err := visit(o, h, sealed); err != nil {
 			return err
 		}
+
 		at.Number, at.Previous = h.Number+1, h.hash
 		return nil
 	})
+
 	if err == nil && at.Number <= o.to {
 		err = l.inObject(o.key, fail.Verificationf("it ends before segment %d", at.Number))
 	}
 	return err
 }
 
-// scan visits the segments of one object. It has at least one.
+// scan visits all segments of one object. An object without segments is reported as damaged.
 func (l *Log) scan(ctx context.Context, o *object, visit visitor) error {
 	content, err := l.openObject(ctx, o)
 	if err != nil {
 		return err
 	}
 	defer content.Close()
+
 	r := bufio.NewReaderSize(content, 64<<10)
 	for n := 0; ; n++ {
 		h, err := l.readHeader(r)
@@ -122,6 +132,7 @@ func (l *Log) scan(ctx context.Context, o *object, visit visitor) error {
 			}
 			err = fail.Verificationf("it is empty")
 		}
+
 		if err == nil {
 			sealed := io.LimitReader(r, h.Stored.Size)
 			if err = visit(o, h, sealed); err == nil {
@@ -145,7 +156,7 @@ func (l *Log) openObject(ctx context.Context, o *object) (io.ReadCloser, error) 
 	return l.Store.Open(ctx, o.key)
 }
 
-// damageError is damage in an object.
+// damageError is a verification error together with the key of the damaged object.
 type damageError struct {
 	key string
 	error
@@ -153,7 +164,7 @@ type damageError struct {
 
 func (e *damageError) Unwrap() error { return e.error }
 
-// inObject adds the key of an object to an error of reading it.
+// inObject wraps a read error with the key of the affected object.
 func (l *Log) inObject(key string, err error) error {
 	if !errors.Is(err, fail.ErrVerification) {
 		return fmt.Errorf("read %s: %w", key, err)

@@ -20,47 +20,53 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Segment is a part of a log.
+// Segment is the unit in which a log is written. It holds the changes of consecutive revisions.
 type Segment struct {
 	Header
 	Notes
-	Records []byte // of the revisions First to Last; see [AppendRevision]
+	Records []byte // encoded changes of the revisions First to Last; see [AppendRevision]
 }
 
-// Notes say what a watch does not. They are sealed with the records. All but TTL are true at the end of the segment.
+// Notes hold the cluster state that a watch does not deliver. They are sealed together with the records. All fields
+// except TTL describe the state at the end of the segment.
 type Notes struct {
-	// TTL has the leases that the records name, by id, in seconds. 0 means that a lease had ended before it was looked up.
+	// TTL maps the id of each lease that the records use to its TTL in seconds. 0 means that the lease had ended before
+	// it was looked up.
 	TTL map[int64]int64 `json:"ttl,omitempty"`
-	// Leases has all leases of the cluster, like TTL. It is nil if they have not changed, or were not listed.
+
+	// Leases maps the id of every lease in the cluster to its TTL in seconds. It is nil if the leases have not changed,
+	// or were not listed.
 	Leases map[int64]int64 `json:"leases,omitzero"`
-	// CompactRevision is the newest compaction that is known; 0 for none.
+
+	// CompactRevision is the revision of the newest known compaction, or 0.
 	CompactRevision int64 `json:"compactRevision,omitempty"`
-	// HashKV is that of a live member, or nil.
+
+	// HashKV is a hash of the data as reported by a live member, or nil.
 	HashKV *Hash `json:"hashKV,omitempty"`
 }
 
-// Hash is the answer of a member to Maintenance.HashKV.
+// Hash is a member's response to Maintenance.HashKV.
 type Hash struct {
 	Hash            uint32 `json:"hash"`
 	Revision        int64  `json:"revision"`
 	CompactRevision int64  `json:"compactRevision"`
 }
 
-// Records are fields of protobuf, in the order of etcd's key bucket.
+// Protobuf field numbers in [Segment.Records]. The records are in the same order as in etcd's key bucket.
 const (
-	fieldRevision = 1 // the next revision begins: when it was received, in microseconds since 1970
+	fieldRevision = 1 // starts a new revision; holds the time of receipt in Unix microseconds
 	fieldPut      = 2 // mvccpb.KeyValue
 	fieldDelete   = 3 // mvccpb.KeyValue with only its key
 )
 
-// AppendRevision appends a revision to the records of a segment. events are from [AppendEvent].
+// AppendRevision appends a revision to the records of a segment. The events must be encoded with [AppendEvent].
 func AppendRevision(records []byte, received time.Time, events []byte) []byte {
 	records = protowire.AppendTag(records, fieldRevision, protowire.VarintType)
 	return append(protowire.AppendVarint(records, uint64(received.UnixMicro())), events...)
 }
 
-// AppendEvent appends an event of a watch to those of its revision, in the form in which etcd has stored it
-// (server/storage/mvcc/kvstore_txn.go of etcd).
+// AppendEvent encodes a watch event and appends it to the events of one revision. It uses the form in which etcd stores
+// the event (server/storage/mvcc/kvstore_txn.go of etcd).
 func AppendEvent(events []byte, e *mvccpb.Event) ([]byte, error) {
 	field, kv := protowire.Number(fieldPut), e.GetKv()
 	if e.Type == mvccpb.Event_DELETE {
@@ -70,23 +76,24 @@ func AppendEvent(events []byte, e *mvccpb.Event) ([]byte, error) {
 	return proto.MarshalOptions{}.MarshalAppend(protowire.AppendVarint(events, uint64(proto.Size(kv))), kv)
 }
 
-// Check returns a checksum of the events of a revision, which shows whether a cluster still has the history of its log. It
-// has only 16 bits, because it is not encrypted and must not confirm a guess of a value.
+// Check returns a checksum of the events of one revision. It is used to detect that a cluster's history has diverged
+// from the log. The checksum is stored unencrypted, so it has only 16 bits: it must not let anyone confirm a guessed
+// value.
 func Check(events []byte) string {
 	sum := sha256.Sum256(events)
 	return hex.EncodeToString(sum[:2])
 }
 
-// Record is a pair of etcd's key bucket.
+// Record is one change, in the form of an entry of etcd's key bucket.
 type Record struct {
-	Key      []byte // valid only during the call
+	Key      []byte // valid only during the callback of [Segment.ForEach]
 	Value    []byte
 	Revision int64
 	Parsed   dbfile.Record
 	Received time.Time
 }
 
-// ForEach calls fn for each record, in order. If etcd does not write such records, the error is [fail.ErrVerification].
+// ForEach calls fn for each record, in order. It returns a [fail.ErrVerification] if the records are malformed.
 func (s *Segment) ForEach(fn func(Record) error) error {
 	r := Record{Revision: s.First - 1}
 	sub := uint64(0)
@@ -97,6 +104,7 @@ func (s *Segment) ForEach(fn func(Record) error) error {
 		}
 		value := rest[protowire.SizeTag(field):length]
 		rest = rest[length:]
+
 		switch {
 		case field == fieldRevision && kind == protowire.VarintType:
 			micros, _ := protowire.ConsumeVarint(value)
@@ -105,6 +113,7 @@ func (s *Segment) ForEach(fn func(Record) error) error {
 		case field != fieldPut && field != fieldDelete, kind != protowire.BytesType, r.Revision < s.First, r.Revision > s.Last:
 			return s.malformed(fmt.Errorf("unexpected field %d", field))
 		}
+
 		r.Key = appendKey(r.Key[:0], r.Revision, sub, field == fieldDelete)
 		r.Value, _ = protowire.ConsumeBytes(value)
 		parsed, err := dbfile.ParseRecord(r.Key, r.Value)
@@ -112,17 +121,19 @@ func (s *Segment) ForEach(fn func(Record) error) error {
 			return s.malformed(err)
 		}
 		r.Parsed, sub = parsed, sub+1
+
 		if err := fn(r); err != nil {
 			return err
 		}
 	}
+
 	if r.Revision != s.Last {
 		return s.malformed(fmt.Errorf("it ends at revision %d instead of %d", r.Revision, s.Last))
 	}
 	return nil
 }
 
-// appendKey appends a key of the key bucket (server/storage/mvcc/revision.go of etcd).
+// appendKey appends the bbolt key under which etcd stores a revision (server/storage/mvcc/revision.go of etcd).
 func appendKey(key []byte, main int64, sub uint64, tombstone bool) []byte {
 	key = append(binary.BigEndian.AppendUint64(key, uint64(main)), '_')
 	key = binary.BigEndian.AppendUint64(key, sub)
@@ -136,7 +147,8 @@ func (s *Segment) malformed(err error) error {
 	return fail.Verificationf("segment %d is malformed: %v", s.Number, err)
 }
 
-// body returns the plain body and its size: the notes as a line of JSON, and the records.
+// body returns the segment's plaintext body and its size. The body consists of the notes as one line of JSON, followed
+// by the records.
 func (s *Segment) body() (io.Reader, int64, error) {
 	notes, err := json.Marshal(s.Notes)
 	notes = append(notes, '\n')
@@ -150,12 +162,15 @@ func (l *Log) open(h *Header, sealed io.Reader) (*Segment, error) {
 		return nil, fail.As(fail.ErrVerification, err)
 	}
 	defer opened.Close()
+
 	plain := make([]byte, h.Size)
 	_, readErr := io.ReadFull(opened, plain)
 	sum, err := opened.Sum()
 	if err == nil {
-		err = h.checkStored(sum) // first: damage can look like the lack of a key
+		// A checksum error takes precedence over readErr, because damage can look like a missing decryption key.
+		err = h.checkStored(sum)
 	}
+
 	s := &Segment{Header: *h}
 	switch {
 	case err != nil:
@@ -168,6 +183,7 @@ func (l *Log) open(h *Header, sealed io.Reader) (*Segment, error) {
 	case readErr != nil:
 		return nil, readErr
 	}
+
 	notes, records, _ := bytes.Cut(plain, []byte("\n"))
 	if err := json.Unmarshal(notes, &s.Notes); err != nil {
 		return nil, s.malformed(err)

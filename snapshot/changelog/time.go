@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxJitter is how far the times of two segments can overlap without a step of the clock.
+// maxJitter is the largest overlap between the times of two segments that is not treated as a backward jump of the clock.
 const maxJitter = time.Second
 
 // runs splits the objects of a span wherever the clock went back.
@@ -23,21 +23,25 @@ func (s Span) runs() (runs [][]*object) {
 	return append(runs, s.objects[first:])
 }
 
-// Reaches reports whether a part of the span is dated at a time or later.
+// Reaches reports whether any part of the span is dated at or after the given time.
 func (s Span) Reaches(at time.Time) bool {
 	return slices.ContainsFunc(s.objects, func(o *object) bool { return !o.Until.Before(at) })
 }
 
-// Reading is where a log was when the clock of its capture showed a time.
+// Reading is the state of a log at a requested time, as measured by the capture's clock.
 type Reading struct {
-	Revision int64 // highest revision received by that time
-	// Late is not zero if the next revision may have been written before that time, too. The capture was stopped or slow until
-	// Late, or its clock jumped there.
+	Revision int64 // highest revision received by the requested time
+
+	// Late is set if the next revision may also have been written before the requested time. In that case the capture
+	// was stopped or slow until Late, or its clock jumped forward to Late.
 	Late time.Time
 }
 
-// ReadingsAt returns a reading for each occasion on which the clock showed a time during a span, in order. There are several
-// if the clock went back, and none if the span ends before. A time before the span has the revision before it.
+// ReadingsAt returns the state of the log at the given time. If the clock was set back and showed that time more than
+// once during the span, there are several readings, in order.
+//
+// The result is empty if the span ends before the time. If the span starts after the time, the reading holds the
+// revision that precedes the span.
 func (l *Log) ReadingsAt(ctx context.Context, span Span, at time.Time) (readings []Reading, _ error) {
 	for n, run := range span.runs() {
 		i := slices.IndexFunc(run, func(o *object) bool { return o.Until.After(at) })
@@ -52,10 +56,12 @@ func (l *Log) ReadingsAt(ctx context.Context, span Span, at time.Time) (readings
 			readings = append(readings, Reading{Revision: last.Last})
 		}
 	}
+
 	return readings, nil
 }
 
-// readingIn reads an object that ends after a time, up to the first revision that was received later.
+// readingIn returns the state of the log at the given time, which must be before the end of o. It reads up to the first
+// revision that was received after that time.
 func (l *Log) readingIn(ctx context.Context, o *object, at time.Time) (Reading, error) {
 	r := Reading{Revision: o.First - 1}
 	err := l.walk(ctx, Position{Number: o.from}, func(_ *object, h *Header, sealed io.Reader) error {
@@ -63,6 +69,7 @@ func (l *Log) readingIn(ctx context.Context, o *object, at time.Time) (Reading, 
 			r.Revision = h.Last
 			return nil
 		}
+
 		if err := l.checkSignature(h); err != nil {
 			return err
 		}
@@ -72,10 +79,12 @@ func (l *Log) readingIn(ctx context.Context, o *object, at time.Time) (Reading, 
 		if h.Since.After(at) {
 			return errEnough
 		}
+
 		s, err := l.open(h, sealed)
 		if err != nil {
 			return err
 		}
+
 		return cmp.Or(s.ForEach(func(record Record) error {
 			if record.Received.After(at) {
 				return errEnough
@@ -87,5 +96,6 @@ func (l *Log) readingIn(ctx context.Context, o *object, at time.Time) (Reading, 
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
+
 	return r, err
 }

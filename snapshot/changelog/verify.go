@@ -12,32 +12,39 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Verify checks the chain and the stored bytes of all segments that exist when it begins, and returns the size of their bodies. It
-// needs no identity. It goes on after damage, and returns all of it as [fail.ErrVerification]. It checks signatures after the revision
-// base, which is that of the oldest backup with a valid one.
+// Verify checks the hash chain and the stored bytes of all segments that exist when it starts. It returns the total
+// size of their bodies. It needs no decryption key. It continues after damage, and reports all damage as
+// [fail.ErrVerification].
+//
+// Signatures are checked only after revision base, which should be the revision of the oldest validly signed backup.
 func (l *Log) Verify(ctx context.Context, base int64) (size int64, _ error) {
 	return l.VerifyFrom(ctx, Position{}, base)
 }
 
-// VerifyFrom is Verify for the segments from a position on.
+// VerifyFrom is like Verify, but starts at the given position.
 func (l *Log) VerifyFrom(ctx context.Context, from Position, base int64) (size int64, _ error) {
 	var found []error
-	for next, last := from.Number, int64(math.MaxInt64); ; { // a walk ends with its span, at damage, or when a prune overtakes it
+
+	// Each iteration makes one walk. A walk stops at the end of its span, at damage, or at segments that were just pruned.
+	for next, last := from.Number, int64(math.MaxInt64); ; {
 		index, err := l.Index(ctx)
 		if err != nil {
 			return size, errors.Join(append(found, err)...)
 		}
+
 		last = min(last, index.End.Number)
 		i := slices.IndexFunc(index.Spans, func(s Span) bool { return s.objects[len(s.objects)-1].to >= next })
 		if i < 0 || next > last {
 			return size, errors.Join(append(found, index.Damage)...)
 		}
+
 		objects := index.Spans[i].objects
 		next = max(next, objects[0].from)
 		err = l.walk(ctx, Position{Number: next}, func(_ *object, h *Header, sealed io.Reader) error {
 			if h.Number > min(last, objects[len(objects)-1].to) {
 				return errEnough
 			}
+
 			next, size = h.Number+1, size+h.Stored.Size
 			if err := h.copyBody(io.Discard, sealed); err != nil || h.Last <= base {
 				return err
