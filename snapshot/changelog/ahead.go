@@ -130,7 +130,8 @@ func (l *Log) sendBatches(ctx context.Context, from Position, walk func(context.
 		if _, err := body.ReadFrom(sealed); err != nil {
 			return err
 		}
-		next.sealed, next.size = append(next.sealed, sealedSegment{h, in.key, body.Bytes()}), next.size+max(h.Size, h.Stored.Size)
+		next.sealed = append(next.sealed, sealedSegment{h, in.key, body.Bytes()})
+		next.size = next.size + max(h.Size, h.Stored.Size)
 
 		if next.size < batchSize {
 			return nil

@@ -96,8 +96,14 @@ func (l *Log) Append(ctx context.Context, end Header, s *Segment, o seal.Options
 		return fmt.Errorf("seal segment: %w", err)
 	}
 
-	s.Format, s.Lineage, s.Number, s.Previous = format, l.Lineage, end.Number+1, end.hash
-	s.Compression, s.Encrypted, s.Size, s.Stored = o.Format().Compression, o.Format().Encrypted, size, sealing.Sum()
+	s.Format = format
+	s.Lineage = l.Lineage
+	s.Number = end.Number + 1
+	s.Previous = end.hash
+	s.Compression = o.Format().Compression
+	s.Encrypted = o.Format().Encrypted
+	s.Size = size
+	s.Stored = sealing.Sum()
 	s.Keys = KeysOf(o, signKey)
 	if err := s.encode(signKey); err != nil {
 		return err

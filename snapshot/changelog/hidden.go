@@ -71,7 +71,8 @@ const worthSkipping = 500
 // walk lists the object versions after segment w.covered. It stops early to skip the deleted parts of a large merged
 // object. In that case more is true, and the caller must call walk again.
 func (w *versionWalk) walk(ctx context.Context, v storage.Versioner) (more bool, _ error) {
-	start, after := w.covered, ""
+	start := w.covered
+	after := ""
 	if start > 0 {
 		after = w.key(start)
 	}

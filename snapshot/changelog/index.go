@@ -96,7 +96,8 @@ func (l *Log) Index(ctx context.Context) (*Index, error) {
 		// Confirm new gaps with another listing. A listing is not atomic, so during a merge it can miss both the old
 		// objects and their replacement.
 		before := missing
-		if missing = gaps(objects); !slices.Equal(missing, before) && attempt < attempts {
+		missing = gaps(objects)
+		if !slices.Equal(missing, before) && attempt < attempts {
 			continue
 		}
 
@@ -142,7 +143,8 @@ func (l *Log) describe(ctx context.Context, objects []*object) (*Index, error) {
 	}
 
 	for i, o := range objects {
-		if o.Damage = l.damaged[o.key]; o.merged || o.Damage != nil {
+		o.Damage = l.damaged[o.key]
+		if o.merged || o.Damage != nil {
 			continue
 		}
 
@@ -174,7 +176,8 @@ func (l *Log) firstHeader(ctx context.Context, o *object) (*Header, error) {
 	h := &known.header
 	if !ok {
 		err := l.scan(ctx, l.head(ctx, o), func(_ *object, first *Header, _ io.Reader) error {
-			if h = first; h.Number != o.from {
+			h = first
+			if h.Number != o.from {
 				return fail.Verificationf("it has segment %d", h.Number)
 			}
 			return errEnough
@@ -185,8 +188,12 @@ func (l *Log) firstHeader(ctx context.Context, o *object) (*Header, error) {
 		l.Cache.add(*h, nil)
 	}
 
-	o.First, o.Last, o.Since, o.Until = h.First, h.Last, h.Since, h.Until
-	if o.unsigned = l.checkSignature(h); o.unsigned == nil {
+	o.First = h.First
+	o.Last = h.Last
+	o.Since = h.Since
+	o.Until = h.Until
+	o.unsigned = l.checkSignature(h)
+	if o.unsigned == nil {
 		o.Complete = h.CompleteAt()
 	}
 
@@ -222,8 +229,10 @@ func (l *Log) join(objects []*object) (spans []Span, newest error) {
 		if i > 0 && o.from > objects[i-1].to+1 {
 			damage = fail.Verificationf("%s is missing in %s", l.missing(objects[i-1].to+1, o.from-1), l.Store)
 		}
-		if newest = cmp.Or(damage, newest); open != nil && damage != nil {
-			open.Damage, open = damage, nil
+		newest = cmp.Or(damage, newest)
+		if open != nil && damage != nil {
+			open.Damage = damage
+			open = nil
 		}
 
 		if o.Damage != nil {
@@ -236,7 +245,10 @@ func (l *Log) join(objects []*object) (spans []Span, newest error) {
 			open = &spans[len(spans)-1]
 		}
 
-		open.Last, open.Until, open.Size, open.objects = o.Last, o.Until, open.Size+o.Size, append(open.objects, o)
+		open.Last = o.Last
+		open.Until = o.Until
+		open.Size = open.Size + o.Size
+		open.objects = append(open.objects, o)
 		open.Complete = cmp.Or(o.Complete, open.Complete)
 	}
 

@@ -90,9 +90,12 @@ func (o *object) level() int {
 // past the segment number given by newest.
 func groups(objects []*object, newest int64) (all [][]*object) {
 	for len(objects) > 0 {
-		level, n, size := objects[0].level(), 1, objects[0].Size
+		level := objects[0].level()
+		n := 1
+		size := objects[0].Size
 		for n < min(len(objects), MergeAtOnce) && objects[n].level() == level && size+objects[n].Size <= maxMerged {
-			n, size = n+1, size+objects[n].Size
+			size += objects[n].Size
+			n++
 		}
 
 		group := objects[:n]
@@ -112,7 +115,8 @@ func (l *Log) mergeGroup(ctx context.Context, group []*object) error {
 	merged := &object{Span: Span{First: first.First, Last: last.Last, Since: first.Since, Until: last.Until}, from: first.from, to: last.to, merged: true}
 	merged.key = l.prefix() + merged.name()
 	for _, o := range group {
-		merged.Size, merged.covers = merged.Size+o.Size, append(merged.covers, o.key)
+		merged.Size = merged.Size + o.Size
+		merged.covers = append(merged.covers, o.key)
 	}
 
 	r, w := io.Pipe()

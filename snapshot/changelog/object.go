@@ -45,7 +45,8 @@ func parseName(name string) (o *object, ok bool) {
 	var since, until string
 	n, _ := fmt.Sscanf(strings.ReplaceAll(name, "-", " "), "%d %d r%d r%d %s %s", &o.from, &o.to, &o.First, &o.Last, &since, &until)
 
-	if o.merged = n > 1; o.merged {
+	o.merged = n > 1
+	if o.merged {
 		// Parse errors are caught below, because o.name() then differs from name.
 		o.Since, _ = time.Parse(timeFormat, since)
 		o.Until, _ = time.Parse(timeFormat, until)

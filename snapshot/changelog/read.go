@@ -65,8 +65,10 @@ func (l *Log) walk(ctx context.Context, at Position, visit visitor) error {
 			return err
 		}
 
-		before, last := at.Number, objects[len(objects)-1].to
-		for o := range l.readAhead(ctx, slices.DeleteFunc(objects, func(o *object) bool { return o.to < before })) {
+		before := at.Number
+		last := objects[len(objects)-1].to
+		unread := slices.DeleteFunc(objects, func(o *object) bool { return o.to < before })
+		for o := range l.readAhead(ctx, unread) {
 			if o.from > at.Number {
 				break
 			}
@@ -81,7 +83,8 @@ func (l *Log) walk(ctx context.Context, at Position, visit visitor) error {
 		case err != nil && !errors.Is(err, storage.ErrNotExist):
 			return err
 		case at.Number == before: // the object was merged after the listing
-			if failures++; failures == attempts {
+			failures++
+			if failures == attempts {
 				return err
 			}
 		}
@@ -105,7 +108,8 @@ func (l *Log) walkObject(ctx context.Context, o *object, at *Position, visit vis
 			return err
 		}
 
-		at.Number, at.Previous = h.Number+1, h.hash
+		at.Number = h.Number + 1
+		at.Previous = h.hash
 		return nil
 	})
 

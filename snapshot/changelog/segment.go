@@ -68,9 +68,11 @@ func AppendRevision(records []byte, received time.Time, events []byte) []byte {
 // AppendEvent encodes a watch event and appends it to the events of one revision. It uses the form in which etcd stores
 // the event (server/storage/mvcc/kvstore_txn.go of etcd).
 func AppendEvent(events []byte, e *mvccpb.Event) ([]byte, error) {
-	field, kv := protowire.Number(fieldPut), e.GetKv()
+	field := protowire.Number(fieldPut)
+	kv := e.GetKv()
 	if e.Type == mvccpb.Event_DELETE {
-		field, kv = fieldDelete, &mvccpb.KeyValue{Key: kv.GetKey()}
+		field = fieldDelete
+		kv = &mvccpb.KeyValue{Key: kv.GetKey()}
 	}
 	events = protowire.AppendTag(events, field, protowire.BytesType)
 	return proto.MarshalOptions{}.MarshalAppend(protowire.AppendVarint(events, uint64(proto.Size(kv))), kv)
@@ -108,7 +110,9 @@ func (s *Segment) ForEach(fn func(Record) error) error {
 		switch {
 		case field == fieldRevision && kind == protowire.VarintType:
 			micros, _ := protowire.ConsumeVarint(value)
-			r.Revision, r.Received, sub = r.Revision+1, time.UnixMicro(int64(micros)), 0
+			r.Revision++
+			r.Received = time.UnixMicro(int64(micros))
+			sub = 0
 			continue
 		case field != fieldPut && field != fieldDelete, kind != protowire.BytesType, r.Revision < s.First, r.Revision > s.Last:
 			return s.malformed(fmt.Errorf("unexpected field %d", field))
@@ -120,7 +124,8 @@ func (s *Segment) ForEach(fn func(Record) error) error {
 		if err != nil {
 			return s.malformed(err)
 		}
-		r.Parsed, sub = parsed, sub+1
+		r.Parsed = parsed
+		sub++
 
 		if err := fn(r); err != nil {
 			return err

@@ -17,7 +17,8 @@ func (s Span) runs() (runs [][]*object) {
 	first := 0
 	for i := 1; i < len(s.objects); i++ {
 		if s.objects[i-1].Until.Sub(s.objects[i].Since) > maxJitter {
-			runs, first = append(runs, s.objects[first:i]), i
+			runs = append(runs, s.objects[first:i])
+			first = i
 		}
 	}
 	return append(runs, s.objects[first:])
@@ -49,7 +50,8 @@ func (l *Log) ReadingsAt(ctx context.Context, span Span, at time.Time) (readings
 		case n > 0 && at.Before(run[0].Since):
 		case i >= 0:
 			r, err := l.readingIn(ctx, run[i], at)
-			if readings = append(readings, r); err != nil {
+			readings = append(readings, r)
+			if err != nil {
 				return readings, err
 			}
 		case at.Equal(last.Until):

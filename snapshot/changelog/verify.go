@@ -45,7 +45,8 @@ func (l *Log) VerifyFrom(ctx context.Context, from Position, base int64) (size i
 				return errEnough
 			}
 
-			next, size = h.Number+1, size+h.Stored.Size
+			next = h.Number + 1
+			size += h.Stored.Size
 			if err := h.copyBody(io.Discard, sealed); err != nil || h.Last <= base {
 				return err
 			}
