@@ -24,13 +24,14 @@ func (c *capture) catalogOf(lineage string) *snapshot.Catalog {
 
 // findBase returns the newest backup of the cluster's lineage. The error may be a *backupNeeded.
 func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
-	// The status can be older than a backup that ends meanwhile, which then looks like one of another lineage.
+	// Try twice. A backup that finishes after the member's status was read can appear to belong to another lineage.
 	for range 2 {
 		own, err := s.whose(ctx)
 		if err != nil {
 			return nil, err
 		}
 		s.ownership = own
+
 		base := own.Newest
 		if base == nil {
 			continue
@@ -38,16 +39,19 @@ func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
 		if base, err = s.furthest(ctx, base); err != nil {
 			return nil, err
 		}
+
 		damaged, err := s.Catalog.FoundDamaged(ctx, base)
 		if damaged {
 			return nil, &backupNeeded{reason: "backup " + base.ID + " was found damaged", loss: true}
 		}
 		return base, err
 	}
+
 	return nil, &backupNeeded{reason: "the store has no backup from the cluster's current history", loss: s.log != nil}
 }
 
-// whose compares the store with the member, after that has applied all that was committed.
+// findOwnership determines which backups in the store belong to the member's cluster. It first waits until the member
+// has applied all committed changes.
 func (s *session) whose(ctx context.Context) (*snapshot.Ownership, error) {
 	status, err := s.member.status(ctx)
 	if err != nil {
@@ -60,13 +64,14 @@ func (s *session) whose(ctx context.Context) (*snapshot.Ownership, error) {
 		return nil, err
 	}
 	defer cluster.Close()
+
 	m := cluster.Newest()
 	m.Status = status
 	return s.Catalog.Whose(ctx, m, nil)
 }
 
-// checkShown returns a *backupNeeded if the store does not show yet that the cluster runs beside another one. It asks once
-// for each base, so that failing backups do not stop the capture.
+// checkSharedName returns a *backupNeeded if another cluster saves backups under the same name, and no backup shows yet
+// that both clusters are running. It asks only once per base backup, so that failing backups do not stop the capture.
 func (s *session) checkShown() error {
 	if !s.ownership.NeedsBackup || s.shownAfter == s.ownership.Newest.ID {
 		return nil
@@ -75,8 +80,8 @@ func (s *session) checkShown() error {
 	return &backupNeeded{reason: "another cluster is saving backups under the same name"}
 }
 
-// furthest returns the backup of a lineage that has the highest revision. After a clock went back, it is not the one with the
-// latest date.
+// highestBackup returns the backup with the highest revision in the lineage of latest. The result can differ from
+// latest if a clock was set back.
 func (c *capture) furthest(ctx context.Context, latest *snapshot.Backup) (*snapshot.Backup, error) {
 	own := c.catalogOf(latest.Cluster.Lineage)
 	listed, err := own.Index(ctx)
@@ -84,6 +89,7 @@ func (c *capture) furthest(ctx context.Context, latest *snapshot.Backup) (*snaps
 		if snapshot.HighestRevision([]snapshot.Listing{l}) <= latest.Period().Last {
 			continue
 		}
+
 		switch b, err := own.Read(ctx, l); {
 		case errors.Is(err, storage.ErrUnavailable):
 			return nil, err
@@ -91,34 +97,41 @@ func (c *capture) furthest(ctx context.Context, latest *snapshot.Backup) (*snaps
 			latest = b
 		}
 	}
+
 	return latest, err
 }
 
-// maxClockWait is how long a capture waits for its clock to pass the date of another host's backup. It is well below the five
-// minutes of history that Kubernetes keeps, so that the wait leaves no hole.
+// maxClockWait is the longest time that a capture waits for its clock to pass the date of another host's backup. It is
+// well below the five minutes of history that Kubernetes keeps, so the wait leaves no gap in the log.
 const maxClockWait = time.Minute
 
-// maxOvertakes limits the attempts to take a backup that is newer than those of other lineages. Nothing is captured meanwhile, and
-// backups may keep failing, or another cluster with the same name may keep adding its own.
+// maxOvertakes limits the attempts to take a backup that is newer than the backups of all other lineages. Nothing is
+// captured during these attempts, and they may never succeed: backups can keep failing, or another cluster with the
+// same name can keep adding backups.
 const maxOvertakes = 4
 
-// checkNewest returns a *backupNeeded if another lineage has a backup with a later date, as when a restore is undone or this
-// clock is behind. Without the cluster, only the newest backup says which lineage is meant.
+// checkNewest returns a *backupNeeded if another lineage has a later backup than base. This happens when a restore is
+// undone, or when the local clock is behind. It matters because, once the cluster is lost, the newest backup decides
+// which lineage is restored.
 func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *snapshot.Ownership) error {
 	listed, err := c.Catalog.Index(ctx)
 	if err != nil {
 		return err
 	}
-	var notBefore time.Time // all backups of other lineages began earlier; an id has whole seconds
+
+	// Find a time by which all backups of other lineages had started. Backup ids have whole seconds, so round up.
+	var notBefore time.Time
 	for _, l := range listed {
 		isEarlier := l.Lineage != base.Cluster.Lineage && !own.IsOther(l.Lineage)
 		if began, ok := l.Began(); ok && isEarlier && !began.Before(notBefore) {
 			notBefore = began.Add(time.Second)
 		}
 	}
+
 	if !base.Started.Before(notBefore) {
 		return nil
 	}
+
 	if notBefore.Sub(c.Now()) > maxClockWait || c.overtakes == maxOvertakes {
 		c.Log.Warn("a backup of another lineage (cluster history) is dated later than the running cluster's backup, "+
 			"so a restore will offer that lineage first",
@@ -126,16 +139,17 @@ func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *s
 			"hint", "check the clocks; until this lineage has a later backup, restore with --cluster "+c.Catalog.Cluster+"/"+base.Cluster.Lineage)
 		return nil
 	}
+
 	c.overtakes++
 	return &backupNeeded{reason: "another lineage (cluster history) has a newer backup", notBefore: notBefore}
 }
 
-// errOtherLineage ends a session whose log no longer belongs to the newest backups.
+// errOtherLineage ends a session when the cluster's newest backups belong to a different lineage than the log.
 var errOtherLineage = errors.New("this change log cannot be continued: the cluster's newer backups belong to another lineage " +
 	"(a separate history of the cluster, such as the one that begins after a restore)")
 
-// maintain merges the log, and ends the session if the backups no longer lead to its end. Failures of the store are only
-// logged: the next segment may still get through.
+// maintain periodically merges the log and checks its base backup. It ends the session if the log can no longer be
+// replayed on top of that backup. Store errors are only logged, because writing the next segment may still succeed.
 func (s *session) maintain(ctx context.Context) error {
 	seen := []string{s.base.Load().ID}
 	for {
@@ -144,6 +158,7 @@ func (s *session) maintain(ctx context.Context) error {
 		if index != nil && index.End.Number < written {
 			return fmt.Errorf("segment %d of the change log was written, but is now missing from the store", written)
 		}
+
 		names, err := s.backupNames(ctx)
 		if err == nil && !slices.Equal(names, seen) {
 			err = s.updateBase(ctx)
@@ -154,19 +169,21 @@ func (s *session) maintain(ctx context.Context) error {
 		if found := s.FoundDamage(); found.After(s.base.Load().Started) && found.After(s.renewed) {
 			err = &backupNeeded{reason: "a replay of the change log has failed", loss: true}
 		}
+
 		if _, needed := errors.AsType[*backupNeeded](err); needed || errors.Is(err, errOtherLineage) {
 			return err
 		}
 		if err != nil && ctx.Err() == nil {
 			s.Log.Warn("cannot check whether the store still has the backup that the change log builds on", "error", err)
 		}
+
 		if err := timer.Sleep(ctx, changelog.ListingPeriod(s.Interval)); err != nil {
 			return err
 		}
 	}
 }
 
-// merge returns the index of the log, or nil if it cannot be read.
+// merge merges the log's segments, and logs errors and new damage. It returns the log's index, or nil if the index is unreadable.
 func (s *session) merge(ctx context.Context) *changelog.Index {
 	index, err := s.log.Merge(ctx)
 	if err != nil && ctx.Err() == nil {
@@ -175,6 +192,7 @@ func (s *session) merge(ctx context.Context) *changelog.Index {
 	if index == nil {
 		return nil
 	}
+
 	before := s.damage.Swap(&index.Damage)
 	if isNew := before == nil || fmt.Sprint(*before) != fmt.Sprint(index.Damage); isNew && index.Damage != nil {
 		s.Log.Warn("the change log is damaged", "error", index.Damage)
@@ -182,7 +200,9 @@ func (s *session) merge(ctx context.Context) *changelog.Index {
 	return index
 }
 
-// backupNames returns the lineages, and the backups with the id of the cluster and their newest reports. Only those can be its own.
+// backupNames returns a list of names that changes when the cluster's backups change. The list includes every lineage.
+// It includes backups and their newest reports only for lineages with this cluster's id, because no other lineage can
+// belong to the cluster.
 func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
 	for dir, err := range storage.ListDir(ctx, s.Catalog.Store, s.Catalog.Cluster+"/") {
 		var listed []snapshot.Listing
@@ -192,6 +212,7 @@ func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if strings.Contains(path.Base(dir), "-") {
 			names = append(names, dir)
 		}
@@ -199,6 +220,7 @@ func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
 			names = append(names, l.ID+l.Newest)
 		}
 	}
+
 	return names, nil
 }
 
@@ -214,26 +236,30 @@ func (s *session) updateBase(ctx context.Context) error {
 	return s.checkShown()
 }
 
-// authEvery is how often a member is asked for the revision of its users and roles. Each request is an entry of the raft log.
+// authEvery is the time between two requests for a member's auth revision. Each request adds an entry to the raft log.
 const authEvery = 5 * time.Second
 
-// followAuth takes a backup whenever users or roles have changed, because no watch shows them. The capture goes on meanwhile.
+// followAuth takes a backup whenever users or roles change, because a watch does not deliver these changes. The capture
+// continues during the backup.
 func (s *session) followAuth(ctx context.Context) error {
-	var saved snapshot.Auth // by this function
+	var saved snapshot.Auth // auth state of the last backup that followAuth took
 	for warned := false; ; {
 		if err := timer.Sleep(ctx, authEvery); err != nil {
 			return err
 		}
+
 		stored := s.base.Load().Auth
-		if stored == nil { // a member of etcd 3.4 would crash when it applies the request
+		if stored == nil { // an etcd 3.4 member would crash on the AuthStatus request
 			continue
 		}
+
 		live, err := s.member.auth(ctx)
 		if err == nil && live != *stored && live != saved {
 			if err = s.takeBackup(ctx, slog.LevelInfo, &backupNeeded{reason: "users or roles have changed"}); err == nil {
 				saved = live
 			}
 		}
+
 		if err != nil && !warned && ctx.Err() == nil {
 			s.Log.Warn("the users and roles in the newest backup may be out of date", "error", err)
 		}

@@ -1,12 +1,14 @@
-// Package capture keeps every change of a cluster in the log of its lineage, within a second.
+// Package capture writes every change of a cluster to the change log of its lineage, within a second.
 //
-// One watch over all keys gives the records as etcd stores them. Leases, compactions and hashes are not in a watch, and are
-// looked up beside it. The store is the only state: after any failure, a capture goes on where the log ends, and the history
-// in the cluster is its buffer. If the cluster no longer has the next revision, or it would cost too much to send, a new backup
-// is taken, and the log has a hole before it.
+// A single watch on all keys delivers the records as etcd stores them. A watch does not deliver leases, compactions or
+// hashes, so they are polled separately.
 //
-// A log is worth nothing without its backup. A capture therefore follows the backups of the store, and takes one if none leads
-// to the log, if the newest one needs other keys, or if users and roles have changed.
+// The only persistent state is in the store. After any failure, a capture resumes where the log ends, and reads the missed
+// changes from the cluster's history. If the next revision was compacted, or the backlog is too costly to send, the capture
+// takes a new backup. The log then has a hole before that backup.
+//
+// A log is useless without a backup to replay it on, so a capture also monitors the backups in the store. It takes a new
+// backup if no backup connects to the log, if the newest backup uses other keys, or if users or roles have changed.
 //
 // It is not offered to other programs: see docs/testing.md.
 package capture
@@ -32,19 +34,23 @@ import (
 // Options are the options of [Run].
 type Options struct {
 	Etcd     etcdclient.Config
-	Catalog  *snapshot.Catalog // without a lineage
+	Catalog  *snapshot.Catalog // its Lineage must be empty
 	Seal     seal.Options
-	SignKey  ed25519.PrivateKey // nil: segments are not signed
-	Interval time.Duration      // between two segments; 0 for [changelog.DefaultInterval]
+	SignKey  ed25519.PrivateKey // nil if segments are not signed
+	Interval time.Duration      // time between two segments; 0 means [changelog.DefaultInterval]
 
-	// Save adds a backup to the catalog, because the log cannot go on without one. It passes newLineage on to
-	// [snapshot.SaveOptions.NewLineage].
+	// Save adds a backup to the catalog. It is called when the log cannot continue without a new backup. It must pass
+	// newLineage to [snapshot.SaveOptions.NewLineage].
 	Save func(ctx context.Context, newLineage bool) error
-	// Report is called when the status has changed, about once an interval, and never concurrently. It must not block.
+
+	// Report is called when the status changes, about once per interval, and never concurrently. It must not block.
 	Report func(Status)
-	// FoundDamage returns when a reader last failed to replay the log, or zero. It may be nil.
+
+	// FoundDamage returns the time of the last failed replay of the log, or zero if no replay has failed. FoundDamage may be nil.
 	FoundDamage func() time.Time
-	// FindHidden makes the catalog show what was deleted in spite of a lock. It is called before the store is read anew, and may be nil.
+
+	// FindHidden makes the catalog show locked objects that someone has deleted. It is called before the store is read
+	// again, and may be nil.
 	FindHidden func(ctx context.Context)
 
 	Now func() time.Time
@@ -53,48 +59,71 @@ type Options struct {
 
 // Status is the state of a capture.
 type Status struct {
-	Revision int64     // the newest one in the store; 0 before the capture has begun
-	Complete time.Time // the store has everything that the cluster wrote before it; zero before that is known
-	Err      error     // why nothing is captured now; nil while the capture works
-	Damage   error     // the newest damage that the last merge has found in the log, or nil
+	// Revision is the newest revision in the store, or 0 before the capture has started.
+	Revision int64
+
+	// Complete is the time up to which the store has all of the cluster's changes, or zero if unknown.
+	Complete time.Time
+
+	// Err is the reason why the capture is interrupted, or nil while it works.
+	Err error
+
+	// Damage is the newest damage that the last merge found in the log, or nil.
+	Damage error
 }
 
-// retryPause is short, because nothing is captured meanwhile.
+// retryPause is the initial delay before a failed capture is retried. It is short, because nothing is captured meanwhile.
 const retryPause = 500 * time.Millisecond
 
-// maxRetryPause is reached while one failure follows the other.
+// maxRetryPause caps the retry delay, which doubles with each consecutive failure.
 const maxRetryPause = 5 * time.Second
 
-// capture is what outlasts a connection.
+// capture holds the state that is kept across connections to the cluster.
 type capture struct {
 	Options
-	status    Status
-	log       *changelog.Log        // of the lineage of the last session
-	abandoned int64                 // number of a segment after which a watch cannot go on; 0 for none
-	justSaved bool                  // no session has begun since the last backup, so that another one would not help
-	overtakes int                   // attempts since the last session; see [maxOvertakes]
-	damage    atomic.Pointer[error] // for [Status.Damage]; a merge sets it beside the writer
-	removable bool                  // segments can be deleted
-	hashAfter time.Time             // when a member is asked for its next HashKV
-	hashed    int64                 // revision of the last one
-	saved     time.Time             // when the last backup for the log ended
-	renewed   time.Time             // when one last succeeded between two sessions
-	savePause time.Duration         // between that and the next one
+	status Status
+	log    *changelog.Log // the log that the last session used
 
-	justRenewed bool // like justSaved, and that backup has succeeded
-	traffic     traffic
-	refused     int64 // bytes of the segment that the store has not taken; 0: none
+	// abandoned is the number of a segment after which a watch cannot resume, or 0 if there is none.
+	abandoned int64
 
-	shownAfter string // id of the last base after which a backup was asked for because of another cluster
+	// justSaved is true if a backup was attempted and no session has started since. Another backup would not help.
+	justSaved bool
+
+	// overtakes counts the backups that checkNewest has requested since the last session; see [maxOvertakes].
+	overtakes int
+
+	// damage is the value for [Status.Damage]. It is atomic because merges run concurrently with the writer.
+	damage atomic.Pointer[error]
+
+	removable bool          // true once the store has passed the write and delete test
+	hashAfter time.Time     // earliest time for the next HashKV request
+	hashed    int64         // revision of the last HashKV
+	saved     time.Time     // when the capture's last backup attempt ended
+	renewed   time.Time     // when a backup between two sessions last succeeded
+	savePause time.Duration // minimum time between two backup attempts
+
+	// justRenewed is true if a backup has succeeded and no session has started since.
+	justRenewed bool
+
+	traffic traffic
+
+	// refused is the size in bytes of a segment that the store has rejected, or 0 if there is none.
+	refused int64
+
+	// sharedNameBase is the id of the base backup for which checkSharedName last requested a new backup.
+	shownAfter string
 }
 
-// Run captures until ctx is done, then stores what it has received, and returns nil. It logs failures and tries again. It
-// returns an error only if the options have never worked: a [fail.ErrUsage].
+// Run captures changes until ctx is done. It then stores the changes already received, and returns nil.
+//
+// Run logs failures and retries. It returns an error only if a [fail.ErrUsage] occurs before anything was captured.
 func Run(ctx context.Context, o Options) error {
 	o.Interval = cmp.Or(o.Interval, changelog.DefaultInterval)
 	if o.FoundDamage == nil {
 		o.FoundDamage = func() (never time.Time) { return never }
 	}
+
 	c := &capture{Options: o}
 	pause := retryPause
 	for {
@@ -103,17 +132,22 @@ func Run(ctx context.Context, o Options) error {
 		if ctx.Err() != nil {
 			return nil
 		}
+
+		// Reset the retry delay after any progress.
 		if c.status.Revision != before.Revision || !c.status.Complete.Equal(before.Complete) {
 			pause = retryPause
 		}
 		if err == nil {
 			continue
 		}
-		if errors.Is(err, fail.ErrUsage) && c.status.Revision == 0 { // later, it may be a certificate that is being renewed
+
+		// A usage error is fatal only at startup. Later it may be temporary, as when a certificate is being renewed.
+		if errors.Is(err, fail.ErrUsage) && c.status.Revision == 0 {
 			c.status.Err = err
 			c.report()
 			return err
 		}
+
 		c.failed(err)
 		if timer.Sleep(ctx, pause) != nil {
 			return nil
@@ -122,27 +156,31 @@ func Run(ctx context.Context, o Options) error {
 	}
 }
 
-// attempt captures until something fails. It returns nil after it has taken a backup.
+// attempt runs one session until it fails. If the log needs a new backup, attempt takes the backup, and returns nil on success.
 func (c *capture) attempt(ctx context.Context) (err error) {
 	defer fail.Recover(c.Log, &err)
+
 	s, err := c.begin(ctx)
 	if err == nil {
 		defer s.close()
 		err = s.run(ctx)
 	}
+
 	if errors.Is(err, storage.ErrExist) {
-		c.log, c.refused = nil, 0 // with its cache
+		c.log, c.refused = nil, 0 // dropping the log also drops its cache
 		return fail.WithHint(errors.New("another capture is writing to the same change log"),
 			"two etcdha processes are saving changes to this change log: stop one of them")
 	}
+
 	if need, ok := errors.AsType[*backupNeeded](err); ok && ctx.Err() == nil {
 		c.findHidden(ctx)
 		return c.save(ctx, need)
 	}
+
 	return err
 }
 
-// failed logs an error, unless it is the same as the last one.
+// reportFailure publishes err in the status. It also logs err, unless the previous error was the same.
 func (c *capture) failed(err error) {
 	if c.status.Err == nil || c.status.Err.Error() != err.Error() {
 		attributes := []any{"store", c.Catalog.Store.String(), "error", err}
@@ -151,6 +189,7 @@ func (c *capture) failed(err error) {
 		}
 		c.Log.Warn("the capture was interrupted, retrying", attributes...)
 	}
+
 	c.status.Err = err
 	c.report()
 }
@@ -162,17 +201,18 @@ func (c *capture) report() {
 	c.Report(c.status)
 }
 
-// backupNeeded means that the log cannot go on without a new backup.
+// backupNeeded is an error that means that the log cannot continue without a new backup.
 type backupNeeded struct {
 	reason     string
-	loss       bool // the log will have a hole
+	loss       bool // true if the log will have a gap
 	newLineage bool
-	notBefore  time.Time // an earlier backup would not help
+	notBefore  time.Time // earliest time at which the backup may start
 }
 
 func (b *backupNeeded) Error() string { return b.reason }
 
-// maxSavePause limits the backups of a cluster that always compacts its history before it is captured.
+// maxSavePause caps the growing delay between the capture's backups. The delay limits the number of backups if a
+// cluster keeps compacting its history before it is captured.
 const maxSavePause = 5 * time.Minute
 
 func (c *capture) save(ctx context.Context, need *backupNeeded) error {
@@ -182,6 +222,7 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 		c.status.Err = need
 		c.report()
 	}
+
 	c.justSaved = true
 	err := c.takeBackup(ctx, level, need)
 	if err == nil {
@@ -190,18 +231,20 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 	return err
 }
 
-// takeBackup waits the longer, the more backups it has taken lately.
+// takeBackup takes a backup after a delay, which doubles with each recent backup.
 func (c *capture) takeBackup(ctx context.Context, level slog.Level, need *backupNeeded) error {
 	since := c.Now().Sub(c.saved)
 	if since > 2*maxSavePause {
 		c.savePause = 0
 	}
+
 	pause := max(min(c.savePause-since, c.savePause), need.notBefore.Sub(c.Now()), 0)
 	c.Log.Log(ctx, level, "taking a backup for the capture", "store", c.Catalog.Store.String(), "reason", need.reason,
 		"wait", pause.Round(time.Second))
 	if err := timer.Sleep(ctx, pause); err != nil {
 		return err
 	}
+
 	err := c.Save(ctx, need.newLineage)
 	c.saved, c.savePause = c.Now(), min(max(2*c.savePause, time.Second), maxSavePause)
 	return err

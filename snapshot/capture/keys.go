@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// ownKey returns the public key that verifies the segments of this capture, or none.
+// ownKey returns the public key that verifies this capture's segments, or nil if the capture does not sign them.
 func (c *capture) ownKey() []ed25519.PublicKey {
 	if c.SignKey == nil {
 		return nil
@@ -20,15 +20,18 @@ func (c *capture) ownKey() []ed25519.PublicKey {
 	return []ed25519.PublicKey{c.SignKey.Public().(ed25519.PublicKey)}
 }
 
-// checkProtection refuses to begin a plain log beside encrypted backups, and warns of an unsigned one beside signed backups.
+// checkProtection returns an error if the newest backup is encrypted, but the log would not be. It logs a warning if
+// the backup is signed, but the log would not be.
 func (c *capture) checkProtection(ctx context.Context) error {
 	if hasBoth := c.Seal.Recipients != nil && c.SignKey != nil; hasBoth || c.status.Revision > 0 {
 		return nil
 	}
+
 	listed, err := c.Catalog.Index(ctx)
 	if len(listed) == 0 {
 		return err
 	}
+
 	newest := c.Catalog.LastListed(listed)
 	switch b, err := c.Catalog.Read(ctx, newest); {
 	case errors.Is(err, storage.ErrUnavailable):
@@ -41,10 +44,12 @@ func (c *capture) checkProtection(ctx context.Context) error {
 		c.Log.Warn("the backups are signed, but the captured changes are not, so a restore with --verify-key will refuse the changes",
 			"hint", "use the same signing key as for the backups")
 	}
+
 	return nil
 }
 
-// checkKeys returns a *backupNeeded unless the keys that open and verify new segments are enough to restore them.
+// checkKeys returns a *backupNeeded if the base backup, or the changes stored after it, use other encryption or signing
+// keys than this capture. The keys for the new segments must be enough for a restore.
 func (c *capture) checkKeys(ctx context.Context, base *snapshot.Backup, index *changelog.Index) error {
 	signed, err := c.hasSigned(ctx, base)
 	switch {
@@ -55,14 +60,16 @@ func (c *capture) checkKeys(ctx context.Context, base *snapshot.Backup, index *c
 	case index.End.Last <= base.Period().Last:
 		return nil
 	}
+
 	_, unsigned := index.Spans[len(index.Spans)-1].Signed(base.Period().Last)
 	if keys := index.End.Keys; unsigned != nil || keys != "" && keys != changelog.KeysOf(c.Seal, c.SignKey) {
 		return &backupNeeded{reason: "the changes stored after the newest backup use other encryption or signing keys than this capture"}
 	}
+
 	return nil
 }
 
-// sharesRecipients reports whether each recipient of the capture can open a backup.
+// sharesRecipients reports whether every recipient of the capture can also decrypt b.
 func (c *capture) sharesRecipients(b *snapshot.Backup) bool {
 	if b.Encryption == nil || c.Seal.Recipients == nil {
 		return true
@@ -70,15 +77,16 @@ func (c *capture) sharesRecipients(b *snapshot.Backup) bool {
 	return !slices.ContainsFunc(c.Seal.Recipients.Fingerprints(), func(key string) bool { return !slices.Contains(b.Encryption.Recipients, key) })
 }
 
-// hasSigned reports whether the signing key of the capture, if it has one, has signed a backup.
+// hasSigned reports whether b is signed with the capture's signing key. It returns true if the capture has no signing key.
 func (c *capture) hasSigned(ctx context.Context, b *snapshot.Backup) (bool, error) {
 	if c.SignKey == nil {
 		return true, nil
 	}
+
 	own := c.catalogOf(b.Cluster.Lineage)
 	own.VerifyKeys = c.ownKey()
 	_, err := own.Resolve(ctx, b.ID, nil)
-	if errors.Is(err, fail.ErrVerification) || errors.Is(err, fail.ErrUsage) { // or it was just pruned
+	if errors.Is(err, fail.ErrVerification) || errors.Is(err, fail.ErrUsage) { // ErrUsage means that b was just pruned
 		return false, nil
 	}
 	return err == nil, err

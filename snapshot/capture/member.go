@@ -17,16 +17,17 @@ import (
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// member is the connection to the member that is watched.
+// member is a connection to the etcd member that the capture watches.
 type member struct {
 	name     string
 	endpoint string
 	cluster  uint64
 	client   *clientv3.Client
-	timeout  time.Duration // of a short request
+	timeout  time.Duration // timeout for short requests
 }
 
-// maxReply is for the deletion of about 900,000 keys, and for the list of three million leases.
+// maxReply is the maximum size of a member's response in bytes. It is enough for the deletion of about 900,000 keys, or
+// for a list of three million leases.
 const maxReply = 64 << 20
 
 func dial(config etcdclient.Config, chosen *snapshot.Member) (*member, error) {
@@ -38,9 +39,9 @@ func dial(config etcdclient.Config, chosen *snapshot.Member) (*member, error) {
 	return &member{chosen.String(), chosen.Endpoint, chosen.Status.Header.ClusterId, client, config.CommandTimeout}, nil
 }
 
-func (m *member) close() { _ = m.client.Close() } // nothing is in flight
+func (m *member) close() { _ = m.client.Close() } // no request is in flight, so the error does not matter
 
-// checkCluster refuses the answer of another cluster that has taken the address.
+// checkCluster returns an error if a response comes from a different cluster, which has taken over the member's address.
 func (m *member) checkCluster(h *pb.ResponseHeader) error {
 	if h.GetClusterId() != m.cluster {
 		return fmt.Errorf("endpoint %s now belongs to cluster %x instead of %x", m.endpoint, h.GetClusterId(), m.cluster)
@@ -48,10 +49,12 @@ func (m *member) checkCluster(h *pb.ResponseHeader) error {
 	return nil
 }
 
-// read counts a key that hardly exists. Revision 0 is the newest one, and needs quorum.
+// read makes a minimal read at the given revision: it counts a key that is unlikely to exist. Revision 0 means the
+// current revision, and requires quorum.
 func (m *member) read(ctx context.Context, revision int64) (*clientv3.GetResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
+
 	options := []clientv3.OpOption{clientv3.WithCountOnly()}
 	if revision > 0 {
 		options = append(options, clientv3.WithRev(revision), clientv3.WithSerializable())
@@ -59,8 +62,10 @@ func (m *member) read(ctx context.Context, revision int64) (*clientv3.GetRespons
 	return m.client.Get(ctx, "\x00", options...)
 }
 
-// history returns the revision of the cluster and that of its newest compaction, which is known to be at least since. etcd
-// does not report the compaction, but refuses to read before it.
+// history returns the cluster's current revision and compact revision. The since argument is a known lower bound for
+// the compact revision.
+//
+// etcd does not report the compact revision, so history searches for the oldest readable revision.
 func (m *member) history(ctx context.Context, since int64) (head, compacted int64, err error) {
 	for compacted = since; ; {
 		newest, err := m.read(ctx, 0)
@@ -71,15 +76,19 @@ func (m *member) history(ctx context.Context, since int64) (head, compacted int6
 			return 0, 0, err
 		}
 		head = newest.Header.Revision
+
 		oldest, err := m.oldest(ctx, max(compacted, 1), head)
 		if err != nil || oldest == max(compacted, 1) {
 			return head, compacted, etcdclient.Explain(m.endpoint, err)
 		}
-		compacted = oldest // to be confirmed: there may have been another compaction during the search
+
+		// Loop to confirm the result, because another compaction may have run during the search.
+		compacted = oldest
 	}
 }
 
-// oldest returns the first revision from low to high that can be read, or high. It usually is low, and then takes one read.
+// oldest returns the first readable revision in [low, high], or high if there is none. It tries low first, so the usual
+// case takes one read.
 func (m *member) oldest(ctx context.Context, low, high int64) (int64, error) {
 	for try := low; low < high; try = low + (high-low)/2 {
 		switch _, err := m.read(ctx, try); {
@@ -94,7 +103,7 @@ func (m *member) oldest(ctx context.Context, low, high int64) (int64, error) {
 	return low, nil
 }
 
-// status returns that of the member, after it has applied all that was committed.
+// status returns the member's status, after the member has applied all committed changes.
 func (m *member) status(ctx context.Context) (*pb.StatusResponse, error) {
 	if _, err := m.read(ctx, 0); err != nil {
 		return nil, etcdclient.Explain(m.endpoint, err)
@@ -105,6 +114,7 @@ func (m *member) status(ctx context.Context) (*pb.StatusResponse, error) {
 func (m *member) localStatus(ctx context.Context) (*pb.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
+
 	s, err := pb.NewMaintenanceClient(m.client.ActiveConnection()).Status(ctx, new(pb.StatusRequest))
 	if err != nil {
 		return nil, etcdclient.Explain(m.endpoint, rpctypes.Error(err))
@@ -115,6 +125,7 @@ func (m *member) localStatus(ctx context.Context) (*pb.StatusResponse, error) {
 func (m *member) auth(ctx context.Context) (snapshot.Auth, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
+
 	s, err := m.client.AuthStatus(ctx)
 	if err != nil {
 		return snapshot.Auth{}, etcdclient.Explain(m.endpoint, err)
@@ -126,10 +137,12 @@ func (m *member) auth(ctx context.Context) (snapshot.Auth, error) {
 func (m *member) leases(ctx context.Context) ([]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
+
 	listed, err := m.client.Leases(ctx)
 	if err != nil {
 		return nil, etcdclient.Explain(m.endpoint, err)
 	}
+
 	ids := make([]int64, len(listed.Leases))
 	for i, l := range listed.Leases {
 		ids[i] = int64(l.ID)
@@ -137,10 +150,11 @@ func (m *member) leases(ctx context.Context) ([]int64, error) {
 	return ids, nil
 }
 
-// parallelLookups hides the round trips to the leader, which alone answers for leases.
+// parallelLookups is the number of concurrent lease lookups. Each lookup takes a round trip to the leader.
 const parallelLookups = 8
 
-// lookUp sets the granted TTL of some leases. It skips leases that have ended, and stops at the first failure.
+// fetchTTLs looks up the granted TTL of each lease, and stores it in ttl. It skips leases that have ended. Each worker
+// stops at its first failure.
 func (m *member) lookUp(ctx context.Context, ids []int64, ttl map[int64]int64) {
 	var mu sync.Mutex
 	var asking fail.Group
@@ -152,6 +166,7 @@ func (m *member) lookUp(ctx context.Context, ids []int64, ttl map[int64]int64) {
 				if cancel(); err != nil {
 					return
 				}
+
 				if l.GrantedTTL > 0 {
 					mu.Lock()
 					ttl[ids[i]] = l.GrantedTTL
@@ -160,18 +175,22 @@ func (m *member) lookUp(ctx context.Context, ids []int64, ttl map[int64]int64) {
 			}
 		})
 	}
+
 	asking.Wait()
 }
 
-// hashTimeout is long, because a timeout does not stop the member from computing.
+// hashTimeout is the timeout of a HashKV request. It is long, because the member keeps computing even after a timeout.
 const hashTimeout = 5 * time.Minute
 
 func (m *member) hashKV(ctx context.Context, revision int64) (*changelog.Hash, error) {
 	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
 	defer cancel()
+
 	h, err := pb.NewMaintenanceClient(m.client.ActiveConnection()).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 	if err != nil {
 		return nil, rpctypes.Error(err)
 	}
-	return &changelog.Hash{Hash: h.Hash, Revision: revision, CompactRevision: max(h.CompactRevision, 0)}, nil // -1 before the first compaction
+
+	// A member reports the compact revision -1 before its first compaction.
+	return &changelog.Hash{Hash: h.Hash, Revision: revision, CompactRevision: max(h.CompactRevision, 0)}, nil
 }

@@ -12,39 +12,47 @@ import (
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// observation is what a watch does not say. It can be noted in the log once that has its revision.
+// observation holds polled cluster state that a watch does not deliver. It is written to the log once the watch has
+// reached the observation's revision.
 type observation struct {
-	began     time.Time // with its monotonic reading
-	revision  int64     // has everything that was written before began
+	began     time.Time // start of the observation; keeps its monotonic clock reading
+	revision  int64     // includes all writes made before the observation started
 	compacted int64
-	sizeInUse int64           // bytes of the member's db
-	leases    map[int64]int64 // all leases, with the TTL of new ones; nil if they were not listed
+	sizeInUse int64           // used size of the member's db, in bytes
+	leases    map[int64]int64 // TTLs of all leases, by id; nil if the leases were not listed
 	hash      *changelog.Hash // may be nil
 }
 
 const (
-	// listPerLease keeps the list of leases to a thousand a second, which is 12 KB.
+	// listPerLease is the delay between two listings of the leases, per lease. It limits the traffic to 1,000 leases
+	// (12 KB) per second.
 	listPerLease = time.Millisecond
 
-	// A member applies no writes while it computes HashKV. Even a slow one spends at most a three-hundredth of its time on that.
+	// hashEvery is the minimum time between two HashKV requests. A member applies no writes while it computes the hash.
 	hashEvery = 5 * time.Minute
+
+	// hashShare spaces out HashKV requests, so that even a slow member spends at most 1/hashShare of its time on them.
 	hashShare = 300
 )
 
-// observe makes an observation for each request, until an error.
+// observe polls the member once for each request, and sends the result to observed. It runs until an error occurs.
 func (s *session) observe(ctx context.Context, requests <-chan struct{}, observed chan<- *observation) error {
 	var listAfter time.Time
-	var known map[int64]int64 // the last list
+	var known map[int64]int64 // the leases of the previous listing
 	compacted := s.compacted
+
 	for {
 		select {
 		case <-requests:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		if err := timer.Sleep(ctx, s.Interval-min(s.Interval/3, time.Second)); err != nil { // to be recent when the next segment is written
+
+		// Wait for most of the interval, so that the observation is fresh when the next segment is written.
+		if err := timer.Sleep(ctx, s.Interval-min(s.Interval/3, time.Second)); err != nil {
 			return err
 		}
+
 		o := &observation{began: s.Now()}
 		var err error
 		if !o.began.Before(listAfter) {
@@ -53,27 +61,32 @@ func (s *session) observe(ctx context.Context, requests <-chan struct{}, observe
 			}
 			known, listAfter = o.leases, o.began.Add(time.Duration(len(known))*listPerLease)
 		}
+
 		status, err := s.member.localStatus(ctx)
 		if err != nil {
 			return err
 		}
 		o.sizeInUse = status.DbSizeInUse
-		// After the list: the revision includes the deletions of all leases that the list lacks.
+
+		// Read the revision after listing the leases. If a lease is missing from the list, the revision then includes
+		// the deletion of its keys.
 		if o.revision, o.compacted, err = s.member.history(ctx, compacted); err != nil {
 			return err
 		}
 		s.addHash(ctx, o)
+
 		compacted = o.compacted
 		observed <- o
 	}
 }
 
-// listLeases returns all leases. It looks up the TTLs that known lacks.
+// listLeases returns the TTLs of all leases, by id. It asks the member only for TTLs that are not in the known map.
 func (s *session) listLeases(ctx context.Context, known map[int64]int64) (map[int64]int64, error) {
 	ids, err := s.member.leases(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	leases := make(map[int64]int64, len(ids))
 	var unknown []int64
 	for _, id := range ids {
@@ -81,25 +94,31 @@ func (s *session) listLeases(ctx context.Context, known map[int64]int64) (map[in
 			unknown = append(unknown, id)
 		}
 	}
+
 	s.member.lookUp(ctx, unknown, leases)
 	return leases, nil
 }
 
-// addHash asks for a HashKV if it is time. Changes are worth keeping without one, so that a failure is only logged.
+// addHash adds the member's HashKV to o, if a hash is due. A failure is only logged, because the changes are worth
+// storing even without a hash.
 func (s *session) addHash(ctx context.Context, o *observation) {
 	begin := s.Now()
-	// At the revision of a compaction, a member answers from its cache, for the history before that compaction.
+
+	// Never ask for a hash at the compact revision. The member would return a cached hash of the history before that compaction.
 	if begin.Before(s.hashAfter) || o.revision == s.hashed || o.revision == o.compacted {
 		return
 	}
+
 	records := s.base.Load().TotalKeys + o.revision - o.compacted
 	if _, isShort := etcdclient.HashPause(o.sizeInUse, records); !isShort {
 		return
 	}
+
 	hash, err := s.member.hashKV(ctx, o.revision)
 	if errors.Is(err, rpctypes.ErrCompacted) || ctx.Err() != nil {
 		return
 	}
+
 	end := s.Now()
 	s.hashAfter = end.Add(max(hashEvery, hashShare*end.Sub(begin)))
 	if err != nil {
@@ -107,5 +126,6 @@ func (s *session) addHash(ctx context.Context, o *observation) {
 			"but a restore cannot be checked against a hash at this revision", "member", s.member.name, "error", err)
 		return
 	}
+
 	s.hashed, o.hash, o.compacted = o.revision, hash, max(o.compacted, hash.CompactRevision)
 }

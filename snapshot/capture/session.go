@@ -18,44 +18,54 @@ import (
 )
 
 const (
-	// lookupTimeout is how long a segment waits for the TTLs of its leases. A cluster that dies does not answer.
+	// lookupTimeout limits how long a segment waits for the TTLs of its leases. A failing cluster may never answer.
 	lookupTimeout = time.Second
-	// putTimeout ends a session whose store hangs. A stop of the capture waits for the last segment that long at most.
+
+	// putTimeout is the timeout for storing a segment. It ends a session whose store hangs, and limits how long a
+	// stopping capture waits for its last segment.
 	putTimeout = 30 * time.Second
-	// maxDelay is how late the time of a revision may be without a warning, beyond the two intervals that its proof takes.
+
+	// maxDelay is the tolerated delay in receiving a revision, before its segment is marked as late. Two intervals are
+	// added, because confirming that the watch is up to date takes that long.
 	maxDelay = 1500 * time.Millisecond
+
 	// stallTimeout is how long a watch may send nothing although the cluster has newer revisions.
 	stallTimeout = 30 * time.Second
 )
 
-// session captures through one connection.
+// session holds the state of a capture during one connection to a member.
 type session struct {
 	*capture
 	member    *member
 	start     start
-	base      atomic.Pointer[snapshot.Backup] // the newest one of the lineage
-	head      int64                           // of the cluster when the session began
-	compacted int64                           // likewise
-	ownership *snapshot.Ownership             // from which base comes; only maintain changes it
-	buffer    *buffer
-	written   atomic.Int64 // number of the last segment of this session
+	base      atomic.Pointer[snapshot.Backup] // newest backup of the lineage
+	head      int64                           // the cluster's revision at the start of the session
+	compacted int64                           // the compact revision at the start of the session
 
-	// Only write uses the rest.
-	end      changelog.Header // of the newest segment
-	noted    changelog.Notes  // the compaction and all leases, as a reader of the log knows them
-	named    map[int64]int64  // leases in the records since the current observation was requested
-	pending  *observation     // waits for its revision
-	received time.Time        // when the watch last sent anything
-	current  time.Time        // when it was last known to have sent everything, or began
+	// ownership describes which backups belong to the cluster, and is the source of s.base. While the session runs,
+	// only the maintain goroutine changes it.
+	ownership *snapshot.Ownership
+
+	buffer  *buffer
+	written atomic.Int64 // number of the last segment that this session wrote
+
+	// While the session runs, only the write goroutine uses the fields below.
+	end      changelog.Header // header of the newest segment
+	noted    changelog.Notes  // compact revision and leases recorded in the log so far
+	named    map[int64]int64  // TTLs of the leases used since the last observation was requested
+	pending  *observation     // an observation that is not yet in a segment, or nil
+	received time.Time        // when the watch last delivered changes
+	current  time.Time        // when the watch started, or was last known to be up to date
 	working  bool
 }
 
 func (s *session) close() { s.member.close() }
 
-// run returns the first failure, after it has written what was received.
+// run captures changes until the first failure. It stores the changes already received, and returns the error.
 func (s *session) run(ctx context.Context) error {
 	s.buffer, s.named, s.received = newBuffer(s.start), map[int64]int64{}, s.Now()
 	s.current = s.received
+
 	requests, observed := make(chan struct{}, 1), make(chan *observation, 1)
 	group, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func() error{
@@ -70,22 +80,27 @@ func (s *session) run(ctx context.Context) error {
 			return part()
 		})
 	}
+
 	err := group.Wait()
 	if errors.Is(err, errTooLarge) {
 		s.traffic.oversized = max(s.end.Last, s.start.after)
 	}
-	if errors.Is(err, errSkipped) || errors.Is(err, errTooLarge) { // this member would do it again
+
+	// A new watch on this member would fail in the same way, so continue from a new backup.
+	if errors.Is(err, errSkipped) || errors.Is(err, errTooLarge) {
 		s.abandoned = s.end.Number
 		return &backupNeeded{reason: err.Error(), loss: true}
 	}
+
 	return err
 }
 
-// write writes a segment in each interval, and whenever the buffer is full.
+// write stores a segment once per interval, and whenever the buffer is full.
 func (s *session) write(ctx context.Context, requests chan struct{}, observed <-chan *observation) error {
 	signal(requests)
 	tick := time.NewTicker(s.Interval)
 	defer tick.Stop()
+
 	for {
 		select {
 		case s.pending = <-observed:
@@ -94,9 +109,12 @@ func (s *session) write(ctx context.Context, requests chan struct{}, observed <-
 		case <-s.buffer.full:
 		case <-ctx.Done():
 		}
+
 		last := ctx.Err() != nil
 		segment := s.buffer.take()
 		s.noteNamed(ctx, segment)
+
+		// Attach the pending observation once the watch has reached its revision.
 		o := s.pending
 		if o != nil && o.revision <= segment.Last {
 			s.note(segment, o)
@@ -105,17 +123,19 @@ func (s *session) write(ctx context.Context, requests chan struct{}, observed <-
 		} else {
 			o = nil
 		}
+
 		if err := s.store(ctx, segment, o); err != nil || last {
 			return cmp.Or(err, context.Cause(ctx))
 		}
 	}
 }
 
-// noteNamed adds the TTLs of the leases that the records of a segment name.
+// addLeaseTTLs fills in the TTLs of the leases that the segment's records use.
 func (s *session) noteNamed(ctx context.Context, segment *changelog.Segment) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
 	s.member.lookUp(ctx, slices.Collect(maps.Keys(segment.TTL)), segment.TTL)
+
 	for id, ttl := range segment.TTL {
 		ttl = cmp.Or(ttl, s.noted.Leases[id])
 		segment.TTL[id], s.named[id] = ttl, ttl
@@ -125,24 +145,30 @@ func (s *session) noteNamed(ctx context.Context, segment *changelog.Segment) {
 	}
 }
 
-// note adds an observation to a segment that has its revision.
+// addObservation records o in the segment's notes and header. The segment must have reached o.revision.
 func (s *session) note(segment *changelog.Segment, o *observation) {
 	if o.leases != nil {
 		leases := make(map[int64]int64, len(o.leases))
 		for id, ttl := range o.leases {
-			leases[id] = cmp.Or(s.noted.Leases[id], ttl) // a client can use an id again, with another TTL
+			// Prefer the TTL recorded in the log, because a client can reuse a lease id with a different TTL.
+			leases[id] = cmp.Or(s.noted.Leases[id], ttl)
 		}
-		for id, ttl := range s.named { // they may have been granted after the list
+
+		// Add the leases that recent records use. They may have been granted after the listing.
+		for id, ttl := range s.named {
 			leases[id] = cmp.Or(ttl, leases[id])
 		}
+
 		if s.noted.Leases == nil || !maps.Equal(leases, s.noted.Leases) {
 			segment.Leases, s.noted.Leases = leases, maps.Clone(leases)
 		}
 	}
 	clear(s.named)
+
 	if o.compacted > s.noted.CompactRevision {
 		segment.CompactRevision, s.noted.CompactRevision = o.compacted, o.compacted
 	}
+
 	segment.HashKV, segment.Complete = o.hash, o.began.UTC()
 	if segment.Last < segment.First {
 		segment.Since = segment.Complete
@@ -152,7 +178,8 @@ func (s *session) note(segment *changelog.Segment, o *observation) {
 	}
 }
 
-// store appends a segment to the log, unless it says nothing new. o is the observation in it, or nil.
+// store appends a segment to the log and updates the status. It skips a segment without new information, unless a
+// heartbeat is due. o is the observation recorded in the segment, or nil.
 func (s *session) store(ctx context.Context, segment *changelog.Segment, o *observation) error {
 	changed := segment.Last >= segment.First
 	if changed || s.pending == nil {
@@ -161,22 +188,27 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 		return fmt.Errorf("member %s is at revision %d, but etcdha has received no changes from it after revision %d: the watch is stuck",
 			s.member.name, s.pending.revision, segment.Last)
 	}
+
 	if !changed && o == nil {
 		return nil
 	}
+
 	hasNotes := segment.Leases != nil || segment.CompactRevision > 0 || segment.HashKV != nil
 	if changed || hasNotes || o.began.Sub(s.end.CompleteAt()).Abs() >= changelog.Heartbeat {
 		segment.Interval, segment.Complete = s.Interval, cmp.Or(segment.Complete, s.end.CompleteAt())
 		segment.Late = changed && (segment.First <= s.head || segment.Until.Sub(s.current) > 2*s.Interval+maxDelay)
 		if err := s.append(ctx, segment); err != nil {
-			s.failed(err) // also if the session is ending for another reason
+			// Report the error here, because the session may already be ending with a different error.
+			s.failed(err)
 			return err
 		}
 	}
+
 	if !s.working {
 		s.working = true
 		s.Log.Info("capturing", "member", s.member.name, "revision", s.start.after+1, "lineage", s.log.Lineage, "store", s.log.Store.String())
 	}
+
 	if s.status.Revision, s.status.Err = segment.Last, nil; o != nil {
 		s.status.Complete, s.current, s.traffic.sizeInUse = o.began, o.began, o.sizeInUse
 	}
@@ -184,14 +216,17 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 	return nil
 }
 
-// append is not interrupted by the end of the session: its segment may be all that is left of a cluster's last second.
+// append writes a segment to the log. It ignores the cancellation of ctx, because the segment may be the only remaining
+// copy of the cluster's last changes.
 func (s *session) append(ctx context.Context, segment *changelog.Segment) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), putTimeout)
 	defer cancel()
+
 	if err := s.log.Append(ctx, s.end, segment, s.Seal, s.SignKey); err != nil {
 		s.refused = segment.Stored.Size
 		return fmt.Errorf("cannot store revisions %d to %d: %w", segment.First, segment.Last, err)
 	}
+
 	s.traffic.bytes += int64(len(segment.Records))
 	s.traffic.revisions += segment.Last - segment.First + 1
 	s.end = segment.Header

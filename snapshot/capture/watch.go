@@ -18,25 +18,25 @@ import (
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// segmentSize is the size of the records, in bytes, at which a segment is written before its time. While one is written,
-// the next one fills, and then the watch waits.
+// segmentSize is the size of the buffered records, in bytes, at which a segment is written before the interval ends.
+// The buffer fills again during the write. When it is full, the watch waits.
 const segmentSize = 4 << 20
 
-// buffer has the complete revisions that were received and not written yet.
+// buffer holds the complete revisions that were received but not yet written.
 type buffer struct {
-	full  chan struct{} // has a value if the segment is large enough
-	taken chan struct{} // has a value after take
+	full  chan struct{} // signaled when the segment reaches segmentSize
+	taken chan struct{} // signaled when take empties the buffer
 
 	mu      sync.Mutex
 	segment *changelog.Segment
-	last    int // offset in its records of the events of the last revision
+	last    int // offset of the last revision's events in segment.Records
 }
 
 func newBuffer(from start) *buffer {
 	return &buffer{full: make(chan struct{}, 1), taken: make(chan struct{}, 1), segment: emptyAfter(from.after, from.check)}
 }
 
-// emptyAfter returns an empty segment that continues a revision with its check.
+// emptyAfter returns an empty segment that follows the given revision. check is that revision's checksum.
 func emptyAfter(revision int64, check string) *changelog.Segment {
 	return &changelog.Segment{Header: changelog.Header{First: revision + 1, Last: revision, Check: check}, Notes: changelog.Notes{TTL: map[int64]int64{}}}
 }
@@ -48,20 +48,25 @@ func (b *buffer) add(ctx context.Context, received time.Time, events []byte, lea
 	if s.Last++; s.Last == s.First {
 		s.Since = received
 	}
-	if received.Before(s.Until) { // a clock that goes back shows between two segments
+
+	// Times never decrease within a segment. A backward jump of the clock is visible only between segments.
+	if received.Before(s.Until) {
 		received = s.Until
 	}
+
 	s.Until, s.Records = received, changelog.AppendRevision(s.Records, received, events)
 	b.last = len(s.Records) - len(events)
 	for _, id := range leases {
 		s.TTL[id] = 0
 	}
+
 	full := len(s.Records) >= segmentSize
 	if full {
 		drain(b.taken)
 		signal(b.full)
 	}
 	b.mu.Unlock()
+
 	if !full {
 		return nil
 	}
@@ -73,16 +78,19 @@ func (b *buffer) add(ctx context.Context, received time.Time, events []byte, lea
 	}
 }
 
-// take returns everything that was added. The segment may have no revisions.
+// take empties the buffer and returns its content as a segment, which may have no revisions.
 func (b *buffer) take() *changelog.Segment {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	s := b.segment
 	if s.Last >= s.First {
 		s.Check = changelog.Check(s.Records[b.last:])
 	}
+
 	b.segment = emptyAfter(s.Last, s.Check)
 	b.segment.Records = make([]byte, 0, min(len(s.Records), segmentSize)*9/8)
+
 	drain(b.full)
 	signal(b.taken)
 	return s
@@ -102,21 +110,25 @@ func drain(c chan struct{}) {
 	}
 }
 
-// watch receives every revision after the start into the buffer, until an error.
+// watch adds every revision after s.start to the buffer, until an error occurs.
 //
-// It does not use the watcher of clientv3, which buffers without a limit. If this stream is not read, the member stops
-// sending, and later goes on from its db. It does not ask for fragments, whose cost for the member is quadratic in the
-// number of events (sendFragments in server/etcdserver/api/v3rpc/watch.go of etcd).
+// It uses the gRPC stream directly, because clientv3's watcher buffers without a limit. When the stream is not read,
+// the member stops sending, and later catches up from its db.
+//
+// It does not request fragmented responses, whose cost for the member is quadratic in the number of events
+// (sendFragments in server/etcdserver/api/v3rpc/watch.go of etcd).
 func (s *session) watch(ctx context.Context) error {
 	r := &receiver{session: s, revision: s.start.after + 1}
 	if s.start.check != "" {
 		r.revision = s.start.after
 	}
+
 	stream, err := pb.NewWatchClient(s.member.client.ActiveConnection()).Watch(clientv3.WithRequireLeader(ctx), grpc.MaxCallRecvMsgSize(maxReply))
 	if err == nil {
 		all := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: r.revision}
 		err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: all}})
 	}
+
 	for err == nil {
 		var response *pb.WatchResponse
 		if response, err = stream.Recv(); err == nil {
@@ -125,6 +137,7 @@ func (s *session) watch(ctx context.Context) error {
 			}
 		}
 	}
+
 	if status.Code(err) == codes.ResourceExhausted {
 		return fmt.Errorf("%w, starting at revision %d", errTooLarge, r.revision)
 	}
@@ -134,10 +147,10 @@ func (s *session) watch(ctx context.Context) error {
 // errTooLarge means that a response of the watch exceeds maxReply.
 var errTooLarge = fmt.Errorf("the member sent a watch response larger than %d MiB", maxReply>>20)
 
-// receiver joins the events of a watch to revisions. A response has only whole revisions.
+// receiver groups the events of a watch by revision. A revision is never split across responses.
 type receiver struct {
 	*session
-	revision int64 // of the next event
+	revision int64 // expected revision of the next event
 	events   []byte
 	leases   []int64
 }
@@ -153,6 +166,7 @@ func (r *receiver) receive(ctx context.Context, response *pb.WatchResponse) erro
 	if err := r.member.checkCluster(response.Header); err != nil {
 		return err
 	}
+
 	received := r.Now().UTC()
 	for _, e := range response.Events {
 		if e.GetKv().GetModRevision() != r.revision {
@@ -164,6 +178,7 @@ func (r *receiver) receive(ctx context.Context, response *pb.WatchResponse) erro
 			return err
 		}
 	}
+
 	return r.complete(ctx, received)
 }
 
@@ -178,10 +193,11 @@ func (r *receiver) add(e *mvccpb.Event) (err error) {
 	return err
 }
 
-// errSkipped means that a watch did not send the revisions in their order.
+// errSkipped means that a watch skipped a revision or sent revisions out of order.
 var errSkipped = errors.New("the watch did not deliver consecutive revisions")
 
-// complete ends the revision, if it has begun.
+// finishRevision moves the collected events, if any, to the buffer as one revision. If the revision is already in the
+// log, it only compares the checksums.
 func (r *receiver) complete(ctx context.Context, received time.Time) (err error) {
 	switch {
 	case len(r.events) == 0:
@@ -191,6 +207,7 @@ func (r *receiver) complete(ctx context.Context, received time.Time) (err error)
 	case changelog.Check(r.events) != r.start.check:
 		err = wentBack(fmt.Sprintf("revision %d in the cluster differs from the same revision in the change log", r.revision))
 	}
+
 	if cap(r.events) > segmentSize {
 		r.events = nil
 	}
