@@ -164,7 +164,8 @@ func (s *session) maintain(ctx context.Context) error {
 			err = s.updateBase(ctx)
 		}
 		if err == nil && index != nil {
-			seen, err = names, checkReached(index, s.base.Load().Period().Last)
+			seen = names
+			err = checkReached(index, s.base.Load().Period().Last)
 		}
 		if found := s.FoundDamage(); found.After(s.base.Load().Started) && found.After(s.renewed) {
 			err = &backupNeeded{reason: "a replay of the change log has failed", loss: true}

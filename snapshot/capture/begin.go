@@ -38,7 +38,9 @@ func (c *capture) begin(ctx context.Context) (*session, error) {
 		return nil, err
 	}
 
-	c.justSaved, c.justRenewed, c.overtakes = false, false, 0
+	c.justSaved = false
+	c.justRenewed = false
+	c.overtakes = 0
 	return s, nil
 }
 
@@ -101,7 +103,9 @@ func (s *session) findStart(ctx context.Context) error {
 func (c *capture) openLog(ctx context.Context, lineage string) (*changelog.Index, error) {
 	if c.log == nil || c.log.Lineage != lineage {
 		c.log = &changelog.Log{Store: c.Catalog.Store, Cluster: c.Catalog.Cluster, Lineage: lineage, VerifyKeys: c.ownKey(), Cache: new(changelog.Cache)}
-		c.hashed, c.abandoned, c.traffic = 0, 0, traffic{}
+		c.hashed = 0
+		c.abandoned = 0
+		c.traffic = traffic{}
 	}
 
 	if !c.removable {

@@ -167,7 +167,8 @@ func (c *capture) attempt(ctx context.Context) (err error) {
 	}
 
 	if errors.Is(err, storage.ErrExist) {
-		c.log, c.refused = nil, 0 // dropping the log also drops its cache
+		c.log = nil // dropping the log also drops its cache
+		c.refused = 0
 		return fail.WithHint(errors.New("another capture is writing to the same change log"),
 			"two etcdha processes are saving changes to this change log: stop one of them")
 	}
@@ -226,7 +227,8 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 	c.justSaved = true
 	err := c.takeBackup(ctx, level, need)
 	if err == nil {
-		c.renewed, c.justRenewed = c.Now(), true
+		c.renewed = c.Now()
+		c.justRenewed = true
 	}
 	return err
 }
@@ -246,6 +248,7 @@ func (c *capture) takeBackup(ctx context.Context, level slog.Level, need *backup
 	}
 
 	err := c.Save(ctx, need.newLineage)
-	c.saved, c.savePause = c.Now(), min(max(2*c.savePause, time.Second), maxSavePause)
+	c.saved = c.Now()
+	c.savePause = min(max(2*c.savePause, time.Second), maxSavePause)
 	return err
 }

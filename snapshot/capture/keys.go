@@ -74,7 +74,13 @@ func (c *capture) sharesRecipients(b *snapshot.Backup) bool {
 	if b.Encryption == nil || c.Seal.Recipients == nil {
 		return true
 	}
-	return !slices.ContainsFunc(c.Seal.Recipients.Fingerprints(), func(key string) bool { return !slices.Contains(b.Encryption.Recipients, key) })
+
+	for _, key := range c.Seal.Recipients.Fingerprints() {
+		if !slices.Contains(b.Encryption.Recipients, key) {
+			return false
+		}
+	}
+	return true
 }
 
 // hasSigned reports whether b is signed with the capture's signing key. It returns true if the capture has no signing key.

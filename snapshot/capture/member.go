@@ -163,7 +163,8 @@ func (m *member) lookUp(ctx context.Context, ids []int64, ttl map[int64]int64) {
 			for i := first; i < len(ids); i += parallelLookups {
 				ctx, cancel := context.WithTimeout(ctx, m.timeout)
 				l, err := m.client.TimeToLive(ctx, clientv3.LeaseID(ids[i]))
-				if cancel(); err != nil {
+				cancel()
+				if err != nil {
 					return
 				}
 

@@ -59,7 +59,8 @@ func (s *session) observe(ctx context.Context, requests <-chan struct{}, observe
 			if o.leases, err = s.listLeases(ctx, known); err != nil {
 				return err
 			}
-			known, listAfter = o.leases, o.began.Add(time.Duration(len(known))*listPerLease)
+			listAfter = o.began.Add(time.Duration(len(known)) * listPerLease)
+			known = o.leases
 		}
 
 		status, err := s.member.localStatus(ctx)
@@ -90,7 +91,8 @@ func (s *session) listLeases(ctx context.Context, known map[int64]int64) (map[in
 	leases := make(map[int64]int64, len(ids))
 	var unknown []int64
 	for _, id := range ids {
-		if leases[id] = known[id]; known[id] == 0 {
+		leases[id] = known[id]
+		if known[id] == 0 {
 			unknown = append(unknown, id)
 		}
 	}
@@ -127,5 +129,7 @@ func (s *session) addHash(ctx context.Context, o *observation) {
 		return
 	}
 
-	s.hashed, o.hash, o.compacted = o.revision, hash, max(o.compacted, hash.CompactRevision)
+	s.hashed = o.revision
+	o.hash = hash
+	o.compacted = max(o.compacted, hash.CompactRevision)
 }

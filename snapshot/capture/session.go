@@ -63,10 +63,13 @@ func (s *session) close() { s.member.close() }
 
 // run captures changes until the first failure. It stores the changes already received, and returns the error.
 func (s *session) run(ctx context.Context) error {
-	s.buffer, s.named, s.received = newBuffer(s.start), map[int64]int64{}, s.Now()
+	s.buffer = newBuffer(s.start)
+	s.named = map[int64]int64{}
+	s.received = s.Now()
 	s.current = s.received
 
-	requests, observed := make(chan struct{}, 1), make(chan *observation, 1)
+	requests := make(chan struct{}, 1)
+	observed := make(chan *observation, 1)
 	group, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func() error{
 		func() error { return s.watch(ctx) },
@@ -138,7 +141,8 @@ func (s *session) noteNamed(ctx context.Context, segment *changelog.Segment) {
 
 	for id, ttl := range segment.TTL {
 		ttl = cmp.Or(ttl, s.noted.Leases[id])
-		segment.TTL[id], s.named[id] = ttl, ttl
+		segment.TTL[id] = ttl
+		s.named[id] = ttl
 		if s.noted.Leases != nil {
 			s.noted.Leases[id] = ttl
 		}
@@ -160,16 +164,19 @@ func (s *session) note(segment *changelog.Segment, o *observation) {
 		}
 
 		if s.noted.Leases == nil || !maps.Equal(leases, s.noted.Leases) {
-			segment.Leases, s.noted.Leases = leases, maps.Clone(leases)
+			segment.Leases = leases
+			s.noted.Leases = maps.Clone(leases)
 		}
 	}
 	clear(s.named)
 
 	if o.compacted > s.noted.CompactRevision {
-		segment.CompactRevision, s.noted.CompactRevision = o.compacted, o.compacted
+		segment.CompactRevision = o.compacted
+		s.noted.CompactRevision = o.compacted
 	}
 
-	segment.HashKV, segment.Complete = o.hash, o.began.UTC()
+	segment.HashKV = o.hash
+	segment.Complete = o.began.UTC()
 	if segment.Last < segment.First {
 		segment.Since = segment.Complete
 	}
@@ -195,7 +202,8 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 
 	hasNotes := segment.Leases != nil || segment.CompactRevision > 0 || segment.HashKV != nil
 	if changed || hasNotes || o.began.Sub(s.end.CompleteAt()).Abs() >= changelog.Heartbeat {
-		segment.Interval, segment.Complete = s.Interval, cmp.Or(segment.Complete, s.end.CompleteAt())
+		segment.Interval = s.Interval
+		segment.Complete = cmp.Or(segment.Complete, s.end.CompleteAt())
 		segment.Late = changed && (segment.First <= s.head || segment.Until.Sub(s.current) > 2*s.Interval+maxDelay)
 		if err := s.append(ctx, segment); err != nil {
 			// Report the error here, because the session may already be ending with a different error.
@@ -209,8 +217,12 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 		s.Log.Info("capturing", "member", s.member.name, "revision", s.start.after+1, "lineage", s.log.Lineage, "store", s.log.Store.String())
 	}
 
-	if s.status.Revision, s.status.Err = segment.Last, nil; o != nil {
-		s.status.Complete, s.current, s.traffic.sizeInUse = o.began, o.began, o.sizeInUse
+	s.status.Revision = segment.Last
+	s.status.Err = nil
+	if o != nil {
+		s.status.Complete = o.began
+		s.current = o.began
+		s.traffic.sizeInUse = o.sizeInUse
 	}
 	s.report()
 	return nil

@@ -45,7 +45,8 @@ func emptyAfter(revision int64, check string) *changelog.Segment {
 func (b *buffer) add(ctx context.Context, received time.Time, events []byte, leases []int64) error {
 	b.mu.Lock()
 	s := b.segment
-	if s.Last++; s.Last == s.First {
+	s.Last++
+	if s.Last == s.First {
 		s.Since = received
 	}
 
@@ -54,7 +55,8 @@ func (b *buffer) add(ctx context.Context, received time.Time, events []byte, lea
 		received = s.Until
 	}
 
-	s.Until, s.Records = received, changelog.AppendRevision(s.Records, received, events)
+	s.Until = received
+	s.Records = changelog.AppendRevision(s.Records, received, events)
 	b.last = len(s.Records) - len(events)
 	for _, id := range leases {
 		s.TTL[id] = 0
@@ -211,6 +213,8 @@ func (r *receiver) complete(ctx context.Context, received time.Time) (err error)
 	if cap(r.events) > segmentSize {
 		r.events = nil
 	}
-	r.revision, r.events, r.leases = r.revision+1, r.events[:0], r.leases[:0]
+	r.revision++
+	r.events = r.events[:0]
+	r.leases = r.leases[:0]
 	return err
 }
