@@ -15,15 +15,17 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// k3s and RKE2 store their own EncryptionConfiguration in etcd, in bootstrap data that the token of the servers opens. Their restore
-// writes it to the new host. The format is that of pkg/cluster and pkg/bootstrap of k3s.
+// k3s and RKE2 store their EncryptionConfiguration in etcd, inside bootstrap data that is encrypted with the server
+// token. When they restore a cluster, they write the configuration to the new host. pkg/cluster and pkg/bootstrap of
+// k3s define the format.
 
-// beforePassword matches the hash of the CA and the user in the long form of a token.
+// beforePassword matches the part of a long-form k3s token that precedes the password: the CA hash and the user name.
 var beforePassword = regexp.MustCompile(`^K10[0-9a-f]*::[^:]*:`)
 
-// bootstrapConfigs returns the EncryptionConfigurations in a db that the tokens among some files open.
+// bootstrapConfigs returns the EncryptionConfigurations in the db's k3s bootstrap data. It decrypts the data with the
+// given files that are named "token".
 func bootstrapConfigs(ctx context.Context, db *dbfile.File, files map[string][]byte) (configs [][]byte, err error) {
-	passwords := make(map[string]string) // by key of etcd
+	passwords := make(map[string]string) // keyed by the etcd key of the bootstrap data
 	for name, content := range files {
 		if path.Base(name) == "token" {
 			password := beforePassword.ReplaceAll(bytes.TrimSpace(content), nil)
@@ -33,6 +35,7 @@ func bootstrapConfigs(ctx context.Context, db *dbfile.File, files map[string][]b
 	if len(passwords) == 0 {
 		return nil, nil
 	}
+
 	err = db.ForEachLive(ctx, func(r dbfile.Record) error {
 		if password, ok := passwords[string(r.Key)]; ok {
 			configs = append(configs, openBootstrap(password, r.Value))
@@ -42,14 +45,16 @@ func bootstrapConfigs(ctx context.Context, db *dbfile.File, files map[string][]b
 	return configs, err
 }
 
-// openBootstrap returns the EncryptionConfiguration in bootstrap data, or nil if none can be read.
+// openBootstrap decrypts k3s bootstrap data and returns its EncryptionConfiguration, or nil on any failure.
 func openBootstrap(password string, value []byte) []byte {
 	const iterations, keySize = 4096, 32
+
 	salt, encoded, _ := bytes.Cut(value, []byte(":"))
 	sealed, err := base64.StdEncoding.AppendDecode(nil, encoded)
 	if err != nil {
 		return nil
 	}
+
 	key, err := pbkdf2.Key(sha1.New, password, salt, iterations, keySize)
 	if err != nil {
 		return nil
@@ -58,6 +63,7 @@ func openBootstrap(password string, value []byte) []byte {
 	if err != nil {
 		return nil
 	}
+
 	var data struct{ EncryptionConfig struct{ Content []byte } }
 	if plain, err := open(sealed, nil); err != nil || json.Unmarshal(plain, &data) != nil {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// changes turn the fields of an alpha or beta version into those of the stable one, as the conversion functions in pkg/apis of
-// Kubernetes do. All other types differ only in their apiVersion.
+// conversions maps a kind to the function that converts its fields from an alpha or beta version to the stable version.
+// The functions mirror the conversions in pkg/apis of Kubernetes. For all other kinds, only the apiVersion differs.
 var changes = map[string]func(*object){
 	"DaemonSet":                  func(o *object) { remove(o, "spec", "templateGeneration") },
 	"Deployment":                 func(o *object) { remove(o, "spec", "rollbackTo") },
@@ -19,7 +19,7 @@ var changes = map[string]func(*object){
 	"ResourceClaimTemplate":      changeDeviceRequests,
 }
 
-// at returns the objects at a path of fields. Of a list on the way, it takes each element.
+// objectsAt returns the JSON objects found at a field path. If the path leads through a list, it follows every element.
 func at(value any, path ...string) (found []map[string]any) {
 	switch value := value.(type) {
 	case []any:
@@ -55,11 +55,13 @@ func changeIngress(o *object) {
 	for _, spec := range at(o.Object, "spec") {
 		rename(spec, "backend", "defaultBackend")
 	}
+
 	for _, path := range at(o.Object, "spec", "rules", "http", "paths") {
 		if path["pathType"] == nil {
 			path["pathType"] = "ImplementationSpecific"
 		}
 	}
+
 	for _, backend := range append(at(o.Object, "spec", "rules", "http", "paths", "backend"), at(o.Object, "spec", "defaultBackend")...) {
 		port := map[string]any{"number": backend["servicePort"]}
 		if _, ok := backend["servicePort"].(string); ok {
@@ -68,16 +70,18 @@ func changeIngress(o *object) {
 		if name, ok := backend["serviceName"]; ok {
 			backend["service"] = map[string]any{"name": name, "port": port}
 		}
+
 		delete(backend, "serviceName")
 		delete(backend, "servicePort")
 	}
 }
 
-// changeDisruptionBudget keeps the meaning of an empty selector, which selects no Pod in v1beta1, and every one in v1.
+// convertDisruptionBudget preserves the meaning of an empty selector, which matches no Pods in v1beta1, but all Pods in v1.
 func changeDisruptionBudget(o *object) {
 	match := func(operator string) map[string]any {
 		return map[string]any{"matchExpressions": []any{map[string]any{"key": "pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match", "operator": operator}}}
 	}
+
 	for _, spec := range at(o.Object, "spec") {
 		switch selector, ok := spec["selector"].(map[string]any); {
 		case ok && len(selector) == 0:
@@ -96,7 +100,7 @@ func changePriorityLevel(o *object) {
 	remove(o, "metadata", "annotations", zero)
 }
 
-// changeDeviceRequests moves what a request of v1beta1 asks for into the field exactly.
+// convertDeviceRequests moves the parameters of each v1beta1 device request into the nested field named "exactly".
 func changeDeviceRequests(o *object) {
 	for _, request := range append(at(o.Object, "spec", "devices", "requests"), at(o.Object, "spec", "spec", "devices", "requests")...) {
 		exactly := make(map[string]any)

@@ -6,12 +6,15 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// comparison compares the values of keys in two dbs. It remembers at most 24 bytes for each key of the first one.
+// comparison compares the values of keys in two dbs. It uses at most 24 bytes for each key of the first db.
 type comparison struct {
 	seed maphash.Seed
 
-	// The number of a key is the digest of its value, which is odd, until a value after is added. Then it is twice the revision
-	// of that value, or 0 if it is the same.
+	// numbers encodes the state of each key of the first db:
+	//
+	//   - An odd number is the digest of the value. The key has not been seen in the second db.
+	//   - 0 means that the second db has the same value.
+	//   - Any other even number is twice the revision at which the second db has a different value.
 	numbers *dbfile.KeyMap
 }
 
@@ -22,7 +25,7 @@ func (c *comparison) digest(value []byte) uint64 { return maphash.Bytes(c.seed, 
 // addBefore adds a record of the first db.
 func (c *comparison) addBefore(r dbfile.Record) { c.numbers.Set(r.Key, c.digest(r.Value)) }
 
-// addAfter adds a record of the second db, and reports whether the first one has the key.
+// addAfter adds a record of the second db, and reports whether the key exists in the first db.
 func (c *comparison) addAfter(r dbfile.Record) (existed bool) {
 	before, existed := c.numbers.Get(r.Key)
 	switch {
@@ -35,14 +38,14 @@ func (c *comparison) addAfter(r dbfile.Record) (existed bool) {
 	return existed
 }
 
-// value says where the second db has the value of a key.
+// keyState describes a key in the second of two compared dbs.
 type value struct {
 	exists   bool
-	same     bool  // as in the first db
-	revision int64 // if it is not the same
+	same     bool  // true if both dbs have the same value
+	revision int64 // revision of the value, if it differs
 }
 
-// after returns what the second db has for a key of the first one.
+// after returns the state in the second db of a key from the first db.
 func (c *comparison) after(key []byte) value {
 	number, _ := c.numbers.Get(key)
 	if number&1 != 0 {

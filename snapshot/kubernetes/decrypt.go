@@ -14,25 +14,25 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// A Decrypter decrypts the values that kube-apiserver encrypts at rest. The zero value knows no key.
+// A Decrypter decrypts the values that kube-apiserver encrypts at rest. The zero value has no keys.
 type Decrypter struct {
-	file string // that has the keys
+	file string // path of the EncryptionConfiguration
 	keys []storageKey
 
 	plugins      []string // names of KMS plugins
-	refusesPlain bool     // kube-apiserver does not read Secrets that are not encrypted
+	refusesPlain bool     // true if kube-apiserver cannot read unencrypted Secrets
 }
 
-// storageKey is a key of an EncryptionConfiguration.
+// storageKey is an encryption key from an EncryptionConfiguration.
 type storageKey struct {
-	prefix      string // of the values that it encrypts
+	prefix      string // prefix of the values encrypted with this key
 	open        func(sealed, etcdKey []byte) ([]byte, error)
 	file        string
 	fingerprint string
 }
 
-// ciphers make the function that decrypts with a key, as the providers of kube-apiserver do (package
-// k8s.io/apiserver/pkg/storage/value/encrypt).
+// ciphers maps a provider name to a constructor, which returns the decryption function for a key. The ciphers match
+// kube-apiserver's providers (k8s.io/apiserver/pkg/storage/value/encrypt).
 var ciphers = map[string]func(secret []byte) (open func(sealed, etcdKey []byte) ([]byte, error), err error){
 	"aescbc": aesCBC, "aesgcm": aesGCM, "secretbox": secretBox,
 }
@@ -42,11 +42,12 @@ const (
 	kmsProvider     = "kms"
 )
 
-// Decrypt returns the plain value of a key of etcd. A value that is not encrypted is returned as it is.
+// Decrypt returns the plaintext of the value stored under an etcd key. An unencrypted value is returned unchanged.
 func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 	if !bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 		return value, nil
 	}
+
 	plain, _, wrong := d.open(key, value)
 	if plain != nil {
 		return plain, nil
@@ -55,6 +56,7 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 		return nil, fail.WithHint(fmt.Errorf("decrypt: %w", wrong),
 			"use the --encryption-config file that was in use when the snapshot was taken")
 	}
+
 	provider, name := keyOf(value)
 	if provider == kmsProvider {
 		return nil, fail.WithHint(fail.Usagef("encrypted by the KMS plugin %q, which only kube-apiserver can call", name),
@@ -68,26 +70,31 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 		"set --encryption-config to the file that kube-apiserver uses as --encryption-provider-config")
 }
 
-// open decrypts an encrypted value. All results are nil if no key has its name.
+// open decrypts a value, and also returns the encryption key that worked. The error is set if keys with the right name
+// exist, but none works. All results are nil if d has no key with that name.
 func (d *Decrypter) open(key, value []byte) (_ []byte, with *storageKey, wrong error) {
 	for i, k := range d.keys {
 		sealed, ok := bytes.CutPrefix(value, []byte(k.prefix))
 		if !ok {
 			continue
 		}
+
 		plain, err := k.open(sealed, key)
-		if err == nil && isStored(plain) { // by chance, a wrong key gives a valid padding
+		// Also check the format of the plaintext, because a wrong key can produce valid padding by chance.
+		if err == nil && isStored(plain) {
 			return plain, &d.keys[i], nil
 		}
-		wrong = cmp.Or(err, errSealed) // kube-apiserver also tries the other keys of this name
+		wrong = cmp.Or(err, errSealed) // like kube-apiserver, try the other keys with this name
 	}
+
 	return nil, nil, wrong
 }
 
-// keyPrefix matches the provider and the name of a key. k3s ends the names of rotated keys with a time, which has colons.
+// keyPrefix matches the provider and key name at the start of an encrypted value. The name can contain colons, because
+// k3s appends a timestamp to the names of rotated keys.
 var keyPrefix = regexp.MustCompile(`^` + encryptedPrefix + `(\w+):\w+:([^:[:cntrl:]]*(?::\d\d:\d\d(?:Z|[+-]\d\d:\d\d))?):`)
 
-// keyOf returns the key that an encrypted value names, and nothing of the rest of the value.
+// keyOf returns the provider and key name from the prefix of an encrypted value. It never returns any other part of the value.
 func keyOf(value []byte) (provider, name string) {
 	found := keyPrefix.FindSubmatch(value[:min(len(value), 512)])
 	if found == nil {
@@ -96,7 +103,7 @@ func keyOf(value []byte) (provider, name string) {
 	return string(found[1]), string(found[2])
 }
 
-// isStored reports whether a value has one of the forms in which kube-apiserver stores objects.
+// isStored reports whether a value starts like an unencrypted Kubernetes object: as protobuf, CBOR or JSON.
 func isStored(value []byte) bool {
 	return bytes.HasPrefix(value, protobufPrefix) || bytes.HasPrefix(value, cborPrefix) || bytes.HasPrefix(value, []byte("{"))
 }
@@ -109,9 +116,11 @@ func aesCBC(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), error)
 		if len(sealed) < 2*aes.BlockSize || len(sealed)%aes.BlockSize != 0 {
 			return nil, errSealed
 		}
+
 		plain := make([]byte, len(sealed)-aes.BlockSize)
 		cipher.NewCBCDecrypter(block, sealed[:aes.BlockSize]).CryptBlocks(plain, sealed[aes.BlockSize:])
-		padding := int(plain[len(plain)-1]) // PKCS #7: each byte of the padding is its length
+
+		padding := int(plain[len(plain)-1]) // in PKCS #7, each padding byte holds the length of the padding
 		if padding == 0 || padding > aes.BlockSize || !bytes.HasSuffix(plain, bytes.Repeat([]byte{byte(padding)}, padding)) {
 			return nil, errSealed
 		}
@@ -124,6 +133,7 @@ func aesGCM(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), error)
 	if err != nil {
 		return nil, err
 	}
+
 	gcm, err := cipher.NewGCM(block)
 	return func(sealed, etcdKey []byte) ([]byte, error) {
 		if len(sealed) < gcm.NonceSize() {
@@ -137,11 +147,13 @@ func secretBox(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), err
 	if len(secret) != 32 {
 		return nil, fmt.Errorf("the key is %d bytes long, but must be 32 bytes", len(secret))
 	}
+
 	key := [32]byte(secret)
 	return func(sealed, _ []byte) ([]byte, error) {
 		if len(sealed) < 24 {
 			return nil, errSealed
 		}
+
 		nonce := [24]byte(sealed)
 		plain, ok := secretbox.Open(nil, sealed[24:], &nonce, &key)
 		if !ok {

@@ -12,15 +12,15 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// DiffOptions choose the objects that [Diff] compares.
+// DiffOptions selects the objects that [Diff] compares.
 type DiffOptions struct {
 	Prefix    string
 	Selector  objects.Selector
-	All       bool // also reports of state, and what controllers own
+	All       bool // include types that change constantly, such as events, leases and Pods
 	Decrypter *Decrypter
 }
 
-// Difference is an object that two snapshots do not have in common.
+// Difference describes an object that differs between two snapshots.
 type Difference struct {
 	Kind      string        `json:"change"` // created, changed or deleted
 	Type      string        `json:"type"`
@@ -30,17 +30,19 @@ type Difference struct {
 	Unread    string        `json:"unread,omitempty"` // why the fields of a changed object are unknown
 }
 
-// FieldChange is a field that differs. The values of a Secret are left out.
+// FieldChange describes a field that differs between two versions of an object. For a Secret, the values are omitted.
 type FieldChange struct {
 	Field  string `json:"field"`
 	Before any    `json:"before,omitempty"`
 	After  any    `json:"after,omitempty"`
 }
 
-// Diff passes to fn how the objects in the db after differ from those in before. What the server keeps about an object does
-// not count, and neither does its status. It remembers at most 24 bytes for each selected object.
+// Diff calls fn for each object that differs between two dbs. It ignores the status of objects, and the metadata that
+// the server maintains. It uses at most 24 bytes of memory for each selected object.
 func Diff(ctx context.Context, before, after *dbfile.File, o DiffOptions, fn func(Difference) error) error {
 	d := &diff{comparison: newComparison(), options: o, newer: after, emit: fn}
+
+	// Make three passes: index the old objects, report the created objects, and report the deleted and changed objects.
 	for _, pass := range []struct {
 		db  *dbfile.File
 		add func(context.Context, dbfile.Record, objects.ID) error
@@ -56,6 +58,7 @@ func Diff(ctx context.Context, before, after *dbfile.File, o DiffOptions, fn fun
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -82,7 +85,7 @@ func (d *diff) compare(_ context.Context, r dbfile.Record, id objects.ID) error 
 	return nil
 }
 
-// describe compares an object before with the one after it.
+// describe emits a Difference if an object of the old db was deleted or changed in the new db.
 func (d *diff) describe(ctx context.Context, r dbfile.Record, id objects.ID) error {
 	now := d.after(r.Key)
 	if now.same {
@@ -91,6 +94,7 @@ func (d *diff) describe(ctx context.Context, r dbfile.Record, id objects.ID) err
 	if !now.exists {
 		return d.emit(difference(Deleted, id))
 	}
+
 	before, err := d.fields(r)
 	var after map[string]any
 	readErr := forEachAt(ctx, d.newer, now.revision, r.Key, func(r dbfile.Record) error {
@@ -102,20 +106,24 @@ func (d *diff) describe(ctx context.Context, r dbfile.Record, id objects.ID) err
 	if readErr != nil {
 		return readErr
 	}
+
 	changed := difference(Changed, id)
 	if err != nil {
 		changed.Unread = err.Error()
 		return d.emit(changed)
 	}
+
 	changed.Fields = differences("", before, after)
 	if len(changed.Fields) == 0 {
 		return nil
 	}
+
 	if id.Type == (objects.Type{Resource: "secrets"}) {
 		for i := range changed.Fields {
 			changed.Fields[i].Before, changed.Fields[i].After = nil, nil
 		}
 	}
+
 	return d.emit(changed)
 }
 
@@ -125,17 +133,21 @@ func (d *diff) fields(r dbfile.Record) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if stable, ok := stableKind(o.GroupVersionKind()); ok {
-		_ = toStable(o, stable) // after an upgrade, an object that is written again has another version, which is no difference
+		// An upgrade can rewrite an object in a newer API version. Convert it, so that this does not show as a difference.
+		_ = toStable(o, stable)
 	}
+
 	remove(o, "status")
 	for _, name := range []string{"managedFields", "generation", "uid", "creationTimestamp"} {
 		remove(o, "metadata", name)
 	}
+
 	return o.Object, nil
 }
 
-// differences returns the fields in which two values differ, by their path.
+// differences compares two values recursively, and returns the differing fields with their paths.
 func differences(path string, before, after any) (all []FieldChange) {
 	switch b := before.(type) {
 	case map[string]any:
@@ -143,6 +155,7 @@ func differences(path string, before, after any) (all []FieldChange) {
 		if !ok {
 			break
 		}
+
 		names := maps.Clone(b)
 		maps.Copy(names, a)
 		for _, name := range slices.Sorted(maps.Keys(names)) {
@@ -154,11 +167,13 @@ func differences(path string, before, after any) (all []FieldChange) {
 		if !ok || len(a) != len(b) {
 			break
 		}
+
 		for i := range b {
 			all = append(all, differences(fmt.Sprintf("%s[%d]", path, i), b[i], a[i])...)
 		}
 		return all
 	}
+
 	if reflect.DeepEqual(before, after) {
 		return nil
 	}

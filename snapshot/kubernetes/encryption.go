@@ -18,13 +18,13 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// encryptionConfiguration is the part of EncryptionConfiguration (apiserver.config.k8s.io/v1) that has keys.
+// encryptionConfiguration is the subset of EncryptionConfiguration (apiserver.config.k8s.io/v1) that holds the keys.
 type encryptionConfiguration struct {
 	Kind      string `json:"kind"`
 	Resources []struct {
 		Resources []string `json:"resources"`
 		Providers []map[string]struct {
-			Name string `json:"name"` // of a KMS plugin
+			Name string `json:"name"` // name of a KMS plugin
 			Keys []struct {
 				Name   string `json:"name"`
 				Secret []byte `json:"secret"`
@@ -33,7 +33,7 @@ type encryptionConfiguration struct {
 	} `json:"resources"`
 }
 
-// ReadEncryptionConfig reads the file of kube-apiserver's --encryption-provider-config.
+// ReadEncryptionConfig reads the keys from a file that kube-apiserver uses as its --encryption-provider-config.
 func ReadEncryptionConfig(file string) (*Decrypter, error) {
 	content, err := textfile.Read(file)
 	if err != nil {
@@ -53,6 +53,7 @@ func parseEncryptionConfig(file string, content []byte) (*Decrypter, error) {
 	case config.Kind != "EncryptionConfiguration" && config.Kind != "EncryptionConfig":
 		return nil, fail.Usagef("%s is not an EncryptionConfiguration: its kind is wrong or missing", file)
 	}
+
 	d := &Decrypter{file: file, refusesPlain: config.refusesPlainSecrets()}
 	for _, resource := range config.Resources {
 		for _, providers := range resource.Providers {
@@ -61,6 +62,7 @@ func parseEncryptionConfig(file string, content []byte) (*Decrypter, error) {
 				if provider == kmsProvider {
 					d.plugins = append(d.plugins, settings.Name)
 				}
+
 				newCipher, ok := ciphers[provider]
 				if !ok {
 					continue
@@ -75,15 +77,17 @@ func parseEncryptionConfig(file string, content []byte) (*Decrypter, error) {
 			}
 		}
 	}
+
 	return d, nil
 }
 
-// refusesPlainSecrets reports whether Secrets have providers, and [Identity] is not among them.
+// refusesPlainSecrets reports whether the configuration covers Secrets without listing the [Identity] provider for them.
 func (c *encryptionConfiguration) refusesPlainSecrets() (refuses bool) {
 	for _, r := range c.Resources {
 		if !slices.ContainsFunc(r.Resources, func(name string) bool { return name == "secrets" || name == "*." || name == "*.*" }) {
 			continue
 		}
+
 		refuses = true
 		for _, provider := range r.Providers {
 			if _, ok := provider[Identity]; ok {
@@ -91,6 +95,7 @@ func (c *encryptionConfiguration) refusesPlainSecrets() (refuses bool) {
 			}
 		}
 	}
+
 	return refuses
 }
 
@@ -98,10 +103,11 @@ func fingerprint(secret []byte) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte("etcdha key fingerprint:"), secret...)))
 }
 
-// yamlLine matches the line in an error of the YAML library.
+// yamlLine matches the line number in an error from the YAML library.
 var yamlLine = regexp.MustCompile(`yaml: (line \d+): `)
 
-// causeOf returns why a file cannot be read. It repeats nothing of err or of the content, which could be a part of a key.
+// causeOf explains why a configuration file cannot be parsed. It never quotes err or the file's content, because both
+// could contain part of a key.
 func causeOf(err error, content []byte) string {
 	var notBase64 base64.CorruptInputError
 	var otherType *json.UnmarshalTypeError
@@ -113,6 +119,7 @@ func causeOf(err error, content []byte) string {
 	case otherType != nil:
 		return "the field " + otherType.Field + " has the wrong type"
 	}
+
 	number := 0
 	for line := range bytes.Lines(content) {
 		number++
@@ -126,6 +133,7 @@ func causeOf(err error, content []byte) string {
 			return fmt.Sprintf("line %d is indented with a tab", number)
 		}
 	}
+
 	if found := yamlLine.FindStringSubmatch(err.Error()); found != nil {
 		return found[1] + " is not valid YAML; also check the line before it"
 	}

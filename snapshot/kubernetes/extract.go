@@ -14,47 +14,74 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// ExtractOptions choose the objects of a db, and the form of their manifests.
+// ExtractOptions selects the objects that [Extract] writes, and the form of their manifests.
 type ExtractOptions struct {
 	Prefix        string // kube-apiserver's --etcd-prefix
 	Selector      objects.Selector
-	Revision      int64      // of the db; the state at this revision is meant
-	Decrypter     *Decrypter // for values that are encrypted at rest
-	MadeAnew      bool       // include objects that a controller makes anew
+	Revision      int64      // extract the objects as of this revision
+	Decrypter     *Decrypter // decrypts values that are encrypted at rest
+	MadeAnew      bool       // include objects that a controller would recreate
 	KeepAddresses bool       // include the addresses and ports of Services
-	Raw           bool       // everything as it is stored
+	Raw           bool       // write all objects exactly as they are stored
 
-	Present *dbfile.File // of the running cluster, for the next two
-	Missing bool         // only objects that Present does not have
-	Changed bool         // only objects that Present has with another content, for kubectl replace
+	// Present is a db of the running cluster. The options Missing and Changed require it.
+	Present *dbfile.File
+
+	// Missing selects the objects that do not exist in the running cluster.
+	Missing bool
+
+	// Changed selects the objects that differ in the running cluster. Their manifests are meant for kubectl replace.
+	Changed bool
 }
 
 // Extracted is the result of [Extract].
 type Extracted struct {
-	Objects  int // written
-	Omitted  int // because a controller makes them anew, or because they have finished
-	Same     int // not written, because of Missing and Changed
-	Ending   int // not written, because Present is still deleting them
-	Removed  int // not written, because no supported version of Kubernetes has their type
-	Unread   int
-	Errors   []error // of the first ones that could not be read
-	Twice    bool    // some are custom resources whose definition is among them
-	Deletion int64   // if nothing was found: the revision at which the deletion of what was selected began, or 0
-	Cascade  int64   // the revision at which the deletion of a namespace began that has taken selected objects and exists, or 0
+	// Objects is the number of manifests written.
+	Objects int
 
-	defined  map[string]bool // groups of the definitions among them
+	// Omitted is the number of objects skipped because a controller recreates them, or because they have finished running.
+	Omitted int
+
+	// Same is the number of objects that the options Missing and Changed filtered out.
+	Same int
+
+	// Ending is the number of objects skipped because the running cluster is still deleting them.
+	Ending int
+
+	// Removed is the number of objects skipped because no supported Kubernetes version has their type.
+	Removed int
+
+	// Unread is the number of objects that could not be read.
+	Unread int
+
+	// Errors holds the errors of the first few unreadable objects.
+	Errors []error
+
+	// Twice reports that the output contains both a CustomResourceDefinition and custom resources of its group.
+	Twice bool
+
+	// Deletion is the revision at which the deletion of the selected objects started. It is 0 if any object was found,
+	// or if no deletion is known.
+	Deletion int64
+
+	// Cascade is the revision at which a namespace deletion started that removed selected objects. Only namespaces that
+	// exist at the extracted revision are considered. It is 0 if there is no such deletion.
+	Cascade int64
+
+	defined  map[string]bool // API groups of the CustomResourceDefinitions written so far
 	versions *versions
-	present  *present // nil without Missing and Changed
+	present  *present // nil unless the option Missing or Changed is set
 }
 
-// maxErrors is how many errors are reported. There can be one for each object.
+// maxErrors limits the number of reported errors, because every object could cause an error.
 const maxErrors = 10
 
-// Extract passes the manifests of the selected objects to write, each as it was at its last revision without a mark for
-// deletion. What others need comes first. An object that cannot be read is counted in Unread and affects no other one.
+// Extract calls write with the manifest of each selected object. It uses the object's last version that was not marked
+// for deletion. Objects that other objects depend on come first. An unreadable object is counted in Unread, and does
+// not stop the extraction.
 //
-// It reads the db up to eight times and remembers at most 24 bytes for each selected object, and twice as much with Missing or
-// Changed.
+// Extract reads the db up to eight times. It uses at most 24 bytes of memory for each selected object, or twice as much
+// with the option Missing or Changed.
 func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(manifest []byte) error) (*Extracted, error) {
 	s := &search{
 		options: o, db: db, versions: newVersions(o.Decrypter), places: dbfile.NewKeyMap(),
@@ -63,21 +90,26 @@ func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(
 	if err := forEachUntil(ctx, db, 0, o.Revision, s.add); err != nil {
 		return nil, err
 	}
+
 	result := &Extracted{defined: make(map[string]bool), versions: s.versions, Cascade: s.cascade()}
 	if s.found == 0 {
 		result.Deletion = s.deletion
 		return result, nil
 	}
+
 	if o.Missing || o.Changed {
 		var err error
 		if result.present, err = readPresent(ctx, db, s); err != nil {
 			return nil, err
 		}
 	}
+
+	// Write the objects, with one pass over the db for each position in the output order.
 	for order, in := range s.spans {
 		if in.first == 0 {
 			continue
 		}
+
 		err := forEachUntil(ctx, db, in.first, in.last, func(r dbfile.Record) error {
 			if !s.isPlace(r) || s.orderOf(r) != order {
 				return nil
@@ -88,27 +120,30 @@ func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(
 			return nil, err
 		}
 	}
+
 	return result, nil
 }
 
-// first are the types that others need, in the order in which they are written. Webhooks come last, because their service may
-// not answer yet.
+// firstTypes lists the types that other objects depend on, in the order in which they are written.
 var first = [orders - 3]string{"namespaces", "customresourcedefinitions.apiextensions.k8s.io", "serviceaccounts"}
 
+// lastTypes lists the webhook configurations. They are written last, because their services may not be running yet.
 var last = []string{"validatingwebhookconfigurations.admissionregistration.k8s.io", "mutatingwebhookconfigurations.admissionregistration.k8s.io"}
 
-// early has what a controller makes anew, empty or with another password, if it is missing when its user is applied.
+// earlyTypes lists the types that are written before the workloads that use them. If such an object is missing, a
+// controller may recreate it empty or with a different password.
 var early = []string{"configmaps", "limitranges", "persistentvolumeclaims", "persistentvolumes", "secrets"}
 
-// orders is the number of results of orderOf.
+// orders is the number of distinct values that orderOf returns.
 const orders = 6
 
-// orderOf returns the place of a type in the output. Objects with the same one are written in the order of their revisions.
+// orderOf returns the position of a type in the output. Objects with the same position are written in revision order.
 func orderOf(t objects.Type) int {
 	name := t.String()
 	if i := slices.Index(first[:], name); i >= 0 {
 		return i
 	}
+
 	switch {
 	case slices.Contains(early, name):
 		return orders - 3
@@ -118,12 +153,13 @@ func orderOf(t objects.Type) int {
 	return orders - 2
 }
 
-// add writes the manifest of a record.
+// add writes the manifest for a record, or counts the reason why the record is skipped.
 func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, write func([]byte) error) error {
 	if e.present != nil && e.present.has(r) {
 		e.Same++
 		return nil
 	}
+
 	id, _ := objects.ParseKey(o.Prefix, r.Key)
 	stored, err := o.Decrypter.object(r)
 	switch {
@@ -134,6 +170,7 @@ func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, 
 		e.Omitted++
 		return nil
 	}
+
 	wanted := err == nil
 	if wanted && !o.Raw {
 		wanted, err = e.prepare(ctx, r, id, stored, o)
@@ -146,19 +183,22 @@ func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, 
 	if !wanted {
 		return nil
 	}
+
 	manifest, err := yaml.Marshal(stored.Object)
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.Key, err)
 	}
+
 	e.Objects++
 	e.Twice = e.Twice || e.defined[id.Group]
 	if _, group, ok := strings.Cut(id.Name, "."); ok && id.Resource == "customresourcedefinitions" {
 		e.defined[group] = true
 	}
+
 	return write(manifest)
 }
 
-// prepare makes a manifest of a stored object that can be applied. wanted is false if it is not to be written.
+// prepare turns a stored object into a manifest that can be applied. wanted is false if the object should be skipped.
 func (e *Extracted) prepare(ctx context.Context, r dbfile.Record, id objects.ID, stored *object, o ExtractOptions) (wanted bool, err error) {
 	if e.present != nil {
 		return e.compare(ctx, r, id, stored, o)
@@ -172,7 +212,7 @@ func (e *Extracted) prepare(ctx context.Context, r dbfile.Record, id objects.ID,
 
 var errEnough = errors.New("enough was read")
 
-// forEachUntil calls fn for the records from a revision up to another one.
+// forEachUntil calls fn for each record with a revision in the range [from, to].
 func forEachUntil(ctx context.Context, db *dbfile.File, from, to int64, fn func(dbfile.Record) error) error {
 	err := db.ForEachRecord(ctx, from, func(r dbfile.Record) error {
 		if r.Main > to {
@@ -186,7 +226,7 @@ func forEachUntil(ctx context.Context, db *dbfile.File, from, to int64, fn func(
 	return err
 }
 
-// forEachAt calls fn for the record of a key at a revision.
+// forEachAt calls fn for the record that wrote the given key at the given revision.
 func forEachAt(ctx context.Context, db *dbfile.File, revision int64, key []byte, fn func(dbfile.Record) error) error {
 	return forEachUntil(ctx, db, revision, revision, func(r dbfile.Record) error {
 		if r.Tombstone || !bytes.Equal(r.Key, key) {

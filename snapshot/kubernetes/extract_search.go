@@ -14,13 +14,20 @@ type search struct {
 	options  ExtractOptions
 	db       *dbfile.File
 	versions *versions
-	places   *dbfile.KeyMap   // numbers of places
-	spans    [orders]span     // by the order in which they are written
-	found    int              // objects
-	ending   map[string]int64 // namespaces, and the revision at which their deletion began
-	deletion int64            // when the newest deletion of a selected object began
-	emptied  map[string]int64 // namespaces whose deletion has taken selected objects, and when it began
-	exists   map[string]bool  // namespaces
+	places   *dbfile.KeyMap // the encoded location of each selected object
+	spans    [orders]span   // revisions to read for each position in the output order
+	found    int            // number of selected objects that exist
+
+	// terminating maps each deleted or terminating namespace to the revision at which its deletion started.
+	ending map[string]int64
+
+	// deletion is the revision at which the most recent deletion of a selected object started.
+	deletion int64
+
+	// emptied maps a namespace to the revision at which its deletion started, if the deletion removed selected objects.
+	emptied map[string]int64
+
+	exists map[string]bool // whether each namespace exists, by name
 }
 
 func (s *search) add(r dbfile.Record) error {
@@ -30,11 +37,14 @@ func (s *search) add(r dbfile.Record) error {
 	if !ok || !isNamespace && !s.options.Selector.Selects(id) {
 		return nil
 	}
+
 	marked := false
 	if !r.Tombstone {
 		value, err := s.options.Decrypter.Decrypt(r.Key, r.Value)
-		marked = err == nil && isMarked(value) // what cannot be decrypted is reported when it is printed
+		// A decryption error is reported later, when the object is written.
+		marked = err == nil && isMarked(value)
 	}
+
 	if isNamespace {
 		s.exists[id.Name] = !r.Tombstone
 	}
@@ -43,6 +53,7 @@ func (s *search) add(r dbfile.Record) error {
 	} else if isNamespace && !marked && !r.Tombstone {
 		delete(s.ending, id.Name)
 	}
+
 	if s.options.Selector.Selects(id) {
 		s.addSelected(r, id, marked)
 	}
@@ -53,12 +64,14 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 	number, _ := s.places.Get(r.Key)
 	before := placeOf(number)
 	exists := before.revision > 0
+
 	if (r.Tombstone || marked) && !before.marked {
 		s.deletion = r.Main
-		if began := s.ending[id.Namespace]; began > 0 { // the whole namespace is deleted
+		if began := s.ending[id.Namespace]; began > 0 { // the object is deleted as part of its namespace
 			s.deletion = began
 		}
 	}
+
 	if r.Tombstone {
 		if exists {
 			s.found--
@@ -69,12 +82,17 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 		}
 		return
 	}
-	if marked && id.Type == (objects.Type{Resource: "namespaces"}) { // a compaction may have removed the tombstones of its objects
+
+	// Assume that a terminating namespace has lost objects. A compaction may have removed their tombstones.
+	if marked && id.Type == (objects.Type{Resource: "namespaces"}) {
 		s.emptied[id.Name] = s.ending[id.Name]
 	}
+
 	if !exists {
 		s.found++
 	}
+
+	// For an object that is marked for deletion, keep pointing to its previous version.
 	now := place{r.Main, marked}
 	if marked && exists && !s.options.Raw {
 		now.revision = before.revision
@@ -83,7 +101,7 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 	s.spans[orderOf(id.Type)].add(now.revision)
 }
 
-// isPlace reports whether a record gives back an object.
+// shouldExtract reports whether r holds the version of its object that Extract uses.
 func (s *search) isPlace(r dbfile.Record) bool {
 	number, _ := s.places.Get(r.Key)
 	return !r.Tombstone && placeOf(number).revision == r.Main
@@ -94,8 +112,8 @@ func (s *search) orderOf(r dbfile.Record) int {
 	return orderOf(id.Type)
 }
 
-// cascade returns when the newest deletion of a namespace began that has taken selected objects. One that does not exist any
-// more is not missed.
+// cascade returns the start revision of the most recent namespace deletion that removed selected objects, or 0. It
+// ignores namespaces that no longer exist, because nobody expects their objects.
 func (s *search) cascade() (began int64) {
 	for name, revision := range s.emptied {
 		if s.exists[name] {
@@ -105,8 +123,8 @@ func (s *search) cascade() (began int64) {
 	return began
 }
 
-// isMarked reports whether a stored object has a deletionTimestamp. It reads no more than the metadata of a protobuf value,
-// because it is asked for every object.
+// isMarked reports whether a stored object has a deletionTimestamp. It is called for every object, so it parses only
+// the metadata of a protobuf value.
 func isMarked(value []byte) bool {
 	encoded, ok := bytes.CutPrefix(value, protobufPrefix)
 	if !ok {
@@ -116,11 +134,12 @@ func isMarked(value []byte) bool {
 		o, err := decode(value)
 		return err == nil && o.GetDeletionTimestamp() != nil
 	}
-	const deletionTimestamp = 9 // of ObjectMeta
+
+	const deletionTimestamp = 9 // protobuf field number in ObjectMeta
 	return field(encodedMetadata(encoded), deletionTimestamp) != nil
 }
 
-// field returns a field of a protobuf message, or nil.
+// field returns the content of a length-delimited field of a protobuf message, or nil if there is no such field.
 func field(message []byte, number protowire.Number) []byte {
 	for len(message) > 0 {
 		n, kind, size := protowire.ConsumeField(message)
@@ -132,15 +151,16 @@ func field(message []byte, number protowire.Number) []byte {
 			content, _ := protowire.ConsumeBytes(message[tag:])
 			return content
 		}
+
 		message = message[size:]
 	}
 	return nil
 }
 
-// place is where the record is that gives back an object.
+// location identifies the record from which an object is extracted.
 type place struct {
 	revision int64 // 0 if the object does not exist
-	marked   bool  // for deletion
+	marked   bool  // true if the object is marked for deletion
 }
 
 func placeOf(number uint64) place { return place{int64(number >> 1), number&1 != 0} }
@@ -153,7 +173,7 @@ func (p place) number() uint64 {
 	return number
 }
 
-// span is the range of revisions in which some places are; first is 0 if there are none.
+// span is an inclusive range of revisions. The range is empty if first is 0.
 type span struct{ first, last int64 }
 
 func (s *span) add(revision int64) {

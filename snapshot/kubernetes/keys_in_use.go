@@ -12,21 +12,22 @@ import (
 
 // KeyUse describes the objects that are encrypted with one key.
 type KeyUse struct {
-	Name    string // "provider:name", as the values have it
-	IsKMS   bool   // only a plugin has the key
+	Name    string // "provider:name", from the prefix of the encrypted values
+	IsKMS   bool   // true if a KMS plugin holds the key
 	Objects int64
-	Unread  int64 // objects that the files do not decrypt
-	Differs bool  // the files have another key under this name
+	Unread  int64 // number of objects that the given key files cannot decrypt
+	Differs bool  // true if the key files have a different key with this name
 
-	Fingerprints []string // of the keys that have decrypted objects
-	File         string   // that has the last of them
+	Fingerprints []string // fingerprints of the keys that decrypted objects
+	File         string   // file that holds the last key in Fingerprints
 }
 
-// Identity is the provider that reads objects which are not encrypted. A [Keyring] has it like a key, for Secrets.
+// Identity is the name of the provider that reads unencrypted objects. A [Keyring] contains this name if its
+// kube-apiserver can read unencrypted Secrets.
 const Identity = "identity"
 
-// A Keyring has the fingerprints of the keys of a kube-apiserver, by [KeyUse.Name]. It can leave its host, unlike the keys.
-// A nil Keyring is unknown.
+// A Keyring holds the fingerprints of a kube-apiserver's encryption keys, by [KeyUse.Name]. Unlike the keys, it is safe
+// to send to another host. A nil Keyring means that the keys are unknown.
 type Keyring map[string][]string
 
 // Keyring describes the keys of d.
@@ -35,38 +36,46 @@ func (d *Decrypter) Keyring() Keyring {
 	if !d.refusesPlain {
 		ring[Identity] = nil
 	}
+
 	for _, k := range d.keys {
 		provider, name := keyOf([]byte(k.prefix))
 		ring[provider+":"+name] = append(ring[provider+":"+name], k.fingerprint)
 	}
+
 	for _, plugin := range d.plugins {
 		_, name := keyOf([]byte(encryptedPrefix + kmsProvider + ":v1:" + plugin + ":"))
 		ring[kmsProvider+":"+name] = nil
 	}
+
 	return ring
 }
 
-// Lacks reports whether a key is known to be missing: its name is, or a key with which [TryKeys] has decrypted an object.
+// Lacks reports whether the keyring is known to lack the key described by u. This is the case if the key's name is
+// missing, or if a fingerprint that [TryKeys] found is missing.
 func (r Keyring) Lacks(u KeyUse) bool {
 	provider, _, _ := strings.Cut(u.Name, ":")
 	isKnown := u.IsKMS || provider == Identity || ciphers[provider] != nil
 	if r == nil || !isKnown {
 		return false
 	}
+
 	own, hasName := r[u.Name]
 	return !hasName || slices.ContainsFunc(u.Fingerprints, func(f string) bool { return !slices.Contains(own, f) })
 }
 
-// maxKeys limits the memory for a db with ever new names. Further keys are counted together.
+// maxKeys limits the number of distinct key names that are tracked, to bound memory use. Further keys are counted together.
 const maxKeys = 64
 
-// TryKeys decrypts the newest value of every object with the keys in some files, which are given by path. It returns the keys in
-// use, ordered by name. One object for each name would not be enough: two apiservers or two resources can use one name for different keys.
+// TryKeys returns the encryption keys that a db uses, ordered by name. It tries to decrypt the current value of every
+// object with the keys in files, which maps paths to file contents.
+//
+// Trying one object per key name would not be enough: two apiservers or two resources can use the same name for different keys.
 func TryKeys(ctx context.Context, db *dbfile.File, files map[string][]byte) ([]KeyUse, error) {
 	configs, err := bootstrapConfigs(ctx, db, files)
 	if err != nil {
 		return nil, err
 	}
+
 	d := new(Decrypter)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		d.addKeys(name, files[name])
@@ -74,6 +83,7 @@ func TryKeys(ctx context.Context, db *dbfile.File, files map[string][]byte) ([]K
 	for _, config := range configs {
 		d.addKeys("", config)
 	}
+
 	uses := make(map[string]KeyUse)
 	err = db.ForEachLive(ctx, func(r dbfile.Record) error {
 		if bytes.HasPrefix(r.Value, []byte(encryptedPrefix)) {
@@ -81,6 +91,7 @@ func TryKeys(ctx context.Context, db *dbfile.File, files map[string][]byte) ([]K
 		}
 		return nil
 	})
+
 	var sorted []KeyUse
 	for _, name := range slices.Sorted(maps.Keys(uses)) {
 		sorted = append(sorted, uses[name])
@@ -88,7 +99,8 @@ func TryKeys(ctx context.Context, db *dbfile.File, files map[string][]byte) ([]K
 	return sorted, err
 }
 
-// PlainSecrets returns the use of [Identity] by the Secrets below the prefix of a kube-apiserver, which ends with a slash.
+// PlainSecrets counts the unencrypted Secrets in a db, and returns the count as a use of [Identity]. prefix is
+// kube-apiserver's key prefix, and must end with a slash.
 func PlainSecrets(ctx context.Context, db *dbfile.File, prefix string) (KeyUse, error) {
 	use, secrets := KeyUse{Name: Identity}, []byte(prefix+"secrets/")
 	err := db.ForEachLive(ctx, func(r dbfile.Record) error {
@@ -100,7 +112,7 @@ func PlainSecrets(ctx context.Context, db *dbfile.File, prefix string) (KeyUse, 
 	return use, err
 }
 
-// try decrypts a record, and counts the result.
+// try attempts to decrypt a record, and records the outcome in uses.
 func (d *Decrypter) try(r dbfile.Record, uses map[string]KeyUse) {
 	provider, name := keyOf(r.Value)
 	name = provider + ":" + name
@@ -108,6 +120,7 @@ func (d *Decrypter) try(r dbfile.Record, uses map[string]KeyUse) {
 	if _, known := uses[name]; !known && len(uses) >= maxKeys {
 		name, isKMS = "(others)", false
 	}
+
 	use := uses[name]
 	use.Name, use.IsKMS = name, isKMS
 	use.Objects++
@@ -122,16 +135,19 @@ func (d *Decrypter) try(r dbfile.Record, uses map[string]KeyUse) {
 
 // addKeys adds the keys of a file if it is a valid EncryptionConfiguration.
 func (d *Decrypter) addKeys(file string, content []byte) {
-	// Parsing a large file takes much memory. UTF-16 has a zero beside each letter.
+	// Skip unrelated files, because parsing a large file takes a lot of memory. Ignoring zero bytes makes the search
+	// work for UTF-16, too.
 	if !bytes.Contains(bytes.ReplaceAll(content, []byte{0}, nil), []byte("EncryptionConfig")) {
 		return
 	}
+
 	if found, err := parseEncryptionConfig(file, content); err == nil {
 		d.keys = append(d.keys, found.keys...)
 	}
 }
 
-// KeysIn returns the keys in the content of a file. It has none unless that is an EncryptionConfiguration.
+// KeysIn returns a Decrypter with the keys in a file's content. The Decrypter has no keys if the content is not an
+// EncryptionConfiguration.
 func KeysIn(content []byte) *Decrypter {
 	d := new(Decrypter)
 	d.addKeys("", content)

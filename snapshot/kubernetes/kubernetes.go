@@ -1,5 +1,5 @@
-// Package kubernetes gives back objects of Kubernetes from an etcd db. It decrypts and decodes the values that
-// kube-apiserver has stored, and makes manifests of them that kubectl apply takes.
+// Package kubernetes recovers Kubernetes objects from an etcd db. It decrypts and decodes the values that
+// kube-apiserver has stored, and turns them into manifests for kubectl apply.
 //
 // Built-in types are decoded by Kubernetes' own scheme. Custom resources stay as they are.
 //
@@ -31,10 +31,10 @@ var (
 	cborPrefix     = []byte("\xd9\xd9\xf7")
 )
 
-// An object is what kube-apiserver has stored, decoded as JSON would be.
+// An object is a stored Kubernetes object, decoded into generic JSON values.
 type object = unstructured.Unstructured
 
-// object returns the object in a record.
+// object decrypts and decodes the object in a record.
 func (d *Decrypter) object(r dbfile.Record) (*object, error) {
 	value, err := d.Decrypt(r.Key, r.Value)
 	if err != nil {
@@ -43,7 +43,7 @@ func (d *Decrypter) object(r dbfile.Record) (*object, error) {
 	return decode(value)
 }
 
-// decode returns the object in a stored value that is not encrypted.
+// decode decodes an unencrypted stored value.
 func decode(value []byte) (*object, error) {
 	o := new(object)
 	var err error
@@ -58,9 +58,11 @@ func decode(value []byte) (*object, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if o.GetKind() == "" || o.GetAPIVersion() == "" {
 		return nil, errors.New("not a Kubernetes object")
 	}
+
 	if o.GetKind() == "CustomResourceDefinition" {
 		definition, err := decodeDefinition(value)
 		if err != nil {
@@ -68,10 +70,12 @@ func decode(value []byte) (*object, error) {
 		}
 		return toObject(definition, apiextensionsv1.SchemeGroupVersion.WithKind(o.GetKind()))
 	}
+
 	return o, nil
 }
 
-// metadata returns the metadata of a stored object, or none if it cannot be read. Of a protobuf value it decodes nothing else.
+// metadata returns the metadata of a stored object, or empty metadata if the value is unreadable. For a protobuf value,
+// it decodes only the metadata.
 func metadata(value []byte) metav1.Object {
 	m := new(metav1.ObjectMeta)
 	if encoded, ok := bytes.CutPrefix(value, protobufPrefix); ok {
@@ -80,15 +84,17 @@ func metadata(value []byte) metav1.Object {
 		}
 		return m
 	}
+
 	if o, err := decode(value); err == nil {
 		return o
 	}
 	return m
 }
 
-// encodedMetadata returns the metadata in a protobuf value.
+// encodedMetadata returns the still encoded ObjectMeta of a protobuf value.
 func encodedMetadata(encoded []byte) []byte {
-	const raw, metadata = 2, 1 // of runtime.Unknown, and of every type
+	// These are the protobuf field numbers of runtime.Unknown.Raw and of every type's metadata.
+	const raw, metadata = 2, 1
 	return field(field(encoded, raw), metadata)
 }
 
@@ -100,14 +106,15 @@ func decodeTyped(value []byte) (*object, error) {
 	return toObject(typed, *kind)
 }
 
-// definitions has the versions of CustomResourceDefinition.
+// definitions is a scheme with all API versions of CustomResourceDefinition.
 var definitions = func() *runtime.Scheme {
 	s := runtime.NewScheme()
 	apiextensions.Install(s)
 	return s
 }()
 
-// decodeDefinition converts a CustomResourceDefinition to v1: kube-apiserver stores it as v1beta1, which it no longer accepts.
+// decodeDefinition decodes a CustomResourceDefinition and converts it to v1. kube-apiserver stores definitions as
+// v1beta1, but no longer accepts that version from clients.
 func decodeDefinition(value []byte) (*apiextensionsv1.CustomResourceDefinition, error) {
 	internal, _, err := serializer.NewCodecFactory(definitions).UniversalDecoder().Decode(value, nil, nil)
 	if err != nil {

@@ -19,72 +19,84 @@ const (
 	Deleted = "deleted"
 )
 
-// Change is a change of an object in the history of a db.
+// Change describes one change to an object in the history of a db.
 type Change struct {
-	Revision  int64     `json:"revision"` // --before it, the object was as before the change
-	From      time.Time `json:"from"`     // not earlier
-	To        time.Time `json:"to"`       // not later; equal to From if the object has the time
-	Kind      string    `json:"change"`
-	Type      string    `json:"type"`
-	Namespace string    `json:"namespace,omitempty"`
-	Name      string    `json:"name"`
-	By        string    `json:"by,omitempty"`      // the field manager of a change, such as kubectl-edit
-	Objects   int       `json:"objects,omitempty"` // deleted with a namespace
+	// Revision is the revision of the change. Pass it to --before to get the object as it was before the change.
+	Revision int64 `json:"revision"`
+
+	// From is the earliest possible time of the change.
+	From time.Time `json:"from"`
+
+	// To is the latest possible time of the change. It equals From if the object itself records the time.
+	To time.Time `json:"to"`
+
+	Kind      string `json:"change"`
+	Type      string `json:"type"`
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name"`
+	By        string `json:"by,omitempty"`      // the field manager of a change, such as kubectl-edit
+	Objects   int    `json:"objects,omitempty"` // number of objects deleted together with a namespace
 }
 
-// LogOptions choose the changes of [Log].
+// LogOptions selects the changes that a [Log] emits.
 type LogOptions struct {
-	Prefix    string
-	Selector  objects.Selector
-	Since     time.Time // zero for the whole history
-	All       bool      // also reports of state, what controllers own, and each object of a deleted namespace
+	Prefix   string
+	Selector objects.Selector
+	Since    time.Time // zero for the whole history
+
+	// All includes changes that are normally hidden: status updates, types that change constantly, and the individual
+	// objects of a deleted namespace.
+	All bool
+
 	Decrypter *Decrypter
 }
 
-// quiet are the types that change all the time without anybody having asked for it.
+// noisyTypes lists the types that change constantly without any user action.
 var quiet = slices.Concat(madeAnew, madeByOwner, []string{"endpoints"})
 
 // Log turns the records of a cluster into changes, in one pass. The records can come from several dbs and from a capture.
 type Log struct {
 	options  LogOptions
 	emit     func([]Change) error
-	revision int64 // of the last record
+	revision int64 // revision of the last added record
 
-	seen     *dbfile.KeyMap // the last known version of each object: see version
+	seen     *dbfile.KeyMap // the last known version of each object, encoded by version.number
 	recent   recent
 	prefixes objects.PrefixFinder
 	held     []*heldChange
-	ending   map[string]*heldChange // deletions of namespaces, by name, while they are held
+	ending   map[string]*heldChange // namespace deletions that were not emitted yet, by name
 }
 
 // heldChange is a change that was not emitted yet.
 type heldChange struct {
 	Change
-	wanted bool // it has ended after [LogOptions.Since]
+	wanted bool // false if the change was complete by [LogOptions.Since]
 }
 
-// maxHeld limits the memory. The deletion of a namespace counts its objects for at least half as many changes.
+// maxHeld is the maximum number of changes that a Log buffers, to bound memory use. A namespace deletion stays in the
+// buffer for at least maxHeld/2 further changes, and counts its deleted objects during that time.
 const maxHeld = 4096
 
-// NewLog returns a log that passes its changes to emit, oldest first, some thousand at a time. An error from emit is
-// returned as it is.
+// NewLog returns a Log that passes its changes to emit, oldest first, in batches of up to a few thousand. The Log's
+// methods return an error from emit unchanged.
 func NewLog(o LogOptions, emit func([]Change) error) *Log {
 	return &Log{options: o, emit: emit, seen: dbfile.NewKeyMap(), ending: make(map[string]*heldChange)}
 }
 
-// FoundPrefix is [objects.PrefixFinder.Prefix] for the records that were added.
+// FoundPrefix returns the key prefix detected in the added records; see [objects.PrefixFinder.Prefix].
 func (l *Log) FoundPrefix() (string, error) { return l.prefixes.Prefix() }
 
-// Revision returns that of the last record which was added.
+// Revision returns the revision of the last added record.
 func (l *Log) Revision() int64 { return l.revision }
 
-// Extent describes the history of a db.
+// Extent describes the period that a db's history covers.
 type Extent struct {
-	First, Last time.Time // the times that are known in it
-	Compacted   bool      // changes before First were removed
+	First, Last time.Time // earliest and latest known time in the history
+	Compacted   bool      // true if a compaction removed earlier changes
 }
 
-// AddDB adds the history of a db, after [Log.Revision] and up to a revision. Its leases give the times.
+// AddDB adds the records of a db that follow [Log.Revision], up to the given revision. It derives their times from the
+// Kubernetes Leases in the db.
 func (l *Log) AddDB(ctx context.Context, db *dbfile.File, until int64) (e Extent, _ error) {
 	content, err := db.Content(ctx)
 	if err != nil {
@@ -94,9 +106,11 @@ func (l *Log) AddDB(ctx context.Context, db *dbfile.File, until int64) (e Extent
 	if err != nil {
 		return e, err
 	}
+
 	e.Compacted = content.CompactRevision > 0
 	_, e.First = timeline.Time(0)
 	e.Last, _ = timeline.Time(math.MaxInt64)
+
 	return e, db.ForEachRecord(ctx, max(content.CompactRevision, l.revision)+1, func(r dbfile.Record) error {
 		if r.Main > until {
 			return nil
@@ -106,19 +120,23 @@ func (l *Log) AddDB(ctx context.Context, db *dbfile.File, until int64) (e Extent
 	})
 }
 
-// Add adds the next record, which was written between two times. A time is zero if it is not known. Records from before
-// [LogOptions.Since] show which deletions had begun.
+// Add adds the next record. The arguments from and to bound the time at which it was written, and are zero if unknown.
+//
+// Records older than [LogOptions.Since] are not emitted, but show the Log which deletions had already started.
 func (l *Log) Add(r dbfile.Record, from, to time.Time) error {
 	l.revision = r.Main
 	l.prefixes.Add(r)
+
 	id, ok := objects.ParseKey(l.options.Prefix, r.Key)
 	if !ok || !l.options.Selector.Selects(id) {
 		return nil
 	}
+
 	c := Change{Revision: r.Main, From: from, To: to, Type: id.Type.String(), Namespace: id.Namespace, Name: id.Name}
 	if !l.options.All && slices.Contains(quiet, c.Type) {
 		return nil
 	}
+
 	l.add(r, &heldChange{c, to.IsZero() || to.After(l.options.Since)})
 	if len(l.held) < maxHeld {
 		return nil
@@ -140,15 +158,16 @@ func (l *Log) release(n int) error {
 			delete(l.ending, c.Name)
 		}
 	}
+
 	l.held = slices.Delete(l.held, 0, n)
 	return l.emit(changes)
 }
 
-// version is what is remembered of every object. Its number is 0 if the object does not exist.
+// version is the state that a Log remembers for each object. It is encoded as a number, which is 0 if the object does not exist.
 type version struct {
 	known      bool
-	marked     bool
-	generation int64 // which a change of status or metadata does not raise
+	marked     bool  // true if the object is marked for deletion
+	generation int64 // does not increase when only status or metadata change
 }
 
 func versionOf(number uint64) version {
@@ -168,17 +187,21 @@ const namespaces = "namespaces"
 func (l *Log) add(r dbfile.Record, c *heldChange) {
 	number, _ := l.seen.Get(r.Key)
 	before := versionOf(number)
+
 	if r.Tombstone {
 		if l.seen.Set(r.Key, 0); !before.marked {
 			l.deleted(c)
 		}
 		return
 	}
+
+	// If the value cannot be decrypted, the change is still reported, but without metadata.
 	value, err := l.options.Decrypter.Decrypt(r.Key, r.Value)
 	var o metav1.Object = new(metav1.ObjectMeta)
 	if err == nil {
-		o = metadata(value) // otherwise the key alone tells that it changed
+		o = metadata(value)
 	}
+
 	now := version{true, o.GetDeletionTimestamp() != nil, o.GetGeneration()}
 	l.seen.Set(r.Key, now.number())
 	switch {
@@ -189,18 +212,20 @@ func (l *Log) add(r dbfile.Record, c *heldChange) {
 	}
 }
 
-// written holds the change of an object that exists, unless a controller has only noted what it did.
+// addWrite buffers the creation or update of an object. It skips status updates, unless [LogOptions.All] is set.
 func (l *Log) written(r dbfile.Record, c *heldChange, o metav1.Object, before, now version) {
 	var earlier authors
 	if before.known {
 		earlier = l.recent.get(r.Key)
 	}
+
 	after := c.From
 	if r.Version == 1 {
-		after = time.Time{} // a new object has no older entries
+		after = time.Time{} // all managedFields entries of a new object belong to this write
 	}
 	authors := authorsOf(o, earlier, after)
 	l.recent.set(r.Key, authors)
+
 	c.By = authors.last.manager
 	switch {
 	case r.Version == 1:
@@ -215,16 +240,20 @@ func (l *Log) written(r dbfile.Record, c *heldChange, o metav1.Object, before, n
 	default:
 		return
 	}
+
 	l.held = append(l.held, c)
 }
 
-// isReport reports whether a controller has only noted what it did. Edits can have an unknown author, too, but in a deleted
-// namespace, only controllers are at work.
+// isStatusUpdate reports whether a write is only a controller's bookkeeping.
+//
+// A write by an unknown author may be a user's edit. It is treated as bookkeeping only in a terminating namespace,
+// where only controllers write.
 func (l *Log) isReport(namespace string, author writer, before, now version) bool {
 	if author == (writer{}) {
 		_, ending := l.ending[namespace]
 		return ending
 	}
+
 	isStatus := author.subresource == "status"
 	if !before.known {
 		return isStatus
@@ -232,19 +261,22 @@ func (l *Log) isReport(namespace string, author writer, before, now version) boo
 	return now.generation == before.generation && (isStatus || author.manager == "kube-controller-manager")
 }
 
-// deleted holds a deletion, or counts it if the whole namespace is deleted.
+// addDeletion buffers the deletion of an object. If the object's whole namespace is being deleted, it only increments
+// the namespace's count of objects.
 func (l *Log) deleted(c *heldChange) {
 	if whole, ok := l.ending[c.Namespace]; ok {
 		whole.Objects, whole.wanted = whole.Objects+1, whole.wanted || c.wanted
 		return
 	}
+
 	if c.Type == namespaces && !l.options.All {
 		l.ending[c.Name] = c
 	}
 	c.Kind, l.held = Deleted, append(l.held, c)
 }
 
-// setTime sets the time that an object has, if it agrees with the leases. It has seconds.
+// setTime narrows the change's time range to a timestamp from the object, if the timestamp lies within the range. It
+// allows one second of tolerance, because object timestamps have whole seconds.
 func (c *Change) setTime(at time.Time) {
 	agrees := !at.Before(c.From.Add(-time.Second)) && (c.To.IsZero() || !at.After(c.To.Add(time.Second)))
 	if !at.IsZero() && agrees && !c.From.Equal(c.To) {

@@ -7,16 +7,18 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// writer is an entry of the managed fields: a program that has written some of them, and when it did so last.
+// writer summarizes a managedFields entry: which program wrote to an object, and when it last did.
 type writer struct {
 	manager, subresource string
-	time                 time.Time // with seconds; zero for kubectl scale
+	time                 time.Time // in whole seconds; zero for kubectl scale
 }
 
-// recent remembers who has written the objects that changed last. Only these can have been written twice in one second.
+// recent remembers the authors of the most recently changed objects. Only these objects can be written again within the
+// same second, which their timestamps would not show.
 type recent struct{ newer, older map[string]authors }
 
-// maxRecent is more than the objects that a kube-apiserver writes in a second.
+// maxRecent is the capacity of each of the two maps of recent authors. It exceeds the number of objects that a
+// kube-apiserver writes per second.
 const maxRecent = 4096
 
 func (r *recent) get(key []byte) authors {
@@ -36,14 +38,17 @@ func (r *recent) set(key []byte, a authors) {
 // authors are the programs that have written the fields of an object.
 type authors struct {
 	writers []writer
-	last    writer // of this version; empty if it is not known
+	last    writer // author of this version of the object; zero if unknown
 }
 
-// maxDelay is how much older the entry of a write can be than the write: it has full seconds, and is made before the request ends.
+// maxDelay is how far a managedFields timestamp can precede the actual write. The timestamp has whole seconds, and is
+// taken before the request completes.
 const maxDelay = 2 * time.Second
 
-// authorsOf returns who has written a version of an object after a time, given the version before. A program that only removes
-// fields leaves no entry, and is not known.
+// authorsOf determines who wrote this version of an object. It takes the authors of the previous version, and the
+// earliest possible time of the write.
+//
+// A program that only removes fields leaves no managedFields entry, so it remains unknown.
 func authorsOf(o metav1.Object, before authors, after time.Time) authors {
 	var now authors
 	for _, entry := range o.GetManagedFields() {
@@ -53,18 +58,22 @@ func authorsOf(o metav1.Object, before authors, after time.Time) authors {
 		}
 		now.writers = append(now.writers, w)
 	}
-	// If two managers wrote in the same second, the new entry is that of this version.
+
+	// The author is the newest entry that the previous version did not have. The time alone is not enough, because two
+	// managers can write in the same second.
 	for _, w := range now.writers {
 		if !slices.Contains(before.writers, w) && !w.time.Before(now.last.time) {
 			now.last = w
 		}
 	}
+
 	isNew := before.writers != nil && now.last != (writer{})
 	if now.last == (writer{}) {
-		now.last = before.last // it may have written twice in one second
+		now.last = before.last // the same manager may have written twice in one second
 	}
 	if !isNew && now.last.time.Before(after.Add(-maxDelay)) {
 		now.last = writer{}
 	}
+
 	return now
 }
