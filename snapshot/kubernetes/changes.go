@@ -62,7 +62,9 @@ func changeIngress(o *object) {
 		}
 	}
 
-	for _, backend := range append(at(o.Object, "spec", "rules", "http", "paths", "backend"), at(o.Object, "spec", "defaultBackend")...) {
+	backends := at(o.Object, "spec", "rules", "http", "paths", "backend")
+	backends = append(backends, at(o.Object, "spec", "defaultBackend")...)
+	for _, backend := range backends {
 		port := map[string]any{"number": backend["servicePort"]}
 		if _, ok := backend["servicePort"].(string); ok {
 			rename(port, "number", "name")
@@ -102,7 +104,10 @@ func changePriorityLevel(o *object) {
 
 // convertDeviceRequests moves the parameters of each v1beta1 device request into the nested field named "exactly".
 func changeDeviceRequests(o *object) {
-	for _, request := range append(at(o.Object, "spec", "devices", "requests"), at(o.Object, "spec", "spec", "devices", "requests")...) {
+	requests := at(o.Object, "spec", "devices", "requests")
+	requests = append(requests, at(o.Object, "spec", "spec", "devices", "requests")...)
+
+	for _, request := range requests {
 		exactly := make(map[string]any)
 		for name := range request {
 			if name != "name" && name != "exactly" && name != "firstAvailable" {

@@ -120,7 +120,8 @@ func (d *diff) describe(ctx context.Context, r dbfile.Record, id objects.ID) err
 
 	if id.Type == (objects.Type{Resource: "secrets"}) {
 		for i := range changed.Fields {
-			changed.Fields[i].Before, changed.Fields[i].After = nil, nil
+			changed.Fields[i].Before = nil
+			changed.Fields[i].After = nil
 		}
 	}
 

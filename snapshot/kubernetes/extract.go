@@ -176,7 +176,8 @@ func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, 
 		wanted, err = e.prepare(ctx, r, id, stored, o)
 	}
 	if err != nil {
-		if e.Unread++; e.Unread <= maxErrors {
+		e.Unread++
+		if e.Unread <= maxErrors {
 			e.Errors = append(e.Errors, fmt.Errorf("%s: %w", r.Key, err))
 		}
 	}

@@ -102,7 +102,8 @@ func TryKeys(ctx context.Context, db *dbfile.File, files map[string][]byte) ([]K
 // PlainSecrets counts the unencrypted Secrets in a db, and returns the count as a use of [Identity]. prefix is
 // kube-apiserver's key prefix, and must end with a slash.
 func PlainSecrets(ctx context.Context, db *dbfile.File, prefix string) (KeyUse, error) {
-	use, secrets := KeyUse{Name: Identity}, []byte(prefix+"secrets/")
+	use := KeyUse{Name: Identity}
+	secrets := []byte(prefix + "secrets/")
 	err := db.ForEachLive(ctx, func(r dbfile.Record) error {
 		if bytes.HasPrefix(r.Key, secrets) && isStored(r.Value) {
 			use.Objects++
@@ -118,17 +119,20 @@ func (d *Decrypter) try(r dbfile.Record, uses map[string]KeyUse) {
 	name = provider + ":" + name
 	isKMS := provider == kmsProvider
 	if _, known := uses[name]; !known && len(uses) >= maxKeys {
-		name, isKMS = "(others)", false
+		name = "(others)"
+		isKMS = false
 	}
 
 	use := uses[name]
-	use.Name, use.IsKMS = name, isKMS
+	use.Name = name
+	use.IsKMS = isKMS
 	use.Objects++
 	if _, key, wrong := d.open(r.Key, r.Value); key == nil {
 		use.Unread++
 		use.Differs = use.Differs || wrong != nil
 	} else if !slices.Contains(use.Fingerprints, key.fingerprint) {
-		use.Fingerprints, use.File = append(use.Fingerprints, key.fingerprint), key.file
+		use.Fingerprints = append(use.Fingerprints, key.fingerprint)
+		use.File = key.file
 	}
 	uses[name] = use
 }

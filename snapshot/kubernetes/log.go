@@ -189,7 +189,8 @@ func (l *Log) add(r dbfile.Record, c *heldChange) {
 	before := versionOf(number)
 
 	if r.Tombstone {
-		if l.seen.Set(r.Key, 0); !before.marked {
+		l.seen.Set(r.Key, 0)
+		if !before.marked {
 			l.deleted(c)
 		}
 		return
@@ -265,14 +266,16 @@ func (l *Log) isReport(namespace string, author writer, before, now version) boo
 // the namespace's count of objects.
 func (l *Log) deleted(c *heldChange) {
 	if whole, ok := l.ending[c.Namespace]; ok {
-		whole.Objects, whole.wanted = whole.Objects+1, whole.wanted || c.wanted
+		whole.Objects++
+		whole.wanted = whole.wanted || c.wanted
 		return
 	}
 
 	if c.Type == namespaces && !l.options.All {
 		l.ending[c.Name] = c
 	}
-	c.Kind, l.held = Deleted, append(l.held, c)
+	c.Kind = Deleted
+	l.held = append(l.held, c)
 }
 
 // setTime narrows the change's time range to a timestamp from the object, if the timestamp lies within the range. It

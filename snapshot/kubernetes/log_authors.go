@@ -30,7 +30,8 @@ func (r *recent) get(key []byte) authors {
 
 func (r *recent) set(key []byte, a authors) {
 	if r.newer == nil || len(r.newer) == maxRecent {
-		r.newer, r.older = make(map[string]authors), r.newer
+		r.older = r.newer
+		r.newer = make(map[string]authors)
 	}
 	r.newer[string(key)] = a
 }
