@@ -10,7 +10,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// madeAnew has the types whose objects report what exists, or ask for something. The component that wrote an object writes it again.
+// recreatedTypes lists the types whose objects are status reports or temporary requests. The component that created
+// such an object recreates it.
 var madeAnew = []string{
 	"certificatesigningrequests.certificates.k8s.io", "csinodes.storage.k8s.io", "csistoragecapacities.storage.k8s.io", "events",
 	"evictionrequests.lifecycle.k8s.io", "evictions.lifecycle.k8s.io", "ipaddresses.networking.k8s.io",
@@ -19,20 +20,21 @@ var madeAnew = []string{
 	"volumeattachments.storage.k8s.io",
 }
 
-// removed has the types that no supported version of Kubernetes has. Clusters keep their last objects for ever.
+// removedTypes lists the types that no supported Kubernetes version has. Old objects of these types stay in etcd forever.
 var removed = []string{
 	"auditsinks.auditregistration.k8s.io", "clustercidrs.networking.k8s.io", "podpresets.settings.k8s.io", "podschedulingcontexts.resource.k8s.io",
 	"podsecuritypolicies.policy", "resourceclaimparameters.resource.k8s.io", "resourceclasses.resource.k8s.io", "resourceclassparameters.resource.k8s.io",
 }
 
-// madeByOwner has the types whose objects are made anew by the controller that owns them. An owned object of another type may
-// hold data, such as a PersistentVolumeClaim or a generated password, and is kept.
+// recreatedByOwner lists the types whose objects are recreated by the controller that owns them. Owned objects of other
+// types are extracted, because they may hold data, such as a PersistentVolumeClaim or a generated password.
 var madeByOwner = []string{"controllerrevisions.apps", "endpointslices.discovery.k8s.io", "jobs.batch", "pods", "replicasets.apps"}
 
-// marks are the labels and annotations of objects that Kubernetes makes and keeps up to date itself.
+// managedMarkers lists the labels and annotations that identify objects created and maintained by Kubernetes itself. An
+// empty value matches any value.
 var marks = map[string]string{
 	"apf.kubernetes.io/autoupdate-spec":                "true",
-	"endpoints.kubernetes.io/last-change-trigger-time": "", // before Kubernetes 1.33; "" is any value
+	"endpoints.kubernetes.io/last-change-trigger-time": "", // used before Kubernetes 1.33
 	"endpoints.kubernetes.io/managed-by":               "endpoint-controller",
 	"endpointslice.kubernetes.io/managed-by":           "endpointslicemirroring-controller.k8s.io",
 	"kube-aggregator.kubernetes.io/automanaged":        "",
@@ -40,18 +42,24 @@ var marks = map[string]string{
 	"rbac.authorization.kubernetes.io/autoupdate":      "true",
 }
 
-// isMadeAnew reports whether Kubernetes or a controller makes the object anew, so that it need not be applied.
+// isRecreated reports whether an object need not be applied, because Kubernetes or a controller recreates it, or
+// because it has finished running.
 func isMadeAnew(id objects.ID, o *object) bool {
 	if slices.Contains(madeAnew, id.Type.String()) || isFinished(o) {
 		return true
 	}
+
+	// A Pod can own volume claims and device claims, which are deleted together with the Pod.
 	if owner := metav1.GetControllerOf(o); owner != nil && (owner.Kind == "Pod" || slices.Contains(madeByOwner, id.Type.String())) {
-		return true // Pods have claims for volumes and devices that end with them
+		return true
 	}
+
+	// Before Kubernetes 1.33, generated Endpoints may lack an identifying label or annotation, so check their field managers.
 	if fields := o.GetManagedFields(); id.Type.String() == "endpoints" && len(fields) > 0 &&
 		!slices.ContainsFunc(fields, func(e metav1.ManagedFieldsEntry) bool { return e.Manager != "kube-controller-manager" }) {
-		return true // before Kubernetes 1.33, they can have no mark
+		return true
 	}
+
 	for _, set := range []map[string]string{o.GetLabels(), o.GetAnnotations()} {
 		for name, value := range set {
 			if want, ok := marks[name]; ok && (want == "" || want == value) {
@@ -59,27 +67,32 @@ func isMadeAnew(id objects.ID, o *object) bool {
 			}
 		}
 	}
+
 	switch id.String() {
 	case "configmaps/kube-root-ca.crt", "servicecidrs.networking.k8s.io/kubernetes":
 		return true
 	case "services/kubernetes", "endpoints/kubernetes", "endpointslices.discovery.k8s.io/kubernetes":
 		return id.Namespace == metav1.NamespaceDefault
 	}
+
 	return id.Resource == "priorityclasses" && strings.HasPrefix(id.Name, "system-")
 }
 
-// isFinished reports whether the object is a Job, a Pod or a custom resource that has ended. If it were applied, it would run
-// again.
+// isFinished reports whether the object is a Job, Pod or custom resource that has finished running. Applying such an
+// object would run it again.
 func isFinished(o *object) bool {
-	for _, name := range []string{"completionTime", "completionTimestamp", "finishedAt"} { // Tekton, Velero, Argo Workflows
+	// Tekton, Velero and Argo Workflows record the completion time in these status fields.
+	for _, name := range []string{"completionTime", "completionTimestamp", "finishedAt"} {
 		if at, _, _ := unstructured.NestedString(o.Object, "status", name); at != "" {
 			return true
 		}
 	}
+
 	phase, _, _ := unstructured.NestedString(o.Object, "status", "phase")
 	if o.GetKind() == "Pod" {
 		return phase == "Succeeded" || phase == "Failed"
 	}
+
 	conditions, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions")
 	return o.GetKind() == "Job" && slices.ContainsFunc(conditions, func(c any) bool {
 		condition, _ := c.(map[string]any)
@@ -87,16 +100,17 @@ func isFinished(o *object) bool {
 	})
 }
 
-// clean removes what the server or a controller sets, so that the object can be applied to any cluster. Without
-// keepAddresses, this includes allocated addresses and ports, which another object may have by now.
+// clean removes the fields that the server or a controller sets, so that the object can be applied to any cluster.
+// Unless keepAddresses is set, it also removes allocated addresses and ports, which another object may use by now.
 func clean(id objects.ID, o *object, keepAddresses bool) {
 	managers := o.GetManagedFields()
 	cleanMetadata(o)
 	delete(o.Object, "status")
+
 	spec, _ := o.Object["spec"].(map[string]any)
 	switch id.Type.String() {
 	case "namespaces":
-		delete(o.Object, "spec") // only the finalizer of the server
+		delete(o.Object, "spec") // the spec holds only the server's finalizer
 	case "services":
 		if !keepAddresses {
 			cleanService(spec, managers)
@@ -105,18 +119,19 @@ func clean(id objects.ID, o *object, keepAddresses bool) {
 		cleanJob(o, spec)
 	case "pods":
 		delete(spec, "nodeName")
-		delete(spec, "ephemeralContainers") // of kubectl debug
-	case "persistentvolumes": // it stays reserved for the claim, whose uid will be another one
+		delete(spec, "ephemeralContainers") // added by kubectl debug
+	case "persistentvolumes":
+		// Keep the volume reserved for its claim by name. The recreated claim will have a different uid.
 		remove(o, "spec", "claimRef", "uid")
 		remove(o, "spec", "claimRef", "resourceVersion")
 	case "secrets":
 		if o.Object["type"] == "kubernetes.io/service-account-token" {
-			delete(o.Object, "data") // a new token comes for the new account
+			delete(o.Object, "data") // Kubernetes issues a new token for the recreated service account
 		}
 	}
 }
 
-// controllerAnnotations are set by controllers, and wrong for a new object.
+// controllerAnnotations lists annotations that controllers set, and that would be wrong on a new object.
 var controllerAnnotations = []string{
 	"deployment.kubernetes.io/revision", "kubernetes.io/service-account.uid", "pv.kubernetes.io/bind-completed",
 	"pv.kubernetes.io/bound-by-controller", "volume.kubernetes.io/selected-node",
@@ -127,13 +142,17 @@ func cleanMetadata(o *object) {
 	if namespace := o.GetNamespace(); namespace != "" {
 		kept["namespace"] = namespace
 	}
+
 	labels, annotations := o.GetLabels(), o.GetAnnotations()
 	for _, name := range controllerAnnotations {
 		delete(annotations, name)
 	}
-	finalizers := slices.DeleteFunc(o.GetFinalizers(), func(name string) bool { // these are orders for a deletion
+
+	// Drop the finalizers that only control a deletion in progress.
+	finalizers := slices.DeleteFunc(o.GetFinalizers(), func(name string) bool {
 		return name == metav1.FinalizerDeleteDependents || name == metav1.FinalizerOrphanDependents
 	})
+
 	o.Object["metadata"] = kept
 	if len(labels) > 0 {
 		o.SetLabels(labels)
@@ -146,7 +165,7 @@ func cleanMetadata(o *object) {
 	}
 }
 
-// cleanJob removes the selector that the server has generated, and the labels that it selects.
+// cleanJob removes a Job's server-generated selector and the matching labels.
 func cleanJob(o *object, spec map[string]any) {
 	if spec["manualSelector"] == true {
 		return

@@ -10,13 +10,14 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// present compares the objects that are given back with those of the running cluster.
+// present compares the extracted objects with the objects in the running cluster.
 type present struct {
 	comparison
 	db *dbfile.File
 }
 
-// readPresent adds the objects that s has found in db, and those of the running cluster.
+// readPresent compares the objects that s has found in db with the running cluster. It also updates s.versions to the
+// API versions that the running cluster serves.
 func readPresent(ctx context.Context, db *dbfile.File, s *search) (*present, error) {
 	p := &present{newComparison(), s.options.Present}
 	err := forEachUntil(ctx, db, 0, s.options.Revision, func(r dbfile.Record) error {
@@ -28,6 +29,7 @@ func readPresent(ctx context.Context, db *dbfile.File, s *search) (*present, err
 	if err != nil {
 		return nil, err
 	}
+
 	clear(s.versions.served)
 	return p, p.db.ForEachLive(ctx, func(r dbfile.Record) error {
 		p.addAfter(r)
@@ -37,15 +39,16 @@ func readPresent(ctx context.Context, db *dbfile.File, s *search) (*present, err
 	})
 }
 
-// has reports whether an object is the same now, byte for byte.
+// isUnchanged reports whether the running cluster has exactly the same value as r.
 func (p *present) has(r dbfile.Record) bool { return p.after(r.Key).same }
 
-// object returns the object of a record as it is now, or nil if it does not exist.
+// object returns the running cluster's version of the object in r, or nil if the object does not exist there.
 func (p *present) object(ctx context.Context, r dbfile.Record, d *Decrypter) (now *object, err error) {
 	at := p.after(r.Key)
 	if !at.exists {
 		return nil, nil
 	}
+
 	readErr := forEachAt(ctx, p.db, at.revision, r.Key, func(r dbfile.Record) error {
 		now, err = d.object(r)
 		return nil
@@ -53,10 +56,12 @@ func (p *present) object(ctx context.Context, r dbfile.Record, d *Decrypter) (no
 	if readErr != nil {
 		return nil, readErr
 	}
+
 	return now, err
 }
 
-// compare compares a stored object with the present one, and makes a manifest of it if it is wanted.
+// compare compares a stored object with its version in the running cluster. If the options Missing or Changed select
+// the object, compare turns it into a manifest and returns true.
 func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID, stored *object, o ExtractOptions) (wanted bool, err error) {
 	now, err := e.present.object(ctx, r, o.Decrypter)
 	switch {
@@ -69,6 +74,7 @@ func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID,
 		e.Same++
 		return false, nil
 	}
+
 	if err := e.versions.convert(ctx, id, stored); err != nil {
 		return false, err
 	}
@@ -76,12 +82,14 @@ func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID,
 		clean(id, stored, o.KeepAddresses)
 		return true, nil
 	}
+
 	if err := e.versions.convert(ctx, id, now); err != nil {
 		return false, err
 	}
 	createdAgain := stored.GetUID() != now.GetUID()
 	cleanForReplace(id, stored, now, createdAgain)
 	cleanForReplace(id, now, now, createdAgain)
+
 	if reflect.DeepEqual(stored.Object, now.Object) {
 		e.Same++
 		return false, nil
@@ -89,11 +97,14 @@ func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID,
 	return true, nil
 }
 
-// cleanForReplace is clean for an object that exists, so that kubectl replace changes only what people and programs set.
-// Its owners, and what controllers have noted, stay as they are now.
+// cleanForReplace is like clean, but prepares o to replace an existing object with kubectl replace. Only fields that
+// clients set should change, so it copies the owner references and controller annotations from the existing object.
 func cleanForReplace(id objects.ID, o, now *object, createdAgain bool) {
-	owners, noted := now.GetOwnerReferences(), now.GetAnnotations() // copies: now may be o
-	if createdAgain {                                               // with other addresses and a generated selector
+	// Copy these values before o is modified, because both arguments may be the same object.
+	owners, noted := now.GetOwnerReferences(), now.GetAnnotations()
+
+	if createdAgain {
+		// A recreated object has different addresses and a different generated selector.
 		clean(id, o, false)
 		if id.Type.String() == "services" {
 			removeImmutable(o)
@@ -104,6 +115,7 @@ func cleanForReplace(id objects.ID, o, now *object, createdAgain bool) {
 			remove(o, "metadata", name)
 		}
 	}
+
 	o.SetOwnerReferences(owners)
 	for _, name := range controllerAnnotations {
 		remove(o, "metadata", "annotations", name)

@@ -18,31 +18,33 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// A stored object keeps its version until it is written again, also when no kube-apiserver serves that version any more.
+// A stored object keeps its API version until it is written again, even if no kube-apiserver serves that version anymore.
 
-// versions says in which versions a cluster serves its objects.
+// versions tracks the API versions that a cluster serves.
 type versions struct {
 	decrypter   *Decrypter
-	served      map[schema.GroupVersion]bool // by the APIServices
-	definitions map[objects.Type]definition  // of custom resources
+	served      map[schema.GroupVersion]bool // derived from the APIService objects
+	definitions map[objects.Type]definition  // the CustomResourceDefinition of each custom type
 }
 
-// definition has what counts of a CustomResourceDefinition, which can have megabytes, and where it is stored.
+// definition holds the location of a CustomResourceDefinition and a few of its fields. The whole object is not kept,
+// because it can take megabytes.
 type definition struct {
 	db       *dbfile.File
 	key      string
 	revision int64
 
-	isRead     bool     // it is read when it is needed
-	served     []string // versions; none if the definition cannot be read
-	hasWebhook bool     // that converts between them
+	isRead     bool     // true once the fields below have been loaded
+	served     []string // served API versions; empty if the definition is unreadable
+	hasWebhook bool     // true if a webhook converts between the versions
 }
 
 func newVersions(d *Decrypter) *versions {
 	return &versions{d, make(map[schema.GroupVersion]bool), make(map[objects.Type]definition)}
 }
 
-// add adds a record of a db. A definition counts after its deletion, too: its objects can be given back with it.
+// add records an APIService or CustomResourceDefinition, and ignores other objects. It remembers deleted definitions
+// too, because they can be extracted together with their custom resources.
 func (v *versions) add(db *dbfile.File, r dbfile.Record, id objects.ID) {
 	first, group, _ := strings.Cut(id.Name, ".")
 	switch id.Type {
@@ -55,7 +57,7 @@ func (v *versions) add(db *dbfile.File, r dbfile.Record, id objects.ID) {
 	}
 }
 
-// convert gives an object a version that is served.
+// convert converts an object to an API version that the cluster serves.
 func (v *versions) convert(ctx context.Context, id objects.ID, o *object) error {
 	stored := o.GroupVersionKind()
 	if d, ok := v.definitions[id.Type]; ok {
@@ -65,10 +67,12 @@ func (v *versions) convert(ctx context.Context, id objects.ID, o *object) error 
 			}
 			v.definitions[id.Type] = d
 		}
+
 		served, err := d.version(stored.Version)
 		o.SetAPIVersion(schema.GroupVersion{Group: stored.Group, Version: served}.String())
 		return err
 	}
+
 	stable, ok := stableKind(stored)
 	if !ok || v.served[stored.GroupVersion()] && introduced(stable) > v.minor() {
 		return nil
@@ -79,14 +83,16 @@ func (v *versions) convert(ctx context.Context, id objects.ID, o *object) error 
 func (d *definition) read(ctx context.Context, decrypter *Decrypter) error {
 	d.isRead = true
 	return forEachAt(ctx, d.db, d.revision, []byte(d.key), func(r dbfile.Record) error {
+		// Ignore errors here. They are reported when the definition itself is extracted.
 		value, err := decrypter.Decrypt(r.Key, r.Value)
 		if err != nil {
-			return nil // it is reported when the definition itself is extracted
+			return nil
 		}
 		content, err := decodeDefinition(value)
 		if err != nil {
-			return nil // likewise
+			return nil
 		}
+
 		for _, version := range content.Spec.Versions {
 			if version.Served {
 				d.served = append(d.served, version.Name)
@@ -97,7 +103,7 @@ func (d *definition) read(ctx context.Context, decrypter *Decrypter) error {
 	})
 }
 
-// version returns the version in which a custom resource can be applied.
+// version returns the API version in which a custom resource can be applied, given its stored version.
 func (d *definition) version(stored string) (string, error) {
 	if len(d.served) == 0 || slices.Contains(d.served, stored) {
 		return stored, nil
@@ -110,25 +116,30 @@ func (d *definition) version(stored string) (string, error) {
 	return slices.MaxFunc(d.served, apiversion.CompareKubeAwareVersionStrings), nil
 }
 
-// stableKind returns the stable version of a built-in type that is stored in another one. ok is false if it has none.
+// stableKind returns the v1 kind for a built-in type that is stored in an alpha or beta version. ok is false if the
+// version is already stable, or if the type has no v1.
 func stableKind(stored schema.GroupVersionKind) (kind schema.GroupVersionKind, ok bool) {
 	if !strings.Contains(stored.Version, "alpha") && !strings.Contains(stored.Version, "beta") {
 		return stored, false
 	}
+
 	groups := []string{stored.Group}
-	if stored.Group == "extensions" { // the types have moved
+	if stored.Group == "extensions" { // its types have moved to other groups
 		groups = []string{"apps", "networking.k8s.io"}
 	}
+
 	for _, group := range groups {
 		kind = schema.GroupVersionKind{Group: group, Version: "v1", Kind: stored.Kind}
-		if scheme.Scheme.Recognizes(kind) || kind.Kind == "APIService" { // whose group is not in this scheme
+		// APIService needs a special case, because client-go's scheme does not include its group.
+		if scheme.Scheme.Recognizes(kind) || kind.Kind == "APIService" {
 			return kind, true
 		}
 	}
+
 	return stored, false
 }
 
-// minor returns the minor version of Kubernetes that the cluster has, or an older one.
+// minor returns a lower bound for the cluster's minor version of Kubernetes.
 func (v *versions) minor() (minor int) {
 	for version, served := range v.served {
 		if served {
@@ -138,7 +149,7 @@ func (v *versions) minor() (minor int) {
 	return minor
 }
 
-// since has the first minor version of Kubernetes that serves a version of a group.
+// firstServedIn returns, for each API group version, the first minor version of Kubernetes that serves it.
 var since = sync.OnceValue(func() map[schema.GroupVersion]int {
 	first := make(map[schema.GroupVersion]int)
 	for kind := range scheme.Scheme.AllKnownTypes() {
@@ -150,7 +161,7 @@ var since = sync.OnceValue(func() map[schema.GroupVersion]int {
 	return first
 })
 
-// introduced returns the minor version of Kubernetes that has introduced a version of a type; 0 if that is not known.
+// introduced returns the minor version of Kubernetes that introduced the given kind and API version, or 0 if unknown.
 func introduced(kind schema.GroupVersionKind) int {
 	o, err := scheme.Scheme.New(kind)
 	if t, ok := o.(interface{ APILifecycleIntroduced() (major, minor int) }); err == nil && ok {
@@ -163,16 +174,18 @@ func introduced(kind schema.GroupVersionKind) int {
 // toStable converts an object to the stable version of its type.
 func toStable(o *object, stable schema.GroupVersionKind) error {
 	stored := o.GetAPIVersion()
-	remove(o, "status") // which can have other fields, too
+	remove(o, "status") // the status fields can also differ between versions
 	if change := changes[stable.Kind]; change != nil {
 		change(o)
 	}
+
 	if typed, err := scheme.Scheme.New(stable); err == nil {
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(o.Object, typed, true); err != nil {
 			return fail.WithHint(fmt.Errorf("stored as %s, which cannot be converted to %s: %w", stored, stable.GroupVersion(), err),
 				"print it with --raw, and convert it by hand")
 		}
 	}
+
 	o.SetAPIVersion(stable.GroupVersion().String())
 	return nil
 }

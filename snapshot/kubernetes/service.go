@@ -10,21 +10,24 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// cleanService removes the addresses and node ports that kube-apiserver has allocated. Values that a client has chosen have a manager,
-// and stay: load balancers and kubelets depend on them.
+// cleanService removes the addresses and node ports that kube-apiserver has allocated. It keeps values that a client
+// chose, because load balancers and kubelets depend on them. Such values are recognized by having a field manager.
 func cleanService(spec map[string]any, managers []metav1.ManagedFieldsEntry) {
 	isChosen := func(path ...string) bool {
 		return slices.ContainsFunc(managers, func(m metav1.ManagedFieldsEntry) bool { return managesInSpec(m, path) })
 	}
+
 	if spec["clusterIP"] != "None" && !isChosen("f:clusterIPs") {
 		delete(spec, "clusterIPs")
 		if !isChosen("f:clusterIP") {
 			delete(spec, "clusterIP")
 		}
 	}
+
 	if !isChosen("f:healthCheckNodePort") {
 		delete(spec, "healthCheckNodePort")
 	}
+
 	ports, _ := spec["ports"].([]any)
 	for _, item := range ports {
 		port, _ := item.(map[string]any)
@@ -36,7 +39,8 @@ func cleanService(spec map[string]any, managers []metav1.ManagedFieldsEntry) {
 	}
 }
 
-// removeImmutable removes the chosen values that a Service keeps for life, so that it can replace another one.
+// removeImmutable removes a Service's immutable fields, even if a client chose them, so that the Service can replace an
+// existing Service.
 func removeImmutable(service *object) {
 	spec, _ := service.Object["spec"].(map[string]any)
 	delete(spec, "healthCheckNodePort")
@@ -46,7 +50,8 @@ func removeImmutable(service *object) {
 	}
 }
 
-// managesInSpec takes a path in the notation of [metav1.FieldsV1].
+// managesInSpec reports whether m manages the field at the given path below spec. The path uses the notation of
+// [metav1.FieldsV1].
 func managesInSpec(m metav1.ManagedFieldsEntry, path []string) bool {
 	var fields struct {
 		Spec map[string]any `json:"f:spec"`
@@ -55,6 +60,7 @@ func managesInSpec(m metav1.ManagedFieldsEntry, path []string) bool {
 	if err != nil || json.Unmarshal(raw, &fields) != nil {
 		return false
 	}
+
 	_, found, _ := unstructured.NestedFieldNoCopy(fields.Spec, path...)
 	return found
 }
