@@ -50,7 +50,8 @@ func isMadeAnew(id objects.ID, o *object) bool {
 	}
 
 	// A Pod can own volume claims and device claims, which are deleted together with the Pod.
-	if owner := metav1.GetControllerOf(o); owner != nil && (owner.Kind == "Pod" || slices.Contains(madeByOwner, id.Type.String())) {
+	owner := metav1.GetControllerOf(o)
+	if owner != nil && (owner.Kind == "Pod" || slices.Contains(madeByOwner, id.Type.String())) {
 		return true
 	}
 
@@ -143,7 +144,8 @@ func cleanMetadata(o *object) {
 		kept["namespace"] = namespace
 	}
 
-	labels, annotations := o.GetLabels(), o.GetAnnotations()
+	labels := o.GetLabels()
+	annotations := o.GetAnnotations()
 	for _, name := range controllerAnnotations {
 		delete(annotations, name)
 	}

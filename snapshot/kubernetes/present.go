@@ -101,7 +101,8 @@ func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID,
 // clients set should change, so it copies the owner references and controller annotations from the existing object.
 func cleanForReplace(id objects.ID, o, now *object, createdAgain bool) {
 	// Copy these values before o is modified, because both arguments may be the same object.
-	owners, noted := now.GetOwnerReferences(), now.GetAnnotations()
+	owners := now.GetOwnerReferences()
+	noted := now.GetAnnotations()
 
 	if createdAgain {
 		// A recreated object has different addresses and a different generated selector.

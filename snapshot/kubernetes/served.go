@@ -153,7 +153,8 @@ func (v *versions) minor() (minor int) {
 var since = sync.OnceValue(func() map[schema.GroupVersion]int {
 	first := make(map[schema.GroupVersion]int)
 	for kind := range scheme.Scheme.AllKnownTypes() {
-		version, minor := kind.GroupVersion(), introduced(kind)
+		version := kind.GroupVersion()
+		minor := introduced(kind)
 		if minor > 0 && (first[version] == 0 || minor < first[version]) {
 			first[version] = minor
 		}
