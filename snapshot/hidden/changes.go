@@ -10,32 +10,38 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// changes is the state of the search in one change log.
+// logSearch is the state of the search for hidden objects in one change log.
 type changes struct {
 	lineage
 	searched bool
 
-	hidden      []time.Time // when each object of the last search was hidden
-	lockedUntil time.Time   // of the newest of them; zero if it was not locked then
+	// hidden holds the time at which each object found by the last search was deleted or overwritten.
+	hidden []time.Time
+
+	// lockedUntil is when the lock of the newest hidden object ends. It is zero if the object was not locked when it was hidden.
+	lockedUntil time.Time
 }
 
-// Changes returns the number of hidden objects in the change logs that are still locked, and says what was done to them.
+// Changes returns the number of hidden change log objects, and a message that describes what happened to them. It
+// counts only logs whose newest hidden object is still locked.
 func (v *View) Changes() (n int, what string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	var times []time.Time
 	for _, c := range v.logs {
 		if c.lockedUntil.After(v.Now()) {
 			times = append(times, c.hidden...)
 		}
 	}
+
 	if len(times) == 0 {
 		return 0, ""
 	}
 	return len(times), "locked change log segments were deleted or overwritten" + when(times)
 }
 
-// ForgetChanges makes the next listing of each change log search it again.
+// ForgetChanges causes each change log to be searched for hidden objects again when it is next listed.
 func (v *View) ForgetChanges() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -44,7 +50,8 @@ func (v *View) ForgetChanges() {
 	}
 }
 
-// findChanges adds the hidden objects below prefix, if that is a change log which was not searched yet.
+// findChanges searches the change log at prefix for hidden objects, and adds them to the view. It does nothing if
+// prefix is not a locked change log, or was already searched.
 func (v *View) findChanges(ctx context.Context, store storage.Store, prefix string) error {
 	v.mu.Lock()
 	c, versions := v.logs[prefix], v.versions
@@ -53,6 +60,7 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 	if !isDue {
 		return nil
 	}
+
 	parts := strings.Split(prefix, "/")
 	found, err := (&changelog.Log{Store: store, Cluster: parts[0], Lineage: parts[1]}).Hidden(ctx, versions, c.since)
 	if err != nil {
@@ -61,12 +69,16 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 	if found, err = v.withoutPruned(ctx, found, c.newest); err != nil {
 		return err
 	}
+
 	var until time.Time
 	if len(found) > 0 {
-		until, _ = v.brokenLock(ctx, found[len(found)-1]) // only for the alert: its error must not stop a restore
+		// Ignore the error. The result is used only for an alert, and a failure must not stop a restore.
+		until, _ = v.brokenLock(ctx, found[len(found)-1])
 	}
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	var times []time.Time
 	for _, o := range found {
 		v.objects[o.Key], times = o, append(times, o.Hidden)
@@ -77,10 +89,12 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 			": the store keeps earlier versions of these objects, so etcdha uses the oldest version of each",
 			"store", store.String(), "objects", len(found))
 	}
+
 	return nil
 }
 
-// withoutPruned omits what a prune removes: the oldest changes before the newest backup, after the end of their locks.
+// withoutPruned drops the leading versions that a regular prune may have deleted. These versions predate the newest
+// backup, and were hidden only after their locks had expired.
 func (v *View) withoutPruned(ctx context.Context, found []storage.Version, newest time.Time) ([]storage.Version, error) {
 	for !v.All && len(found) > 0 && found[0].Modified.Before(newest) {
 		if until, err := v.brokenLock(ctx, found[0]); err != nil || !until.IsZero() {

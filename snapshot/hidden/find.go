@@ -16,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Names in a store; see docs/store-format.md.
+// Names of directories and files in a store; see docs/store-format.md.
 const (
 	snapshotsDir = "snapshots/"
 	manifestName = "manifest.json"
@@ -25,15 +25,19 @@ const (
 var lineageDir = regexp.MustCompile(`/[0-9a-f]+-[0-9a-f]{8}/$`)
 
 const (
-	// maxClusters limits the search for a cluster whose name is not known, in a bucket that others use as well.
+	// maxClusters limits how many top-level directories are searched if no cluster name is given. The bucket may be
+	// shared with other applications.
 	maxClusters = 200
-	// parallelReads hides the round trips for the locks of a month of pruned backups.
+
+	// parallelReads is the number of backups whose locks are queried concurrently. This hides the latency when a month
+	// of pruned backups must be checked.
 	parallelReads = 16
-	// clockSkew is how far the clock of a host may be from that of the store. S3 refuses requests beyond it.
+
+	// clockSkew is the maximum difference between a host's clock and the store's clock. S3 refuses requests with a larger skew.
 	clockSkew = 15 * time.Minute
 )
 
-// lineages returns the directories of the lineages of a cluster, or of all clusters for "".
+// lineages returns the lineage directories of a cluster. If cluster is "", it returns the directories of all clusters.
 func lineages(ctx context.Context, store storage.Versioner, cluster string) (dirs []string, _ error) {
 	clusters := 0
 	for dir, err := range store.VersionDirs(ctx, strings.TrimPrefix(cluster+"/", "/")) {
@@ -50,26 +54,29 @@ func lineages(ctx context.Context, store storage.Versioner, cluster string) (dir
 			dirs, clusters = append(dirs, below...), clusters+1
 		}
 	}
+
 	return dirs, nil
 }
 
-// stored has the versions of the objects of one backup.
+// backupVersions holds all versions of the objects of one backup.
 type stored struct {
 	id       string
 	manifest []storage.Version
 	others   [][]storage.Version
 }
 
-// listBackups returns what has or had a manifest, oldest first.
+// listBackups returns the backups below prefix that have a current or hidden manifest, oldest first.
 func listBackups(ctx context.Context, store storage.Versioner, prefix string) (all []*stored, _ error) {
 	for versions, err := range store.Versions(ctx, prefix, "") {
 		if err != nil {
 			return nil, err
 		}
+
 		id, name, _ := strings.Cut(strings.TrimPrefix(versions[0].Key, prefix), "/")
 		if clutter.Is(name) {
 			continue
 		}
+
 		if len(all) == 0 || all[len(all)-1].id != id {
 			all = append(all, &stored{id: id})
 		}
@@ -79,23 +86,27 @@ func listBackups(ctx context.Context, store storage.Versioner, prefix string) (a
 			b.others = append(b.others, versions)
 		}
 	}
+
 	return slices.DeleteFunc(all, func(b *stored) bool { return b.manifest == nil }), nil
 }
 
-// lineage is what the versions of a lineage show.
+// lineage is the result of searching the object versions of one lineage.
 type lineage struct {
 	hidden   []Backup
-	isLocked bool      // its changes may be hidden, too
-	since    time.Time // from which on they count
-	newest   time.Time // when its newest backup began
+	isLocked bool      // true if the change log must be searched, too
+	since    time.Time // start of the period to search in the change log
+	newest   time.Time // start time of the newest backup
 }
 
-// readLineage counts the changes since the newest hidden backup, or else since the newest one. A prune may have removed earlier ones.
+// readLineage finds the hidden backups of a lineage, and decides which part of its change log to search. That part
+// starts at the newest hidden backup or, if there is none, at the newest backup. A prune may have removed earlier
+// changes.
 func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir string) (l lineage, _ error) {
 	all, err := listBackups(ctx, store, dir+snapshotsDir)
 	if err != nil || len(all) == 0 {
 		return l, err
 	}
+
 	found := make([]Backup, len(all))
 	group, reading := errgroup.WithContext(ctx)
 	group.SetLimit(parallelReads)
@@ -110,6 +121,7 @@ func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir str
 		return l, err
 	}
 	l.hidden = slices.DeleteFunc(found, func(b Backup) bool { return len(b.objects) == 0 })
+
 	newest := all[len(all)-1]
 	l.newest = began(newest.id)
 	switch {
@@ -122,6 +134,7 @@ func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir str
 		l.isLocked, l.since = !until.IsZero(), l.newest.Add(-clockSkew)
 		return l, err
 	}
+
 	return l, nil
 }
 
@@ -130,13 +143,16 @@ func began(id string) time.Time {
 	return at
 }
 
-// judge returns the hidden objects of a backup. It has none if it is untouched, or was pruned.
+// findHiddenObjects returns a Backup with the hidden objects of s. It has no objects if the backup is intact or was pruned.
 func (v *View) judge(ctx context.Context, s *stored) (Backup, error) {
 	b := Backup{ID: s.id}
 	if err := v.addHidden(ctx, &b, s.manifest, time.Time{}); err != nil {
 		return b, err
 	}
-	var commit time.Time // servers differ in the time of a version that is not current
+
+	// The manifest's time is the backup's commit time. Use it only if the manifest has a single, current version,
+	// because servers disagree on the times of noncurrent versions.
+	var commit time.Time
 	if manifest := s.manifest[len(s.manifest)-1]; len(b.objects) == 0 {
 		if !manifest.Current {
 			return b, nil
@@ -145,16 +161,20 @@ func (v *View) judge(ctx context.Context, s *stored) (Backup, error) {
 			commit = manifest.Modified
 		}
 	}
+
 	for _, versions := range s.others {
 		if err := v.addHidden(ctx, &b, versions, commit); err != nil {
 			return b, err
 		}
 	}
+
 	return b, nil
 }
 
-// addHidden adds the oldest version of an object that should not have been hidden. What was hidden before the commit of the backup is from
-// an earlier attempt. Once a backup has a hidden object, its others are needed whether they were locked or not.
+// addHidden adds to b the oldest version of an object that was hidden despite a lock. If b already has a hidden object,
+// no lock is required, because a restore needs all objects of the backup.
+//
+// Versions hidden before the backup's commit time belong to an earlier attempt, and are skipped.
 func (v *View) addHidden(ctx context.Context, b *Backup, versions []storage.Version, commit time.Time) error {
 	for _, o := range versions {
 		if !o.Hidden.IsZero() && o.Hidden.Before(commit) {
@@ -163,6 +183,7 @@ func (v *View) addHidden(ctx context.Context, b *Backup, versions []storage.Vers
 		if o.IsShown(versions) {
 			return nil
 		}
+
 		if len(b.objects) == 0 {
 			until, err := v.brokenLock(ctx, o)
 			if err != nil {
@@ -173,22 +194,26 @@ func (v *View) addHidden(ctx context.Context, b *Backup, versions []storage.Vers
 			}
 			b.Deleted, b.Time, b.LockedUntil = o.Deleted, o.Hidden, until
 		}
+
 		b.objects = append(b.objects, o)
 		return nil
 	}
+
 	return nil
 }
 
-// brokenLock returns the end of the lock of a version if it was hidden before that, and otherwise zero.
+// brokenLock returns the end of a version's lock, if the version was hidden while still locked. Otherwise it returns zero.
 func (v *View) brokenLock(ctx context.Context, o storage.Version) (time.Time, error) {
 	name := o.Key + " " + o.ID
 	if _, known := v.unlocked.Load(name); known || v.All {
 		return time.Time{}, nil
 	}
+
 	until, err := o.LockedUntil(ctx)
 	if err != nil || until.After(cmp.Or(o.Hidden, v.Now())) {
 		return until, err
 	}
+
 	v.unlocked.Store(name, nil)
 	return time.Time{}, nil
 }

@@ -1,8 +1,8 @@
-// Package hidden finds backups that were deleted or overwritten in a store with versions, and shows them again.
+// Package hidden finds backups that were deleted or overwritten in a versioned store, and makes them visible again.
 //
-// A lock protects a version, and not its name: any credential that may delete can put a marker on top of it. Objects of etcdha
-// never change, so the oldest version is the original. A prune never deletes a locked backup, so a backup hidden before the end
-// of its lock was tampered with. The package changes nothing in the store.
+// A lock protects a version of an object, but not the object's name: anyone with permission to delete can hide the version
+// behind a delete marker. etcdha never modifies its objects, so the oldest version is the original. A prune never deletes
+// a locked backup, so a backup that was hidden while locked has been tampered with. The package never modifies the store.
 //
 // It is not offered to other programs: see docs/testing.md.
 package hidden
@@ -24,35 +24,44 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// View has the hidden objects of one store. Its methods may be called concurrently.
+// View holds the hidden objects of one store. Its methods may be called concurrently.
 type View struct {
-	All bool // also what was not locked, such as pruned backups
+	All bool // include objects that were not locked, such as pruned backups
 	Now func() time.Time
-	Log *slog.Logger // is told of hidden changes
+	Log *slog.Logger // receives warnings about hidden change log objects
 
-	unlocked sync.Map // key and id of versions that were hidden without a lock, to save their requests
+	// unlocked caches which versions were hidden without a lock, to avoid repeated requests. Each entry consists of the
+	// object key and the version id.
+	unlocked sync.Map
 
 	mu       sync.Mutex
 	versions storage.Versioner
 	backups  []Backup
-	objects  map[string]storage.Version // by key
-	logs     map[string]*changes        // by prefix; only of locked lineages
+	objects  map[string]storage.Version // hidden objects, by key
+	logs     map[string]*changes        // change logs of the locked lineages, by prefix
 }
 
-// Patience is how long a search may delay a new backup.
+// Patience is the longest time that the search for hidden objects may delay a new backup.
 const Patience = 10 * time.Second
 
 // Backup is a backup with hidden objects.
 type Backup struct {
-	ID          string    `json:"-"`
-	Deleted     bool      `json:"deleted"`              // otherwise overwritten
-	Time        time.Time `json:"time,omitzero"`        // when that happened; zero if the store does not say
-	LockedUntil time.Time `json:"lockedUntil,omitzero"` // zero if it was not locked then, or with [View.All]
+	ID string `json:"-"`
+
+	// Deleted is true if the backup was deleted, and false if it was overwritten.
+	Deleted bool `json:"deleted"`
+
+	// Time is when the backup was hidden, or zero if the store does not report it.
+	Time time.Time `json:"time,omitzero"`
+
+	// LockedUntil is when the backup's lock ends. It is zero if the backup was not locked when it was hidden, or if
+	// [View.All] is set.
+	LockedUntil time.Time `json:"lockedUntil,omitzero"`
 
 	objects []storage.Version
 }
 
-// String says what was done to the backup, and how long its lock lasts.
+// String describes whether the backup was deleted or overwritten, and when its lock ends.
 func (b *Backup) String() string {
 	if b.LockedUntil.IsZero() {
 		return verb(b.Deleted)
@@ -60,18 +69,20 @@ func (b *Backup) String() string {
 	return verb(b.Deleted) + ", locked until " + b.LockedUntil.UTC().Format(time.DateOnly)
 }
 
-// Find looks for the hidden backups of a cluster, or of all clusters for "". It replaces what was found before, unless it
-// returns an error. Hidden changes are looked for when their log is first listed.
+// Find searches for the hidden backups of a cluster, or of all clusters if cluster is "". On success, the result
+// replaces the previous result. A change log is searched later, when it is first listed.
 func (v *View) Find(ctx context.Context, store storage.Versioner, cluster string) error {
 	if !v.All {
 		if may, err := store.MayLock(ctx); !may || err != nil {
 			return err
 		}
 	}
+
 	dirs, err := lineages(ctx, store, cluster)
 	if err != nil {
 		return err
 	}
+
 	var backups []Backup
 	logs := make(map[string]lineage)
 	for _, dir := range dirs {
@@ -83,6 +94,7 @@ func (v *View) Find(ctx context.Context, store storage.Versioner, cluster string
 			logs[dir+changelog.Dir+"/"] = l
 		}
 	}
+
 	v.replace(store, backups, logs)
 	return nil
 }
@@ -90,23 +102,29 @@ func (v *View) Find(ctx context.Context, store storage.Versioner, cluster string
 func (v *View) replace(store storage.Versioner, backups []Backup, logs map[string]lineage) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	if v.objects == nil {
 		v.objects, v.logs = make(map[string]storage.Version), make(map[string]*changes)
 	}
+
+	// Replace the hidden objects of backups, but keep the hidden objects of change logs.
 	maps.DeleteFunc(v.objects, func(key string, _ storage.Version) bool { return v.logs[path.Dir(key)+"/"] == nil })
 	for _, b := range backups {
 		for _, o := range b.objects {
 			v.objects[o.Key] = o
 		}
 	}
+
 	for prefix, l := range logs {
 		c := *cmp.Or(v.logs[prefix], new(changes))
-		if c.lockedUntil.After(v.Now()) && c.since.Before(l.since) { // a newer backup does not undo the tampering
+		// Keep searching from the earlier time, because a newer backup does not undo the tampering.
+		if c.lockedUntil.After(v.Now()) && c.since.Before(l.since) {
 			l.since = c.since
 		}
 		c.lineage, c.searched = l, c.searched && len(backups) <= len(v.backups)
 		v.logs[prefix] = &c
 	}
+
 	v.versions, v.backups = store, backups
 }
 
@@ -117,17 +135,19 @@ func (v *View) Backups() []Backup {
 	return slices.Clone(v.backups)
 }
 
-// Describe says what was done to some backups, and when. It returns "" for none.
+// Describe returns a message that says how many backups were deleted or overwritten, and when. It returns "" if backups is empty.
 func Describe(backups []Backup) string {
 	if len(backups) == 0 {
 		return ""
 	}
+
 	var verbs []string
 	var times []time.Time
 	for _, b := range backups {
 		verbs, times = append(verbs, verb(b.Deleted)), append(times, b.Time)
 	}
 	slices.Sort(verbs)
+
 	what := english.Plural(len(backups), "locked backup was", "locked backups were")
 	if backups[0].LockedUntil.IsZero() {
 		what = english.Plural(len(backups), "backup was", "backups were")
@@ -142,11 +162,12 @@ func verb(deleted bool) string {
 	return "overwritten"
 }
 
-// when returns the range of the known times, as the end of a sentence.
+// formatTimeRange formats the range of the nonzero times as " at T" or " between T1 and T2", for the end of a sentence.
 func when(times []time.Time) string {
 	if times = slices.DeleteFunc(times, time.Time.IsZero); len(times) == 0 {
 		return ""
 	}
+
 	first := slices.MinFunc(times, time.Time.Compare).UTC().Format(time.RFC3339)
 	last := slices.MaxFunc(times, time.Time.Compare).UTC().Format(time.RFC3339)
 	if first == last {

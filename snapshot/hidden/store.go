@@ -13,17 +13,18 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// IsNeeded reports whether the store has hidden objects, or a change log that may have some.
+// IsNeeded reports whether the store has hidden objects, or has a change log that may contain hidden objects.
 func (v *View) IsNeeded() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return len(v.logs) > 0
 }
 
-// Show returns a store that also has the hidden objects, as each later [View.Find] leaves them. They count as locked.
+// Show wraps a store so that its hidden objects are visible, and are reported as locked. The wrapper always reflects
+// the latest [View.Find].
 func (v *View) Show(store storage.Store) storage.Store { return &shown{store, v} }
 
-// In returns the hidden backups of a store from [View.Show], and none for any other.
+// In returns the hidden backups of a store returned by [View.Show]. For any other store, it returns nil.
 func In(store storage.Store) []Backup {
 	if s, ok := store.(*shown); ok {
 		return s.view.Backups()
@@ -31,7 +32,7 @@ func In(store storage.Store) []Backup {
 	return nil
 }
 
-// Lookup returns the backup of [In] with an id, or nil.
+// Lookup returns the hidden backup with the given id, or nil. See [In] for the stores that it supports.
 func Lookup(store storage.Store, id string) *Backup {
 	for _, b := range In(store) {
 		if b.ID == id {
@@ -41,7 +42,7 @@ func Lookup(store storage.Store, id string) *Backup {
 	return nil
 }
 
-// shown is a store with its hidden objects. It passes on the optional interfaces that a catalog uses.
+// overlay wraps a store and adds its hidden objects. It forwards the optional interfaces that a catalog uses.
 type shown struct {
 	storage.Store
 	view *View
@@ -57,11 +58,13 @@ func (s *shown) hidden(key string) (storage.Version, bool) {
 func (s *shown) hiddenBelow(prefix string) (found []storage.Object) {
 	s.view.mu.Lock()
 	defer s.view.mu.Unlock()
+
 	for key, o := range s.view.objects {
 		if strings.HasPrefix(key, prefix) {
 			found = append(found, o.Object)
 		}
 	}
+
 	slices.SortFunc(found, byKey)
 	return found
 }
@@ -83,7 +86,7 @@ func (s *shown) ListDir(ctx context.Context, dir string) iter.Seq2[string, error
 	return merge(storage.ListDir(ctx, s.Store, dir), slices.Compact(names), strings.Compare)
 }
 
-// merge joins two sorted lists. An element of hidden replaces an equal one.
+// merge merges two sorted sequences. If both contain an equal element, it yields only the element from hidden.
 func merge[T any](listed iter.Seq2[T, error], hidden []T, compare func(a, b T) int) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		left := hidden
@@ -94,11 +97,13 @@ func merge[T any](listed iter.Seq2[T, error], hidden []T, compare func(a, b T) i
 				}
 				left = left[1:]
 			}
+
 			isReplaced := err == nil && len(left) > 0 && compare(left[0], next) == 0
 			if !isReplaced && !yield(next, err) || err != nil {
 				return
 			}
 		}
+
 		for _, next := range left {
 			if !yield(next, nil) {
 				return
@@ -142,6 +147,7 @@ func (s *shown) DeleteAll(ctx context.Context, keys []string) error {
 		delete(s.view.objects, key)
 	}
 	s.view.mu.Unlock()
+
 	return storage.DeleteAll(ctx, s.Store, keys)
 }
 
