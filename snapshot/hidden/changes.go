@@ -54,7 +54,8 @@ func (v *View) ForgetChanges() {
 // prefix is not a locked change log, or was already searched.
 func (v *View) findChanges(ctx context.Context, store storage.Store, prefix string) error {
 	v.mu.Lock()
-	c, versions := v.logs[prefix], v.versions
+	c := v.logs[prefix]
+	versions := v.versions
 	isDue := c != nil && !c.searched
 	v.mu.Unlock()
 	if !isDue {
@@ -81,10 +82,14 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 
 	var times []time.Time
 	for _, o := range found {
-		v.objects[o.Key], times = o, append(times, o.Hidden)
+		v.objects[o.Key] = o
+		times = append(times, o.Hidden)
 	}
-	c.hidden, c.lockedUntil = slices.Clone(times), until
-	if c.searched = true; len(found) > 0 {
+	c.hidden = slices.Clone(times)
+	c.lockedUntil = until
+	c.searched = true
+
+	if len(found) > 0 {
 		v.Log.Warn("captured changes were deleted or overwritten"+when(times)+
 			": the store keeps earlier versions of these objects, so etcdha uses the oldest version of each",
 			"store", store.String(), "objects", len(found))

@@ -51,7 +51,8 @@ func lineages(ctx context.Context, store storage.Versioner, cluster string) (dir
 			if err != nil {
 				return nil, err
 			}
-			dirs, clusters = append(dirs, below...), clusters+1
+			dirs = append(dirs, below...)
+			clusters++
 		}
 	}
 
@@ -128,10 +129,12 @@ func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir str
 	case v.All:
 		l.isLocked = true
 	case len(l.hidden) > 0:
-		l.isLocked, l.since = true, began(l.hidden[len(l.hidden)-1].ID).Add(-clockSkew)
+		l.isLocked = true
+		l.since = began(l.hidden[len(l.hidden)-1].ID).Add(-clockSkew)
 	case newest.manifest[len(newest.manifest)-1].Current:
 		until, err := newest.manifest[0].LockedUntil(ctx)
-		l.isLocked, l.since = !until.IsZero(), l.newest.Add(-clockSkew)
+		l.isLocked = !until.IsZero()
+		l.since = l.newest.Add(-clockSkew)
 		return l, err
 	}
 
@@ -192,7 +195,9 @@ func (v *View) addHidden(ctx context.Context, b *Backup, versions []storage.Vers
 			if until.IsZero() && !v.All {
 				continue
 			}
-			b.Deleted, b.Time, b.LockedUntil = o.Deleted, o.Hidden, until
+			b.Deleted = o.Deleted
+			b.Time = o.Hidden
+			b.LockedUntil = until
 		}
 
 		b.objects = append(b.objects, o)

@@ -90,7 +90,8 @@ func (v *View) Find(ctx context.Context, store storage.Versioner, cluster string
 		if err != nil {
 			return err
 		}
-		if backups = append(backups, l.hidden...); l.isLocked {
+		backups = append(backups, l.hidden...)
+		if l.isLocked {
 			logs[dir+changelog.Dir+"/"] = l
 		}
 	}
@@ -104,7 +105,8 @@ func (v *View) replace(store storage.Versioner, backups []Backup, logs map[strin
 	defer v.mu.Unlock()
 
 	if v.objects == nil {
-		v.objects, v.logs = make(map[string]storage.Version), make(map[string]*changes)
+		v.objects = make(map[string]storage.Version)
+		v.logs = make(map[string]*changes)
 	}
 
 	// Replace the hidden objects of backups, but keep the hidden objects of change logs.
@@ -121,11 +123,13 @@ func (v *View) replace(store storage.Versioner, backups []Backup, logs map[strin
 		if c.lockedUntil.After(v.Now()) && c.since.Before(l.since) {
 			l.since = c.since
 		}
-		c.lineage, c.searched = l, c.searched && len(backups) <= len(v.backups)
+		c.lineage = l
+		c.searched = c.searched && len(backups) <= len(v.backups)
 		v.logs[prefix] = &c
 	}
 
-	v.versions, v.backups = store, backups
+	v.versions = store
+	v.backups = backups
 }
 
 // Backups returns the hidden backups.
@@ -144,7 +148,8 @@ func Describe(backups []Backup) string {
 	var verbs []string
 	var times []time.Time
 	for _, b := range backups {
-		verbs, times = append(verbs, verb(b.Deleted)), append(times, b.Time)
+		verbs = append(verbs, verb(b.Deleted))
+		times = append(times, b.Time)
 	}
 	slices.Sort(verbs)
 
@@ -164,7 +169,8 @@ func verb(deleted bool) string {
 
 // formatTimeRange formats the range of the nonzero times as " at T" or " between T1 and T2", for the end of a sentence.
 func when(times []time.Time) string {
-	if times = slices.DeleteFunc(times, time.Time.IsZero); len(times) == 0 {
+	times = slices.DeleteFunc(times, time.Time.IsZero)
+	if len(times) == 0 {
 		return ""
 	}
 
