@@ -1,4 +1,4 @@
-// Package keys reads the keys of backups that a user names, in flags or in the configuration of the daemon.
+// Package keys loads the encryption and signature keys that a user specifies in flags or in the daemon's configuration.
 //
 // It is not offered to other programs: see docs/testing.md.
 package keys
@@ -12,13 +12,13 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Option is a flag or a key of the configuration with its values. Errors begin with its name.
+// Option is a flag or configuration setting, together with its values. Error messages start with the option's name.
 type Option struct {
 	Name   string
 	Values []string
 }
 
-// read calls add for each value. Errors are a [fail.ErrUsage].
+// read calls add for each value. It wraps any error as a [fail.ErrUsage].
 func (o Option) read(add func(string) error) error {
 	for _, value := range o.Values {
 		if err := add(value); err != nil {
@@ -28,12 +28,16 @@ func (o Option) read(add func(string) error) error {
 	return nil
 }
 
-// Recipients reads who can decrypt new backups, from values and from files. It returns nil if neither option has a
-// value. An empty list is not nil, so that it cannot disable the encryption: [seal.Options.Check] refuses it.
+// Recipients loads the public keys to which new backups are encrypted, from literal values and from files. It returns
+// nil if neither option has a value.
+//
+// If the files contain no keys, the result is empty but not nil, and [seal.Options.Check] refuses it. An empty file
+// therefore cannot disable encryption.
 func Recipients(values, files Option) (*seal.Recipients, error) {
 	if len(values.Values)+len(files.Values) == 0 {
 		return nil, nil
 	}
+
 	all := new(seal.Recipients)
 	if err := values.read(all.Add); err != nil {
 		return nil, err
@@ -41,7 +45,7 @@ func Recipients(values, files Option) (*seal.Recipients, error) {
 	return all, files.read(all.AddFile)
 }
 
-// Identities reads the keys that decrypt backups. It returns nil if there are none.
+// Identities loads the private keys that decrypt backups. It returns nil if no file is given.
 func Identities(files Option, passphrase seal.Passphrase) (*seal.Identities, error) {
 	if len(files.Values) == 0 {
 		return nil, nil
@@ -50,7 +54,7 @@ func Identities(files Option, passphrase seal.Passphrase) (*seal.Identities, err
 	return all, files.read(func(name string) error { return all.AddFile(name, passphrase) })
 }
 
-// Verify reads the public keys of signatures.
+// Verify loads the public keys that verify signatures.
 func Verify(files []string) ([]ed25519.PublicKey, error) {
 	var all []ed25519.PublicKey
 	for _, name := range files {
