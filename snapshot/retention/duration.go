@@ -11,8 +11,8 @@ import (
 const day = duration.Day
 
 // ParseDuration parses how long to keep backups: whole weeks, days and hours in that
-// order, each at most once, as in 2w, 14d, 36h or 1d12h. A day is always 24 hours, even
-// if the clock changes for summer time.
+// order, each at most once, as in 2w, 14d, 36h or 1d12h. A day is always 24 hours,
+// regardless of daylight saving time.
 //
 // It refuses months and years, because their lengths differ; use Monthly and Yearly. It
 // also refuses m, which means minutes in some tools and months in others: a wrong guess
@@ -31,11 +31,13 @@ func ParseDuration(s string) (time.Duration, error) {
 var errForm = errors.New("use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported, because their length " +
 	"varies")
 
-// formatDuration returns days and hours as ParseDuration reads them, if it can.
+// formatDuration formats d in days and hours, as ParseDuration accepts them. If d is not a whole number of hours, it
+// uses Go's format.
 func formatDuration(d time.Duration) string {
 	if d%time.Hour != 0 {
 		return d.String()
 	}
+
 	var text string
 	if d >= day {
 		text = fmt.Sprintf("%dd", d/day)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// lineage has the backups of one lineage, newest first.
+// lineage holds the decisions about the backups of one lineage, newest first.
 type lineage []*Decision
 
 func (l lineage) where(has func(*Decision) bool) lineage {
@@ -19,7 +19,7 @@ func (l lineage) where(has func(*Decision) bool) lineage {
 	return found
 }
 
-// newest returns the newest backup for which has is true, or nil.
+// newest returns the newest backup that satisfies the predicate, or nil.
 func (l lineage) newest(has func(*Decision) bool) *Decision {
 	if i := slices.IndexFunc(l, has); i >= 0 {
 		return l[i]
@@ -31,7 +31,7 @@ func (l lineage) decide(p Policy, now time.Time) {
 	dated := l.where(func(d *Decision) bool { return !d.Started.IsZero() && !d.Started.After(now) })
 	ordinary := dated.where(func(d *Decision) bool { return !d.Emergency })
 	sound := ordinary.where(func(d *Decision) bool { return !d.failed() })
-	better := sound.newest((*Decision).passed) // nil if there is none
+	better := sound.newest((*Decision).passed) // newest proven backup, or nil
 
 	l.keepAsked(now)
 	ordinary.keepNewest("of its lineage", func(*Decision) bool { return true })
@@ -40,11 +40,13 @@ func (l lineage) decide(p Policy, now time.Time) {
 	l.keepHighestRevision()
 	l.where(func(d *Decision) bool { return d.flaw() == "" }).keepHighestRevision()
 	dated.keepUntilBetter(better)
+
 	for _, r := range p.rules() {
 		sound.keepByRule(r)
 	}
 	if p.Within > 0 {
-		// The newest sound backup is protected, so the next plan counts from the same time.
+		// Measure from the newest ordinary backup that has not failed. That backup is always kept, so the next plan
+		// measures from the same time.
 		if len(sound) > 0 {
 			now = sound[0].Started
 		}
@@ -59,13 +61,14 @@ func (l lineage) decide(p Policy, now time.Time) {
 		d.KeepLog = true
 	}
 
-	// A log can be cut only at its start. A backup before a move therefore holds none: it would hold all changes of 30 days.
+	// This step comes after KeepLog is set, so that a backup kept only for an address change does not retain the log. A
+	// log can be cut only at its start, so such a backup would retain 30 days of changes.
 	l.keepBeforeMoves()
 	l.keepTwins()
 	l.explain(better)
 }
 
-// keepAsked keeps backups that are held or locked, and those without a valid date.
+// keepProtected keeps the backups that are held, are locked, or have no valid date.
 func (l lineage) keepAsked(now time.Time) {
 	for _, d := range l {
 		if d.Held {
@@ -83,14 +86,15 @@ func (l lineage) keepAsked(now time.Time) {
 	}
 }
 
-// keepNewest keeps the newest backup for which has is true. If that one has failed, it also
-// keeps the newest one that has not.
+// keepNewest keeps the newest backup that satisfies the predicate. If that backup has failed, it also keeps the newest
+// matching backup that has not failed.
 func (l lineage) keepNewest(what string, has func(*Decision) bool) {
 	d := l.newest(has)
 	if d == nil {
 		return
 	}
 	d.keep("newest " + what)
+
 	if !d.failed() {
 		return
 	}
@@ -100,7 +104,7 @@ func (l lineage) keepNewest(what string, has func(*Decision) bool) {
 	}
 }
 
-// keepHighestRevision keeps the newest data, even if a wrong clock gave them an earlier date.
+// keepHighestRevision keeps the backup with the newest data, even if a wrong clock gave it an earlier date.
 func (l lineage) keepHighestRevision() {
 	if len(l) == 0 {
 		return
@@ -110,13 +114,14 @@ func (l lineage) keepHighestRevision() {
 	}
 }
 
-// keepBeforeMoves keeps the last backup before each change of addresses.
-// If that backup is flawed, it also keeps the newest sound backup before it.
+// keepBeforeMoves keeps the last backup before each change of the members' addresses. If that backup has failed or is
+// an emergency backup, it also keeps the newest good backup before it.
 func (l lineage) keepBeforeMoves() {
 	for i, d := range l {
 		if !d.IsBeforeMove {
 			continue
 		}
+
 		sound := l[i:].newest(func(d *Decision) bool { return d.flaw() == "" })
 		for _, kept := range []*Decision{d, sound} {
 			if kept != nil {
@@ -126,6 +131,7 @@ func (l lineage) keepBeforeMoves() {
 	}
 }
 
+// keepUntilBetter keeps each failed or emergency backup, unless the given proven backup started later.
 func (l lineage) keepUntilBetter(better *Decision) {
 	for _, d := range l {
 		if flaw := d.flaw(); flaw != "" && (better == nil || !better.Started.After(d.Started)) {
@@ -134,9 +140,10 @@ func (l lineage) keepUntilBetter(better *Decision) {
 	}
 }
 
-// keepByRule keeps the newest backup of each period, for as many periods as the rule has.
-// It compares a period with all earlier ones and not only with the last: if a clock is set
-// back across midnight, backups of one day are on both sides of the next.
+// keepByRule keeps the newest backup of each period, for up to r.number periods.
+//
+// It remembers all periods seen so far, because the backups of a period need not be adjacent. If a clock is set back
+// across midnight, the backups of two days interleave.
 func (l lineage) keepByRule(r rule) {
 	seen := make(map[string]bool)
 	for _, d := range l {
@@ -159,11 +166,14 @@ func (l lineage) keepWithin(within time.Duration, end time.Time) {
 	}
 }
 
-// keepMoments keeps one backup for each unbroken log that reaches into a time before the newest backup: the last one before
-// that time, or else its first one. A backup without a log is kept if it is of that time.
+// keepMoments keeps the backups needed to restore any moment in a time window. The window starts the given duration
+// before the newest backup.
+//
+// For each unbroken log that overlaps the window, it keeps the last backup before the window, or else the log's first
+// backup. A backup without a log is kept if it lies in the window.
 func (l lineage) keepMoments(moments time.Duration) {
 	start := l[0].Started.Add(-moments)
-	bases := make(map[int64]*Decision) // by the end of their log
+	bases := make(map[int64]*Decision) // the backup to keep for each log, keyed by the log's end time
 	for _, d := range l {
 		switch end := d.LogUntil.UnixNano(); {
 		case d.LogUntil.IsZero():
@@ -175,18 +185,20 @@ func (l lineage) keepMoments(moments time.Duration) {
 			bases[end] = d
 		}
 	}
+
 	for _, d := range bases {
 		d.keep("moments of " + formatDuration(moments))
 		d.KeepLog = true
 	}
 }
 
-// keepTwins keeps a backup if another one with the same ID is kept.
+// keepDuplicates keeps every backup that has the same ID as a kept backup.
 func (l lineage) keepTwins() {
 	kept := make(map[string]bool)
 	for _, d := range l {
 		kept[d.ID] = kept[d.ID] || d.Keep
 	}
+
 	for _, d := range l {
 		if !d.Keep && kept[d.ID] {
 			d.keep("a backup with the same id is kept")
@@ -194,13 +206,14 @@ func (l lineage) keepTwins() {
 	}
 }
 
-// explain adds the reason to the backups that are removed. One with a flaw is removed only
-// if there is a better one.
+// explain adds a reason to each backup that is removed. better may be nil: in that case, no failed or emergency backup
+// is removed.
 func (l lineage) explain(better *Decision) {
 	for _, d := range l {
 		if d.Keep {
 			continue
 		}
+
 		reason := "outside every rule"
 		if flaw := d.flaw(); flaw != "" {
 			reason = flaw + "; " + better.ID + " was verified again"

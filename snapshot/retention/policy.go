@@ -13,27 +13,31 @@ import (
 // weeks (from Monday), months and years. Periods without a backup do not count, so that a
 // gap does not remove older backups.
 type Policy struct {
-	Last    int // newest backups, whatever their dates
-	Hourly  int // an hour that the clock repeats when it is set back is two
+	Last    int // number of newest backups to keep, regardless of their dates
+	Hourly  int // an hour that repeats when the clock is set back counts twice
 	Daily   int
 	Weekly  int
 	Monthly int
 	Yearly  int
 
-	// Within keeps all backups that started at most this long before the newest ordinary
-	// backup that has not failed. It does not count from the present, so that old backups
-	// stay if there are no new ones, or if the clock is wrong.
+	// Within keeps all backups that started at most this long before the newest ordinary backup that has not failed. It
+	// is not measured from the current time, so old backups survive if backups stop or the clock is wrong.
 	Within time.Duration
 
-	// Moments keeps as few backups as give, together with the log of a capture, every moment of this long before the newest
-	// ordinary backup that has not failed, and all later ones. Without a log, it keeps every backup of that time.
+	// Moments is the length of a time window in which every moment stays restorable. The window starts this long before
+	// the newest ordinary backup that has not failed, and has no end.
+	//
+	// The rule keeps the fewest backups that cover the window together with the change log. Without a log, it keeps
+	// every backup in the window.
 	Moments time.Duration
 
-	// Lineages is how long an earlier lineage of the cluster stays: until the newest lineage has a trusted, proven backup that started
-	// this long after its end. Zero keeps them for ever. It selects no backup, and [Plan] ignores it; package snapshot applies it.
+	// Lineages is how long an earlier lineage of the cluster is kept after its end. The lineage expires once the newest
+	// lineage has a trusted, proven backup that started at least this much later. Zero keeps earlier lineages forever.
+	//
+	// [Plan] ignores this field. Package snapshot applies it.
 	Lineages time.Duration
 
-	// Location is where hours and days begin.
+	// Location is the time zone of the calendar rules.
 	Location *time.Location
 }
 
@@ -47,6 +51,7 @@ func (p Policy) Check() error {
 		}
 		some = some || r.number > 0
 	}
+
 	switch {
 	case p.Within < 0:
 		return fmt.Errorf("within: %v is negative", p.Within)
@@ -59,6 +64,7 @@ func (p Policy) Check() error {
 	case p.Location == nil:
 		return errors.New("it has no time zone")
 	}
+
 	return nil
 }
 
@@ -73,7 +79,7 @@ type rule struct {
 func (p Policy) rules() []rule {
 	return []rule{
 		{"last", p.Last, func(d *Decision) string { return d.ID }, func(string) string { return fmt.Sprintf("last %d", p.Last) }},
-		// The offset tells two hours of one name apart.
+		// The UTC offset distinguishes the two occurrences of an hour when the clock is set back.
 		p.calendar("hourly", p.Hourly, layout("2006-01-02 15:00Z07:00")),
 		p.calendar("daily", p.Daily, layout("2006-01-02")),
 		p.calendar("weekly", p.Weekly, isoWeek),
@@ -95,7 +101,7 @@ func layout(layout string) func(time.Time) string {
 	return func(local time.Time) string { return local.Format(layout) }
 }
 
-// isoWeek names the week as ISO 8601 does: its year is that of its Thursday.
+// isoWeek formats the ISO 8601 week of a time. A week belongs to the year that contains its Thursday.
 func isoWeek(local time.Time) string {
 	year, week := local.ISOWeek()
 	return fmt.Sprintf("%04d-W%02d", year, week)

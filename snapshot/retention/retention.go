@@ -3,10 +3,11 @@
 //
 // These rules hold for every policy:
 //
-//   - A plan never removes the newest backup of a lineage, the newest one that was verified
-//     again after it was stored, the newest rehearsed one, or the one with the highest revision. It never removes a
-//     backup that is held, locked, dated in the future, or the last before a move.
-//   - A backup that has failed or has a wrong date does not replace another one.
+//   - In each lineage, a plan keeps the newest backup, the newest re-verified backup, the newest
+//     rehearsed backup, and the backup with the highest revision.
+//   - A plan never removes a backup that is held, locked or dated in the future, or the last
+//     backup before the members' addresses changed.
+//   - A backup that has failed or has a wrong date never displaces another backup.
 //   - Lineages do not affect each other.
 //   - After a plan was applied, the next plan with the same policy removes nothing more.
 //   - If [Policy.Check] refuses the policy, every backup is kept.
@@ -18,76 +19,77 @@ import (
 	"time"
 )
 
-// Proof is the result of the newest report of a kind.
+// Proof is the result of a backup's newest verification or rehearsal.
 type Proof int
 
-// Unproven means that there is no report, or none that checked the structure of the db.
+// Values of a [Proof]. Unproven means that no report exists, or that no report checked the structure of the db.
 const (
 	Unproven Proof = iota
 	Passed
 	Failed
 )
 
-// Backup has the facts about a backup that a plan depends on.
+// Backup holds the facts about a backup that a plan depends on.
 type Backup struct {
 	ID, Lineage string
 	Started     time.Time
-	Emergency   bool   // from a single survivor, possibly stale
-	Verified    Proof  // by a verification after the save that reached the structure of the db
-	Rehearsed   Proof  // by a restore into a throwaway cluster
-	Held        bool   // by a hold
-	Locked      string // describes the lock of the store; "" if there is none
+	Emergency   bool   // taken from a single surviving member, and possibly stale
+	Verified    Proof  // result of a later verification that checked the db's structure
+	Rehearsed   Proof  // result of a restore into a temporary cluster
+	Held        bool   // true if a hold protects the backup
+	Locked      string // description of the store's lock on the backup; "" if unlocked
 
-	// Revision shows the newest data if a clock has fallen back.
+	// Revision is the backup's etcd revision. It identifies the newest data even if a clock was set back.
 	Revision int64
-	// IsBeforeMove means that the members had other addresses in the next backup, which may therefore come from a copy of the machine.
+
+	// IsBeforeMove means that the members have different addresses in the next backup. The next backup may therefore
+	// come from a clone of the machine.
 	IsBeforeMove bool
 
-	// LogUntil is the end of the unbroken log that continues the backup, or zero. Backups with the same time are on the same log.
+	// LogUntil is the end time of the unbroken change log that follows the backup, or zero if there is no such log.
+	// Backups with the same LogUntil share a log.
 	LogUntil time.Time
 }
 
-// BeforeMove is the reason for a backup with [Backup.IsBeforeMove].
+// BeforeMove is the reason given for keeping a backup because of [Backup.IsBeforeMove].
 const BeforeMove = "last before the members' addresses changed (30 days)"
 
-// Decision is the decision about one backup. It always has a reason. A backup that is
-// kept has all reasons that apply.
+// Decision says whether to keep one backup. It always has at least one reason. For a kept backup, it lists all reasons
+// that apply.
 type Decision struct {
 	Backup
 	Keep    bool
-	KeepLog bool // the changes after the backup are kept, up to the end of the log
+	KeepLog bool // true to also keep the change log from this backup onward
 	Reasons []string
 }
 
-// Plan decides about each backup, and returns the decisions newest first, and
-// by the greater ID at equal times. The order of the input does not matter.
+// Plan decides which backups to keep. It returns the decisions newest first, with ties ordered by descending ID. The
+// order of the input does not matter.
 //
-// The backups may belong to several lineages, and each lineage is planned separately. If
-// two backups have the same lineage and ID, they cannot be removed separately, so both are
-// kept if one is.
+// Each lineage is planned separately. Backups with the same lineage and ID cannot be removed separately, so they are
+// all kept if any of them is.
 //
-// A backup that started after now, or has no start time, is kept. No rule counts it, and
-// neither do the following paragraphs: a clock that was ahead must not cause good backups
-// to be removed.
+// A backup that started after now, or has no start time, is kept. The policy and the rules below ignore it, because a
+// clock that was ahead must not cause good backups to be removed.
 //
-// A backup has failed if its verification or its rehearsal has failed. It is proven if one
-// of them has passed and none has failed. The rules of the policy select only ordinary
-// backups that have not failed. A failed backup or an emergency backup is kept if
-// [Policy.Within] covers it, or if no proven ordinary backup started after it: until then
+// A backup has failed if its verification or its rehearsal has failed. It is proven if either check has passed and
+// neither has failed. The rules of the policy select only ordinary backups that have not failed. A failed or emergency
+// backup is kept if [Policy.Within] covers it. It is also kept until there is a later proven, ordinary backup, because
 // it may be the only backup of its time.
 //
-// The newest ordinary backup is protected, and so are the newest one that was verified again and the newest rehearsed one.
-// If one of these has failed, as the newest of all or in the other kind of proof, the
-// newest one that has not failed is protected as well.
+// Three ordinary backups are always kept: the newest, the newest re-verified, and the newest rehearsed. If such a
+// backup has failed any check, the newest backup of the same category that has not failed is kept as well.
 //
-// The log is kept after the backups that [Policy.Moments] selects, and after the newest two that stay and have not failed: if the
-// newest one turns out to be damaged, the other one leads to the same moments. A backup that stays only for a move does not count.
+// The change log is kept after the backups that [Policy.Moments] selects. It is also kept after the two newest kept
+// backups that have not failed: if the newest turns out to be damaged, the second can restore the same moments. A
+// backup that is kept only because of an address change is not counted among the two.
 func Plan(backups []Backup, p Policy, now time.Time) []Decision {
 	plan := make([]Decision, len(backups))
 	for i, b := range backups {
 		plan[i].Backup = b
 	}
 	slices.SortFunc(plan, newestFirst)
+
 	refused := p.Check()
 	lineages := make(map[string]lineage)
 	for i := range plan {
@@ -99,13 +101,16 @@ func Plan(backups []Backup, p Policy, now time.Time) []Decision {
 		}
 		lineages[d.Lineage] = append(lineages[d.Lineage], d)
 	}
+
 	for _, l := range lineages {
 		l.decide(p, now)
 	}
+
 	return plan
 }
 
-// newestFirst compares all fields, so that the order does not depend on the input.
+// newestFirst orders decisions by descending start time. It breaks ties by all other fields of the backup, so that the
+// result does not depend on the input order.
 func newestFirst(a, b Decision) int {
 	return cmp.Or(
 		b.Started.Compare(a.Started),
@@ -147,7 +152,7 @@ func (d *Decision) rehearsed() bool { return d.Rehearsed == Passed }
 
 func (d *Decision) passed() bool { return d.verified() || d.rehearsed() }
 
-// flaw returns why the rules do not count a backup, or "" if they do.
+// flaw returns the reason why the policy's rules ignore a backup, or "" if the backup is eligible.
 func (d *Decision) flaw() string {
 	switch {
 	case d.Emergency:
