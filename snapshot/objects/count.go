@@ -8,9 +8,10 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Count returns how many objects existed at a revision, by type and namespace: the ids have no name. Revision 0 is the
-// newest one. These are the numbers that the API gave then. If the newest compaction has finished, as almost always, Count
-// reads the db once and remembers no keys.
+// Count returns how many objects existed at a revision, by type and namespace. The Name of each returned ID is empty.
+// Revision 0 means the newest revision. The counts match what the Kubernetes API reported at that revision.
+//
+// If the newest compaction has finished, which is almost always the case, Count reads the db once and keeps no keys in memory.
 func Count(ctx context.Context, db *dbfile.File, prefix string, revision int64) (map[ID]int, error) {
 	h, err := readHistory(ctx, db)
 	if err != nil {
@@ -19,6 +20,7 @@ func Count(ctx context.Context, db *dbfile.File, prefix string, revision int64) 
 	if revision, err = h.check(revision); err != nil {
 		return nil, err
 	}
+
 	counts := make(map[ID]int)
 	add := func(r dbfile.Record, n int) {
 		if id, ok := ParseKey(prefix, r.Key); ok {
@@ -28,10 +30,12 @@ func Count(ctx context.Context, db *dbfile.File, prefix string, revision int64) 
 			}
 		}
 	}
+
 	if !h.compacted {
 		err := db.ForEachLiveAt(ctx, revision, func(r dbfile.Record) error { add(r, 1); return nil })
 		return counts, err
 	}
+
 	err = db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		if r.Main > revision {
 			return errEnough
@@ -45,13 +49,13 @@ func Count(ctx context.Context, db *dbfile.File, prefix string, revision int64) 
 	return counts, err
 }
 
-// errEnough ends an iteration.
+// errStop ends an iteration early.
 var errEnough = errors.New("enough was read")
 
-// history is the range of revisions whose state a db has.
+// history is the range of revisions that can be read from a db.
 type history struct {
 	first, last int64
-	compacted   bool // the newest compaction has finished
+	compacted   bool // true if the newest compaction has finished
 }
 
 func readHistory(ctx context.Context, db *dbfile.File) (history, error) {
@@ -60,11 +64,11 @@ func readHistory(ctx context.Context, db *dbfile.File) (history, error) {
 		return history{}, err
 	}
 	last, err := db.LastRevision(ctx)
-	first := max(content.CompactRevision, 1) // a cluster begins at 1
+	first := max(content.CompactRevision, 1) // a new cluster starts at revision 1
 	return history{first, max(first, last), content.FinishedCompact == content.CompactRevision}, err
 }
 
-// check returns a revision that a user gives, and the newest one for 0.
+// resolve returns the given revision if it is in range, or the newest revision if it is 0.
 func (h history) check(revision int64) (int64, error) {
 	switch {
 	case revision == 0:
@@ -75,10 +79,11 @@ func (h history) check(revision int64) (int64, error) {
 	return revision, nil
 }
 
-// step returns by how many keys a record changes their number. A finished compaction leaves one put for each key.
+// keyDelta returns the effect of a record on the number of live keys: -1, 0 or 1. It relies on a finished compaction,
+// which leaves exactly one put for each live key.
 func (h history) step(r dbfile.Record) int {
 	switch {
-	case r.Main <= h.first && r.Tombstone: // of the compacted revision itself; some versions keep it
+	case r.Main <= h.first && r.Tombstone: // some etcd versions keep tombstones at the compact revision
 		return 0
 	case r.Tombstone:
 		return -1

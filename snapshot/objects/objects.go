@@ -1,7 +1,7 @@
-// Package objects finds the objects of Kubernetes in an etcd db.
+// Package objects finds Kubernetes objects in an etcd db.
 //
-// The key of a record gives the type, the namespace and the name of an object, as kube-apiserver builds it. So most of
-// this package also works if the values are encrypted at rest. It reads through [dbfile], which trusts no byte.
+// kube-apiserver encodes the type, namespace and name of an object in its etcd key. Most of this package therefore
+// works even if the values are encrypted at rest. It reads the db through [dbfile], which treats the file as untrusted.
 package objects
 
 import (
@@ -12,13 +12,13 @@ import (
 // DefaultPrefix is the default of kube-apiserver's --etcd-prefix.
 const DefaultPrefix = "/registry"
 
-// Type is a type of objects, such as deployments of the group apps.
+// Type is a Kubernetes resource type, such as deployments in the group apps.
 type Type struct {
-	Group    string // empty for the core group, and for a built-in type that this version does not know
+	Group    string // empty for the core group, and for built-in types unknown to etcdha
 	Resource string // plural, in lower case
 }
 
-// String returns the type as kubectl takes it, such as "pods" or "deployments.apps".
+// String returns the type in kubectl's notation, such as "pods" or "deployments.apps".
 func (t Type) String() string {
 	if t.Group == "" {
 		return t.Resource
@@ -29,24 +29,26 @@ func (t Type) String() string {
 // ID identifies an object in a cluster.
 type ID struct {
 	Type
-	Namespace string // empty for an object of the whole cluster
+	Namespace string // empty for a cluster-scoped object
 	Name      string
 }
 
-// String returns the object as kubectl takes it, without its namespace: "deployments.apps/web".
+// String returns the type and name in kubectl's notation, such as "deployments.apps/web". It omits the namespace.
 func (id ID) String() string { return id.Type.String() + "/" + id.Name }
 
-// ParseKey returns the object that is stored under a key of etcd. prefix is kube-apiserver's --etcd-prefix. ok is false if
-// the key is not that of an object: other programs have keys in etcd, and kube-apiserver has some for its own use.
+// ParseKey returns the ID of the object stored under an etcd key. prefix is kube-apiserver's --etcd-prefix. ok is false
+// for keys that hold no object, such as the keys of other programs and kube-apiserver's internal keys.
 func ParseKey(prefix string, key []byte) (id ID, ok bool) {
 	rest, ok := strings.CutPrefix(string(key), strings.TrimSuffix(path.Join("/", prefix), "/")+"/")
 	if !ok {
 		return ID{}, false
 	}
+
 	parts := strings.Split(rest, "/")
 	if id.Type, parts, ok = parseType(parts); !ok {
 		return ID{}, false
 	}
+
 	switch len(parts) {
 	case 1:
 		id.Name = parts[0]
@@ -56,7 +58,8 @@ func ParseKey(prefix string, key []byte) (id ID, ok bool) {
 	return id, id.Name != ""
 }
 
-// parseType takes the type from the parts of a key, and returns the others. Only groups contain a dot:
+// parseType parses the type from the leading path elements of a key, and returns the remaining elements.
+// A group is recognized by its dot. Keys have these forms:
 //
 //	pods/NAMESPACE/NAME
 //	GROUP/RESOURCE/NAMESPACE/NAME          custom resources, and types of the aggregator
@@ -65,12 +68,14 @@ func parseType(parts []string) (Type, []string, bool) {
 	if len(parts) > 2 && isGroup(parts[0]) && isGroup(parts[1]) {
 		parts = parts[1:]
 	}
+
 	if isGroup(parts[0]) {
 		if len(parts) < 3 {
 			return Type{}, nil, false
 		}
 		return Type{Group: parts[0], Resource: parts[1]}, parts[2:], true
 	}
+
 	if parts[0] == "services" && len(parts) > 1 {
 		parts = append([]string{parts[0] + "/" + parts[1]}, parts[2:]...)
 	}

@@ -18,19 +18,20 @@ type PrefixFinder struct {
 	others     []string
 }
 
-// landmark matches the keys of types that every cluster has, or writes every few seconds.
+// wellKnownKey matches keys that every Kubernetes cluster has or writes every few seconds. Its submatch is the key prefix.
 var landmark = regexp.MustCompile(`^(.*?)/(?:namespaces/[^/]+$|masterleases/|leases/kube-)`)
 
-// maxPrefixes limits the memory, and the length of an error.
+// maxPrefixes is the maximum number of prefixes that are collected. It bounds memory use and the length of the error message.
 const maxPrefixes = 20
 
-// Add looks at a record.
+// Add examines a record, and remembers its key prefix if the prefix is new.
 func (f *PrefixFinder) Add(r dbfile.Record) {
 	f.hasDefault = f.hasDefault || bytes.HasPrefix(r.Key, []byte(DefaultPrefix+"/"))
-	isObject := bytes.HasPrefix(r.Value, []byte("k8s")) // protobuf, or encrypted at rest
+	isObject := bytes.HasPrefix(r.Value, []byte("k8s")) // matches both protobuf and encrypted values
 	if f.hasDefault || !isObject || len(f.others) == maxPrefixes {
 		return
 	}
+
 	if slices.ContainsFunc(f.others, func(prefix string) bool { return bytes.HasPrefix(r.Key, []byte(prefix+"/")) }) {
 		return
 	}
@@ -39,8 +40,10 @@ func (f *PrefixFinder) Add(r dbfile.Record) {
 	}
 }
 
-// Prefix returns [DefaultPrefix] if a key has it, or if no other prefix was found. Several others are a usage error: Kamaji keeps
-// many clusters in one etcd.
+// Prefix returns the detected key prefix. It returns [DefaultPrefix] if any key uses the default, or if no prefix was found.
+//
+// If several other prefixes were found, it returns a usage error. This happens with Kamaji, which stores many clusters
+// in one etcd.
 func (f *PrefixFinder) Prefix() (string, error) {
 	switch {
 	case f.hasDefault || len(f.others) == 0:
@@ -52,7 +55,8 @@ func (f *PrefixFinder) Prefix() (string, error) {
 	return cmp.Or(f.others[0], "/"), nil
 }
 
-// FindPrefix is [PrefixFinder.Prefix] for a db. It stops reading at the first key that has the default prefix.
+// FindPrefix detects the key prefix of a db, as [PrefixFinder.Prefix] does. It stops reading at the first key with the
+// default prefix.
 func FindPrefix(ctx context.Context, db *dbfile.File) (string, error) {
 	var f PrefixFinder
 	err := db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
@@ -64,5 +68,6 @@ func FindPrefix(ctx context.Context, db *dbfile.File) (string, error) {
 	if err != nil && !errors.Is(err, errEnough) {
 		return "", err
 	}
+
 	return f.Prefix()
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// A Selector selects objects as the arguments of kubectl do. The zero value selects all.
+// A Selector selects objects in the same way as kubectl's arguments. The zero value selects all objects.
 type Selector struct {
-	resources []string // what the type may be called; none for all types
+	resources []string // possible resource names of the type; nil selects all types
 	group     string   // anyGroup, or the group of the type
 	name      string
 	namespace string
@@ -16,18 +16,21 @@ type Selector struct {
 
 const anyGroup = "*"
 
-// NewSelector returns the selector for an argument TYPE or TYPE/NAME and a namespace. Each can be empty. TYPE is plural,
-// singular or one of kubectl's short names, and can end with a group, as in "certificates.cert-manager.io". Without TYPE, a
-// namespace selects its Namespace object, too.
+// NewSelector returns the selector for a namespace and an argument of the form TYPE or TYPE/NAME. Both can be empty.
+//
+// TYPE is a plural, a singular or a kubectl short name. It can end with a group, as in "certificates.cert-manager.io".
+// If only a namespace is given, the Namespace object itself is selected, too.
 func NewSelector(argument, namespace string) (Selector, error) {
 	s := Selector{namespace: namespace}
 	if argument == "" {
 		return s, nil
 	}
+
 	word, name, named := strings.Cut(argument, "/")
 	if word == "" || named && name == "" || strings.Contains(name, "/") {
 		return s, fmt.Errorf("%q is not TYPE or TYPE/NAME", argument)
 	}
+
 	word, group, grouped := strings.Cut(strings.ToLower(word), ".")
 	if long, ok := shortNames[word]; ok {
 		word = long
@@ -37,15 +40,18 @@ func NewSelector(argument, namespace string) (Selector, error) {
 		s.group = group
 		return s, nil
 	}
-	for _, resource := range s.resources { // as in kubectl, a built-in type hides custom ones of the same name
+
+	// As in kubectl, a built-in type takes precedence over custom types with the same name.
+	for _, resource := range s.resources {
 		if t, ok := builtInTypes[resource]; ok {
 			s.group = t.Group
 		}
 	}
+
 	return s, nil
 }
 
-// plurals returns the plurals that an English word can have, and the word itself.
+// plurals returns an English word together with its possible plural forms.
 func plurals(word string) []string {
 	forms := []string{word, word + "s", word + "es"}
 	if stem, ok := strings.CutSuffix(word, "y"); ok {

@@ -16,43 +16,48 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Timeline relates the revisions of a db to the time. etcd stores no times, but the leases of Kubernetes do: every kubelet,
-// kube-controller-manager and kube-scheduler writes the present time, every few seconds. The times of holders whose clock
-// differs from that of most others are not used.
+// Timeline maps between the revisions of a db and wall-clock time.
+//
+// etcd stores no times, but Kubernetes Leases do: every kubelet, kube-controller-manager and kube-scheduler writes the
+// current time every few seconds. A Lease is ignored if its holder's clock disagrees with most other clocks.
 type Timeline struct {
-	points []point // in order of revision and of time
+	points []point // sorted by both revision and time
 }
 
-// point says that a revision was written at a time, or up to a second later.
+// point records the time at which a revision was written. The actual write may be up to a second later.
 type point struct {
 	revision int64
 	time     time.Time
-	lease    int // number of the lease that has the time
+	lease    int // identifies the Lease that provided the time
 }
 
-// maxPoints limits the memory for a long history. Beyond it, every second point is dropped.
+// maxPoints limits the memory used for a long history. When the limit is reached, every other point is dropped.
 const maxPoints = 1 << 16
 
-// ReadTimeline reads the history of a db, which is its end. It uses the leases below any prefix, also those of several clusters. A
-// db without leases of Kubernetes has no times: that is an error. decrypt returns the plain value of a key, for leases that are
-// encrypted at rest. It may be nil.
+// ReadTimeline builds the timeline for the uncompacted history of a db. It uses the Kubernetes Leases under every key
+// prefix, even if they belong to several clusters. It returns an error if the db has no Leases.
+//
+// decrypt returns the plaintext of a Lease that is encrypted at rest. It may be nil.
 func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value []byte) ([]byte, error)) (*Timeline, error) {
 	content, err := db.Content(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	var points []point
-	var unread error // of the first lease that cannot be decrypted
+	var unread error // first error from decrypting a Lease
 	numbers := make(map[string]int)
 	err = db.ForEachRecord(ctx, content.CompactRevision, func(r dbfile.Record) error {
 		if r.Tombstone || !bytes.Contains(r.Key, []byte("/leases/")) {
 			return nil
 		}
+
 		value := r.Value
 		if decrypt != nil {
 			plain, err := decrypt(r.Key, r.Value)
-			unread, value = cmp.Or(unread, err), plain // after an error, it is nil, which is not a lease
+			unread, value = cmp.Or(unread, err), plain // plain is nil after an error, so renewTime skips it
 		}
+
 		if at, ok := renewTime(value); ok {
 			number, known := numbers[string(r.Key)]
 			if !known {
@@ -61,6 +66,7 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 			}
 			points = append(points, point{r.Main, at, number})
 		}
+
 		if len(points) == maxPoints {
 			points = everySecond(points)
 		}
@@ -69,6 +75,7 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 	if err != nil {
 		return nil, err
 	}
+
 	if len(points) == 0 && unread != nil {
 		return nil, fmt.Errorf("cannot read timestamps from Kubernetes Leases: %w", unread)
 	}
@@ -76,13 +83,15 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 		return nil, fail.WithHint(fail.Usagef("the snapshot has no Kubernetes Leases, which etcdha needs to convert a time to a "+
 			"revision"), "specify a revision instead of a time")
 	}
+
 	return &Timeline{longestInOrder(trusted(points))}, nil
 }
 
-// trusted leaves out the leases whose times mostly contradict the others. longestInOrder alone would keep an old time at the
-// start of the history, and a future one at its end.
+// dropSkewedLeases removes all points of each Lease whose times mostly contradict the other Leases. longestInOrder
+// alone would keep a time that is too early at the start of the history, or too late at its end.
 func trusted(points []point) []point {
 	const skew = time.Minute
+
 	order, votes := &Timeline{longestInOrder(points)}, make(map[int]int)
 	for _, p := range points {
 		from, to := order.Time(p.revision)
@@ -92,6 +101,7 @@ func trusted(points []point) []point {
 			votes[p.lease]++
 		}
 	}
+
 	kept := slices.DeleteFunc(slices.Clone(points), func(p point) bool { return votes[p.lease] <= 0 })
 	if len(kept) == 0 {
 		return points
@@ -99,8 +109,8 @@ func trusted(points []point) []point {
 	return kept
 }
 
-// Revision returns the newest revision that is known to have been written by a time. Later revisions may have been written
-// before that time, too, but only within the seconds up to the next lease. ok is false if the history begins later.
+// Revision returns the newest revision that is known to have been written by the given time. The result can be a few
+// seconds old, because times are known only for Lease renewals. ok is false if the history starts after the given time.
 func (t *Timeline) Revision(at time.Time) (revision int64, ok bool) {
 	i := sort.Search(len(t.points), func(i int) bool { return t.points[i].time.After(at) })
 	if i == 0 {
@@ -109,7 +119,8 @@ func (t *Timeline) Revision(at time.Time) (revision int64, ok bool) {
 	return t.points[i-1].revision, true
 }
 
-// Time returns between which times a revision was written. A time is zero if the history has no lease on that side.
+// Time returns the earliest and the latest time at which a revision may have been written. from is zero if no Lease
+// renewal precedes the revision, and to is zero if none follows it.
 func (t *Timeline) Time(revision int64) (from, to time.Time) {
 	i := sort.Search(len(t.points), func(i int) bool { return t.points[i].revision >= revision })
 	if i < len(t.points) {
@@ -118,13 +129,14 @@ func (t *Timeline) Time(revision int64) (from, to time.Time) {
 			return to, to
 		}
 	}
+
 	if i > 0 {
 		from = t.points[i-1].time
 	}
 	return from, to
 }
 
-// renewTime returns when a lease was renewed. ok is false if the value is not that of a lease, or encrypted.
+// renewTime returns the time at which a Lease was renewed. ok is false if the value is encrypted or is not a Lease.
 func renewTime(value []byte) (at time.Time, ok bool) {
 	var lease coordinationv1.Lease
 	if kubeobject.Decode(value, &lease) != nil || lease.Spec.RenewTime == nil {
@@ -141,11 +153,11 @@ func everySecond(points []point) []point {
 	return kept
 }
 
-// longestInOrder returns the most points whose times do not go back. A clock that is wrong disagrees with the others, and
-// its points are left out.
+// longestInOrder returns the longest subsequence of points whose times never decrease. This drops the points from a
+// wrong clock, because they disagree with the other points.
 func longestInOrder(points []point) []point {
-	var ends []int                     // ends[n]: the last point of the best n+1 points so far
-	before := make([]int, len(points)) // the point before each in its sequence
+	var ends []int                     // ends[n] is the index at which the best subsequence of length n+1 ends
+	before := make([]int, len(points)) // index of each point's predecessor in its subsequence
 	for i, p := range points {
 		n := sort.Search(len(ends), func(n int) bool { return points[ends[n]].time.After(p.time) })
 		before[i] = -1
@@ -158,6 +170,7 @@ func longestInOrder(points []point) []point {
 			ends[n] = i
 		}
 	}
+
 	var kept []point
 	for i := ends[len(ends)-1]; i >= 0; i = before[i] {
 		kept = append(kept, points[i])

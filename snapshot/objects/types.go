@@ -2,7 +2,8 @@ package objects
 
 import "strings"
 
-// builtInTypes are the types that Kubernetes 1.22 to 1.37 store, alpha types included, and those that older ones have left. Their keys do not have the group.
+// builtInTypes maps resource names to built-in types, whose etcd keys do not include the group. It covers the types
+// that Kubernetes 1.22 to 1.37 store, including alpha types, and types left over from older versions.
 var builtInTypes = byResource(map[string]string{
 	"": "configmaps endpoints events limitranges namespaces nodes persistentvolumeclaims persistentvolumes pods podtemplates " +
 		"replicationcontrollers resourcequotas secrets serviceaccounts services",
@@ -40,8 +41,8 @@ func byResource(groups map[string]string) map[string]Type {
 	return types
 }
 
-// storedAs are the types that have another name in keys (pkg/kubeapiserver/default_storage_factory_builder.go of
-// Kubernetes).
+// storedAs maps a name used in etcd keys to the resource name, for types where the two differ
+// (pkg/kubeapiserver/default_storage_factory_builder.go of Kubernetes).
 var storedAs = map[string]string{
 	"controllers":        "replicationcontrollers",
 	"ingress":            "ingresses",
@@ -51,8 +52,8 @@ var storedAs = map[string]string{
 	"services/specs":     "services",
 }
 
-// internalKeys begin the keys of records that the API does not serve: the addresses and ports that are in use, and the
-// apiservers that run.
+// internalKeys holds the first path element of the keys that the Kubernetes API does not serve. These keys track the
+// allocated addresses and ports, and the running apiservers.
 var internalKeys = map[string]bool{"masterleases": true, "peerserverleases": true, "ranges": true}
 
 // builtIn returns the type whose keys begin with name. ok is false for an internal record.
@@ -60,6 +61,7 @@ func builtIn(name string) (t Type, ok bool) {
 	if internalKeys[name] {
 		return Type{}, false
 	}
+
 	if resource, ok := storedAs[name]; ok {
 		name = resource
 	}
