@@ -25,7 +25,8 @@ func Count(ctx context.Context, db *dbfile.File, prefix string, revision int64) 
 	add := func(r dbfile.Record, n int) {
 		if id, ok := ParseKey(prefix, r.Key); ok {
 			id.Name = ""
-			if counts[id] += n; counts[id] == 0 {
+			counts[id] += n
+			if counts[id] == 0 {
 				delete(counts, id)
 			}
 		}

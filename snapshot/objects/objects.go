@@ -45,7 +45,8 @@ func ParseKey(prefix string, key []byte) (id ID, ok bool) {
 	}
 
 	parts := strings.Split(rest, "/")
-	if id.Type, parts, ok = parseType(parts); !ok {
+	id.Type, parts, ok = parseType(parts)
+	if !ok {
 		return ID{}, false
 	}
 
@@ -53,7 +54,8 @@ func ParseKey(prefix string, key []byte) (id ID, ok bool) {
 	case 1:
 		id.Name = parts[0]
 	case 2:
-		id.Namespace, id.Name = parts[0], parts[1]
+		id.Namespace = parts[0]
+		id.Name = parts[1]
 	}
 	return id, id.Name != ""
 }

@@ -60,7 +60,8 @@ func (f *PrefixFinder) Prefix() (string, error) {
 func FindPrefix(ctx context.Context, db *dbfile.File) (string, error) {
 	var f PrefixFinder
 	err := db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
-		if f.Add(r); f.hasDefault {
+		f.Add(r)
+		if f.hasDefault {
 			return errEnough
 		}
 		return nil

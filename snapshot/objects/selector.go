@@ -35,7 +35,9 @@ func NewSelector(argument, namespace string) (Selector, error) {
 	if long, ok := shortNames[word]; ok {
 		word = long
 	}
-	s.name, s.group, s.resources = name, anyGroup, plurals(word)
+	s.name = name
+	s.group = anyGroup
+	s.resources = plurals(word)
 	if grouped {
 		s.group = group
 		return s, nil

@@ -55,7 +55,8 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 		value := r.Value
 		if decrypt != nil {
 			plain, err := decrypt(r.Key, r.Value)
-			unread, value = cmp.Or(unread, err), plain // plain is nil after an error, so renewTime skips it
+			unread = cmp.Or(unread, err)
+			value = plain // nil after an error, so renewTime skips it
 		}
 
 		if at, ok := renewTime(value); ok {
@@ -92,7 +93,8 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 func trusted(points []point) []point {
 	const skew = time.Minute
 
-	order, votes := &Timeline{longestInOrder(points)}, make(map[int]int)
+	order := &Timeline{longestInOrder(points)}
+	votes := make(map[int]int)
 	for _, p := range points {
 		from, to := order.Time(p.revision)
 		if !from.IsZero() && p.time.Before(from.Add(-skew)) || !to.IsZero() && p.time.After(to.Add(skew)) {
