@@ -10,16 +10,18 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// This file has the command lines for the files that this package recognises, and does not unpack.
+// This file builds shell commands for the formats that the package recognizes, but cannot unpack itself.
 
-// filters has the command that unpacks each format from stdin.
+// filters maps each format to a shell command that unpacks it from stdin.
 var filters = map[string]string{
 	"gzip": "gzip -d", "zlib": "pigz -dz", "zstd": "zstd -d", "age": "age -d -i KEY",
 	"xz": "xz -d", "bzip2": "bzip2 -d", "gpg": "gpg -d",
 }
 
-// isOpenPGP reports whether a file begins with the session key of an encrypted message: a packet of type 1 or 3, in the old or the new
-// format, with a length of one or two bytes and then its version (RFC 9580, sections 4.2, 5.1 and 5.3).
+// isOpenPGP reports whether head is the start of an encrypted OpenPGP message.
+//
+// A binary message starts with a session key packet, which has type 1 or 3 in the old or new packet format. A length of
+// one or two bytes follows, and then the version (RFC 9580, sections 4.2, 5.1 and 5.3).
 func isOpenPGP(head []byte) bool {
 	if bytes.HasPrefix(head, []byte("-----BEGIN PGP MESSAGE-----")) {
 		return true
@@ -27,6 +29,7 @@ func isOpenPGP(head []byte) bool {
 	if len(head) < 4 || !slices.Contains([]byte{0x84, 0x85, 0x8c, 0xc1, 0xc3}, head[0]) {
 		return false
 	}
+
 	version := head[2]
 	if head[0] == 0x85 || head[0] >= 0xc0 && head[1] >= 192 {
 		version = head[3]
@@ -34,13 +37,15 @@ func isOpenPGP(head []byte) bool {
 	return version >= 3 && version <= 6
 }
 
-// byHand adds a hint with the commands that unpack the file: one for each member of an archive, or else one for the stream.
+// withUnpackHint adds a hint to err with shell commands that unpack the file. The hint has one command for each given
+// archive member, or a single command if no member is given.
 func (u *unpacking) byHand(err error, members ...string) error {
 	name := "FILE"
 	if named, ok := u.r.(interface{ Name() string }); ok {
 		name = path.Clean(named.Name())
 	}
 	file, unpacked := text.Quote(name), text.Quote(path.Base(name)+".unpacked")
+
 	line := func(last ...string) string {
 		pipeline := slices.Concat(u.filters, last)
 		if !u.isZip {
@@ -48,6 +53,7 @@ func (u *unpacking) byHand(err error, members ...string) error {
 		}
 		return "  (umask 077 && " + strings.Join(pipeline, " | ") + " >" + unpacked + ")"
 	}
+
 	var lines []string
 	for _, member := range members {
 		if u.isZip {
@@ -59,5 +65,6 @@ func (u *unpacking) byHand(err error, members ...string) error {
 	if len(members) == 0 {
 		lines = []string{line()}
 	}
+
 	return fail.WithHint(err, "unpack the snapshot that you want, and repeat the command with %s:\n%s", unpacked, strings.Join(lines, "\n"))
 }

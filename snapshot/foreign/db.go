@@ -14,26 +14,28 @@ import (
 )
 
 const (
-	// headSize is enough for the first page of a db with any page size.
+	// headSize is the number of leading bytes that are read to identify a file. It is enough for the first page of a db
+	// with any page size.
 	headSize = 128 << 10
 
-	// maxDB is the largest db that is unpacked, in bytes. etcd recommends at most 8 GiB.
+	// maxDB is the maximum size of an unpacked db, in bytes. etcd recommends at most 8 GiB.
 	maxDB = 64 << 30
 
-	// ahead is how much larger than its pages a db may be. bbolt extends the file of a
+	// maxSlack is the number of bytes by which a db file may exceed the size of its pages. bbolt grows the file of a
 	// running member by 16 MiB at a time.
 	ahead = 64 << 20
 
-	// maxNamed limits the files of an archive that an error names.
+	// maxNamed is the maximum number of archive members that an error message lists.
 	maxNamed = 5
 )
 
-// db writes the db in r, whose beginning is head.
+// copyDB copies the db in r to the output. head holds the db's first bytes, which declare its size.
 func (u *unpacking) db(r io.Reader, head []byte) error {
 	size, err := sizeOf(head)
 	if err != nil {
 		return err
 	}
+
 	n, err := io.Copy(u, io.LimitReader(r, size+ahead+1))
 	if err != nil {
 		return err
@@ -41,20 +43,23 @@ func (u *unpacking) db(r io.Reader, head []byte) error {
 	if n > size+ahead {
 		return fail.Verificationf("the unpacked file exceeds the %d MiB declared in its db header", size>>20+1)
 	}
+
 	return nil
 }
 
-// sizeOf returns the size of a db in bytes, from its first page. If head does not begin a
-// db, the error names the type of the file.
+// sizeOf returns the size in bytes that a db's first page declares. If head is not the start of a db, the error names
+// the actual file type.
 func sizeOf(head []byte) (int64, error) {
 	if len(head) == 0 {
 		return 0, fail.Verificationf("the file is empty")
 	}
-	// The size is not known yet, so assume the largest possible one.
+
+	// The file size is not known yet, so pass the largest possible size.
 	db, err := dbfile.Open(bytes.NewReader(head), math.MaxInt64&^0xffff)
 	if err != nil {
 		return 0, fail.As(fail.ErrVerification, err)
 	}
+
 	if db.Extent() > maxDB {
 		return 0, fail.WithHint(fail.Verificationf("the db is too large to unpack: %d GiB (limit: %d GiB)", db.Extent()>>30, maxDB>>30),
 			"unpack the file with the tool that packed it, then pass the extracted db")
@@ -62,24 +67,26 @@ func sizeOf(head []byte) (int64, error) {
 	return db.Extent(), nil
 }
 
-// archive finds the only db among the files of an archive.
+// archive holds the state of the search for the single db in a tar or zip archive.
 type archive struct {
 	*unpacking
 	files  int
-	found  string   // name of the db
-	packed []string // names of the first files that may have one
-	other  error    // why the first other file is not a db
+	found  string   // file name of the db, once found
+	packed []string // names of the first few packed files, which may contain a db
+	other  error    // why the first rejected file is not a db
 }
 
 func (a *archive) add(name string, r io.Reader) error {
 	if dir := path.Dir(name); path.Base(dir) == "wal" && path.Ext(name) == ".wal" {
 		a.member = path.Dir(dir)
 	}
+
 	in := bufio.NewReaderSize(r, headSize)
 	head, err := in.Peek(headSize)
 	if err != nil && err != io.EOF {
 		return err
 	}
+
 	a.files++
 	_, notDB := sizeOf(head)
 	switch {
@@ -94,6 +101,7 @@ func (a *archive) add(name string, r io.Reader) error {
 	case a.found != "":
 		return a.byHand(fail.Verificationf("the archive contains several etcd dbs: %s and %s", a.found, name), a.found, name)
 	}
+
 	a.found = name
 	return a.db(in, head)
 }

@@ -1,16 +1,16 @@
-// Package foreign unpacks snapshots as other tools and people store them:
+// Package foreign unpacks snapshots that were stored by other tools or by hand. It supports:
 //
-//   - zip: k3s and RKE2;
-//   - gzip or zlib: etcd-backup-restore of Gardener;
-//   - zstd, age, or both: talos-backup;
-//   - tar, packed in one of these or not: people.
+//   - zip, used by k3s and RKE2;
+//   - gzip and zlib, used by Gardener's etcd-backup-restore;
+//   - zstd, age, or both, used by talos-backup;
+//   - tar, plain or packed in one of these formats, used for manual backups.
 //
-// For xz, bzip2, gpg, and an archive with several dbs or with packed files, the hint of the
-// error has a command line that unpacks the file.
+// It does not unpack xz, bzip2, gpg, or an archive with several dbs or with packed files.
+// In these cases, the error has a hint with a shell command that unpacks the file.
 //
-// The content of a file decides how it is unpacked, not its name. An archive must have
-// exactly one etcd db, and may have other files. In memory the package keeps only the
-// window of the decoder.
+// The format is detected from a file's content, not from its name. An archive must contain
+// exactly one etcd db, and may contain other files. The package keeps only the decoder's
+// window in memory.
 package foreign
 
 import (
@@ -36,17 +36,17 @@ const (
 	// maxWindow is the largest window, in bytes, that the zstd command accepts by default.
 	maxWindow = 128 << 20
 
-	// maxLayers is enough for a tar in zstd in armored age. It needs a limit, because some
-	// files unpack to themselves.
+	// maxLayers limits the number of nested formats, because some files unpack to themselves. It is enough for a tar
+	// archive that is compressed with zstd, encrypted with age, and armored.
 	maxLayers = 4
 )
 
-// packing returns the format of a packed file that begins with head; "" if it is not packed.
+// detectFormat returns the format of the file that starts with head, or "" if the file is not packed.
 func packing(head []byte) string {
 	for _, p := range []struct{ begin, name string }{
 		{"PK\x03\x04", "zip"},
 		{"\x1f\x8b", "gzip"},
-		{"\x78\x9c", "zlib"}, // of the default level
+		{"\x78\x9c", "zlib"}, // header for the default compression level
 		{"\x28\xb5\x2f\xfd", "zstd"},
 		{"age-encryption.org/", "age"},
 		{armor.Header, "armored age"},
@@ -57,6 +57,7 @@ func packing(head []byte) string {
 			return p.name
 		}
 	}
+
 	if len(head) >= 262 && string(head[257:262]) == "ustar" {
 		return "tar"
 	}
@@ -66,7 +67,7 @@ func packing(head []byte) string {
 	return ""
 }
 
-// packingOf returns the format of the packed file in r, like packing.
+// readFormat is like detectFormat, but reads the start of the file from r.
 func packingOf(r io.ReaderAt) (string, error) {
 	head := make([]byte, 512)
 	n, err := r.ReadAt(head, 0)
@@ -76,37 +77,41 @@ func packingOf(r io.ReaderAt) (string, error) {
 	return packing(head[:n]), nil
 }
 
-// IsPacked reports whether the file in r is in a format that [Unpack] recognises. A plain
-// snapshot is not packed, and neither is a file of an unknown type.
+// IsPacked reports whether the file in r is in a format that [Unpack] recognizes. It returns false for a plain
+// snapshot, and for a file of an unknown type.
 func IsPacked(r io.ReaderAt) (bool, error) {
 	how, err := packingOf(r)
 	return how != "", err
 }
 
-// unpacking is one pass over a file.
+// unpacker holds the state of one pass over a packed file.
 type unpacking struct {
 	ctx context.Context
 	r   io.ReaderAt
 	w   io.Writer
 	ids *seal.Identities
-	err error // of the disk, the caller or an identity, and not because of a damaged file
 
-	member string // see MemberDir
+	// err records a failure that does not indicate a damaged file: an I/O error, a canceled context, or an unusable identity.
+	err error
 
-	filters []string // the commands that do what this pass has done so far
+	member string // the result for [MemberDir]
+
+	filters []string // shell commands that unpack the layers seen so far
 	isZip   bool
 }
 
-// Unpack writes the snapshot in the packed file of size bytes in r to w. If it returns an
-// error, do not use what it has written. The error is [fail.ErrVerification] if the file
-// is damaged or does not have exactly one etcd db, and [seal.ErrNoIdentity] if it needs
-// another identity. ids may be nil.
+// Unpack extracts the snapshot from the packed file in r, and writes it to w. size is the file's size in bytes. ids may
+// be nil. After an error, discard the output.
+//
+// The error is [fail.ErrVerification] if the file is damaged or does not contain exactly one etcd db. It is
+// [seal.ErrNoIdentity] if none of ids can decrypt the file.
 func Unpack(ctx context.Context, r io.ReaderAt, size int64, ids *seal.Identities, w io.Writer) error {
 	return (&unpacking{ctx: ctx, r: r, w: w, ids: ids}).unpack(size)
 }
 
-// MemberDir returns the directory of a member in an archive that also has its WAL, or "". A db from there lacks the newest
-// writes, which are only in the WAL. It reads the file as [Unpack] does.
+// MemberDir returns the path of the etcd member directory in an archive, if the archive contains WAL files. Otherwise
+// it returns "". The db in such a directory lacks the newest writes, which are only in the WAL. MemberDir reads the
+// file as [Unpack] does.
 func MemberDir(ctx context.Context, r io.ReaderAt, size int64, ids *seal.Identities) (string, error) {
 	u := &unpacking{ctx: ctx, r: r, w: io.Discard, ids: ids}
 	err := u.unpack(size)
@@ -117,7 +122,7 @@ func (u *unpacking) unpack(size int64) error {
 	how, err := packingOf(u)
 	switch {
 	case err != nil:
-	case how == "zip": // the only format that is not read from its beginning
+	case how == "zip": // zip is the only format that needs random access
 		err = u.zip(size)
 	default:
 		err = u.layer(io.NewSectionReader(u, 0, size), maxLayers)
@@ -125,10 +130,12 @@ func (u *unpacking) unpack(size int64) error {
 	if err != nil {
 		return fmt.Errorf("unpack %s: %w", how, u.explain(err))
 	}
+
 	return nil
 }
 
-// explain distinguishes damage from errors that a good file can have.
+// explain returns the error to report to the user. It distinguishes a damaged file from failures that can also happen
+// with an intact file.
 func (u *unpacking) explain(err error) error {
 	switch {
 	case errors.Is(u.err, seal.ErrNoIdentity):
@@ -143,13 +150,14 @@ func (u *unpacking) explain(err error) error {
 	return fail.Verificationf("damaged or cut off: %w", err)
 }
 
-// layer writes the snapshot in r, which is packed at most layers times.
+// unpackLayers unpacks up to the given number of nested formats from r, and writes the snapshot to the output.
 func (u *unpacking) layer(r io.Reader, layers int) error {
 	in := bufio.NewReaderSize(r, headSize)
 	head, err := in.Peek(headSize)
 	if err != nil && err != io.EOF {
 		return err
 	}
+
 	how := packing(head)
 	if layers == 0 {
 		how = ""
@@ -157,6 +165,7 @@ func (u *unpacking) layer(r io.Reader, layers int) error {
 	if filter := filters[how]; filter != "" {
 		u.filters = append(u.filters, filter)
 	}
+
 	switch how {
 	case "xz", "bzip2", "gpg":
 		return u.byHand(fail.Verificationf("%s data, not an etcd db", how))
@@ -186,6 +195,7 @@ func (u *unpacking) layer(r io.Reader, layers int) error {
 	case "tar":
 		return u.tar(in)
 	}
+
 	return u.db(in, head)
 }
 
@@ -195,13 +205,15 @@ func (u *unpacking) decrypt(r io.Reader, layers int) error {
 		return err
 	}
 	defer decrypted.Close()
-	// The header has been read already. If the file is not damaged, only an identity can
-	// fail here, for example because of a wrong passphrase.
+
+	// The age header has already been read. Unless the file is damaged, an error here comes from an identity, for
+	// example because of a wrong passphrase.
 	plain := bufio.NewReader(decrypted)
 	if _, err := plain.Peek(1); err != nil && err != io.EOF && !errors.Is(err, seal.ErrDamaged) {
 		u.err = err
 		return err
 	}
+
 	return u.layer(plain, layers)
 }
 
@@ -216,15 +228,19 @@ func (u *unpacking) tar(r io.Reader) error {
 		if err != nil {
 			return err
 		}
+
 		if header.FileInfo().Mode().IsRegular() {
 			if err := a.add(header.Name, files); err != nil {
 				return err
 			}
 		}
 	}
-	if _, err := io.Copy(io.Discard, r); err != nil { // a checksum can follow
+
+	// Read to the end, so that a checksum after the archive is verified.
+	if _, err := io.Copy(io.Discard, r); err != nil {
 		return err
 	}
+
 	return a.end()
 }
 
@@ -233,15 +249,17 @@ func (u *unpacking) zip(size int64) error {
 	if err != nil {
 		return err
 	}
+
 	u.isZip = true
 	a := archive{unpacking: u}
 	for _, file := range files.File {
 		if !file.Mode().IsRegular() {
 			continue
 		}
-		if file.Flags&1 != 0 { // a password
+		if file.Flags&1 != 0 { // the file is password-protected
 			return fmt.Errorf("%s is encrypted: %w", file.Name, zip.ErrAlgorithm)
 		}
+
 		r, err := file.Open()
 		if err != nil {
 			return fmt.Errorf("%s: %w", file.Name, err)
@@ -250,10 +268,11 @@ func (u *unpacking) zip(size int64) error {
 			return err
 		}
 	}
+
 	return a.end()
 }
 
-// ReadAt reads the packed file until the caller gives up.
+// ReadAt reads from the packed file. It fails once the context is canceled, and records failures in u.err.
 func (u *unpacking) ReadAt(p []byte, off int64) (int, error) {
 	if u.err == nil {
 		u.err = u.ctx.Err()
@@ -261,6 +280,7 @@ func (u *unpacking) ReadAt(p []byte, off int64) (int, error) {
 	if u.err != nil {
 		return 0, u.err
 	}
+
 	n, err := u.r.ReadAt(p, off)
 	if err != nil && err != io.EOF {
 		u.err = err
@@ -268,7 +288,7 @@ func (u *unpacking) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Write passes on the snapshot.
+// Write writes unpacked data to the output, and records a failure in u.err.
 func (u *unpacking) Write(p []byte) (int, error) {
 	n, err := u.w.Write(p)
 	if err != nil {
