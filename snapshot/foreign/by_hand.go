@@ -44,7 +44,8 @@ func (u *unpacking) byHand(err error, members ...string) error {
 	if named, ok := u.r.(interface{ Name() string }); ok {
 		name = path.Clean(named.Name())
 	}
-	file, unpacked := text.Quote(name), text.Quote(path.Base(name)+".unpacked")
+	file := text.Quote(name)
+	unpacked := text.Quote(path.Base(name) + ".unpacked")
 
 	line := func(last ...string) string {
 		pipeline := slices.Concat(u.filters, last)
