@@ -57,6 +57,7 @@ func (s *session) whose(ctx context.Context) (*snapshot.Ownership, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	config := s.Etcd
 	config.Endpoints = []string{s.member.endpoint}
 	cluster, err := snapshot.Connect(ctx, config, s.Log)

@@ -31,8 +31,8 @@ func (o Option) read(add func(string) error) error {
 // Recipients loads the public keys to which new backups are encrypted, from literal values and from files. It returns
 // nil if neither option has a value.
 //
-// If the files contain no keys, the result is empty but not nil, and [seal.Options.Check] refuses it. An empty file
-// therefore cannot disable encryption.
+// If any value is given, a successful result is never nil, so an empty list of keys cannot disable encryption.
+// [seal.Options.Check] refuses such a list.
 func Recipients(values, files Option) (*seal.Recipients, error) {
 	if len(values.Values)+len(files.Values) == 0 {
 		return nil, nil
