@@ -62,7 +62,7 @@ func (s *session) shortenBacklog(ctx context.Context, base *snapshot.Backup) err
 		return size > maxBacklogBytes || s.traffic.oversized == s.start.after
 	}
 
-	isCostly := isLong() || isLarge() || s.end.Number == s.abandoned
+	isCostly := isLong() || isLarge() || s.end.Number == s.abandonedSegment
 	if isCostly && saved > s.start.after {
 		s.start = start{after: saved}
 	}
@@ -81,16 +81,16 @@ func (s *session) shortenBacklog(ctx context.Context, base *snapshot.Backup) err
 // awaitStore checks whether a store that rejected a segment accepts a write of the same size again, and returns an
 // error if not. Without this check, each new session would make the member read and send the same backlog.
 func (c *capture) awaitStore(ctx context.Context) error {
-	if c.refused == 0 || c.log == nil {
+	if c.rejectedBytes == 0 || c.log == nil {
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
-	if err := c.log.CheckWrites(ctx, c.refused); err != nil {
+	if err := c.log.CheckWrites(ctx, c.rejectedBytes); err != nil {
 		return fmt.Errorf("cannot store revisions after %d: %w", c.status.Revision, err)
 	}
 
-	c.refused = 0
+	c.rejectedBytes = 0
 	return nil
 }

@@ -26,7 +26,7 @@ func (c *capture) catalogOf(lineage string) *snapshot.Catalog {
 func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
 	// Try twice. A backup that finishes after the member's status was read can appear to belong to another lineage.
 	for range 2 {
-		own, err := s.whose(ctx)
+		own, err := s.findOwnership(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -36,7 +36,7 @@ func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
 		if base == nil {
 			continue
 		}
-		if base, err = s.furthest(ctx, base); err != nil {
+		if base, err = s.highestBackup(ctx, base); err != nil {
 			return nil, err
 		}
 
@@ -52,7 +52,7 @@ func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
 
 // findOwnership determines which backups in the store belong to the member's cluster. It first waits until the member
 // has applied all committed changes.
-func (s *session) whose(ctx context.Context) (*snapshot.Ownership, error) {
+func (s *session) findOwnership(ctx context.Context) (*snapshot.Ownership, error) {
 	status, err := s.member.status(ctx)
 	if err != nil {
 		return nil, err
@@ -73,17 +73,17 @@ func (s *session) whose(ctx context.Context) (*snapshot.Ownership, error) {
 
 // checkSharedName returns a *backupNeeded if another cluster saves backups under the same name, and no backup shows yet
 // that both clusters are running. It asks only once per base backup, so that failing backups do not stop the capture.
-func (s *session) checkShown() error {
-	if !s.ownership.NeedsBackup || s.shownAfter == s.ownership.Newest.ID {
+func (s *session) checkSharedName() error {
+	if !s.ownership.NeedsBackup || s.sharedNameBase == s.ownership.Newest.ID {
 		return nil
 	}
-	s.shownAfter = s.ownership.Newest.ID
+	s.sharedNameBase = s.ownership.Newest.ID
 	return &backupNeeded{reason: "another cluster is saving backups under the same name"}
 }
 
 // highestBackup returns the backup with the highest revision in the lineage of latest. The result can differ from
 // latest if a clock was set back.
-func (c *capture) furthest(ctx context.Context, latest *snapshot.Backup) (*snapshot.Backup, error) {
+func (c *capture) highestBackup(ctx context.Context, latest *snapshot.Backup) (*snapshot.Backup, error) {
 	own := c.catalogOf(latest.Cluster.Lineage)
 	listed, err := own.Index(ctx)
 	for _, l := range slices.Backward(listed) {
@@ -168,7 +168,7 @@ func (s *session) maintain(ctx context.Context) error {
 			seen = names
 			err = checkReached(index, s.base.Load().Period().Last)
 		}
-		if found := s.FoundDamage(); found.After(s.base.Load().Started) && found.After(s.renewed) {
+		if found := s.FoundDamage(); found.After(s.base.Load().Started) && found.After(s.renewedAt) {
 			err = &backupNeeded{reason: "a replay of the change log has failed", loss: true}
 		}
 
@@ -235,7 +235,7 @@ func (s *session) updateBase(ctx context.Context) error {
 		return errOtherLineage
 	}
 	s.base.Store(base)
-	return s.checkShown()
+	return s.checkSharedName()
 }
 
 // authEvery is the time between two requests for a member's auth revision. Each request adds an entry to the raft log.

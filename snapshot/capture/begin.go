@@ -103,16 +103,16 @@ func (s *session) findStart(ctx context.Context) error {
 func (c *capture) openLog(ctx context.Context, lineage string) (*changelog.Index, error) {
 	if c.log == nil || c.log.Lineage != lineage {
 		c.log = &changelog.Log{Store: c.Catalog.Store, Cluster: c.Catalog.Cluster, Lineage: lineage, VerifyKeys: c.ownKey(), Cache: new(changelog.Cache)}
-		c.hashed = 0
-		c.abandoned = 0
+		c.hashedRevision = 0
+		c.abandonedSegment = 0
 		c.traffic = traffic{}
 	}
 
-	if !c.removable {
+	if !c.canDelete {
 		if err := c.log.CheckWrites(ctx, 1); err != nil {
 			return nil, err
 		}
-		c.removable = true
+		c.canDelete = true
 	}
 
 	return c.log.Index(ctx)
@@ -127,7 +127,7 @@ func plan(index *changelog.Index, base, head, compacted int64) (start, error) {
 	continues := end.First > 0 // true if the newest segment's header was readable
 	if continues {
 		if head < end.Last {
-			return start{}, wentBack(fmt.Sprintf("the cluster is at revision %d, but its change log has already reached revision %d",
+			return start{}, revertedError(fmt.Sprintf("the cluster is at revision %d, but its change log has already reached revision %d",
 				head, end.Last))
 		}
 		if err := checkReached(index, base); err != nil {
@@ -159,6 +159,6 @@ func checkReached(index *changelog.Index, base int64) error {
 
 // revertedError returns the *backupNeeded for a cluster that has lost revisions and reuses their numbers. This happens
 // if the cluster was forced to continue from a lagging member, or if its disks were rolled back.
-func wentBack(reason string) error {
+func revertedError(reason string) error {
 	return &backupNeeded{reason: "the cluster has reverted to an earlier state: " + reason, loss: true, newLineage: true}
 }

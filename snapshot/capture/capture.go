@@ -84,8 +84,8 @@ type capture struct {
 	status Status
 	log    *changelog.Log // the log that the last session used
 
-	// abandoned is the number of a segment after which a watch cannot resume, or 0 if there is none.
-	abandoned int64
+	// abandonedSegment is the number of a segment after which a watch cannot resume, or 0 if there is none.
+	abandonedSegment int64
 
 	// justSaved is true if a backup was attempted and no session has started since. Another backup would not help.
 	justSaved bool
@@ -96,23 +96,23 @@ type capture struct {
 	// damage is the value for [Status.Damage]. It is atomic because merges run concurrently with the writer.
 	damage atomic.Pointer[error]
 
-	removable bool          // true once the store has passed the write and delete test
-	hashAfter time.Time     // earliest time for the next HashKV request
-	hashed    int64         // revision of the last HashKV
-	saved     time.Time     // when the capture's last backup attempt ended
-	renewed   time.Time     // when a backup between two sessions last succeeded
-	savePause time.Duration // minimum time between two backup attempts
+	canDelete      bool          // true once the store has passed the write and delete test
+	hashAfter      time.Time     // earliest time for the next HashKV request
+	hashedRevision int64         // revision of the last HashKV
+	savedAt        time.Time     // when the capture's last backup attempt ended
+	renewedAt      time.Time     // when a backup between two sessions last succeeded
+	savePause      time.Duration // minimum time between two backup attempts
 
 	// justRenewed is true if a backup has succeeded and no session has started since.
 	justRenewed bool
 
 	traffic traffic
 
-	// refused is the size in bytes of a segment that the store has rejected, or 0 if there is none.
-	refused int64
+	// rejectedBytes is the size in bytes of a segment that the store has rejected, or 0 if there is none.
+	rejectedBytes int64
 
 	// sharedNameBase is the id of the base backup for which checkSharedName last requested a new backup.
-	shownAfter string
+	sharedNameBase string
 }
 
 // Run captures changes until ctx is done. It then stores the changes already received, and returns nil.
@@ -148,7 +148,7 @@ func Run(ctx context.Context, o Options) error {
 			return err
 		}
 
-		c.failed(err)
+		c.reportFailure(err)
 		if timer.Sleep(ctx, pause) != nil {
 			return nil
 		}
@@ -168,7 +168,7 @@ func (c *capture) attempt(ctx context.Context) (err error) {
 
 	if errors.Is(err, storage.ErrExist) {
 		c.log = nil // dropping the log also drops its cache
-		c.refused = 0
+		c.rejectedBytes = 0
 		return fail.WithHint(errors.New("another capture is writing to the same change log"),
 			"two etcdha processes are saving changes to this change log: stop one of them")
 	}
@@ -182,7 +182,7 @@ func (c *capture) attempt(ctx context.Context) (err error) {
 }
 
 // reportFailure publishes err in the status. It also logs err, unless the previous error was the same.
-func (c *capture) failed(err error) {
+func (c *capture) reportFailure(err error) {
 	if c.status.Err == nil || c.status.Err.Error() != err.Error() {
 		attributes := []any{"store", c.Catalog.Store.String(), "error", err}
 		if hint := fail.Hint(err); hint != "" {
@@ -227,7 +227,7 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 	c.justSaved = true
 	err := c.takeBackup(ctx, level, need)
 	if err == nil {
-		c.renewed = c.Now()
+		c.renewedAt = c.Now()
 		c.justRenewed = true
 	}
 	return err
@@ -235,7 +235,7 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 
 // takeBackup takes a backup after a delay, which doubles with each recent backup.
 func (c *capture) takeBackup(ctx context.Context, level slog.Level, need *backupNeeded) error {
-	since := c.Now().Sub(c.saved)
+	since := c.Now().Sub(c.savedAt)
 	if since > 2*maxSavePause {
 		c.savePause = 0
 	}
@@ -248,7 +248,7 @@ func (c *capture) takeBackup(ctx context.Context, level slog.Level, need *backup
 	}
 
 	err := c.Save(ctx, need.newLineage)
-	c.saved = c.Now()
+	c.savedAt = c.Now()
 	c.savePause = min(max(2*c.savePause, time.Second), maxSavePause)
 	return err
 }

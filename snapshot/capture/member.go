@@ -155,11 +155,11 @@ const parallelLookups = 8
 
 // fetchTTLs looks up the granted TTL of each lease, and stores it in ttl. It skips leases that have ended. Each worker
 // stops at its first failure.
-func (m *member) lookUp(ctx context.Context, ids []int64, ttl map[int64]int64) {
+func (m *member) fetchTTLs(ctx context.Context, ids []int64, ttl map[int64]int64) {
 	var mu sync.Mutex
-	var asking fail.Group
+	var workers fail.Group
 	for first := range min(len(ids), parallelLookups) {
-		asking.Go(func() {
+		workers.Go(func() {
 			for i := first; i < len(ids); i += parallelLookups {
 				ctx, cancel := context.WithTimeout(ctx, m.timeout)
 				l, err := m.client.TimeToLive(ctx, clientv3.LeaseID(ids[i]))
@@ -177,7 +177,7 @@ func (m *member) lookUp(ctx context.Context, ids []int64, ttl map[int64]int64) {
 		})
 	}
 
-	asking.Wait()
+	workers.Wait()
 }
 
 // hashTimeout is the timeout of a HashKV request. It is long, because the member keeps computing even after a timeout.

@@ -97,7 +97,7 @@ func (s *session) listLeases(ctx context.Context, known map[int64]int64) (map[in
 		}
 	}
 
-	s.member.lookUp(ctx, unknown, leases)
+	s.member.fetchTTLs(ctx, unknown, leases)
 	return leases, nil
 }
 
@@ -107,7 +107,7 @@ func (s *session) addHash(ctx context.Context, o *observation) {
 	begin := s.Now()
 
 	// Never ask for a hash at the compact revision. The member would return a cached hash of the history before that compaction.
-	if begin.Before(s.hashAfter) || o.revision == s.hashed || o.revision == o.compacted {
+	if begin.Before(s.hashAfter) || o.revision == s.hashedRevision || o.revision == o.compacted {
 		return
 	}
 
@@ -129,7 +129,7 @@ func (s *session) addHash(ctx context.Context, o *observation) {
 		return
 	}
 
-	s.hashed = o.revision
+	s.hashedRevision = o.revision
 	o.hash = hash
 	o.compacted = max(o.compacted, hash.CompactRevision)
 }

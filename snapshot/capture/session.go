@@ -50,13 +50,13 @@ type session struct {
 	written atomic.Int64 // number of the last segment that this session wrote
 
 	// While the session runs, only the write goroutine uses the fields below.
-	end      changelog.Header // header of the newest segment
-	noted    changelog.Notes  // compact revision and leases recorded in the log so far
-	named    map[int64]int64  // TTLs of the leases used since the last observation was requested
-	pending  *observation     // an observation that is not yet in a segment, or nil
-	received time.Time        // when the watch last delivered changes
-	current  time.Time        // when the watch started, or was last known to be up to date
-	working  bool
+	end          changelog.Header // header of the newest segment
+	noted        changelog.Notes  // compact revision and leases recorded in the log so far
+	recentLeases map[int64]int64  // TTLs of the leases used since the last observation was requested
+	pending      *observation     // an observation that is not yet in a segment, or nil
+	receivedAt   time.Time        // when the watch last delivered changes
+	caughtUpAt   time.Time        // when the watch started, or was last known to be up to date
+	working      bool
 }
 
 func (s *session) close() { s.member.close() }
@@ -64,9 +64,9 @@ func (s *session) close() { s.member.close() }
 // run captures changes until the first failure. It stores the changes already received, and returns the error.
 func (s *session) run(ctx context.Context) error {
 	s.buffer = newBuffer(s.start)
-	s.named = map[int64]int64{}
-	s.received = s.Now()
-	s.current = s.received
+	s.recentLeases = map[int64]int64{}
+	s.receivedAt = s.Now()
+	s.caughtUpAt = s.receivedAt
 
 	requests := make(chan struct{}, 1)
 	observed := make(chan *observation, 1)
@@ -91,7 +91,7 @@ func (s *session) run(ctx context.Context) error {
 
 	// A new watch on this member would fail in the same way, so continue from a new backup.
 	if errors.Is(err, errSkipped) || errors.Is(err, errTooLarge) {
-		s.abandoned = s.end.Number
+		s.abandonedSegment = s.end.Number
 		return &backupNeeded{reason: err.Error(), loss: true}
 	}
 
@@ -115,12 +115,12 @@ func (s *session) write(ctx context.Context, requests chan struct{}, observed <-
 
 		last := ctx.Err() != nil
 		segment := s.buffer.take()
-		s.noteNamed(ctx, segment)
+		s.addLeaseTTLs(ctx, segment)
 
 		// Attach the pending observation once the watch has reached its revision.
 		o := s.pending
 		if o != nil && o.revision <= segment.Last {
-			s.note(segment, o)
+			s.addObservation(segment, o)
 			s.pending = nil
 			signal(requests)
 		} else {
@@ -134,15 +134,15 @@ func (s *session) write(ctx context.Context, requests chan struct{}, observed <-
 }
 
 // addLeaseTTLs fills in the TTLs of the leases that the segment's records use.
-func (s *session) noteNamed(ctx context.Context, segment *changelog.Segment) {
+func (s *session) addLeaseTTLs(ctx context.Context, segment *changelog.Segment) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
-	s.member.lookUp(ctx, slices.Collect(maps.Keys(segment.TTL)), segment.TTL)
+	s.member.fetchTTLs(ctx, slices.Collect(maps.Keys(segment.TTL)), segment.TTL)
 
 	for id, ttl := range segment.TTL {
 		ttl = cmp.Or(ttl, s.noted.Leases[id])
 		segment.TTL[id] = ttl
-		s.named[id] = ttl
+		s.recentLeases[id] = ttl
 		if s.noted.Leases != nil {
 			s.noted.Leases[id] = ttl
 		}
@@ -150,7 +150,7 @@ func (s *session) noteNamed(ctx context.Context, segment *changelog.Segment) {
 }
 
 // addObservation records o in the segment's notes and header. The segment must have reached o.revision.
-func (s *session) note(segment *changelog.Segment, o *observation) {
+func (s *session) addObservation(segment *changelog.Segment, o *observation) {
 	if o.leases != nil {
 		leases := make(map[int64]int64, len(o.leases))
 		for id, ttl := range o.leases {
@@ -159,7 +159,7 @@ func (s *session) note(segment *changelog.Segment, o *observation) {
 		}
 
 		// Add the leases that recent records use. They may have been granted after the listing.
-		for id, ttl := range s.named {
+		for id, ttl := range s.recentLeases {
 			leases[id] = cmp.Or(ttl, leases[id])
 		}
 
@@ -168,7 +168,7 @@ func (s *session) note(segment *changelog.Segment, o *observation) {
 			s.noted.Leases = maps.Clone(leases)
 		}
 	}
-	clear(s.named)
+	clear(s.recentLeases)
 
 	if o.compacted > s.noted.CompactRevision {
 		segment.CompactRevision = o.compacted
@@ -190,8 +190,8 @@ func (s *session) note(segment *changelog.Segment, o *observation) {
 func (s *session) store(ctx context.Context, segment *changelog.Segment, o *observation) error {
 	changed := segment.Last >= segment.First
 	if changed || s.pending == nil {
-		s.received = s.Now()
-	} else if s.Now().Sub(s.received) > s.Interval+stallTimeout {
+		s.receivedAt = s.Now()
+	} else if s.Now().Sub(s.receivedAt) > s.Interval+stallTimeout {
 		return fmt.Errorf("member %s is at revision %d, but etcdha has received no changes from it after revision %d: the watch is stuck",
 			s.member.name, s.pending.revision, segment.Last)
 	}
@@ -204,10 +204,10 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 	if changed || hasNotes || o.began.Sub(s.end.CompleteAt()).Abs() >= changelog.Heartbeat {
 		segment.Interval = s.Interval
 		segment.Complete = cmp.Or(segment.Complete, s.end.CompleteAt())
-		segment.Late = changed && (segment.First <= s.head || segment.Until.Sub(s.current) > 2*s.Interval+maxDelay)
+		segment.Late = changed && (segment.First <= s.head || segment.Until.Sub(s.caughtUpAt) > 2*s.Interval+maxDelay)
 		if err := s.append(ctx, segment); err != nil {
 			// Report the error here, because the session may already be ending with a different error.
-			s.failed(err)
+			s.reportFailure(err)
 			return err
 		}
 	}
@@ -221,7 +221,7 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 	s.status.Err = nil
 	if o != nil {
 		s.status.Complete = o.began
-		s.current = o.began
+		s.caughtUpAt = o.began
 		s.traffic.sizeInUse = o.sizeInUse
 	}
 	s.report()
@@ -235,7 +235,7 @@ func (s *session) append(ctx context.Context, segment *changelog.Segment) error 
 	defer cancel()
 
 	if err := s.log.Append(ctx, s.end, segment, s.Seal, s.SignKey); err != nil {
-		s.refused = segment.Stored.Size
+		s.rejectedBytes = segment.Stored.Size
 		return fmt.Errorf("cannot store revisions %d to %d: %w", segment.First, segment.Last, err)
 	}
 

@@ -172,7 +172,7 @@ func (r *receiver) receive(ctx context.Context, response *pb.WatchResponse) erro
 	received := r.Now().UTC()
 	for _, e := range response.Events {
 		if e.GetKv().GetModRevision() != r.revision {
-			if err := r.complete(ctx, received); err != nil {
+			if err := r.finishRevision(ctx, received); err != nil {
 				return err
 			}
 		}
@@ -181,7 +181,7 @@ func (r *receiver) receive(ctx context.Context, response *pb.WatchResponse) erro
 		}
 	}
 
-	return r.complete(ctx, received)
+	return r.finishRevision(ctx, received)
 }
 
 func (r *receiver) add(e *mvccpb.Event) (err error) {
@@ -200,14 +200,14 @@ var errSkipped = errors.New("the watch did not deliver consecutive revisions")
 
 // finishRevision moves the collected events, if any, to the buffer as one revision. If the revision is already in the
 // log, it only compares the checksums.
-func (r *receiver) complete(ctx context.Context, received time.Time) (err error) {
+func (r *receiver) finishRevision(ctx context.Context, received time.Time) (err error) {
 	switch {
 	case len(r.events) == 0:
 		return nil
 	case r.revision > r.start.after:
 		err = r.buffer.add(ctx, received, r.events, r.leases)
 	case changelog.Check(r.events) != r.start.check:
-		err = wentBack(fmt.Sprintf("revision %d in the cluster differs from the same revision in the change log", r.revision))
+		err = revertedError(fmt.Sprintf("revision %d in the cluster differs from the same revision in the change log", r.revision))
 	}
 
 	if cap(r.events) > segmentSize {

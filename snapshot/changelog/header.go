@@ -156,10 +156,10 @@ func (l *Log) checkSignature(h *Header) error {
 }
 
 // checkStored compares the sum of a sealed body with the header.
-func (h *Header) checkStored(is seal.Sum) error {
-	if is == h.Stored {
+func (h *Header) checkStored(got seal.Sum) error {
+	if got == h.Stored {
 		return nil
 	}
 	return fail.Verificationf("segment %d has %d bytes with SHA-256 %.16s…, but its header says %d bytes with %.16s…",
-		h.Number, is.Size, is.SHA256, h.Stored.Size, h.Stored.SHA256)
+		h.Number, got.Size, got.SHA256, h.Stored.Size, h.Stored.SHA256)
 }

@@ -180,9 +180,9 @@ func (l *Log) firstHeader(ctx context.Context, o *object) (*Header, error) {
 			if h.Number != o.from {
 				return fail.Verificationf("it has segment %d", h.Number)
 			}
-			return errEnough
+			return errStop
 		})
-		if !errors.Is(err, errEnough) {
+		if !errors.Is(err, errStop) {
 			return nil, err
 		}
 		l.Cache.add(*h, nil)
@@ -227,7 +227,7 @@ func (l *Log) join(objects []*object) (spans []Span, newest error) {
 	for i, o := range objects {
 		damage := o.Damage
 		if i > 0 && o.from > objects[i-1].to+1 {
-			damage = fail.Verificationf("%s is missing in %s", l.missing(objects[i-1].to+1, o.from-1), l.Store)
+			damage = fail.Verificationf("%s is missing in %s", l.formatRange(objects[i-1].to+1, o.from-1), l.Store)
 		}
 		newest = cmp.Or(damage, newest)
 		if open != nil && damage != nil {
@@ -256,7 +256,7 @@ func (l *Log) join(objects []*object) (spans []Span, newest error) {
 }
 
 // formatRange formats a range of segment numbers for an error message.
-func (l *Log) missing(from, to int64) string {
+func (l *Log) formatRange(from, to int64) string {
 	if from == to {
 		return l.key(from)
 	}

@@ -30,7 +30,7 @@ func (p Position) After(revision int64) Position {
 }
 
 // errStop is returned by a visitor to end a scan early.
-var errEnough = errors.New("enough was read")
+var errStop = errors.New("enough was read")
 
 // Read passes the segments to the callback in order, starting at the given position. It stops at the end of the log as
 // listed, or at a missing segment. The caller must check that no revision is missing.

@@ -79,7 +79,7 @@ func (l *Log) readingIn(ctx context.Context, o *object, at time.Time) (Reading, 
 			r.Late = h.Until
 		}
 		if h.Since.After(at) {
-			return errEnough
+			return errStop
 		}
 
 		s, err := l.open(h, sealed)
@@ -89,13 +89,13 @@ func (l *Log) readingIn(ctx context.Context, o *object, at time.Time) (Reading, 
 
 		return cmp.Or(s.ForEach(func(record Record) error {
 			if record.Received.After(at) {
-				return errEnough
+				return errStop
 			}
 			r.Revision = record.Revision
 			return nil
-		}), errEnough)
+		}), errStop)
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStop) {
 		err = nil
 	}
 

@@ -42,7 +42,7 @@ func (l *Log) VerifyFrom(ctx context.Context, from Position, base int64) (size i
 		next = max(next, objects[0].from)
 		err = l.walk(ctx, Position{Number: next}, func(_ *object, h *Header, sealed io.Reader) error {
 			if h.Number > min(last, objects[len(objects)-1].to) {
-				return errEnough
+				return errStop
 			}
 
 			next = h.Number + 1
@@ -58,7 +58,7 @@ func (l *Log) VerifyFrom(ctx context.Context, from Position, base int64) (size i
 			if fmt.Sprint(index.Damage) != damage.Error() {
 				found = append(found, damage)
 			}
-		} else if err != nil && !errors.Is(err, errEnough) {
+		} else if err != nil && !errors.Is(err, errStop) {
 			return size, errors.Join(append(found, err)...)
 		}
 	}

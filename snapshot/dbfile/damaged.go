@@ -112,7 +112,7 @@ func (f *File) ReadableRecords(ctx context.Context) iter.Seq2[RawRecord, error] 
 		case len(header) < bucketSize:
 			err = corrupt(where, "bucket header is too short: %d bytes", len(header))
 		case binary.LittleEndian.Uint64(header) != 0:
-			err = w.tree(alone(pageID(binary.LittleEndian.Uint64(header))), bounds{}, 0)
+			err = w.tree(singlePage(pageID(binary.LittleEndian.Uint64(header))), bounds{}, 0)
 		default:
 			var inline page
 			if inline, err = parsePage(where, header[bucketSize:]); err == nil {
@@ -173,7 +173,7 @@ func (w *tolerantWalk) page(p page, b bounds, depth int) error {
 
 		switch err := w.tree(p.adjacent(i, w.file.readAhead()), child, depth+1); {
 		case err == nil:
-		case errors.Is(err, errStop), w.ended() != nil:
+		case errors.Is(err, errStop), w.stopReason() != nil:
 			return err
 		case !w.yield(RawRecord{}, atPage(p.id, err)):
 			return errStop

@@ -157,8 +157,8 @@ func (f *File) readMetas() error {
 
 // notDB returns an error that says what kind of file f is. If the file type is unknown, it returns err.
 func (f *File) notDB(err error) error {
-	if is := f.contentType(); is != "" {
-		return corruptFile("%s, not an etcd db", is)
+	if fileType := f.contentType(); fileType != "" {
+		return corruptFile("%s, not an etcd db", fileType)
 	}
 	return err
 }

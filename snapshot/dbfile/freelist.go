@@ -31,7 +31,7 @@ func (w *walk) freePages() (int64, error) {
 
 func (w *walk) readFreelist(freed bitmap) error {
 	at := w.file.meta.freelist
-	data, err := w.file.readRun(alone(at), new(window))
+	data, err := w.file.readRun(singlePage(at), new(window))
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (w *walk) readFreelist(freed bitmap) error {
 	if h.flags != flagFreelist {
 		return corrupt(at, "expected a freelist page, found type %#x", h.flags)
 	}
-	if err := w.reach(at, h.overflow); err != nil {
+	if err := w.markReached(at, h.overflow); err != nil {
 		return err
 	}
 

@@ -2,12 +2,12 @@ package dbfile
 
 // minParallelPages is the smallest db, in pages, that is walked in parallel. For a smaller db, starting a second
 // goroutine costs more time than it saves.
-const manyPages = 4096
+const minParallelPages = 4096
 
 // halves walks the two halves of the tree at root in parallel. It calls pair for each key-value pair under the first
 // half of the root's children, and secondHalf for the remaining pairs.
-func (w *walk) halves(root pageID, depth int, pair, behind pairFunc) error {
-	p, err := w.read(alone(root), depth)
+func (w *walk) halves(root pageID, depth int, pair, secondHalf pairFunc) error {
+	p, err := w.read(singlePage(root), depth)
 	if err != nil {
 		return err
 	}
@@ -22,12 +22,12 @@ func (w *walk) halves(root pageID, depth int, pair, behind pairFunc) error {
 	count := int(p.count)
 	second := &walk{ctx: w.ctx, file: w.file, reached: w.reached}
 	wait := start(func() error {
-		return second.children(p, count/2, count, bounds{}, nil, depth, second.pairs(nil, behind))
+		return second.children(p, count/2, count, bounds{}, nil, depth, second.pairs(nil, secondHalf))
 	})
 
 	err = w.children(p, 0, count/2, bounds{}, nil, depth, w.pairs(nil, pair))
-	if behindErr := wait(); err == nil {
-		err = behindErr
+	if secondErr := wait(); err == nil {
+		err = secondErr
 	}
 	return err
 }

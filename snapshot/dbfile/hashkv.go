@@ -170,7 +170,7 @@ func (h *kvHash) ambiguous() bool {
 
 // fork returns an empty hash with the same parameters as h, for use on the second half of the records. When both halves
 // are complete, join combines them.
-func (h *kvHash) behind() *kvHash {
+func (h *kvHash) fork() *kvHash {
 	return &kvHash{revision: h.revision, compact: h.compact, superseded: h.superseded}
 }
 

@@ -124,11 +124,11 @@ func (i *inspection) bucket(name []byte, read readFunc) error {
 		return read(i.record)
 	}
 
-	behind := &inspection{report: Report{Content: i.report.Content}, kv: i.kv.behind()}
-	if err := read(i.record, behind.record); err != nil {
+	secondHalf := &inspection{report: Report{Content: i.report.Content}, kv: i.kv.fork()}
+	if err := read(i.record, secondHalf.record); err != nil {
 		return err
 	}
-	return i.join(behind)
+	return i.join(secondHalf)
 }
 
 // record checks, hashes and counts one entry of the key bucket.
@@ -197,15 +197,15 @@ func (i *inspection) count(r Record) {
 		i.history.put(r)
 	case r.Tombstone:
 		if r.Main > i.report.FinishedCompact {
-			i.change(r.Key, -1)
+			i.adjustCounts(r.Key, -1)
 		}
 	case r.Main <= i.report.FinishedCompact || r.Version == 1:
-		i.change(r.Key, 1)
+		i.adjustCounts(r.Key, 1)
 	}
 }
 
 // adjustCounts updates the key counters when a key is created (+1) or deleted (-1).
-func (i *inspection) change(key []byte, by int64) {
+func (i *inspection) adjustCounts(key []byte, by int64) {
 	i.report.TotalKeys += by
 	if isEvent(key) {
 		i.report.Events += by

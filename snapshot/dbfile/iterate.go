@@ -25,7 +25,7 @@ func (f *File) ForEach(ctx context.Context, bucket string, from []byte, fn func(
 // find looks up a top-level bucket. It returns the page that holds the bucket's header, and a copy of the header. For
 // an inline bucket, the copy includes the inline page.
 func (w *walk) find(bucket string) (where pageID, header []byte, err error) {
-	err = w.tree(alone(w.file.meta.root), bounds{}, nil, 0, func(id pageID, e element, _ int) error {
+	err = w.tree(singlePage(w.file.meta.root), bounds{}, nil, 0, func(id pageID, e element, _ int) error {
 		if string(e.key) == bucket && e.isBucket {
 			where, header = id, bytes.Clone(e.value)
 		}
@@ -61,14 +61,14 @@ func (w *walk) rightmost(where pageID, header []byte) (pageID, []byte, error) {
 	var p page
 	var err error
 	if root := pageID(binary.LittleEndian.Uint64(header)); root != 0 {
-		p, err = w.read(alone(root), 0)
+		p, err = w.read(singlePage(root), 0)
 		for depth := 1; err == nil; depth++ {
 			where = root
 			if p.isLeaf() || p.count == 0 {
 				break
 			}
 			root = p.element(int(p.count) - 1).child
-			p, err = w.read(alone(root), depth)
+			p, err = w.read(singlePage(root), depth)
 		}
 	} else {
 		p, err = parsePage(where, header[bucketSize:])

@@ -39,7 +39,7 @@ func (f *File) LocateRecords(ctx context.Context, from int64, fn func(offset int
 // height returns the number of branch levels above the leaf pages. In a B+tree, all leaves are at the same depth.
 func (w *walk) height(id pageID) (int, error) {
 	for height := 0; ; height++ {
-		p, err := w.read(alone(id), height)
+		p, err := w.read(singlePage(id), height)
 		if err != nil || p.isLeaf() || p.count == 0 {
 			return height, err
 		}
@@ -56,7 +56,7 @@ func (w *walk) locate(id pageID, height int, from []byte, fn func(leaf pageID)) 
 		return nil
 	}
 
-	p, err := w.read(alone(id), height)
+	p, err := w.read(singlePage(id), height)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func ScanRecords(ctx context.Context, r io.ReaderAt, size int64) iter.Seq[RawRec
 func (f *File) leaves(ctx context.Context) iter.Seq[page] {
 	return func(yield func(page) bool) {
 		r := f.newPageReader(ctx)
-		for id := pageID(2); id < f.meta.pages && r.ended() == nil; id++ {
+		for id := pageID(2); id < f.meta.pages && r.stopReason() == nil; id++ {
 			p, err := r.read(span{id, id + f.readAhead()}, 0)
 			if err == nil && p.isLeaf() && p.count > 0 && !yield(p) {
 				return
@@ -59,7 +59,7 @@ func (f *File) newPageReader(ctx context.Context) *pageReader {
 }
 
 // stopReason returns an error if reading must stop, because the byte budget is used up or the context is canceled.
-func (r *pageReader) ended() error {
+func (r *pageReader) stopReason() error {
 	if r.left < 0 {
 		return corruptFile("the db's pages overlap or form a cycle")
 	}
@@ -69,7 +69,7 @@ func (r *pageReader) ended() error {
 // read returns the first page of s, which is valid until the next read at the same depth.
 func (r *pageReader) read(s span, depth int) (page, error) {
 	id := s.first
-	if err := r.ended(); err != nil {
+	if err := r.stopReason(); err != nil {
 		return page{}, err
 	}
 	if depth >= maxDepth {
@@ -81,7 +81,7 @@ func (r *pageReader) read(s span, depth int) (page, error) {
 	// After an I/O error, retry without read-ahead. The bad disk sector may belong to another page.
 	if err != nil && !errors.Is(err, ErrCorrupt) {
 		w.data = w.data[:0]
-		data, err = r.file.readRun(alone(id), new(window))
+		data, err = r.file.readRun(singlePage(id), new(window))
 	}
 	r.left -= max(int64(len(data)), int64(r.file.meta.pageSize))
 	if err != nil {

@@ -38,33 +38,33 @@ func (f *File) newWalk(ctx context.Context) *walk {
 type bounds struct{ min, max []byte }
 
 // readFunc walks one bucket, as [walk.bucket] does.
-type readFunc func(pair pairFunc, behind ...pairFunc) error
+type readFunc func(pair pairFunc, secondHalf ...pairFunc) error
 
 // buckets calls visit for each top-level bucket. visit must call read.
 func (w *walk) buckets(visit func(name []byte, read readFunc) error) error {
-	return w.tree(alone(w.file.meta.root), bounds{}, nil, 0, func(where pageID, e element, depth int) error {
+	return w.tree(singlePage(w.file.meta.root), bounds{}, nil, 0, func(where pageID, e element, depth int) error {
 		if !e.isBucket {
 			return corrupt(where, "key %q is not in any bucket", abbreviate(e.key))
 		}
-		return inBucket(e.key, visit(e.key, func(pair pairFunc, behind ...pairFunc) error {
-			return w.bucket(where, e.value, nil, depth, pair, behind...)
+		return inBucket(e.key, visit(e.key, func(pair pairFunc, secondHalf ...pairFunc) error {
+			return w.bucket(where, e.value, nil, depth, pair, secondHalf...)
 		}))
 	})
 }
 
 // bucket walks the bucket whose header is in value, and calls pair for each key >= from. If secondHalf is given and the
 // db is large, the two halves of the bucket are walked in parallel, and secondHalf receives the later keys.
-func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc, behind ...pairFunc) error {
+func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc, secondHalf ...pairFunc) error {
 	if len(value) < bucketSize {
 		return corrupt(where, "bucket header is too short: %d bytes", len(value))
 	}
 
 	root := pageID(binary.LittleEndian.Uint64(value))
 	switch {
-	case root != 0 && len(behind) > 0 && w.file.meta.pages >= manyPages:
-		return atPage(where, w.halves(root, depth+1, pair, behind[0]))
+	case root != 0 && len(secondHalf) > 0 && w.file.meta.pages >= minParallelPages:
+		return atPage(where, w.halves(root, depth+1, pair, secondHalf[0]))
 	case root != 0:
-		return atPage(where, w.tree(alone(root), bounds{}, from, depth+1, w.pairs(from, pair)))
+		return atPage(where, w.tree(singlePage(root), bounds{}, from, depth+1, w.pairs(from, pair)))
 	case depth >= maxDepth: // inline buckets bypass the depth check in w.read
 		return corrupt(where, "buckets nested deeper than %d levels", maxDepth)
 	}
@@ -222,10 +222,10 @@ func (w *walk) read(s span, depth int) (page, error) {
 		return page{}, err
 	}
 
-	return p, w.reach(id, p.overflow)
+	return p, w.markReached(id, p.overflow)
 }
 
-func (w *walk) reach(id pageID, overflow uint32) error {
+func (w *walk) markReached(id pageID, overflow uint32) error {
 	for i := id; i <= id+pageID(overflow); i++ {
 		if !w.reached.claim(i) {
 			return corrupt(i, "referenced more than once")

@@ -16,7 +16,7 @@ func (f *File) readAhead() pageID { return max(readAheadBytes/pageID(f.meta.page
 // span is a range of pages to read. The first page is needed now, and the rest is read ahead.
 type span struct{ first, end pageID }
 
-func alone(id pageID) span { return span{id, id + 1} }
+func singlePage(id pageID) span { return span{id, id + 1} }
 
 func (s span) empty() bool { return s.first >= s.end }
 
@@ -30,11 +30,11 @@ func (s span) from(id pageID) span {
 
 // adjacent returns a span that starts at child i of a branch page, and includes the later children that closely follow
 // it in the file. The page numbers are not validated.
-func (p page) adjacent(i int, most pageID) span {
-	s := alone(p.element(i).child)
+func (p page) adjacent(i int, maxPages pageID) span {
+	s := singlePage(p.element(i).child)
 	for i++; i < int(p.count); i++ {
 		next := p.element(i).child
-		if next < s.end || next-s.end > maxGap || next-s.first >= most {
+		if next < s.end || next-s.end > maxGap || next-s.first >= maxPages {
 			break
 		}
 		s.end = next + 1

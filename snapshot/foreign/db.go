@@ -23,24 +23,24 @@ const (
 
 	// maxSlack is the number of bytes by which a db file may exceed the size of its pages. bbolt grows the file of a
 	// running member by 16 MiB at a time.
-	ahead = 64 << 20
+	maxSlack = 64 << 20
 
 	// maxNamed is the maximum number of archive members that an error message lists.
 	maxNamed = 5
 )
 
 // copyDB copies the db in r to the output. head holds the db's first bytes, which declare its size.
-func (u *unpacking) db(r io.Reader, head []byte) error {
+func (u *unpacker) copyDB(r io.Reader, head []byte) error {
 	size, err := sizeOf(head)
 	if err != nil {
 		return err
 	}
 
-	n, err := io.Copy(u, io.LimitReader(r, size+ahead+1))
+	n, err := io.Copy(u, io.LimitReader(r, size+maxSlack+1))
 	if err != nil {
 		return err
 	}
-	if n > size+ahead {
+	if n > size+maxSlack {
 		return fail.Verificationf("the unpacked file exceeds the %d MiB declared in its db header", size>>20+1)
 	}
 
@@ -69,7 +69,7 @@ func sizeOf(head []byte) (int64, error) {
 
 // archive holds the state of the search for the single db in a tar or zip archive.
 type archive struct {
-	*unpacking
+	*unpacker
 	files  int
 	found  string   // file name of the db, once found
 	packed []string // names of the first few packed files, which may contain a db
@@ -91,7 +91,7 @@ func (a *archive) add(name string, r io.Reader) error {
 	_, notDB := sizeOf(head)
 	switch {
 	case notDB != nil:
-		if packing(head) != "" && len(a.packed) < maxNamed {
+		if detectFormat(head) != "" && len(a.packed) < maxNamed {
 			a.packed = append(a.packed, name)
 		}
 		if a.other == nil {
@@ -99,11 +99,11 @@ func (a *archive) add(name string, r io.Reader) error {
 		}
 		return nil
 	case a.found != "":
-		return a.byHand(fail.Verificationf("the archive contains several etcd dbs: %s and %s", a.found, name), a.found, name)
+		return a.withUnpackHint(fail.Verificationf("the archive contains several etcd dbs: %s and %s", a.found, name), a.found, name)
 	}
 
 	a.found = name
-	return a.db(in, head)
+	return a.copyDB(in, head)
 }
 
 // end returns an error if the archive has no db.
@@ -112,7 +112,7 @@ func (a *archive) end() error {
 	case a.found != "":
 		return nil
 	case len(a.packed) > 0:
-		return a.byHand(fail.Verificationf("the archive has no plain etcd db, but packed files: %s", strings.Join(a.packed, ", ")), a.packed...)
+		return a.withUnpackHint(fail.Verificationf("the archive has no plain etcd db, but packed files: %s", strings.Join(a.packed, ", ")), a.packed...)
 	case a.files == 1:
 		return a.other
 	}

@@ -42,7 +42,7 @@ const (
 )
 
 // detectFormat returns the format of the file that starts with head, or "" if the file is not packed.
-func packing(head []byte) string {
+func detectFormat(head []byte) string {
 	for _, p := range []struct{ begin, name string }{
 		{"PK\x03\x04", "zip"},
 		{"\x1f\x8b", "gzip"},
@@ -68,24 +68,24 @@ func packing(head []byte) string {
 }
 
 // readFormat is like detectFormat, but reads the start of the file from r.
-func packingOf(r io.ReaderAt) (string, error) {
+func readFormat(r io.ReaderAt) (string, error) {
 	head := make([]byte, 512)
 	n, err := r.ReadAt(head, 0)
 	if err != nil && err != io.EOF {
 		return "", err
 	}
-	return packing(head[:n]), nil
+	return detectFormat(head[:n]), nil
 }
 
 // IsPacked reports whether the file in r is in a format that [Unpack] recognizes. It returns false for a plain
 // snapshot, and for a file of an unknown type.
 func IsPacked(r io.ReaderAt) (bool, error) {
-	how, err := packingOf(r)
-	return how != "", err
+	format, err := readFormat(r)
+	return format != "", err
 }
 
 // unpacker holds the state of one pass over a packed file.
-type unpacking struct {
+type unpacker struct {
 	ctx context.Context
 	r   io.ReaderAt
 	w   io.Writer
@@ -106,29 +106,29 @@ type unpacking struct {
 // The error is [fail.ErrVerification] if the file is damaged or does not contain exactly one etcd db. It is
 // [seal.ErrNoIdentity] if none of ids can decrypt the file.
 func Unpack(ctx context.Context, r io.ReaderAt, size int64, ids *seal.Identities, w io.Writer) error {
-	return (&unpacking{ctx: ctx, r: r, w: w, ids: ids}).unpack(size)
+	return (&unpacker{ctx: ctx, r: r, w: w, ids: ids}).unpack(size)
 }
 
 // MemberDir returns the path of the etcd member directory in an archive, if the archive contains WAL files. Otherwise
 // it returns "". The db in such a directory lacks the newest writes, which are only in the WAL. MemberDir reads the
 // file as [Unpack] does.
 func MemberDir(ctx context.Context, r io.ReaderAt, size int64, ids *seal.Identities) (string, error) {
-	u := &unpacking{ctx: ctx, r: r, w: io.Discard, ids: ids}
+	u := &unpacker{ctx: ctx, r: r, w: io.Discard, ids: ids}
 	err := u.unpack(size)
 	return u.member, err
 }
 
-func (u *unpacking) unpack(size int64) error {
-	how, err := packingOf(u)
+func (u *unpacker) unpack(size int64) error {
+	format, err := readFormat(u)
 	switch {
 	case err != nil:
-	case how == "zip": // zip is the only format that needs random access
-		err = u.zip(size)
+	case format == "zip": // zip is the only format that needs random access
+		err = u.unpackZip(size)
 	default:
-		err = u.layer(io.NewSectionReader(u, 0, size), maxLayers)
+		err = u.unpackLayers(io.NewSectionReader(u, 0, size), maxLayers)
 	}
 	if err != nil {
-		return fmt.Errorf("unpack %s: %w", how, u.explain(err))
+		return fmt.Errorf("unpack %s: %w", format, u.explain(err))
 	}
 
 	return nil
@@ -136,7 +136,7 @@ func (u *unpacking) unpack(size int64) error {
 
 // explain returns the error to report to the user. It distinguishes a damaged file from failures that can also happen
 // with an intact file.
-func (u *unpacking) explain(err error) error {
+func (u *unpacker) explain(err error) error {
 	switch {
 	case errors.Is(u.err, seal.ErrNoIdentity):
 		return fail.WithHint(u.err, "pass --identity FILE with a private key that decrypts the file")
@@ -151,55 +151,55 @@ func (u *unpacking) explain(err error) error {
 }
 
 // unpackLayers unpacks up to the given number of nested formats from r, and writes the snapshot to the output.
-func (u *unpacking) layer(r io.Reader, layers int) error {
+func (u *unpacker) unpackLayers(r io.Reader, layers int) error {
 	in := bufio.NewReaderSize(r, headSize)
 	head, err := in.Peek(headSize)
 	if err != nil && err != io.EOF {
 		return err
 	}
 
-	how := packing(head)
+	format := detectFormat(head)
 	if layers == 0 {
-		how = ""
+		format = ""
 	}
-	if filter := filters[how]; filter != "" {
+	if filter := filters[format]; filter != "" {
 		u.filters = append(u.filters, filter)
 	}
 
-	switch how {
+	switch format {
 	case "xz", "bzip2", "gpg":
-		return u.byHand(fail.Verificationf("%s data, not an etcd db", how))
+		return u.withUnpackHint(fail.Verificationf("%s data, not an etcd db", format))
 	case "gzip":
 		plain, err := gzip.NewReader(in)
 		if err != nil {
 			return err
 		}
-		return u.layer(plain, layers-1)
+		return u.unpackLayers(plain, layers-1)
 	case "zlib":
 		plain, err := zlib.NewReader(in)
 		if err != nil {
 			return err
 		}
-		return u.layer(plain, layers-1)
+		return u.unpackLayers(plain, layers-1)
 	case "zstd":
 		plain, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 		if err != nil {
 			return err
 		}
 		defer plain.Close()
-		return u.layer(plain, layers-1)
+		return u.unpackLayers(plain, layers-1)
 	case "age":
 		return u.decrypt(in, layers-1)
 	case "armored age":
-		return u.layer(armor.NewReader(in), layers-1)
+		return u.unpackLayers(armor.NewReader(in), layers-1)
 	case "tar":
-		return u.tar(in)
+		return u.unpackTar(in)
 	}
 
-	return u.db(in, head)
+	return u.copyDB(in, head)
 }
 
-func (u *unpacking) decrypt(r io.Reader, layers int) error {
+func (u *unpacker) decrypt(r io.Reader, layers int) error {
 	decrypted, err := seal.Open(r, seal.Format{Compression: seal.None, Encrypted: true}, u.ids)
 	if err != nil {
 		return err
@@ -214,11 +214,11 @@ func (u *unpacking) decrypt(r io.Reader, layers int) error {
 		return err
 	}
 
-	return u.layer(plain, layers)
+	return u.unpackLayers(plain, layers)
 }
 
-func (u *unpacking) tar(r io.Reader) error {
-	a := archive{unpacking: u}
+func (u *unpacker) unpackTar(r io.Reader) error {
+	a := archive{unpacker: u}
 	files := tar.NewReader(r)
 	for {
 		header, err := files.Next()
@@ -244,14 +244,14 @@ func (u *unpacking) tar(r io.Reader) error {
 	return a.end()
 }
 
-func (u *unpacking) zip(size int64) error {
+func (u *unpacker) unpackZip(size int64) error {
 	files, err := zip.NewReader(u, size)
 	if err != nil {
 		return err
 	}
 
 	u.isZip = true
-	a := archive{unpacking: u}
+	a := archive{unpacker: u}
 	for _, file := range files.File {
 		if !file.Mode().IsRegular() {
 			continue
@@ -273,7 +273,7 @@ func (u *unpacking) zip(size int64) error {
 }
 
 // ReadAt reads from the packed file. It fails once the context is canceled, and records failures in u.err.
-func (u *unpacking) ReadAt(p []byte, off int64) (int, error) {
+func (u *unpacker) ReadAt(p []byte, off int64) (int, error) {
 	if u.err == nil {
 		u.err = u.ctx.Err()
 	}
@@ -289,7 +289,7 @@ func (u *unpacking) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // Write writes unpacked data to the output, and records a failure in u.err.
-func (u *unpacking) Write(p []byte) (int, error) {
+func (u *unpacker) Write(p []byte) (int, error) {
 	n, err := u.w.Write(p)
 	if err != nil {
 		u.err = err

@@ -11,7 +11,7 @@ import (
 )
 
 // logSearch is the state of the search for hidden objects in one change log.
-type changes struct {
+type logSearch struct {
 	lineage
 	searched bool
 
@@ -38,7 +38,7 @@ func (v *View) Changes() (n int, what string) {
 	if len(times) == 0 {
 		return 0, ""
 	}
-	return len(times), "locked change log segments were deleted or overwritten" + when(times)
+	return len(times), "locked change log segments were deleted or overwritten" + formatTimeRange(times)
 }
 
 // ForgetChanges causes each change log to be searched for hidden objects again when it is next listed.
@@ -90,7 +90,7 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 	c.searched = true
 
 	if len(found) > 0 {
-		v.Log.Warn("captured changes were deleted or overwritten"+when(times)+
+		v.Log.Warn("captured changes were deleted or overwritten"+formatTimeRange(times)+
 			": the store keeps earlier versions of these objects, so etcdha uses the oldest version of each",
 			"store", store.String(), "objects", len(found))
 	}

@@ -60,14 +60,14 @@ func lineages(ctx context.Context, store storage.Versioner, cluster string) (dir
 }
 
 // backupVersions holds all versions of the objects of one backup.
-type stored struct {
+type backupVersions struct {
 	id       string
 	manifest []storage.Version
 	others   [][]storage.Version
 }
 
 // listBackups returns the backups below prefix that have a current or hidden manifest, oldest first.
-func listBackups(ctx context.Context, store storage.Versioner, prefix string) (all []*stored, _ error) {
+func listBackups(ctx context.Context, store storage.Versioner, prefix string) (all []*backupVersions, _ error) {
 	for versions, err := range store.Versions(ctx, prefix, "") {
 		if err != nil {
 			return nil, err
@@ -79,7 +79,7 @@ func listBackups(ctx context.Context, store storage.Versioner, prefix string) (a
 		}
 
 		if len(all) == 0 || all[len(all)-1].id != id {
-			all = append(all, &stored{id: id})
+			all = append(all, &backupVersions{id: id})
 		}
 		if b := all[len(all)-1]; name == manifestName {
 			b.manifest = versions
@@ -88,7 +88,7 @@ func listBackups(ctx context.Context, store storage.Versioner, prefix string) (a
 		}
 	}
 
-	return slices.DeleteFunc(all, func(b *stored) bool { return b.manifest == nil }), nil
+	return slices.DeleteFunc(all, func(b *backupVersions) bool { return b.manifest == nil }), nil
 }
 
 // lineage is the result of searching the object versions of one lineage.
@@ -114,7 +114,7 @@ func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir str
 	for i, b := range all {
 		group.Go(func() (err error) {
 			defer fail.Catch(&err)
-			found[i], err = v.judge(reading, b)
+			found[i], err = v.findHiddenObjects(reading, b)
 			return err
 		})
 	}
@@ -124,13 +124,13 @@ func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir str
 	l.hidden = slices.DeleteFunc(found, func(b Backup) bool { return len(b.objects) == 0 })
 
 	newest := all[len(all)-1]
-	l.newest = began(newest.id)
+	l.newest = startTime(newest.id)
 	switch {
 	case v.All:
 		l.isLocked = true
 	case len(l.hidden) > 0:
 		l.isLocked = true
-		l.since = began(l.hidden[len(l.hidden)-1].ID).Add(-clockSkew)
+		l.since = startTime(l.hidden[len(l.hidden)-1].ID).Add(-clockSkew)
 	case newest.manifest[len(newest.manifest)-1].Current:
 		until, err := newest.manifest[0].LockedUntil(ctx)
 		l.isLocked = !until.IsZero()
@@ -141,13 +141,13 @@ func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir str
 	return l, nil
 }
 
-func began(id string) time.Time {
+func startTime(id string) time.Time {
 	at, _ := snapshot.Listing{ID: id}.Began()
 	return at
 }
 
 // findHiddenObjects returns a Backup with the hidden objects of s. It has no objects if the backup is intact or was pruned.
-func (v *View) judge(ctx context.Context, s *stored) (Backup, error) {
+func (v *View) findHiddenObjects(ctx context.Context, s *backupVersions) (Backup, error) {
 	b := Backup{ID: s.id}
 	if err := v.addHidden(ctx, &b, s.manifest, time.Time{}); err != nil {
 		return b, err

@@ -38,7 +38,7 @@ type View struct {
 	versions storage.Versioner
 	backups  []Backup
 	objects  map[string]storage.Version // hidden objects, by key
-	logs     map[string]*changes        // change logs of the locked lineages, by prefix
+	logs     map[string]*logSearch      // change logs of the locked lineages, by prefix
 }
 
 // Patience is the longest time that the search for hidden objects may delay a new backup.
@@ -106,7 +106,7 @@ func (v *View) replace(store storage.Versioner, backups []Backup, logs map[strin
 
 	if v.objects == nil {
 		v.objects = make(map[string]storage.Version)
-		v.logs = make(map[string]*changes)
+		v.logs = make(map[string]*logSearch)
 	}
 
 	// Replace the hidden objects of backups, but keep the hidden objects of change logs.
@@ -118,7 +118,7 @@ func (v *View) replace(store storage.Versioner, backups []Backup, logs map[strin
 	}
 
 	for prefix, l := range logs {
-		c := *cmp.Or(v.logs[prefix], new(changes))
+		c := *cmp.Or(v.logs[prefix], new(logSearch))
 		// Keep searching from the earlier time, because a newer backup does not undo the tampering.
 		if c.lockedUntil.After(v.Now()) && c.since.Before(l.since) {
 			l.since = c.since
@@ -157,7 +157,7 @@ func Describe(backups []Backup) string {
 	if backups[0].LockedUntil.IsZero() {
 		what = english.Plural(len(backups), "backup was", "backups were")
 	}
-	return what + " " + strings.Join(slices.Compact(verbs), " or ") + when(times)
+	return what + " " + strings.Join(slices.Compact(verbs), " or ") + formatTimeRange(times)
 }
 
 func verb(deleted bool) string {
@@ -168,7 +168,7 @@ func verb(deleted bool) string {
 }
 
 // formatTimeRange formats the range of the nonzero times as " at T" or " between T1 and T2", for the end of a sentence.
-func when(times []time.Time) string {
+func formatTimeRange(times []time.Time) string {
 	times = slices.DeleteFunc(times, time.Time.IsZero)
 	if len(times) == 0 {
 		return ""

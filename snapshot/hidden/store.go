@@ -22,11 +22,11 @@ func (v *View) IsNeeded() bool {
 
 // Show wraps a store so that its hidden objects are visible, and are reported as locked. The wrapper always reflects
 // the latest [View.Find].
-func (v *View) Show(store storage.Store) storage.Store { return &shown{store, v} }
+func (v *View) Show(store storage.Store) storage.Store { return &overlay{store, v} }
 
 // In returns the hidden backups of a store returned by [View.Show]. For any other store, it returns nil.
 func In(store storage.Store) []Backup {
-	if s, ok := store.(*shown); ok {
+	if s, ok := store.(*overlay); ok {
 		return s.view.Backups()
 	}
 	return nil
@@ -43,19 +43,19 @@ func Lookup(store storage.Store, id string) *Backup {
 }
 
 // overlay wraps a store and adds its hidden objects. It forwards the optional interfaces that a catalog uses.
-type shown struct {
+type overlay struct {
 	storage.Store
 	view *View
 }
 
-func (s *shown) hidden(key string) (storage.Version, bool) {
+func (s *overlay) hidden(key string) (storage.Version, bool) {
 	s.view.mu.Lock()
 	defer s.view.mu.Unlock()
 	o, ok := s.view.objects[key]
 	return o, ok
 }
 
-func (s *shown) hiddenBelow(prefix string) (found []storage.Object) {
+func (s *overlay) hiddenBelow(prefix string) (found []storage.Object) {
 	s.view.mu.Lock()
 	defer s.view.mu.Unlock()
 
@@ -71,14 +71,14 @@ func (s *shown) hiddenBelow(prefix string) (found []storage.Object) {
 
 func byKey(a, b storage.Object) int { return strings.Compare(a.Key, b.Key) }
 
-func (s *shown) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
+func (s *overlay) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	if err := s.view.findChanges(ctx, s.Store, prefix); err != nil {
 		return func(yield func(storage.Object, error) bool) { yield(storage.Object{}, err) }
 	}
 	return merge(s.Store.List(ctx, prefix), s.hiddenBelow(prefix), byKey)
 }
 
-func (s *shown) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+func (s *overlay) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
 	var names []string
 	for _, o := range s.hiddenBelow(dir) {
 		names = append(names, dir+strings.SplitAfterN(o.Key[len(dir):], "/", 2)[0])
@@ -112,14 +112,14 @@ func merge[T any](listed iter.Seq2[T, error], hidden []T, compare func(a, b T) i
 	}
 }
 
-func (s *shown) Open(ctx context.Context, key string) (io.ReadCloser, error) {
+func (s *overlay) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	if o, ok := s.hidden(key); ok {
 		return o.Open(ctx)
 	}
 	return s.Store.Open(ctx, key)
 }
 
-func (s *shown) ReadRange(ctx context.Context, key string, p []byte, offset int64) error {
+func (s *overlay) ReadRange(ctx context.Context, key string, p []byte, offset int64) error {
 	ranger, can := s.Store.(storage.Ranger)
 	if _, isHidden := s.hidden(key); isHidden || !can {
 		return fmt.Errorf("cannot read a byte range of %s: %w", key, errors.ErrUnsupported)
@@ -127,21 +127,21 @@ func (s *shown) ReadRange(ctx context.Context, key string, p []byte, offset int6
 	return ranger.ReadRange(ctx, key, p, offset)
 }
 
-func (s *shown) Put(ctx context.Context, key string, r io.Reader) error {
+func (s *overlay) Put(ctx context.Context, key string, r io.Reader) error {
 	if _, ok := s.hidden(key); ok {
 		return fmt.Errorf("put %s: %w", key, storage.ErrExist)
 	}
 	return s.Store.Put(ctx, key, r)
 }
 
-func (s *shown) Delete(ctx context.Context, key string) error {
+func (s *overlay) Delete(ctx context.Context, key string) error {
 	if _, ok := s.hidden(key); ok {
 		return fmt.Errorf("delete %s: %w", key, storage.ErrLocked)
 	}
 	return s.Store.Delete(ctx, key)
 }
 
-func (s *shown) DeleteAll(ctx context.Context, keys []string) error {
+func (s *overlay) DeleteAll(ctx context.Context, keys []string) error {
 	s.view.mu.Lock()
 	for _, key := range keys {
 		delete(s.view.objects, key)
@@ -151,7 +151,7 @@ func (s *shown) DeleteAll(ctx context.Context, keys []string) error {
 	return storage.DeleteAll(ctx, s.Store, keys)
 }
 
-func (s *shown) Lock(ctx context.Context, key string) (string, error) {
+func (s *overlay) Lock(ctx context.Context, key string) (string, error) {
 	if o, ok := s.hidden(key); ok {
 		return verb(o.Deleted) + ", but still available as an old version", nil
 	}
@@ -161,14 +161,14 @@ func (s *shown) Lock(ctx context.Context, key string) (string, error) {
 	return "", nil
 }
 
-func (s *shown) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
+func (s *overlay) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
 	if sweeper, ok := s.Store.(storage.Sweeper); ok {
 		return sweeper.Leftovers(ctx, before)
 	}
 	return nil, nil
 }
 
-func (s *shown) Now(ctx context.Context) (time.Time, error) {
+func (s *overlay) Now(ctx context.Context) (time.Time, error) {
 	if clock, ok := s.Store.(storage.Clock); ok {
 		return clock.Now(ctx)
 	}

@@ -39,17 +39,17 @@ func (c *comparison) addAfter(r dbfile.Record) (existed bool) {
 }
 
 // keyState describes a key in the second of two compared dbs.
-type value struct {
+type keyState struct {
 	exists   bool
 	same     bool  // true if both dbs have the same value
 	revision int64 // revision of the value, if it differs
 }
 
 // after returns the state in the second db of a key from the first db.
-func (c *comparison) after(key []byte) value {
+func (c *comparison) after(key []byte) keyState {
 	number, _ := c.numbers.Get(key)
 	if number&1 != 0 {
-		return value{}
+		return keyState{}
 	}
-	return value{true, number == 0, int64(number >> 1)}
+	return keyState{true, number == 0, int64(number >> 1)}
 }

@@ -48,12 +48,12 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 		return value, nil
 	}
 
-	plain, _, wrong := d.open(key, value)
+	plain, _, keyErr := d.open(key, value)
 	if plain != nil {
 		return plain, nil
 	}
-	if wrong != nil {
-		return nil, fail.WithHint(fmt.Errorf("decrypt: %w", wrong),
+	if keyErr != nil {
+		return nil, fail.WithHint(fmt.Errorf("decrypt: %w", keyErr),
 			"use the --encryption-config file that was in use when the snapshot was taken")
 	}
 
@@ -72,7 +72,7 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 
 // open decrypts a value, and also returns the encryption key that worked. The error is set if keys with the right name
 // exist, but none works. All results are nil if d has no key with that name.
-func (d *Decrypter) open(key, value []byte) (_ []byte, with *storageKey, wrong error) {
+func (d *Decrypter) open(key, value []byte) (_ []byte, with *storageKey, keyErr error) {
 	for i, k := range d.keys {
 		sealed, ok := bytes.CutPrefix(value, []byte(k.prefix))
 		if !ok {
@@ -84,10 +84,10 @@ func (d *Decrypter) open(key, value []byte) (_ []byte, with *storageKey, wrong e
 		if err == nil && isStored(plain) {
 			return plain, &d.keys[i], nil
 		}
-		wrong = cmp.Or(err, errSealed) // like kube-apiserver, try the other keys with this name
+		keyErr = cmp.Or(err, errWrongKey) // like kube-apiserver, try the other keys with this name
 	}
 
-	return nil, nil, wrong
+	return nil, nil, keyErr
 }
 
 // keyPrefix matches the provider and key name at the start of an encrypted value. The name can contain colons, because
@@ -108,13 +108,13 @@ func isStored(value []byte) bool {
 	return bytes.HasPrefix(value, protobufPrefix) || bytes.HasPrefix(value, cborPrefix) || bytes.HasPrefix(value, []byte("{"))
 }
 
-var errSealed = errors.New("the encryption key does not match")
+var errWrongKey = errors.New("the encryption key does not match")
 
 func aesCBC(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), error) {
 	block, err := aes.NewCipher(secret)
 	return func(sealed, _ []byte) ([]byte, error) {
 		if len(sealed) < 2*aes.BlockSize || len(sealed)%aes.BlockSize != 0 {
-			return nil, errSealed
+			return nil, errWrongKey
 		}
 
 		plain := make([]byte, len(sealed)-aes.BlockSize)
@@ -122,7 +122,7 @@ func aesCBC(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), error)
 
 		padding := int(plain[len(plain)-1]) // in PKCS #7, each padding byte holds the length of the padding
 		if padding == 0 || padding > aes.BlockSize || !bytes.HasSuffix(plain, bytes.Repeat([]byte{byte(padding)}, padding)) {
-			return nil, errSealed
+			return nil, errWrongKey
 		}
 		return plain[:len(plain)-padding], nil
 	}, err
@@ -137,7 +137,7 @@ func aesGCM(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), error)
 	gcm, err := cipher.NewGCM(block)
 	return func(sealed, etcdKey []byte) ([]byte, error) {
 		if len(sealed) < gcm.NonceSize() {
-			return nil, errSealed
+			return nil, errWrongKey
 		}
 		return gcm.Open(nil, sealed[:gcm.NonceSize()], sealed[gcm.NonceSize():], etcdKey)
 	}, err
@@ -151,13 +151,13 @@ func secretBox(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), err
 	key := [32]byte(secret)
 	return func(sealed, _ []byte) ([]byte, error) {
 		if len(sealed) < 24 {
-			return nil, errSealed
+			return nil, errWrongKey
 		}
 
 		nonce := [24]byte(sealed)
 		plain, ok := secretbox.Open(nil, sealed[24:], &nonce, &key)
 		if !ok {
-			return nil, errSealed
+			return nil, errWrongKey
 		}
 		return plain, nil
 	}, nil

@@ -84,8 +84,8 @@ const maxErrors = 10
 // with the option Missing or Changed.
 func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(manifest []byte) error) (*Extracted, error) {
 	s := &search{
-		options: o, db: db, versions: newVersions(o.Decrypter), places: dbfile.NewKeyMap(),
-		ending: make(map[string]int64), emptied: make(map[string]int64), exists: make(map[string]bool),
+		options: o, db: db, versions: newVersions(o.Decrypter), locations: dbfile.NewKeyMap(),
+		terminating: make(map[string]int64), emptied: make(map[string]int64), exists: make(map[string]bool),
 	}
 	if err := forEachUntil(ctx, db, 0, o.Revision, s.add); err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(
 		}
 
 		err := forEachUntil(ctx, db, in.first, in.last, func(r dbfile.Record) error {
-			if !s.isPlace(r) || s.orderOf(r) != order {
+			if !s.shouldExtract(r) || s.orderOf(r) != order {
 				return nil
 			}
 			return result.add(ctx, r, o, write)
@@ -125,14 +125,14 @@ func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(
 }
 
 // firstTypes lists the types that other objects depend on, in the order in which they are written.
-var first = [orders - 3]string{"namespaces", "customresourcedefinitions.apiextensions.k8s.io", "serviceaccounts"}
+var firstTypes = [orders - 3]string{"namespaces", "customresourcedefinitions.apiextensions.k8s.io", "serviceaccounts"}
 
 // lastTypes lists the webhook configurations. They are written last, because their services may not be running yet.
-var last = []string{"validatingwebhookconfigurations.admissionregistration.k8s.io", "mutatingwebhookconfigurations.admissionregistration.k8s.io"}
+var lastTypes = []string{"validatingwebhookconfigurations.admissionregistration.k8s.io", "mutatingwebhookconfigurations.admissionregistration.k8s.io"}
 
 // earlyTypes lists the types that are written before the workloads that use them. If such an object is missing, a
 // controller may recreate it empty or with a different password.
-var early = []string{"configmaps", "limitranges", "persistentvolumeclaims", "persistentvolumes", "secrets"}
+var earlyTypes = []string{"configmaps", "limitranges", "persistentvolumeclaims", "persistentvolumes", "secrets"}
 
 // orders is the number of distinct values that orderOf returns.
 const orders = 6
@@ -140,14 +140,14 @@ const orders = 6
 // orderOf returns the position of a type in the output. Objects with the same position are written in revision order.
 func orderOf(t objects.Type) int {
 	name := t.String()
-	if i := slices.Index(first[:], name); i >= 0 {
+	if i := slices.Index(firstTypes[:], name); i >= 0 {
 		return i
 	}
 
 	switch {
-	case slices.Contains(early, name):
+	case slices.Contains(earlyTypes, name):
 		return orders - 3
-	case slices.Contains(last, name):
+	case slices.Contains(lastTypes, name):
 		return orders - 1
 	}
 	return orders - 2
@@ -155,7 +155,7 @@ func orderOf(t objects.Type) int {
 
 // add writes the manifest for a record, or counts the reason why the record is skipped.
 func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, write func([]byte) error) error {
-	if e.present != nil && e.present.has(r) {
+	if e.present != nil && e.present.isUnchanged(r) {
 		e.Same++
 		return nil
 	}
@@ -163,10 +163,10 @@ func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, 
 	id, _ := objects.ParseKey(o.Prefix, r.Key)
 	stored, err := o.Decrypter.object(r)
 	switch {
-	case slices.Contains(removed, id.Type.String()) && (err != nil || !o.Raw):
+	case slices.Contains(removedTypes, id.Type.String()) && (err != nil || !o.Raw):
 		e.Removed++
 		return nil
-	case err == nil && !o.Raw && !o.MadeAnew && isMadeAnew(id, stored):
+	case err == nil && !o.Raw && !o.MadeAnew && isRecreated(id, stored):
 		e.Omitted++
 		return nil
 	}
@@ -211,17 +211,17 @@ func (e *Extracted) prepare(ctx context.Context, r dbfile.Record, id objects.ID,
 	return true, nil
 }
 
-var errEnough = errors.New("enough was read")
+var errStop = errors.New("enough was read")
 
 // forEachUntil calls fn for each record with a revision in the range [from, to].
 func forEachUntil(ctx context.Context, db *dbfile.File, from, to int64, fn func(dbfile.Record) error) error {
 	err := db.ForEachRecord(ctx, from, func(r dbfile.Record) error {
 		if r.Main > to {
-			return errEnough
+			return errStop
 		}
 		return fn(r)
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStop) {
 		return nil
 	}
 	return err

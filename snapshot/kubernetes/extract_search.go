@@ -11,15 +11,15 @@ import (
 
 // search finds the records of the selected objects.
 type search struct {
-	options  ExtractOptions
-	db       *dbfile.File
-	versions *versions
-	places   *dbfile.KeyMap // the encoded location of each selected object
-	spans    [orders]span   // revisions to read for each position in the output order
-	found    int            // number of selected objects that exist
+	options   ExtractOptions
+	db        *dbfile.File
+	versions  *versions
+	locations *dbfile.KeyMap // the encoded location of each selected object
+	spans     [orders]span   // revisions to read for each position in the output order
+	found     int            // number of selected objects that exist
 
 	// terminating maps each deleted or terminating namespace to the revision at which its deletion started.
-	ending map[string]int64
+	terminating map[string]int64
 
 	// deletion is the revision at which the most recent deletion of a selected object started.
 	deletion int64
@@ -48,10 +48,10 @@ func (s *search) add(r dbfile.Record) error {
 	if isNamespace {
 		s.exists[id.Name] = !r.Tombstone
 	}
-	if isNamespace && marked && s.ending[id.Name] == 0 {
-		s.ending[id.Name] = r.Main
+	if isNamespace && marked && s.terminating[id.Name] == 0 {
+		s.terminating[id.Name] = r.Main
 	} else if isNamespace && !marked && !r.Tombstone {
-		delete(s.ending, id.Name)
+		delete(s.terminating, id.Name)
 	}
 
 	if s.options.Selector.Selects(id) {
@@ -61,13 +61,13 @@ func (s *search) add(r dbfile.Record) error {
 }
 
 func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
-	number, _ := s.places.Get(r.Key)
-	before := placeOf(number)
+	number, _ := s.locations.Get(r.Key)
+	before := decodeLocation(number)
 	exists := before.revision > 0
 
 	if (r.Tombstone || marked) && !before.marked {
 		s.deletion = r.Main
-		if began := s.ending[id.Namespace]; began > 0 { // the object is deleted as part of its namespace
+		if began := s.terminating[id.Namespace]; began > 0 { // the object is deleted as part of its namespace
 			s.deletion = began
 		}
 	}
@@ -76,8 +76,8 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 		if exists {
 			s.found--
 		}
-		s.places.Set(r.Key, 0)
-		if began := s.ending[id.Namespace]; began > 0 {
+		s.locations.Set(r.Key, 0)
+		if began := s.terminating[id.Namespace]; began > 0 {
 			s.emptied[id.Namespace] = began
 		}
 		return
@@ -85,7 +85,7 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 
 	// Assume that a terminating namespace has lost objects. A compaction may have removed their tombstones.
 	if marked && id.Type == (objects.Type{Resource: "namespaces"}) {
-		s.emptied[id.Name] = s.ending[id.Name]
+		s.emptied[id.Name] = s.terminating[id.Name]
 	}
 
 	if !exists {
@@ -93,18 +93,18 @@ func (s *search) addSelected(r dbfile.Record, id objects.ID, marked bool) {
 	}
 
 	// For an object that is marked for deletion, keep pointing to its previous version.
-	now := place{r.Main, marked}
+	now := location{r.Main, marked}
 	if marked && exists && !s.options.Raw {
 		now.revision = before.revision
 	}
-	s.places.Set(r.Key, now.number())
+	s.locations.Set(r.Key, now.number())
 	s.spans[orderOf(id.Type)].add(now.revision)
 }
 
 // shouldExtract reports whether r holds the version of its object that Extract uses.
-func (s *search) isPlace(r dbfile.Record) bool {
-	number, _ := s.places.Get(r.Key)
-	return !r.Tombstone && placeOf(number).revision == r.Main
+func (s *search) shouldExtract(r dbfile.Record) bool {
+	number, _ := s.locations.Get(r.Key)
+	return !r.Tombstone && decodeLocation(number).revision == r.Main
 }
 
 func (s *search) orderOf(r dbfile.Record) int {
@@ -158,14 +158,14 @@ func field(message []byte, number protowire.Number) []byte {
 }
 
 // location identifies the record from which an object is extracted.
-type place struct {
+type location struct {
 	revision int64 // 0 if the object does not exist
 	marked   bool  // true if the object is marked for deletion
 }
 
-func placeOf(number uint64) place { return place{int64(number >> 1), number&1 != 0} }
+func decodeLocation(number uint64) location { return location{int64(number >> 1), number&1 != 0} }
 
-func (p place) number() uint64 {
+func (p location) number() uint64 {
 	number := uint64(p.revision) << 1
 	if p.marked {
 		number |= 1

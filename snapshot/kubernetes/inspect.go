@@ -37,7 +37,7 @@ type ObjectSize struct {
 }
 
 // maxListed is the maximum length of [Usage.Largest] and [Usage.Changing].
-const most = 10
+const maxListed = 10
 
 // Inspect reports how the space of a verified db is used. It reads only etcd keys and sizes, so it does not need to
 // decrypt values.
@@ -56,20 +56,20 @@ func Inspect(ctx context.Context, db *dbfile.File, report *dbfile.Report, prefix
 		bytes := size(r)
 		u.Live += bytes
 
-		var of Share
+		var key Share
 		if id, ok := objects.ParseKey(prefix, r.Key); ok {
-			of = Share{Type: id.Type.String(), Namespace: id.Namespace}
+			key = Share{Type: id.Type.String(), Namespace: id.Namespace}
 		}
-		if shares[of] == nil {
-			share := of
-			shares[of] = &share
+		if shares[key] == nil {
+			share := key
+			shares[key] = &share
 		}
-		shares[of].Objects++
-		shares[of].Bytes += bytes
+		shares[key].Objects++
+		shares[key].Bytes += bytes
 
 		o := ObjectSize{string(r.Key), bytes, r.Version}
-		u.Largest = keepMost(u.Largest, o, func(o ObjectSize) int64 { return o.Bytes })
-		u.Changing = keepMost(u.Changing, o, func(o ObjectSize) int64 { return o.Changes })
+		u.Largest = insertRanked(u.Largest, o, func(o ObjectSize) int64 { return o.Bytes })
+		u.Changing = insertRanked(u.Changing, o, func(o ObjectSize) int64 { return o.Changes })
 		return nil
 	})
 	u.History -= u.Live
@@ -87,10 +87,10 @@ func Inspect(ctx context.Context, db *dbfile.File, report *dbfile.Report, prefix
 func size(r dbfile.Record) int64 { return int64(len(r.Key) + len(r.Value)) }
 
 // insertRanked inserts o into a list that is sorted by descending number, and keeps at most maxListed entries.
-func keepMost(list []ObjectSize, o ObjectSize, number func(ObjectSize) int64) []ObjectSize {
+func insertRanked(list []ObjectSize, o ObjectSize, number func(ObjectSize) int64) []ObjectSize {
 	i, _ := slices.BinarySearchFunc(list, o, func(a, b ObjectSize) int { return cmp.Compare(number(b), number(a)) })
-	if i == most {
+	if i == maxListed {
 		return list
 	}
-	return slices.Insert(list, i, o)[:min(len(list)+1, most)]
+	return slices.Insert(list, i, o)[:min(len(list)+1, maxListed)]
 }

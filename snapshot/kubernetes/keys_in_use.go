@@ -127,9 +127,9 @@ func (d *Decrypter) try(r dbfile.Record, uses map[string]KeyUse) {
 	use.Name = name
 	use.IsKMS = isKMS
 	use.Objects++
-	if _, key, wrong := d.open(r.Key, r.Value); key == nil {
+	if _, key, keyErr := d.open(r.Key, r.Value); key == nil {
 		use.Unread++
-		use.Differs = use.Differs || wrong != nil
+		use.Differs = use.Differs || keyErr != nil
 	} else if !slices.Contains(use.Fingerprints, key.fingerprint) {
 		use.Fingerprints = append(use.Fingerprints, key.fingerprint)
 		use.File = key.file

@@ -52,7 +52,7 @@ type LogOptions struct {
 }
 
 // noisyTypes lists the types that change constantly without any user action.
-var quiet = slices.Concat(madeAnew, madeByOwner, []string{"endpoints"})
+var noisyTypes = slices.Concat(recreatedTypes, recreatedByOwner, []string{"endpoints"})
 
 // Log turns the records of a cluster into changes, in one pass. The records can come from several dbs and from a capture.
 type Log struct {
@@ -60,11 +60,11 @@ type Log struct {
 	emit     func([]Change) error
 	revision int64 // revision of the last added record
 
-	seen     *dbfile.KeyMap // the last known version of each object, encoded by version.number
-	recent   recent
-	prefixes objects.PrefixFinder
-	held     []*heldChange
-	ending   map[string]*heldChange // namespace deletions that were not emitted yet, by name
+	seen        *dbfile.KeyMap // the last known version of each object, encoded by version.number
+	recent      recent
+	prefixes    objects.PrefixFinder
+	held        []*heldChange
+	terminating map[string]*heldChange // namespace deletions that were not emitted yet, by name
 }
 
 // heldChange is a change that was not emitted yet.
@@ -80,7 +80,7 @@ const maxHeld = 4096
 // NewLog returns a Log that passes its changes to emit, oldest first, in batches of up to a few thousand. The Log's
 // methods return an error from emit unchanged.
 func NewLog(o LogOptions, emit func([]Change) error) *Log {
-	return &Log{options: o, emit: emit, seen: dbfile.NewKeyMap(), ending: make(map[string]*heldChange)}
+	return &Log{options: o, emit: emit, seen: dbfile.NewKeyMap(), terminating: make(map[string]*heldChange)}
 }
 
 // FoundPrefix returns the key prefix detected in the added records; see [objects.PrefixFinder.Prefix].
@@ -133,7 +133,7 @@ func (l *Log) Add(r dbfile.Record, from, to time.Time) error {
 	}
 
 	c := Change{Revision: r.Main, From: from, To: to, Type: id.Type.String(), Namespace: id.Namespace, Name: id.Name}
-	if !l.options.All && slices.Contains(quiet, c.Type) {
+	if !l.options.All && slices.Contains(noisyTypes, c.Type) {
 		return nil
 	}
 
@@ -154,8 +154,8 @@ func (l *Log) release(n int) error {
 		if c.wanted {
 			changes = append(changes, c.Change)
 		}
-		if l.ending[c.Name] == c {
-			delete(l.ending, c.Name)
+		if l.terminating[c.Name] == c {
+			delete(l.terminating, c.Name)
 		}
 	}
 
@@ -191,7 +191,7 @@ func (l *Log) add(r dbfile.Record, c *heldChange) {
 	if r.Tombstone {
 		l.seen.Set(r.Key, 0)
 		if !before.marked {
-			l.deleted(c)
+			l.addDeletion(c)
 		}
 		return
 	}
@@ -207,14 +207,14 @@ func (l *Log) add(r dbfile.Record, c *heldChange) {
 	l.seen.Set(r.Key, now.number())
 	switch {
 	case !now.marked:
-		l.written(r, c, o, before, now)
+		l.addWrite(r, c, o, before, now)
 	case !before.marked:
-		l.deleted(c)
+		l.addDeletion(c)
 	}
 }
 
 // addWrite buffers the creation or update of an object. It skips status updates, unless [LogOptions.All] is set.
-func (l *Log) written(r dbfile.Record, c *heldChange, o metav1.Object, before, now version) {
+func (l *Log) addWrite(r dbfile.Record, c *heldChange, o metav1.Object, before, now version) {
 	var earlier authors
 	if before.known {
 		earlier = l.recent.get(r.Key)
@@ -233,9 +233,9 @@ func (l *Log) written(r dbfile.Record, c *heldChange, o metav1.Object, before, n
 		c.Kind = Created
 		c.setTime(o.GetCreationTimestamp().Time)
 		if c.Type == namespaces {
-			delete(l.ending, c.Name)
+			delete(l.terminating, c.Name)
 		}
-	case l.options.All || !l.isReport(c.Namespace, authors.last, before, now):
+	case l.options.All || !l.isStatusUpdate(c.Namespace, authors.last, before, now):
 		c.Kind = Changed
 		c.setTime(authors.last.time)
 	default:
@@ -249,9 +249,9 @@ func (l *Log) written(r dbfile.Record, c *heldChange, o metav1.Object, before, n
 //
 // A write by an unknown author may be a user's edit. It is treated as bookkeeping only in a terminating namespace,
 // where only controllers write.
-func (l *Log) isReport(namespace string, author writer, before, now version) bool {
+func (l *Log) isStatusUpdate(namespace string, author writer, before, now version) bool {
 	if author == (writer{}) {
-		_, ending := l.ending[namespace]
+		_, ending := l.terminating[namespace]
 		return ending
 	}
 
@@ -264,15 +264,15 @@ func (l *Log) isReport(namespace string, author writer, before, now version) boo
 
 // addDeletion buffers the deletion of an object. If the object's whole namespace is being deleted, it only increments
 // the namespace's count of objects.
-func (l *Log) deleted(c *heldChange) {
-	if whole, ok := l.ending[c.Namespace]; ok {
+func (l *Log) addDeletion(c *heldChange) {
+	if whole, ok := l.terminating[c.Namespace]; ok {
 		whole.Objects++
 		whole.wanted = whole.wanted || c.wanted
 		return
 	}
 
 	if c.Type == namespaces && !l.options.All {
-		l.ending[c.Name] = c
+		l.terminating[c.Name] = c
 	}
 	c.Kind = Deleted
 	l.held = append(l.held, c)

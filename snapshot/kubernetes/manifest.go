@@ -12,7 +12,7 @@ import (
 
 // recreatedTypes lists the types whose objects are status reports or temporary requests. The component that created
 // such an object recreates it.
-var madeAnew = []string{
+var recreatedTypes = []string{
 	"certificatesigningrequests.certificates.k8s.io", "csinodes.storage.k8s.io", "csistoragecapacities.storage.k8s.io", "events",
 	"evictionrequests.lifecycle.k8s.io", "evictions.lifecycle.k8s.io", "ipaddresses.networking.k8s.io",
 	"leasecandidates.coordination.k8s.io", "leases.coordination.k8s.io", "nodes",
@@ -21,18 +21,18 @@ var madeAnew = []string{
 }
 
 // removedTypes lists the types that no supported Kubernetes version has. Old objects of these types stay in etcd forever.
-var removed = []string{
+var removedTypes = []string{
 	"auditsinks.auditregistration.k8s.io", "clustercidrs.networking.k8s.io", "podpresets.settings.k8s.io", "podschedulingcontexts.resource.k8s.io",
 	"podsecuritypolicies.policy", "resourceclaimparameters.resource.k8s.io", "resourceclasses.resource.k8s.io", "resourceclassparameters.resource.k8s.io",
 }
 
 // recreatedByOwner lists the types whose objects are recreated by the controller that owns them. Owned objects of other
 // types are extracted, because they may hold data, such as a PersistentVolumeClaim or a generated password.
-var madeByOwner = []string{"controllerrevisions.apps", "endpointslices.discovery.k8s.io", "jobs.batch", "pods", "replicasets.apps"}
+var recreatedByOwner = []string{"controllerrevisions.apps", "endpointslices.discovery.k8s.io", "jobs.batch", "pods", "replicasets.apps"}
 
 // managedMarkers lists the labels and annotations that identify objects created and maintained by Kubernetes itself. An
 // empty value matches any value.
-var marks = map[string]string{
+var managedMarkers = map[string]string{
 	"apf.kubernetes.io/autoupdate-spec":                "true",
 	"endpoints.kubernetes.io/last-change-trigger-time": "", // used before Kubernetes 1.33
 	"endpoints.kubernetes.io/managed-by":               "endpoint-controller",
@@ -44,14 +44,14 @@ var marks = map[string]string{
 
 // isRecreated reports whether an object need not be applied, because Kubernetes or a controller recreates it, or
 // because it has finished running.
-func isMadeAnew(id objects.ID, o *object) bool {
-	if slices.Contains(madeAnew, id.Type.String()) || isFinished(o) {
+func isRecreated(id objects.ID, o *object) bool {
+	if slices.Contains(recreatedTypes, id.Type.String()) || isFinished(o) {
 		return true
 	}
 
 	// A Pod can own volume claims and device claims, which are deleted together with the Pod.
 	owner := metav1.GetControllerOf(o)
-	if owner != nil && (owner.Kind == "Pod" || slices.Contains(madeByOwner, id.Type.String())) {
+	if owner != nil && (owner.Kind == "Pod" || slices.Contains(recreatedByOwner, id.Type.String())) {
 		return true
 	}
 
@@ -63,7 +63,7 @@ func isMadeAnew(id objects.ID, o *object) bool {
 
 	for _, set := range []map[string]string{o.GetLabels(), o.GetAnnotations()} {
 		for name, value := range set {
-			if want, ok := marks[name]; ok && (want == "" || want == value) {
+			if want, ok := managedMarkers[name]; ok && (want == "" || want == value) {
 				return true
 			}
 		}

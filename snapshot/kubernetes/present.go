@@ -21,7 +21,7 @@ type present struct {
 func readPresent(ctx context.Context, db *dbfile.File, s *search) (*present, error) {
 	p := &present{newComparison(), s.options.Present}
 	err := forEachUntil(ctx, db, 0, s.options.Revision, func(r dbfile.Record) error {
-		if s.isPlace(r) {
+		if s.shouldExtract(r) {
 			p.addBefore(r)
 		}
 		return nil
@@ -40,7 +40,7 @@ func readPresent(ctx context.Context, db *dbfile.File, s *search) (*present, err
 }
 
 // isUnchanged reports whether the running cluster has exactly the same value as r.
-func (p *present) has(r dbfile.Record) bool { return p.after(r.Key).same }
+func (p *present) isUnchanged(r dbfile.Record) bool { return p.after(r.Key).same }
 
 // object returns the running cluster's version of the object in r, or nil if the object does not exist there.
 func (p *present) object(ctx context.Context, r dbfile.Record, d *Decrypter) (now *object, err error) {
@@ -102,7 +102,7 @@ func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID,
 func cleanForReplace(id objects.ID, o, now *object, createdAgain bool) {
 	// Copy these values before o is modified, because both arguments may be the same object.
 	owners := now.GetOwnerReferences()
-	noted := now.GetAnnotations()
+	annotations := now.GetAnnotations()
 
 	if createdAgain {
 		// A recreated object has different addresses and a different generated selector.
@@ -120,7 +120,7 @@ func cleanForReplace(id objects.ID, o, now *object, createdAgain bool) {
 	o.SetOwnerReferences(owners)
 	for _, name := range controllerAnnotations {
 		remove(o, "metadata", "annotations", name)
-		if value, ok := noted[name]; ok {
+		if value, ok := annotations[name]; ok {
 			_ = unstructured.SetNestedField(o.Object, value, "metadata", "annotations", name) // fails only if annotations is not a map
 		}
 	}

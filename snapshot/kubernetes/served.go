@@ -143,14 +143,14 @@ func stableKind(stored schema.GroupVersionKind) (kind schema.GroupVersionKind, o
 func (v *versions) minor() (minor int) {
 	for version, served := range v.served {
 		if served {
-			minor = max(minor, since()[version])
+			minor = max(minor, firstServedIn()[version])
 		}
 	}
 	return minor
 }
 
 // firstServedIn returns, for each API group version, the first minor version of Kubernetes that serves it.
-var since = sync.OnceValue(func() map[schema.GroupVersion]int {
+var firstServedIn = sync.OnceValue(func() map[schema.GroupVersion]int {
 	first := make(map[schema.GroupVersion]int)
 	for kind := range scheme.Scheme.AllKnownTypes() {
 		version := kind.GroupVersion()
@@ -176,7 +176,7 @@ func introduced(kind schema.GroupVersionKind) int {
 func toStable(o *object, stable schema.GroupVersionKind) error {
 	stored := o.GetAPIVersion()
 	remove(o, "status") // the status fields can also differ between versions
-	if change := changes[stable.Kind]; change != nil {
+	if change := conversions[stable.Kind]; change != nil {
 		change(o)
 	}
 

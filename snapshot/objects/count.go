@@ -17,7 +17,7 @@ func Count(ctx context.Context, db *dbfile.File, prefix string, revision int64) 
 	if err != nil {
 		return nil, err
 	}
-	if revision, err = h.check(revision); err != nil {
+	if revision, err = h.resolve(revision); err != nil {
 		return nil, err
 	}
 
@@ -39,19 +39,19 @@ func Count(ctx context.Context, db *dbfile.File, prefix string, revision int64) 
 
 	err = db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		if r.Main > revision {
-			return errEnough
+			return errStop
 		}
-		add(r, h.step(r))
+		add(r, h.keyDelta(r))
 		return nil
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStop) {
 		err = nil
 	}
 	return counts, err
 }
 
 // errStop ends an iteration early.
-var errEnough = errors.New("enough was read")
+var errStop = errors.New("enough was read")
 
 // history is the range of revisions that can be read from a db.
 type history struct {
@@ -70,7 +70,7 @@ func readHistory(ctx context.Context, db *dbfile.File) (history, error) {
 }
 
 // resolve returns the given revision if it is in range, or the newest revision if it is 0.
-func (h history) check(revision int64) (int64, error) {
+func (h history) resolve(revision int64) (int64, error) {
 	switch {
 	case revision == 0:
 		return h.last, nil
@@ -82,7 +82,7 @@ func (h history) check(revision int64) (int64, error) {
 
 // keyDelta returns the effect of a record on the number of live keys: -1, 0 or 1. It relies on a finished compaction,
 // which leaves exactly one put for each live key.
-func (h history) step(r dbfile.Record) int {
+func (h history) keyDelta(r dbfile.Record) int {
 	switch {
 	case r.Main <= h.first && r.Tombstone: // some etcd versions keep tombstones at the compact revision
 		return 0

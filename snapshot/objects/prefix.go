@@ -19,7 +19,7 @@ type PrefixFinder struct {
 }
 
 // wellKnownKey matches keys that every Kubernetes cluster has or writes every few seconds. Its submatch is the key prefix.
-var landmark = regexp.MustCompile(`^(.*?)/(?:namespaces/[^/]+$|masterleases/|leases/kube-)`)
+var wellKnownKey = regexp.MustCompile(`^(.*?)/(?:namespaces/[^/]+$|masterleases/|leases/kube-)`)
 
 // maxPrefixes is the maximum number of prefixes that are collected. It bounds memory use and the length of the error message.
 const maxPrefixes = 20
@@ -35,7 +35,7 @@ func (f *PrefixFinder) Add(r dbfile.Record) {
 	if slices.ContainsFunc(f.others, func(prefix string) bool { return bytes.HasPrefix(r.Key, []byte(prefix+"/")) }) {
 		return
 	}
-	if found := landmark.FindSubmatch(r.Key); found != nil {
+	if found := wellKnownKey.FindSubmatch(r.Key); found != nil {
 		f.others = append(f.others, string(found[1]))
 	}
 }
@@ -62,11 +62,11 @@ func FindPrefix(ctx context.Context, db *dbfile.File) (string, error) {
 	err := db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		f.Add(r)
 		if f.hasDefault {
-			return errEnough
+			return errStop
 		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, errEnough) {
+	if err != nil && !errors.Is(err, errStop) {
 		return "", err
 	}
 

@@ -45,7 +45,7 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 	}
 
 	var points []point
-	var unread error // first error from decrypting a Lease
+	var decryptErr error // first error from decrypting a Lease
 	numbers := make(map[string]int)
 	err = db.ForEachRecord(ctx, content.CompactRevision, func(r dbfile.Record) error {
 		if r.Tombstone || !bytes.Contains(r.Key, []byte("/leases/")) {
@@ -55,7 +55,7 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 		value := r.Value
 		if decrypt != nil {
 			plain, err := decrypt(r.Key, r.Value)
-			unread = cmp.Or(unread, err)
+			decryptErr = cmp.Or(decryptErr, err)
 			value = plain // nil after an error, so renewTime skips it
 		}
 
@@ -69,7 +69,7 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 		}
 
 		if len(points) == maxPoints {
-			points = everySecond(points)
+			points = keepEveryOther(points)
 		}
 		return nil
 	})
@@ -77,20 +77,20 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 		return nil, err
 	}
 
-	if len(points) == 0 && unread != nil {
-		return nil, fmt.Errorf("cannot read timestamps from Kubernetes Leases: %w", unread)
+	if len(points) == 0 && decryptErr != nil {
+		return nil, fmt.Errorf("cannot read timestamps from Kubernetes Leases: %w", decryptErr)
 	}
 	if len(points) == 0 {
 		return nil, fail.WithHint(fail.Usagef("the snapshot has no Kubernetes Leases, which etcdha needs to convert a time to a "+
 			"revision"), "specify a revision instead of a time")
 	}
 
-	return &Timeline{longestInOrder(trusted(points))}, nil
+	return &Timeline{longestInOrder(dropSkewedLeases(points))}, nil
 }
 
 // dropSkewedLeases removes all points of each Lease whose times mostly contradict the other Leases. longestInOrder
 // alone would keep a time that is too early at the start of the history, or too late at its end.
-func trusted(points []point) []point {
+func dropSkewedLeases(points []point) []point {
 	const skew = time.Minute
 
 	order := &Timeline{longestInOrder(points)}
@@ -147,7 +147,7 @@ func renewTime(value []byte) (at time.Time, ok bool) {
 	return lease.Spec.RenewTime.Time, true
 }
 
-func everySecond(points []point) []point {
+func keepEveryOther(points []point) []point {
 	kept := points[:0]
 	for i := 0; i < len(points); i += 2 {
 		kept = append(kept, points[i])

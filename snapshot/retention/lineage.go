@@ -33,7 +33,7 @@ func (l lineage) decide(p Policy, now time.Time) {
 	sound := ordinary.where(func(d *Decision) bool { return !d.failed() })
 	better := sound.newest((*Decision).passed) // newest proven backup, or nil
 
-	l.keepAsked(now)
+	l.keepProtected(now)
 	ordinary.keepNewest("of its lineage", func(*Decision) bool { return true })
 	ordinary.keepNewest("verified again", (*Decision).verified)
 	ordinary.keepNewest("rehearsed", (*Decision).rehearsed)
@@ -56,20 +56,20 @@ func (l lineage) decide(p Policy, now time.Time) {
 		sound.keepMoments(p.Moments)
 	}
 
-	staying := sound.where(func(d *Decision) bool { return d.Keep })
-	for _, d := range staying[:min(2, len(staying))] {
+	kept := sound.where(func(d *Decision) bool { return d.Keep })
+	for _, d := range kept[:min(2, len(kept))] {
 		d.KeepLog = true
 	}
 
 	// This step comes after KeepLog is set, so that a backup kept only for an address change does not retain the log. A
 	// log can be cut only at its start, so such a backup would retain 30 days of changes.
 	l.keepBeforeMoves()
-	l.keepTwins()
+	l.keepDuplicates()
 	l.explain(better)
 }
 
 // keepProtected keeps the backups that are held, are locked, or have no valid date.
-func (l lineage) keepAsked(now time.Time) {
+func (l lineage) keepProtected(now time.Time) {
 	for _, d := range l {
 		if d.Held {
 			d.keep("held")
@@ -193,7 +193,7 @@ func (l lineage) keepMoments(moments time.Duration) {
 }
 
 // keepDuplicates keeps every backup that has the same ID as a kept backup.
-func (l lineage) keepTwins() {
+func (l lineage) keepDuplicates() {
 	kept := make(map[string]bool)
 	for _, d := range l {
 		kept[d.ID] = kept[d.ID] || d.Keep

@@ -44,12 +44,12 @@ type Policy struct {
 // Check refuses a policy with a negative number, without a location, or without
 // any rule.
 func (p Policy) Check() error {
-	some := p.Within > 0 || p.Moments > 0
+	hasRule := p.Within > 0 || p.Moments > 0
 	for _, r := range p.rules() {
 		if r.number < 0 {
 			return fmt.Errorf("%s: %d is negative", r.name, r.number)
 		}
-		some = some || r.number > 0
+		hasRule = hasRule || r.number > 0
 	}
 
 	switch {
@@ -59,7 +59,7 @@ func (p Policy) Check() error {
 		return fmt.Errorf("moments: %v is negative", p.Moments)
 	case p.Lineages < 0:
 		return fmt.Errorf("lineages: %v is negative", p.Lineages)
-	case !some:
+	case !hasRule:
 		return errors.New("it has no rule: at least one count or duration must be above zero")
 	case p.Location == nil:
 		return errors.New("it has no time zone")

@@ -90,12 +90,12 @@ func Plan(backups []Backup, p Policy, now time.Time) []Decision {
 	}
 	slices.SortFunc(plan, newestFirst)
 
-	refused := p.Check()
+	policyErr := p.Check()
 	lineages := make(map[string]lineage)
 	for i := range plan {
 		d := &plan[i]
-		if refused != nil {
-			d.keep("no policy: " + refused.Error())
+		if policyErr != nil {
+			d.keep("no policy: " + policyErr.Error())
 			d.KeepLog = true
 			continue
 		}

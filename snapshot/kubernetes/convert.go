@@ -8,29 +8,29 @@ import (
 
 // conversions maps a kind to the function that converts its fields from an alpha or beta version to the stable version.
 // The functions mirror the conversions in pkg/apis of Kubernetes. For all other kinds, only the apiVersion differs.
-var changes = map[string]func(*object){
+var conversions = map[string]func(*object){
 	"DaemonSet":                  func(o *object) { remove(o, "spec", "templateGeneration") },
 	"Deployment":                 func(o *object) { remove(o, "spec", "rollbackTo") },
-	"EndpointSlice":              changeEndpointSlice,
-	"Ingress":                    changeIngress,
-	"PodDisruptionBudget":        changeDisruptionBudget,
-	"PriorityLevelConfiguration": changePriorityLevel,
-	"ResourceClaim":              changeDeviceRequests,
-	"ResourceClaimTemplate":      changeDeviceRequests,
+	"EndpointSlice":              convertEndpointSlice,
+	"Ingress":                    convertIngress,
+	"PodDisruptionBudget":        convertDisruptionBudget,
+	"PriorityLevelConfiguration": convertPriorityLevel,
+	"ResourceClaim":              convertDeviceRequests,
+	"ResourceClaimTemplate":      convertDeviceRequests,
 }
 
 // objectsAt returns the JSON objects found at a field path. If the path leads through a list, it follows every element.
-func at(value any, path ...string) (found []map[string]any) {
+func objectsAt(value any, path ...string) (found []map[string]any) {
 	switch value := value.(type) {
 	case []any:
 		for _, element := range value {
-			found = append(found, at(element, path...)...)
+			found = append(found, objectsAt(element, path...)...)
 		}
 	case map[string]any:
 		if len(path) == 0 {
 			return []map[string]any{value}
 		}
-		return at(value[path[0]], path[1:]...)
+		return objectsAt(value[path[0]], path[1:]...)
 	}
 	return found
 }
@@ -42,8 +42,8 @@ func rename(fields map[string]any, from, to string) {
 	}
 }
 
-func changeEndpointSlice(o *object) {
-	for _, endpoint := range at(o.Object, "endpoints") {
+func convertEndpointSlice(o *object) {
+	for _, endpoint := range objectsAt(o.Object, "endpoints") {
 		if zone, ok, _ := unstructured.NestedString(endpoint, "topology", "topology.kubernetes.io/zone"); ok {
 			endpoint["zone"] = zone
 		}
@@ -51,19 +51,19 @@ func changeEndpointSlice(o *object) {
 	}
 }
 
-func changeIngress(o *object) {
-	for _, spec := range at(o.Object, "spec") {
+func convertIngress(o *object) {
+	for _, spec := range objectsAt(o.Object, "spec") {
 		rename(spec, "backend", "defaultBackend")
 	}
 
-	for _, path := range at(o.Object, "spec", "rules", "http", "paths") {
+	for _, path := range objectsAt(o.Object, "spec", "rules", "http", "paths") {
 		if path["pathType"] == nil {
 			path["pathType"] = "ImplementationSpecific"
 		}
 	}
 
-	backends := at(o.Object, "spec", "rules", "http", "paths", "backend")
-	backends = append(backends, at(o.Object, "spec", "defaultBackend")...)
+	backends := objectsAt(o.Object, "spec", "rules", "http", "paths", "backend")
+	backends = append(backends, objectsAt(o.Object, "spec", "defaultBackend")...)
 	for _, backend := range backends {
 		port := map[string]any{"number": backend["servicePort"]}
 		if _, ok := backend["servicePort"].(string); ok {
@@ -79,12 +79,12 @@ func changeIngress(o *object) {
 }
 
 // convertDisruptionBudget preserves the meaning of an empty selector, which matches no Pods in v1beta1, but all Pods in v1.
-func changeDisruptionBudget(o *object) {
+func convertDisruptionBudget(o *object) {
 	match := func(operator string) map[string]any {
 		return map[string]any{"matchExpressions": []any{map[string]any{"key": "pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match", "operator": operator}}}
 	}
 
-	for _, spec := range at(o.Object, "spec") {
+	for _, spec := range objectsAt(o.Object, "spec") {
 		switch selector, ok := spec["selector"].(map[string]any); {
 		case ok && len(selector) == 0:
 			spec["selector"] = match("Exists")
@@ -94,18 +94,18 @@ func changeDisruptionBudget(o *object) {
 	}
 }
 
-func changePriorityLevel(o *object) {
+func convertPriorityLevel(o *object) {
 	const zero = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares"
-	for _, limited := range at(o.Object, "spec", "limited") {
+	for _, limited := range objectsAt(o.Object, "spec", "limited") {
 		rename(limited, "assuredConcurrencyShares", "nominalConcurrencyShares")
 	}
 	remove(o, "metadata", "annotations", zero)
 }
 
 // convertDeviceRequests moves the parameters of each v1beta1 device request into the nested field named "exactly".
-func changeDeviceRequests(o *object) {
-	requests := at(o.Object, "spec", "devices", "requests")
-	requests = append(requests, at(o.Object, "spec", "spec", "devices", "requests")...)
+func convertDeviceRequests(o *object) {
+	requests := objectsAt(o.Object, "spec", "devices", "requests")
+	requests = append(requests, objectsAt(o.Object, "spec", "spec", "devices", "requests")...)
 
 	for _, request := range requests {
 		exactly := make(map[string]any)

@@ -39,7 +39,7 @@ func isOpenPGP(head []byte) bool {
 
 // withUnpackHint adds a hint to err with shell commands that unpack the file. The hint has one command for each given
 // archive member, or a single command if no member is given.
-func (u *unpacking) byHand(err error, members ...string) error {
+func (u *unpacker) withUnpackHint(err error, members ...string) error {
 	name := "FILE"
 	if named, ok := u.r.(interface{ Name() string }); ok {
 		name = path.Clean(named.Name())
@@ -47,7 +47,7 @@ func (u *unpacking) byHand(err error, members ...string) error {
 	file := text.Quote(name)
 	unpacked := text.Quote(path.Base(name) + ".unpacked")
 
-	line := func(last ...string) string {
+	command := func(last ...string) string {
 		pipeline := slices.Concat(u.filters, last)
 		if !u.isZip {
 			pipeline[0] += " <" + file
@@ -55,17 +55,17 @@ func (u *unpacking) byHand(err error, members ...string) error {
 		return "  (umask 077 && " + strings.Join(pipeline, " | ") + " >" + unpacked + ")"
 	}
 
-	var lines []string
+	var commands []string
 	for _, member := range members {
 		if u.isZip {
-			lines = append(lines, line("unzip -p "+file+" "+text.Quote(member)))
+			commands = append(commands, command("unzip -p "+file+" "+text.Quote(member)))
 		} else {
-			lines = append(lines, line("tar -xOf - -- "+text.Quote(member)))
+			commands = append(commands, command("tar -xOf - -- "+text.Quote(member)))
 		}
 	}
 	if len(members) == 0 {
-		lines = []string{line()}
+		commands = []string{command()}
 	}
 
-	return fail.WithHint(err, "unpack the snapshot that you want, and repeat the command with %s:\n%s", unpacked, strings.Join(lines, "\n"))
+	return fail.WithHint(err, "unpack the snapshot that you want, and repeat the command with %s:\n%s", unpacked, strings.Join(commands, "\n"))
 }
