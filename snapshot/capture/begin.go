@@ -81,12 +81,14 @@ func (s *session) findStart(ctx context.Context) error {
 	}
 
 	// Read the cluster's revision after listing the log. In this order, a cluster is never behind its own log.
-	if s.head, s.compacted, err = s.member.history(ctx, 0); err != nil {
+	s.head, s.compacted, err = s.member.history(ctx, 0)
+	if err != nil {
 		return err
 	}
 
 	s.end = index.End
-	if s.start, err = plan(index, base.Period().Last, s.head, s.compacted); err != nil {
+	s.start, err = plan(index, base.Period().Last, s.head, s.compacted)
+	if err != nil {
 		return err
 	}
 

@@ -56,7 +56,8 @@ func (s *session) observe(ctx context.Context, requests <-chan struct{}, observe
 		o := &observation{began: s.Now()}
 		var err error
 		if !o.began.Before(listAfter) {
-			if o.leases, err = s.listLeases(ctx, known); err != nil {
+			o.leases, err = s.listLeases(ctx, known)
+			if err != nil {
 				return err
 			}
 			listAfter = o.began.Add(time.Duration(len(known)) * listPerLease)
@@ -71,7 +72,8 @@ func (s *session) observe(ctx context.Context, requests <-chan struct{}, observe
 
 		// Read the revision after listing the leases. If a lease is missing from the list, the revision then includes
 		// the deletion of its keys.
-		if o.revision, o.compacted, err = s.member.history(ctx, compacted); err != nil {
+		o.revision, o.compacted, err = s.member.history(ctx, compacted)
+		if err != nil {
 			return err
 		}
 		s.addHash(ctx, o)

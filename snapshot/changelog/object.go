@@ -65,7 +65,8 @@ func (l *Log) objects(ctx context.Context) ([]*object, error) {
 			return nil, fmt.Errorf("list %s: %w", l.Store, err)
 		}
 		if o, ok := parseName(strings.TrimPrefix(listed.Key, l.prefix())); ok {
-			o.key, o.Size = listed.Key, listed.Size
+			o.key = listed.Key
+			o.Size = listed.Size
 			all = append(all, o)
 		}
 	}

@@ -249,7 +249,8 @@ func (i *inspection) finish() (*Report, error) {
 	r.ambiguous = i.kv.ambiguous()
 
 	var err error
-	if r.FreePages, err = i.walk.freePages(); err != nil {
+	r.FreePages, err = i.walk.freePages()
+	if err != nil {
 		return nil, err
 	}
 	r.reached = i.walk.reached

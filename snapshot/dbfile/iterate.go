@@ -27,7 +27,8 @@ func (f *File) ForEach(ctx context.Context, bucket string, from []byte, fn func(
 func (w *walk) find(bucket string) (where pageID, header []byte, err error) {
 	err = w.tree(singlePage(w.file.meta.root), bounds{}, nil, 0, func(id pageID, e element, _ int) error {
 		if string(e.key) == bucket && e.isBucket {
-			where, header = id, bytes.Clone(e.value)
+			where = id
+			header = bytes.Clone(e.value)
 		}
 		return nil
 	})

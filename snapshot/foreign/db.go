@@ -112,7 +112,8 @@ func (a *archive) end() error {
 	case a.found != "":
 		return nil
 	case len(a.packed) > 0:
-		return a.withUnpackHint(fail.Verificationf("the archive has no plain etcd db, but packed files: %s", strings.Join(a.packed, ", ")), a.packed...)
+		err := fail.Verificationf("the archive has no plain etcd db, but packed files: %s", strings.Join(a.packed, ", "))
+		return a.withUnpackHint(err, a.packed...)
 	case a.files == 1:
 		return a.other
 	}

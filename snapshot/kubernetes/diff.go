@@ -49,7 +49,10 @@ func Diff(ctx context.Context, before, after *dbfile.File, o DiffOptions, fn fun
 	}{{before, d.remember}, {after, d.compare}, {before, d.describe}} {
 		err := pass.db.ForEachLive(ctx, func(r dbfile.Record) error {
 			id, ok := objects.ParseKey(o.Prefix, r.Key)
-			if !ok || !o.Selector.Selects(id) || !o.All && slices.Contains(noisyTypes, id.Type.String()) {
+			if !ok || !o.Selector.Selects(id) {
+				return nil
+			}
+			if !o.All && slices.Contains(noisyTypes, id.Type.String()) {
 				return nil
 			}
 			return pass.add(ctx, r, id)

@@ -99,7 +99,8 @@ func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(
 
 	if o.Missing || o.Changed {
 		var err error
-		if result.present, err = readPresent(ctx, db, s); err != nil {
+		result.present, err = readPresent(ctx, db, s)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -128,7 +129,10 @@ func Extract(ctx context.Context, db *dbfile.File, o ExtractOptions, write func(
 var firstTypes = [orders - 3]string{"namespaces", "customresourcedefinitions.apiextensions.k8s.io", "serviceaccounts"}
 
 // lastTypes lists the webhook configurations. They are written last, because their services may not be running yet.
-var lastTypes = []string{"validatingwebhookconfigurations.admissionregistration.k8s.io", "mutatingwebhookconfigurations.admissionregistration.k8s.io"}
+var lastTypes = []string{
+	"validatingwebhookconfigurations.admissionregistration.k8s.io",
+	"mutatingwebhookconfigurations.admissionregistration.k8s.io",
+}
 
 // earlyTypes lists the types that are written before the workloads that use them. If such an object is missing, a
 // controller may recreate it empty or with a different password.
@@ -162,11 +166,12 @@ func (e *Extracted) add(ctx context.Context, r dbfile.Record, o ExtractOptions, 
 
 	id, _ := objects.ParseKey(o.Prefix, r.Key)
 	stored, err := o.Decrypter.object(r)
+	omitRecreated := !o.Raw && !o.MadeAnew
 	switch {
 	case slices.Contains(removedTypes, id.Type.String()) && (err != nil || !o.Raw):
 		e.Removed++
 		return nil
-	case err == nil && !o.Raw && !o.MadeAnew && isRecreated(id, stored):
+	case err == nil && omitRecreated && isRecreated(id, stored):
 		e.Omitted++
 		return nil
 	}
