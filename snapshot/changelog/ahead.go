@@ -131,7 +131,7 @@ func (l *Log) sendBatches(ctx context.Context, from Position, walk func(context.
 			return err
 		}
 		next.sealed = append(next.sealed, sealedSegment{h, in.key, body.Bytes()})
-		next.size = next.size + max(h.Size, h.Stored.Size)
+		next.size += max(h.Size, h.Stored.Size)
 
 		if next.size < batchSize {
 			return nil

@@ -247,7 +247,7 @@ func (l *Log) join(objects []*object) (spans []Span, newest error) {
 
 		open.Last = o.Last
 		open.Until = o.Until
-		open.Size = open.Size + o.Size
+		open.Size += o.Size
 		open.objects = append(open.objects, o)
 		open.Complete = cmp.Or(o.Complete, open.Complete)
 	}

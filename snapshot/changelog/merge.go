@@ -115,7 +115,7 @@ func (l *Log) mergeGroup(ctx context.Context, group []*object) error {
 	merged := &object{Span: Span{First: first.First, Last: last.Last, Since: first.Since, Until: last.Until}, from: first.from, to: last.to, merged: true}
 	merged.key = l.prefix() + merged.name()
 	for _, o := range group {
-		merged.Size = merged.Size + o.Size
+		merged.Size += o.Size
 		merged.covers = append(merged.covers, o.key)
 	}
 

@@ -31,7 +31,7 @@ func (l lineage) decide(p Policy, now time.Time) {
 	dated := l.where(func(d *Decision) bool { return !d.Started.IsZero() && !d.Started.After(now) })
 	ordinary := dated.where(func(d *Decision) bool { return !d.Emergency })
 	sound := ordinary.where(func(d *Decision) bool { return !d.failed() })
-	better := sound.newest((*Decision).passed) // newest proven backup, or nil
+	newestProven := sound.newest((*Decision).passed) // newest proven backup, or nil
 
 	l.keepProtected(now)
 	ordinary.keepNewest("of its lineage", func(*Decision) bool { return true })
@@ -39,7 +39,7 @@ func (l lineage) decide(p Policy, now time.Time) {
 	ordinary.keepNewest("rehearsed", (*Decision).rehearsed)
 	l.keepHighestRevision()
 	l.where(func(d *Decision) bool { return d.flaw() == "" }).keepHighestRevision()
-	dated.keepUntilBetter(better)
+	dated.keepUntilSuperseded(newestProven)
 
 	for _, r := range p.rules() {
 		sound.keepByRule(r)
@@ -65,7 +65,7 @@ func (l lineage) decide(p Policy, now time.Time) {
 	// log can be cut only at its start, so such a backup would retain 30 days of changes.
 	l.keepBeforeMoves()
 	l.keepDuplicates()
-	l.explain(better)
+	l.explain(newestProven)
 }
 
 // keepProtected keeps the backups that are held, are locked, or have no valid date.
@@ -131,10 +131,10 @@ func (l lineage) keepBeforeMoves() {
 	}
 }
 
-// keepUntilBetter keeps each failed or emergency backup, unless the given proven backup started later.
-func (l lineage) keepUntilBetter(better *Decision) {
+// keepUntilSuperseded keeps each failed or emergency backup, unless the given proven backup started later.
+func (l lineage) keepUntilSuperseded(newestProven *Decision) {
 	for _, d := range l {
-		if flaw := d.flaw(); flaw != "" && (better == nil || !better.Started.After(d.Started)) {
+		if flaw := d.flaw(); flaw != "" && (newestProven == nil || !newestProven.Started.After(d.Started)) {
 			d.keep(flaw + ": no later backup has been re-verified")
 		}
 	}
@@ -208,7 +208,7 @@ func (l lineage) keepDuplicates() {
 
 // explain adds a reason to each backup that is removed. better may be nil: in that case, no failed or emergency backup
 // is removed.
-func (l lineage) explain(better *Decision) {
+func (l lineage) explain(newestProven *Decision) {
 	for _, d := range l {
 		if d.Keep {
 			continue
@@ -216,7 +216,7 @@ func (l lineage) explain(better *Decision) {
 
 		reason := "outside every rule"
 		if flaw := d.flaw(); flaw != "" {
-			reason = flaw + "; " + better.ID + " was verified again"
+			reason = flaw + "; " + newestProven.ID + " was verified again"
 		}
 		d.Reasons = append(d.Reasons, reason)
 	}
