@@ -81,8 +81,8 @@ func (s *session) checkSharedName() error {
 	return &backupNeeded{reason: "another cluster is saving backups under the same name"}
 }
 
-// highestBackup returns the backup with the highest revision in the lineage of latest. The result can differ from
-// latest if a clock was set back.
+// highestBackup returns the backup with the highest revision in the given backup's lineage. The result can differ
+// from the backup with the latest date if a clock was set back.
 func (c *capture) highestBackup(ctx context.Context, latest *snapshot.Backup) (*snapshot.Backup, error) {
 	own := c.catalogOf(latest.Cluster.Lineage)
 	listed, err := own.Index(ctx)

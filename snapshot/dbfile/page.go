@@ -8,7 +8,7 @@ import (
 // pageID is a page number: the page's offset in the file divided by the page size.
 type pageID uint64
 
-// Page layout as in internal/common/page.go of bbolt, little-endian.
+// Sizes and flags of bbolt's page layout (internal/common/page.go of bbolt). All integers are little-endian.
 const (
 	pageHeaderSize = 16 // id u64, flags u16, count u16, overflow u32
 	elementSize    = 16 // leaf: flags, pos, ksize, vsize u32; branch: pos, ksize u32, child u64

@@ -32,7 +32,7 @@ func In(store storage.Store) []Backup {
 	return nil
 }
 
-// Lookup returns the hidden backup with the given id, or nil. See [In] for the stores that it supports.
+// Lookup returns the hidden backup with the given id, or nil. The store must come from [View.Show].
 func Lookup(store storage.Store, id string) *Backup {
 	for _, b := range In(store) {
 		if b.ID == id {

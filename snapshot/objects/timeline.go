@@ -121,8 +121,8 @@ func (t *Timeline) Revision(at time.Time) (revision int64, ok bool) {
 	return t.points[i-1].revision, true
 }
 
-// Time returns the earliest and the latest time at which a revision may have been written. from is zero if no Lease
-// renewal precedes the revision, and to is zero if none follows it.
+// Time returns the earliest and the latest time at which a revision may have been written. The bounds come from the
+// nearest Lease renewals before and after the revision. A bound is zero if there is no such renewal.
 func (t *Timeline) Time(revision int64) (from, to time.Time) {
 	i := sort.Search(len(t.points), func(i int) bool { return t.points[i].revision >= revision })
 	if i < len(t.points) {

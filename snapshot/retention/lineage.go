@@ -31,7 +31,7 @@ func (l lineage) decide(p Policy, now time.Time) {
 	dated := l.where(func(d *Decision) bool { return !d.Started.IsZero() && !d.Started.After(now) })
 	ordinary := dated.where(func(d *Decision) bool { return !d.Emergency })
 	sound := ordinary.where(func(d *Decision) bool { return !d.failed() })
-	newestProven := sound.newest((*Decision).passed) // newest proven backup, or nil
+	newestProven := sound.newest((*Decision).passed) // nil if no backup is proven
 
 	l.keepProtected(now)
 	ordinary.keepNewest("of its lineage", func(*Decision) bool { return true })
@@ -206,8 +206,8 @@ func (l lineage) keepDuplicates() {
 	}
 }
 
-// explain adds a reason to each backup that is removed. better may be nil: in that case, no failed or emergency backup
-// is removed.
+// explain adds a reason to each backup that is removed. newestProven may be nil, because all failed and emergency
+// backups are kept in that case.
 func (l lineage) explain(newestProven *Decision) {
 	for _, d := range l {
 		if d.Keep {
