@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 func restoreCommand() *cli.Command {
@@ -35,15 +36,15 @@ func restoreByInstaller(ctx context.Context, c *cmdline.Call, _ struct{}) error 
 	if err != nil {
 		return err
 	}
-	r, err := prepareRestore(ctx, c.Log, file)
+	r, err := host.PrepareRestore(ctx, c.Log, file)
 	if err != nil {
 		return err
 	}
-	i := r.by
+	i := r.Installer
 	if c.Would("move %s aside, and use %s to restore the snapshot %s", i.Recovery.Data, i.Name, file) {
 		return nil
 	}
-	if err := r.run(ctx, option.AsideSuffix(), console.Verbatim(c.Stderr)); err != nil {
+	if err := r.Run(ctx, option.AsideSuffix(), console.Verbatim(c.Stderr)); err != nil {
 		return err
 	}
 	console.Printf(c.Stdout, "%s has restored %s\n", i.Name, file)

@@ -1,4 +1,4 @@
-package hostcmd
+package host
 
 import (
 	"context"
@@ -21,24 +21,23 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/textfile"
-	"github.com/etcdha/etcdha/membership/host"
 )
 
 const (
 	// restoreLimit is enough for the largest database on a slow disk, and for the images that RKE2 pulls.
 	restoreLimit = time.Hour
-	// exitLimit is the time for an installer to end after a signal, and for its children to close their output.
-	exitLimit = 10 * time.Second
+	// installerExitLimit is the time for an installer to end after a signal, and for its children to close their output.
+	installerExitLimit = 10 * time.Second
 )
 
-// installerRestore is the restore of a snapshot by the installer of this host.
-type installerRestore struct {
-	by                *installer.Installer
+// InstallerRestore is the restore of a snapshot by the installer of this host.
+type InstallerRestore struct {
+	Installer         *installer.Installer
 	program, snapshot string // absolute paths
 }
 
-// prepareRestore makes all checks, and changes nothing.
-func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *installerRestore, err error) {
+// PrepareRestore makes all checks, and changes nothing.
+func PrepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *InstallerRestore, err error) {
 	i := etcdflags.OfHost("/").Installer
 	if i == nil || i.Recovery == nil {
 		return nil, fail.WithHint(fail.Usagef("found no installation of k0s, k3s or RKE2 on this host"),
@@ -48,14 +47,14 @@ func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *inst
 		stop := strings.Join(i.Recovery.Stop, " && ")
 		return nil, fail.WithHint(fail.Unsafef("cannot restore while %s is running etcd", i.Name), "on every host: %s", stop)
 	}
-	if err := checkSettings(ctx, log, i); err != nil {
+	if err := checkInstallerSettings(ctx, log, i); err != nil {
 		return nil, err
 	}
 	if !slices.Contains(i.Server.Args, "server") && !slices.Contains(i.Server.Args, "controller") {
 		log.Warn("cannot read the flags of "+i.Name+" from a systemd unit, so the restore will not use them", "hint",
 			"if the restore needs those flags, set them in "+i.Server.Config)
 	}
-	r := &installerRestore{by: i}
+	r := &InstallerRestore{Installer: i}
 	if r.program, err = exec.LookPath(i.Word()); err != nil {
 		return nil, fail.WithHint(err, "add the directory that contains %s to PATH", i.Word())
 	}
@@ -63,8 +62,8 @@ func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *inst
 	return r, err
 }
 
-// checkSettings refuses the settings of another host. The restore would succeed with them, and the cluster would not work.
-func checkSettings(ctx context.Context, log *slog.Logger, i *installer.Installer) error {
+// checkInstallerSettings refuses the settings of another host. The restore would succeed with them, and the cluster would not work.
+func checkInstallerSettings(ctx context.Context, log *slog.Logger, i *installer.Installer) error {
 	if i.Server.Unknown != nil {
 		return fmt.Errorf("read the settings of %s: %w", i.Name, i.Server.Unknown)
 	}
@@ -73,26 +72,26 @@ func checkSettings(ctx context.Context, log *slog.Logger, i *installer.Installer
 		strings.Join(slices.Concat(i.Server.Configs, []string{"the systemd unit"}), " and ")
 	names := i.Recovery.PeerAddress
 	address, _, _ := strings.Cut(strings.Join(i.Server.Values(names...), ","), ",") // etcd gets the first one
-	if isForeign(ctx, address) {
+	if isForeignAddress(ctx, address) {
 		return fail.WithHint(fail.Unsafef(foreign, names[0], i.Name, address), "%s", hint)
 	}
 	for _, name := range i.Recovery.Own {
-		if address := i.Server.Value(name); isForeign(ctx, address) {
+		if address := i.Server.Value(name); isForeignAddress(ctx, address) {
 			return fail.WithHint(fail.Unsafef(foreign, name, i.Name, address),
 				"%s\nif the address is right (for example, behind a NAT), remove %s from the settings, "+
 					"repeat this command, and then add that setting again", hint, name)
 		}
 	}
 	for _, name := range i.Recovery.Advertised {
-		if address := i.Server.Value(name); isForeign(ctx, address) {
+		if address := i.Server.Value(name); isForeignAddress(ctx, address) {
 			log.Warn(fmt.Sprintf(foreign, name, i.Name, address), "hint", hint)
 		}
 	}
 	return nil
 }
 
-func isForeign(ctx context.Context, address string) bool {
-	return address != "" && !net.ParseIP(address).IsUnspecified() && !host.IsNamed(ctx, strings.TrimSpace(address))
+func isForeignAddress(ctx context.Context, address string) bool {
+	return address != "" && !net.ParseIP(address).IsUnspecified() && !IsNamed(ctx, strings.TrimSpace(address))
 }
 
 // snapshotOutside returns the absolute path of a snapshot, which must not be in the directory that is set aside.
@@ -108,12 +107,12 @@ func snapshotOutside(file, dir string) (string, error) {
 	return path, err
 }
 
-// run renames the old data with a suffix, and runs the installer, which prints to out.
-func (r *installerRestore) run(ctx context.Context, suffix string, out io.Writer) error {
+// Run renames the old data with a suffix, and runs the installer, which prints to out.
+func (r *InstallerRestore) Run(ctx context.Context, suffix string, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, restoreLimit)
 	defer cancel()
 	cmd := r.command(ctx, out)
-	if r.by.Recovery.TakesArchive {
+	if r.Installer.Recovery.TakesArchive {
 		work, err := os.MkdirTemp(filepath.Dir(r.snapshot), ".etcdha-restore-")
 		if err != nil {
 			return err
@@ -121,14 +120,14 @@ func (r *installerRestore) run(ctx context.Context, suffix string, out io.Writer
 		defer func() { _ = os.RemoveAll(work) }()
 		archive, err := r.pack(ctx, work, out)
 		if err != nil {
-			return fmt.Errorf("cannot create the archive that %s restores from: %w", r.by.Name, err)
+			return fmt.Errorf("cannot create the archive that %s restores from: %w", r.Installer.Name, err)
 		}
 		cmd.Dir = work // k0s leaves a copy of its configuration there
-		cmd.Args = append(cmd.Args, "restore", "--data-dir="+r.by.Recovery.Root, archive)
+		cmd.Args = append(cmd.Args, "restore", "--data-dir="+r.Installer.Recovery.Root, archive)
 	} else {
-		cmd.Args = append(cmd.Args, r.by.ResetArgs(r.snapshot)...)
+		cmd.Args = append(cmd.Args, r.Installer.ResetArgs(r.snapshot)...)
 	}
-	data := r.by.Recovery.Data
+	data := r.Installer.Recovery.Data
 	switch err := os.Rename(data, data+"."+suffix); {
 	case err == nil:
 		fmt.Fprintf(out, "set aside: %s.%s\n", data, suffix)
@@ -136,38 +135,38 @@ func (r *installerRestore) run(ctx context.Context, suffix string, out io.Writer
 		return err
 	}
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return r.putBack(data+"."+suffix, fmt.Errorf("%s failed to restore the snapshot: %w", r.by.Name, errors.Join(err, ctx.Err())))
+		return r.putBack(data+"."+suffix, fmt.Errorf("%s failed to restore the snapshot: %w", r.Installer.Name, errors.Join(err, ctx.Err())))
 	}
 	return nil
 }
 
 // putBack renames the old data back after a failure, unless the installer has written new ones. It adds a hint to the failure.
-func (r *installerRestore) putBack(old string, failure error) error {
+func (r *InstallerRestore) putBack(old string, failure error) error {
 	const repeat = "fix the error, then repeat this command"
-	data := r.by.Recovery.Data
-	_, _ = syscall.Rmdir(r.by.DataDir), syscall.Rmdir(data) // only if they are empty
+	data := r.Installer.Recovery.Data
+	_, _ = syscall.Rmdir(r.Installer.DataDir), syscall.Rmdir(data) // only if they are empty
 	if os.Rename(old, data) == nil {
 		return fail.WithHint(failure, "%s; the old data was moved back to %s", repeat, data)
 	}
 	return fail.WithHint(failure, "%s; do not start %s before the restore succeeds, because it could bootstrap an empty cluster",
-		repeat, r.by.Name)
+		repeat, r.Installer.Name)
 }
 
 // command returns the installer with the variables of its unit.
-func (r *installerRestore) command(ctx context.Context, out io.Writer, args ...string) *exec.Cmd {
+func (r *InstallerRestore) command(ctx context.Context, out io.Writer, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, r.program, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = "/", out, out, os.Environ()
-	for name, value := range r.by.Server.Environment {
+	for name, value := range r.Installer.Server.Environment {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, exitLimit
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, installerExitLimit
 	return cmd
 }
 
 // pack writes the archive for k0s into a directory, and returns its path. k0s refuses an archive without a configuration.
-func (r *installerRestore) pack(ctx context.Context, dir string, out io.Writer) (string, error) {
+func (r *InstallerRestore) pack(ctx context.Context, dir string, out io.Writer) (string, error) {
 	const configName = "k0s.yaml"
-	config, err := textfile.Read(r.by.Server.Config)
+	config, err := textfile.Read(r.Installer.Server.Config)
 	if errors.Is(err, fs.ErrNotExist) {
 		defaults := r.command(ctx, out, "config", "create")
 		defaults.Stdout = nil

@@ -1,0 +1,209 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+)
+
+// apiPatience is longer than an apiserver takes to serve again after its etcd has restarted, as on the host that was guarded before.
+const apiPatience = time.Minute
+
+// Stages shows the progress of a change.
+type Stages interface {
+	Doing(stage string)
+	Waiting(why string)
+	Done(result string)
+}
+
+// A Guard changes the etcd of this host so that it refuses to start without its data.
+// Set all exported fields, and call [Guard.Plan] before the other methods.
+type Guard struct {
+	Setup      *etcdflags.Setup
+	KubeClient func() (*apiserver.KubeClient, error) // returns nil without a kubeconfig
+	Now        func() time.Time
+
+	ShowDiff func(name string, before, after []byte)
+	Warn     func(warning string)
+	Advise   func(advice string)
+
+	member   *membership.Member // on this host
+	path     string             // of the file to change; "" if it is right
+	old, new []byte
+	kubeadm  *apiserver.KubeClient // nil if kubeadm's configuration need not change
+	stacked  *etcdservers.File     // of an apiserver on this host that serves, and has only this etcd; may be nil
+}
+
+// Member returns the member that runs on this host.
+func (g *Guard) Member() *membership.Member { return g.member }
+
+// HasChanges reports whether a file or kubeadm's configuration has to change.
+func (g *Guard) HasChanges() bool { return g.path != "" || g.kubeadm != nil }
+
+// Restarts reports whether etcd restarts after the change. A unit is read at the next start.
+func (g *Guard) Restarts() bool { return g.path != "" && g.Setup.Image != "" }
+
+// Plan finds out what has to change, and shows it. It refuses what [membership.Restart] would refuse.
+func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stages) error {
+	if g.member = Here(g.Setup, o); g.member == nil {
+		return fail.WithHint(fail.Unsafef("cannot identify the etcd defined in %s. Either it is not running as a member of this "+
+			"cluster, or its files cannot be read", g.Setup.Path), "to see which members are running, run as root: etcdha member status")
+	}
+	if health := o.Health(g.member); health != membership.Healthy {
+		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "etcdha member status")
+	}
+	path, guarded, err := Guarded(g.Setup, g.member)
+	if err != nil {
+		return err
+	}
+	if path != "" {
+		if g.old, err = textfile.Read(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in can be new
+			return err
+		}
+		g.path, g.new = path, []byte(guarded)
+		g.ShowDiff(path, g.old, g.new)
+		if i := etcdflags.OfHost("/").Installer; i != nil {
+			g.Warn("each run of " + i.Name + " overwrites this file, so run etcdha member guard again afterwards")
+		}
+	}
+	if err := g.planKubeadm(ctx, report); err != nil || !g.Restarts() {
+		return err
+	}
+	warning, err := membership.CheckRestart(o, g.member.ID)
+	if warning != "" {
+		g.Warn(warning)
+	}
+	if f := FindAPIServer(); err == nil && f != nil && IsStacked(f) && APIServerReady(ctx, f) == nil {
+		g.stacked = f
+		g.Warn("kube-apiserver on this host uses only this etcd, so it will restart too, and be unavailable for about half a minute")
+	}
+	return err
+}
+
+// planKubeadm does so for kubeadm's configuration, from which kubeadm upgrade writes the manifest again.
+func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
+	if g.Setup.Image == "" {
+		return nil
+	}
+	client, err := g.KubeClient()
+	if err != nil {
+		return err
+	}
+	if client == nil {
+		if g.path != "" {
+			g.Advise("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will undo this change. " +
+				"To prevent that, pass --kubeconfig FILE, so that etcdha can also update kubeadm's configuration")
+		}
+		return nil
+	}
+	for began := g.Now(); ; {
+		_, err := client.ChangeClusterConfiguration(ctx, func(before string) (string, error) {
+			after, err := GuardedByKubeadm(before)
+			if err == nil && after != before {
+				g.kubeadm = client
+				g.ShowDiff("kubeadm's configuration in the cluster", []byte(before), []byte(after))
+			}
+			return before, err
+		})
+		switch {
+		case err == nil, errors.Is(err, apiserver.ErrNoKubeadm):
+			return nil
+		case ctx.Err() != nil, fail.Hint(err) != "", g.Now().Sub(began) >= apiPatience: // with a hint, somebody has to do something
+			return err
+		}
+		report.Waiting(timer.Reason("the API does not answer yet", err, g.Now().Sub(began)))
+		_ = timer.Sleep(ctx, time.Second) // it fails when ctx ends
+	}
+}
+
+// Apply makes the planned changes. For a restart, options must have Client, Observe, Who and Wait; Apply sets the other fields.
+//
+// It changes kubeadm's configuration first: the apiserver of this host may need its etcd.
+func (g *Guard) Apply(ctx context.Context, control *Control, options membership.RestartOptions, report Stages) error {
+	if g.kubeadm != nil {
+		report.Doing("change kubeadm's configuration in the cluster")
+		if _, err := g.kubeadm.ChangeClusterConfiguration(ctx, GuardedByKubeadm); err != nil {
+			return err
+		}
+	}
+
+	if g.Restarts() {
+		return g.restart(ctx, control, options, report)
+	}
+	if g.path == "" {
+		return nil
+	}
+
+	report.Doing("write " + g.path)
+	if err := g.write(g.old, g.new); err != nil {
+		return err
+	}
+	return ReloadUnits(ctx)
+}
+
+// restart writes the manifest, and waits for the etcd that starts with it, and for the apiserver that needs it.
+func (g *Guard) restart(ctx context.Context, control *Control, options membership.RestartOptions, report Stages) error {
+	replace := func(stage string, before, after []byte) error {
+		report.Doing(stage + " " + g.path)
+		isWritten := false
+		err := control.RestartWith(ctx, ProgramOf(g.Setup), func() error {
+			err := g.write(before, after)
+			isWritten = err == nil
+			return err
+		})
+		if !isWritten {
+			return err
+		}
+		if err != nil && ctx.Err() == nil { // the wait for its health decides
+			report.Done(text.Error(err))
+		}
+		return nil
+	}
+
+	options.Member = g.member.ID
+	options.Change = func() error { return replace("write", g.old, g.new) }
+	options.Undo = func() error {
+		err := replace("restore", g.new, g.old)
+		if err != nil { // a kubelet that fails must not keep the old file from returning
+			return errors.Join(err, g.write(g.new, g.old))
+		}
+		return nil
+	}
+	options.Process = func() int { return Process(g.member.Status.ClusterID, g.member.ID) }
+	options.Waiting = report.Waiting
+
+	err := membership.Restart(ctx, options)
+	switch {
+	case ctx.Err() != nil:
+		g.Advise("check whether etcd on " + g.member.Label() + " has become healthy with its new manifest: etcdha member status")
+	case errors.Is(err, membership.ErrTakenBack):
+		return fail.WithHint(err, "to see why etcd did not start: tail /var/log/pods/kube-system_etcd-*/etcd/*.log")
+	case err == nil && g.stacked != nil:
+		return control.AwaitAPIServer(ctx, g.stacked)
+	}
+	return err
+}
+
+// write replaces the file, unless somebody else has changed it.
+func (g *Guard) write(before, after []byte) error {
+	data, err := textfile.Read(g.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if !bytes.Equal(data, before) {
+		return fail.WithHint(fmt.Errorf("%s was changed while this command was running", g.path), "review the file, then repeat the command")
+	}
+	return WriteFile(g.path, string(after))
+}
