@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/restore/hostfiles"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -119,28 +120,25 @@ func (o *restoreFilesOptions) printFile(c *cmdline.Call, files []snapshot.HostFi
 
 // placeAll prints the state of each file of a backup.
 func (o *restoreFilesOptions) placeAll(ctx context.Context, c *cmdline.Call, files []snapshot.HostFile, id string) error {
-	p := newPlacer(c.Log, o.apply)
-	files = p.adaptConfig(ctx, files, id)
 	var differ []string
-	tab, missing := console.NewColumns(c.Stdout), 0
-	for _, f := range files {
-		f.Data = forThisNode(f)
-		state, err := p.place(f)
-		if state == fileDiffers { // A new placer sees the restored configuration, which comes before the files that it names.
-			state, err = newPlacer(c.Log, o.apply).reconcile(&f, files, id)
-		}
-		if err != nil {
-			return errors.Join(tab.Flush(), fmt.Errorf("restore %s: %w", f.Name, err))
-		}
+	missing := 0
+	tab := console.NewColumns(c.Stdout)
+	report := func(name string, state hostfiles.State) {
 		switch state {
-		case fileDiffers:
-			differ = append(differ, f.Name)
-		case fileMissing:
+		case hostfiles.Differs:
+			differ = append(differ, name)
+		case hostfiles.Missing:
 			missing++
 		}
-		console.PrintRow(tab, state, f.Name)
+		console.PrintRow(tab, string(state), name)
+	}
+
+	err := hostfiles.Restore(ctx, files, hostfiles.Options{BackupID: id, Apply: o.apply, Log: c.Log, Report: report})
+	if err != nil {
+		return errors.Join(tab.Flush(), err)
 	}
 	_ = tab.Flush()
+
 	if missing > 0 {
 		console.PrintNext(c.Stdout, "etcdha restore files %s --apply%s", id, o.source.Store.Repeat(c))
 	}

@@ -1,4 +1,4 @@
-package restorecmd
+package hostfiles
 
 import (
 	"log/slog"

@@ -1,4 +1,4 @@
-package restorecmd
+package hostfiles
 
 import (
 	"bytes"
@@ -103,22 +103,22 @@ func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, 
 }
 
 // reconcile accepts the host's own version of a file if the cluster does not depend on the kept one. It may rename f.
-func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id string) (state string, err error) {
+func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id string) (state State, err error) {
 	plain := func(data []byte) string {
 		return strings.TrimSpace(strings.ReplaceAll(string(textfile.Decode(data)), "\r\n", "\n"))
 	}
 	switch there, _ := textfile.Read(f.Name); { // it was just read
 	case plain(there) == plain(f.Data):
-		return fileSame, nil
+		return Same, nil
 	case p.installer.Reissues(f.Name), isValidEtcdClient(f.Name, kept):
-		return fileReissued, nil
+		return Reissued, nil
 	case !clusterkeys.IsKey(f.Name, f.Data):
 		*f = beside(*f, id)
 		p.log.Warn("an existing file on this host was not replaced. The version in the backup gets the suffix .from-ID instead: "+
 			"compare the two files", "kept", f.Name)
 		return p.place(*f)
 	}
-	return fileDiffers, nil
+	return Differs, nil
 }
 
 // isValidEtcdClient reports whether a file of this host is the certificate of kube-apiserver for etcd, or its key, and from a kept CA.

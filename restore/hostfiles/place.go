@@ -1,8 +1,12 @@
-package restorecmd
+// Package hostfiles restores the host files of a backup, such as CAs and keys, on this host. It never replaces a file.
+//
+// It is not offered to other programs: see docs/testing.md.
+package hostfiles
 
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,14 +26,47 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// States of a kept file on this host.
+// State is the result of comparing a file of a backup with this host.
+type State string
+
+// States of a file.
 const (
-	fileSame     = "same"
-	fileDiffers  = "differs"
-	fileMissing  = "missing"
-	fileWritten  = "written"
-	fileReissued = "reissued"
+	Same     State = "same"
+	Differs  State = "differs"
+	Missing  State = "missing"
+	Written  State = "written"
+	Reissued State = "reissued"
 )
+
+// Options are the settings of [Restore].
+type Options struct {
+	// BackupID becomes part of the name of a file that is written beside the host's own version.
+	BackupID string
+	// Apply writes the missing files. Without it, nothing changes.
+	Apply bool
+	Log   *slog.Logger
+	// Report is called for each file, with the path that the file has on this host.
+	Report func(name string, state State)
+}
+
+// Restore compares the files of a backup with this host, and writes the missing files. It stops at the first error.
+func Restore(ctx context.Context, files []snapshot.HostFile, o Options) error {
+	p := newPlacer(o.Log, o.Apply)
+	files = p.adaptConfig(ctx, files, o.BackupID)
+
+	for _, f := range files {
+		f.Data = forThisNode(f)
+		state, err := p.place(f)
+		if state == Differs { // A new placer sees the restored configuration, which comes before the files that it names.
+			state, err = newPlacer(o.Log, o.Apply).reconcile(&f, files, o.BackupID)
+		}
+		if err != nil {
+			return fmt.Errorf("restore %s: %w", f.Name, err)
+		}
+		o.Report(f.Name, state)
+	}
+	return nil
+}
 
 // A placer writes kept files on this host.
 type placer struct {
@@ -43,17 +80,17 @@ func newPlacer(log *slog.Logger, apply bool) placer {
 }
 
 // place compares a file with that of this host, and writes it if that is missing.
-func (p placer) place(f snapshot.HostFile) (state string, err error) {
+func (p placer) place(f snapshot.HostFile) (state State, err error) {
 	there, err := textfile.Read(f.Name)
 	switch {
 	case err == nil && bytes.Equal(there, f.Data):
-		return fileSame, nil
+		return Same, nil
 	case err == nil:
-		return fileDiffers, nil
+		return Differs, nil
 	case !errors.Is(err, fs.ErrNotExist):
 		return "", err
 	case !p.apply:
-		return fileMissing, nil
+		return Missing, nil
 	}
 	if dir := filepath.Dir(f.Name); isMissing(dir) {
 		if err := p.makeDirectories(dir, f); err != nil {
@@ -63,7 +100,7 @@ func (p placer) place(f snapshot.HostFile) (state string, err error) {
 			return p.place(f)
 		}
 	}
-	return fileWritten, p.write(f)
+	return Written, p.write(f)
 }
 
 func isMissing(name string) bool {
