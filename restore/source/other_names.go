@@ -3,9 +3,11 @@ package source
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -20,8 +22,22 @@ type OtherName struct {
 }
 
 // FindOtherName returns a name that continues the history of b with newer backups, or nil. It prefers a successor. It needs one
-// request for each name, and lists only the lineages with the cluster id of b.
-func FindOtherName(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup) (first *OtherName, _ error) {
+// request for each name, and lists only the lineages with the cluster id of b. It logs an error of the store.
+func FindOtherName(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog, b *snapshot.Backup) *OtherName {
+	other, err := findOtherName(ctx, catalog, b)
+	if err != nil { // credentials may be limited to one name
+		log.Info("cannot look for this cluster's backups under other names", "error", err)
+	}
+	return other
+}
+
+// WarnOfOtherName logs that the command ignores a name. The flag that selects the name is appended to advice.
+func WarnOfOtherName(log *slog.Logger, other *OtherName, advice string) {
+	log.Warn("ignoring newer backups under the name "+other.Name+", which come from this cluster or a copy of it",
+		"newest", other.Newest.ID, "hint", advice+" --cluster "+text.Quote(other.Name))
+}
+
+func findOtherName(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup) (first *OtherName, _ error) {
 	lineages, listErr := catalog.LineagesElsewhere(ctx, b.Cluster.ID)
 	for _, name := range slices.Sorted(maps.Keys(lineages)) {
 		other := *catalog

@@ -46,6 +46,17 @@ type Passed struct {
 	Reason error
 }
 
+// WarnOfPassed warns of each store and each backup that was passed over.
+func WarnOfPassed(log *slog.Logger, passed []Passed) {
+	for _, p := range passed {
+		if p.ID == "" {
+			log.Warn("skipping a store that may have newer data", "store", Place(p.URL), "error", p.Reason)
+		} else {
+			log.Warn("skipping a backup", "store", Place(p.URL), "reason", p.Reason)
+		}
+	}
+}
+
 // Add opens stores. It returns an error if none could be opened.
 func (s *Stores) Add(ctx context.Context, urls []string, open func(context.Context, string) (*snapshot.Catalog, error)) error {
 	for _, url := range urls {

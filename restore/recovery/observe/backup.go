@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strconv"
@@ -92,7 +93,8 @@ func alternatives(ctx context.Context, choice *source.Choice) (all []recovery.Al
 			"To use it, first run: etcdha snapshot accept %[1]s", b.ID, b.Suspicious)
 	}
 
-	other, _ := source.FindOtherName(ctx, choice.Catalog, choice.Backup) // best effort: credentials may cover only one cluster name
+	// Best effort: credentials may cover only one cluster name.
+	other := source.FindOtherName(ctx, slog.New(slog.DiscardHandler), choice.Catalog, choice.Backup)
 	if other != nil && other.Newest.Started.After(choice.Until) {
 		add("the newer backup "+other.Newest.ID+" under the name "+other.Name,
 			"the newer backup %s under the name %[2]s. To use it, add --cluster %[2]s", other.Newest.ID, other.Name)

@@ -42,7 +42,7 @@ func (o *Source) Choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 	if err != nil {
 		return nil, o.Store.WithNearby(ctx, c, err, stores.Open...)
 	}
-	WarnOfPassed(c, choice.Passed)
+	source.WarnOfPassed(c.Log, choice.Passed)
 	if (q.Ref == snapshot.Latest || q.Ref == source.Now) && !q.HasMoment() {
 		if err := o.checkNewest(ctx, c, q.Ref, choice); err != nil {
 			return nil, err

@@ -46,17 +46,6 @@ func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duratio
 	return stores, nil
 }
 
-// WarnOfPassed warns of each store and each backup that was passed over.
-func WarnOfPassed(c *cmdline.Call, passed []source.Passed) {
-	for _, p := range passed {
-		if p.ID == "" {
-			c.Log.Warn("skipping a store that may have newer data", "store", source.Place(p.URL), "error", p.Reason)
-		} else {
-			c.Log.Warn("skipping a backup", "store", source.Place(p.URL), "reason", p.Reason)
-		}
-	}
-}
-
 // agreeOnCluster gives all catalogs the same cluster, after each has looked for the only one of its store.
 func agreeOnCluster(ctx context.Context, stores *source.Stores, cluster string) error {
 	if !slices.ContainsFunc(stores.Open, func(s source.Store) bool { return s.Catalog.Cluster != stores.Open[0].Catalog.Cluster }) {

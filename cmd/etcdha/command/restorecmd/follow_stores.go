@@ -50,7 +50,7 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 	}
 	f.lineage = choice.Backup.Cluster.Lineage
 	if !slices.EqualFunc(choice.Passed, f.warned, func(a, b source.Passed) bool { return a.URL == b.URL && a.ID == b.ID }) {
-		option.WarnOfPassed(f.call, choice.Passed)
+		source.WarnOfPassed(f.call.Log, choice.Passed)
 		f.warned = choice.Passed
 	}
 	return replay.Newest{

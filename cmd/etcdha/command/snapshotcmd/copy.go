@@ -157,7 +157,7 @@ func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []store
 	if err != nil {
 		return nil, nil, err
 	}
-	option.WarnOfPassed(c, stores.Failed)
+	source.WarnOfPassed(c.Log, stores.Failed)
 	all, unreadable = firstCopies(stores.Open, contents)
 	if len(all) == 0 && unreadable == nil {
 		return nil, nil, noBackups(ctx, c, &o.source.Store, stores)

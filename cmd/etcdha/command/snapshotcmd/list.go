@@ -92,7 +92,7 @@ func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 	if err != nil {
 		return err
 	}
-	option.WarnOfPassed(c, stores.Failed)
+	source.WarnOfPassed(c.Log, stores.Failed)
 	whole := merge(all)
 	if o.history && len(whole.backups) > 0 {
 		return listHistory(ctx, c, o, stores, whole)

@@ -82,9 +82,9 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 		}
 		o.source.Store.WarnOfNearby(ctx, c, store)
 	}
-	if len(plan.Decisions) > 0 {
-		if other := option.FindOtherName(ctx, c, catalog, plan.Decisions[0].Backup); other != nil {
-			option.WarnOfOtherName(c, other, "to prune them: "+o.retype(c))
+	if len(plan.Decisions) > 0 && !c.IsSet("cluster") {
+		if other := source.FindOtherName(ctx, c.Log, catalog, plan.Decisions[0].Backup); other != nil {
+			source.WarnOfOtherName(c.Log, other, "to prune them: "+o.retype(c))
 		}
 	}
 	if o.format.ForPeople() {

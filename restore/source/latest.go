@@ -1,0 +1,139 @@
+package source
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// LatestPolicy decides whether a command may take a [Choice] for "latest" or "now", so that it never uses old data in silence.
+type LatestPolicy struct {
+	Stores *Stores
+	// Live returns the status of the live cluster, or nil if the cluster does not answer.
+	Live func(context.Context) *pb.StatusResponse
+	Log  *slog.Logger
+
+	// ForRestore means that the command restores, or previews a restore. Such a command gets more warnings.
+	ForRestore bool
+	// Strict means that the choice is the data to restore. Only then can the choice be ambiguous.
+	Strict bool
+
+	// LineageGiven means that the user has selected the lineage.
+	LineageGiven bool
+	// NameGiven means that the user has selected the cluster name, so other names are not searched.
+	NameGiven bool
+	// NameConfigured means that the name comes from a configuration, so another name causes only a warning.
+	NameConfigured bool
+}
+
+// Ambiguity names newer backups that the user probably wants instead of a choice. At most one field is set.
+type Ambiguity struct {
+	// Suspicious is the newest backup, if the cluster has taken only suspicious backups for more than a day.
+	Suspicious *snapshot.Backup
+	// OtherName is the name under which the backups of the cluster continue.
+	OtherName *OtherName
+}
+
+// Check returns the ambiguity that the user must settle. If the choice may be taken, Check logs the other candidates, and returns
+// the zero value.
+func (p LatestPolicy) Check(ctx context.Context, choice *Choice) Ambiguity {
+	newer := choice.Outlived()
+	if newer != nil && p.Strict && !p.isOfAnother(ctx, choice, newer) {
+		return Ambiguity{Suspicious: newer}
+	}
+
+	if other := p.findNewerName(ctx, choice); other != nil {
+		if p.Strict && other.HasMoved && !p.NameConfigured {
+			return Ambiguity{OtherName: other}
+		}
+		WarnOfOtherName(p.Log, other, "to use them, add")
+	}
+
+	p.logCandidates(ctx, choice)
+	return Ambiguity{}
+}
+
+// findNewerName looks for newer backups of the same cluster under another name. It returns nil if it finds none.
+func (p LatestPolicy) findNewerName(ctx context.Context, choice *Choice) *OtherName {
+	if p.NameGiven {
+		return nil
+	}
+
+	stores := *p.Stores // a store that is slow to list is still good for the restore
+	found, _ := Read(ctx, &stores, func(ctx context.Context, s Store) (*OtherName, error) {
+		return FindOtherName(ctx, p.Log, s.Catalog, choice.Backup), nil
+	})
+
+	for _, other := range found {
+		if other != nil && other.Newest.Started.After(choice.Until) {
+			return other
+		}
+	}
+	return nil
+}
+
+// logCandidates names the other backups that the user may want, each of them once.
+func (p LatestPolicy) logCandidates(ctx context.Context, choice *Choice) {
+	var named *snapshot.Backup
+	if !p.LineageGiven {
+		named = choice.OtherLineage(ctx)
+		p.logOtherLineage(ctx, choice, named)
+	}
+
+	if p.ForRestore {
+		found := choice.Alternatives(ctx)
+		found.Moved = slices.DeleteFunc(found.Moved, func(b *snapshot.Backup) bool {
+			isNamed := named != nil && b.ID == named.ID
+			return isNamed || p.LineageGiven && b.Cluster.Lineage != choice.Backup.Cluster.Lineage
+		})
+		p.warnOfAlternatives(found)
+	}
+}
+
+func (p LatestPolicy) logOtherLineage(ctx context.Context, choice *Choice, other *snapshot.Backup) {
+	if other == nil {
+		return
+	}
+	level, age := slog.LevelInfo, "older"
+	if other.Started.After(choice.Backup.Started) {
+		level, age = slog.LevelWarn, "NEWER"
+	} else if p.ForRestore {
+		level = slog.LevelWarn
+	}
+	p.Log.Log(ctx, level, "not using another lineage (cluster history), whose last backup is "+age,
+		"lineage", other.Cluster.Name+"/"+other.Cluster.Lineage, "newest", other.ID, "from", other.Writer())
+}
+
+// warnOfAlternatives logs one line for each kind.
+func (p LatestPolicy) warnOfAlternatives(found Alternatives) {
+	if found.Higher != "" {
+		p.Log.Warn("not using a backup with a HIGHER revision, because its date is earlier: a clock was wrong",
+			"id", found.Higher, "hint", "to use the newest data, give that id")
+	}
+	var moved []string
+	for _, b := range found.Moved {
+		moved = append(moved, b.ID+" from "+b.Writer())
+	}
+	if len(moved) > 0 {
+		p.Log.Warn("not using the last backup from before the members' addresses changed", "id", strings.Join(moved, "; "),
+			"hint", "if the newer backups come from a copy of the machine, give that id")
+	}
+}
+
+// isOfAnother reports whether the live cluster continues the choice, and so has not taken a backup of another lineage.
+func (p LatestPolicy) isOfAnother(ctx context.Context, choice *Choice, b *snapshot.Backup) bool {
+	if b.Cluster.Lineage == choice.Backup.Cluster.Lineage {
+		return false
+	}
+	status := p.Live(ctx)
+	if status == nil {
+		return false
+	}
+	continues, _ := choice.Catalog.SameLife(ctx, choice.Backup, status) // in doubt, the user is asked
+	return continues
+}
