@@ -85,11 +85,15 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 	if warning != "" {
 		g.Warn(warning)
 	}
-	if f := FindAPIServer(); err == nil && f != nil && IsStacked(f) && APIServerReady(ctx, f) == nil {
+	if err != nil {
+		return err
+	}
+
+	if f := FindAPIServer(); f != nil && IsStacked(f) && APIServerReady(ctx, f) == nil {
 		g.stacked = f
 		g.Warn("kube-apiserver on this host uses only this etcd, so it will restart too, and be unavailable for about half a minute")
 	}
-	return err
+	return nil
 }
 
 // planKubeadm does so for kubeadm's configuration, from which kubeadm upgrade writes the manifest again.
