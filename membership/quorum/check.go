@@ -1,35 +1,36 @@
 package quorum
 
-// Check returns a [*Refusal] if a step is not safe. Otherwise the step can be committed, and
-// the cluster continues after it, provided that s is still true when the step takes effect.
-// [During] returns how many members may fail meanwhile, and [State.NeedsLock] reports whether
-// other operators have to wait.
+// Check returns a [*Refusal] if a step is not safe. A safe step can be committed and leaves the cluster working,
+// provided that s is still accurate when the step takes effect.
 //
-// An even number of voters is not refused; see [Count.EvenCost].
+// [During] returns how many members may fail during the step. [State.NeedsLock] reports whether other operators have to wait.
+//
+// Check accepts an even number of voters; see [Count.EvenCost].
 func Check(s State, step Step) error {
 	broken := judge(rules, s, step)
 	if broken == nil {
 		return nil
 	}
+
 	return &Refusal{
 		Step: step, Reason: broken.reason, Members: broken.about(newChange(s, step)),
 		Remedy: remedy(s, step), State: s,
 	}
 }
 
-// rule is a condition for the steps of one kind.
+// rule is a safety condition that steps of a given kind must meet.
 type rule struct {
-	kind   Kind // "": every kind
+	kind   Kind // empty if the rule applies to every kind of step
 	reason Reason
 	broken func(*change) bool
-	about  func(*change) []ID // the members that break it
+	about  func(*change) []ID // returns the members that break the rule
 }
 
-// change is a step with the state before it.
+// change is a step together with the cluster state before the step.
 type change struct {
 	State
 	step   Step
-	member Member // of the step; zero if it is not found
+	member Member // the step's target; zero if the cluster has no such member
 	found  bool
 }
 
@@ -38,8 +39,8 @@ func newChange(s State, step Step) *change {
 	return &change{s, step, member, found}
 }
 
-// rules has all rules. The first broken one is reported: first mistakes of the operator, then
-// problems of the cluster, problems of the member, and the effects of the step.
+// rules lists all safety rules. Only the first broken rule is reported, so the order matters: operator mistakes come
+// first, then cluster problems, then member problems, and finally the effects of the step.
 var rules = []rule{
 	{"", NotAChange, notAChange, nobody},
 	{Promote, NoSuchMember, noSuchMember, target},
@@ -70,9 +71,10 @@ var rules = []rule{
 	{Update, LosesQuorum, losesQuorum, votersDownAfter},
 }
 
-// judge returns the first rule that the step breaks, or nil if the step is safe.
+// firstBrokenRule returns the first rule that the step breaks, or nil if the step is safe.
 func judge(rules []rule, s State, step Step) *rule {
 	c := newChange(s, step)
+
 	for i := range rules {
 		if r := &rules[i]; (r.kind == "" || r.kind == step.Kind) && r.broken(c) {
 			return r
@@ -108,18 +110,19 @@ func corruptLeader(c *change) bool {
 	return leader.Corrupt
 }
 
-// losesQuorum judges the state after the step. New peer URLs can be wrong, so an update is
-// judged as the loss of its member. The package comment explains the rule for the removal of a
-// member that is not able.
+// losesQuorum reports whether the cluster would lack a quorum after the step. An update is treated as the loss of the
+// member, because the new peer URLs may be wrong. The package comment explains the exception for removing an unhealthy
+// member.
 func losesQuorum(c *change) bool {
 	after := c.After(c.step).Count()
+
 	switch {
 	case c.step.Kind == Promote:
 		return after.Tolerates() < 0
 	case c.member.Learner:
 		return false // learners do not vote
 	case c.step.Kind == Update && len(c.Members) == 1:
-		return false // no other member uses its URLs
+		return false // a sole member has no peers that use its peer URLs
 	case c.step.Kind == Remove && !c.member.Able():
 		return !after.commits()
 	default:
@@ -127,8 +130,8 @@ func losesQuorum(c *change) bool {
 	}
 }
 
-// wastesReserve reports whether the step removes a healthy voter while another one is not: the removal
-// of that one would let the cluster survive one failure more.
+// wastesTolerance reports whether the step removes a healthy voter while another voter is unhealthy. Removing the
+// unhealthy voter instead would let the cluster survive one more failure.
 func wastesReserve(c *change) bool {
 	return !c.member.Learner && c.member.Able() && len(votersDown(c)) > 0
 }
@@ -141,19 +144,22 @@ func learners(c *change) []ID {
 	return c.which(func(m Member) bool { return m.Learner })
 }
 
+// votersMissing returns the voters that cannot help to commit a change.
 func votersMissing(c *change) []ID {
 	return c.which(func(m Member) bool { return !m.Learner && !m.votes() })
 }
 
+// votersDown returns the unhealthy voters, including corrupt voters.
 func votersDown(c *change) []ID {
 	return c.which(func(m Member) bool { return !m.Learner && !m.Able() })
 }
 
+// votersDownAfter returns the voters that are unhealthy after the step, except for the step's target.
 func votersDownAfter(c *change) []ID {
 	return c.After(c.step).which(func(m Member) bool { return !m.Learner && !m.Able() && m.ID != c.step.ID })
 }
 
-// which returns the ids of the members for which holds is true.
+// idsWhere returns the IDs of the members for which match returns true.
 func (s State) which(holds func(Member) bool) []ID {
 	var ids []ID
 	for _, m := range s.Members {

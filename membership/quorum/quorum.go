@@ -2,22 +2,24 @@
 // many failures the cluster survives now, how many it would survive after a step,
 // and whether the step is safe.
 //
-// What always holds:
-//   - A step that [Check] accepts has a quorum before it, to commit it, and after it,
-//     to continue.
+// The package guarantees the following:
+//   - If [Check] accepts a step, the cluster has a quorum both before the step, to commit it,
+//     and after the step, to keep serving.
 //   - During the step, the cluster survives as many failures as [During] returns.
-//   - After the removal of a voter, the cluster survives as many failures as after that
-//     of any other one.
-//   - A member counts as healthy ("able") only with proof. Doubt counts as failure.
+//   - A voter may be removed only if removing a different voter would not leave a higher
+//     fault tolerance.
+//   - A member is considered healthy ("able") only with proof. A member in an unknown state
+//     is considered to have failed.
 //
 // The package is pure: it has no side effects and reads no clock.
 //
 // A corrupt member still votes, so it helps to commit a change, even its own removal.
-// But its data is wrong, so it cannot serve. A step is therefore committed by the
-// members that vote, and it is safe if the able members are a quorum afterwards. The
-// removal of a member that is not able is an exception: it takes away nothing that
-// served, so it is enough if the members that vote are still a quorum. Otherwise,
-// nobody could repair a cluster with many corrupt or stopped members one by one.
+// It cannot serve clients, because its data is wrong. Committing a step therefore needs a
+// quorum of voting members, but the step is safe only if it leaves a quorum of healthy members.
+//
+// Removing an unhealthy member is an exception. That member was not serving anyway, so the
+// removal only has to leave a quorum of voting members. Without this exception, a cluster
+// with many corrupt or stopped members could not be repaired one member at a time.
 package quorum
 
 import (
@@ -26,30 +28,31 @@ import (
 	"slices"
 )
 
-// ID is the id of an etcd member.
+// ID identifies an etcd member.
 type ID uint64
 
-// String returns the id as etcdctl prints it.
+// String formats the ID in hexadecimal, as etcdctl does.
 func (id ID) String() string { return fmt.Sprintf("%x", uint64(id)) }
 
-// Member is what is known of a member at one moment.
+// Member is the observed state of an etcd member.
 type Member struct {
 	ID      ID
-	Name    string // "" until it has started for the first time
+	Name    string // empty until the member has started for the first time
 	Learner bool
-	Started bool // its etcd has run at least once
-	Answers bool // it answers, and follows the leader of the state
-	// CaughtUp is set if it has applied everything that the leader had committed before
-	// the member was asked.
+	Started bool // the member has run at least once
+	Answers bool // the member responds and follows State.Leader
+
+	// CaughtUp is true if the member has applied everything that the leader had committed before the member was queried.
 	CaughtUp bool
-	Corrupt  bool   // its data is wrong, and must not spread
-	Zone     string // members of a zone fail together; "" if it is not known
+
+	Corrupt bool   // the member's data is wrong and must not spread
+	Zone    string // failure zone, whose members fail together; empty if unknown
 }
 
-// Able reports whether a member is healthy. An able learner would be an able voter.
+// Able reports whether the member is healthy. The same criteria apply to voters and learners.
 func (m Member) Able() bool { return m.votes() && !m.Corrupt }
 
-// votes reports whether the member, as a voter, helps to commit.
+// canVote reports whether the member can help to commit a change, assuming that it is a voter.
 func (m Member) votes() bool { return m.Started && m.Answers && m.CaughtUp }
 
 // label returns the name of the member, or its id if it has no name.
@@ -60,13 +63,13 @@ func (m Member) label() string {
 	return m.Name
 }
 
-// State is a cluster at one moment.
+// State is the observed state of a cluster.
 type State struct {
 	Members []Member
 	Leader  ID // 0 if the leader does not answer
 }
 
-// Member returns the member with that id.
+// Member returns the member with the given ID, and reports whether it exists.
 func (s State) Member(id ID) (Member, bool) {
 	i := slices.IndexFunc(s.Members, func(m Member) bool { return m.ID == id })
 	if i < 0 {
@@ -75,24 +78,23 @@ func (s State) Member(id ID) (Member, bool) {
 	return s.Members[i], true
 }
 
-// Majority returns the number of voters that are a quorum.
+// Majority returns the size of a quorum for the given number of voters.
 func Majority(voters int) int { return voters/2 + 1 }
 
-// Count has the numbers that decide whether there is a quorum.
+// Count holds the voter counts that determine whether a cluster has a quorum.
 type Count struct {
 	Voters  int
 	Able    int // healthy voters
 	Corrupt int // voters that are healthy except for their data
 }
 
-// Quorum returns the number of able voters that are needed.
+// Quorum returns the number of healthy voters that the cluster needs.
 func (c Count) Quorum() int { return Majority(c.Voters) }
 
-// Tolerates returns how many more voters may fail. It is negative if the able voters are
-// not a quorum.
+// Tolerates returns how many more voters may fail. The result is negative if there are too few healthy voters for a quorum.
 func (c Count) Tolerates() int { return c.Able - c.Quorum() }
 
-// commits reports whether there are enough voters to commit a change.
+// canCommit reports whether there are enough voters to commit a change.
 func (c Count) commits() bool { return c.Able+c.Corrupt >= c.Quorum() }
 
 // String describes the count in one line.
@@ -101,6 +103,7 @@ func (c Count) String() string {
 	if c.Corrupt > 0 {
 		s = fmt.Sprintf("%s, %d healthy, %d corrupt, quorum %d: ", plural(c.Voters, "voter"), c.Able, c.Corrupt, c.Quorum())
 	}
+
 	switch t := c.Tolerates(); {
 	case t > 0:
 		return s + fmt.Sprintf("can lose %d", t)
@@ -119,6 +122,7 @@ func (c Count) EvenCost() string {
 	if c.Voters == 0 || c.Voters%2 != 0 {
 		return ""
 	}
+
 	spare := "none"
 	if n := c.Voters - Majority(c.Voters); n > 0 {
 		spare = fmt.Sprint(n)
@@ -133,7 +137,7 @@ func plural(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// Count counts the voters.
+// Count returns the numbers of total, healthy and corrupt voters.
 func (s State) Count() Count {
 	var c Count
 	for i := range s.Members {
@@ -141,6 +145,7 @@ func (s State) Count() Count {
 		if m.Learner {
 			continue
 		}
+
 		c.Voters++
 		switch {
 		case m.Able():
@@ -149,10 +154,11 @@ func (s State) Count() Count {
 			c.Corrupt++
 		}
 	}
+
 	return c
 }
 
-// Lose returns the state after the failure of some members.
+// Lose returns the state that would result if the given members failed.
 func (s State) Lose(ids ...ID) State {
 	members := slices.Clone(s.Members)
 	for i := range members {
@@ -161,6 +167,7 @@ func (s State) Lose(ids ...ID) State {
 		}
 	}
 	s.Members = members
+
 	if slices.Contains(ids, s.Leader) {
 		s.Leader = 0
 	}
@@ -170,12 +177,11 @@ func (s State) Lose(ids ...ID) State {
 // ZoneLoss describes the failure of a zone.
 type ZoneLoss struct {
 	Zone   string
-	Voters []ID  // in the zone
-	Left   Count // after the failure
+	Voters []ID  // the voters in the zone
+	Left   Count // the cluster's voter counts after the zone has failed
 }
 
-// Zones returns the effect of losing each zone, in the order of the names. Members without a
-// zone are ignored.
+// Zones returns the effect of losing each zone, sorted by zone name. Members without a zone are ignored.
 func (s State) Zones() []ZoneLoss {
 	byZone := make(map[string][]ID)
 	for _, m := range s.Members {
@@ -183,6 +189,7 @@ func (s State) Zones() []ZoneLoss {
 			byZone[m.Zone] = append(byZone[m.Zone], m.ID)
 		}
 	}
+
 	var out []ZoneLoss
 	for _, zone := range slices.Sorted(maps.Keys(byZone)) {
 		out = append(out, ZoneLoss{zone, byZone[zone], s.Lose(byZone[zone]...).Count()})

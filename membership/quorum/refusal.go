@@ -5,42 +5,42 @@ import (
 	"strings"
 )
 
-// Reason is the reason of a refusal, for programs. [Refusal.Error] is for people.
+// Reason is a machine-readable code for why a step was refused. [Refusal.Error] returns the human-readable text.
 type Reason string
 
+// The reasons for which [Check] refuses a step.
 const (
-	NotAChange    Reason = "not-a-change"   // Heal, or an unknown kind
-	NoSuchMember  Reason = "no-such-member" // no member has the id
+	NotAChange    Reason = "not-a-change"   // the step's kind is Heal or unknown
+	NoSuchMember  Reason = "no-such-member" // no member has the step's ID
 	NotALearner   Reason = "not-a-learner"  // only learners can be promoted
 	NotAVoter     Reason = "not-a-voter"    // learners cannot lead
-	AlreadyLeader Reason = "already-leader" // nothing would change
+	AlreadyLeader Reason = "already-leader" // the target member is already the leader
 	NoQuorum      Reason = "no-quorum"      // too few voters answer to commit a change
 	NoLeader      Reason = "no-leader"      // no leader answers
 	PendingMember Reason = "pending-member" // etcd allows one learner at a time
-	CorruptLeader Reason = "corrupt-leader" // it would send its wrong data to the new member
-	VoterDown     Reason = "voter-down"     // another failure could cost the quorum
-	NotStarted    Reason = "not-started"    // the etcd of the member has never run
+	CorruptLeader Reason = "corrupt-leader" // the leader would copy its corrupt data to the new member
+	VoterDown     Reason = "voter-down"     // a voter is unhealthy, so another failure could cost the quorum
+	NotStarted    Reason = "not-started"    // the member has never run
 	NotAnswering  Reason = "not-answering"  // the member may be dead
-	NotCaughtUp   Reason = "not-caught-up"  // the member lacks data
-	CorruptMember Reason = "corrupt-member" // its wrong data must not spread
-	LastVoter     Reason = "last-voter"     // the cluster would end
-	IsLeader      Reason = "is-leader"      // requests that it has not answered yet would fail
+	NotCaughtUp   Reason = "not-caught-up"  // the member lags behind the leader
+	CorruptMember Reason = "corrupt-member" // the member's data is wrong and must not spread
+	LastVoter     Reason = "last-voter"     // removing the only voter would destroy the cluster
+	IsLeader      Reason = "is-leader"      // removing the leader would fail its pending requests
 	LosesQuorum   Reason = "would-lose-quorum"
 )
 
-// Refusal is the error of [Check].
+// Refusal is the error that [Check] returns for an unsafe step.
 type Refusal struct {
 	Step    Step
 	Reason  Reason
 	Members []ID   // the members that cause the refusal
-	Remedy  []Step // the fewest steps after which this one is safe; nil if none are known
+	Remedy  []Step // the shortest sequence of steps that makes Step safe; nil if unknown
 	State   State
 }
 
 // Error describes the step and the reason, with the names of the members.
 func (r *Refusal) Error() string { return r.what() + ": " + r.why() }
 
-// what describes the step.
 func (r *Refusal) what() string {
 	if r.Step.Kind == AddLearner {
 		return "add a learner"
@@ -48,6 +48,7 @@ func (r *Refusal) what() string {
 	return fmt.Sprintf("%s %s", r.Step.Kind, r.State.label(r.Step.ID))
 }
 
+// reasonTexts holds the explanations that do not depend on the cluster state.
 var whys = map[Reason]string{
 	NotAChange:    "it does not change the membership",
 	NoSuchMember:  "there is no such member",
@@ -67,7 +68,8 @@ func (r *Refusal) why() string {
 	switch r.Reason {
 	case NoQuorum:
 		c := r.State.Count()
-		if r.State.Leader == 0 && c.Able+c.Corrupt == 0 { // the others may see one, and have quorum
+		// The members may still have a leader and a quorum that the observer cannot see.
+		if r.State.Leader == 0 && c.Able+c.Corrupt == 0 {
 			return fmt.Sprintf("no leader is responding, so the state of the %s is unknown (quorum is %d)", plural(c.Voters, "voter"),
 				c.Quorum())
 		}
@@ -95,12 +97,13 @@ func takePart(c Count) string {
 	return "take part"
 }
 
-// left describes the state after the step.
+// describeOutcome describes the voter counts that the refused step would leave.
 func (r *Refusal) left() string {
 	c := r.State.After(r.Step).Count()
 	voters := plural(c.Voters, "voter")
 	healthy := fmt.Sprintf("%d healthy, quorum is %d", c.Able, c.Quorum())
 	m, _ := r.State.Member(r.Step.ID)
+
 	switch {
 	case r.Step.Kind == Promote:
 		return fmt.Sprintf("there would be %s with %s", voters, healthy)
@@ -113,7 +116,7 @@ func (r *Refusal) left() string {
 	}
 }
 
-// conditions describes the problem of each member of the refusal.
+// describeProblems describes what is wrong with each member that caused the refusal.
 func (r *Refusal) conditions() string {
 	var words []string
 	for _, id := range r.Members {
@@ -123,7 +126,7 @@ func (r *Refusal) conditions() string {
 	return strings.Join(words, ", ")
 }
 
-// condition describes why a member is not able.
+// problem describes why the member is unhealthy.
 func (m Member) condition() string {
 	switch {
 	case !m.Started:

@@ -4,41 +4,45 @@ import (
 	"slices"
 )
 
-// remedyDepth limits the number of steps of a remedy. Each further step multiplies the search
-// by the number of members, and a longer remedy is a plan of its own.
+// remedyDepth is the maximum number of steps in a remedy. Each additional step multiplies the search effort by the
+// number of members, and a longer remedy would amount to a separate plan.
 const remedyDepth = 3
 
-// path has steps that can be taken in this order, and the state after them.
+// path is a sequence of safe steps, together with the resulting state.
 type path struct {
 	steps []Step
-	heals int // among the steps
+	heals int // number of Heal steps
 	end   State
 }
 
-// remedy returns the fewest steps after which the step is safe, or nil if [remedyDepth] steps are
-// not enough. Each of them is safe in its place. A remedy never removes an able member, and adds a
-// member only if nothing else helps. Among remedies of the same length, it prefers the one with
-// the fewest heals, because etcdha cannot heal a member; then the order of kinds and members
-// decides.
+// remedy returns the shortest sequence of steps that makes the given step safe, or nil if more than [remedyDepth] steps
+// are needed. Every step in the sequence is itself safe. A remedy never removes a healthy member, and it adds a member
+// only as a last resort.
+//
+// Among equally short remedies, the remedy with the fewest Heal steps wins, because etcdha cannot heal a member.
+// Remaining ties are broken by the order of [candidateSteps].
 func remedy(s State, step Step) []Step {
 	if p := search(s, step, waysOf); p != nil {
 		return p
 	}
+
 	return search(s, step, func(s State) []Step {
 		return append(waysOf(s), Step{Kind: AddLearner})
 	})
 }
 
-// search tries all paths, the shortest first.
+// search runs a breadth-first search for a sequence of steps that makes the given step safe.
 func search(s State, step Step, ways func(State) []Step) []Step {
 	level := []path{{end: s}}
 	seen := map[string]bool{s.key(): true}
+
 	for range remedyDepth {
 		var next []path
 		for _, p := range level {
 			next = append(next, p.longer(ways(p.end))...)
 		}
 		slices.SortStableFunc(next, func(a, b path) int { return a.heals - b.heals })
+
 		level = nil
 		for _, p := range next {
 			if judge(rules, p.end, step) == nil {
@@ -50,10 +54,11 @@ func search(s State, step Step, ways func(State) []Step) []Step {
 			}
 		}
 	}
+
 	return nil
 }
 
-// longer returns the path extended by each step that is safe at its end.
+// extend returns one longer path for each of the given steps that can safely follow p.
 func (p path) longer(steps []Step) []path {
 	var out []path
 	for _, step := range steps {
@@ -65,10 +70,11 @@ func (p path) longer(steps []Step) []path {
 		}
 		out = append(out, longer)
 	}
+
 	return out
 }
 
-// waysOf returns the steps that a remedy can use. They are not checked yet.
+// candidateSteps returns the steps that a remedy may use. It does not check whether they are safe.
 func waysOf(s State) []Step {
 	var ways []Step
 	for _, way := range []struct {
@@ -84,10 +90,11 @@ func waysOf(s State) []Step {
 			ways = append(ways, Step{way.kind, id})
 		}
 	}
+
 	return ways
 }
 
-// key returns the same text for states that no rule distinguishes.
+// key encodes the state as a map key. It includes only the fields that the rules examine.
 func (s State) key() string {
 	key := []byte(s.Leader.String())
 	for _, m := range s.Members {
