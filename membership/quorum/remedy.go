@@ -100,9 +100,15 @@ func (s State) key() string {
 	for _, m := range s.Members {
 		key = append(key, ' ')
 		key = append(key, m.ID.String()...)
-		for _, is := range []bool{m.Learner, m.Started, m.Answers, m.CaughtUp, m.Corrupt} {
-			key = append(key, map[bool]byte{false: '-', true: '+'}[is])
-		}
+		key = append(key, sign(m.Learner), sign(m.Started), sign(m.Answers), sign(m.CaughtUp), sign(m.Corrupt))
 	}
 	return string(key)
+}
+
+// sign returns '+' for true and '-' for false.
+func sign(b bool) byte {
+	if b {
+		return '+'
+	}
+	return '-'
 }

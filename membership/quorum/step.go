@@ -58,7 +58,9 @@ func (s State) After(step Step) State {
 	case MoveLeader:
 		s.Leader = step.ID
 	case Heal:
-		m.Started, m.Answers, m.CaughtUp = true, true, true
+		m.Started = true
+		m.Answers = true
+		m.CaughtUp = true
 		s.elect()
 	}
 
