@@ -7,23 +7,23 @@ package quorum
 //
 // Check accepts an even number of voters; see [Count.EvenCost].
 func Check(s State, step Step) error {
-	broken := judge(rules, s, step)
+	broken := firstBrokenRule(rules, s, step)
 	if broken == nil {
 		return nil
 	}
 
 	return &Refusal{
-		Step: step, Reason: broken.reason, Members: broken.about(newChange(s, step)),
+		Step: step, Reason: broken.reason, Members: broken.offenders(newChange(s, step)),
 		Remedy: remedy(s, step), State: s,
 	}
 }
 
 // rule is a safety condition that steps of a given kind must meet.
 type rule struct {
-	kind   Kind // empty if the rule applies to every kind of step
-	reason Reason
-	broken func(*change) bool
-	about  func(*change) []ID // returns the members that break the rule
+	kind      Kind // empty if the rule applies to every kind of step
+	reason    Reason
+	isBroken  func(*change) bool
+	offenders func(*change) []ID // returns the members that break the rule
 }
 
 // change is a step together with the cluster state before the step.
@@ -50,7 +50,7 @@ var rules = []rule{
 	{Promote, NotALearner, func(c *change) bool { return !c.member.Learner }, target},
 	{MoveLeader, NotAVoter, func(c *change) bool { return c.member.Learner }, target},
 	{MoveLeader, AlreadyLeader, isLeader, target},
-	{"", NoQuorum, func(c *change) bool { return !c.Count().commits() }, votersMissing},
+	{"", NoQuorum, func(c *change) bool { return !c.Count().canCommit() }, votersMissing},
 	{"", NoLeader, noLeader, nobody},
 	{AddLearner, PendingMember, func(c *change) bool { return len(learners(c)) > 0 }, learners},
 	{AddLearner, CorruptLeader, corruptLeader, leader},
@@ -67,16 +67,16 @@ var rules = []rule{
 	{Remove, IsLeader, isLeader, target},
 	{Promote, LosesQuorum, losesQuorum, votersDownAfter},
 	{Remove, LosesQuorum, losesQuorum, votersDownAfter},
-	{Remove, VoterDown, wastesReserve, votersDown},
+	{Remove, VoterDown, wastesTolerance, votersDown},
 	{Update, LosesQuorum, losesQuorum, votersDownAfter},
 }
 
 // firstBrokenRule returns the first rule that the step breaks, or nil if the step is safe.
-func judge(rules []rule, s State, step Step) *rule {
+func firstBrokenRule(rules []rule, s State, step Step) *rule {
 	c := newChange(s, step)
 
 	for i := range rules {
-		if r := &rules[i]; (r.kind == "" || r.kind == step.Kind) && r.broken(c) {
+		if r := &rules[i]; (r.kind == "" || r.kind == step.Kind) && r.isBroken(c) {
 			return r
 		}
 	}
@@ -124,7 +124,7 @@ func losesQuorum(c *change) bool {
 	case c.step.Kind == Update && len(c.Members) == 1:
 		return false // a sole member has no peers that use its peer URLs
 	case c.step.Kind == Remove && !c.member.Able():
-		return !after.commits()
+		return !after.canCommit()
 	default:
 		return after.Tolerates() < 0
 	}
@@ -132,7 +132,7 @@ func losesQuorum(c *change) bool {
 
 // wastesTolerance reports whether the step removes a healthy voter while another voter is unhealthy. Removing the
 // unhealthy voter instead would let the cluster survive one more failure.
-func wastesReserve(c *change) bool {
+func wastesTolerance(c *change) bool {
 	return !c.member.Learner && c.member.Able() && len(votersDown(c)) > 0
 }
 
@@ -141,29 +141,29 @@ func target(c *change) []ID { return []ID{c.step.ID} }
 func leader(c *change) []ID { return []ID{c.Leader} }
 
 func learners(c *change) []ID {
-	return c.which(func(m Member) bool { return m.Learner })
+	return c.idsWhere(func(m Member) bool { return m.Learner })
 }
 
 // votersMissing returns the voters that cannot help to commit a change.
 func votersMissing(c *change) []ID {
-	return c.which(func(m Member) bool { return !m.Learner && !m.votes() })
+	return c.idsWhere(func(m Member) bool { return !m.Learner && !m.canVote() })
 }
 
 // votersDown returns the unhealthy voters, including corrupt voters.
 func votersDown(c *change) []ID {
-	return c.which(func(m Member) bool { return !m.Learner && !m.Able() })
+	return c.idsWhere(func(m Member) bool { return !m.Learner && !m.Able() })
 }
 
 // votersDownAfter returns the voters that are unhealthy after the step, except for the step's target.
 func votersDownAfter(c *change) []ID {
-	return c.After(c.step).which(func(m Member) bool { return !m.Learner && !m.Able() && m.ID != c.step.ID })
+	return c.After(c.step).idsWhere(func(m Member) bool { return !m.Learner && !m.Able() && m.ID != c.step.ID })
 }
 
 // idsWhere returns the IDs of the members for which match returns true.
-func (s State) which(holds func(Member) bool) []ID {
+func (s State) idsWhere(match func(Member) bool) []ID {
 	var ids []ID
 	for _, m := range s.Members {
-		if holds(m) {
+		if match(m) {
 			ids = append(ids, m.ID)
 		}
 	}

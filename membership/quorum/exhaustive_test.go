@@ -96,7 +96,7 @@ func TestRulesAgreeWithTheOracle(t *testing.T) {
 
 // verdict returns the reason of a refusal, or "".
 func verdict(rules []rule, s State, step Step) Reason {
-	if r := judge(rules, s, step); r != nil {
+	if r := firstBrokenRule(rules, s, step); r != nil {
 		return r.reason
 	}
 	return ""

@@ -38,7 +38,7 @@ func TestOracleNoticesEachRule(t *testing.T) {
 			t.Errorf("without %q, %d steps pass that are not safe, and %d are refused for another reason", name, passed, other)
 		}
 		always := slices.Clone(rules)
-		always[i].broken = func(*change) bool { return true }
+		always[i].isBroken = func(*change) bool { return true }
 		if _, other := differences(r.kind, always, mutated[:1]); other == 0 {
 			t.Errorf("%q refuses everything, and the oracle does not notice", name)
 		}

@@ -50,10 +50,10 @@ type Member struct {
 }
 
 // Able reports whether the member is healthy. The same criteria apply to voters and learners.
-func (m Member) Able() bool { return m.votes() && !m.Corrupt }
+func (m Member) Able() bool { return m.canVote() && !m.Corrupt }
 
 // canVote reports whether the member can help to commit a change, assuming that it is a voter.
-func (m Member) votes() bool { return m.Started && m.Answers && m.CaughtUp }
+func (m Member) canVote() bool { return m.Started && m.Answers && m.CaughtUp }
 
 // label returns the name of the member, or its id if it has no name.
 func (m Member) label() string {
@@ -95,7 +95,7 @@ func (c Count) Quorum() int { return Majority(c.Voters) }
 func (c Count) Tolerates() int { return c.Able - c.Quorum() }
 
 // canCommit reports whether there are enough voters to commit a change.
-func (c Count) commits() bool { return c.Able+c.Corrupt >= c.Quorum() }
+func (c Count) canCommit() bool { return c.Able+c.Corrupt >= c.Quorum() }
 
 // String describes the count in one line.
 func (c Count) String() string {
@@ -109,7 +109,7 @@ func (c Count) String() string {
 		return s + fmt.Sprintf("can lose %d", t)
 	case t == 0:
 		return s + "can lose none"
-	case c.commits():
+	case c.canCommit():
 		return s + fmt.Sprintf("too few healthy voters for quorum, %d more needed", -t)
 	default:
 		return s + fmt.Sprintf("quorum is lost, %d more needed", -t)
@@ -150,7 +150,7 @@ func (s State) Count() Count {
 		switch {
 		case m.Able():
 			c.Able++
-		case m.votes():
+		case m.canVote():
 			c.Corrupt++
 		}
 	}

@@ -39,9 +39,9 @@ type Refusal struct {
 }
 
 // Error describes the step and the reason, with the names of the members.
-func (r *Refusal) Error() string { return r.what() + ": " + r.why() }
+func (r *Refusal) Error() string { return r.describeStep() + ": " + r.describeReason() }
 
-func (r *Refusal) what() string {
+func (r *Refusal) describeStep() string {
 	if r.Step.Kind == AddLearner {
 		return "add a learner"
 	}
@@ -49,7 +49,7 @@ func (r *Refusal) what() string {
 }
 
 // reasonTexts holds the explanations that do not depend on the cluster state.
-var whys = map[Reason]string{
+var reasonTexts = map[Reason]string{
 	NotAChange:    "it does not change the membership",
 	NoSuchMember:  "there is no such member",
 	NotALearner:   "it is already a voter",
@@ -64,7 +64,7 @@ var whys = map[Reason]string{
 	IsLeader:      "it is the leader",
 }
 
-func (r *Refusal) why() string {
+func (r *Refusal) describeReason() string {
 	switch r.Reason {
 	case NoQuorum:
 		c := r.State.Count()
@@ -82,11 +82,11 @@ func (r *Refusal) why() string {
 	case CorruptLeader:
 		return fmt.Sprintf("the leader %s has corrupt data and would copy it to the new member", r.labels())
 	case VoterDown:
-		return r.conditions()
+		return r.describeProblems()
 	case LosesQuorum:
-		return r.left()
+		return r.describeOutcome()
 	default:
-		return whys[r.Reason]
+		return reasonTexts[r.Reason]
 	}
 }
 
@@ -98,7 +98,7 @@ func takePart(c Count) string {
 }
 
 // describeOutcome describes the voter counts that the refused step would leave.
-func (r *Refusal) left() string {
+func (r *Refusal) describeOutcome() string {
 	c := r.State.After(r.Step).Count()
 	voters := plural(c.Voters, "voter")
 	healthy := fmt.Sprintf("%d healthy, quorum is %d", c.Able, c.Quorum())
@@ -117,17 +117,17 @@ func (r *Refusal) left() string {
 }
 
 // describeProblems describes what is wrong with each member that caused the refusal.
-func (r *Refusal) conditions() string {
+func (r *Refusal) describeProblems() string {
 	var words []string
 	for _, id := range r.Members {
 		m, _ := r.State.Member(id)
-		words = append(words, fmt.Sprintf("the voter %s %s", m.label(), m.condition()))
+		words = append(words, fmt.Sprintf("the voter %s %s", m.label(), m.problem()))
 	}
 	return strings.Join(words, ", ")
 }
 
 // problem describes why the member is unhealthy.
-func (m Member) condition() string {
+func (m Member) problem() string {
 	switch {
 	case !m.Started:
 		return "has never started"

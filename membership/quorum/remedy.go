@@ -22,30 +22,30 @@ type path struct {
 // Among equally short remedies, the remedy with the fewest Heal steps wins, because etcdha cannot heal a member.
 // Remaining ties are broken by the order of [candidateSteps].
 func remedy(s State, step Step) []Step {
-	if p := search(s, step, waysOf); p != nil {
+	if p := search(s, step, candidateSteps); p != nil {
 		return p
 	}
 
 	return search(s, step, func(s State) []Step {
-		return append(waysOf(s), Step{Kind: AddLearner})
+		return append(candidateSteps(s), Step{Kind: AddLearner})
 	})
 }
 
 // search runs a breadth-first search for a sequence of steps that makes the given step safe.
-func search(s State, step Step, ways func(State) []Step) []Step {
+func search(s State, step Step, candidates func(State) []Step) []Step {
 	level := []path{{end: s}}
 	seen := map[string]bool{s.key(): true}
 
 	for range remedyDepth {
 		var next []path
 		for _, p := range level {
-			next = append(next, p.longer(ways(p.end))...)
+			next = append(next, p.extend(candidates(p.end))...)
 		}
 		slices.SortStableFunc(next, func(a, b path) int { return a.heals - b.heals })
 
 		level = nil
 		for _, p := range next {
-			if judge(rules, p.end, step) == nil {
+			if firstBrokenRule(rules, p.end, step) == nil {
 				return p.steps
 			}
 			if key := p.end.key(); !seen[key] {
@@ -59,13 +59,13 @@ func search(s State, step Step, ways func(State) []Step) []Step {
 }
 
 // extend returns one longer path for each of the given steps that can safely follow p.
-func (p path) longer(steps []Step) []path {
+func (p path) extend(steps []Step) []path {
 	var out []path
 	for _, step := range steps {
 		longer := path{append(slices.Clone(p.steps), step), p.heals, p.end.After(step)}
 		if step.Kind == Heal {
 			longer.heals++
-		} else if judge(rules, p.end, step) != nil {
+		} else if firstBrokenRule(rules, p.end, step) != nil {
 			continue
 		}
 		out = append(out, longer)
@@ -75,23 +75,23 @@ func (p path) longer(steps []Step) []path {
 }
 
 // candidateSteps returns the steps that a remedy may use. It does not check whether they are safe.
-func waysOf(s State) []Step {
-	var ways []Step
-	for _, way := range []struct {
-		kind Kind
-		fit  func(Member) bool
+func candidateSteps(s State) []Step {
+	var candidates []Step
+	for _, option := range []struct {
+		kind       Kind
+		isEligible func(Member) bool
 	}{
 		{Promote, func(m Member) bool { return m.Learner }},
 		{Remove, func(m Member) bool { return !m.Able() }},
 		{MoveLeader, func(m Member) bool { return !m.Learner }},
-		{Heal, func(m Member) bool { return !m.votes() }},
+		{Heal, func(m Member) bool { return !m.canVote() }},
 	} {
-		for _, id := range s.which(way.fit) {
-			ways = append(ways, Step{way.kind, id})
+		for _, id := range s.idsWhere(option.isEligible) {
+			candidates = append(candidates, Step{option.kind, id})
 		}
 	}
 
-	return ways
+	return candidates
 }
 
 // key encodes the state as a map key. It includes only the fields that the rules examine.

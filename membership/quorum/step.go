@@ -70,12 +70,12 @@ func (s State) After(step Step) State {
 // elect picks a leader if the state has no leader and enough voters respond. It picks the first healthy voter, or else
 // the first voter that can still vote.
 func (s *State) elect() {
-	if s.Leader != 0 || !s.Count().commits() {
+	if s.Leader != 0 || !s.Count().canCommit() {
 		return
 	}
 
-	for _, fit := range []func(Member) bool{Member.Able, Member.votes} {
-		i := slices.IndexFunc(s.Members, func(m Member) bool { return !m.Learner && fit(m) })
+	for _, isEligible := range []func(Member) bool{Member.Able, Member.canVote} {
+		i := slices.IndexFunc(s.Members, func(m Member) bool { return !m.Learner && isEligible(m) })
 		if i >= 0 {
 			s.Leader = s.Members[i].ID
 			return
