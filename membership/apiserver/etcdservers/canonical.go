@@ -8,30 +8,33 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 )
 
-// A changed file is compared with the old one in a canonical form, in which nothing but the list may differ. The form of
-// units and environment files is their bytes: no character of a list is special in them. Text in YAML may stand for
-// values elsewhere, so the form of YAML is JSON.
+// To verify an edit, the old and the new content are converted to a canonical form and compared. Only the server list
+// may differ. Units and environment files are compared byte for byte, because no character of a server list is special
+// in them. YAML is converted to JSON first, because text in one place may define values in other places.
 
-// bytesOf is the canonical form of units and environment files.
+// canonicalText returns the canonical form of a unit or environment file, which is the unchanged content.
 func bytesOf(content string) (string, error) { return content, nil }
 
-// canonicalYAML is the canonical form of a Pod.
+// canonicalYAML returns the canonical form of a Pod manifest, which is its JSON encoding.
 func canonicalYAML(content string) (string, error) {
 	docs, err := parseYAML(content)
 	if err != nil {
 		return "", err
 	}
+
 	data, err := json.Marshal(docs)
 	return string(data), err
 }
 
-// canonicalKubeadm is the canonical form of a ClusterConfiguration, which may be in a ConfigMap: its JSON, with the
-// endpoints behind it. The reader has compared them with their copy, httpEndpoints.
+// canonicalKubeadm returns the canonical form of a ClusterConfiguration, which may be embedded in a ConfigMap. The form
+// is the JSON encoding, followed by the etcd endpoints. The URLs in httpEndpoints are omitted, because the reader has
+// already checked that they equal the endpoints.
 func canonicalKubeadm(content string) (string, error) {
 	docs, err := parseYAML(content)
 	if err != nil {
 		return "", err
 	}
+
 	behind := ""
 	for _, doc := range docs {
 		if inner := innerConfig(doc); inner != "" {
@@ -42,20 +45,23 @@ func canonicalKubeadm(content string) (string, error) {
 			behind += "\n" + config
 			delete(dig(doc, "data").(map[string]any), configKey)
 		}
+
 		if external, ok := dig(doc, "etcd", "external").(map[string]any); ok && versionOf(doc) != "" {
 			endpoints, _ := urls(external["endpoints"])
 			behind += "\n" + strings.Join(endpoints, ",")
 			external["endpoints"], external["httpEndpoints"] = nil, external["httpEndpoints"] != nil
 		}
 	}
+
 	rest, err := json.Marshal(docs)
 	return string(rest) + behind, err
 }
 
-// unescapedList removes the escaped ends of lines from a list, and the escapes of JSON for white space.
+// listUnescaper removes line continuations from a server list and decodes JSON's escapes for white space.
 var unescapedList = strings.NewReplacer("\\\r\n", "", "\\\n", "", `\\\r\n`, "", `\\\n`, "", `\n`, "\n", `\r`, "\r", `\t`, "\t")
 
-// onlyList returns an error if anything but the list differs between two contents in canonical form.
+// checkOnlyListDiffers returns an error if before and after differ in anything but the server list. Both must be in
+// canonical form.
 func onlyList(before, after string, from, to []string) error {
 	list := strings.Join(to, ",")
 	for at := 0; ; at++ {
@@ -64,10 +70,12 @@ func onlyList(before, after string, from, to []string) error {
 			return errors.New("the edit would also change other parts of the file")
 		}
 		at += i
+
 		head, tail := after[:at], after[at+len(list):]
 		if len(head)+len(tail) > len(before) || !strings.HasPrefix(before, head) || !strings.HasSuffix(before, tail) {
 			continue
 		}
+
 		if old := before[len(head) : len(before)-len(tail)]; slices.Equal(Split(unescapedList.Replace(old)), from) {
 			return nil
 		}

@@ -12,17 +12,18 @@ import (
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
-// listVariable matches the names of variables whose value is the list. It does not match the
-// variables of etcd itself and of flannel.
+// listVariable matches the names of environment variables that hold the apiserver's server list. It does not match
+// etcd's or flannel's variables.
 var listVariable = regexp.MustCompile(`(?i)(^|_)ETCD_?SERVERS$`)
 
-// readEnvironmentFile reads an environment file without its unit. Exactly one variable must
-// contain the flag or be the list.
+// readEnvironmentFile reads an environment file without its unit. Exactly one variable must hold the --etcd-servers
+// flag or a bare server list.
 func readEnvironmentFile(_ systemdunit.Host, src *source) (*File, error) {
 	all, err := environmentOf(src)
 	if err != nil {
 		return nil, err
 	}
+
 	var found []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if isList(name, all[name].Value) {
@@ -32,6 +33,7 @@ func readEnvironmentFile(_ systemdunit.Host, src *source) (*File, error) {
 	if len(found) == 0 {
 		return nil, fmt.Errorf("%s: %w", src.path, ErrNotFound)
 	}
+
 	f, err := inVariable(src, all[found[0]])
 	if err == nil && len(found) > 1 {
 		err = src.refuse(0, "several variables contain the server list",
@@ -43,11 +45,11 @@ func readEnvironmentFile(_ systemdunit.Host, src *source) (*File, error) {
 	return f, err
 }
 
-// otherLanguage matches files of other languages that also have lines NAME=VALUE.
+// otherLanguage matches the extensions of other file formats that also have NAME=VALUE lines.
 var otherLanguage = regexp.MustCompile(`\.(sh|tf|tfvars|toml|ini|hcl|py)$`)
 
-// refuseOther refuses a file with a line that is not an assignment. systemd ignores such lines,
-// but without a unit, they show that this may not be an environment file.
+// checkIsEnvironmentFile refuses a file that has another format's extension, or a line that is not an assignment.
+// systemd ignores such lines, but they suggest that a file read without its unit is not an environment file.
 func refuseOther(src *source) error {
 	line := 0
 	all, stray := systemdunit.Assignments(src.data)
@@ -55,6 +57,7 @@ func refuseOther(src *source) error {
 		name, _ := exported(a.Name)
 		return !systemdunit.IsVariable(name)
 	})
+
 	switch {
 	case otherLanguage.MatchString(src.path):
 	case stray >= 0:
@@ -67,7 +70,7 @@ func refuseOther(src *source) error {
 	return src.refuse(line, "is not a systemd environment file", "pass the unit that reads this file, or edit the file by hand")
 }
 
-// exported removes the "export" of a shell from a name.
+// cutExport removes the shell's "export" prefix from a variable name, and reports whether the prefix was present.
 func exported(name string) (rest string, ok bool) {
 	rest, ok = strings.CutPrefix(name, "export")
 	if trimmed := strings.TrimSpace(rest); ok && trimmed != rest {
@@ -81,26 +84,28 @@ func environmentOf(src *source) (map[string]systemdunit.Assignment, error) {
 	if strings.IndexByte(src.data, 0) >= 0 || !utf8.ValidString(src.data) {
 		return nil, src.refuse(0, "contains bytes that systemd does not accept", "pass the file that contains "+FlagName)
 	}
+
 	assigned, _ := systemdunit.Assignments(src.data)
 	for _, a := range assigned {
 		if name, ok := exported(a.Name); ok && systemdunit.IsVariable(name) && isList(name, a.Value) {
 			return nil, src.refuse(src.line(a.At), `begins with "export", which systemd does not accept`, "edit it by hand")
 		}
 	}
+
 	set, err := systemdunit.EnvironmentOf(systemdunit.File{Path: src.path, Text: src.data})
 	return set, converted(err)
 }
 
-// isList reports whether a variable contains the flag, or is the list.
+// holdsList reports whether a variable holds the --etcd-servers flag or a bare server list.
 func isList(name, value string) bool {
 	words := systemdunit.Fields(value)
 	return slices.ContainsFunc(words, hasFlag) || listVariable.MatchString(name) && len(Split(value)) > 0
 }
 
-// shellVariable matches what a shell would replace. After a backslash, a dollar sign is no variable.
+// shellVariable matches the start of a shell expansion, such as $NAME. It does not match an escaped dollar sign.
 var shellVariable = regexp.MustCompile(`(^|[^\\])(\\\\)*\$[A-Za-z_{(]`)
 
-// inVariable reads the list in a variable.
+// readVariable reads the server list from a variable assignment.
 func inVariable(src *source, a systemdunit.Assignment) (*File, error) {
 	words := systemdunit.Fields(a.Value)
 	value, isFlag, err := flagValue(words)
@@ -116,13 +121,14 @@ func inVariable(src *source, a systemdunit.Assignment) (*File, error) {
 	if err != nil {
 		return nil, src.refuse(src.line(a.At), a.Name+": "+err.Error(), "edit the file by hand")
 	}
+
 	return &File{
 		Flag: FlagName, Servers: Split(value), passages: inFlag(value), variables: map[string]string{a.Name: a.Value},
 		holders: []holder{{*src, EnvironmentFile, bytesOf}},
 	}, checkList(src, src.line(a.At), value)
 }
 
-// checkList refuses a list that is empty, or that has something else than URLs in it.
+// checkList refuses a server list that is empty or contains anything other than URLs.
 func checkList(src *source, line int, value string) error {
 	if strings.Contains(value, "$") && !strings.Contains(value, "@") {
 		return src.refuse(line, fmt.Sprintf("the server list contains %q, which systemd does not expand", value),

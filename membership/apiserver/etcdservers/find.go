@@ -16,7 +16,7 @@ var unitNames = []string{
 	"snap.microk8s.daemon-apiserver.service", "snap.microk8s.daemon-kubelite.service",
 }
 
-// foreignFiles hold the apiserver's flags in other systems.
+// foreignFiles are the files in which k3s, RKE2, MicroK8s and k0s keep the apiserver's flags.
 var foreignFiles = []string{
 	"/etc/rancher/k3s/config.yaml",
 	"/etc/rancher/rke2/config.yaml",
@@ -25,10 +25,11 @@ var foreignFiles = []string{
 	"/etc/k0s/k0s.yaml",
 }
 
-// Find returns the files that may configure the apiserver of a host, as sorted absolute
-// paths. fsys is the root of the host. The files are manifests that run kube-apiserver, its
-// unit, and files of other systems: [Read] refuses those and says how to change the list
-// there. The caller decides what to do about several files.
+// Find returns the sorted absolute paths of the files that may configure a host's apiserver. fsys is the host's root
+// file system. If there are several files, the caller has to choose.
+//
+// The result includes static pod manifests, systemd units, and the files of distributions such as k3s. [Read] refuses a
+// distribution's files and explains how to change the list there.
 func Find(fsys fs.FS) ([]string, error) {
 	var found []string
 	for _, r := range readers {
@@ -38,11 +39,13 @@ func Find(fsys fs.FS) ([]string, error) {
 		}
 		found = append(found, more...)
 	}
+
 	for _, name := range foreignFiles {
 		if _, err := readFile(fsys, name); err == nil {
 			found = append(found, name)
 		}
 	}
+
 	slices.Sort(found)
 	return slices.Compact(found), nil
 }
@@ -68,8 +71,7 @@ func findManifests(fsys fs.FS) ([]string, error) {
 	}), err
 }
 
-// isManifest reports whether data may be a manifest of kube-apiserver. [Read] checks it
-// fully.
+// isManifest reports whether data looks like a kube-apiserver manifest. [Read] does the full check.
 func isManifest(data string) bool {
 	return mentionsFlag(data) || strings.Contains(data, "- kube-apiserver\n") || strings.Contains(data, `"kube-apiserver"`)
 }

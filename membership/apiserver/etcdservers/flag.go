@@ -9,14 +9,15 @@ import (
 	"strings"
 )
 
-// flagValue returns the value of the flag in a command line, written as --flag=value or as
-// two words. ok is false if the flag is missing.
+// flagValue returns the value of --etcd-servers in a command line. It accepts both "--flag=value" and "--flag value".
+// ok is false if the flag is missing.
 func flagValue(words []string) (value string, ok bool, err error) {
 	for i, word := range words {
 		name, found, both := strings.Cut(word, "=")
 		if !isFlag(name) {
 			continue
 		}
+
 		rest := words[i+1:]
 		if !both {
 			if len(rest) == 0 {
@@ -24,33 +25,34 @@ func flagValue(words []string) (value string, ok bool, err error) {
 			}
 			found, rest = rest[0], rest[1:]
 		}
+
 		if len(rest) > 0 && strings.Contains(rest[0], "://") && !strings.HasPrefix(rest[0], "-") {
 			return "", false, errors.New("the server URLs are separated by a space, but kube-apiserver requires commas")
 		}
 		if ok {
 			return "", false, fmt.Errorf("%s is given twice. kube-apiserver combines both lists, but etcdha supports only one", FlagName)
 		}
+
 		value, ok = found, true
 	}
 	return value, ok, nil
 }
 
-// inFlag returns the passage that replaces the value of the flag.
+// flagReplacements returns a function that builds the text edit from the given flag value to a new server list.
 func inFlag(value string) func([]string) []passage {
 	return func(servers []string) []passage { return []passage{{value, strings.Join(servers, ",")}} }
 }
 
-// isFlag reports whether a word is the name of the flag. kube-apiserver accepts underscores
-// in place of dashes.
+// isFlag reports whether name is --etcd-servers. Like kube-apiserver, it accepts underscores in place of dashes.
 func isFlag(name string) bool { return strings.ReplaceAll(name, "_", "-") == FlagName }
 
-// hasFlag reports whether a word is the flag, alone or with its value.
+// hasFlag reports whether a word is --etcd-servers, with or without "=value".
 func hasFlag(word string) bool {
 	name, _, _ := strings.Cut(word, "=")
 	return isFlag(name)
 }
 
-// withoutServers returns a command line with an empty value of the flag.
+// withoutServers returns a copy of a command line in which the value of --etcd-servers is empty.
 func withoutServers(args []string) []string {
 	args = slices.Clone(args)
 	for i, arg := range args {
@@ -63,8 +65,7 @@ func withoutServers(args []string) []string {
 	return args
 }
 
-// Value returns the value of a flag in Args, such as "--etcd-cafile". If the flag is given
-// several times, the last value counts.
+// Value returns the value of a flag in Args, such as "--etcd-cafile". If the flag is repeated, the last value wins.
 func (f *File) Value(flag string) (value string, ok bool) {
 	for i, arg := range f.Args {
 		switch name, v, both := strings.Cut(arg, "="); {
@@ -78,8 +79,7 @@ func (f *File) Value(flag string) (value string, ok bool) {
 	return value, ok
 }
 
-// HostPath returns the path on the host of a file that the command line names. The path in a
-// container may differ.
+// HostPath translates a path from the apiserver's command line, which may be a container path, to the path on the host.
 func (f *File) HostPath(name string) string {
 	best := mount{}
 	for _, m := range f.mounts {
@@ -87,6 +87,7 @@ func (f *File) HostPath(name string) string {
 			best = m
 		}
 	}
+
 	if best.container == "" {
 		return name
 	}

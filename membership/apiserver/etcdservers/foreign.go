@@ -7,18 +7,20 @@ import (
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
-// foreign refuses files of other systems, which would overwrite a change or never read it,
-// and files that are only the source of the real one, such as templates.
+// refuseForeign refuses files that etcdha must not edit: scripts, templates, generated files, and files that belong to
+// another system. Such a system would overwrite an edit or never read it.
 func foreign(src *source) error {
 	if strings.HasPrefix(src.data, "#!") {
 		return src.refuse(1, "is a script", "change the server list by hand, in the script or in the file that it reads")
 	}
+
 	content := uncommented(src.data)
 	for _, o := range owners {
 		if o.has(src.path, content) {
 			return src.refuse(0, o.reason, o.instead)
 		}
 	}
+
 	switch isGenerated := generated.MatchString(head(src.data)); {
 	case isGenerated && looksLikeUnit(src.data):
 		return src.refuse(0, "is a generated unit", generatedInstead)
@@ -26,6 +28,7 @@ func foreign(src *source) error {
 		return src.refuse(0, "is marked as generated, so a change would be overwritten",
 			"change the source of this file, then generate the file again")
 	}
+
 	if templateName.MatchString(src.path) || templateLine.MatchString(content) || placeholder.MatchString(content) ||
 		templateMark.MatchString(content) && !looksLikeUnit(src.data) {
 		return src.refuse(0, "is a template", "change the template's values, then render it again")
@@ -33,7 +36,7 @@ func foreign(src *source) error {
 	return nil
 }
 
-// head returns the comments at the beginning of a text.
+// leadingComments returns the comment lines at the beginning of a text.
 func head(data string) string {
 	var kept strings.Builder
 	for line := range strings.Lines(strings.TrimPrefix(data, bom)) {
@@ -61,37 +64,40 @@ const generatedInstead = "change the file that this unit is generated from, or o
 var (
 	generated    = regexp.MustCompile(`(?i)\bdo not (edit|modify|change)\b|\b(auto)?generated (by|from|with|using)\b|\bautomatically generated\b`)
 	templateName = regexp.MustCompile(`\.(j2|jinja2?|erb|epp|tmpl|tpl|tftpl|gotmpl|mustache|template)$`)
-	// templateLine matches lines that only templates have. Units may have {{ }} in arguments,
-	// for example of docker inspect.
+
+	// templateLine matches lines that occur only in templates. It ignores {{ }} in the middle of a line, which a unit
+	// may pass to a command such as docker inspect.
 	templateLine = regexp.MustCompile(`(?m)^\s*(\{\{|\{%|<%|%\{)|%\{ *(for|if|else|endfor|endif)\b`)
+
 	templateMark = regexp.MustCompile(`\{\{|\{%|<%`)
-	// placeholder matches a list with a placeholder in it.
+
+	// placeholder matches a server list that contains a placeholder such as __NAME__.
 	placeholder = regexp.MustCompile(`(?i:etcd[-_]servers)[^\n]*__[A-Z0-9_]+__`)
 )
 
-// owner is a system that writes or reads a file itself. It is recognised by the path or the
-// content of the file.
+// owner describes another system, such as k3s, that manages its own files. Its files are recognized by path or by content.
 type owner struct {
 	path, content   *regexp.Regexp
-	also            *regexp.Regexp // must be in the content as well
+	also            *regexp.Regexp // optional second pattern that the content must match
 	reason, instead string
 }
 
-// has reports whether the file belongs to the system.
+// owns reports whether a file belongs to this system.
 func (o owner) has(path, content string) bool {
 	return o.path != nil && o.path.MatchString(path) ||
 		o.content != nil && o.content.MatchString(content) && (o.also == nil || o.also.MatchString(content))
 }
 
-// topKey matches a line of YAML or JSON that begins with a key.
+// topKey returns a pattern for a YAML or JSON line that begins with one of the given keys.
 func topKey(keys string) *regexp.Regexp { return regexp.MustCompile(`(?m)^["']?(` + keys + `)["']?:`) }
 
-// apiGroup matches objects of the API groups.
+// apiGroup returns a pattern for Kubernetes objects in the given API groups.
 func apiGroup(groups string) *regexp.Regexp {
 	return regexp.MustCompile(`(?m)["']?\bapiVersion["']?:\s*["']?([a-z.-]+\.)?(` + groups + `)/`)
 }
 
-// owners are tried in this order. RKE2 comes before k3s, because its files name paths of k3s.
+// owners lists the known systems in the order in which they are tried. RKE2 comes before k3s, because RKE2's files
+// mention k3s paths.
 var owners = []owner{
 	{
 		path:    regexp.MustCompile(`/run/systemd/(generator(\.early|\.late)?|transient)/`),
@@ -156,7 +162,7 @@ var owners = []owner{
 			"then update the list",
 	}, {
 		content: regexp.MustCompile(`\bapiVersion["']?: *["']?kops\.k8s\.io/|\bdns\.alpha\.kubernetes\.io/(internal|external)\b|` +
-			`/\.?kube-apiserver-healthcheck\b|--etcd-cafile=/srv/kubernetes/kube-apiserver/`), // also without DNS records
+			`/\.?kube-apiserver-healthcheck\b|--etcd-cafile=/srv/kubernetes/kube-apiserver/`), // matches kOps clusters without DNS records
 		reason:  "belongs to kOps, which rewrites each node's manifests at every boot",
 		instead: "change the cluster with `kops edit cluster`, `kops update cluster --yes` and `kops rolling-update cluster --yes`",
 	}, {

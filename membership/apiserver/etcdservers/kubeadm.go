@@ -13,10 +13,10 @@ import (
 // kube-system/kubeadm-config.
 const configKey = "ClusterConfiguration"
 
-// ReadKubeadm finds the endpoints of an external etcd in kubeadm's ClusterConfiguration. data
-// is a file of kubeadm, or its ConfigMap as kubectl prints it, in YAML or JSON. path is only
-// used in messages. The error is a [*Refusal]. If etcd is stacked, and there is no list to
-// change, it is an [ErrNotFound] too.
+// ReadKubeadm finds the endpoints of an external etcd in kubeadm's ClusterConfiguration. data is a kubeadm
+// configuration file, or the ConfigMap as kubectl prints it, in YAML or JSON. path is used only in messages.
+//
+// The error is a [*Refusal]. It also matches [ErrNotFound] if etcd is stacked, because there is no list to change.
 func ReadKubeadm(path string, data []byte) (*File, error) {
 	decode := func(src source) (*File, error) {
 		docs, err := parseYAML(src.data)
@@ -25,18 +25,20 @@ func ReadKubeadm(path string, data []byte) (*File, error) {
 		}
 		return readClusterConfiguration(&src, docs)
 	}
+
 	f, err := decode(source{path, string(data)})
 	if err != nil {
 		return nil, err
 	}
+
 	f.locate(decode)
 	return f, nil
 }
 
-// isKubeadm reports whether a document is the configuration, or a ConfigMap with it.
+// isKubeadm reports whether a document is a ClusterConfiguration, alone or embedded in a ConfigMap.
 func isKubeadm(doc any) bool { return versionOf(doc) != "" || innerConfig(doc) != "" }
 
-// versionOf returns the version of a ClusterConfiguration of kubeadm, and "" for another document.
+// versionOf returns the API version of a kubeadm ClusterConfiguration, or "" for any other document.
 func versionOf(doc any) string {
 	api, _ := dig(doc, "apiVersion").(string)
 	group, version, _ := strings.Cut(api, "/")
@@ -46,7 +48,7 @@ func versionOf(doc any) string {
 	return version
 }
 
-// innerConfig returns the text of the configuration in a ConfigMap, or "".
+// innerConfig returns the ClusterConfiguration text embedded in a ConfigMap, or "" for any other document.
 func innerConfig(doc any) string {
 	text, _ := dig(doc, "data", configKey).(string)
 	if dig(doc, "kind") != "ConfigMap" {
@@ -59,13 +61,13 @@ func innerConfig(doc any) string {
 type configuration struct {
 	*source
 	doc   any
-	inner string // the text in a ConfigMap; "" for a file of kubeadm
+	inner string // the text embedded in a ConfigMap; empty for a plain kubeadm file
 
 	servers []string
-	copies  int // how often the list is in the configuration
+	copies  int // occurrences of the server list: 2 with httpEndpoints, otherwise 1
 }
 
-// readClusterConfiguration reads the only configuration among the documents.
+// readClusterConfiguration reads the ClusterConfiguration in docs. There must be exactly one.
 func readClusterConfiguration(src *source, docs []any) (*File, error) {
 	docs = slices.DeleteFunc(slices.Clone(docs), func(doc any) bool { return !isKubeadm(doc) })
 	switch {
@@ -74,22 +76,25 @@ func readClusterConfiguration(src *source, docs []any) (*File, error) {
 	case len(docs) > 1:
 		return nil, src.refuse(0, "has several "+configKey+"s", "remove all but one")
 	}
+
 	c := configuration{source: src, doc: docs[0], inner: innerConfig(docs[0])}
 	if c.inner != "" {
 		inside, err := parseYAML(c.inner)
 		if err != nil {
 			return nil, c.refuse(configKey, "its "+configKey+" "+err.Error(), "repair it first")
 		}
+
 		i := slices.IndexFunc(inside, func(doc any) bool { return versionOf(doc) != "" })
 		if i < 0 {
 			return nil, c.refuse(configKey, "its "+configKey+" is not in the API group kubeadm.k8s.io", "edit it by hand")
 		}
 		c.doc = inside[i]
 	}
+
 	return c.read()
 }
 
-// refuse refuses the file because of the first line that contains a text.
+// refuse returns a refusal that points to the first line containing text.
 func (c *configuration) refuse(text, reason, instead string) *Refusal {
 	return c.source.refuse(c.lineOf(text), reason, instead)
 }
@@ -101,6 +106,7 @@ func (c *configuration) read() (*File, error) {
 	if err := c.readEndpoints(); err != nil {
 		return nil, err
 	}
+
 	f := &File{
 		Flag: ExternalEndpoints, Servers: c.servers,
 		passages: c.passages, holders: []holder{{*c.source, KubeadmConfig, canonicalKubeadm}},
@@ -111,11 +117,12 @@ func (c *configuration) read() (*File, error) {
 	return f, nil
 }
 
-// check refuses an unknown version, and a configuration whose list is not in the endpoints.
+// check refuses a configuration that has an unknown version, overrides the server list in extraArgs, or uses a stacked etcd.
 func (c *configuration) check() error {
 	if version := versionOf(c.doc); !kubeadmversion.IsKnownAPI(version) {
 		return c.refuse(version, "has version "+version+", which is not supported", "update the file with `kubeadm config migrate`")
 	}
+
 	flag, extra := strings.TrimPrefix(FlagName, "--"), dig(c.doc, "apiServer", "extraArgs")
 	byName, _ := extra.(map[string]any)
 	listed, _ := extra.([]any)
@@ -124,6 +131,7 @@ func (c *configuration) check() error {
 		return c.refuse(flag, "apiServer.extraArgs sets etcd-servers, which overrides "+ExternalEndpoints,
 			"remove etcd-servers from extraArgs, or change it by hand")
 	}
+
 	if dig(c.doc, "etcd", "external") == nil {
 		refusal := c.refuse(configKey,
 			"etcd is stacked: kubeadm connects each apiserver to the member on its own host, so there is no server list to edit",
@@ -134,12 +142,12 @@ func (c *configuration) check() error {
 	return nil
 }
 
-// readEndpoints reads the endpoints, and the copy of them that kubeadm itself
-// adds since v1.36: httpEndpoints, by which `kubeadm upgrade` asks for etcd's
-// version. They are changed together.
+// readEndpoints reads the endpoints and httpEndpoints fields, which are edited together. Since v1.36, kubeadm copies
+// endpoints to httpEndpoints, which `kubeadm upgrade` uses to query etcd's version.
 func (c *configuration) readEndpoints() error {
 	const instead = "write the endpoints as a list of URLs, each on its own line"
 	external := dig(c.doc, "etcd", "external")
+
 	var err error
 	if c.servers, err = urls(dig(external, "endpoints")); err != nil {
 		return c.refuse("endpoints", ExternalEndpoints+" "+err.Error(), instead)
@@ -147,6 +155,7 @@ func (c *configuration) readEndpoints() error {
 	if err := c.checkServers(c.lineOf(c.servers[0]), c.servers); err != nil {
 		return err
 	}
+
 	c.copies = 1
 	if list, _ := dig(external, "httpEndpoints").([]any); len(list) > 0 {
 		http, err := urls(list)
@@ -159,6 +168,7 @@ func (c *configuration) readEndpoints() error {
 		}
 		c.copies = 2
 	}
+
 	if len(c.passages(probe)) == 0 {
 		return c.refuse("endpoints", ExternalEndpoints+" cannot be edited: it has an alias, a comment inside [...], or an item that is "+
 			"not on its own line", instead)
@@ -166,12 +176,13 @@ func (c *configuration) readEndpoints() error {
 	return nil
 }
 
-// urls returns the items of a list.
+// urls converts a decoded YAML list to strings. It rejects an empty list and empty items.
 func urls(value any) ([]string, error) {
 	list, _ := value.([]any)
 	if len(list) == 0 {
 		return nil, errors.New("is not a list, or is empty")
 	}
+
 	var all []string
 	for _, item := range list {
 		url, ok := item.(string)
@@ -183,10 +194,12 @@ func urls(value any) ([]string, error) {
 		}
 		all = append(all, url)
 	}
+
 	return all, nil
 }
 
-// passages returns the lines with the list and its copy, as they may stand in the file.
+// replacements returns the possible text edits that change the endpoints to servers. It covers both plain YAML and YAML
+// that is embedded in a quoted string.
 func (c *configuration) passages(servers []string) []passage {
 	all := c.passagesIn(lines(c.data), servers)
 	for _, p := range c.passagesIn(c.inner, servers) {
@@ -195,22 +208,26 @@ func (c *configuration) passages(servers []string) []passage {
 	return all
 }
 
-// escapes writes a text in double quotes of YAML or JSON.
+// quoteEscaper escapes text for use in a double-quoted YAML or JSON string.
 var escapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`)
 
+// replacementsIn returns one edit for each group of c.copies consecutive server lists in text.
 func (c *configuration) passagesIn(text string, servers []string) []passage {
 	var all []passage
 	lists := findLists(text, c.servers)
 	before := strings.Split(text, "\n")
+
 	for i := range len(lists) - c.copies + 1 {
 		together := lists[i : i+c.copies]
 		changed := text
 		for _, l := range slices.Backward(together) {
 			changed = l.with(changed, servers)
 		}
+
 		after := strings.Split(changed, "\n")
 		from, to := together[0].items[0].line, together[c.copies-1].last().line+1
 		all = append(all, passage{strings.Join(before[from:to], "\n"), strings.Join(after[from:len(after)-len(before)+to], "\n")})
 	}
+
 	return all
 }

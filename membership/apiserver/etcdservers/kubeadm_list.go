@@ -7,38 +7,40 @@ import (
 	"strings"
 )
 
-// list is a list of URLs in a text of YAML. Each item has its own line, unless the list is in brackets.
+// list is a YAML list of URLs. It either has one item per line or is written in brackets.
 type list struct {
 	items []item
-	gaps  []string // what stands between the items in brackets; nil without brackets
+	gaps  []string // separators between the items of a bracketed list; nil for other lists
 }
 
-// item is a URL of the list.
+// item is one URL in a YAML list, with its formatting and position.
 type item struct {
 	url, quote string
-	head, tail string // the rest of its line; empty in brackets
-	line       int    // from 0
-	from, to   int    // in the text, with everything
+	head, tail string // text before and after the URL on its line; empty in a bracketed list
+	line       int    // zero-based line number
+	from, to   int    // byte range of the item, including head, quotes and tail
 }
 
 func (i item) String() string { return i.head + i.quote + i.url + i.quote + i.tail }
 
-// A list on lines of their own, and one in brackets. URL is the place of an item.
+// blockList matches a YAML list with one item per line, and flowList matches a list in brackets. "URL" in the patterns
+// is a placeholder for the item's URL.
 var (
 	blockList = listStyle{`(?m)^`, `([ \t]*-[ \t]+)URL([ \t]*|[ \t]+#.*)`, `\n(?:[ \t]*(?:#.*)?\n)*`, `$`}
 	flowList  = listStyle{`\[\s*`, `()URL()`, `\s*,\s*`, `\s*,?\s*\]`}
 )
 
-// listStyle has the patterns of a list in YAML.
+// listStyle holds the regular expressions that match the parts of a YAML list.
 type listStyle struct{ begin, item, between, end string }
 
-// findLists returns the lists in a text of YAML that have these servers, in their order.
+// findLists returns the YAML lists in text that contain exactly the given servers, sorted by position.
 func findLists(text string, servers []string) []*list {
 	all := blockList.find(text, servers)
 	for _, l := range flowList.find(text, servers) {
 		l.readGaps(text)
 		all = append(all, l)
 	}
+
 	slices.SortFunc(all, func(a, b *list) int { return cmp.Compare(a.items[0].from, b.items[0].from) })
 	return all
 }
@@ -48,15 +50,18 @@ func (s listStyle) find(text string, servers []string) []*list {
 	for _, server := range servers {
 		items = append(items, strings.Replace(s.item, "URL", `(["']?)`+regexp.QuoteMeta(server)+`["']?`, 1))
 	}
+
 	pattern, err := regexp.Compile(s.begin + strings.Join(items, s.between) + s.end)
 	if err != nil {
-		return nil // too long
+		return nil // the pattern is too long to compile
 	}
+
 	var all []*list
 	for _, found := range pattern.FindAllStringSubmatchIndex(text, maxPlaces) {
 		l := &list{}
 		for i, server := range servers {
-			at := found[2+6*i:] // the ends of three groups: before the quote, the quote, after the URL
+			// Each item has three submatches (head, quote and tail), with two offsets each.
+			at := found[2+6*i:]
 			l.items = append(l.items, item{
 				url: server, head: text[at[0]:at[1]], quote: text[at[2]:at[3]], tail: text[at[4]:at[5]],
 				line: strings.Count(text[:at[0]], "\n"), from: at[0], to: at[5],
@@ -64,16 +69,19 @@ func (s listStyle) find(text string, servers []string) []*list {
 		}
 		all = append(all, l)
 	}
+
 	return all
 }
 
-// readGaps reads what stands between the items in brackets.
+// readGaps records the separators between the items of a bracketed list.
 func (l *list) readGaps(text string) {
 	first := l.items[0].from
 	open := strings.LastIndexByte(text[:first], '[')
 	for i, item := range l.items[1:] {
 		l.gaps = append(l.gaps, text[l.items[i].to:item.from])
 	}
+
+	// A list with a single item has no separator to copy, so choose a separator that fits the layout.
 	switch lead := text[open+1 : first]; {
 	case len(l.gaps) > 0:
 	case strings.Contains(lead, "\n"):
@@ -95,9 +103,10 @@ func (l *list) servers() []string {
 	return all
 }
 
-// with returns the text with other servers in the list.
+// with returns text with the list's items replaced by servers.
 func (l *list) with(text string, servers []string) string {
 	entries := l.entries(servers)
+
 	if l.gaps == nil {
 		lines := strings.Split(text, "\n")
 		for i, item := range slices.Backward(l.items) {
@@ -105,6 +114,7 @@ func (l *list) with(text string, servers []string) string {
 		}
 		return strings.Join(lines, "\n")
 	}
+
 	var out strings.Builder
 	for i, entry := range slices.Concat(entries...) {
 		if i > 0 {
@@ -115,14 +125,16 @@ func (l *list) with(text string, servers []string) string {
 	return text[:l.items[0].from] + out.String() + text[l.last().to:]
 }
 
-// entries returns what comes in the place of each item. Servers that stay keep their quotes and comments, even if they
-// move. A server that replaces another one takes over its quotes and its comment.
+// entries returns, for each old item, the new entries that take its place. A server that stays keeps its quotes and
+// comment, even if it moves. A new server inherits the quotes and comment of the server that it replaces.
 func (l *list) entries(servers []string) [][]string {
 	old := l.servers()
 	all := make([][]string, len(old))
-	next := 0 // the first item without a decision
+	next := 0 // index of the first old item that has not been handled yet
+
 	for _, server := range servers {
-		i, replaces := max(next-1, 0), false // beside the server before it
+		// By default, insert the server after the previous server.
+		i, replaces := max(next-1, 0), false
 		if at := slices.Index(old[next:], server); at >= 0 {
 			i = next + at
 			next = i + 1
@@ -132,14 +144,17 @@ func (l *list) entries(servers []string) [][]string {
 		}
 		all[i] = append(all[i], l.entry(server, l.items[i], replaces))
 	}
+
 	return all
 }
 
-// entry returns a server as it stands in the list, or else in the style of another item.
+// entry formats a server as a list item. A server that is already listed keeps its formatting. A new server is
+// formatted like the template item.
 func (l *list) entry(server string, like item, comment bool) string {
 	if i := slices.Index(l.servers(), server); i >= 0 {
 		return l.items[i].String()
 	}
+
 	if like.url = server; !comment {
 		like.tail = ""
 	}

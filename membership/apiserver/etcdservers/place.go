@@ -8,29 +8,31 @@ import (
 	"strings"
 )
 
-// Readers only decode: they do not know which bytes of a file the list comes from. So the text of the list is replaced
-// in each place of the file where it stands, and the file is read again. The right place is the one where the reader
-// then sees the new list. The same text in a comment or in another flag is not.
+// The readers decode a file but do not know which bytes the server list came from. To locate the list, each occurrence
+// of its text is replaced in turn, and the file is decoded again. The occurrence is correct if the reader now sees the
+// new list. This rules out the same text in a comment or in another flag.
 
-// passage is a text as a reader decodes it, and the text that has to replace it.
+// replacement is a text edit. old is the text as a reader decodes it, and new is the text to write instead.
 type passage struct{ old, new string }
 
-// holder is a file that may contain the list.
+// candidate is a file that may contain the server list.
 type holder struct {
 	source
 	form Form
-	// canonical returns a content in the form in which nothing but the list may differ: bytesOf, canonicalYAML or
-	// canonicalKubeadm.
+
+	// canonical converts the file's content to the form in which an edit is verified. It is canonicalText,
+	// canonicalYAML or canonicalKubeadm.
 	canonical func(content string) (string, error)
 }
 
-// probe is a list that no file has.
+// probeServers is a dummy server list that occurs in no real file. It is used to locate the real list.
 var probe = []string{"https://etcdha-probe-1.invalid:1", "https://etcdha-probe-2.invalid:1"}
 
-// locate finds the file and the line of the list. If the list is not in one place, it can be shown, but [File.With]
-// refuses to change it.
+// locate finds the file and line that hold the server list. If the list is not written in a single place, it can still
+// be shown, but [File.With] refuses to change it.
 func (f *File) locate(decode func(source) (*File, error)) {
 	f.decode, f.at = decode, -1
+
 	for _, h := range f.holders {
 		for at, after := range replaced(h.data, f.passages(probe)) {
 			changed, err := decode(source{h.path, after})
@@ -40,12 +42,15 @@ func (f *File) locate(decode func(source) (*File, error)) {
 			}
 		}
 	}
+
 	f.hold(f.holders[0], -1, f)
 }
 
-// hold sets the file that has the list. changed is what was read with another list there.
+// setLocation records the file and byte offset of the server list. changed is the same configuration decoded with a
+// different list, which reveals the variable that holds the list.
 func (f *File) hold(h holder, at int, changed *File) {
 	f.holder, f.at, f.Path, f.Form = h, at, h.path, h.form
+
 	for name, value := range f.variables {
 		if changed.variables[name] == value {
 			continue
@@ -54,6 +59,7 @@ func (f *File) hold(h holder, at int, changed *File) {
 			f.Where = "Environment=" + name
 		}
 	}
+
 	if at < 0 {
 		return
 	}
@@ -61,10 +67,11 @@ func (f *File) hold(h holder, at int, changed *File) {
 	f.Where = strings.TrimSuffix(fmt.Sprintf("line %d, %s", h.line(first), f.Where), ", ")
 }
 
-// maxPlaces limits the work for a file that repeats the list.
+// maxOccurrences limits the search effort for a file that repeats the server list many times.
 const maxPlaces = 50
 
-// replaced returns each content in which one of the passages is replaced in one place, and where that begins.
+// editedVersions yields every version of data that results from applying one replacement at one position. Each version
+// comes with the byte offset of the edit.
 func replaced(data string, passages []passage) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for _, p := range passages {
@@ -74,9 +81,12 @@ func replaced(data string, passages []passage) iter.Seq2[int, string] {
 				if !ok {
 					continue
 				}
+
 				if !yield(from, data[:from]+text+data[to:]) {
 					return
 				}
+
+				// Inside YAML brackets, the new list may need quotes, so yield a quoted version too.
 				if start, end, ok := flowScalar(data, from, to); ok &&
 					!yield(from, data[:start]+`"`+data[start:from]+text+data[to:end]+`"`+data[end:]) {
 					return
@@ -86,7 +96,8 @@ func replaced(data string, passages []passage) iter.Seq2[int, string] {
 	}
 }
 
-// withEndings returns a text with the line endings of another one. ok is false if those are mixed.
+// withLineEndings converts text to the line endings that sample uses. ok is false if text has several lines and sample
+// has mixed line endings.
 func withEndings(text, like string) (changed string, ok bool) {
 	switch strings.Count(like, "\r\n") {
 	case 0:
@@ -97,16 +108,17 @@ func withEndings(text, like string) (changed string, ok bool) {
 	return text, !strings.Contains(text, "\n")
 }
 
-// lineBreak matches the escaped end of a line within a text: in double quotes of YAML, also with the backslash before
-// the first space of the next line.
+// lineBreak matches an optional line continuation: a backslash, a newline and indentation. In double-quoted YAML,
+// another backslash may follow, to escape a leading space.
 const lineBreak = `(?:\\\r?\n[ \t]*\\?)?`
 
-// places returns where a text stands, although lines may be broken in it.
+// findOccurrences returns the byte ranges at which text occurs in data, even if it is wrapped across lines.
 func places(data, text string) [][]int {
 	var parts []string
 	for i, c := range text {
 		switch {
-		case c == ' ' && i > 0 && text[i-1] > ' ': // a line break in YAML, and an escaped one in a unit, are a space
+		case c == ' ' && i > 0 && text[i-1] > ' ':
+			// A YAML line break and a unit's line continuation both decode to a space.
 			parts = append(parts, `(?: |\\?\r?\n[ \t]*)`)
 		case c == '\n':
 			parts = append(parts, `\r?\n`)
@@ -114,24 +126,26 @@ func places(data, text string) [][]int {
 			parts = append(parts, regexp.QuoteMeta(string(c)))
 		}
 	}
+
 	pattern, err := regexp.Compile(strings.Join(parts, lineBreak))
 	if err != nil || text == "" {
-		return nil // too long
+		return nil // the text is empty or too long for a pattern
 	}
 	return pattern.FindAllStringIndex(data, maxPlaces)
 }
 
-// beforeScalar matches what may stand between a bracket or a comma and a scalar: a key, a tag and an anchor.
+// beforeScalar matches the optional key, tag and anchor that precede a scalar inside YAML brackets.
 var beforeScalar = regexp.MustCompile(`(?s)^(?:.*:\s)?\s*(?:[&!]\S*\s+)*`)
 
-// flowScalar returns the ends of the scalar without quotes around a place in brackets of YAML. There, a comma ends such
-// a scalar, so a list of several servers needs quotes.
+// flowScalar returns the byte range of the unquoted scalar that contains data[from:to] inside YAML brackets. A comma
+// would end such a scalar, so a list of several servers needs quotes there.
 func flowScalar(data string, from, to int) (start, end int, ok bool) {
 	start = strings.LastIndexAny(data[:from], "[{,\"'\\") + 1
 	length := strings.IndexAny(data[to:], ",]}\"'\\\n")
 	if start == 0 || length < 0 || strings.IndexByte("[{,", data[start-1]) < 0 || strings.IndexByte("\"'\\", data[to+length]) >= 0 {
 		return 0, 0, false
 	}
+
 	start += len(beforeScalar.FindString(data[start:from]))
 	return start, to + len(strings.TrimRight(data[to:to+length], " \t\r")), true
 }

@@ -12,16 +12,16 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 )
 
-// container is a container of a Pod.
+// container is a Pod's container, with its command line and environment resolved.
 type container struct {
 	corev1.Container
 
-	words []string // the command line; it starts with kube-apiserver if found is true
+	words []string // the command line; starts with kube-apiserver if runsAPIServer is true
 	found bool
 	env   environment
 }
 
-// readPod reads a manifest of kubelet.
+// readPod reads the server list from a static pod manifest.
 func readPod(src *source, doc any) (*File, error) {
 	var pod corev1.Pod
 	data, err := json.Marshal(doc)
@@ -31,10 +31,12 @@ func readPod(src *source, doc any) (*File, error) {
 	if err != nil {
 		return nil, src.refuse(0, "is not a valid Pod: "+err.Error(), "repair the file first")
 	}
+
 	c, err := findContainer(src, pod.Spec.Containers)
 	if err != nil {
 		return nil, err
 	}
+
 	line := src.lineWith(flagMention)
 	value, ok, err := flagValue(c.words)
 	if err == nil && !ok {
@@ -43,6 +45,7 @@ func readPod(src *source, doc any) (*File, error) {
 	if err != nil {
 		return nil, src.refuse(line, err.Error(), "write "+FlagName+"=URL,URL as one item of the command")
 	}
+
 	if err := c.env.refuseVariable(src, value); err != nil {
 		return nil, err
 	}
@@ -50,26 +53,31 @@ func readPod(src *source, doc any) (*File, error) {
 	if err := src.checkServers(line, servers); err != nil {
 		return nil, err
 	}
+
 	args := c.words
-	if strings.HasPrefix(args[0], "-") { // the image names the command
+	if strings.HasPrefix(args[0], "-") { // the program name comes from the image's entrypoint
 		args = append([]string{"kube-apiserver"}, args...)
 	}
+
 	return &File{
 		Flag: FlagName, Where: "container " + c.Name, Servers: servers, Args: args, Log: "/var/log/pods/kube-system_kube-apiserver-*",
 		mounts: mounts(&pod, c), passages: inFlag(value), holders: []holder{{*src, StaticPod, canonicalYAML}},
 	}, nil
 }
 
-// findContainer finds the one container that runs kube-apiserver with the flag.
+// findContainer returns the single container that runs kube-apiserver with --etcd-servers.
 func findContainer(src *source, all []corev1.Container) (*container, error) {
 	var with, running []*container
-	var unread error // of a container that may be a sidecar, if another one runs kube-apiserver
+
+	// An unreadable container may be a sidecar, so its error is ignored if another container runs kube-apiserver.
+	var unread error
 	for _, one := range all {
 		c := &container{Container: one}
 		if err := c.read(src); err != nil {
 			unread = cmp.Or(unread, err)
 			continue
 		}
+
 		if slices.ContainsFunc(c.words, mentionsFlag) {
 			with = append(with, c)
 		}
@@ -77,6 +85,7 @@ func findContainer(src *source, all []corev1.Container) (*container, error) {
 			running = append(running, c)
 		}
 	}
+
 	line := src.lineWith(flagMention)
 	switch {
 	case len(running) == 1:
@@ -96,15 +105,16 @@ func findContainer(src *source, all []corev1.Container) (*container, error) {
 	return nil, fmt.Errorf("%s: %w", src.path, ErrNotFound)
 }
 
-// isAPIServer reports whether a container without kube-apiserver in its command runs it all
-// the same: the image may name the command, or a script may start it.
+// looksLikeAPIServer reports whether the container appears to run kube-apiserver although its command does not name
+// that program. The image's entrypoint or a script may start the program.
 func (c *container) isAPIServer() bool {
 	return strings.HasPrefix(c.words[0], "-") || strings.Contains(c.Name, "kube-apiserver")
 }
 
-// read reads the command line, if that mentions the flag.
+// read resolves the container's command line. It leaves c.words empty if the command does not mention --etcd-servers.
 func (c *container) read(src *source) error {
 	c.readEnvironment()
+
 	var words []string
 	for _, word := range slices.Concat(c.Command, c.Args) {
 		words = append(words, c.env.expand(word))
@@ -112,6 +122,7 @@ func (c *container) read(src *source) error {
 	if !slices.ContainsFunc(words, mentionsFlag) {
 		return nil
 	}
+
 	script, rest, ok := shellScript(words)
 	switch {
 	case ok && slices.ContainsFunc(rest, mentionsFlag):
@@ -129,6 +140,7 @@ func (c *container) read(src *source) error {
 				"render the template, or write the variable as $(NAME)")
 		}
 	}
+
 	c.words = words
 	if wrapper, _, ok := unwrap(words); ok {
 		c.words, c.found = words[len(wrapper):], true
@@ -136,10 +148,10 @@ func (c *container) read(src *source) error {
 	return nil
 }
 
-// braces matches a variable of a shell or a template.
+// braces matches a shell or template variable of the form ${NAME}.
 var braces = regexp.MustCompile(`\$\{\w*\}?`)
 
-// mounts returns the directories and files of the host in a container.
+// mounts returns the host directories and files that are mounted into a container.
 func mounts(pod *corev1.Pod, c *container) []mount {
 	hosts := map[string]string{}
 	for _, volume := range pod.Spec.Volumes {
@@ -147,6 +159,7 @@ func mounts(pod *corev1.Pod, c *container) []mount {
 			hosts[volume.Name] = volume.HostPath.Path
 		}
 	}
+
 	var all []mount
 	for _, m := range c.VolumeMounts {
 		if host := hosts[m.Name]; host != "" && m.MountPath != "" {
@@ -156,15 +169,14 @@ func mounts(pod *corev1.Pod, c *container) []mount {
 	return all
 }
 
-// environment has the variables of a container. kubelet replaces $(NAME), a shell replaces
-// $NAME.
+// environment holds a container's variables. kubelet expands them as $(NAME), and a shell expands them as $NAME.
 type environment struct {
 	known   map[string]string
-	unknown map[string]bool // set outside of the manifest
-	open    bool            // envFrom may set more
+	unknown map[string]bool // variables whose values come from outside the manifest
+	open    bool            // envFrom may define additional variables
 }
 
-// readEnvironment reads env in order, because a value may use earlier variables.
+// readEnvironment reads the container's variables in order, because a value may refer to earlier variables.
 func (c *container) readEnvironment() {
 	c.env = environment{known: map[string]string{}, unknown: map[string]bool{}, open: len(c.EnvFrom) > 0}
 	for _, v := range c.Env {
@@ -175,7 +187,7 @@ func (c *container) readEnvironment() {
 	}
 }
 
-// reference matches a variable for kubelet, and an escaped dollar sign.
+// reference matches kubelet's variable syntax, $(NAME), and the escaped dollar sign, $$.
 var reference = regexp.MustCompile(`\$(\$|\([^)]*\))`)
 
 // expand replaces $(NAME) as kubelet does, and $$ by a dollar sign. Unknown variables stay
@@ -199,6 +211,7 @@ func (env environment) refuseVariable(src *source, value string) error {
 	if !ok || !closed {
 		return nil
 	}
+
 	from := "not set in the manifest"
 	if env.unknown[name] || env.open {
 		from = "set outside of the manifest"

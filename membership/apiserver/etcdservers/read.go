@@ -12,12 +12,12 @@ import (
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
-// source is a text and the absolute path of its file.
+// source is a file's absolute path and content.
 type source struct{ path, data string }
 
-// Read finds the list in a file. name is its absolute path, and fsys the root of the host.
-// For a unit, Read also reads its drop-ins and environment files. The error is a
-// [*Refusal], an [ErrNotFound], or comes from fsys.
+// Read finds the server list in a file. name is the file's absolute path, and fsys is the host's root file system. For
+// a unit, Read also reads the drop-ins and environment files. The error is a [*Refusal], an [ErrNotFound], or an error
+// from fsys.
 func Read(fsys fs.FS, name string) (*File, error) {
 	name = path.Clean(name)
 	src, err := readSource(systemdunit.Host{FS: fsys}, name)
@@ -27,6 +27,7 @@ func Read(fsys fs.FS, name string) (*File, error) {
 	if err := foreign(src); err != nil {
 		return nil, err
 	}
+
 	read := readerOf(src)
 	f, err := read(systemdunit.Host{FS: fsys}, src)
 	if err != nil {
@@ -35,6 +36,7 @@ func Read(fsys fs.FS, name string) (*File, error) {
 	if len(f.Servers) == 0 {
 		return nil, fmt.Errorf("%s: the list of servers is empty", name)
 	}
+
 	f.locate(func(changed source) (*File, error) {
 		h := systemdunit.Host{FS: fsys, Changed: map[string]string{changed.path: changed.data}}
 		src, err := readSource(h, name)
@@ -46,6 +48,8 @@ func Read(fsys fs.FS, name string) (*File, error) {
 	if f.Path == name {
 		return f, nil
 	}
+
+	// The server list is in a different file from the file that the caller named.
 	if systemdunit.IsDropIn(name) {
 		return nil, src.refuse(0, "does not contain the server list for "+cmp.Or(f.Unit, "its unit"), "pass "+f.Path+" instead")
 	}
@@ -55,17 +59,17 @@ func Read(fsys fs.FS, name string) (*File, error) {
 	return f, nil
 }
 
-// mention finds the name of the list in any text, or a kubeadm configuration inside
-// something else.
+// mention matches any spelling of "etcd-servers", and a kubeadm ClusterConfiguration embedded in other text.
 var mention = regexp.MustCompile(`(?i)etcd[-_]servers($|[^-_a-z0-9])|\bkind\\?["']?: *\\?["']?ClusterConfiguration\b`)
 
-// hidden turns an [ErrNotFound] into a refusal if the text mentions the list in a place that
-// no reader reads. Otherwise the user would believe that the file has no list.
+// refuseIfMentioned turns an [ErrNotFound] into a refusal if the file mentions the server list in an unsupported place.
+// Otherwise the user would believe that the file has no list.
 func (s *source) hidden(err error) error {
 	_, refused := errors.AsType[*Refusal](err)
 	if refused || !errors.Is(err, ErrNotFound) {
 		return err
 	}
+
 	if line := s.lineWith(mention); line > 0 {
 		return s.refuse(line, "mentions the etcd servers, but not in a setting that kube-apiserver uses",
 			"pass the manifest, unit or environment file that starts kube-apiserver, or edit this file by hand")
@@ -76,7 +80,7 @@ func (s *source) hidden(err error) error {
 // lineWith returns the number of the first line that matches and is not a comment, or 0.
 func (s *source) lineWith(pattern *regexp.Regexp) int { return s.lineWhere(pattern.MatchString) }
 
-// lineOf returns the number of the first line with a text that is not in a comment, or 0.
+// lineOf returns the number of the first non-comment line that contains text, or 0 if there is no such line.
 func (s *source) lineOf(text string) int {
 	return s.lineWhere(func(line string) bool { return strings.Contains(line, text) })
 }
@@ -92,40 +96,43 @@ func (s *source) lineWhere(matches func(text string) bool) int {
 	return 0
 }
 
-// line returns the number of the line at an offset.
+// line returns the line number for a byte offset.
 func (s *source) line(at int) int { return 1 + strings.Count(s.data[:at], "\n") }
 
-// refuse returns a refusal of the file. line is 0 if it is not about one line.
+// refuse returns a refusal to edit the file. line is 0 if the refusal concerns the whole file.
 func (s *source) refuse(line int, reason, instead string) *Refusal {
 	return &Refusal{Path: s.path, Line: line, Reason: reason, Instead: instead}
 }
 
-// reader reads one format. To support another one, write its reader and add it to readers.
+// reader recognizes and reads one file format. To support a new format, add an entry to readers.
 type reader struct {
-	find       func(fs.FS) ([]string, error) // returns the files that a host may have
-	hasName    func(path string) bool        // reports whether the name alone says that a file has this format
+	find       func(fs.FS) ([]string, error) // returns the host's apiserver files in this format
+	hasName    func(path string) bool        // reports whether the file name implies this format
 	hasContent func(data string) bool        // reports whether the content looks like this format
 	read       func(systemdunit.Host, *source) (*File, error)
 }
 
-// readers has all formats but environment files. A file that matches none is read as one.
+// readers lists the supported formats, except for environment files. A file that matches no reader is treated as an
+// environment file.
 var readers = []reader{
 	{findManifests, isYAMLName, looksLikeYAML, readYAML},
 	{findUnits, isUnitName, looksLikeUnit, readUnit},
 }
 
-// readerOf chooses the function that reads a file: by the name, or else by the content.
+// readerOf returns the function that reads a file. It chooses by file name first, and then by content.
 func readerOf(src *source) func(systemdunit.Host, *source) (*File, error) {
 	for _, r := range readers {
 		if r.hasName(src.path) {
 			return r.read
 		}
 	}
+
 	for _, r := range readers {
 		if r.hasContent(src.data) {
 			return r.read
 		}
 	}
+
 	return readEnvironmentFile
 }
 
@@ -137,13 +144,14 @@ func readSource(h systemdunit.Host, name string) (*source, error) {
 
 func sourceOf(f systemdunit.File) *source { return &source{f.Path, f.Text} }
 
-// readFile is [readSource] for a host without changed files.
+// readFile returns the content of a host file, given its absolute path.
 func readFile(fsys fs.FS, name string) ([]byte, error) {
 	src, err := readSource(systemdunit.Host{FS: fsys}, name)
 	return []byte(src.data), err
 }
 
-// converted returns an error of package systemdunit as one of this package.
+// convertUnitError converts an error from package systemdunit to a [*Refusal] or an [ErrNotFound]. Other errors are
+// returned unchanged.
 func converted(err error) error {
 	if e, ok := errors.AsType[*systemdunit.Error](err); ok {
 		return &Refusal{Path: e.Path, Line: e.Line, Reason: e.Reason, Instead: cmp.Or(e.Hint, "pass the file that contains "+FlagName)}
