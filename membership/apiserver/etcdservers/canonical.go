@@ -49,7 +49,8 @@ func canonicalKubeadm(content string) (string, error) {
 		if external, ok := dig(doc, "etcd", "external").(map[string]any); ok && versionOf(doc) != "" {
 			endpoints, _ := urls(external["endpoints"])
 			behind += "\n" + strings.Join(endpoints, ",")
-			external["endpoints"], external["httpEndpoints"] = nil, external["httpEndpoints"] != nil
+			external["endpoints"] = nil
+			external["httpEndpoints"] = external["httpEndpoints"] != nil
 		}
 	}
 

@@ -23,7 +23,8 @@ func flagValue(words []string) (value string, ok bool, err error) {
 			if len(rest) == 0 {
 				return "", false, fmt.Errorf("%s has no value", word)
 			}
-			found, rest = rest[0], rest[1:]
+			found = rest[0]
+			rest = rest[1:]
 		}
 
 		if len(rest) > 0 && strings.Contains(rest[0], "://") && !strings.HasPrefix(rest[0], "-") {
@@ -33,7 +34,8 @@ func flagValue(words []string) (value string, ok bool, err error) {
 			return "", false, fmt.Errorf("%s is given twice. kube-apiserver combines both lists, but etcdha supports only one", FlagName)
 		}
 
-		value, ok = found, true
+		value = found
+		ok = true
 	}
 	return value, ok, nil
 }
@@ -71,9 +73,11 @@ func (f *File) Value(flag string) (value string, ok bool) {
 		switch name, v, both := strings.Cut(arg, "="); {
 		case strings.ReplaceAll(name, "_", "-") != flag:
 		case both:
-			value, ok = v, true
+			value = v
+			ok = true
 		case i+1 < len(f.Args):
-			value, ok = f.Args[i+1], true
+			value = f.Args[i+1]
+			ok = true
 		}
 	}
 	return value, ok

@@ -123,7 +123,8 @@ func (c *configuration) check() error {
 		return c.refuse(version, "has version "+version+", which is not supported", "update the file with `kubeadm config migrate`")
 	}
 
-	flag, extra := strings.TrimPrefix(FlagName, "--"), dig(c.doc, "apiServer", "extraArgs")
+	flag := strings.TrimPrefix(FlagName, "--")
+	extra := dig(c.doc, "apiServer", "extraArgs")
 	byName, _ := extra.(map[string]any)
 	listed, _ := extra.([]any)
 	_, overrides := byName[flag]
@@ -225,7 +226,8 @@ func (c *configuration) passagesIn(text string, servers []string) []passage {
 		}
 
 		after := strings.Split(changed, "\n")
-		from, to := together[0].items[0].line, together[c.copies-1].last().line+1
+		from := together[0].items[0].line
+		to := together[c.copies-1].last().line + 1
 		all = append(all, passage{strings.Join(before[from:to], "\n"), strings.Join(after[from:len(after)-len(before)+to], "\n")})
 	}
 

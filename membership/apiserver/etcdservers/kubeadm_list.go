@@ -134,12 +134,14 @@ func (l *list) entries(servers []string) [][]string {
 
 	for _, server := range servers {
 		// By default, insert the server after the previous server.
-		i, replaces := max(next-1, 0), false
+		i := max(next-1, 0)
+		replaces := false
 		if at := slices.Index(old[next:], server); at >= 0 {
 			i = next + at
 			next = i + 1
 		} else if next < len(old) && !slices.Contains(servers, old[next]) {
-			i, replaces = next, true
+			i = next
+			replaces = true
 			next++
 		}
 		all[i] = append(all[i], l.entry(server, l.items[i], replaces))
@@ -155,7 +157,8 @@ func (l *list) entry(server string, like item, comment bool) string {
 		return l.items[i].String()
 	}
 
-	if like.url = server; !comment {
+	like.url = server
+	if !comment {
 		like.tail = ""
 	}
 	if l.gaps != nil && like.quote == "" && strings.Contains(server, "[") {

@@ -31,7 +31,8 @@ var probe = []string{"https://etcdha-probe-1.invalid:1", "https://etcdha-probe-2
 // locate finds the file and line that hold the server list. If the list is not written in a single place, it can still
 // be shown, but [File.With] refuses to change it.
 func (f *File) locate(decode func(source) (*File, error)) {
-	f.decode, f.at = decode, -1
+	f.decode = decode
+	f.at = -1
 
 	for _, h := range f.holders {
 		for at, after := range replaced(h.data, f.passages(probe)) {
@@ -49,13 +50,17 @@ func (f *File) locate(decode func(source) (*File, error)) {
 // setLocation records the file and byte offset of the server list. changed is the same configuration decoded with a
 // different list, which reveals the variable that holds the list.
 func (f *File) hold(h holder, at int, changed *File) {
-	f.holder, f.at, f.Path, f.Form = h, at, h.path, h.form
+	f.holder = h
+	f.at = at
+	f.Path = h.path
+	f.Form = h.form
 
 	for name, value := range f.variables {
 		if changed.variables[name] == value {
 			continue
 		}
-		if f.Where = name; f.Form == SystemdUnit {
+		f.Where = name
+		if f.Form == SystemdUnit {
 			f.Where = "Environment=" + name
 		}
 	}
@@ -87,9 +92,11 @@ func replaced(data string, passages []passage) iter.Seq2[int, string] {
 				}
 
 				// Inside YAML brackets, the new list may need quotes, so yield a quoted version too.
-				if start, end, ok := flowScalar(data, from, to); ok &&
-					!yield(from, data[:start]+`"`+data[start:from]+text+data[to:end]+`"`+data[end:]) {
-					return
+				if start, end, ok := flowScalar(data, from, to); ok {
+					quoted := `"` + data[start:from] + text + data[to:end] + `"`
+					if !yield(from, data[:start]+quoted+data[end:]) {
+						return
+					}
 				}
 			}
 		}

@@ -143,7 +143,8 @@ func (c *container) read(src *source) error {
 
 	c.words = words
 	if wrapper, _, ok := unwrap(words); ok {
-		c.words, c.found = words[len(wrapper):], true
+		c.words = words[len(wrapper):]
+		c.found = true
 	}
 	return nil
 }
@@ -181,7 +182,8 @@ func (c *container) readEnvironment() {
 	c.env = environment{known: map[string]string{}, unknown: map[string]bool{}, open: len(c.EnvFrom) > 0}
 	for _, v := range c.Env {
 		delete(c.env.known, v.Name)
-		if c.env.unknown[v.Name] = v.ValueFrom != nil; v.ValueFrom == nil {
+		c.env.unknown[v.Name] = v.ValueFrom != nil
+		if v.ValueFrom == nil {
 			c.env.known[v.Name] = c.env.expand(v.Value)
 		}
 	}
