@@ -12,16 +12,15 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// plain are the bytes that URLs of etcd servers consist of. None of them is special in a
-// quoted string of YAML, systemd or a shell.
+// urlChars lists the characters that are allowed in an etcd server URL. None of them is special in a quoted string in
+// YAML, systemd or a shell.
 const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/.-_[]"
 
-// Split splits the value of the flag at its commas. It drops empty items, and white space
-// around the URLs, so that a list with such mistakes can be shown and repaired.
+// Split splits the value of --etcd-servers at its commas. It drops empty items and white space around the URLs, so that
+// a list with such mistakes can be shown and repaired.
 //
-// kube-apiserver itself reads the value as a line of CSV. It keeps white space, so that it
-// never reaches such a server, and removes quotes. Split keeps quotes: no list needs them,
-// and a list with quotes is refused.
+// kube-apiserver differs, because it reads the value as a line of CSV. It keeps white space, which makes the server
+// unreachable, and it removes quotes. Split keeps quotes: no list needs them, and a list with quotes is refused.
 func Split(value string) []string {
 	var servers []string
 	for server := range strings.SplitSeq(value, ",") {
@@ -32,12 +31,13 @@ func Split(value string) []string {
 	return servers
 }
 
-// CheckServers returns a usage error unless servers are client URLs of etcd that need no
-// quotes or escapes in any form of file.
+// CheckServers returns a usage error unless all servers are etcd client URLs that need no quoting or escaping in any
+// supported file format.
 func CheckServers(servers []string) error {
 	if len(servers) == 0 {
 		return fail.Usagef("the list of servers is empty")
 	}
+
 	for i, server := range servers {
 		if strings.Contains(server, "@") { // the URL may contain a password: do not show it
 			return fail.WithHint(fail.Usagef("server %d of the list has a user name or password in its URL", i+1),
@@ -50,14 +50,14 @@ func CheckServers(servers []string) error {
 			return fail.Usagef("%s is in the list twice", server)
 		}
 	}
+
 	return nil
 }
 
-// canonical returns a URL for comparison, without differences in case and in a trailing
-// slash.
+// canonicalURL normalizes a URL for comparison: it converts the URL to lower case and drops trailing slashes.
 func canonical(server string) string { return strings.TrimRight(strings.ToLower(server), "/") }
 
-// flaw returns why a text is not a client URL of etcd, or "".
+// urlProblem returns the reason why server is not a valid etcd client URL, or "" if it is valid.
 func flaw(server string) string {
 	u, err := url.Parse(server)
 	switch {
@@ -72,6 +72,7 @@ func flaw(server string) string {
 	case !isHost(u.Host, u.Hostname()):
 		return "its host is not a valid hostname or IP address"
 	}
+
 	if port := u.Port(); port != "" {
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 			return "its port is not between 1 and 65535"
@@ -80,17 +81,17 @@ func flaw(server string) string {
 	return ""
 }
 
-// label matches a part of a hostname. DNS does not allow underscores, but names of
-// containers have them.
+// hostLabel matches one dot-separated part of a hostname. It accepts underscores, which DNS forbids but container names use.
 var label = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$`)
 
-// isHost reports whether the host of a URL is a valid name or address. Digits and dots alone
-// must be an address.
+// isHost reports whether a URL's host is a valid name or IP address. A host that consists only of digits and dots must
+// be an IP address.
 func isHost(host, name string) bool {
 	if strings.HasPrefix(host, "[") || strings.Trim(name, "0123456789.") == "" {
 		_, err := netip.ParseAddr(name)
 		return err == nil
 	}
+
 	for part := range strings.SplitSeq(strings.TrimSuffix(name, "."), ".") {
 		if !label.MatchString(part) {
 			return false
@@ -100,15 +101,17 @@ func isHost(host, name string) bool {
 }
 
 var (
-	// mark matches placeholders of templates. No URL contains them.
+	// placeholderMark matches the characters and words that indicate a template placeholder. No server URL contains them.
 	mark = regexp.MustCompile(`(?i)[${}<>%@]|\[\[|\]\]|__|placeholder`)
+
 	// variableName matches a server or a host that looks like the name of a variable.
 	variableName = regexp.MustCompile(`^[A-Z_]+[A-Z0-9_]*$|://[A-Z][A-Z0-9]*_[A-Z0-9_]*(:|/|$)`)
-	webURL       = regexp.MustCompile(`^(?i:https?)://[^/:]`)
+
+	webURL = regexp.MustCompile(`^(?i:https?)://[^/:]`)
 )
 
-// checkServers refuses a list in a file if an item is not a URL, because its meaning would be
-// lost. It never shows a possible password.
+// checkServers refuses a file whose server list has an item that is not a URL, because an edit would lose that item's
+// meaning. The error never includes a possible password.
 func (s *source) checkServers(line int, servers []string) error {
 	for _, server := range servers {
 		_, host, isURL := strings.Cut(server, "://")
@@ -126,5 +129,6 @@ func (s *source) checkServers(line int, servers []string) error {
 			return s.refuse(line, fmt.Sprintf("%q in the list is not an http or https URL", server), "edit the file by hand")
 		}
 	}
+
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// shells run a command line that is given as one word.
+// shells lists the programs that are recognized as shells in a command such as "sh -c SCRIPT".
 var shells = []string{"sh", "bash", "dash", "ash"}
 
 // shellScript returns the argument of sh -c, and the words after it. ok is false if the
@@ -23,36 +23,41 @@ func shellScript(words []string) (script string, rest []string, ok bool) {
 	if len(words) == 0 || !slices.Contains(shells, path.Base(words[0])) {
 		return "", nil, false
 	}
+
 	command := false
 	for i := 1; i < len(words); i++ {
 		option := words[i]
 		if !strings.HasPrefix(option, "-") && !strings.HasPrefix(option, "+") {
 			return option, words[i+1:], command
 		}
+
 		if !strings.HasPrefix(option, "--") {
 			command = command || strings.Contains(option, "c")
-			if strings.HasSuffix(option, "o") { // -o pipefail
+			if strings.HasSuffix(option, "o") { // skip the option's argument, as in -o pipefail
 				i++
 			}
 		}
 	}
+
 	return "", nil, false
 }
 
-// readCommandLine parses a shell script that is only one command, with optional
-// redirections.
+// readCommandLine splits a shell script into words. The script must be a single command, with optional redirections.
 func readCommandLine(script string, env environment) ([]string, error) {
 	if strings.Contains(script, "\r") {
 		return nil, errors.New("the shell command has Windows line endings")
 	}
+
 	parsed, err := syntax.NewParser(syntax.Variant(syntax.LangBash)).Parse(strings.NewReader(script), "")
 	if err != nil {
 		return nil, fmt.Errorf("the shell command cannot be parsed: %w", err)
 	}
+
 	call := plainCommand(parsed)
 	if call == nil {
 		return nil, errors.New("is a shell script with more than one command")
 	}
+
 	var words []string
 	for _, w := range call.Args {
 		r := shellWord{script: script, env: env}
@@ -61,6 +66,7 @@ func readCommandLine(script string, env environment) ([]string, error) {
 		}
 		words = append(words, r.text.String())
 	}
+
 	if len(words) > 0 && words[0] == "exec" {
 		words = words[1:]
 	}
@@ -70,11 +76,12 @@ func readCommandLine(script string, env environment) ([]string, error) {
 	return words, nil
 }
 
-// plainCommand returns the only command of a script; nil if there is anything else.
+// singleCommand returns the script's command, or nil unless the script consists of exactly one simple command.
 func plainCommand(script *syntax.File) *syntax.CallExpr {
 	if len(script.Stmts) != 1 {
 		return nil
 	}
+
 	s := script.Stmts[0]
 	call, ok := s.Cmd.(*syntax.CallExpr)
 	if !ok || s.Negated || s.Background || s.Coprocess {
@@ -83,7 +90,7 @@ func plainCommand(script *syntax.File) *syntax.CallExpr {
 	return call
 }
 
-// shellWord reads one word as the shell passes it on.
+// shellWord evaluates one word of a shell command to the argument that the program receives.
 type shellWord struct {
 	script string
 	env    environment
@@ -107,10 +114,12 @@ func (w *shellWord) read(parts []syntax.WordPart, quoted bool) error {
 		default:
 			err = w.variable(raw, quoted)
 		}
+
 		if err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -138,13 +147,17 @@ func unquoted(raw string, quoted bool) string {
 	})
 }
 
-// variable reads $NAME or ${NAME}. Outside of quotes, a shell splits the value into words. Any other expression can only
-// be evaluated by a shell. It stays unchanged in the value of another flag, and is refused elsewhere.
+// expandVariable appends the value of $NAME or ${NAME} to the word. It refuses an unquoted value that a shell would
+// split into several words.
+//
+// Only a shell can evaluate other expressions. They are kept verbatim in the values of flags other than --etcd-servers,
+// and refused everywhere else.
 func (w *shellWord) variable(raw string, quoted bool) error {
 	name := strings.TrimPrefix(raw, "$")
 	if inner, ok := strings.CutPrefix(name, "{"); ok {
 		name = strings.TrimSuffix(inner, "}")
 	}
+
 	if value, ok := w.env.known[name]; ok {
 		if !quoted && strings.ContainsAny(value, " \t\n*?") {
 			return errors.New("the shell would split the variable into several words")
@@ -152,6 +165,7 @@ func (w *shellWord) variable(raw string, quoted bool) error {
 		w.text.WriteString(value)
 		return nil
 	}
+
 	flag, _, ok := strings.Cut(w.text.String(), "=")
 	if !ok || isFlag(flag) || !strings.HasPrefix(flag, "-") {
 		return errors.New("etcdha cannot read the command line, because it contains an expression that only a shell can evaluate")

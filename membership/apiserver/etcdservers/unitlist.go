@@ -18,7 +18,7 @@ func isUnitName(name string) bool {
 	return path.Ext(name) == ".service" || path.Ext(name) == ".conf" && strings.HasSuffix(path.Dir(name), ".service.d")
 }
 
-// looksLikeUnit reports whether the first line that is not a comment is a section of a unit.
+// looksLikeUnit reports whether the first non-comment line is a systemd section header, such as [Service].
 func looksLikeUnit(data string) bool {
 	for line := range strings.Lines(data) {
 		if line = strings.TrimSpace(line); line != "" && !systemdunit.IsComment(line) {
@@ -28,7 +28,7 @@ func looksLikeUnit(data string) bool {
 	return false
 }
 
-// service is a service whose command line may have the list.
+// service is a systemd service whose command line may contain the server list.
 type service struct {
 	*systemdunit.Service
 	vars *systemdunit.Variables
@@ -42,20 +42,23 @@ func readUnit(h systemdunit.Host, src *source) (*File, error) {
 	if err != nil {
 		return nil, converted(err)
 	}
+
 	commands, commandsErr := s.Commands()
 	vars, varsErr := s.Variables()
 	if err := cmp.Or(commandsErr, varsErr); err != nil {
 		return nil, converted(err)
 	}
+
 	for _, f := range vars.Files {
 		if _, err := environmentOf(sourceOf(f)); err != nil {
 			return nil, err
 		}
 	}
+
 	return service{s, vars, h.FS}.file(src, commands)
 }
 
-// file finds the list in the command lines of the service. src is the file that the user named.
+// findList finds the server list in the service's commands. src is the file that the user named.
 func (s service) file(src *source, all []systemdunit.Command) (*File, error) {
 	var found *File
 	for _, c := range all {
@@ -70,15 +73,17 @@ func (s service) file(src *source, all []systemdunit.Command) (*File, error) {
 			found = f
 		}
 	}
+
 	if found == nil {
 		return nil, fmt.Errorf("%s: %w", src.path, ErrNotFound)
 	}
 	return found, nil
 }
 
-// inCommand finds the list in one command; nil if there is none.
+// readCommand reads the server list from one command. It returns nil if the command has no list.
 func (s service) inCommand(c systemdunit.Command) (*File, error) {
 	refuse := func(reason, instead string) error { return sourceOf(c.File).refuse(c.Line, reason, instead) }
+
 	all := c.Expand(s.vars.Value)
 	if script, _, ok := shellScript(all); ok && mentionsFlag(script) {
 		var err error
@@ -86,6 +91,7 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 			return nil, refuse(err.Error(), "write the flags into ExecStart= without a shell, or edit the file by hand")
 		}
 	}
+
 	value, ok, err := flagValue(all)
 	if err != nil {
 		return nil, refuse(err.Error(), "repair the command line first")
@@ -93,11 +99,13 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 	if !ok {
 		return nil, s.refuseHidden(c, all)
 	}
+
 	wrapper, args, runs := unwrap(all)
 	if !runs && !runsAPIServer([]string{c.Program}) {
 		return nil, refuse("runs "+c.Program+" with "+FlagName+", but that program is not kube-apiserver",
 			"edit the server list by hand in the file that starts kube-apiserver")
 	}
+
 	if len(Split(value)) == 0 {
 		reason := "the list is empty"
 		if len(s.vars.Unset) > 0 {
@@ -105,20 +113,23 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 		}
 		return nil, refuse(reason, "set the server list in the unit or in its environment file")
 	}
+
 	f := &File{
 		Flag: FlagName, Where: "ExecStart=", Servers: Split(value), Args: args,
 		mounts: containerMounts(wrapper), passages: inFlag(value), variables: s.vars.Certain(), holders: s.holders(),
 	}
-	if !strings.HasSuffix(s.Name, "@.service") { // which instance runs is not known
+
+	if !strings.HasSuffix(s.Name, "@.service") { // for a template unit, the running instance is unknown
 		f.Unit = s.Name
 	}
 	if name, err := syntax.Quote(f.Unit, syntax.LangPOSIX); err == nil && f.Unit != "" {
 		f.Restart, f.Log = "systemctl daemon-reload && systemctl restart "+name, "journalctl -u "+name
 	}
+
 	return f, s.check(c, f.holders, value)
 }
 
-// holders returns the files that may contain the list.
+// candidates returns the unit files and environment files that may contain the server list.
 func (s service) holders() []holder {
 	var all []holder
 	for _, src := range s.Files {
@@ -130,13 +141,14 @@ func (s service) holders() []holder {
 	return all
 }
 
-// check refuses a list that is unknown, or that has something else than URLs in it. It names the place of the
-// list, if the text of the list is in one of the files.
+// check refuses a server list that cannot be determined or contains anything other than URLs. If the list appears
+// literally in a file, the refusal points to that line.
 func (s service) check(c systemdunit.Command, holders []holder, value string) error {
 	src, line := sourceOf(c.File), c.Line
 	if why := s.WhyUnknown(value); why != "" {
 		return src.refuse(line, "the server list cannot be determined before the service starts: "+why, "edit the file by hand")
 	}
+
 	for _, h := range holders {
 		if at := h.lineOf(value); at > 0 {
 			src, line = &h.source, at
@@ -145,13 +157,16 @@ func (s service) check(c systemdunit.Command, holders []holder, value string) er
 	return checkList(src, line, value)
 }
 
-// unwrap separates kube-apiserver and its arguments from a program that starts it, such as a
-// container engine, go-runner or nice. ok is false if there is no kube-apiserver before the flag.
+// splitWrapper splits a command line into a wrapper, such as a container engine, go-runner or nice, and the
+// kube-apiserver command. ok is false if kube-apiserver does not appear before --etcd-servers.
 func unwrap(all []string) (wrapper, args []string, ok bool) {
 	flag := slices.IndexFunc(all, hasFlag)
-	if flag >= 0 && runsAPIServer(all) { // a value such as a log directory may have the same name
+
+	// Check the first word first, because a later argument, such as a log directory, may also be named kube-apiserver.
+	if flag >= 0 && runsAPIServer(all) {
 		return nil, all, true
 	}
+
 	for i := flag; i >= 0; i-- {
 		hyperkube := i > 0 && strings.HasPrefix(path.Base(all[i-1]), "hyperkube")
 		switch {
@@ -162,6 +177,7 @@ func unwrap(all []string) (wrapper, args []string, ok bool) {
 		}
 		return all[:i], all[i:], true
 	}
+
 	return nil, all, false
 }
 
@@ -173,20 +189,22 @@ func containerMounts(wrapper []string) []mount {
 		if !ok && i > 0 && (wrapper[i-1] == "-v" || wrapper[i-1] == "--volume") {
 			volume, ok = word, true
 		}
+
 		if parts := strings.Split(volume, ":"); ok && len(parts) > 1 && path.IsAbs(parts[0]) && path.IsAbs(parts[1]) {
 			all = append(all, mount{container: path.Clean(parts[1]), host: path.Clean(parts[0])})
 		}
 	}
+
 	return all
 }
 
-// refuseHidden returns a refusal if a script or an unknown variable may contain the flag, and nil
-// otherwise.
+// refuseHidden returns a refusal if --etcd-servers may be hidden in a script or in a variable with an unknown value.
 func (s service) refuseHidden(c systemdunit.Command, all []string) error {
 	if script := s.Root() + c.Program; path.IsAbs(script) && textfile.IsScript(s.fsys, script) {
 		return sourceOf(c.File).refuse(c.Line, "runs "+c.Program+", which is a script",
 			"change the server list by hand, in the script or in the file that it reads")
 	}
+
 	for _, word := range all {
 		if why := s.WhyUnknown(word); why != "" && !strings.HasPrefix(word, "-") && runsAPIServer(all) {
 			return sourceOf(c.File).refuse(c.Line, FlagName+" was not found: "+why, "edit the file by hand")

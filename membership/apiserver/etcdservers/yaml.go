@@ -16,28 +16,32 @@ import (
 
 const bom = "\ufeff"
 
-// readYAML reads a manifest or a configuration of kubeadm.
+// readYAML reads a static pod manifest or a kubeadm configuration.
 func readYAML(_ systemdunit.Host, src *source) (*File, error) {
 	docs, err := parseYAML(src.data)
 	if err != nil {
 		return nil, src.refuse(0, err.Error(), "repair the file first")
 	}
+
 	if slices.ContainsFunc(docs, isKubeadm) {
 		return readClusterConfiguration(src, docs)
 	}
-	// kubelet reads the first document of a file and no other one.
+
+	// kubelet reads only the first document of a file.
 	if dig(docs[0], "kind") == "Pod" {
 		if strings.HasPrefix(strings.TrimSpace(src.data), "{") && !isJSON(src.data) {
 			return nil, src.refuse(0, "is not valid JSON (kubelet reads it as JSON because it begins with {)", "repair the file first")
 		}
 		return readPod(src, docs[0])
 	}
+
 	if !mentionsFlag(src.data) {
 		return nil, fmt.Errorf("%s: %w", src.path, ErrNotFound)
 	}
 	if slices.ContainsFunc(docs, func(doc any) bool { return dig(doc, "kind") == "Pod" }) {
 		return nil, src.refuse(0, "has several documents, and kubelet reads only the first one", "put the Pod into a file of its own")
 	}
+
 	kind := "of another system"
 	if name, _ := dig(docs[0], "kind").(string); name != "" {
 		kind = "a " + name
@@ -46,8 +50,8 @@ func readYAML(_ systemdunit.Host, src *source) (*File, error) {
 		"change the server list with the tool that manages this object")
 }
 
-// parseYAML parses all documents of a text with the parser of kubelet and kubeadm. JSON is YAML. Duplicate keys are an
-// error.
+// parseYAML parses all documents in a YAML or JSON text, with the same parser as kubelet and kubeadm. Duplicate keys
+// are an error.
 func parseYAML(text string) ([]any, error) {
 	var docs []any
 	for _, doc := range splitDocuments(text) {
@@ -56,21 +60,24 @@ func parseYAML(text string) ([]any, error) {
 		if err == nil {
 			err = json.Unmarshal(data, &value)
 		}
-		if err != nil && strings.Contains(text, `\/`) && isJSON(text) { // the parser does not know it
+
+		if err != nil && strings.Contains(text, `\/`) && isJSON(text) { // the YAML parser does not support JSON's \/ escape
 			return nil, errors.New(`has escaped slashes, which etcdha cannot parse: replace \/ with /`)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("is not valid YAML: %w", err)
 		}
+
 		docs = append(docs, value)
 	}
+
 	return docs, nil
 }
 
 func isJSON(text string) bool { return json.Unmarshal([]byte(text), new(any)) == nil }
 
-// splitDocuments splits a text at lines that begin with three dashes, which always separate documents in YAML. Those lines
-// stay, so that an error has the right line.
+// splitDocuments splits a YAML text into documents at the "---" lines. The separator lines are kept, so that parse
+// errors have the right line numbers.
 func splitDocuments(text string) []string {
 	var docs []string
 	from, at := 0, 0
@@ -81,17 +88,18 @@ func splitDocuments(text string) []string {
 		}
 		at += len(line)
 	}
+
 	return append(docs, text[from:])
 }
 
 var separator = regexp.MustCompile(`^---(\s|$)`)
 
-// lines returns a text without its byte order mark, and with the line endings of Unix.
+// normalizeText removes the byte order mark from text and converts its line endings to LF.
 func lines(text string) string {
 	return strings.ReplaceAll(strings.TrimPrefix(text, bom), "\r\n", "\n")
 }
 
-// dig returns the value at the keys, or nil.
+// lookup follows a path of keys through nested maps and returns the value, or nil if a key is missing.
 func dig(value any, keys ...string) any {
 	for _, key := range keys {
 		m, _ := value.(map[string]any)
@@ -100,7 +108,7 @@ func dig(value any, keys ...string) any {
 	return value
 }
 
-// firstKey matches a line that begins with a key of YAML.
+// firstKey matches a line that begins with a YAML key.
 var firstKey = regexp.MustCompile(`^["']?[A-Za-z][\w.-]*["']?\s*:(\s|$)`)
 
 func isYAMLName(name string) bool {
@@ -122,7 +130,7 @@ func looksLikeYAML(data string) bool {
 	return false
 }
 
-// flagMention finds the flag in any text, but no longer flag that begins with it.
+// flagMention matches --etcd-servers in any text. It does not match longer flags such as --etcd-servers-overrides.
 var flagMention = regexp.MustCompile(`--etcd[-_]servers($|[^-_A-Za-z0-9])`)
 
 func mentionsFlag(text string) bool { return flagMention.MatchString(text) }
