@@ -108,7 +108,8 @@ func (w *shellWord) read(parts []syntax.WordPart, quoted bool) error {
 			w.text.WriteString(p.Value)
 			err = checkQuotes(p.Dollar)
 		case *syntax.DblQuoted:
-			if err = checkQuotes(p.Dollar); err == nil {
+			err = checkQuotes(p.Dollar)
+			if err == nil {
 				err = w.read(p.Parts, true)
 			}
 		default:

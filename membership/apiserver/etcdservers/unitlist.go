@@ -123,7 +123,8 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 		f.Unit = s.Name
 	}
 	if name, err := syntax.Quote(f.Unit, syntax.LangPOSIX); err == nil && f.Unit != "" {
-		f.Restart, f.Log = "systemctl daemon-reload && systemctl restart "+name, "journalctl -u "+name
+		f.Restart = "systemctl daemon-reload && systemctl restart " + name
+		f.Log = "journalctl -u " + name
 	}
 
 	return f, s.check(c, f.holders, value)
@@ -144,14 +145,16 @@ func (s service) holders() []holder {
 // check refuses a server list that cannot be determined or contains anything other than URLs. If the list appears
 // literally in a file, the refusal points to that line.
 func (s service) check(c systemdunit.Command, holders []holder, value string) error {
-	src, line := sourceOf(c.File), c.Line
+	src := sourceOf(c.File)
+	line := c.Line
 	if why := s.WhyUnknown(value); why != "" {
 		return src.refuse(line, "the server list cannot be determined before the service starts: "+why, "edit the file by hand")
 	}
 
 	for _, h := range holders {
 		if at := h.lineOf(value); at > 0 {
-			src, line = &h.source, at
+			src = &h.source
+			line = at
 		}
 	}
 	return checkList(src, line, value)
@@ -187,7 +190,8 @@ func containerMounts(wrapper []string) []mount {
 	for i, word := range wrapper {
 		volume, ok := strings.CutPrefix(word, "--volume=")
 		if !ok && i > 0 && (wrapper[i-1] == "-v" || wrapper[i-1] == "--volume") {
-			volume, ok = word, true
+			volume = word
+			ok = true
 		}
 
 		if parts := strings.Split(volume, ":"); ok && len(parts) > 1 && path.IsAbs(parts[0]) && path.IsAbs(parts[1]) {
