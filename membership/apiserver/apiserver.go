@@ -1,18 +1,18 @@
-// Package apiserver keeps the --etcd-servers of kube-apiservers up to date with the
-// members of their etcd. It decides which servers belong in the list, changes the
-// file that holds it, and waits until the apiserver has restarted.
+// Package apiserver keeps each kube-apiserver's --etcd-servers flag in sync with the
+// etcd membership. It decides which servers belong in the list, edits the file that
+// holds the list, and waits until the apiserver has restarted.
 //
-// What always holds:
-//   - One apiserver of a cluster restarts at a time. If there are others, one of them
-//     is ready.
-//   - The new servers were tried with the apiserver's own certificates before the
+// The package guarantees the following:
+//   - Only one apiserver in a cluster restarts at a time. A ready apiserver restarts only
+//     if another apiserver is ready, or if there are no others.
+//   - The new servers are tested with the apiserver's own certificates before the
 //     file is changed.
-//   - At any moment the complete old or the complete new file is in place.
+//   - The file always has either its complete old content or its complete new content.
 //   - If the apiserver does not become ready, the old file is restored.
-//   - A killed change leaves a record, and the next call completes or reverts it.
+//   - An interrupted change leaves a journal file. The next call completes or reverts the change.
 //
-// Package etcdservers reads the files. Members and locks come from a [Cluster].
-// Apiservers and operators coordinate through keys in etcd below [Prefix].
+// Package etcdservers reads the files. A [Cluster] provides the member list and the lock.
+// Apiservers and operators coordinate through etcd keys under [Prefix].
 package apiserver
 
 import (
@@ -22,28 +22,29 @@ import (
 	"time"
 )
 
-// Prefix begins all keys of etcdha in etcd.
+// Prefix is the prefix of all keys that etcdha stores in etcd.
 const Prefix = "etcdha/"
 
-// Topology says which members an apiserver uses.
+// Topology describes which etcd members an apiserver uses.
 type Topology string
 
 const (
-	// Stacked: the list names only the member on the apiserver's own host. kubeadm writes https://127.0.0.1:2379.
+	// Stacked means that the apiserver uses only the member on its own host. kubeadm writes this as https://127.0.0.1:2379.
 	Stacked Topology = "stacked"
-	// External: the list names members on any host.
+
+	// External means that the apiserver may use members on any host.
 	External Topology = "external"
 )
 
-// Member is what a list of servers depends on, of a member of etcd.
+// Member describes an etcd member, with the details needed to choose a server list.
 type Member struct {
 	ID         uint64
-	Name       string   // "" until it has started for the first time
-	ClientURLs []string // none until it has started
+	Name       string   // empty until the member has started for the first time
+	ClientURLs []string // empty until the member has started
 	Learner    bool
-	Healthy    bool   // answers, follows the leader and has caught up
-	Trouble    string // why it is not healthy
-	Withdrawn  bool   // marked, because it is about to be removed
+	Healthy    bool   // the member responds, follows the leader and has caught up
+	Trouble    string // the reason why the member is unhealthy
+	Withdrawn  bool   // the member is marked for removal
 }
 
 // Label returns the name of the member, or its ID if it has no name.
@@ -54,60 +55,65 @@ func (m Member) Label() string {
 	return m.Name
 }
 
-// formatID writes a member or cluster ID as etcdctl does.
+// formatID formats a member or cluster ID in hexadecimal, as etcdctl does.
 func formatID(id uint64) string { return strconv.FormatUint(id, 16) }
 
-// Membership is the members of a cluster at one moment.
+// Membership is a cluster's member list at one point in time.
 type Membership struct {
 	ClusterID uint64
-	Members   []Member // in order of ids
-	// Revision of etcd at which the marks were read.
+	Members   []Member // sorted by ID
+
+	// Revision is the etcd revision at which the members' withdrawal marks were read.
 	Revision int64
-	// IsChanging means that a command is changing the members, so that more changes may follow.
+
+	// IsChanging is true while a command is changing the membership, so more changes may follow.
 	IsChanging bool
 }
 
-// Cluster observes an etcd and locks it.
+// Cluster provides an etcd cluster's member list and the lock for apiserver restarts.
 type Cluster interface {
-	// Observe returns the members with their marks. It fails without quorum.
+	// Observe returns the members, including whether each is marked for removal. It fails without quorum.
 	Observe(ctx context.Context) (*Membership, error)
-	// Lock lets the caller restart an apiserver, and nobody else. It waits until the
-	// present holder has released the lock or died, and calls wait with its name.
+
+	// Lock acquires the exclusive right to restart an apiserver. It blocks until the current holder has released the
+	// lock or died, and calls wait with that holder's name.
 	Lock(ctx context.Context, h Holder, wait func(holder string)) (Lock, error)
 }
 
-// Lock is held until it is released, or, after a crash, until its lease ends.
+// Lock is an acquired lock for apiserver restarts. It lasts until it is released or, after a crash, until its lease expires.
 type Lock interface {
-	// Held returns an error unless the lock is certain to last for another d.
+	// Held returns an error unless the lock is guaranteed to last for at least the duration d.
 	Held(d time.Duration) error
+
 	Release(ctx context.Context) error
 }
 
-// Server is the answer of an etcd server to a request with the apiserver's own
-// certificate and CA.
+// Server is the status of an etcd server, queried with the apiserver's own certificate and CA.
 type Server struct {
 	ClusterID uint64
 	MemberID  uint64
 	Learner   bool
-	Leader    bool // knows a leader
-	// Revision is the server's newest revision. If its cluster has a leader, it comes from a linearizable read, so that no
-	// member had a newer one before the request.
+	Leader    bool // the server knows of a leader
+
+	// Revision is the server's latest revision. If the cluster has a leader, the value comes from a linearizable read,
+	// so no member had a higher revision when the request began.
 	Revision int64
-	// IsEmpty means that it is known to have no key of the apiserver.
+
+	// IsEmpty is true if the server is known to store no Kubernetes keys.
 	IsEmpty bool
 }
 
-// Dialer asks etcd servers as the apiserver would.
+// Dialer queries etcd servers with the same credentials as the apiserver.
 type Dialer interface {
-	// Ask asks the server at a client URL. It makes a quorum read, because the
-	// apiserver needs those.
+	// Ask returns the status of the server at a client URL. It performs a quorum read, because the apiserver depends on
+	// quorum reads.
 	Ask(ctx context.Context, server string) (Server, error)
 }
 
 // Process is a running kube-apiserver.
 type Process struct {
 	PID   int
-	Start uint64 // in clock ticks since boot; PID and Start together are unique
+	Start uint64 // start time in clock ticks since boot; unique together with PID
 	Args  []string
 }
 
@@ -115,17 +121,17 @@ type Process struct {
 type Host interface {
 	// APIServers returns the kube-apiserver processes, including those in containers.
 	APIServers(ctx context.Context) ([]Process, error)
-	// Addresses returns the addresses of the host, without loopback.
+
+	// Addresses returns the host's IP addresses, excluding loopback.
 	Addresses() ([]string, error)
 }
 
-// Prober asks apiservers for their health.
+// Prober checks whether apiservers are ready.
 type Prober interface {
-	// Ready asks https://address/readyz, which includes a check of etcd. The error is
-	// an [ErrNotReady] if the apiserver is not ready, and another one if that could
-	// not be determined.
+	// Ready requests https://address/readyz, which includes an etcd check. It returns [ErrNotReady] if the apiserver is
+	// not ready. Any other error means that readiness could not be determined.
 	Ready(ctx context.Context, address string) error
 }
 
-// ErrNotReady means that an apiserver does not serve: it does not answer, or it reports that a check fails.
+// ErrNotReady means that an apiserver does not respond or reports a failed readiness check.
 var ErrNotReady = errors.New("the apiserver is not ready")

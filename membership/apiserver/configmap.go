@@ -13,7 +13,7 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// kubeadm writes manifests from the ClusterConfiguration in this ConfigMap.
+// These constants locate the ClusterConfiguration from which kubeadm generates its manifests.
 const (
 	kubeadmConfig     = "ConfigMap kube-system/kubeadm-config"
 	kubeadmConfigPath = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"
@@ -24,19 +24,23 @@ var (
 	// ErrNoKubeadm means that the cluster was not set up by kubeadm, so that no kubeadm
 	// upgrade will rewrite its manifests.
 	ErrNoKubeadm = errors.New("the cluster has no " + kubeadmConfig)
+
 	// ErrKubeadmStacked means that kubeadm's configuration describes a stacked etcd.
 	ErrKubeadmStacked = errors.New(kubeadmConfig + " says that etcd is stacked, so kubeadm upgrade would point this apiserver at " +
 		"127.0.0.1 again")
+
 	// ErrKubeadmExternal means that kubeadm's configuration describes an external etcd.
 	ErrKubeadmExternal = errors.New(kubeadmConfig + " says that etcd is external, so kubeadm upgrade would point this apiserver at " +
 		"the external endpoints again")
-	// ErrKubeadmLoopback means that a list is not written to kubeadm's configuration, because other hosts cannot use it.
+
+	// ErrKubeadmLoopback means that a server list was not written to kubeadm's configuration, because it has a loopback
+	// address that other hosts cannot use.
 	ErrKubeadmLoopback = errors.New(kubeadmConfig + " was not changed, because this host's list of etcd servers has a loopback " +
 		"address. All hosts share that configuration, and the other hosts cannot use the address")
 )
 
-// The hints of [ErrKubeadmStacked] and [ErrKubeadmExternal]. The configuration is for all hosts: a change of one apiserver is
-// no reason to change it.
+// Hints for [ErrKubeadmStacked] and [ErrKubeadmExternal]. All hosts share kubeadm's configuration, so rewiring a single
+// apiserver does not change the topology recorded there.
 const (
 	stackedHint = "etcdha apiserver rewire --topology external  # after each kubeadm upgrade on this host, run this again. " +
 		"Or change kubeadm's configuration for all hosts: etcdha apiserver kubeadm --topology external"
@@ -44,24 +48,25 @@ const (
 		"Or change kubeadm's configuration for all hosts: etcdha apiserver kubeadm --topology stacked"
 )
 
-// loopbackHint is the hint of [ErrKubeadmLoopback].
+// loopbackHint is the hint for [ErrKubeadmLoopback].
 const loopbackHint = "kubectl -n kube-system edit configmap kubeadm-config: make sure that etcd.external.endpoints lists all members"
 
 // ConfigMap is kubeadm's configuration in the cluster.
 type ConfigMap struct {
-	// File is the ClusterConfiguration in it, with the endpoints of the external etcd.
+	// File is the parsed ClusterConfiguration, which lists the endpoints of the external etcd.
 	File *etcdservers.File
 
 	object map[string]any
 }
 
-// KubeadmConfig reads kubeadm's configuration. It is an [ErrNoKubeadm] if there is
-// none, and an [ErrKubeadmStacked] if there is no list of servers in it.
+// KubeadmConfig reads kubeadm's configuration. It returns [ErrNoKubeadm] if the configuration does not exist, and
+// [ErrKubeadmStacked] if it describes no external etcd.
 func (c *KubeClient) KubeadmConfig(ctx context.Context) (*ConfigMap, error) {
 	object, text, err := c.clusterConfiguration(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	var config struct{ Etcd struct{ External any } }
 	if err := yaml.Unmarshal([]byte(text), &config); err != nil {
 		return nil, fmt.Errorf("%s: %w", kubeadmConfig, err)
@@ -69,6 +74,7 @@ func (c *KubeClient) KubeadmConfig(ctx context.Context) (*ConfigMap, error) {
 	if config.Etcd.External == nil {
 		return nil, fail.WithHint(ErrKubeadmStacked, "%s", stackedHint)
 	}
+
 	m := &ConfigMap{object: object}
 	if m.File, err = etcdservers.ReadKubeadm(kubeadmConfig, []byte(text)); err != nil {
 		return nil, err
@@ -89,13 +95,14 @@ func (c *KubeClient) CheckKubeadmStacked(ctx context.Context) error {
 	return fail.WithHint(ErrKubeadmExternal, "%s", externalHint)
 }
 
-// conflicts is how many concurrent changes are tolerated.
+// maxUpdateAttempts limits the attempts to update the ConfigMap when they conflict with concurrent changes.
 const conflicts = 5
 
-// UpdateKubeadmConfig writes the endpoints of the external etcd to kubeadm's configuration,
-// so that kubeadm upgrade writes manifests with them. It reports whether it has changed
-// anything. It changes nothing if there is no configuration, or if only the order of the
-// URLs differs. A list with a loopback address is an [ErrKubeadmLoopback].
+// UpdateKubeadmConfig writes the endpoints of the external etcd to kubeadm's configuration, so that kubeadm upgrade
+// uses them in its manifests. It reports whether anything changed.
+//
+// It does nothing if there is no configuration, or if only the order of the URLs differs. It returns
+// [ErrKubeadmLoopback] if the list has a loopback address.
 func (c *KubeClient) UpdateKubeadmConfig(ctx context.Context, servers []string) (bool, error) {
 	var err error
 	for range conflicts {
@@ -106,12 +113,14 @@ func (c *KubeClient) UpdateKubeadmConfig(ctx context.Context, servers []string) 
 			}
 			return false, err
 		}
+
 		if SameServers(m.File.Servers, servers) {
 			return false, nil
 		}
 		if slices.ContainsFunc(servers, func(s string) bool { return parseServer(s).loopback() }) {
 			return false, fail.WithHint(ErrKubeadmLoopback, "%s", loopbackHint)
 		}
+
 		text, refused := m.File.With(servers)
 		if refused != nil {
 			return false, refused
@@ -128,7 +137,7 @@ func isStatus(err error, code int) bool {
 	return ok && said.code == code
 }
 
-// withRights adds a hint to an error about missing permissions.
+// withPermissionHint adds a hint to an error about missing permissions.
 func withRights(err error) error {
 	if isStatus(err, http.StatusForbidden) || isStatus(err, http.StatusUnauthorized) {
 		return fail.WithHint(err, "use a kubeconfig with permission to get and update that ConfigMap, such as kubeadm's admin.conf")

@@ -7,7 +7,8 @@ import (
 	"net/http"
 )
 
-// clusterConfiguration reads the ConfigMap of kubeadm, and the ClusterConfiguration in it. It is an [ErrNoKubeadm] if there is none.
+// clusterConfiguration returns kubeadm's ConfigMap and the text of its ClusterConfiguration. It returns [ErrNoKubeadm]
+// if either is missing.
 func (c *KubeClient) clusterConfiguration(ctx context.Context) (object map[string]any, text string, err error) {
 	if err := c.do(ctx, http.MethodGet, kubeadmConfigPath, nil, &object); err != nil {
 		if isStatus(err, http.StatusNotFound) {
@@ -15,6 +16,7 @@ func (c *KubeClient) clusterConfiguration(ctx context.Context) (object map[strin
 		}
 		return nil, "", withRights(fmt.Errorf("read %s: %w", kubeadmConfig, err))
 	}
+
 	data, _ := object["data"].(map[string]any)
 	text, ok := data[kubeadmConfigKey].(string)
 	if !ok {
@@ -23,14 +25,15 @@ func (c *KubeClient) clusterConfiguration(ctx context.Context) (object map[strin
 	return object, text, nil
 }
 
-// putClusterConfiguration writes the object back with another ClusterConfiguration. The object contains its resourceVersion, so the apiserver
-// refuses the write if somebody has changed it since.
+// putClusterConfiguration writes the ConfigMap back with a new ClusterConfiguration. The object includes its
+// resourceVersion, so the apiserver rejects the write if the ConfigMap has changed since it was read.
 func (c *KubeClient) putClusterConfiguration(ctx context.Context, object map[string]any, text string) error {
 	object["data"].(map[string]any)[kubeadmConfigKey] = text
 	body, err := json.Marshal(object)
 	if err != nil {
 		return fmt.Errorf("change %s: %w", kubeadmConfig, err)
 	}
+
 	var changed map[string]any
 	if err := c.do(ctx, http.MethodPut, kubeadmConfigPath, body, &changed); err != nil {
 		return withRights(fmt.Errorf("change %s: %w", kubeadmConfig, err))
@@ -38,8 +41,9 @@ func (c *KubeClient) putClusterConfiguration(ctx context.Context, object map[str
 	return nil
 }
 
-// ChangeClusterConfiguration changes kubeadm's configuration in the cluster, and reports whether it has changed anything. If somebody else changes
-// it meanwhile, change is called again. The error is an [ErrNoKubeadm] if there is none.
+// ChangeClusterConfiguration applies change to kubeadm's configuration in the cluster, and reports whether anything
+// changed. After a conflict with a concurrent update, it calls change again. It returns [ErrNoKubeadm] if the
+// configuration does not exist.
 func (c *KubeClient) ChangeClusterConfiguration(ctx context.Context, change func(string) (string, error)) (bool, error) {
 	var conflict error
 	for range conflicts {
@@ -47,10 +51,12 @@ func (c *KubeClient) ChangeClusterConfiguration(ctx context.Context, change func
 		if err != nil {
 			return false, err
 		}
+
 		after, err := change(before)
 		if err != nil || after == before {
 			return false, err
 		}
+
 		if conflict = c.putClusterConfiguration(ctx, object, after); !isStatus(conflict, http.StatusConflict) {
 			return conflict == nil, conflict
 		}

@@ -21,21 +21,24 @@ import (
 const (
 	// keptCopies is how many copies of a file are kept.
 	keptCopies = 10
-	// copyTime is the time in the name of a copy, UTC. Names sort by it.
+
+	// copyTimeLayout is the layout of the UTC timestamp in a copy's file name. The names sort chronologically.
 	copyTime = "20060102T150405.000000000Z"
-	// maxEscaped leaves room for the time in a name, which has 255 bytes at most.
+
+	// maxEscapedPath is the maximum length of the escaped path in a copy's file name. The path and the timestamp
+	// together must fit into 255 bytes.
 	maxEscaped = 200
 )
 
-// copies is the copies of one file. The directory may also hold copies of others.
+// copies manages the saved copies of one file. The directory may also hold copies of other files.
 type copies struct{ dir, file string }
 
-// outside refuses a directory for copies that is one of those that kubelet reads, or is
-// below one.
+// checkOutside returns an error if the copies directory is, or is inside, one of kubelet's manifest directories.
 func (c copies) outside(manifests ...string) error {
 	if c.dir == "" {
 		return nil
 	}
+
 	dir, err := resolved(c.dir)
 	if errors.Is(err, fs.ErrPermission) {
 		return c.denied(err)
@@ -43,6 +46,7 @@ func (c copies) outside(manifests ...string) error {
 	if err != nil {
 		return fmt.Errorf("cannot resolve the directory in which etcdha saves the apiserver's files before editing them: %w", err)
 	}
+
 	for _, m := range manifests {
 		m, err := resolved(m)
 		if err != nil {
@@ -56,7 +60,7 @@ func (c copies) outside(manifests ...string) error {
 	return nil
 }
 
-// denied explains a directory that this process may not enter.
+// accessError wraps an error about an unusable copies directory and adds a hint.
 func (c copies) denied(err error) error {
 	err = fmt.Errorf("cannot use %s for copies of the apiserver's file: %w", c.dir, err)
 	if c.dir == earlierCopies {
@@ -65,22 +69,24 @@ func (c copies) denied(err error) error {
 	return fail.WithHint(err, "run as the owner of that directory, or choose another one with --copies")
 }
 
-// resolved follows the links of a path. Its last parts need not exist yet.
+// resolvePath makes a path absolute and resolves its symbolic links. The trailing elements need not exist yet.
 func resolved(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "", err
 	}
+
 	real, err := filepath.EvalSymlinks(path)
 	if !errors.Is(err, fs.ErrNotExist) || path == "/" {
 		return real, err
 	}
+
 	parent, err := resolved(filepath.Dir(path))
 	return filepath.Join(parent, filepath.Base(path)), err
 }
 
-// prefix begins the names of the file's copies. It is the file's escaped path. A path
-// that is too long is shortened and gets a checksum.
+// prefix returns the common prefix of the copies' names, which is the original file's escaped path. An overlong path is
+// shortened and gets a checksum.
 func (c copies) prefix() string {
 	name := url.PathEscape(c.file)
 	if len(name) > maxEscaped {
@@ -89,11 +95,12 @@ func (c copies) prefix() string {
 	return name + "."
 }
 
-// keep writes a copy, unless the newest one is the same, and returns its name.
+// save stores data as a new copy and returns the copy's name. If the newest copy is identical, save returns that name instead.
 func (c copies) keep(data []byte, now time.Time) (name string, err error) {
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return "", fmt.Errorf("keep a copy: %w", err)
 	}
+
 	names, err := c.list()
 	if err != nil {
 		return "", err
@@ -103,6 +110,8 @@ func (c copies) keep(data []byte, now time.Time) (name string, err error) {
 			return names[0], nil
 		}
 	}
+
+	// Find an unused name that sorts after all existing copies.
 	for at := now.UTC(); ; at = at.Add(1) {
 		name = c.prefix() + at.Format(copyTime)
 		if len(names) > 0 && name <= names[0] { // the clock went back
@@ -111,6 +120,7 @@ func (c copies) keep(data []byte, now time.Time) (name string, err error) {
 			}
 			continue
 		}
+
 		switch err := write(filepath.Join(c.dir, name), data, (*atomicfile.File).CommitNew); {
 		case err == nil:
 			return name, nil
@@ -120,13 +130,14 @@ func (c copies) keep(data []byte, now time.Time) (name string, err error) {
 	}
 }
 
-// write durably writes a file. commit puts it in place.
+// writeDurably writes data to a temporary file and calls commit to move that file to path.
 func write(path string, data []byte, commit func(*atomicfile.File) error) error {
 	f, err := atomicfile.Create(path)
 	if err != nil {
 		return err
 	}
 	defer f.Abort()
+
 	if _, err := f.Write(data); err != nil {
 		return err
 	}
@@ -139,6 +150,7 @@ func (c copies) list() ([]string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list copies: %w", err)
 	}
+
 	if c.dir == earlierCopies {
 		entries = nil
 	}
@@ -154,6 +166,7 @@ func (c copies) namesIn(entries []fs.DirEntry) []string {
 			names = append(names, e.Name())
 		}
 	}
+
 	slices.Sort(names)
 	slices.Reverse(names)
 	return slices.Compact(names)
@@ -173,6 +186,7 @@ func (c copies) prune() error {
 	if err != nil || len(names) <= keptCopies {
 		return err
 	}
+
 	var errs []error
 	for _, name := range names[keptCopies:] {
 		errs = append(errs, c.remove(name))

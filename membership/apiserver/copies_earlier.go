@@ -13,11 +13,12 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// earlierCopies is the [DefaultCopies] of earlier releases, which the agents that they have installed still use. The user of the
-// service owns its parent, and can replace it. So a file there counts only if root owns it and the directory.
+// legacyCopies is the directory that earlier releases used as [DefaultCopies]. Agents installed by those releases still
+// use it. The service user owns the parent directory and could replace this directory, so a file in it is trusted only
+// if root owns both the file and the directory.
 var earlierCopies = "/var/lib/etcdha/apiserver"
 
-// Tests change these, and earlierCopies.
+// Tests override these variables, as well as legacyCopies.
 var (
 	presentCopies = DefaultCopies
 	removeEarlier = (*os.Root).Remove
@@ -26,13 +27,14 @@ var (
 
 var errForeign = errors.New("it does not belong to root")
 
-// isOfRoot also accepts the user of this process, who gains nothing by deceiving it.
+// hasTrustedOwner reports whether a file belongs to root or to the current user. The current user would gain nothing by
+// tampering with the file.
 func isOfRoot(info fs.FileInfo) bool {
 	owner := ownerOf(info)
 	return owner == 0 || owner == os.Geteuid()
 }
 
-// checkEarlier refuses to write to [earlierCopies] after it was replaced.
+// checkLegacyOwner returns an error if the copies directory is [legacyCopies] and has an untrusted owner.
 func (c copies) checkEarlier() error {
 	if info, err := os.Lstat(c.dir); c.dir == earlierCopies && err == nil && !isOfRoot(info) {
 		return c.denied(errForeign)
@@ -42,12 +44,14 @@ func (c copies) checkEarlier() error {
 
 func (c copies) includesEarlier() bool { return c.dir == earlierCopies || c.dir == presentCopies }
 
-// inEarlier calls use with [earlierCopies], if these copies include it and root owns it. Otherwise, it returns [fs.ErrNotExist].
-// The open directory stays the same one, whatever happens to its name.
+// withLegacyDir opens [legacyCopies] and passes it to use. It returns [fs.ErrNotExist] if a custom copies directory is
+// configured, or if the legacy directory has an untrusted owner. The open handle keeps referring to the checked
+// directory, even if its path is replaced.
 func (c copies) inEarlier(use func(*os.Root) error) error {
 	if !c.includesEarlier() {
 		return fs.ErrNotExist
 	}
+
 	dir, err := os.OpenRoot(earlierCopies)
 	if err != nil && c.dir == earlierCopies {
 		return err
@@ -55,6 +59,7 @@ func (c copies) inEarlier(use func(*os.Root) error) error {
 		return fs.ErrNotExist
 	}
 	defer dir.Close()
+
 	if info, err := dir.Stat("."); err != nil || !isOfRoot(info) {
 		return fs.ErrNotExist
 	}
@@ -67,7 +72,7 @@ func isFileOfRoot(dir *os.Root, name string) bool {
 }
 
 func (c copies) listEarlier() (entries []fs.DirEntry) {
-	_ = c.inEarlier(func(dir *os.Root) (err error) { // most hosts lack it
+	_ = c.inEarlier(func(dir *os.Root) (err error) { // most hosts have no legacy directory
 		entries, err = fs.ReadDir(dir.FS(), ".")
 		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !isFileOfRoot(dir, e.Name()) })
 		return err
@@ -75,13 +80,14 @@ func (c copies) listEarlier() (entries []fs.DirEntry) {
 	return entries
 }
 
-// readFile reads a copy or a record, also one of an earlier release.
+// readFile reads a copy or a journal file. It falls back to the directory that earlier releases used.
 func (c copies) readFile(name string) (data []byte, err error) {
 	if c.dir != earlierCopies {
 		if data, err = textfile.Read(filepath.Join(c.dir, name)); !errors.Is(err, fs.ErrNotExist) {
 			return data, err
 		}
 	}
+
 	err = c.inEarlier(func(dir *os.Root) error {
 		if !isFileOfRoot(dir, name) {
 			return &fs.PathError{Op: "open", Path: filepath.Join(c.dir, name), Err: fs.ErrNotExist}
@@ -92,7 +98,7 @@ func (c copies) readFile(name string) (data []byte, err error) {
 	return data, err
 }
 
-// pathOf returns where the file is that [copies.readFile] reads.
+// pathOf returns the path of the file that [copies.readFile] reads for name.
 func (c copies) pathOf(name string) string {
 	path := filepath.Join(c.dir, name)
 	_, err := os.Lstat(path)
@@ -102,8 +108,8 @@ func (c copies) pathOf(name string) string {
 	return path
 }
 
-// remove durably removes a copy or a record, if it exists. The file of an earlier release can stay, because an agent may write
-// only to its own directory.
+// remove durably deletes a copy or a journal file, if it exists. A failure to delete it from the legacy directory is
+// ignored, because an agent may write only to its own directory.
 func (c copies) remove(name string) error {
 	err := os.Remove(filepath.Join(c.dir, name))
 	if err == nil {
@@ -122,13 +128,13 @@ func (c copies) remove(name string) error {
 	return nil
 }
 
-// nameUntrusted adds a hint to the error about a missing copy, if [earlierCopies] has a copy that does not count.
+// withUntrustedHint adds a hint to an error about a missing copy, if [legacyCopies] has a copy that was ignored as untrusted.
 func (c copies) nameUntrusted(missing error) error {
 	if !c.includesEarlier() {
 		return missing
 	}
 
-	entries, _ := os.ReadDir(earlierCopies) // most hosts lack it
+	entries, _ := os.ReadDir(earlierCopies) // most hosts have no legacy directory
 	trusted := c.namesIn(c.listEarlier())
 	untrusted := slices.DeleteFunc(c.namesIn(entries), func(name string) bool { return slices.Contains(trusted, name) })
 	if len(untrusted) == 0 {

@@ -16,9 +16,8 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// NewDialer returns a dialer that connects like the apiserver of the file: with its
-// certificate and CA. It reads a key that the apiserver also reads. timeout bounds each
-// request. The certificates are read again for each request.
+// NewDialer returns a dialer that connects to etcd with the certificate, private key and CA of the apiserver configured
+// in f. These files are read again for each request. timeout limits each request.
 func NewDialer(f *etcdservers.File, timeout time.Duration) Dialer {
 	prefix, _ := f.Value("--etcd-prefix")
 	return &dialer{file: f, timeout: timeout, prefix: keysOf(prefix)}
@@ -27,7 +26,7 @@ func NewDialer(f *etcdservers.File, timeout time.Duration) Dialer {
 type dialer struct {
 	file    *etcdservers.File
 	timeout time.Duration
-	prefix  string // of the apiserver's keys
+	prefix  string // prefix of the apiserver's keys in etcd
 }
 
 // Ask implements [Dialer].
@@ -36,13 +35,16 @@ func (d *dialer) Ask(ctx context.Context, server string) (Server, error) {
 	if err != nil {
 		return Server{}, fmt.Errorf("%s: %w", server, err)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
+
 	client, err := config.Dial(server)
 	if err != nil {
 		return Server{}, withoutKind(err)
 	}
 	defer client.Close()
+
 	answer, err := d.ask(ctx, client)
 	return answer, withoutKind(config.Diagnose(ctx, server, err))
 }
@@ -53,6 +55,7 @@ func (d *dialer) ask(ctx context.Context, client *clientv3.Client) (Server, erro
 	if err != nil {
 		return Server{}, err
 	}
+
 	answer := Server{
 		ClusterID: status.Header.GetClusterId(), MemberID: status.Header.GetMemberId(),
 		Learner: status.IsLearner, Leader: status.Leader != 0, Revision: status.Header.GetRevision(),
@@ -60,14 +63,17 @@ func (d *dialer) ask(ctx context.Context, client *clientv3.Client) (Server, erro
 	if answer.Learner || !answer.Leader {
 		return answer, nil // a read would fail, with a less useful error
 	}
-	read, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(d.prefix + "health"), CountOnly: true}) // as the apiserver
+
+	// Read the same key as the apiserver's own health check.
+	read, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(d.prefix + "health"), CountOnly: true})
 	if err == nil {
 		answer.Revision, answer.IsEmpty = read.Header.GetRevision(), d.isEmpty(ctx, client)
 	}
 	return answer, err
 }
 
-// isEmpty counts the namespaces first, because they are few.
+// isEmpty reports whether etcd is known to store no Kubernetes keys. It counts the namespaces first, because that is
+// cheaper than counting all keys.
 func (d *dialer) isEmpty(ctx context.Context, client *clientv3.Client) bool {
 	for _, prefix := range []string{d.prefix + "namespaces/", d.prefix} {
 		if found, err := client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly()); err != nil || found.Count > 0 {
@@ -88,18 +94,21 @@ func (d *dialer) config() (etcdclient.Config, error) {
 			return etcdclient.Config{}, fmt.Errorf("cannot read the file named in the apiserver's %s flag: %w", file.flag, err)
 		}
 	}
+
 	if (cert == "") != (key == "") {
 		return etcdclient.Config{}, errors.New("the apiserver has only one of --etcd-certfile and --etcd-keyfile, but needs both")
 	}
+
 	return etcdclient.Config{CACert: ca, Cert: cert, Key: key, DialTimeout: d.timeout, CommandTimeout: d.timeout}, nil
 }
 
-// withoutKind drops the kind of an error, and keeps its text and hint. The kind would blame
-// the command line, but the mistake is in the apiserver's file.
+// withoutKind strips an error of its kind, such as [fail.ErrUsage], and keeps its text and hint. The kind would blame
+// etcdha's command line for a mistake in the apiserver's file.
 func withoutKind(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	said := errors.New(err.Error())
 	if hint := fail.Hint(err); hint != "" {
 		return fail.WithHint(said, "%s", hint)
@@ -107,23 +116,25 @@ func withoutKind(err error) error {
 	return said
 }
 
-// sameAnswers is how often in a row a server must answer with the same member ID: a load
-// balancer, or a name of several hosts, leads to different members.
+// identityQueries is how many times in a row a server must report the same member ID. A single query is not enough,
+// because a load balancer or a DNS name with several addresses may lead to different members.
 const sameAnswers = 3
 
-// Answers asks the servers of the present list for their member IDs, if their URLs do not
-// match any member, such as names; see [Wish]. It omits a server that does not answer,
-// that answers with different IDs, or that belongs to another cluster.
+// Answers returns the member IDs of the current servers whose URLs match no member, such as DNS aliases. It asks each
+// such server for its ID; see [Wish]. A server is omitted if it does not respond, reports varying IDs, or belongs to
+// another cluster.
 func Answers(ctx context.Context, dialer Dialer, w Wish, clusterID uint64) map[string]uint64 {
 	w.Answers = nil
 	t := target{Wish: w}
 	answers := make(map[string]uint64)
+
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, server := range w.Current {
 		if t.known(server) != nil {
 			continue
 		}
+
 		all.Go(func() {
 			if id, ok := askWho(ctx, dialer, server, clusterID); ok {
 				mu.Lock()
@@ -133,11 +144,12 @@ func Answers(ctx context.Context, dialer Dialer, w Wish, clusterID uint64) map[s
 		})
 	}
 	all.Wait()
+
 	return answers
 }
 
-// askWho asks a server for its member ID. ok is false if it is not a member of the cluster
-// or does not answer the same each time.
+// queryMemberID asks a server for its member ID. It returns false if the server fails to respond, belongs to another
+// cluster, or reports varying IDs.
 func askWho(ctx context.Context, dialer Dialer, server string, clusterID uint64) (uint64, bool) {
 	var id uint64
 	for i := range sameAnswers {

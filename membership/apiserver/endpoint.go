@@ -16,29 +16,35 @@ import (
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 )
 
-// ErrOtherCluster means that an apiserver with the same CA serves other data, as that of a replaced cluster does.
+// ErrOtherCluster means that an apiserver has the same CA but serves different data. For example, it may belong to a
+// cluster that was replaced.
 var ErrOtherCluster = errors.New("another cluster answers")
 
-// endpointRequests lets a load balancer show each server of two control planes with three hosts.
+// endpointRequests is the number of requests sent to an address that may be a load balancer. It is enough to reach
+// every apiserver of two control planes with three hosts each.
 const endpointRequests = 6
 
-// CheckEndpoint returns the controlPlaneEndpoint of the apiserver at own, as HOST:PORT, and an error unless that leads to the same
-// cluster. The address is "" if the cluster has none, or if the error says nothing about it.
+// CheckEndpoint verifies that the cluster's controlPlaneEndpoint leads to the same cluster as the local apiserver,
+// whose address is own. It returns the endpoint as HOST:PORT. The address is empty if the cluster has no endpoint, or
+// if the error is unrelated to the endpoint.
 //
-// Certificates and objects cannot show which cluster answers, because a restore keeps them. The revision does: it has to lie
-// between two revisions of the own apiserver.
+// Certificates and objects cannot identify a cluster, because a restore preserves them. CheckEndpoint compares
+// revisions instead: the endpoint's revision must lie between the local revisions read just before and after.
 func CheckEndpoint(ctx context.Context, kubeconfig, own string) (address string, _ error) {
 	direct, err := OpenOwnKube(kubeconfig, own)
 	if err != nil {
 		return "", err
 	}
+
 	if address, err = direct.endpoint(ctx, own); address == "" {
 		return "", err
 	}
+
 	public, err := openKubeAt(kubeconfig, address, "")
 	if err != nil {
 		return "", err
 	}
+
 	for range endpointRequests {
 		before, err := direct.revision(ctx)
 		if err != nil {
@@ -52,17 +58,21 @@ func CheckEndpoint(ctx context.Context, kubeconfig, own string) (address string,
 		if err != nil {
 			return "", err
 		}
+
 		if seen < before || seen > after {
 			return address, fmt.Errorf("%w: its revision is %d, expected %d", ErrOtherCluster, seen, after)
 		}
 	}
+
 	return address, nil
 }
 
-// ServedRevision returns the highest revision that the server of a kubeconfig serves, or 0. It can be a load balancer with dead servers.
+// ServedRevision returns the highest etcd revision that a kubeconfig's server reports, or 0 if it does not respond. It
+// sends several requests, because the server may be a load balancer with dead backends.
 func ServedRevision(ctx context.Context, kubeconfig string) int64 {
 	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
 	defer cancel()
+
 	seen := make([]int64, endpointRequests)
 	var asking fail.Group
 	for i := range seen {
@@ -73,26 +83,30 @@ func ServedRevision(ctx context.Context, kubeconfig string) int64 {
 		})
 	}
 	asking.Wait()
+
 	return slices.Max(seen)
 }
 
-// OpenOwnKube is [OpenKube] for the apiserver at own, a result of [OwnAddress], in place of the server in the kubeconfig.
+// OpenOwnKube is like [OpenKube], but connects to the local apiserver instead of the kubeconfig's server. own is the
+// address that [OwnAddress] returns.
 func OpenOwnKube(kubeconfig, own string) (*KubeClient, error) {
 	return openKubeAt(kubeconfig, own, "kubernetes") // the certificate may lack the loopback address
 }
 
-// openKubeAt returns a client for another address than that of the kubeconfig. serverName may be "".
+// openKubeAt returns a client that connects to address instead of the kubeconfig's server. serverName may be empty.
 func openKubeAt(kubeconfig, address, serverName string) (*KubeClient, error) {
 	return openKube(kubeconfig, &clientcmd.ConfigOverrides{ClusterInfo: api.Cluster{Server: "https://" + address, TLSServerName: serverName}})
 }
 
-// endpoint returns the controlPlaneEndpoint, or "". As in kubeadm, its default port is that of the own apiserver.
+// endpoint returns kubeadm's controlPlaneEndpoint, or "" if it is not set. As in kubeadm, the port defaults to the
+// local apiserver's port.
 func (c *KubeClient) endpoint(ctx context.Context, own string) (string, error) {
 	_, text, err := c.clusterConfiguration(ctx)
 	if err != nil && !errors.Is(err, ErrNoKubeadm) {
 		return "", err
 	}
-	_, port, _ := net.SplitHostPort(own) // it has just answered
+
+	_, port, _ := net.SplitHostPort(own) // the address is valid, because a request to it was just answered
 	address, err := kubeadm.Endpoint(text, port)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", kubeadmConfig, err)
@@ -100,13 +114,14 @@ func (c *KubeClient) endpoint(ctx context.Context, own string) (string, error) {
 	return address, nil
 }
 
-// revision returns the current revision of etcd: a list without a resourceVersion is a consistent read.
+// revision returns etcd's current revision. It lists namespaces without a resourceVersion, which is a consistent read.
 func (c *KubeClient) revision(ctx context.Context) (int64, error) {
 	var list struct {
 		Metadata struct {
 			ResourceVersion int64 `json:"resourceVersion,string"`
 		}
 	}
+
 	err := c.do(ctx, http.MethodGet, "/api/v1/namespaces?limit=1", nil, &list)
 	return list.Metadata.ResourceVersion, err
 }

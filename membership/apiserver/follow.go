@@ -15,52 +15,60 @@ import (
 )
 
 const (
-	// DefaultPeriod is the time between two checks. The apiserver leaves a withdrawn member
-	// after two of them, while an operator waits for it.
+	// DefaultPeriod is the default interval between membership checks. An operator who withdraws a member waits for two
+	// checks before the agent drops that member from the server list.
 	DefaultPeriod = 10 * time.Second
-	// DefaultSettle outlasts an election, the restart of a member, and the moments
-	// between the steps of one change of the membership.
+
+	// DefaultSettle is how long, by default, a new server list must be stable before it is applied. It is longer than
+	// an election, a member restart, or the pause between the steps of a membership change.
 	DefaultSettle = 30 * time.Second
 
-	// lookTimeout bounds one check of the members: each of them has seconds to answer, and
-	// all are asked concurrently.
+	// checkTimeout limits one membership check. The members are queried concurrently, and each has a few seconds to respond.
 	lookTimeout = 20 * time.Second
 )
 
 // FollowOptions are the options of a [Follower].
 type FollowOptions struct {
-	FS   fs.FS  // the root of the host
-	File string // absolute path of the file that holds the list
-	Host string // hostname, for the reports
-	// Open connects to the etcd of the file. It is called for each check, so that a changed
-	// list and rotated certificates take effect at once.
+	FS   fs.FS  // the host's root file system
+	File string // absolute path of the file that holds the server list
+	Host string // hostname to use in the agent's reports
+
+	// Open connects to the etcd servers listed in the file. It is called for every check, so that a changed list or
+	// rotated certificates take effect immediately.
 	Open func(ctx context.Context, f *etcdservers.File) (*Local, error)
-	// UpdateConfig writes an external list to the configuration that upgrades read, unless it
-	// is there already. It is called again until it succeeds. May be nil.
+
+	// UpdateConfig writes the list of external etcd servers to kubeadm's configuration, unless the list is already
+	// there. It is retried until it succeeds. It may be nil.
 	UpdateConfig func(ctx context.Context, servers []string) error
+
 	// Period is the time between two checks. Default: DefaultPeriod.
 	Period time.Duration
-	// Settle is how long the members must require the same new list before the apiserver
-	// gets it. Default: DefaultSettle.
+
+	// Settle is how long a new server list must be stable before it is applied. Default: DefaultSettle.
 	Settle time.Duration
-	Now    func() time.Time
-	Sleep  func(context.Context, time.Duration) error // default: a timer
-	Log    *slog.Logger
+
+	Now   func() time.Time
+	Sleep func(context.Context, time.Duration) error // default: a timer
+	Log   *slog.Logger
 }
 
-// Local is the host and the etcd of an apiserver, as its present file describes them.
+// Local gives access to an apiserver's host and etcd cluster, based on the apiserver's current configuration file.
 type Local struct {
 	Cluster  Cluster
 	Registry Registry
-	Dialer   Dialer // with the certificates of the file
-	// Addresses are the addresses of this host, see [OwnAddresses]. Announced are those that
-	// the apiserver may have announced, see [Announced].
+	Dialer   Dialer // uses the apiserver's certificates
+
+	// Addresses holds the result of [OwnAddresses], and Announced holds the result of [Announced].
 	Addresses, Announced []string
-	Secure               bool // see [Wish]
-	// Left reports whether a killed rewiring has to be resumed by [Site.Resume].
+
+	Secure bool // the apiserver connects to etcd over TLS
+
+	// Left reports whether an interrupted rewiring was left behind for [Site.Resume] to finish.
 	Left func() (bool, error)
-	// Site is called when the apiserver has to be checked or rewired.
-	Site  func(ctx context.Context) (*Site, error)
+
+	// Site returns the apiserver's [Site]. It is called only when the apiserver has to be checked or rewired.
+	Site func(ctx context.Context) (*Site, error)
+
 	Close func()
 }
 
@@ -71,12 +79,12 @@ type site interface {
 	Serving(ctx context.Context, f *etcdservers.File) error
 }
 
-// Follower keeps the list of one apiserver up to date with the members of its etcd. It
-// reports which members the apiserver uses, so that other members can be removed.
+// Follower keeps one apiserver's server list in sync with the etcd membership. It also reports which members the
+// apiserver uses, so that operators can safely remove the other members.
 //
-// It changes the list when the members have required the same new one for the time
-// Settle, or when it has seen a withdrawal twice in a row. It changes nothing while etcd
-// has no quorum. After a failure it tries again, after longer and longer pauses.
+// A Follower applies a new list once that list has been stable for the Settle duration, or once two consecutive checks
+// have seen a member marked for removal. It changes nothing while etcd has no quorum. It retries failures with
+// increasing delays.
 type Follower struct {
 	FollowOptions
 	metrics *metrics
@@ -85,10 +93,14 @@ type Follower struct {
 	pending pending
 	tried   attempts
 	trouble trouble
-	sent    Report // the last one; the zero value before that
+	sent    Report // the last report written to etcd; zero before the first report
 	list    listTopology
-	oldList bool     // the last check found an apiserver that runs with another list than that of the file
-	config  attempts // to update the configuration that upgrades read; servers is its list when last written
+
+	// runsOldList is true if the last check found that the apiserver process and its file have different server lists.
+	oldList bool
+
+	// configAttempts tracks the attempts to update kubeadm's configuration. Its servers field is the last list written.
+	config attempts
 
 	enter func(*Site) site // replaced in tests
 }
@@ -104,42 +116,49 @@ func NewFollower(o FollowOptions) *Follower {
 	if o.Sleep == nil {
 		o.Sleep = timer.Sleep
 	}
+
 	f := &Follower{FollowOptions: o, metrics: newMetrics(), enter: func(s *Site) site { return s }}
 	f.health.beat(o.Now())
 	f.trouble.log = o.Log
 	return f
 }
 
-// Run follows the members until ctx ends, and then returns nil. It logs each failure,
-// shows it in metrics and health, and tries again.
+// Run checks the membership periodically until ctx is done, and then returns nil. Failures are logged, exposed in the
+// metrics and health endpoints, and retried.
 func (f *Follower) Run(ctx context.Context) error {
 	f.Log.Info("watching etcd for membership changes", "file", f.File, "period", f.Period, "settle", f.Settle)
+
 	for ctx.Err() == nil {
 		err := f.look(ctx)
 		if ctx.Err() != nil {
 			break
 		}
+
 		f.trouble.tell(err)
 		f.health.looked(f.Now(), err, f.state())
-		_ = f.Sleep(ctx, f.Period) // it fails when ctx ends
+		_ = f.Sleep(ctx, f.Period) // fails only when ctx is done, which ends the loop
 	}
+
 	f.Log.Info("following has ended", "file", f.File)
 	return nil
 }
 
-// look checks the members once, and changes the list if it is time.
+// check reads the membership once, and changes the server list if a change is due.
 func (f *Follower) look(ctx context.Context) error {
 	f.health.beat(f.Now())
+
 	file, err := etcdservers.Read(f.FS, f.File)
 	if err != nil {
 		return f.outOfSight(during("read the file", err))
 	}
 	f.metrics.servers.Set(float64(len(file.Servers)))
+
 	local, err := f.Open(ctx, file)
 	if err != nil {
 		return f.outOfSight(during("reach etcd", err))
 	}
 	defer local.Close()
+
 	v := &visit{Follower: f, file: file, local: local}
 	if err := v.observe(ctx); err != nil {
 		return f.outOfSight(err)
@@ -147,53 +166,60 @@ func (f *Follower) look(ctx context.Context) error {
 	if err := v.recognise(ctx); err != nil {
 		return f.outOfSight(err)
 	}
-	if resumed, err := v.resume(ctx); resumed || err != nil { // needs the lock, and so quorum
+
+	// Resume only after the members were observed, because resuming takes the lock, which requires quorum.
+	if resumed, err := v.resume(ctx); resumed || err != nil {
 		return f.outOfSight(err)
 	}
+
 	return v.act(ctx)
 }
 
-// outOfSight records that the members were not seen. A pending change has to settle
-// again.
+// abandonCheck records that a check ended without a usable view of the membership, and returns err. The waiting period
+// for a pending change starts over.
 func (f *Follower) outOfSight(err error) error {
 	f.pending = pending{}
 	f.metrics.pending.Set(0)
 	f.metrics.inStep.Set(0)
-	f.metrics.refused.Set(0) // without the members there is nothing to decide
+	f.metrics.refused.Set(0) // no list is chosen, so none can be refused
 	return err
 }
 
-// visit is one check, after the file was read.
+// round holds the state of one membership check.
 type visit struct {
 	*Follower
 	file    *etcdservers.File
 	local   *Local
 	members *Membership
-	answers map[string]uint64 // see [Wish]
+	answers map[string]uint64 // member IDs by server URL; see [Wish.Answers]
 }
 
-// observe reads the members.
+// observe reads the member list, and identifies the servers whose URLs match no member.
 func (v *visit) observe(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
+
 	m, err := v.local.Cluster.Observe(ctx)
 	if err != nil {
 		return during("observe the members", err)
 	}
+
 	v.members, v.answers = m, Answers(ctx, v.local.Dialer, v.wish(m), m.ClusterID)
 	v.metrics.observed.Set(seconds(v.Now()))
 	v.health.beat(v.Now())
 	return nil
 }
 
-// resume completes or reverts a change that was killed: one of this agent before it
-// restarted, or one of a command. It waits for a change that still runs. It returns true
-// if there was such a change. The file may then have changed, and this check is outdated.
+// resume completes or reverts an interrupted rewiring, which a command or an earlier run of this agent has left behind.
+// If the rewiring is still running, resume waits for it.
+//
+// resume reports whether it found a rewiring. If so, the file may have changed, and the current check is outdated.
 func (v *visit) resume(ctx context.Context) (bool, error) {
 	left, err := v.local.Left()
 	if err == nil && !left {
 		return false, nil
 	}
+
 	var s *Site
 	if err == nil {
 		s, err = v.site(ctx)
@@ -207,12 +233,13 @@ func (v *visit) resume(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// site returns the site, which reports its progress to this follower.
+// site returns the apiserver's [Site], set up to report its progress to this follower.
 func (v *visit) site(ctx context.Context) (*Site, error) {
 	s, err := v.local.Site(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("inspect this host: %w", err)
 	}
+
 	s.Reporter = progress{v.Follower}
 	if restart := s.Restart; restart != nil {
 		s.Restart = func(ctx context.Context) error { return v.patiently(ctx, s.Timeout, restart) }
@@ -220,15 +247,15 @@ func (v *visit) site(ctx context.Context) (*Site, error) {
 	return s, nil
 }
 
-// patiently runs a function that reports no progress and ends within the timeout. Health
-// checks pass meanwhile.
+// runLongStep runs a function that reports no progress, and keeps the liveness check passing meanwhile. The function
+// must return within timeout.
 func (v *visit) patiently(ctx context.Context, timeout time.Duration, do func(context.Context) error) error {
 	v.health.beat(v.Now().Add(cmp.Or(timeout, DefaultTimeout)))
 	defer func() { v.health.beat(v.Now()) }()
 	return do(ctx)
 }
 
-// wish returns what decides the list, for these members.
+// wish returns the input to [Choose] for the given membership.
 func (v *visit) wish(m *Membership) Wish {
 	return Wish{
 		Current: v.file.Servers, Topology: v.list.topology, Members: m.Members, Answers: v.answers,
@@ -236,12 +263,13 @@ func (v *visit) wish(m *Membership) Wish {
 	}
 }
 
-// choose decides the list for these members.
+// choose returns the server list that the given membership requires.
 func (v *visit) choose(m *Membership) (Choice, error) { return Choose(v.wish(m)) }
 
-// act rewires the apiserver if that is due, and otherwise confirms which servers it uses.
-// It never does both: a confirmation promises that every later decision knows the marks
-// that were read for it.
+// act rewires the apiserver if a change is due. Otherwise it reports which servers the apiserver uses.
+//
+// It never does both in one check. A report promises that every later rewiring takes into account all withdrawals up to
+// the report's revision.
 func (v *visit) act(ctx context.Context) error {
 	choice, refused := v.choose(v.members)
 	v.metrics.refused.Set(bit(refused != nil))
@@ -250,13 +278,17 @@ func (v *visit) act(ctx context.Context) error {
 	} else {
 		v.pending = v.pending.next(v.Now(), choice.Servers, SameServers(choice.Servers, v.file.Servers), v.withdraws(choice))
 	}
+
 	v.metrics.inStep.Set(bit(refused == nil && !v.pending.waits() && !v.oldList))
-	v.oldList = false // unless this check finds it again
+	v.oldList = false // confirm sets this again if the process still has an old list
 	v.metrics.pending.Set(v.pending.age(v.Now()).Seconds())
+
 	if refused != nil {
 		return errors.Join(during("choose the servers", refused), v.confirm(ctx))
 	}
-	if v.members.IsChanging && !v.pending.withdrawn { // the time counts from the end of that command
+
+	// While a command is changing the membership, keep restarting the waiting period. Withdrawals are exempt.
+	if v.members.IsChanging && !v.pending.withdrawn {
 		v.pending.since = v.Now()
 	}
 	if !v.pending.due(v.Now(), v.Settle) {
@@ -265,16 +297,18 @@ func (v *visit) act(ctx context.Context) error {
 	if err := v.tried.waits(v.Now(), choice.Servers); err != nil {
 		return errors.Join(err, v.confirm(ctx))
 	}
+
 	return v.rewire(ctx, choice)
 }
 
-// withdraws reports whether a list drops a server only because its member is withdrawn.
+// dropsWithdrawn reports whether choice drops a server only because its member is marked for removal.
 func (v *visit) withdraws(choice Choice) bool {
 	all := *v.members
 	all.Members = slices.Clone(all.Members)
 	for i := range all.Members {
 		all.Members[i].Withdrawn = false
 	}
+
 	unmarked, err := v.choose(&all)
 	return err == nil && slices.ContainsFunc(v.file.Servers, func(server string) bool {
 		return slices.Contains(unmarked.Servers, server) && !slices.Contains(choice.Servers, server)

@@ -12,20 +12,20 @@ import (
 	"github.com/etcdha/etcdha/internal/listen"
 )
 
-// missedPeriods is the number of periods without a check after which a follower counts as
-// dead: one check may take long, and one may come late.
+// missedPeriods is the number of periods without a check after which a follower is considered dead. It allows for one
+// slow check and one late check.
 const missedPeriods = 3
 
 // health is the state that the HTTP handlers show. The mutex allows them to read it while
 // the follower runs.
 type health struct {
 	mu     sync.Mutex
-	alive  time.Time // last sign of life; in the future during a long step
-	detail string    // of the last check
+	alive  time.Time // time of the last heartbeat; in the future during a long step
+	detail string    // status text from the last check
 	err    error
 }
 
-// beat records a sign of life. A time in the future allows for a long step.
+// heartbeat records that the follower is alive. Before a long step, the caller passes a time in the future.
 func (h *health) beat(at time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -35,6 +35,7 @@ func (h *health) beat(at time.Time) {
 func (h *health) looked(now time.Time, err error, detail string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.alive, h.detail, h.err = now, detail, err
 }
 
@@ -42,13 +43,14 @@ func (h *health) looked(now time.Time, err error, detail string) {
 func (h *health) last() (string, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if h.err == nil && h.detail == "" {
 		return "", errors.New("the first check has not finished yet")
 	}
 	return h.detail, h.err
 }
 
-// state describes the pending change, for people.
+// state returns a human-readable status that says whether the server list is up to date.
 func (f *Follower) state() string {
 	if f.pending.waits() {
 		return fmt.Sprintf("the server list has been out of date since %s", f.pending.since.UTC().Format(time.RFC3339))
@@ -56,8 +58,10 @@ func (f *Follower) state() string {
 	return "in step"
 }
 
-// Handler serves /healthz, which fails if there was no check for three periods; /readyz,
-// which fails with the reason if the last check failed; and /metrics for Prometheus.
+// Handler returns an HTTP handler for these paths:
+//   - /healthz fails if no check has run for three periods.
+//   - /readyz fails, with the reason, if the last check failed.
+//   - /metrics serves Prometheus metrics.
 func (f *Follower) Handler() http.Handler {
 	metrics := promhttp.HandlerFor(f.metrics.registry, promhttp.HandlerOpts{})
 	return listen.Health{Alive: f.alive, Ready: f.health.last, Metrics: metrics}.Routes()
@@ -66,6 +70,7 @@ func (f *Follower) Handler() http.Handler {
 func (f *Follower) alive() (string, error) {
 	f.health.mu.Lock()
 	defer f.health.mu.Unlock()
+
 	if idle := f.Now().Sub(f.health.alive); idle > missedPeriods*f.Period+lookTimeout {
 		return "", fmt.Errorf("no check for %s", idle.Round(time.Second))
 	}

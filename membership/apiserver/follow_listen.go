@@ -14,12 +14,11 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// DefaultListen is the address for health checks and metrics. Loopback is enough for the
-// probes of kubelet.
+// DefaultListen is the default address for health checks and metrics. Loopback is sufficient for kubelet's probes.
 const DefaultListen = "127.0.0.1:8383"
 
-// Listen opens the listener for [Follower.Serve]: HTTPS at host:port, with the serving
-// certificate of the apiserver, or a socket at unix:///path that only its owner can use.
+// Listen opens the listener for [Follower.Serve]. A host:port address serves HTTPS with the apiserver's serving
+// certificate. A unix:///path address creates a socket that only its owner can use.
 func (f *Follower) Listen(address string) (net.Listener, error) {
 	if _, err := f.certificates(); errors.Is(err, errNoCertificate) && !strings.HasPrefix(address, listen.UnixScheme) {
 		return nil, fail.WithHint(err, "listen at %s/run/etcdha-follow.sock instead", listen.UnixScheme)
@@ -27,7 +26,7 @@ func (f *Follower) Listen(address string) (net.Listener, error) {
 	return listen.Open(address, f.certificates)
 }
 
-// errNoCertificate means that the flags name no certificate, so a retry does not help.
+// errNoCertificate means that the apiserver's flags name no serving certificate. Retrying does not help.
 var errNoCertificate = errors.New("cannot serve HTTPS: the apiserver has no --tls-cert-file and --tls-private-key-file")
 
 // certificates reads the serving certificate of the apiserver.
@@ -36,6 +35,7 @@ func (f *Follower) certificates() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var pair [2][]byte
 	for i, flag := range []string{"--tls-cert-file", "--tls-private-key-file"} {
 		name, ok := file.Value(flag)
@@ -46,11 +46,12 @@ func (f *Follower) certificates() (*tls.Config, error) {
 			return nil, fmt.Errorf("read %s: %w", flag, err)
 		}
 	}
+
 	cert, err := tls.X509KeyPair(pair[0], pair[1])
 	return &tls.Config{Certificates: []tls.Certificate{cert}}, err
 }
 
-// Serve serves at l until ctx ends, and then returns nil. It closes l.
+// Serve serves health checks and metrics on l until ctx is done, and then returns nil. It closes l.
 func (f *Follower) Serve(ctx context.Context, l net.Listener) error {
 	return listen.Serve(ctx, l, f.Handler(), f.Log)
 }

@@ -9,21 +9,21 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// pending is the list that the file should have, while it has another one. The zero value
-// means that the file is up to date.
+// pending is a new server list that is waiting to be applied. The zero value means that the file is up to date.
 type pending struct {
 	servers   []string
 	since     time.Time
-	looks     int  // checks in a row that required it
-	withdrawn bool // it drops a withdrawn member
+	looks     int  // number of consecutive checks that chose this list
+	withdrawn bool // the list drops a member that is marked for removal
 }
 
-// next returns what is pending after one more check. If the required list has changed,
-// the time starts again. It is pure.
+// next returns the pending state after one more check. If the required list has changed, the waiting period starts
+// over. It has no side effects.
 func (p pending) next(now time.Time, servers []string, inStep, withdrawn bool) pending {
 	if inStep {
 		return pending{}
 	}
+
 	if !p.waits() || !SameServers(p.servers, servers) {
 		p = pending{servers: servers, since: now}
 	}
@@ -32,14 +32,14 @@ func (p pending) next(now time.Time, servers []string, inStep, withdrawn bool) p
 	return p
 }
 
-// waits reports whether a list is pending.
+// exists reports whether a new list is waiting to be applied.
 func (p pending) waits() bool { return p.looks > 0 }
 
-// withdrawnLooks is how many checks in a row must see a withdrawal. An operator has
-// decided it, so it does not flap, but the rest of the list can.
+// withdrawalChecks is the number of consecutive checks that must agree before a withdrawn member is dropped. The
+// withdrawal is an operator's decision and does not flap, but the rest of the list can.
 const withdrawnLooks = 2
 
-// due reports whether the pending list has settled.
+// isDue reports whether the pending list has been stable for long enough to be applied.
 func (p pending) due(now time.Time, settle time.Duration) bool {
 	if p.withdrawn && p.looks >= withdrawnLooks {
 		return true
@@ -56,36 +56,39 @@ func (p pending) age(now time.Time) time.Duration {
 }
 
 const (
-	// firstPause follows the first failure. It doubles with each further one.
+	// initialBackoff is the delay after the first failure. The delay doubles with each further failure.
 	firstPause = time.Minute
-	// longPause is the longest pause between attempts that may cause two restarts each.
+
+	// maxRewireBackoff is the longest delay between rewiring attempts, each of which may restart the apiserver twice.
 	longPause = time.Hour
-	// configPause is the longest pause between attempts that cause no restart.
+
+	// maxConfigBackoff is the longest delay between attempts to update kubeadm's configuration, which restart nothing.
 	configPause = 10 * time.Minute
 )
 
-// attempts are the failed attempts to write a list, and limit how often it is tried.
+// attempts tracks the failed attempts to write a server list, in order to delay retries.
 type attempts struct {
 	servers []string
-	failed  int // those that make the pause longer
-	until   time.Time
-	err     error // of the last one; nil if there was none
+	failed  int       // number of failures that have increased the delay
+	until   time.Time // earliest time for the next attempt
+	err     error     // error of the last failed attempt; nil if none has failed
 }
 
-// again returns the attempts after one more failure. The pause doubles up to longest. It is pure.
+// afterFailure returns a copy of a that records one more failure. The retry delay doubles, up to the limit longest.
 func (a attempts) again(now time.Time, longest time.Duration, err error) attempts {
-	const doublings = 10 // more than up to the longest pause
+	const doublings = 10 // enough to exceed every maximum delay
 	a.until, a.err = now.Add(min(firstPause<<min(a.failed, doublings), longest)), err
 	a.failed++
 	return a
 }
 
-// rewired returns the attempts after a failed rewiring. Only those that may have restarted the apiserver make the pause
-// longer. It is pure.
+// afterFailedRewire returns a copy of a that records a failed rewiring. The retry delay grows only if the failure may
+// have restarted the apiserver.
 func (a attempts) rewired(now time.Time, servers []string, err error) attempts {
 	if !SameServers(a.servers, servers) {
 		a = attempts{servers: servers}
 	}
+
 	if errors.Is(err, ErrTakenBack) {
 		return a.again(now, longPause, during(fmt.Sprintf("rewire, attempt %d", a.failed+1), err))
 	}
@@ -93,7 +96,7 @@ func (a attempts) rewired(now time.Time, servers []string, err error) attempts {
 	return a
 }
 
-// waits returns the error of the last attempt until the list may be tried again, then nil.
+// backoffError returns the last attempt's error while it is too early to retry the given list, and nil otherwise.
 func (a attempts) waits(now time.Time, servers []string) error {
 	if a.err == nil || !SameServers(a.servers, servers) || !now.Before(a.until) {
 		return nil
@@ -101,8 +104,8 @@ func (a attempts) waits(now time.Time, servers []string) error {
 	return a.err
 }
 
-// stageError is the failure of a check. Its stage stays the same from one check to the
-// next, while the text of the error often changes.
+// stageError is an error labeled with the stage of the check that failed. The stage identifies a recurring problem,
+// because the error text often varies between checks.
 type stageError struct {
 	stage string
 	err   error
@@ -116,7 +119,7 @@ func (e *stageError) Error() string { return fmt.Sprintf("%s: %v", e.stage, e.er
 
 func (e *stageError) Unwrap() error { return e.err }
 
-// trouble logs a problem once when it begins, and once when it ends.
+// problemLog logs a problem once when it begins, and once when it ends.
 type trouble struct {
 	log   *slog.Logger
 	stage string
@@ -130,6 +133,7 @@ func (t *trouble) tell(err error) {
 			stage = s.stage
 		}
 	}
+
 	switch {
 	case stage == t.stage:
 	case stage != "":
@@ -141,5 +145,6 @@ func (t *trouble) tell(err error) {
 	default:
 		t.log.Info("following again", "after", t.stage)
 	}
+
 	t.stage = stage
 }

@@ -12,19 +12,20 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// renewal is how often an unchanged report is written again.
+// reportRenewal is the interval at which an unchanged report is written again.
 const renewal = time.Hour
 
-// confirm reports which servers the apiserver uses, if that has changed or an operator
-// waits for it. It first checks that a ready process has the list of the file.
+// confirm writes a report of the apiserver's servers to etcd, if the last report is outdated or an operator is waiting
+// for a new report. It first verifies that the apiserver is ready and runs with the file's server list.
 func (v *visit) confirm(ctx context.Context) error {
 	report, err := v.report()
 	if err != nil {
 		if v.pending.waits() {
-			return nil // the pending list contains only members
+			return nil // the pending change will drop the unknown server
 		}
 		return during("find the etcd member for each URL in --etcd-servers", err)
 	}
+
 	awaited, err := v.awaited(ctx)
 	if err != nil {
 		return during("read the withdrawals", err)
@@ -32,6 +33,7 @@ func (v *visit) confirm(ctx context.Context) error {
 	if !awaited && !outdated(v.sent, report) {
 		return nil
 	}
+
 	s, err := v.site(ctx)
 	if err != nil {
 		return during("confirm the servers", err)
@@ -40,6 +42,7 @@ func (v *visit) confirm(ctx context.Context) error {
 		v.oldList = errors.Is(err, ErrOldList)
 		return during("confirm the servers", err)
 	}
+
 	if err := v.local.Registry.Report(ctx, report); err != nil {
 		return during("report", err)
 	}
@@ -48,14 +51,14 @@ func (v *visit) confirm(ctx context.Context) error {
 	return nil
 }
 
-// report returns the report, which is not verified yet.
+// report builds the report from the apiserver's file, without checking the running process.
 func (v *visit) report() (Report, error) {
 	r, err := NewReport(v.file, v.members, v.wish(v.members), v.local.Announced)
 	r.Host, r.Agent, r.At, r.Topology = v.Host, true, v.Now().UTC(), v.list.topology
 	return r, err
 }
 
-// ReportOf returns the last report of a host about the apiserver of a file, or nil.
+// ReportOf returns the given host's last report about the apiserver configured in f, or nil if there is no report.
 func ReportOf(endpoints []Endpoint, host string, f *etcdservers.File) *Report {
 	for _, e := range endpoints {
 		if e.Report != nil && e.Report.Host == host && e.Report.File == f.Path {
@@ -65,11 +68,12 @@ func ReportOf(endpoints []Endpoint, host string, f *etcdservers.File) *Report {
 	return nil
 }
 
-// Retire reports, after [Follower.Run], that the apiserver no longer has an agent. If etcd
-// cannot be reached, the old report expires.
+// Retire records in etcd that the apiserver no longer has an agent. Call it after [Follower.Run] returns. If etcd is
+// unreachable, the agent's last report is left to expire.
 func (f *Follower) Retire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()
+
 	if err := f.retire(ctx); err != nil {
 		f.Log.Warn("cannot save in etcd that this agent has stopped; it may be listed as running until its last report expires", "why", err)
 	}
@@ -80,11 +84,13 @@ func (f *Follower) retire(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	local, err := f.Open(ctx, file)
 	if err != nil {
 		return err
 	}
 	defer local.Close()
+
 	endpoints, err := local.Registry.Endpoints(ctx)
 	if err != nil {
 		return err
@@ -93,37 +99,40 @@ func (f *Follower) retire(ctx context.Context) error {
 	if r == nil || !r.Agent {
 		return nil
 	}
+
 	ended := *r
 	ended.Agent = false
 	return local.Registry.Report(ctx, ended)
 }
 
-// awaited reports whether a member was withdrawn after the last report.
+// hasNewWithdrawal reports whether a member was marked for removal after the agent's last report.
 func (v *visit) awaited(ctx context.Context) (bool, error) {
 	if !slices.ContainsFunc(v.members.Members, func(m Member) bool { return m.Withdrawn }) {
 		return false, nil
 	}
+
 	marks, _, err := v.local.Registry.Withdrawals(ctx)
 	return slices.ContainsFunc(marks, func(mark Withdrawal) bool { return mark.Revision > v.sent.Revision }), err
 }
 
-// outdated reports whether r differs from the last report, or that one is due for renewal.
+// isOutdated reports whether the last report differs from r or is due for renewal.
 func outdated(last, r Report) bool {
 	since := r.At.Sub(last.At)
 	r.At, r.Revision = last.At, last.Revision
 	return !reflect.DeepEqual(r, last) || since >= renewal
 }
 
-// NewReport returns the report on the apiserver of a file. The caller adds host and time,
-// and writes it only after [Site.Serving] has confirmed that the apiserver runs so. w
-// says how this host finds the member of a server. announced are the addresses that the
-// apiserver may have announced. It is an error if a server does not belong to any member, because
-// then nobody knows which members the apiserver uses.
+// NewReport builds the report for the apiserver configured in f. It uses w to map server URLs to members. announced is
+// the result of [Announced]. The caller adds the host and time, and writes the report only after [Site.Serving] has
+// succeeded.
+//
+// NewReport fails if a server belongs to no member, because it is then unknown which members the apiserver uses.
 func NewReport(f *etcdservers.File, m *Membership, w Wish, announced []string) (Report, error) {
 	r := Report{
 		Addresses: announced, File: f.Path, Topology: TopologyOf(f.Servers, w.Addresses), Servers: f.Servers,
 		ClusterID: m.ClusterID, Revision: m.Revision,
 	}
+
 	t := target{Wish: w}
 	for _, server := range f.Servers {
 		at := t.membersAt(server)
@@ -134,18 +143,20 @@ func NewReport(f *etcdservers.File, m *Membership, w Wish, announced []string) (
 			r.Members = append(r.Members, m.ID)
 		}
 	}
+
 	for _, server := range overrides(f) {
-		if owner := t.known(server); owner != nil { // most belong to another cluster
+		if owner := t.known(server); owner != nil { // most override servers belong to another etcd cluster
 			r.Members = append(r.Members, owner.ID)
 		}
 	}
+
 	slices.Sort(r.Members)
 	r.Members = slices.Compact(r.Members)
 	return r, nil
 }
 
-// overrides returns the servers of --etcd-servers-overrides. Its format is
-// GROUP/RESOURCE#URL;URL, with commas between resources.
+// overrides returns the servers in --etcd-servers-overrides. The flag's format is GROUP/RESOURCE#URL;URL, with commas
+// between resources.
 func overrides(f *etcdservers.File) []string {
 	value, _ := f.Value("--etcd-servers-overrides")
 	var servers []string
@@ -157,21 +168,20 @@ func overrides(f *etcdservers.File) []string {
 	return servers
 }
 
-// listTopology is the topology that a list was made for. It has to be remembered: an
-// external list that has shrunk to the member on this host looks stacked, and would never
-// grow again.
+// listTopology remembers the topology for which a server list was chosen. Without it, an external list that has shrunk
+// to the local member would be mistaken for a stacked list and never grow again.
 type listTopology struct {
 	servers  []string
 	topology Topology
 }
 
-// recognise determines the topology of the list in the file. For a list that this agent
-// has written, it is the one that the agent chose, even if the agent has restarted since.
-// For any other list, it is what the list looks like.
+// detectTopology determines the topology of the file's server list. A list that this agent wrote keeps the topology
+// that the agent chose, even across agent restarts. For any other list, the topology is inferred from the URLs.
 func (v *visit) recognise(ctx context.Context) error {
 	if v.list.topology != "" && SameServers(v.list.servers, v.file.Servers) {
 		return nil
 	}
+
 	list := listTopology{v.file.Servers, TopologyOf(v.file.Servers, v.local.Addresses)}
 	if list.topology == Stacked {
 		endpoints, err := v.local.Registry.Endpoints(ctx)
@@ -183,6 +193,7 @@ func (v *visit) recognise(ctx context.Context) error {
 			list.topology = r.Topology
 		}
 	}
+
 	v.list = list
 	return nil
 }

@@ -11,6 +11,7 @@ func addresses() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list addresses: %w", err)
 	}
+
 	var all []string
 	for _, a := range interfaces {
 		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLoopback() && !n.IP.IsLinkLocalUnicast() {
