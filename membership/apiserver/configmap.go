@@ -125,7 +125,8 @@ func (c *KubeClient) UpdateKubeadmConfig(ctx context.Context, servers []string) 
 		if refused != nil {
 			return false, refused
 		}
-		if err = c.putClusterConfiguration(ctx, m.object, string(text)); !isStatus(err, http.StatusConflict) {
+		err = c.putClusterConfiguration(ctx, m.object, string(text))
+		if !isStatus(err, http.StatusConflict) {
 			return err == nil, err
 		}
 	}

@@ -57,7 +57,8 @@ func (c *KubeClient) ChangeClusterConfiguration(ctx context.Context, change func
 			return false, err
 		}
 
-		if conflict = c.putClusterConfiguration(ctx, object, after); !isStatus(conflict, http.StatusConflict) {
+		conflict = c.putClusterConfiguration(ctx, object, after)
+		if !isStatus(conflict, http.StatusConflict) {
 			return conflict == nil, conflict
 		}
 	}

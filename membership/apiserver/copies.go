@@ -121,7 +121,8 @@ func (c copies) keep(data []byte, now time.Time) (name string, err error) {
 			continue
 		}
 
-		switch err := write(filepath.Join(c.dir, name), data, (*atomicfile.File).CommitNew); {
+		err := write(filepath.Join(c.dir, name), data, (*atomicfile.File).CommitNew)
+		switch {
 		case err == nil:
 			return name, nil
 		case !errors.Is(err, fs.ErrExist):

@@ -67,7 +67,8 @@ func (d *dialer) ask(ctx context.Context, client *clientv3.Client) (Server, erro
 	// Read the same key as the apiserver's own health check.
 	read, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(d.prefix + "health"), CountOnly: true})
 	if err == nil {
-		answer.Revision, answer.IsEmpty = read.Header.GetRevision(), d.isEmpty(ctx, client)
+		answer.Revision = read.Header.GetRevision()
+		answer.IsEmpty = d.isEmpty(ctx, client)
 	}
 	return answer, err
 }

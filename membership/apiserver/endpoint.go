@@ -36,7 +36,8 @@ func CheckEndpoint(ctx context.Context, kubeconfig, own string) (address string,
 		return "", err
 	}
 
-	if address, err = direct.endpoint(ctx, own); address == "" {
+	address, err = direct.endpoint(ctx, own)
+	if address == "" {
 		return "", err
 	}
 

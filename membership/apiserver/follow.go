@@ -168,7 +168,8 @@ func (f *Follower) look(ctx context.Context) error {
 	}
 
 	// Resume only after the members were observed, because resuming takes the lock, which requires quorum.
-	if resumed, err := v.resume(ctx); resumed || err != nil {
+	resumed, err := v.resume(ctx)
+	if resumed || err != nil {
 		return f.outOfSight(err)
 	}
 
@@ -204,7 +205,8 @@ func (v *visit) observe(ctx context.Context) error {
 		return during("observe the members", err)
 	}
 
-	v.members, v.answers = m, Answers(ctx, v.local.Dialer, v.wish(m), m.ClusterID)
+	v.answers = Answers(ctx, v.local.Dialer, v.wish(m), m.ClusterID)
+	v.members = m
 	v.metrics.observed.Set(seconds(v.Now()))
 	v.health.beat(v.Now())
 	return nil

@@ -36,7 +36,9 @@ func (h *health) looked(now time.Time, err error, detail string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	h.alive, h.detail, h.err = now, detail, err
+	h.alive = now
+	h.detail = detail
+	h.err = err
 }
 
 // last returns the result of the last check.

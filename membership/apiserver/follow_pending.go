@@ -77,7 +77,8 @@ type attempts struct {
 // afterFailure returns a copy of a that records one more failure. The retry delay doubles, up to the limit longest.
 func (a attempts) again(now time.Time, longest time.Duration, err error) attempts {
 	const doublings = 10 // enough to exceed every maximum delay
-	a.until, a.err = now.Add(min(firstPause<<min(a.failed, doublings), longest)), err
+	a.until = now.Add(min(firstPause<<min(a.failed, doublings), longest))
+	a.err = err
 	a.failed++
 	return a
 }
@@ -92,7 +93,8 @@ func (a attempts) rewired(now time.Time, servers []string, err error) attempts {
 	if errors.Is(err, ErrTakenBack) {
 		return a.again(now, longPause, during(fmt.Sprintf("rewire, attempt %d", a.failed+1), err))
 	}
-	a.until, a.err = now.Add(firstPause), during("rewire", err)
+	a.until = now.Add(firstPause)
+	a.err = during("rewire", err)
 	return a
 }
 

@@ -54,7 +54,10 @@ func (v *visit) confirm(ctx context.Context) error {
 // report builds the report from the apiserver's file, without checking the running process.
 func (v *visit) report() (Report, error) {
 	r, err := NewReport(v.file, v.members, v.wish(v.members), v.local.Announced)
-	r.Host, r.Agent, r.At, r.Topology = v.Host, true, v.Now().UTC(), v.list.topology
+	r.Host = v.Host
+	r.Agent = true
+	r.At = v.Now().UTC()
+	r.Topology = v.list.topology
 	return r, err
 }
 
@@ -118,7 +121,8 @@ func (v *visit) awaited(ctx context.Context) (bool, error) {
 // isOutdated reports whether the last report differs from r or is due for renewal.
 func outdated(last, r Report) bool {
 	since := r.At.Sub(last.At)
-	r.At, r.Revision = last.At, last.Revision
+	r.At = last.At
+	r.Revision = last.Revision
 	return !reflect.DeepEqual(r, last) || since >= renewal
 }
 

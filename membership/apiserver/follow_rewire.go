@@ -30,7 +30,9 @@ func (v *visit) rewire(ctx context.Context, choice Choice) error {
 		return v.tried.err
 	}
 
-	v.tried, v.pending, v.list.servers = attempts{}, pending{}, choice.Servers
+	v.tried = attempts{}
+	v.pending = pending{}
+	v.list.servers = choice.Servers
 	v.metrics.rewires.WithLabelValues(resultDone).Inc()
 	v.metrics.rewired.Set(seconds(v.Now()))
 	v.metrics.servers.Set(float64(len(choice.Servers)))
