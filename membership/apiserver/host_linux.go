@@ -17,7 +17,7 @@ import (
 // process and network namespaces.
 func NewHost() Host { return procHost{procfs.DefaultMountPoint} }
 
-// procHost reads proc(5).
+// procHost implements [Host] by reading /proc; see proc(5).
 type procHost struct{ root string }
 
 // Addresses implements [Host].
@@ -34,6 +34,7 @@ func (h procHost) APIServers(ctx context.Context) ([]Process, error) {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
 	sort.Sort(found)
+
 	var all []Process
 	for _, p := range found {
 		if err := ctx.Err(); err != nil {
@@ -42,29 +43,33 @@ func (h procHost) APIServers(ctx context.Context) ([]Process, error) {
 		if args, err := p.CmdLine(); err == nil && !kubeprocess.IsAPIServer(args) {
 			continue
 		}
+
 		process, err := read(p)
 		switch {
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ESRCH): // it has ended
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ESRCH): // the process has exited
 		case err != nil:
 			return nil, fmt.Errorf("read process %d: %w", p.PID, err)
 		default:
 			all = append(all, process)
 		}
 	}
+
 	return all, nil
 }
 
-// read reads a command line, and the start time before and after it: the process may
-// end meanwhile, and another one may get its PID. A zombie has no command line.
+// readProcess reads an apiserver process's command line and start time. It reads the start time twice, because the
+// process may exit in between and its PID may be reused. A zombie has no command line and is treated as exited.
 func read(p procfs.Proc) (Process, error) {
 	before, err := p.Stat()
 	if err != nil {
 		return Process{}, err
 	}
+
 	args, err := p.CmdLine()
 	if err != nil {
 		return Process{}, err
 	}
+
 	after, err := p.Stat()
 	if err != nil || after.Starttime != before.Starttime || !kubeprocess.IsAPIServer(args) {
 		return Process{}, errors.Join(err, fs.ErrNotExist)

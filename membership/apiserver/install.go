@@ -15,30 +15,31 @@ import (
 
 // Agent describes an agent to install on a host.
 type Agent struct {
-	FS   fs.FS             // the root of the host
+	FS   fs.FS             // the host's root file system
 	File *etcdservers.File // the file that the agent keeps up to date
-	// Follow is the path that the agent gets as --file. It may be a unit whose list is in
-	// another file.
+
+	// Follow is the value of the agent's --file flag. It may name a unit whose server list is in another file.
 	Follow string
-	// Image is the container image of etcdha, which a pod needs. Binary is the path of the
-	// program, which a unit needs.
+
+	// Image is etcdha's container image, required for a static pod. Binary is the path of the etcdha executable,
+	// required for a systemd unit.
 	Image, Binary string
-	Listen        string        // see [Follower.Listen]; "" for none
-	Copies        string        // the directory for copies
-	Kubeconfig    string        // "" for none
-	Timeout       time.Duration // see [Site]; default: DefaultTimeout
-	Args          []string      // more flags of "apiserver follow"
+
+	Listen     string        // address for health checks and metrics, or empty; see [Follower.Listen]
+	Copies     string        // directory for saved copies of the edited file
+	Kubeconfig string        // optional path of a kubeconfig
+	Timeout    time.Duration // see [Site.Timeout]; default: DefaultTimeout
+	Args       []string      // additional flags for "apiserver follow"
 }
 
-// stopGrace is how long an agent may take to stop. It may have to restore the old file,
-// restart the apiserver and wait until that is ready. A killed agent does this when it
-// starts again.
+// stopGrace returns how long an agent may take to stop. A stopping agent may have to restore the old file, restart the
+// apiserver and wait for readiness. If the agent is killed instead, it does this work at its next start.
 func (a *Agent) stopGrace() time.Duration {
 	timeout := cmp.Or(a.Timeout, DefaultTimeout)
 	return writeTime + timeout + (timeout + lastGrace)
 }
 
-// check refuses a file that does not run an apiserver.
+// check returns an error if the agent's file is a kubeadm configuration, which does not start an apiserver.
 func (a *Agent) check() error {
 	if a.File.Form == etcdservers.KubeadmConfig {
 		return fail.WithHint(fail.Usagef("%s is a kubeadm configuration, not a file that starts an apiserver", a.File.Path),
@@ -51,7 +52,7 @@ func (a *Agent) check() error {
 func (a *Agent) command(name string) []string {
 	line := []string{name, "apiserver", "follow", "--file=" + a.Follow, "--copies=" + a.Copies, "--listen=" + a.Listen}
 	if a.Timeout != 0 {
-		line = append(line, "--timeout="+a.Timeout.String()) // an older image knows only this name of --wait
+		line = append(line, "--timeout="+a.Timeout.String()) // older images know --wait only as --timeout
 	}
 	if a.Kubeconfig != "" {
 		line = append(line, "--kubeconfig="+a.Kubeconfig)
@@ -59,10 +60,10 @@ func (a *Agent) command(name string) []string {
 	return append(line, a.Args...)
 }
 
-// maxLinks ends a loop of links, as in the kernel.
+// maxLinks is the maximum number of symbolic links to follow, as in the Linux kernel. It guards against link loops.
 const maxLinks = 40
 
-// target returns the path of the file that is written, after all links.
+// target returns the path of the file that the agent writes, with symbolic links resolved.
 func (a *Agent) target() string {
 	name := a.File.Path
 	for range maxLinks {
@@ -70,6 +71,7 @@ func (a *Agent) target() string {
 		if err != nil {
 			return name // not a link
 		}
+
 		if !path.IsAbs(to) {
 			to = path.Join(path.Dir(name), to)
 		}
@@ -78,15 +80,15 @@ func (a *Agent) target() string {
 	return name
 }
 
-// pkiFlags name the certificates and keys that an agent reads. It uses them to connect to
-// etcd and to the apiservers, and to serve HTTPS.
+// pkiFlags lists the apiserver flags whose certificates and keys the agent reads. The agent needs these files to
+// connect to etcd and to the apiservers, and to serve HTTPS.
 var pkiFlags = []string{
 	"--etcd-cafile", "--etcd-certfile", "--etcd-keyfile",
 	"--tls-cert-file", "--tls-private-key-file", "--client-ca-file",
 	"--kubelet-certificate-authority", "--kubelet-client-certificate", "--kubelet-client-key",
 }
 
-// credentials returns the paths of those files on the host.
+// credentials returns the host paths of the certificates and keys named by [pkiFlags].
 func (a *Agent) credentials() []string {
 	var names []string
 	for _, flag := range pkiFlags {
@@ -94,17 +96,19 @@ func (a *Agent) credentials() []string {
 			names = append(names, path.Clean(a.File.HostPath(name)))
 		}
 	}
+
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// directories returns the directories of files, without those inside another one.
+// directories returns the parent directories of the given files. It omits duplicates and nested directories.
 func directories(names []string) []string {
 	var dirs []string
 	for _, name := range names {
 		dirs = append(dirs, path.Dir(name))
 	}
 	slices.Sort(dirs)
+
 	var outer []string
 	for _, dir := range dirs {
 		if !slices.ContainsFunc(outer, func(o string) bool { return dir == o || strings.HasPrefix(dir, o+"/") }) {
@@ -114,18 +118,19 @@ func directories(names []string) []string {
 	return outer
 }
 
-// capabilities returns the capabilities that root needs if files belong to other users: to
-// write there, and to set owner and mode of the new file. Reading command lines in /proc
-// needs none.
+// capabilities returns the Linux capabilities that the agent needs. It needs them only if some of its files do not
+// belong to root, in order to write the new file and set its owner and mode. Reading command lines in /proc requires no
+// capability.
 func (a *Agent) capabilities() []string {
 	names := append(a.credentials(), a.target(), path.Dir(a.target()))
 	if a.Kubeconfig != "" {
 		names = append(names, a.Kubeconfig)
 	}
+
 	for _, name := range names {
 		info, err := fs.Stat(a.FS, strings.TrimPrefix(name, "/"))
 		if err != nil {
-			continue // it may appear together with the apiserver
+			continue // the file may not exist until the apiserver starts
 		}
 		if owner, ok := info.Sys().(*syscall.Stat_t); ok && (owner.Uid != 0 || owner.Gid != 0) {
 			return []string{"CHOWN", "DAC_OVERRIDE", "FOWNER"}

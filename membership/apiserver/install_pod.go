@@ -13,9 +13,8 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// StaticPod renders the agent as a manifest for kubelet. The pod shares the processes and
-// the network of the host. It can write to the directories of the apiserver's manifest and
-// of the copies, and read the certificates of the apiserver.
+// StaticPod renders the agent as a static pod manifest. The pod shares the host's process and network namespaces. It
+// can write to the manifest directory and the copies directory, and it can read the apiserver's certificates.
 func (a *Agent) StaticPod() ([]byte, error) {
 	if err := a.check(); err != nil {
 		return nil, err
@@ -29,12 +28,14 @@ func (a *Agent) StaticPod() ([]byte, error) {
 	case strings.HasPrefix(a.Listen, listen.UnixScheme):
 		return nil, fail.Usagef("--listen %s: kubelet needs a host:port address to probe the pod", a.Listen)
 	}
+
 	container, err := a.container()
 	if err != nil {
 		return nil, err
 	}
 	volumes, mounts := a.volumes()
 	container["volumeMounts"] = mounts
+
 	manifest, err := staticpod.Render("etcdha-follow", nil, object{
 		"containers":                    []object{container},
 		"hostPID":                       true,
@@ -48,8 +49,8 @@ func (a *Agent) StaticPod() ([]byte, error) {
 	return append([]byte("# Keeps the etcd servers of the kube-apiserver on this node in step with the members of etcd.\n"), manifest...), nil
 }
 
-// searchPath is the default of container runtimes, and the root directory, which holds the
-// binary in the image of etcdha.
+// searchPath is the PATH in the agent's container. It is the container runtimes' default plus "/", where etcdha's image
+// keeps the binary.
 const searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/"
 
 type object = staticpod.Object
@@ -59,6 +60,7 @@ func (a *Agent) container() (object, error) {
 	if add := a.capabilities(); len(add) > 0 {
 		capabilities["add"] = add
 	}
+
 	c := object{
 		"name":    "etcdha-follow",
 		"image":   a.Image,
@@ -77,6 +79,7 @@ func (a *Agent) container() (object, error) {
 			"seLinuxOptions": object{"type": "spc_t"},
 		},
 	}
+
 	if a.Listen == "" {
 		return c, nil
 	}
@@ -87,24 +90,26 @@ func (a *Agent) container() (object, error) {
 		}
 		c[probe] = object{"httpGet": get, "periodSeconds": 10, "timeoutSeconds": 5, "failureThreshold": 3}
 	}
+
 	return c, nil
 }
 
-// probe returns the probe for a path. kubelet does not verify the certificate.
+// probe returns the httpGet settings of a kubelet probe for the given URL path. kubelet does not verify the certificate.
 func (a *Agent) probe(at string) (object, error) {
 	host, port, err := net.SplitHostPort(a.Listen)
 	number, bad := strconv.ParseUint(port, 10, 16)
 	if err != nil || bad != nil || number == 0 {
 		return nil, fail.WithHint(fail.Usagef("--listen %q is not host:port", a.Listen), "for example %s", DefaultListen)
 	}
+
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
 	return object{"scheme": "HTTPS", "host": host, "port": number, "path": at}, nil
 }
 
-// volumes returns the directories of the host. They have the same paths in the container, so
-// that paths in the apiserver's file are valid there.
+// volumes returns the pod's hostPath volumes and their mounts. Each volume is mounted at its host path, so that the
+// paths in the apiserver's file are valid in the container.
 func (a *Agent) volumes() (volumes, mounts []object) {
 	add := func(name, at, kind string, writable bool) {
 		volumes = append(volumes, object{"name": name, "hostPath": object{"path": at, "type": kind}})
@@ -114,17 +119,20 @@ func (a *Agent) volumes() (volumes, mounts []object) {
 		}
 		mounts = append(mounts, mount)
 	}
+
 	manifests, target := path.Dir(a.File.Path), path.Dir(a.target())
 	add("manifests", manifests, "Directory", manifests == target)
-	if manifests != target { // where the link leads
+	if manifests != target { // the manifest is a symbolic link into another directory
 		add("target", target, "Directory", true)
 	}
 	add("copies", a.Copies, "DirectoryOrCreate", true)
+
 	for i, dir := range directories(a.credentials()) {
 		add(fmt.Sprintf("certificates-%d", i), dir, "Directory", false)
 	}
 	if a.Kubeconfig != "" {
 		add("kubeconfig", a.Kubeconfig, "File", false)
 	}
+
 	return volumes, mounts
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/etcdha/etcdha/internal/listen"
 )
 
-// stateRoot is where systemd makes the directories of StateDirectory=.
+// stateRoot is the directory under which systemd creates a unit's StateDirectory=.
 const stateRoot = "/var/lib/"
 
-// Unit renders the agent as a systemd unit. The agent can write only to the directories of
-// the apiserver's file and of the copies. It can ask systemd to restart the apiserver.
+// Unit renders the agent as a systemd unit. The agent can write only to the copies directory and to the directory of
+// the apiserver's file. It can ask systemd to restart the apiserver.
 func (a *Agent) Unit() ([]byte, error) {
 	if err := a.check(); err != nil {
 		return nil, err
@@ -26,10 +26,12 @@ func (a *Agent) Unit() ([]byte, error) {
 			return nil, fail.Usagef("%q contains a line break or a NUL byte, which is not allowed in a systemd unit", text)
 		}
 	}
+
 	var command []string
 	for _, word := range a.command(a.Binary) {
 		command = append(command, strings.ReplaceAll(unitWord(word), "$", "$$"))
 	}
+
 	writable := []string{unitWord(path.Dir(a.target()))}
 	state, ok := strings.CutPrefix(path.Clean(a.Copies), stateRoot)
 	made := "StateDirectory=" + unitWord(state) + "\nStateDirectoryMode=0700"
@@ -41,15 +43,16 @@ func (a *Agent) Unit() ([]byte, error) {
 	if socket, ok := strings.CutPrefix(a.Listen, listen.UnixScheme); ok {
 		writable = append(writable, unitWord(path.Dir(socket)))
 	}
+
 	return fmt.Appendf(nil, unitText, strings.Join(command, " "), made, int(a.stopGrace().Seconds()),
 		strings.Join(writable, " "), a.unitCapabilities()), nil
 }
 
-// unitText takes the command, the setting that creates the directory for copies, the seconds
-// for stopping, the writable directories and the capabilities.
+// unitText is the format string for the agent's unit. Its arguments are the command, the setting that creates the
+// copies directory, the stop timeout in seconds, the writable directories and the capabilities.
 //
-// It has no ProtectProc=, because the agent reads other processes. The socket of systemd
-// works although /run is read-only.
+// The unit omits ProtectProc=, because the agent inspects other processes. systemd's socket remains usable although
+// /run is read-only.
 const unitText = `# Keeps the etcd servers of the kube-apiserver on this host in step with the members of etcd.
 [Unit]
 Description=etcdha agent for the etcd servers of kube-apiserver
@@ -99,8 +102,7 @@ func (a *Agent) unitCapabilities() string {
 	return strings.Join(names, " ")
 }
 
-// unitWord quotes a word for a unit if necessary, see "Quoting" in systemd.syntax(7), and
-// escapes specifiers.
+// unitWord quotes a word for a unit file if necessary, and escapes % specifiers. See "Quoting" in systemd.syntax(7).
 func unitWord(s string) string {
 	if strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/.,-_=@+") == "" && s != "" {
 		return s

@@ -15,19 +15,19 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// record describes an unfinished change, so that a later process can continue it. It is
-// kept beside the copies from before the file is written until the apiserver is ready.
+// record is the content of the journal file. It describes an unfinished change, so that a later process can resume the
+// change. The journal is written to the copies directory before the edit, and deleted once the apiserver is ready.
 type record struct {
 	File      string     `json:"file"`
-	Copy      string     `json:"copy"`  // name of the copy of the old content
-	Spare     string     `json:"spare"` // path of the old file, if there were hard links
+	Copy      string     `json:"copy"`  // name of the saved copy of the old file
+	Spare     string     `json:"spare"` // path of a hard link to the old file, where hard links are supported
 	Stage     stage      `json:"stage"`
 	Since     time.Time  `json:"since"`
-	From      []string   `json:"from"` // the old list
+	From      []string   `json:"from"` // the old server list
 	To        []string   `json:"to"`
-	Old       string     `json:"old"` // SHA-256 of the content
+	Old       string     `json:"old"` // SHA-256 of the old content
 	New       string     `json:"new"`
-	Processes []identity `json:"processes"` // from before the change
+	Processes []identity `json:"processes"` // the apiserver's processes before the change
 }
 
 type stage string
@@ -35,32 +35,35 @@ type stage string
 const (
 	// stagePrepared means that the new file was written or is about to be.
 	stagePrepared stage = "prepared"
+
 	// stageRestoring means that the old file was restored or is about to be.
 	stageRestoring stage = "restoring"
 )
 
-// journal returns the path of the record.
+// journalPath returns the path of the journal file.
 func (c copies) journal() string { return filepath.Join(c.dir, c.prefix()+"change.json") }
 
-// finished returns the path of a file with the SHA-256 of a record that is finished, but could not be deleted.
+// finishedPath returns the path of a marker file. If the journal of a finished change cannot be deleted, the marker
+// holds that journal's SHA-256.
 func (c copies) finished() string { return filepath.Join(c.dir, c.prefix()+"finished") }
 
-// owner returns the path of the local lock of the file. That of an earlier release stays in use, so that the lock in etcd of a killed
-// process can be taken over.
+// lockPath returns the path of the local lock file. It prefers an existing lock file from an earlier release, because
+// the owner name in that file is needed to take over a killed process's lock in etcd.
 func (c copies) owner() string {
 	name := c.prefix() + "owner"
 	isEarlier := false
-	_ = c.inEarlier(func(dir *os.Root) error { // most hosts lack it
+	_ = c.inEarlier(func(dir *os.Root) error { // most hosts have no legacy directory
 		isEarlier = isFileOfRoot(dir, name) && unix.Access(filepath.Join(earlierCopies, name), unix.W_OK) == nil
 		return nil
 	})
+
 	if isEarlier {
 		return filepath.Join(earlierCopies, name)
 	}
 	return filepath.Join(c.dir, name)
 }
 
-// write durably replaces the record.
+// writeRecord durably replaces the journal file with r.
 func (c copies) write(r record) error {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err == nil {
@@ -72,21 +75,22 @@ func (c copies) write(r record) error {
 	return nil
 }
 
-// readJournal returns the content of the record. It returns [fs.ErrNotExist] for a finished record too.
+// readJournal returns the content of the journal file. It returns [fs.ErrNotExist] if the journal is missing or marked
+// as finished.
 func (c copies) readJournal() ([]byte, error) {
 	data, err := c.readFile(filepath.Base(c.journal()))
 	if err != nil {
 		return nil, err
 	}
 
-	finished, _ := c.readFile(filepath.Base(c.finished())) // most hosts have none
+	finished, _ := c.readFile(filepath.Base(c.finished())) // the marker file rarely exists
 	if string(finished) == sum(data) {
 		return nil, fs.ErrNotExist
 	}
 	return data, nil
 }
 
-// record reads the record; ok is false if there is none.
+// readRecord reads and decodes the journal file. ok is false if there is no unfinished change.
 func (c copies) record() (r record, ok bool, err error) {
 	data, err := c.readJournal()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -95,6 +99,7 @@ func (c copies) record() (r record, ok bool, err error) {
 	if errors.Is(err, fs.ErrPermission) {
 		return record{}, false, c.denied(err)
 	}
+
 	if err == nil {
 		err = json.Unmarshal(data, &r)
 	}
@@ -106,11 +111,13 @@ func (c copies) record() (r record, ok bool, err error) {
 			c.pathOf(filepath.Base(c.journal())), err),
 			"check that kube-apiserver is ready and has the right server list, then delete the journal file")
 	}
+
 	return r, true, nil
 }
 
-// forget durably removes the record. If it came back, a later change could be mistaken
-// for this one. If the record of an earlier release stays, forget marks it as finished.
+// removeRecord deletes the journal file. The deletion is durable, because a journal that reappeared after a crash could
+// be confused with a later change. If an earlier release's journal cannot be deleted, removeRecord marks it as
+// finished.
 func (c copies) forget() error {
 	if err := c.remove(filepath.Base(c.journal())); err != nil {
 		return fmt.Errorf("cannot delete the journal file for this change: %w", err)

@@ -22,21 +22,21 @@ import (
 )
 
 const (
-	// kubeTimeout bounds one request. An apiserver that is shutting down may never finish its
-	// answer.
+	// kubeTimeout limits one request to the Kubernetes API. An apiserver that is shutting down may never finish its response.
 	kubeTimeout = 10 * time.Second
-	// kubeAnswer is larger than any Kubernetes object: etcd accepts 1.5 MiB.
+
+	// maxKubeResponse is the size limit for a response, in bytes. Any Kubernetes object fits, because etcd accepts only 1.5 MiB.
 	kubeAnswer = 4 << 20
 )
 
 // KubeClient is a client of the Kubernetes API with the credentials of a kubeconfig.
 type KubeClient struct {
-	server string // URL without a slash at its end
+	server string // base URL without a trailing slash
 	http   *http.Client
 }
 
-// OpenKube returns a client for the current context of a kubeconfig. An invalid kubeconfig, and one
-// with which the server would not be verified, is a usage error.
+// OpenKube returns a client for the current context of a kubeconfig. It returns a usage error if the kubeconfig is
+// invalid or does not verify the server's certificate.
 func OpenKube(kubeconfig string) (*KubeClient, error) {
 	c, err := openKube(kubeconfig, nil)
 	if err != nil {
@@ -49,6 +49,7 @@ func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeCli
 	if err := textfile.CheckSize(kubeconfig); err != nil {
 		return nil, err
 	}
+
 	content, err := clientcmd.LoadFromFile(kubeconfig)
 	if err == nil {
 		err = clientcmd.ResolveLocalPaths(content)
@@ -59,10 +60,12 @@ func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeCli
 	if err := checkContext(content); err != nil {
 		return nil, err
 	}
+
 	config, err := clientcmd.NewDefaultClientConfig(*content, overrides).ClientConfig()
 	if err != nil {
 		return nil, err
 	}
+
 	server, _, err := rest.DefaultServerUrlFor(config)
 	switch {
 	case err != nil || server.User != nil:
@@ -73,6 +76,7 @@ func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeCli
 		return nil, fail.WithHint(errors.New("it sets insecure-skip-tls-verify, so the server would not be verified"),
 			"set certificate-authority in the kubeconfig instead")
 	}
+
 	config.Timeout = kubeTimeout
 	httpproxy.NameInErrors(config)
 	client, err := rest.HTTPClientFor(config)
@@ -80,16 +84,19 @@ func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeCli
 		return nil, err
 	}
 	client.CheckRedirect = noRedirect // do not send the token to another server
+
 	return &KubeClient{server: strings.TrimRight(server.String(), "/"), http: client}, nil
 }
 
-// checkContext refuses an incomplete context, with which client-go would be an anonymous client, and a login program: it
-// has no time limit, may wait for a browser, and an agent would run it as root.
+// checkContext rejects a kubeconfig whose current context is incomplete or uses a credential plugin. With an incomplete
+// context, client-go would connect anonymously. A plugin has no time limit, may wait for a browser, and would run as
+// root in the agent.
 func checkContext(c *api.Config) error {
 	current := c.Contexts[c.CurrentContext]
 	if current == nil {
 		return fmt.Errorf("its current context, %q, does not exist", c.CurrentContext)
 	}
+
 	user := c.AuthInfos[current.AuthInfo]
 	switch {
 	case user == nil || c.Clusters[current.Cluster] == nil:
@@ -101,7 +108,7 @@ func checkContext(c *api.Config) error {
 	return nil
 }
 
-// statusError is the error of an HTTP response, with the message of its Kubernetes Status.
+// statusError is an HTTP error response, with the message from its Kubernetes Status object.
 type statusError struct {
 	code    int
 	message string
@@ -121,11 +128,13 @@ func (c *KubeClient) do(ctx context.Context, method, path string, body []byte, o
 		request.Header.Set("Content-Type", "application/merge-patch+json")
 	}
 	request.Close = true // the apiserver may restart before the next request
+
 	answer, err := c.http.Do(request)
 	if err != nil {
 		return err
 	}
 	defer answer.Body.Close()
+
 	data, err := io.ReadAll(io.LimitReader(answer.Body, kubeAnswer))
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", method, c.server+path, err)
@@ -135,8 +144,9 @@ func (c *KubeClient) do(ctx context.Context, method, path string, body []byte, o
 		_ = json.Unmarshal(data, &said) // a proxy may not answer in JSON
 		return fmt.Errorf("%s: %w", c.server, &statusError{answer.StatusCode, cmp.Or(said.Message, http.StatusText(answer.StatusCode))})
 	}
+
 	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber() // numbers are written back unchanged
+	decoder.UseNumber() // preserve numbers exactly when the object is written back
 	if err := decoder.Decode(object); err != nil {
 		return fmt.Errorf("%s %s: %w", method, c.server+path, err)
 	}

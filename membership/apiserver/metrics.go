@@ -10,10 +10,10 @@ import (
 // Values of the label "result" of etcdha_apiserver_rewires_total.
 const (
 	resultDone   = "done"
-	resultFailed = "failed" // the old list is in place, or the log says what is not so
+	resultFailed = "failed" // the old list is still in place, unless the log says otherwise
 )
 
-// metrics are those of one follower, in a registry of their own.
+// metrics holds one follower's Prometheus metrics, in a separate registry.
 type metrics struct {
 	registry *prometheus.Registry
 
@@ -29,6 +29,7 @@ func newMetrics() *metrics {
 	gauge := func(name, help string) prometheus.Gauge {
 		return auto.NewGauge(prometheus.GaugeOpts{Namespace: "etcdha", Subsystem: "apiserver", Name: name, Help: help})
 	}
+
 	m.inStep = gauge("in_step",
 		"1 if the apiserver's configured and running server lists are known to match the etcd members, otherwise 0.")
 	m.refused = gauge("refused", "1 while the agent refuses to update an outdated server list and an operator must act, for example "+
@@ -40,6 +41,7 @@ func newMetrics() *metrics {
 		"1970; 0 if this has not happened since the agent started.")
 	m.reported = gauge("last_report_timestamp_seconds", "When the agent last reported the apiserver's server list to etcd, in seconds "+
 		"since 1970; 0 if this has not happened since the agent started.")
+
 	m.rewires = auto.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "etcdha", Subsystem: "apiserver", Name: "rewires_total",
 		Help: "Attempts to change the apiserver's server list, by result: done or failed.",
@@ -48,8 +50,9 @@ func newMetrics() *metrics {
 		Namespace: "etcdha", Subsystem: "apiserver", Name: "config_update_failures_total",
 		Help: "Failed attempts to write the server list to kubeadm's configuration in the cluster.",
 	})
+
 	for _, result := range []string{resultDone, resultFailed} {
-		m.rewires.WithLabelValues(result) // so that the first one is an increase
+		m.rewires.WithLabelValues(result) // start at 0, so that the first rewiring shows as an increase
 	}
 	return m
 }

@@ -14,6 +14,7 @@ func (c *KubeClient) AnnotateNode(ctx context.Context, node, key, value string) 
 	if err != nil {
 		return err
 	}
+
 	if err := c.do(ctx, http.MethodPatch, "/api/v1/nodes/"+url.PathEscape(node), patch, new(struct{})); err != nil {
 		return fmt.Errorf("annotate Node %s: %w", node, err)
 	}

@@ -23,25 +23,27 @@ import (
 )
 
 const (
-	// probeTimeout is longer than an apiserver waits for etcd in its own check, 2 s.
+	// probeTimeout limits one readiness request. It exceeds the 2 s that the apiserver's own check waits for etcd.
 	probeTimeout = 5 * time.Second
-	// maxHealth is larger than the list of checks of an apiserver.
+
+	// maxReadyzSize is the size limit for a /readyz response, in bytes. An apiserver's list of checks is smaller.
 	maxHealth = 64 << 10
-	// etcdPassed is the line of a passed etcd check.
+
+	// etcdPassed is the line in a /readyz response that shows a passed etcd check.
 	etcdPassed = "[+]etcd ok"
-	// defaultCertDir holds the self-signed certificate of an apiserver without
-	// --tls-cert-file.
+
+	// defaultCertDir is where an apiserver stores its self-signed certificate if --tls-cert-file is not set.
 	defaultCertDir = "/var/run/kubernetes"
 )
 
-// NewProber returns a prober that verifies apiservers with the certificates in the file of
-// one of them. That apiserver, at [OwnAddress], must present the certificate of its
-// --tls-cert-file, or one that chains to it or to its --client-ca-file. The others must
-// present a certificate for their address, signed by a CA in --client-ca-file,
-// --kubelet-certificate-authority, --tls-cert-file or the system's pool.
+// NewProber returns a prober that verifies apiservers with the certificates named in f.
 //
-// The prober presents --kubelet-client-certificate if it is set, because anonymous requests
-// may be disabled. All files are read again for each request.
+// The local apiserver, at [OwnAddress], must present the certificate in --tls-cert-file, or a certificate that chains
+// to --tls-cert-file or --client-ca-file. Every other apiserver must present a certificate for its address, signed by a
+// CA in --client-ca-file, --kubelet-certificate-authority, --tls-cert-file or the system pool.
+//
+// The prober presents --kubelet-client-certificate if that flag is set, because anonymous requests may be disabled. All
+// files are read again for each request.
 func NewProber(f *etcdservers.File) Prober { return &prober{file: f, own: OwnAddress(f)} }
 
 type prober struct {
@@ -59,8 +61,11 @@ func (p *prober) Ready(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
+	// Try the client certificate first, and fall back to an anonymous request.
 	if client != nil {
 		certified := config.Clone()
 		certified.Certificates = []tls.Certificate{*client}
@@ -71,13 +76,13 @@ func (p *prober) Ready(ctx context.Context, address string) error {
 	return ask(ctx, address, config)
 }
 
-// errNotAllowed means that the apiserver refuses to report its health.
+// errNotAllowed means that the apiserver rejected the readiness request as unauthorized or forbidden.
 var errNotAllowed = errors.New("not allowed to check the apiserver's readiness")
 
 // noRedirect makes a client return redirects instead of following them.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// ask asks an apiserver for the results of its checks.
+// getReadyz requests an apiserver's /readyz and returns an error unless the apiserver is ready.
 func ask(ctx context.Context, address string, config *tls.Config) error {
 	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
 	client := &http.Client{Transport: transport, CheckRedirect: noRedirect}
@@ -85,11 +90,13 @@ func ask(ctx context.Context, address string, config *tls.Config) error {
 	if err != nil {
 		return fmt.Errorf("ask %s: %w", address, err)
 	}
+
 	response, err := client.Do(request)
 	if err != nil {
-		return unanswered(address, errors.Unwrap(err)) // of *url.Error, which repeats the URL
+		return unanswered(address, errors.Unwrap(err)) // drop the *url.Error wrapper, which repeats the URL
 	}
 	defer response.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxHealth))
 	if err != nil {
 		return unanswered(address, err)
@@ -97,22 +104,25 @@ func ask(ctx context.Context, address string, config *tls.Config) error {
 	return judge(address, response.StatusCode, string(body))
 }
 
-// unanswered returns the error of a request that got no answer. kube-apiserver opens its port before it can answer, and
-// breaks connections off when it ends, so it is an [ErrNotReady]. It is not if the certificate or the protocol is wrong,
-// because then another server listens there.
+// requestError wraps the error of a request that got no response.
+//
+// A timeout or a refused or broken connection becomes [ErrNotReady], because kube-apiserver opens its port before it
+// can respond and drops connections when it exits. A certificate or protocol error does not, because it indicates that
+// a different server listens on the port.
 func unanswered(address string, err error) error {
 	failed, ok := errors.AsType[net.Error](err)
 	silent := ok && failed.Timeout()
 	for _, end := range []error{syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EPIPE, io.EOF, io.ErrUnexpectedEOF} {
 		silent = silent || errors.Is(err, end)
 	}
+
 	if err = fmt.Errorf("ask %s: %w", address, err); silent {
 		return fail.As(ErrNotReady, err)
 	}
 	return err
 }
 
-// judge evaluates the results of the checks.
+// checkReadyz returns an error unless a /readyz response shows a ready apiserver with a passed etcd check.
 func judge(address string, status int, body string) error {
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
@@ -124,9 +134,11 @@ func judge(address string, status int, body string) error {
 	case status == http.StatusOK:
 		return fmt.Errorf("%s is ready, but its readiness report does not include an etcd check", address)
 	}
+
 	if failed := anonymous.FailedChecks(body); len(failed) > 0 {
 		return fail.As(ErrNotReady, fmt.Errorf("%s is not ready: %s failed", address, strings.Join(failed, ", ")))
 	}
+
 	err := fmt.Errorf("%s is not ready: status %d", address, status)
 	if status >= http.StatusInternalServerError {
 		return fail.As(ErrNotReady, err)
@@ -136,12 +148,13 @@ func judge(address string, status int, body string) error {
 
 func lines(text string) []string { return strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n") }
 
-// trust returns the TLS settings that verify an apiserver.
+// tlsConfig returns the TLS settings that verify the apiserver at address.
 func (p *prober) trust(address string) (*tls.Config, error) {
 	serving, err := p.certificates(p.servingFile())
 	if err != nil {
 		return nil, err
 	}
+
 	roots := x509.NewCertPool()
 	own := address == p.own
 	if !own {
@@ -149,11 +162,13 @@ func (p *prober) trust(address string) (*tls.Config, error) {
 			roots = system
 		}
 	}
+
 	for _, c := range serving {
 		if c.IsCA || own {
 			roots.AddCert(c)
 		}
 	}
+
 	for _, flag := range []string{"--client-ca-file", "--kubelet-certificate-authority"} {
 		cas, err := p.certificates(hostFile(p.file, flag))
 		if err != nil {
@@ -163,17 +178,19 @@ func (p *prober) trust(address string) (*tls.Config, error) {
 			roots.AddCert(c)
 		}
 	}
+
 	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}
 	if own {
-		// The certificate may not be valid for loopback. Check instead that it is the one in
-		// the file, or is signed by the same CAs.
+		// The certificate may not cover the loopback address, so skip the standard verification. Instead, require the
+		// configured serving certificate or a certificate signed by a trusted CA.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(s tls.ConnectionState) error { return isOwn(s, serving, roots) }
 	}
 	return config, nil
 }
 
-// isOwn refuses a certificate that does not belong to the apiserver of the file.
+// verifyOwn returns an error unless the peer presents the local apiserver's serving certificate or a certificate that
+// chains to roots.
 func isOwn(s tls.ConnectionState, serving []*x509.Certificate, roots *x509.CertPool) error {
 	shown := s.PeerCertificates
 	if len(shown) == 0 {
@@ -182,6 +199,7 @@ func isOwn(s tls.ConnectionState, serving []*x509.Certificate, roots *x509.CertP
 	if len(serving) > 0 && shown[0].Equal(serving[0]) {
 		return nil
 	}
+
 	between := x509.NewCertPool()
 	for _, c := range shown[1:] {
 		between.AddCert(c)
@@ -195,22 +213,25 @@ func (p *prober) servingFile() string {
 	if name := hostFile(p.file, "--tls-cert-file"); name != "" {
 		return name
 	}
+
 	dir, _ := p.file.Value("--cert-dir")
 	if dir == "" {
 		dir = defaultCertDir
 	}
+
 	name := p.file.HostPath(path.Join(dir, "apiserver.crt"))
 	if _, err := os.Stat(name); err != nil {
-		return "" // it exists only inside the container
+		return "" // the certificate exists only inside the container
 	}
 	return name
 }
 
-// certificates reads a PEM file; none if name is "".
+// certificates reads the certificates in a PEM file. It returns nil if name is empty.
 func (p *prober) certificates(name string) ([]*x509.Certificate, error) {
 	if name == "" {
 		return nil, nil
 	}
+
 	data, err := textfile.Read(name)
 	if err != nil {
 		return nil, fmt.Errorf("read certificate: %w", err)
@@ -229,6 +250,7 @@ func (p *prober) clientCertificate() (*tls.Certificate, error) {
 	if cert == "" || key == "" {
 		return nil, nil
 	}
+
 	pair, err := textfile.KeyPair(cert, key)
 	if err != nil {
 		return nil, fmt.Errorf("load the certificate of --kubelet-client-certificate: %w", err)

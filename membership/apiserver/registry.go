@@ -10,50 +10,52 @@ import (
 	"time"
 )
 
-// Withdrawal marks a member that is about to be removed. Its key contains the member ID. A
-// restore creates new IDs, so old marks have no effect after it.
+// Withdrawal marks a member that is about to be removed. The mark is stored in etcd under the member's ID. A restore
+// assigns new member IDs, so restored marks have no effect.
 type Withdrawal struct {
 	ID       uint64
 	Name     string
 	Who      string
 	Since    time.Time
-	Revision int64 // etcd revision of the mark
+	Revision int64 // etcd revision at which the withdrawal was written
 }
 
-// Report says which servers an apiserver uses. Its host writes it after it has seen the
+// Report records which etcd servers an apiserver uses. The apiserver's host writes the report after it has seen the
 // process ready with these servers.
 type Report struct {
 	Host      string   `json:"host"`      // hostname
-	Addresses []string `json:"addresses"` // that the apiserver may have announced
+	Addresses []string `json:"addresses"` // addresses that the apiserver may have advertised
 	File      string   `json:"file"`
 	Topology  Topology `json:"topology"`
 	Servers   []string `json:"servers"`
-	// Members are the IDs of the members that the servers belong to.
-	ClusterID uint64    `json:"clusterID"`
-	Members   []uint64  `json:"members"`
-	Agent     bool      `json:"agent"` // an agent keeps the list up to date
-	At        time.Time `json:"at"`
-	// Revision of etcd at which the members were read: the host knows all marks up to it.
+
+	// ClusterID and Members identify the cluster and the members that the servers belong to.
+	ClusterID uint64   `json:"clusterID"`
+	Members   []uint64 `json:"members"`
+
+	Agent bool      `json:"agent"` // an agent keeps the server list up to date
+	At    time.Time `json:"at"`
+
+	// Revision is the etcd revision at which the members were read. The host has seen all withdrawals up to this revision.
 	Revision int64 `json:"revision"`
 }
 
-// Followed reports whether the apiserver has a running agent. An agent that has missed two
-// renewals counts as ended.
+// Followed reports whether the apiserver has a running agent. An agent that has missed two report renewals is considered stopped.
 func (r *Report) Followed(now time.Time) bool { return r.Agent && now.Sub(r.At) < agentStale }
 
-// agentStale allows one missed renewal.
+// agentStale is the report age at which an agent is considered stopped. It allows for one missed renewal.
 const agentStale = 2 * renewal
 
-// Endpoint is an apiserver. It is known from default/kubernetes, from the report of its
-// host, or from both.
+// Endpoint describes an apiserver. The information comes from the Endpoints object default/kubernetes, from the host's
+// report, or from both.
 type Endpoint struct {
-	Address string // IP; "" if only the report is known
+	Address string // IP address; empty if the apiserver is known only from its report
 	Port    int    // 0 if unknown
 	Report  *Report
-	pod     *Report // what its pod shows, if that also counts
+	pod     *Report // additional report derived from the apiserver's pod, or nil
 }
 
-// Label returns the name of the apiserver for people.
+// Label returns a human-readable name for the apiserver.
 func (e Endpoint) Label() string {
 	switch {
 	case e.Report == nil:
@@ -64,7 +66,7 @@ func (e Endpoint) Label() string {
 	return e.Report.Host + " (" + e.Address + ")"
 }
 
-// HostPort returns host:port of an apiserver whose address and port are known.
+// HostPort returns the apiserver's address as host:port. Both Address and Port must be known.
 func (e Endpoint) HostPort() string { return net.JoinHostPort(e.Address, strconv.Itoa(e.Port)) }
 
 // Called reports whether host is the name or an address of the apiserver's host.
@@ -72,6 +74,7 @@ func (e Endpoint) Called(host string) bool {
 	if host == e.Address && host != "" || e.Report != nil && strings.EqualFold(host, e.Report.Host) {
 		return true
 	}
+
 	ip, err := netip.ParseAddr(host)
 	if err != nil {
 		return false
@@ -84,31 +87,37 @@ func sameIP(ip netip.Addr, address string) bool {
 	return err == nil && ip.Unmap().WithZone("") == other.Unmap().WithZone("")
 }
 
-// Registry is how apiservers and operators coordinate through etcd.
+// Registry stores withdrawals and reports in etcd, so that apiserver hosts and operators can coordinate.
 type Registry interface {
-	// Withdraw marks members. It replaces an earlier mark.
+	// Withdraw marks members for removal. It replaces a member's earlier mark.
 	Withdraw(ctx context.Context, marks ...Withdrawal) error
-	// Readmit removes marks.
+
+	// Readmit cancels the withdrawal of the given members.
 	Readmit(ctx context.Context, ids ...uint64) error
-	// Withdrawals returns all marks, and the revision at which they were read.
+
+	// Withdrawals returns all withdrawals, and the revision at which they were read.
 	Withdrawals(ctx context.Context) ([]Withdrawal, int64, error)
-	// Report writes the report of a host and file.
+
+	// Report stores r under its host and file name.
 	Report(ctx context.Context, r Report) error
-	// Forget removes the report of a host and file.
+
+	// Forget deletes the report that is stored under r's host and file name.
 	Forget(ctx context.Context, r Report) error
-	// Endpoints returns the apiservers of the cluster: those in default/kubernetes, read from
-	// etcd, and those with a report. It is a [fail.ErrUnsafe] if default/kubernetes cannot
-	// be decoded.
+
+	// Endpoints returns the apiservers that have a report or are listed in the Endpoints object default/kubernetes. It
+	// reads that object directly from etcd, and returns [fail.ErrUnsafe] if the object cannot be decoded.
 	Endpoints(ctx context.Context) ([]Endpoint, error)
-	// Kubernetes reports whether that etcd stores Kubernetes objects.
+
+	// Kubernetes reports whether the etcd cluster stores Kubernetes objects.
 	Kubernetes(ctx context.Context) (bool, error)
 }
 
-// Unconfirmed returns the apiservers that have not confirmed, since the mark, that they do
-// not use the member. It omits those excused by hostname or address. It is pure.
+// Unconfirmed returns the apiservers that have not yet confirmed that they no longer use a withdrawn member. Reports
+// from before the withdrawal are not confirmations. Apiservers whose hostname or address is in excused are skipped.
+// Unconfirmed has no side effects.
 //
-// An apiserver with a report counts even if default/kubernetes does not name it: it may be
-// restarting, or its host may be down, and it comes back with its old list.
+// An apiserver with a report must confirm even if default/kubernetes does not list it. It may be restarting, or its
+// host may be down, and it would come back with its old server list.
 func Unconfirmed(endpoints []Endpoint, clusterID uint64, mark Withdrawal, excused []string) []Endpoint {
 	var out []Endpoint
 	for _, e := range endpoints {
@@ -119,8 +128,8 @@ func Unconfirmed(endpoints []Endpoint, clusterID uint64, mark Withdrawal, excuse
 	return out
 }
 
-// confirms reports whether the apiserver has reported since the mark that it does not use
-// the member, or its pod shows that. A report without any member confirms nothing.
+// confirms reports whether the apiserver is known not to use the withdrawn member. The evidence is either the
+// apiserver's pod or a report made after the withdrawal. A report that lists no members proves nothing.
 func (e Endpoint) confirms(clusterID uint64, mark Withdrawal) bool {
 	return slices.ContainsFunc([]*Report{e.Report, e.pod}, func(r *Report) bool {
 		return r != nil && r.Revision >= mark.Revision && r.ClusterID == clusterID && len(r.Members) > 0 && !slices.Contains(r.Members, mark.ID)

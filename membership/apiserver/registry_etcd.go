@@ -27,33 +27,34 @@ const (
 	reportPrefix    = Prefix + "apiserver/"
 )
 
-// ErrAlarmed means that an alarm forbids writes, so that marks and reports cannot be written.
+// ErrAlarmed means that an etcd alarm blocks writes, so withdrawals and reports cannot be stored.
 var ErrAlarmed = errors.New("an alarm forbids writes")
 
-// registryRequest bounds one request, so that there is time for the next endpoint if one
-// does not answer.
+// registryTimeout limits one request, so that an unresponsive endpoint leaves time to try the next endpoint.
 const registryRequest = 2 * time.Second
 
-// EtcdRegistry is the [Registry] in a real etcd. It is safe for concurrent use.
+// EtcdRegistry implements [Registry] on an etcd cluster. It is safe for concurrent use.
 type EtcdRegistry struct {
 	conn   func(endpoint string) (*grpc.ClientConn, error)
-	prefix string // of Kubernetes; it ends in a slash
+	prefix string // prefix of the Kubernetes keys, with a trailing slash
 
 	endpoints *etcdclient.Endpoints
 
 	mu      sync.Mutex
-	cluster uint64       // ID of the cluster that answered first; 0 before that
-	members []*pb.Member // at the last request
+	cluster uint64       // cluster ID from the first response; 0 until a response arrives
+	members []*pb.Member // member list from the most recent request
 }
 
-// NewRegistry returns a registry at the endpoints. conn returns the connection to one of
-// them; the caller closes it. If all endpoints are gone, the registry uses members that
-// were added later. prefix is kube-apiserver's --etcd-prefix; "" is its default.
+// NewRegistry returns a registry that uses the given etcd endpoints. If all of them become unavailable, the registry
+// falls back to members that were added later.
+//
+// conn returns the connection to an endpoint; the caller closes these connections. prefix is kube-apiserver's
+// --etcd-prefix, or "" for the default.
 func NewRegistry(conn func(endpoint string) (*grpc.ClientConn, error), endpoints []string, prefix string) *EtcdRegistry {
 	return &EtcdRegistry{conn: conn, endpoints: etcdclient.NewEndpoints(endpoints), prefix: keysOf(prefix)}
 }
 
-// mark is the value of a withdrawal's key.
+// mark is the JSON value that is stored in etcd for a withdrawal.
 type mark struct {
 	Name  string    `json:"name"`
 	Who   string    `json:"who"`
@@ -65,6 +66,7 @@ func (r *EtcdRegistry) Withdraw(ctx context.Context, marks ...Withdrawal) error 
 	if len(marks) == 0 {
 		return nil
 	}
+
 	var ops []clientv3.Op
 	for _, m := range marks {
 		value, err := json.Marshal(mark{m.Name, m.Who, m.Since.UTC()})
@@ -73,6 +75,7 @@ func (r *EtcdRegistry) Withdraw(ctx context.Context, marks ...Withdrawal) error 
 		}
 		ops = append(ops, clientv3.OpPut(withdrawnPrefix+formatID(m.ID), string(value)))
 	}
+
 	return r.write(ctx, ops...)
 }
 
@@ -81,6 +84,7 @@ func (r *EtcdRegistry) Readmit(ctx context.Context, ids ...uint64) error {
 	if len(ids) == 0 {
 		return nil
 	}
+
 	var ops []clientv3.Op
 	for _, id := range ids {
 		ops = append(ops, clientv3.OpDelete(withdrawnPrefix+formatID(id)))
@@ -88,7 +92,7 @@ func (r *EtcdRegistry) Readmit(ctx context.Context, ids ...uint64) error {
 	return r.write(ctx, ops...)
 }
 
-// Withdrawals implements [Registry]. A mark whose value cannot be decoded still counts.
+// Withdrawals implements [Registry]. It includes withdrawals whose value cannot be decoded.
 func (r *EtcdRegistry) Withdrawals(ctx context.Context) ([]Withdrawal, int64, error) {
 	var found *clientv3.GetResponse
 	if err := r.do(ctx, func(ctx context.Context, kv clientv3.KV) (err error) {
@@ -97,16 +101,19 @@ func (r *EtcdRegistry) Withdrawals(ctx context.Context) ([]Withdrawal, int64, er
 	}); err != nil {
 		return nil, 0, err
 	}
+
 	var marks []Withdrawal
 	for _, kv := range found.Kvs {
 		id, err := strconv.ParseUint(strings.TrimPrefix(string(kv.Key), withdrawnPrefix), 16, 64)
 		if err != nil {
-			continue // not a mark
+			continue // the key does not end in a member ID
 		}
+
 		var m mark
 		_ = json.Unmarshal(kv.Value, &m)
 		marks = append(marks, Withdrawal{ID: id, Name: m.Name, Who: m.Who, Since: m.Since, Revision: kv.ModRevision})
 	}
+
 	return marks, found.Header.GetRevision(), nil
 }
 
@@ -115,6 +122,7 @@ func (r *EtcdRegistry) Report(ctx context.Context, report Report) error {
 	if report.Host == "" || strings.Contains(report.Host, "/") || !path.IsAbs(report.File) {
 		return fail.Usagef("cannot report the apiserver's server list: invalid host or file (host %q, file %q)", report.Host, report.File)
 	}
+
 	report.At = report.At.UTC()
 	value, err := json.Marshal(report)
 	if err != nil {
@@ -152,6 +160,7 @@ func (r *EtcdRegistry) Endpoints(ctx context.Context) ([]Endpoint, error) {
 	}); err != nil {
 		return nil, err
 	}
+
 	var kvs [3][]*mvccpb.KeyValue
 	if len(found.Responses) != len(kvs) {
 		return nil, fmt.Errorf("etcd returned results for only %d of %d read requests", len(found.Responses), len(kvs))
@@ -159,6 +168,7 @@ func (r *EtcdRegistry) Endpoints(ctx context.Context) ([]Endpoint, error) {
 	for i := range kvs {
 		kvs[i] = found.Responses[i].GetResponseRange().GetKvs()
 	}
+
 	named, err := namedEndpoints(kvs[0], kvs[1])
 	if err != nil {
 		return nil, err
@@ -167,13 +177,14 @@ func (r *EtcdRegistry) Endpoints(ctx context.Context) ([]Endpoint, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	endpoints := withReports(named, reports, found.Header.GetClusterId())
 	r.addPods(ctx, endpoints)
 	return endpoints, nil
 }
 
-// write writes all or nothing. If the answer is lost, the write is sent again to another
-// endpoint, which is harmless because it writes the same.
+// write applies ops in a single transaction. If the response is lost, the transaction is sent again to another
+// endpoint. The retry is harmless, because it writes the same values.
 func (r *EtcdRegistry) write(ctx context.Context, ops ...clientv3.Op) error {
 	return r.do(ctx, func(ctx context.Context, kv clientv3.KV) error {
 		_, err := kv.Txn(ctx).Then(ops...).Commit()
@@ -192,15 +203,16 @@ func (r *EtcdRegistry) do(ctx context.Context, request func(context.Context, cli
 	})
 }
 
-// once sends a request to one endpoint. It refuses an endpoint of another cluster than
-// before.
+// tryEndpoint sends a request to one endpoint. It fails if the endpoint belongs to a different cluster than earlier endpoints.
 func (r *EtcdRegistry) once(ctx context.Context, endpoint string, request func(context.Context, clientv3.KV) error) error {
 	conn, err := r.conn(endpoint)
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, registryRequest)
 	defer cancel()
+
 	members, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		return etcdclient.Explain(endpoint, err)
@@ -208,35 +220,41 @@ func (r *EtcdRegistry) once(ctx context.Context, endpoint string, request func(c
 	if err := r.pin(endpoint, members); err != nil {
 		return err
 	}
+
 	if err := request(ctx, clientv3.NewKVFromKVClient(pb.NewKVClient(conn), nil)); err != nil {
 		return explain(endpoint, err)
 	}
+
 	for _, m := range members.Members {
 		r.endpoints.Learn(m.ClientURLs)
 	}
 	return nil
 }
 
-// pin returns an error if the endpoint belongs to another cluster than the first one.
+// pinCluster remembers the first cluster ID that it sees, and rejects endpoints of any other cluster. It also records
+// the member list.
 func (r *EtcdRegistry) pin(endpoint string, list *pb.MemberListResponse) error {
 	cluster := list.GetHeader().GetClusterId()
 	if cluster == 0 {
 		return fail.WithHint(fmt.Errorf("%s: the endpoint is a proxy and does not report a cluster ID", endpoint),
 			"pass the client URLs of the members themselves")
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.cluster == 0 {
 		r.cluster = cluster
 	}
 	if r.cluster != cluster {
 		return fmt.Errorf("%s belongs to cluster %s, but the expected cluster is %s", endpoint, formatID(cluster), formatID(r.cluster))
 	}
+
 	r.members = list.Members
 	return nil
 }
 
-// registryRole is the hint for a user who lacks permissions in etcd.
+// registryRoleHint is the hint for a user who lacks permissions in etcd.
 const registryRole = `the etcd user must be allowed to write keys under etcdha/ and to read the apiserver addresses: ` +
 	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. ` +
 	`Also grant read on /registry/services/endpoints/default/kubernetes and /registry/masterleases/ --prefix`

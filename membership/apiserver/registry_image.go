@@ -13,8 +13,9 @@ import (
 	"github.com/etcdha/etcdha/internal/kubeobject"
 )
 
-// EtcdImage returns the image for a new member that runs a version of etcd, such as "3.6.5". It is that of the static pods of the other members, by
-// preference with this version in its tag, or else the one in kubeadm's configuration. It is "" if etcd stores neither.
+// EtcdImage returns the container image for a new member that runs the given etcd version, such as "3.6.5". It takes
+// the image from the existing members' static pods, and prefers a tag with that version. If there are no such pods, it
+// uses kubeadm's configuration. It returns "" if etcd stores neither source.
 func (r *EtcdRegistry) EtcdImage(ctx context.Context, version string) (string, error) {
 	var pods, config *clientv3.GetResponse
 	if err := r.do(ctx, func(ctx context.Context, kv clientv3.KV) (err error) {
@@ -25,6 +26,7 @@ func (r *EtcdRegistry) EtcdImage(ctx context.Context, version string) (string, e
 	}); err != nil {
 		return "", err
 	}
+
 	if image := imageOfPods(pods.Kvs, version); image != "" || len(config.Kvs) == 0 {
 		return image, nil
 	}
@@ -40,6 +42,7 @@ func imageOfPods(kvs []*mvccpb.KeyValue, version string) (image string) {
 		if _, static := pod.Annotations[corev1.MirrorPodAnnotationKey]; !static || pod.Name != "etcd-"+pod.Spec.NodeName {
 			continue
 		}
+
 		own := pod.Spec.Containers[0].Image
 		if strings.Contains(own, ":"+version) || strings.Contains(own, ":v"+version) {
 			return own
@@ -49,7 +52,8 @@ func imageOfPods(kvs []*mvccpb.KeyValue, version string) (image string) {
 	return image
 }
 
-// imageOfKubeadm follows GetEtcdImage in cmd/kubeadm/app/images of Kubernetes. Its default tags are a version with the build number 0.
+// imageOfKubeadm returns the etcd image that kubeadm would use with the given ConfigMap. It mirrors GetEtcdImage in
+// Kubernetes' cmd/kubeadm/app/images. kubeadm's default tag is the version followed by "-0".
 func imageOfKubeadm(object []byte, version string) string {
 	var configMap corev1.ConfigMap
 	var config struct {
@@ -61,6 +65,7 @@ func imageOfKubeadm(object []byte, version string) string {
 	if kubeobject.Decode(object, &configMap) != nil || yaml.Unmarshal([]byte(configMap.Data["ClusterConfiguration"]), &config) != nil || config.Etcd.Local == nil {
 		return ""
 	}
+
 	local := config.Etcd.Local
 	return cmp.Or(local.ImageRepository, config.ImageRepository, "registry.k8s.io") + "/etcd:" + cmp.Or(local.ImageTag, version+"-0")
 }

@@ -17,23 +17,22 @@ import (
 // DefaultEtcdPrefix is the default of kube-apiserver's --etcd-prefix.
 const DefaultEtcdPrefix = "/registry"
 
-// Keys of kube-apiserver, below its prefix.
+// Keys that kube-apiserver writes to etcd, relative to its --etcd-prefix.
 const (
 	endpointsKey = "services/endpoints/default/kubernetes"
-	// leasesPrefix has a key for each apiserver, named by its address. The key expires if
-	// the apiserver does not renew it.
+
+	// leasesPrefix is the prefix of the apiservers' lease keys. Each key is named after an apiserver's address, and
+	// expires unless that apiserver renews it.
 	leasesPrefix = "masterleases/"
 )
 
-// keysOf returns the prefix of all Kubernetes keys, as k8s.io/apiserver, storage/etcd3,
-// computes it.
+// keyPrefix returns the prefix of all Kubernetes keys for an --etcd-prefix value. It mirrors storage/etcd3 in k8s.io/apiserver.
 func keysOf(prefix string) string {
 	return strings.TrimSuffix(path.Join("/", cmp.Or(prefix, DefaultEtcdPrefix)), "/") + "/"
 }
 
-// namedEndpoints returns the apiservers that Kubernetes knows: those in default/kubernetes,
-// and those with a lease, which appear there a moment later. If default/kubernetes cannot
-// be decoded, the keys of the leases are enough.
+// registeredEndpoints returns the apiservers that are listed in default/kubernetes or hold a lease. A new apiserver has
+// a lease shortly before it is listed. If default/kubernetes cannot be decoded, the lease keys alone are used.
 func namedEndpoints(endpoints, leases []*mvccpb.KeyValue) ([]Endpoint, error) {
 	var named []Endpoint
 	port := 0
@@ -42,6 +41,7 @@ func namedEndpoints(endpoints, leases []*mvccpb.KeyValue) ([]Endpoint, error) {
 		if err != nil && len(leases) == 0 {
 			return nil, fail.Unsafef("read the apiservers from %s: %w", kv.Key, err)
 		}
+
 		for _, e := range found {
 			port = e.Port
 			if !slices.ContainsFunc(named, func(n Endpoint) bool { return n.Called(e.Address) && n.Port == e.Port }) {
@@ -49,30 +49,34 @@ func namedEndpoints(endpoints, leases []*mvccpb.KeyValue) ([]Endpoint, error) {
 			}
 		}
 	}
+
 	for _, kv := range leases {
 		address := path.Base(string(kv.Key))
 		if !slices.ContainsFunc(named, func(n Endpoint) bool { return n.Called(address) }) {
 			named = append(named, Endpoint{Address: address, Port: port})
 		}
 	}
+
 	return named, nil
 }
 
-// storedEndpoints is the type of default/kubernetes.
+// storedEndpoints is the Go type of the Kubernetes object default/kubernetes.
 type storedEndpoints = corev1.Endpoints //nolint:staticcheck // deprecated for clients, and still what kube-apiserver stores
 
-// decodeEndpoints reads the apiservers in a stored default/kubernetes.
+// decodeEndpoints decodes the Endpoints object default/kubernetes and returns the apiservers that it lists.
 func decodeEndpoints(value []byte) ([]Endpoint, error) {
 	var object storedEndpoints
 	if err := kubeobject.Decode(value, &object); err != nil {
 		return nil, err
 	}
+
 	var out []Endpoint
 	for _, s := range object.Subsets {
 		port := 0
 		if len(s.Ports) > 0 && s.Ports[0].Port > 0 && s.Ports[0].Port <= math.MaxUint16 {
 			port = int(s.Ports[0].Port)
 		}
+
 		for _, a := range slices.Concat(s.Addresses, s.NotReadyAddresses) {
 			out = append(out, Endpoint{Address: a.IP, Port: port})
 		}

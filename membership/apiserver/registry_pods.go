@@ -15,21 +15,27 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// podsPrefix begins the keys of the pods of apiservers. If an apiserver is a static pod, kubelet writes a copy of the pod
-// that runs, and kubeadm calls it kube-apiserver-NODE.
+// podsPrefix is the key prefix of the apiservers' pods. For each running static pod, kubelet creates a mirror pod. With
+// kubeadm, the apiserver's mirror pod is named kube-apiserver-NODE.
 const podsPrefix = "pods/kube-system/kube-apiserver-"
 
-// nodesPrefix begins the keys of Nodes.
+// nodesPrefix is the key prefix of Node objects.
 const nodesPrefix = "minions/"
 
-// addPods adds what the pods of apiservers show, in place of a report that is missing or of another cluster, or as a newer one
-// if the list is still that of the last report. While an agent or a user changes the list, only the report shows that the
-// apiserver is ready with it. The user may lack the right to read pods, so errors are ignored: the hosts then have to report.
+// addPods supplements the endpoints with reports derived from the apiservers' pods. A pod is used in these cases:
+//   - The host has no report, or only a report from another cluster.
+//   - The host has no agent, and the pod has the same server list as the host's last report.
+//
+// Otherwise the list may be changing, and only the host's report proves that the apiserver is ready with it.
+//
+// Errors are ignored, because the etcd user may lack permission to read pods. Each host must then write its own report.
 func (r *EtcdRegistry) addPods(ctx context.Context, endpoints []Endpoint) {
 	pods := r.pods(ctx)
+
 	r.mu.Lock()
 	m := &Membership{ClusterID: r.cluster, Members: membersOf(r.members)}
 	r.mu.Unlock()
+
 	for _, kv := range pods {
 		report, port := podReport(kv, m)
 		for i := range endpoints {
@@ -37,6 +43,7 @@ func (r *EtcdRegistry) addPods(ctx context.Context, endpoints []Endpoint) {
 			if report == nil || !(Endpoint{Report: report}).Called(e.Address) || e.Port != 0 && strconv.Itoa(e.Port) != port {
 				continue
 			}
+
 			switch last := e.Report; {
 			case last == nil:
 				e.Report = report
@@ -58,7 +65,7 @@ func (r *EtcdRegistry) pods(ctx context.Context) (pods []*mvccpb.KeyValue) {
 	return pods
 }
 
-// PodHosts returns the addresses of the nodes that have the pod of an apiserver, as far as the pods can be read. Unlike
+// PodHosts returns the addresses of the nodes that have an apiserver pod. It skips pods that cannot be read. Unlike
 // [EtcdRegistry.Endpoints], it includes apiservers that cannot connect to etcd.
 func (r *EtcdRegistry) PodHosts(ctx context.Context) (addresses []string) {
 	for _, kv := range r.pods(ctx) {
@@ -71,9 +78,9 @@ func (r *EtcdRegistry) PodHosts(ctx context.Context) (addresses []string) {
 	return addresses
 }
 
-// lacksNode reports whether a Node is known to be deleted. Kubernetes deletes its pods only about a minute later.
+// isNodeDeleted reports whether a Node is known to be deleted. A deleted Node's pods remain for about a minute.
 func (r *EtcdRegistry) lacksNode(ctx context.Context, name string) (isDeleted bool) {
-	_ = r.do(ctx, func(ctx context.Context, kv clientv3.KV) error { // the user may lack the right
+	_ = r.do(ctx, func(ctx context.Context, kv clientv3.KV) error { // the etcd user may lack permission to read Nodes
 		found, err := kv.Get(ctx, r.prefix+nodesPrefix+name, clientv3.WithCountOnly())
 		isDeleted = err == nil && found.Count == 0
 		return err
@@ -89,25 +96,29 @@ func membersOf(list []*pb.Member) []Member {
 	return members
 }
 
-// podReport returns what the pod of an apiserver says about its servers, and the port of the apiserver. It returns nil
-// if that does not show which members they belong to.
+// podReport derives a report from an apiserver's pod, and also returns the apiserver's port. The report is nil if the
+// pod's etcd servers cannot be matched to members.
 func podReport(kv *mvccpb.KeyValue, m *Membership) (report *Report, port string) {
 	var pod corev1.Pod
 	if err := kubeobject.Decode(kv.Value, &pod); err != nil || len(pod.Spec.Containers) == 0 {
 		return nil, ""
 	}
+
 	f := &etcdservers.File{Args: append(pod.Spec.Containers[0].Command, pod.Spec.Containers[0].Args...)}
 	list, _ := f.Value(etcdservers.FlagName)
 	f.Servers = etcdservers.Split(list)
+
 	addresses := []string{pod.Status.HostIP}
 	if advertised, ok := f.Value("--advertise-address"); ok {
 		addresses = append(addresses, advertised)
 	}
+
 	r, err := NewReport(f, m, Wish{Current: f.Servers, Members: m.Members, Addresses: addresses}, addresses)
 	if err != nil || len(r.Members) == 0 {
 		return nil, ""
 	}
-	r.Host, r.Revision = pod.Spec.NodeName, math.MaxInt64 // it shows what runs now
+
+	r.Host, r.Revision = pod.Spec.NodeName, math.MaxInt64 // the pod shows the current state, so it is newer than any withdrawal
 	_, port, _ = net.SplitHostPort(OwnAddress(f))
 	return &r, port
 }
