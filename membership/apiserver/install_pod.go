@@ -120,7 +120,8 @@ func (a *Agent) volumes() (volumes, mounts []object) {
 		mounts = append(mounts, mount)
 	}
 
-	manifests, target := path.Dir(a.File.Path), path.Dir(a.target())
+	manifests := path.Dir(a.File.Path)
+	target := path.Dir(a.target())
 	add("manifests", manifests, "Directory", manifests == target)
 	if manifests != target { // the manifest is a symbolic link into another directory
 		add("target", target, "Directory", true)

@@ -116,7 +116,8 @@ func unanswered(address string, err error) error {
 		silent = silent || errors.Is(err, end)
 	}
 
-	if err = fmt.Errorf("ask %s: %w", address, err); silent {
+	err = fmt.Errorf("ask %s: %w", address, err)
+	if silent {
 		return fail.As(ErrNotReady, err)
 	}
 	return err
@@ -246,7 +247,8 @@ func (p *prober) certificates(name string) ([]*x509.Certificate, error) {
 
 // clientCertificate returns the certificate that the prober presents, or nil.
 func (p *prober) clientCertificate() (*tls.Certificate, error) {
-	cert, key := hostFile(p.file, "--kubelet-client-certificate"), hostFile(p.file, "--kubelet-client-key")
+	cert := hostFile(p.file, "--kubelet-client-certificate")
+	key := hostFile(p.file, "--kubelet-client-key")
 	if cert == "" || key == "" {
 		return nil, nil
 	}

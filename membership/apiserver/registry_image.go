@@ -19,7 +19,8 @@ import (
 func (r *EtcdRegistry) EtcdImage(ctx context.Context, version string) (string, error) {
 	var pods, config *clientv3.GetResponse
 	if err := r.do(ctx, func(ctx context.Context, kv clientv3.KV) (err error) {
-		if pods, err = kv.Get(ctx, r.prefix+"pods/kube-system/etcd-", clientv3.WithPrefix()); err == nil {
+		pods, err = kv.Get(ctx, r.prefix+"pods/kube-system/etcd-", clientv3.WithPrefix())
+		if err == nil {
 			config, err = kv.Get(ctx, r.prefix+"configmaps/kube-system/kubeadm-config")
 		}
 		return err
@@ -36,7 +37,8 @@ func (r *EtcdRegistry) EtcdImage(ctx context.Context, version string) (string, e
 func imageOfPods(kvs []*mvccpb.KeyValue, version string) (image string) {
 	for _, kv := range kvs {
 		var pod corev1.Pod
-		if kubeobject.Decode(kv.Value, &pod) != nil || len(pod.Spec.Containers) == 0 {
+		err := kubeobject.Decode(kv.Value, &pod)
+		if err != nil || len(pod.Spec.Containers) == 0 {
 			continue
 		}
 		if _, static := pod.Annotations[corev1.MirrorPodAnnotationKey]; !static || pod.Name != "etcd-"+pod.Spec.NodeName {
@@ -56,13 +58,18 @@ func imageOfPods(kvs []*mvccpb.KeyValue, version string) (image string) {
 // Kubernetes' cmd/kubeadm/app/images. kubeadm's default tag is the version followed by "-0".
 func imageOfKubeadm(object []byte, version string) string {
 	var configMap corev1.ConfigMap
+	if err := kubeobject.Decode(object, &configMap); err != nil {
+		return ""
+	}
+
 	var config struct {
 		ImageRepository string
 		Etcd            struct {
 			Local *struct{ ImageRepository, ImageTag string }
 		}
 	}
-	if kubeobject.Decode(object, &configMap) != nil || yaml.Unmarshal([]byte(configMap.Data["ClusterConfiguration"]), &config) != nil || config.Etcd.Local == nil {
+	err := yaml.Unmarshal([]byte(configMap.Data["ClusterConfiguration"]), &config)
+	if err != nil || config.Etcd.Local == nil {
 		return ""
 	}
 

@@ -118,7 +118,8 @@ func podReport(kv *mvccpb.KeyValue, m *Membership) (report *Report, port string)
 		return nil, ""
 	}
 
-	r.Host, r.Revision = pod.Spec.NodeName, math.MaxInt64 // the pod shows the current state, so it is newer than any withdrawal
+	r.Host = pod.Spec.NodeName
+	r.Revision = math.MaxInt64 // the pod shows the current state, so it is newer than any withdrawal
 	_, port, _ = net.SplitHostPort(OwnAddress(f))
 	return &r, port
 }
