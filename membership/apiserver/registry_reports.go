@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// readReports decodes all reports. It fails if one cannot be decoded, because nobody knows
-// then which members that apiserver uses.
+// readReports decodes all reports. It fails if any report is invalid, because the members that its apiserver uses would
+// be unknown.
 func readReports(kvs []*mvccpb.KeyValue) ([]Report, error) {
 	var reports []Report
 	for _, kv := range kvs {
@@ -23,23 +23,25 @@ func readReports(kvs []*mvccpb.KeyValue) ([]Report, error) {
 	return reports, nil
 }
 
-// withReports adds its report to each named apiserver. Apiservers that only have a report
-// follow them.
+// withReports attaches reports to the apiservers that are registered in Kubernetes. It then appends the apiservers that
+// are known only from a report.
 //
-// Several apiservers may share an address, and a host may get a new name. If an address is
-// named n times, its n newest reports count. Older ones count too if they are so recent
-// that their agents may still run. A report of another cluster came with a restore. It
-// counts only for an apiserver that is named here.
+// Several apiservers may share an address, and a host may be renamed. If n apiservers share an address, the n newest
+// reports for that address are used. Older reports are used too if their agents may still be running.
+//
+// A report with a different cluster ID was brought in by a restore. It is used only for a registered apiserver.
 func withReports(named []Endpoint, reports []Report, cluster uint64) []Endpoint {
 	reports = slices.Clone(reports)
 	slices.SortStableFunc(reports, func(a, b Report) int { return newerFirst(a, b, cluster) })
+
 	var out []Endpoint
 	seen := make([]bool, len(reports))
 	for i, e := range named {
 		same := func(other Endpoint) bool { return other.Called(e.Address) }
 		if slices.ContainsFunc(named[:i], same) {
-			continue // added with the first apiserver of that address
+			continue // already handled with the first apiserver at this address
 		}
+
 		shared := slices.DeleteFunc(slices.Clone(named), func(other Endpoint) bool { return !same(other) })
 		var theirs []*Report
 		for j := range reports {
@@ -50,18 +52,22 @@ func withReports(named []Endpoint, reports []Report, cluster uint64) []Endpoint 
 				}
 			}
 		}
+
 		out = append(out, pair(shared, theirs)...)
 	}
+
+	// Add the apiservers that are known only from a report.
 	for j := range reports {
 		if r := &reports[j]; !seen[j] && r.ClusterID == cluster && !slices.ContainsFunc(reports[:j], r.superseded) {
 			out = append(out, Endpoint{Report: r})
 		}
 	}
+
 	return out
 }
 
-// pair assigns reports to the apiservers of one address. The order does not matter, because
-// all of the reports count.
+// assignReports assigns reports to the apiservers that share an address. The pairing is arbitrary, which is harmless
+// because every report appears in the result.
 func pair(shared []Endpoint, reports []*Report) []Endpoint {
 	var out []Endpoint
 	for i := range max(len(shared), len(reports)) {
@@ -74,8 +80,8 @@ func pair(shared []Endpoint, reports []*Report) []Endpoint {
 	return out
 }
 
-// newerFirst sorts reports, those of this cluster first. Revisions of different clusters
-// cannot be compared.
+// newerFirst orders reports from newest to oldest. The given cluster's reports come before all others, because
+// revisions of different clusters cannot be compared.
 func newerFirst(a, b Report, cluster uint64) int {
 	if a.ClusterID != b.ClusterID {
 		return cmp.Compare(foreign(a, cluster), foreign(b, cluster))
@@ -90,12 +96,12 @@ func foreign(r Report, cluster uint64) int {
 	return 1
 }
 
-// recentBeside reports whether the agents of both reports may still run.
+// isRecent reports whether r is so close in time to the newest report that the agents of both may still be running.
 func recentBeside(r, newest Report) bool {
 	return r.ClusterID == newest.ClusterID && newest.At.Sub(r.At) < agentStale
 }
 
-// superseded reports whether newer is from the same host, with another hostname or file.
+// isSupersededBy reports whether r is stale and newer comes from the same host, under a different hostname or file name.
 func (r *Report) superseded(newer Report) bool {
 	return len(r.Addresses) > 0 && !recentBeside(*r, newer) &&
 		!slices.ContainsFunc(r.Addresses, func(a string) bool { return !(Endpoint{Report: &newer}).Called(a) })

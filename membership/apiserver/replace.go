@@ -12,26 +12,28 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// ReplaceFile atomically and durably replaces the content of a file. Owner, group, mode
-// and extended attributes, such as the SELinux context, stay. It follows links. It
-// refuses a file with several hard links, because only one would get the new content.
+// ReplaceFile atomically and durably replaces the content of a file. It preserves the owner, group, mode and extended
+// attributes, such as the SELinux context. It follows symbolic links. It refuses a file with several hard links,
+// because only one link would get the new content.
 func ReplaceFile(path string, data []byte) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return err
 	}
+
 	if err := replaceable(path); err != nil {
 		return err
 	}
 	return replace(path, data)
 }
 
-// replaceable returns an error unless path is a regular file with one name.
+// checkReplaceable returns an error unless path is a regular file with a single hard link.
 func replaceable(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return err
 	}
+
 	if !info.Mode().IsRegular() {
 		return fail.Unsafef("%s is not a regular file", path)
 	}
@@ -53,7 +55,7 @@ func replace(path string, data []byte) error {
 	}))
 }
 
-// hintImmutable adds a hint to "operation not permitted".
+// hintImmutable adds a hint about immutable files to an "operation not permitted" error.
 func hintImmutable(err error) error {
 	if errors.Is(err, syscall.EPERM) {
 		return fail.WithHint(err,
@@ -68,6 +70,7 @@ func keepAttributes(f *os.File, path string) error {
 	if err != nil {
 		return err
 	}
+
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
 		if err := f.Chown(int(stat.Uid), int(stat.Gid)); err != nil {
 			return fmt.Errorf("cannot preserve the owner of %s: %w", path, err)
@@ -76,10 +79,11 @@ func keepAttributes(f *os.File, path string) error {
 	if err := f.Chmod(info.Mode().Perm()); err != nil {
 		return fmt.Errorf("cannot preserve the permissions of %s: %w", path, err)
 	}
+
 	return keepExtended(f, path)
 }
 
-// spareName returns a new name beside a file. It keeps the old file during a change.
+// spareName returns a random hidden path in the same directory as path. A hard link there preserves the old file during a change.
 func spareName(path string) string {
 	return filepath.Join(filepath.Dir(path), "."+rand.Text()+".old")
 }

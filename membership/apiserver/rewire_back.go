@@ -13,28 +13,31 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// restore puts the old file back and waits until kube-apiserver is ready with it, even
-// if ctx has ended. Once the old file is back, the record is removed, ready or not:
-// etcdha can do nothing more.
+// rollBack restores the old file and waits until kube-apiserver is ready with it, even if ctx is done. Once the old
+// file is back, the journal is deleted whether or not the apiserver becomes ready, because etcdha can do nothing more.
 func (c *rewrite) restore(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	c.Reporter.Doing("restore the old file")
+
 	c.record.Stage = stageRestoring
-	// If this write fails, a later call still finds out what to do, only more slowly.
+	// Continue even if the journal cannot be updated. A later call can still resume the change, only more slowly.
 	noted := c.copies.write(c.record)
+
 	if err := c.putBack(); err != nil {
 		return errors.Join(err, noted)
 	}
 	c.Reporter.Done("restored")
+
 	return c.settle(ctx)
 }
 
-// putBack restores the old file.
+// restoreFile puts the old file back, unless somebody else has modified the file since the change.
 func (c *rewrite) putBack() error {
 	data, err := textfile.Read(c.path)
 	if err != nil {
 		return err
 	}
+
 	switch sum(data) {
 	case c.record.Old:
 		return nil
@@ -42,11 +45,14 @@ func (c *rewrite) putBack() error {
 	default:
 		return errors.Join(fmt.Errorf("%s was changed by somebody else, so the old version was not restored", c.path), c.forget())
 	}
+
+	// Prefer the hard link to the old file, and fall back to the saved copy.
 	if spare, err := textfile.Read(c.record.Spare); err == nil && sum(spare) == c.record.Old {
 		if err := os.Rename(c.record.Spare, c.path); err == nil {
 			return atomicfile.SyncDir(filepath.Dir(c.path))
 		}
 	}
+
 	old, err := c.copies.read(c.record.Copy)
 	if err != nil {
 		return err
@@ -55,18 +61,20 @@ func (c *rewrite) putBack() error {
 		return fmt.Errorf("the old version of %s was not restored: its saved copy %s has changed since it was written",
 			c.path, c.copies.pathOf(c.record.Copy))
 	}
+
 	return replace(c.path, old)
 }
 
-// settle waits until kube-apiserver is ready with the old file, which is in place. If a
-// restart was requested, it requests another one, whatever runs now: the first may
-// still be queued, with the new list.
+// finishRollback waits until kube-apiserver is ready with the restored file, and deletes the journal. If a restart was
+// requested earlier, it always requests a second restart, because the first may still be queued with the new list.
 func (c *rewrite) settle(ctx context.Context) error {
 	g := goal{servers: c.record.From, old: c.record.Processes, staying: c.Now().Add(lastGrace)}
+
 	var restarted error
 	if _, all := c.runWith(ctx, g.servers); c.restarting || !all {
 		restarted = c.restart(ctx)
 	}
+
 	err := c.await(ctx, g, c.Timeout+lastGrace)
 	if err != nil {
 		err = fail.As(ErrTakenBack, errors.Join(restarted, fmt.Errorf("the old file was restored, but %w", err)))
@@ -74,37 +82,41 @@ func (c *rewrite) settle(ctx context.Context) error {
 	return errors.Join(err, c.forget())
 }
 
-// runWith reports whether some and whether all processes of the apiserver have the list.
+// runsWith reports whether some, and whether all, of the apiserver's processes run with the given servers.
 func (c *rewrite) runWith(ctx context.Context, servers []string) (some, all bool) {
-	processes, _ := c.processes(ctx) // after an error, none is known
+	processes, _ := c.processes(ctx) // treat an error as if no process were running
 	others := slices.DeleteFunc(slices.Clone(processes), func(p Process) bool { return SameServers(serversOf(p), servers) })
 	some = len(others) < len(processes)
 	return some, some && len(others) == 0
 }
 
-// resume completes or reverts the change of a killed process. It takes the lock first,
-// which a process that still runs would hold. The change may be old, so resume checks
-// again before it restores or restarts anything. If the apiserver is ready with the new
-// list, that stays.
+// resume completes or reverts a change that a killed process left behind. It takes the lock first, in case that process
+// is still running. The change may be old, so resume repeats the safety checks before it restores or restarts anything.
+// If the apiserver is ready with the new list, the new list is kept.
 func (c *rewrite) resume(ctx context.Context) error {
 	if _, ok, err := c.copies.record(); err != nil || !ok {
 		return err
 	}
+
 	unlock, err := c.takeLock(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
+	// Read the journal again, because the previous lock holder may have finished the change.
 	left, ok, err := c.copies.record()
 	if err != nil || !ok {
 		return err
 	}
 	c.record, c.restarting = left, true
+
 	data, err := textfile.Read(c.path)
 	if err != nil {
 		return err
 	}
 	newRuns, _ := c.runWith(ctx, left.To)
+
 	switch now := sum(data); {
 	case now == left.New && left.Stage == stageRestoring:
 		if _, why := c.settled(ctx, c.goal()); why == "" {
@@ -122,12 +134,13 @@ func (c *rewrite) resume(ctx context.Context) error {
 	return c.forget() // nothing was written yet, or somebody else has changed the file since
 }
 
-// complete finishes a change whose file was written, or reverts it.
+// complete finishes an interrupted change whose new file is already in place. It rolls back if the apiserver does not
+// become ready.
 func (c *rewrite) complete(ctx context.Context) error {
 	var err error
 	if _, all := c.runWith(ctx, c.record.To); (c.Restart != nil || c.Revive != nil) && !all {
 		if err := c.checkOthers(ctx); err != nil {
-			return err // the record stays, so that a later call tries again
+			return err // keep the journal, so that a later call tries again
 		}
 		err = c.restart(ctx)
 	}
@@ -137,13 +150,14 @@ func (c *rewrite) complete(ctx context.Context) error {
 	if err == nil {
 		return c.forget()
 	}
+
 	if ctx.Err() != nil {
-		return err // the next call continues
+		return err // a later call resumes the change
 	}
 	return fail.As(ErrTakenBack, c.takeBack(ctx))
 }
 
-// takeBack is restore for a change of an earlier process.
+// checkAndRollBack rolls back an earlier process's change, after checking that a restart with the old servers is safe.
 func (c *rewrite) takeBack(ctx context.Context) error {
 	if err := c.checkRestart(ctx, c.record.From); err != nil {
 		return err
@@ -151,9 +165,9 @@ func (c *rewrite) takeBack(ctx context.Context) error {
 	return c.restore(ctx)
 }
 
-// checkRestart returns an error unless the apiserver may restart with these servers. If
-// none of them answers, restoring their list is useless. The record is then removed,
-// because it would block every other list.
+// checkRestart returns an error unless it is safe to restart the apiserver with the given old servers. If none of them
+// responds, a rollback is useless. checkRestart then deletes the journal, which would otherwise block all further
+// changes.
 func (c *rewrite) checkRestart(ctx context.Context, servers []string) error {
 	answers := c.askAll(ctx, servers)
 	if err := ctx.Err(); err != nil {
@@ -164,8 +178,10 @@ func (c *rewrite) checkRestart(ctx context.Context, servers []string) error {
 			"%s was not changed. Run etcdha apiserver rewire with etcd servers that are responding", c.path)
 		return errors.Join(err, c.forget())
 	}
+
 	if err := sameHistory(c.askAll(ctx, slices.Concat(c.record.From, c.record.To))); err != nil {
 		return err
 	}
+
 	return c.checkOthers(ctx)
 }

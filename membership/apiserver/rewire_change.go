@@ -17,30 +17,32 @@ import (
 )
 
 const (
-	// pause is the time between two checks.
+	// pollInterval is the delay between checks while waiting for an apiserver or a lock.
 	pause = time.Second
-	// writeTime is longer than a write with its syncs takes, and shorter than the rest
-	// of a lease that is being renewed.
+
+	// writeTime is the time allowed for writing and syncing a file. It is shorter than the remaining lifetime of a lock
+	// lease that is being renewed.
 	writeTime = 5 * time.Second
 )
 
-// rewrite is one change of a file, from the first check to the end.
+// rewrite holds the state of one change to an apiserver's file.
 type rewrite struct {
 	Site
-	file    *etcdservers.File // as it was approved
-	path    string            // of the file itself, links resolved
+	file    *etcdservers.File // the file as it was when the change was approved
+	path    string            // the file's path with symbolic links resolved
 	copies  copies
-	servers []string // the new list
+	servers []string // the new server list
 	content []byte   // the new content of the file
 	lock    Lock
 	record  record
-	newest  int64 // newest revision that any server was seen to have
+	newest  int64 // highest revision seen on any server so far
+
 	// restarting is set once a restart may have been requested.
 	restarting bool
 }
 
-// begin is prepare for a file that says how its apiserver is started. Its process is
-// recognised by that.
+// begin is like prepare, but requires the file to contain the apiserver's command line. The command line is needed to
+// recognize the running process.
 func (s *Site) begin(f *etcdservers.File) (*rewrite, error) {
 	if len(f.Args) == 0 {
 		return nil, fail.WithHint(fail.Usagef("%s does not contain the command line of kube-apiserver, which etcdha needs to "+
@@ -50,7 +52,7 @@ func (s *Site) begin(f *etcdservers.File) (*rewrite, error) {
 	return s.prepare(f)
 }
 
-// prepare sets the defaults.
+// prepare returns a rewrite for f with defaults filled in, and validates the copies directory.
 func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 	c := &rewrite{Site: *s, file: f}
 	if c.Timeout == 0 {
@@ -62,11 +64,13 @@ func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 	if c.Reporter == nil {
 		c.Reporter = noReporter{}
 	}
+
 	path, err := filepath.EvalSymlinks(f.Path)
 	if err != nil {
 		return nil, fmt.Errorf("find the file: %w", err)
 	}
 	c.path, c.copies = path, copies{dir: c.Copies, file: path}
+
 	if f.Form == etcdservers.StaticPod {
 		err = c.copies.outside(filepath.Dir(f.Path), filepath.Dir(path))
 	}
@@ -76,31 +80,33 @@ func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 	return c, c.copies.checkEarlier()
 }
 
-// unchanged returns an error if the file has changed since it was approved.
+// checkUnchanged returns an error if the file has changed since it was approved.
 func (c *rewrite) unchanged() error {
 	data, err := textfile.Read(c.path)
 	if err != nil {
 		return fmt.Errorf("cannot check whether the file has changed: %w", err)
 	}
+
 	if !bytes.Equal(data, c.file.Data()) {
 		return fail.WithHint(fmt.Errorf("%s: %w", c.path, ErrChanged), "review the file, and repeat the command")
 	}
 	return nil
 }
 
-// restarted returns an error if somebody has changed the list in the file, and the apiserver still
-// runs with the old one. kubelet restarts it by itself.
+// checkRestarted returns an error if the file's server list was edited but the apiserver still runs with the old list.
+// Static pods are exempt, because kubelet restarts them automatically.
 func (c *rewrite) restarted(ctx context.Context) error {
 	if err := c.unchanged(); err != nil || c.file.Form == etcdservers.StaticPod {
 		return err
 	}
+
 	if err := c.Serving(ctx, c.file); errors.Is(err, ErrOldList) {
 		return fmt.Errorf("%s already lists these servers, but %w", c.file.Path, err)
 	}
 	return nil
 }
 
-// attempt sets the new list and content, and asks the servers.
+// plan computes the file's new content and checks that the new servers are usable.
 func (c *rewrite) attempt(ctx context.Context, servers []string) (err error) {
 	c.servers = servers
 	if c.content, err = c.file.With(servers); err != nil {
@@ -109,6 +115,7 @@ func (c *rewrite) attempt(ctx context.Context, servers []string) (err error) {
 	if err := c.unchanged(); err != nil {
 		return err
 	}
+
 	c.Reporter.Doing("check the etcd servers, using the apiserver's certificate")
 	answers, err := c.askServers(ctx)
 	if err != nil {
@@ -118,12 +125,13 @@ func (c *rewrite) attempt(ctx context.Context, servers []string) (err error) {
 	return nil
 }
 
-// make makes the change, under the lock. It checks everything again, because others may
-// have acted while this process waited for the lock.
+// execute makes the change, and rolls it back on failure. The caller holds the lock. All checks are repeated, because
+// other processes may have acted while this process waited for the lock.
 func (c *rewrite) make(ctx context.Context) error {
 	if err := c.permitted(ctx); err != nil {
 		return err
 	}
+
 	before, err := c.processes(ctx)
 	if err != nil {
 		return err
@@ -131,14 +139,16 @@ func (c *rewrite) make(ctx context.Context) error {
 	if err := c.note(before); err != nil {
 		return errors.Join(err, c.forget())
 	}
+
 	cause := c.apply(ctx)
 	if cause == nil {
 		return c.forget()
 	}
-	if c.unchanged() == nil && c.record.Stage == stagePrepared { // it was not even written
+	if c.unchanged() == nil && c.record.Stage == stagePrepared { // the file was never written, so no rollback is needed
 		return errors.Join(cause, c.forget())
 	}
-	if lost := c.lock.Held(0); lost != nil { // the old file has to come back all the same
+
+	if lost := c.lock.Held(0); lost != nil { // roll back even if the lock was lost
 		cause = fmt.Errorf("%w; also, %w. Without the lock, another apiserver may restart at the same time as this one", cause, lost)
 	}
 	if err := c.restore(ctx); err != nil {
@@ -147,13 +157,14 @@ func (c *rewrite) make(ctx context.Context) error {
 	return fail.As(ErrTakenBack, fmt.Errorf("%w; the old file was restored, and kube-apiserver is ready again", cause))
 }
 
-// note keeps a copy of the file, and writes the record of the change.
+// recordChange saves a copy of the file and writes the journal.
 func (c *rewrite) note(before []Process) error {
 	c.Reporter.Doing("keep a copy of " + c.path)
 	name, err := c.copies.keep(c.file.Data(), c.Now())
 	if err != nil {
 		return err
 	}
+
 	c.record = record{
 		File: c.path, Copy: name, Spare: spareName(c.path), Stage: stagePrepared, Since: c.Now().UTC(),
 		From: c.file.Servers, To: c.servers, Old: sum(c.file.Data()), New: sum(c.content), Processes: identities(before),
@@ -161,6 +172,7 @@ func (c *rewrite) note(before []Process) error {
 	if err := c.copies.write(c.record); err != nil {
 		return err
 	}
+
 	c.Reporter.Done(c.copies.pathOf(name))
 	return nil
 }
@@ -174,13 +186,15 @@ func (c *rewrite) apply(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// Restoring the old file from a hard link needs no disk space. Without hard links, it
-	// is written again.
+
+	// Keep a hard link to the old file, so that a rollback needs no disk space. If linking fails, a rollback uses the
+	// saved copy instead.
 	_ = os.Link(c.path, c.record.Spare)
 	if err := replace(c.path, c.content); err != nil {
 		return fmt.Errorf("write %s: %w", c.path, err)
 	}
 	c.Reporter.Done("written")
+
 	if err := c.restart(ctx); err != nil {
 		return err
 	}
@@ -195,20 +209,23 @@ func (c *rewrite) restart(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("restart kube-apiserver: %w", err)
 	}
+
 	c.restarting = true
 	c.Reporter.Doing("restart kube-apiserver")
+
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	if err := c.Restart(ctx); err != nil {
 		return fmt.Errorf("restart kube-apiserver: %w", err)
 	}
+
 	c.Reporter.Done("restarted")
 	return nil
 }
 
-// forget removes the record, and temporary files of this change and of killed ones.
+// cleanUp deletes the journal, the oldest copies, and temporary files left by this change or by interrupted changes.
 func (c *rewrite) forget() error {
-	_ = os.Remove(c.record.Spare) // a leftover is hidden, and harmless
+	_ = os.Remove(c.record.Spare) // a leftover hard link is hidden and harmless
 	_ = atomicfile.Sweep(filepath.Dir(c.path))
 	_ = atomicfile.Sweep(c.Copies)
 	return errors.Join(c.copies.forget(), c.copies.prune())

@@ -15,22 +15,22 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// answer is the answer of one server, or its error.
+// answer is the result of querying one etcd server.
 type answer struct {
 	server string
 	Server
 	err   error
-	lacks bool // a revision that some server had when they were asked before
+	lacks bool // the server lacks a revision that some server reported earlier
 }
 
-// answers are the answers of all servers of the new and of the present list.
+// answers holds the query results for all servers in the new and the current list.
 type answers struct {
 	clusterID uint64
 	all       []answer
 }
 
-// unproven returns a remark if no server of the present list answers. It is then unknown
-// whether both lists belong to the same cluster. After a disaster this is normal.
+// unverifiedNote returns a warning if no server in the current list responds, and "" otherwise. Without a response, it
+// is unknown whether both lists belong to the same cluster. This is normal after a disaster.
 func (a answers) unproven(present []string) string {
 	if slices.ContainsFunc(a.all, func(a answer) bool { return a.err == nil && containsServer(present, a.server) }) {
 		return ""
@@ -38,7 +38,7 @@ func (a answers) unproven(present []string) string {
 	return "; none of the old etcd servers is responding, so the old and new servers may belong to different clusters"
 }
 
-// permitted returns an error unless the change may be made now.
+// checkSafe returns an error unless it is safe to make the change now.
 func (c *rewrite) permitted(ctx context.Context) error {
 	if err := c.unchanged(); err != nil {
 		return err
@@ -46,6 +46,7 @@ func (c *rewrite) permitted(ctx context.Context) error {
 	if err := replaceable(c.path); err != nil {
 		return err
 	}
+
 	a, err := c.askServers(ctx)
 	if err != nil {
 		return err
@@ -53,16 +54,19 @@ func (c *rewrite) permitted(ctx context.Context) error {
 	if err := c.checkMembers(ctx, a); err != nil {
 		return err
 	}
+
 	return c.checkOthers(ctx)
 }
 
-// checkMembers checks the new list against the members, under the lock. The lock must be
-// in the cluster of the servers, or it protects nothing. A learner and a withdrawn
-// member must not be added: the operator who removes the member may already have been
+// checkMembers checks the new server list against the current membership. The lock must be in the same cluster as the
+// new servers, or it protects nothing.
+//
+// The list must not add a learner or a withdrawn member. The operator who is removing a member may already have been
 // told that no apiserver uses it.
 func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
+
 	m, err := c.Cluster.Observe(ctx)
 	if err != nil {
 		return fmt.Errorf("observe the members: %w", err)
@@ -72,10 +76,12 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 			"The lock protects a restart only if it is in the same cluster as the new servers",
 			formatID(m.ClusterID), formatID(a.clusterID))
 	}
+
 	for _, added := range a.all {
 		if containsServer(c.file.Servers, added.server) {
 			continue
 		}
+
 		i := slices.IndexFunc(m.Members, func(m Member) bool { return m.ID == added.MemberID })
 		switch {
 		case i >= 0 && m.Members[i].Withdrawn:
@@ -85,20 +91,21 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 			return fail.Unsafef("%s is a learner", m.Members[i].Label())
 		}
 	}
+
 	if c.Recheck == nil {
 		return nil
 	}
 	return c.Recheck(m)
 }
 
-// askServers asks the servers of the new and of the present list. Each added server must
-// answer and be usable. A server that stays may be down: the apiserver's client uses the
-// others.
+// checkServers queries the servers in the new and the current list. Every added server must respond and be usable. A
+// server that is in both lists may be down, because the apiserver's etcd client then uses the other servers.
 func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 	all := c.askAll(ctx, slices.Concat(c.servers, c.file.Servers))
 	if err := ctx.Err(); err != nil {
 		return answers{}, err
 	}
+
 	var id uint64
 	for _, a := range all {
 		inNew, inOld := containsServer(c.servers, a.server), containsServer(c.file.Servers, a.server)
@@ -113,6 +120,7 @@ func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 	if id == 0 {
 		return answers{}, fail.As(fail.ErrUnsafe, fmt.Errorf("none of the etcd servers is responding: %w", all[0].err))
 	}
+
 	found := answers{clusterID: id, all: all}
 	if err := sameHistory(all); err != nil {
 		return found, err
@@ -120,7 +128,8 @@ func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 	return found, found.checkNotEmpty(c.file.Servers)
 }
 
-// checkNotEmpty refuses an empty etcd that cannot be compared with the present one. Kubernetes would end all pods.
+// checkNotEmpty refuses to switch to an empty etcd if no current server responds for comparison. With an empty etcd,
+// Kubernetes would terminate all pods.
 func (a answers) checkNotEmpty(present []string) error {
 	i := slices.IndexFunc(a.all, func(a answer) bool { return a.IsEmpty })
 	if i < 0 || a.unproven(present) == "" {
@@ -130,8 +139,8 @@ func (a answers) checkNotEmpty(present []string) error {
 		"restore the data there first: docs/restore.md\nif you do want an empty cluster, run etcdha apiserver rewire with --offline")
 }
 
-// askAll asks all servers concurrently, each once. A quorum read returns every revision that the cluster had before it
-// began. So a server that returns an older one has another history.
+// askAll queries all distinct servers concurrently. It flags each server whose revision is lower than a revision seen
+// in an earlier call. A quorum read includes all earlier writes, so such a server must have a different history.
 func (c *rewrite) askAll(ctx context.Context, servers []string) []answer {
 	var answers []answer
 	for _, s := range servers {
@@ -139,11 +148,13 @@ func (c *rewrite) askAll(ctx context.Context, servers []string) []answer {
 			answers = append(answers, answer{server: s})
 		}
 	}
+
 	var all sync.WaitGroup
 	for i := range answers {
 		all.Go(func() { answers[i].Server, answers[i].err = c.Dialer.Ask(ctx, answers[i].server) })
 	}
 	all.Wait()
+
 	known := c.newest
 	for i, a := range answers {
 		answers[i].lacks = checkAnswer(a) == nil && a.Revision < known
@@ -167,8 +178,9 @@ func checkAnswer(a answer) error {
 	return nil
 }
 
-// sameHistory refuses servers that do not have the same data. The ids of clusters are not enough: an etcd that starts with
-// old flags on an empty disk bootstraps a cluster with the old ids, or joins the restored one without its data.
+// checkSameHistory returns an error if the servers do not have the same data. Comparing cluster IDs is not enough. An
+// etcd that starts with old flags on an empty disk either bootstraps a cluster with the old IDs, or joins the restored
+// cluster without its data.
 func sameHistory(all []answer) error {
 	same := true
 	var cluster uint64
@@ -181,6 +193,7 @@ func sameHistory(all []answer) error {
 		same = same && a.ClusterID == cluster && !a.lacks
 		each = append(each, fmt.Sprintf("%s has revision %d of cluster %s", a.server, a.Revision, formatID(a.ClusterID)))
 	}
+
 	if same {
 		return nil
 	}
@@ -190,10 +203,10 @@ func sameHistory(all []answer) error {
 			"stop all apiservers, then run etcdha apiserver rewire with --offline for each apiserver")
 }
 
-// checkOthers refuses to restart this apiserver if there are others and none of them is
-// ready. It also refuses if the process or the readiness of this one cannot be seen,
-// because then nobody could tell whether it has come back. If this one is not ready, the
-// restart is not left to kubelet: see [Site.Revive].
+// checkOthers refuses to restart the local apiserver if it is the only ready apiserver among several. It also refuses
+// if the local apiserver's process or readiness cannot be observed, because the restart could not be confirmed.
+//
+// If the local apiserver is not ready, checkOthers arranges for [Site.Revive] to restart it instead of kubelet.
 func (c *rewrite) checkOthers(ctx context.Context) error {
 	own := c.ownReady(ctx)
 	switch {
@@ -204,9 +217,11 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 	case own != nil && c.Restart == nil:
 		c.Restart = c.Revive
 	}
+
 	if err := c.visible(ctx, own == nil); err != nil || len(c.Others) == 0 {
 		return err
 	}
+
 	c.Reporter.Doing("look for another apiserver that is ready")
 	errs := make([]error, len(c.Others))
 	var all sync.WaitGroup
@@ -214,6 +229,7 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 		all.Go(func() { errs[i] = c.Prober.Ready(ctx, address) })
 	}
 	all.Wait()
+
 	i := slices.Index(errs, nil)
 	switch {
 	case i >= 0:
@@ -221,7 +237,7 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case own != nil: // there is nothing to lose
+	case own != nil: // the local apiserver is down too, so a restart loses nothing
 		c.Reporter.Done("no other apiserver is ready. Continuing, because this apiserver is not ready either")
 		return nil
 	}
@@ -229,11 +245,13 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 		"only this apiserver is ready, so the Kubernetes API would be down while it restarts: repair another apiserver first")
 }
 
-// ownWait is how long an apiserver may take to say whether it is ready. After its start, it refuses to until it has read the
-// rules of RBAC, and on a loaded host, it can miss [probeTimeout] several times.
+// ownReadyTimeout is how long to wait for a definite readiness result from the local apiserver. A newly started
+// apiserver denies the request until it has loaded the RBAC rules. On a busy host, several requests may exceed
+// [probeTimeout].
 const ownWait = 30 * time.Second
 
-// ownReady asks the apiserver of this host whether it is ready. It asks again if that remains open.
+// probeOwn checks whether the local apiserver is ready. It retries while requests are denied or time out, for up to
+// [ownReadyTimeout].
 func (c *rewrite) ownReady(ctx context.Context) error {
 	for began := c.Now(); ; {
 		err := c.Prober.Ready(ctx, c.Own)
@@ -242,6 +260,7 @@ func (c *rewrite) ownReady(ctx context.Context) error {
 		if !open || c.Now().Sub(began) >= ownWait {
 			return err
 		}
+
 		c.Reporter.Waiting(timer.Reason("this apiserver has not said yet whether it is ready", err, c.Now().Sub(began)))
 		if stopped := c.Sleep(ctx, pause); stopped != nil {
 			return stopped
@@ -249,12 +268,14 @@ func (c *rewrite) ownReady(ctx context.Context) error {
 	}
 }
 
-// visible returns an error if a restart of the apiserver could not be observed.
+// checkProcessVisible returns an error if the apiserver is ready but its process cannot be found. A restart could then
+// not be confirmed.
 func (c *rewrite) visible(ctx context.Context, ready bool) error {
 	processes, err := c.processes(ctx)
 	if err != nil || len(processes) > 0 || !ready {
 		return err
 	}
+
 	return fail.WithHint(fail.Unsafef("kube-apiserver is responding at %s, but etcdha cannot see a process that matches the flags "+
 		"in %s. Without seeing the process, etcdha could not confirm a restart", c.Own, c.file.Path),
 		"in a container, etcdha needs access to the host's processes (hostPID)")

@@ -15,60 +15,65 @@ import (
 )
 
 const (
-	// LockTTL is how long the lock outlives its holder. If the holder was killed after it
-	// wrote a file, its apiserver will still restart, and looks ready until then. No other
-	// apiserver may restart before that is over.
+	// LockTTL is how long the lock lasts after its holder dies. If the holder was killed after writing the file, its
+	// apiserver looks ready but is about to restart. No other apiserver may restart until that restart has finished.
 	LockTTL = DefaultTimeout + lastGrace
-	// releaseTime bounds the release of a lock, which also ends by itself.
+
+	// releaseTimeout limits the attempt to release a lock. An unreleased lock expires by itself.
 	releaseTime = 5 * time.Second
 )
 
 // Holder identifies the process that takes the lock.
 type Holder struct {
-	Who string // shown to others who wait for it
-	// Owner is the same for all processes that change one file on one host. They exclude
-	// each other by a local lock. If the lock in etcd already belongs to this owner, its
-	// holder has died, and the lock is taken over at once.
+	Who string // name shown to other processes that wait for the lock
+
+	// Owner identifies the host and the file being changed. A local lock ensures that only one process at a time uses a
+	// given Owner. If the lock in etcd already has the same Owner, its holder must have died, so the lock is taken over
+	// immediately.
 	Owner string
 }
 
-// takeLock takes the local lock and then the lock in etcd, and waits for both. The
-// returned function releases them. The lock outlives ctx, because an interrupted change
-// has to be reverted under it.
+// takeLock acquires the local lock and then the lock in etcd, waiting as needed. The returned function releases both.
+// The locks stay held after ctx is done, because a canceled change must be rolled back under them.
 func (c *rewrite) takeLock(ctx context.Context) (unlock func(), err error) {
 	c.Reporter.Doing("wait for the lock, so that only one apiserver restarts at a time")
 	host, owner, err := c.takeHost(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("lock %s on this host: %w", c.path, err)
 	}
+
+	// Let ctx cancel the wait for the lock, but not the lock once it is acquired.
 	held, end := context.WithCancel(context.WithoutCancel(ctx))
 	waits := context.AfterFunc(ctx, end)
 	lock, err := c.Cluster.Lock(held, Holder{c.Who, owner}, func(holder string) { c.Reporter.Waiting("locked by " + holder) })
 	if broken := !waits(); broken && err == nil {
 		err = ctx.Err()
 	}
+
 	unlock = func() {
 		if lock != nil {
 			release(lock, ctx)
 		}
 		end()
-		_ = host.Close() // the lock of the host ends with it
+		_ = host.Close() // closing the file releases the local lock
 	}
 	if err != nil {
 		unlock()
 		return nil, fmt.Errorf("lock the apiservers: %w", err)
 	}
+
 	c.lock = lock
 	c.Reporter.Done("locked")
 	return unlock, nil
 }
 
-// takeHost takes the local lock, which lasts until the returned file is closed. It also
-// returns the name of the owner.
+// takeLocalLock acquires the local lock, which lasts until the returned file is closed. It also returns the value for
+// [Holder.Owner].
 func (c *rewrite) takeHost(ctx context.Context) (host *os.File, owner string, err error) {
 	if err := os.MkdirAll(c.Copies, 0o700); err != nil {
 		return nil, "", err
 	}
+
 	f, err := filelock.Open(c.copies.owner(), os.O_RDWR|os.O_CREATE)
 	for errors.Is(err, unix.EWOULDBLOCK) {
 		c.Reporter.Waiting("another etcdha process is changing this file")
@@ -80,6 +85,7 @@ func (c *rewrite) takeHost(ctx context.Context) (host *os.File, owner string, er
 	if err != nil {
 		return nil, "", err
 	}
+
 	hostname, err := os.Hostname()
 	if err == nil {
 		owner, err = ownerOn(hostname, f)
@@ -90,25 +96,27 @@ func (c *rewrite) takeHost(ctx context.Context) (host *os.File, owner string, er
 	return f, owner, nil
 }
 
-// ownerOn returns the name of the owner on a host. It has the name in the file, because two hosts can have the same
-// hostname, and the hostname, because the clone of a virtual machine has the same file. Earlier versions locked without
-// the hostname. Whose such a lock is cannot be known, so it has to expire.
+// ownerName returns the lock owner's name, which combines the random ID in the lock file with the hostname. Both parts
+// are needed: two hosts can share a hostname, and cloned virtual machines share the file.
+//
+// Earlier releases omitted the hostname. Their locks cannot be attributed to a host, and have to expire.
 func ownerOn(hostname string, f *os.File) (string, error) {
 	name, err := nameIn(f)
 	return name + "@" + hostname, err
 }
 
-// nameIn returns the name in the file, and creates a random one the first time.
+// readOrCreateID returns the ID stored in the lock file. If the file is empty, it stores a new random ID first.
 func nameIn(f *os.File) (string, error) {
 	name, err := io.ReadAll(f)
 	if err != nil || len(name) > 0 {
 		return string(name), err
 	}
+
 	made := rand.Text()
 	if _, err = f.WriteString(made); err == nil {
 		err = f.Sync()
 	}
-	if err != nil { // part of the name might not be unique
+	if err != nil { // discard a partially written ID, which might not be unique
 		return "", errors.Join(err, f.Truncate(0))
 	}
 	return made, nil

@@ -13,29 +13,33 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// lastGrace is how long a process that will be restarted may still run: kubelet checks
-// its files every 20 s, and gives a process 30 s to end.
+// restartGrace is how long an old process may keep running after its file has changed. kubelet checks its files every
+// 20 s and gives a process 30 s to exit.
 const lastGrace = time.Minute
 
 // goal is the state that an apiserver must reach.
 type goal struct {
 	servers []string
-	// old are the processes from before the change. They must end.
+
+	// old lists the processes that ran before the change and must exit.
 	old []identity
-	// staying is the time from which an old process with these servers is accepted:
-	// after the old file was restored, kubelet may never have seen the new one. Zero
-	// means never.
+
+	// acceptOldAfter is the time after which an old process with the right servers is accepted. The zero value means
+	// never. A rollback needs this, because kubelet may not have noticed the change and so may never restart the
+	// process.
 	staying time.Time
+
 	several bool // more than one process is accepted
 }
 
-// goal returns the goal of the recorded change.
+// goal returns the state that the apiserver must reach for the change to succeed.
 func (c *rewrite) goal() goal { return goal{servers: c.record.To, old: c.record.Processes} }
 
-// await waits until a process has reached the goal.
+// await waits until the apiserver is ready and in the state that g describes.
 func (c *rewrite) await(ctx context.Context, g goal, timeout time.Duration) error {
 	c.Reporter.Doing("wait for kube-apiserver to run with " + strings.Join(g.servers, ","))
 	began := c.Now()
+
 	for {
 		p, why := c.settled(ctx, g)
 		took := c.Now().Sub(began)
@@ -54,11 +58,12 @@ func (c *rewrite) await(ctx context.Context, g goal, timeout time.Duration) erro
 			return fail.WithHint(fmt.Errorf("kube-apiserver is not ready after %s: %s", timeout, why),
 				"check the kube-apiserver log, or raise --wait")
 		}
-		if _, other := c.only(ctx, g); other == "" { // why is the answer to the probe
+
+		if _, other := c.only(ctx, g); other == "" { // the right process is running, so the readiness probe has failed
 			why = timer.Reason("kube-apiserver is not ready yet", why, took)
 		}
 		c.Reporter.Waiting(why)
-		_ = c.Sleep(ctx, pause) // it fails when ctx ends
+		_ = c.Sleep(ctx, pause) // fails only when ctx is done, which the next iteration handles
 	}
 }
 
@@ -66,12 +71,12 @@ func ready(took time.Duration, p Process) string {
 	return fmt.Sprintf("ready after %s, process %d", took.Round(time.Second), p.PID)
 }
 
-// ErrOldList means that the apiserver still runs with another list than that of its file.
+// ErrOldList means that the running apiserver's server list differs from the list in its file.
 var ErrOldList = errors.New("kube-apiserver is running with an --etcd-servers list that differs from its configuration on disk")
 
-// Serving returns an error unless the apiserver of the file runs with the list of the file, and is ready. A process that
-// is shutting down counts too: it uses the servers of its own list until it has ended. If a process has another list, the
-// error is an [ErrOldList].
+// Serving returns an error unless the apiserver configured in f is ready and runs with f's server list. It returns
+// [ErrOldList] if any of the apiserver's processes has a different list. This includes a process that is shutting down,
+// which uses its servers until it exits.
 func (s *Site) Serving(ctx context.Context, f *etcdservers.File) error {
 	p, why := (&rewrite{Site: *s, file: f}).settled(ctx, goal{servers: f.Servers, several: true})
 	switch {
@@ -79,34 +84,39 @@ func (s *Site) Serving(ctx context.Context, f *etcdservers.File) error {
 		return nil
 	case p.PID == 0 || SameServers(serversOf(p), f.Servers):
 		return errors.New(why)
-	case f.Restart == "": // kubelet restarts it
+	case f.Restart == "": // kubelet restarts the apiserver, so no hint is needed
 		return fail.As(ErrOldList, errors.New(why))
 	}
 	return fail.WithHint(fail.As(ErrOldList, errors.New(why)), "restart kube-apiserver, one host at a time: %s", f.Restart)
 }
 
-// settled returns the process that has reached the goal, or what is missing.
+// checkGoal returns the apiserver's process and the reason why it has not reached g. The reason is empty if the process
+// matches g and is ready.
 func (c *rewrite) settled(ctx context.Context, g goal) (Process, string) {
 	p, why := c.only(ctx, g)
 	if why != "" {
 		return p, why
 	}
+
 	if err := c.Prober.Ready(ctx, c.Own); err != nil {
 		return p, err.Error()
 	}
-	// This process gave the answer only if it is still the only one.
+
+	// Check that the same process is still running. Otherwise another process may have answered the probe.
 	if again, why := c.only(ctx, g); why != "" || again.identity() != p.identity() {
 		return p, fmt.Sprintf("process %d has ended", p.PID)
 	}
 	return p, ""
 }
 
-// only returns the one process of the apiserver, or why it has not reached the goal.
+// matchProcess returns the apiserver's process and the reason why the running processes do not match g. The reason is
+// empty if they match. Readiness is not checked.
 func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 	processes, err := c.processes(ctx)
 	if err != nil {
 		return Process{}, err.Error()
 	}
+
 	for _, p := range processes {
 		switch old := slices.Contains(g.old, p.identity()); {
 		case !SameServers(serversOf(p), g.servers):
@@ -118,6 +128,7 @@ func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 			return p, fmt.Sprintf("process %d may be about to restart: waiting up to %s to see if it does", p.PID, left)
 		}
 	}
+
 	switch {
 	case len(processes) == 0:
 		return Process{}, "kube-apiserver is not running with the expected server list yet"
@@ -127,7 +138,7 @@ func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 	return processes[0], fmt.Sprintf("%d processes are running with this server list", len(processes))
 }
 
-// processes returns the processes of the file's apiserver.
+// processes returns the running processes of the apiserver that c.file configures.
 func (c *rewrite) processes(ctx context.Context) ([]Process, error) {
 	all, err := c.Host.APIServers(ctx)
 	if err != nil {
@@ -136,29 +147,29 @@ func (c *rewrite) processes(ctx context.Context) ([]Process, error) {
 	return slices.DeleteFunc(all, func(p Process) bool { return !runs(p, c.file) }), nil
 }
 
-// runs reports whether a process is the apiserver of a file.
+// isProcessOf reports whether p is the apiserver that f configures.
 func runs(p Process, f *etcdservers.File) bool {
 	is := &etcdservers.File{Args: p.Args}
 	for _, flag := range identifyingFlags {
 		want, _ := f.Value(flag)
 		has, _ := is.Value(flag)
-		if want != has && !strings.ContainsAny(want, "$%") { // only kubelet or systemd knows such a value
+		if want != has && !strings.ContainsAny(want, "$%") { // skip values that only kubelet or systemd can expand
 			return false
 		}
 	}
 	return true
 }
 
-// identifyingFlags differ between two apiservers of one host.
+// identifyingFlags lists the flags that distinguish two apiservers on the same host.
 var identifyingFlags = []string{"--secure-port", "--bind-address", "--advertise-address"}
 
-// serversOf returns the list that a process was started with.
+// serversOf returns the etcd servers on a process's command line.
 func serversOf(p Process) []string {
 	value, _ := (&etcdservers.File{Args: p.Args}).Value(etcdservers.FlagName)
 	return etcdservers.Split(value)
 }
 
-// identity is unique among all processes since the host has booted.
+// identity uniquely identifies a process until the host reboots.
 type identity struct {
 	PID   int    `json:"pid"`
 	Start uint64 `json:"start"`

@@ -10,17 +10,20 @@ import (
 
 // Wish is the input of [Choose].
 type Wish struct {
-	Current   []string // the present list
-	Topology  Topology // the wanted topology; "" keeps that of Current
+	Current   []string // the apiserver's current server list
+	Topology  Topology // the desired topology; empty to keep the current topology
 	Members   []Member
-	Addresses []string // of this host, without loopback
-	// Answers maps servers of the present list to the member IDs that they answered with.
-	// It finds the member of a server whose URL no member has, such as a DNS name. If such
-	// names and at least as many members do not answer, they belong together. If
-	// Answers is nil, such servers belong to no member.
+	Addresses []string // this host's addresses, excluding loopback
+
+	// Answers maps URLs in Current to the member IDs that the servers reported. It identifies servers whose URLs match
+	// no member, such as DNS aliases. If Answers is nil, such servers belong to no member.
+	//
+	// DNS names that did not respond are assumed to belong to the unhealthy members, provided that there are at least
+	// as many such members as names.
 	Answers map[string]uint64
-	// Secure is set if the apiserver has a client certificate or a CA for etcd. It then uses
-	// https:// URLs only, and otherwise http:// URLs only.
+
+	// Secure is true if the apiserver has a client certificate or a CA for etcd. A secure apiserver uses only https://
+	// URLs. Any other apiserver uses only http:// URLs.
 	Secure bool
 }
 
@@ -28,33 +31,31 @@ type Wish struct {
 type Choice struct {
 	Topology Topology
 	Servers  []string
-	// LeftOut lists the members that an external list omits, and then the servers of the
-	// present list that belong to no member.
+
+	// LeftOut lists the members omitted from an external server list, followed by the current servers that belong to no member.
 	LeftOut []LeftOut
 }
 
-// LeftOut is an omitted member, or a dropped server.
+// LeftOut describes a member or server that is not in the chosen list, and the reason.
 type LeftOut struct {
-	What   string `json:"what"`   // label of the member, or the URL
-	Reason string `json:"reason"` // "is a learner"
+	What   string `json:"what"`   // the member's label or the server's URL
+	Reason string `json:"reason"` // for example, "is a learner"
 }
 
-// Choose decides which servers belong in the list.
+// Choose decides which etcd servers an apiserver should use. It has no side effects.
 //
-// An external list has all started voters that are not withdrawn. Present entries keep
-// their order, and new ones follow, sorted by name. A new member must be healthy; a
-// present one need not be.
+// An external list contains all started voters that are not withdrawn. Existing entries keep their order, and new
+// entries follow, sorted by member name. A member must be healthy to be added, but not to stay.
 //
-// A stacked list has the member on this host, with the URL of the present list or with
-// 127.0.0.1.
+// A stacked list contains only the member on this host, with its current URL or with 127.0.0.1.
 //
-// The error is a [fail.ErrUnsafe] if no server would be left, or if the member of a
-// stacked list is about to be removed. Choose is pure.
+// Choose returns [fail.ErrUnsafe] if no server would be left, or if a stacked list's member is about to be removed.
 func Choose(w Wish) (Choice, error) {
 	t := target{Wish: w, present: TopologyOf(w.Current, w.Addresses)}
 	if t.Topology == "" {
 		t.Topology = t.present
 	}
+
 	switch t.Topology {
 	case External:
 		return t.external()
@@ -64,7 +65,7 @@ func Choose(w Wish) (Choice, error) {
 	return Choice{}, fail.Usagef("no topology %q", t.Topology)
 }
 
-// TopologyOf returns the topology of a list on a host with these addresses. It is pure.
+// TopologyOf infers the topology of a server list, given the addresses of the apiserver's host. It has no side effects.
 func TopologyOf(servers, addresses []string) Topology {
 	if len(servers) == 1 && parseServer(servers[0]).on(addresses) {
 		return Stacked
@@ -72,8 +73,7 @@ func TopologyOf(servers, addresses []string) Topology {
 	return External
 }
 
-// SameServers reports whether two lists have the same URLs, in any order and spelling. It
-// is pure.
+// SameServers reports whether two lists have equivalent URLs, in any order. It has no side effects.
 func SameServers(a, b []string) bool {
 	return slices.Equal(normalised(a), normalised(b))
 }
@@ -83,17 +83,19 @@ func normalised(servers []string) []string {
 	for i, s := range servers {
 		all[i] = parseServer(s).String()
 	}
+
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// target is one call of [Choose].
+// target matches server URLs to members and computes the desired server list for [Choose].
 type target struct {
 	Wish
 	present Topology
 }
 
-// external keeps the present servers that may stay, and adds the missing ones.
+// chooseExternal builds an external server list. It keeps the current servers that are still eligible and adds the
+// missing members.
 func (t target) external() (Choice, error) {
 	c := Choice{Topology: External}
 	listed := make(map[uint64]bool) // members in the new list
@@ -112,6 +114,7 @@ func (t target) external() (Choice, error) {
 			}
 		}
 	}
+
 	added, left := t.additions(listed)
 	c.Servers = append(c.Servers, added...)
 	c.LeftOut = append(left, strange...)
@@ -121,8 +124,8 @@ func (t target) external() (Choice, error) {
 	return c, nil
 }
 
-// additions returns the servers of members that are not listed yet, sorted by name, and
-// the members that are omitted.
+// additions returns the URLs of the members to add to the list, sorted by member name. It also returns the members that
+// cannot be added.
 func (t target) additions(listed map[uint64]bool) (servers []string, left []LeftOut) {
 	type addition struct{ label, server string }
 	var added []addition
@@ -131,6 +134,7 @@ func (t target) additions(listed map[uint64]bool) (servers []string, left []Left
 		if listed[m.ID] {
 			continue
 		}
+
 		server, reason := t.usable(m)
 		if why := ineligible(m); why != "" {
 			reason = why
@@ -141,8 +145,10 @@ func (t target) additions(listed map[uint64]bool) (servers []string, left []Left
 			left = append(left, LeftOut{m.Label(), reason})
 			continue
 		}
+
 		added = append(added, addition{m.Label(), server})
 	}
+
 	slices.SortStableFunc(added, func(a, b addition) int { return strings.Compare(a.label, b.label) })
 	for _, a := range added {
 		servers = append(servers, a.server)
@@ -155,6 +161,7 @@ func because(out []LeftOut) string {
 	for _, l := range out {
 		reasons = append(reasons, l.What+" "+l.Reason)
 	}
+
 	if len(reasons) == 0 {
 		return ""
 	}
@@ -167,7 +174,7 @@ func unhealthy(m *Member) string {
 	return "is not healthy: " + cmp.Or(m.Trouble, "it does not answer")
 }
 
-// ineligible returns why a member may not be in any list, or "".
+// whyIneligible returns the reason why a member must not be in any server list, or "" if the member is eligible.
 func ineligible(m *Member) string {
 	switch {
 	case m.Name == "" || len(m.ClientURLs) == 0:
