@@ -42,7 +42,13 @@ func withReports(named []Endpoint, reports []Report, cluster uint64) []Endpoint 
 			continue // already handled with the first apiserver at this address
 		}
 
-		shared := slices.DeleteFunc(slices.Clone(named), func(other Endpoint) bool { return !same(other) })
+		var shared []Endpoint
+		for _, other := range named {
+			if same(other) {
+				shared = append(shared, other)
+			}
+		}
+
 		var theirs []*Report
 		for j := range reports {
 			if r := &reports[j]; (Endpoint{Report: r}).Called(e.Address) {
@@ -103,6 +109,15 @@ func recentBeside(r, newest Report) bool {
 
 // isSupersededBy reports whether r is stale and newer comes from the same host, under a different hostname or file name.
 func (r *Report) superseded(newer Report) bool {
-	return len(r.Addresses) > 0 && !recentBeside(*r, newer) &&
-		!slices.ContainsFunc(r.Addresses, func(a string) bool { return !(Endpoint{Report: &newer}).Called(a) })
+	if len(r.Addresses) == 0 || recentBeside(*r, newer) {
+		return false
+	}
+
+	host := Endpoint{Report: &newer}
+	for _, address := range r.Addresses {
+		if !host.Called(address) {
+			return false
+		}
+	}
+	return true
 }

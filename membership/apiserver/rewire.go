@@ -190,7 +190,8 @@ func (s *Site) Unfinished(f *etcdservers.File) *Rewiring {
 	isRunning := false
 	for _, dir := range []string{c.Copies, earlierCopies} {
 		lock, err := filelock.Share(filepath.Join(dir, filepath.Base(c.copies.owner())))
-		if isRunning = isRunning || errors.Is(err, unix.EWOULDBLOCK); err == nil {
+		isRunning = isRunning || errors.Is(err, unix.EWOULDBLOCK)
+		if err == nil {
 			defer lock.Close()
 		}
 	}

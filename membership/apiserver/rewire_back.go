@@ -85,9 +85,14 @@ func (c *rewrite) settle(ctx context.Context) error {
 // runsWith reports whether some, and whether all, of the apiserver's processes run with the given servers.
 func (c *rewrite) runWith(ctx context.Context, servers []string) (some, all bool) {
 	processes, _ := c.processes(ctx) // treat an error as if no process were running
-	others := slices.DeleteFunc(slices.Clone(processes), func(p Process) bool { return SameServers(serversOf(p), servers) })
-	some = len(others) < len(processes)
-	return some, some && len(others) == 0
+
+	matching := 0
+	for _, p := range processes {
+		if SameServers(serversOf(p), servers) {
+			matching++
+		}
+	}
+	return matching > 0, matching > 0 && matching == len(processes)
 }
 
 // resume completes or reverts a change that a killed process left behind. It takes the lock first, in case that process
@@ -109,7 +114,8 @@ func (c *rewrite) resume(ctx context.Context) error {
 	if err != nil || !ok {
 		return err
 	}
-	c.record, c.restarting = left, true
+	c.record = left
+	c.restarting = true
 
 	data, err := textfile.Read(c.path)
 	if err != nil {

@@ -69,7 +69,8 @@ func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find the file: %w", err)
 	}
-	c.path, c.copies = path, copies{dir: c.Copies, file: path}
+	c.path = path
+	c.copies = copies{dir: c.Copies, file: path}
 
 	if f.Form == etcdservers.StaticPod {
 		err = c.copies.outside(filepath.Dir(f.Path), filepath.Dir(path))

@@ -108,7 +108,8 @@ func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 
 	var id uint64
 	for _, a := range all {
-		inNew, inOld := containsServer(c.servers, a.server), containsServer(c.file.Servers, a.server)
+		inNew := containsServer(c.servers, a.server)
+		inOld := containsServer(c.file.Servers, a.server)
 		if !inNew || inOld && a.err != nil {
 			continue
 		}

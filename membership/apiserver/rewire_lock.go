@@ -46,7 +46,8 @@ func (c *rewrite) takeLock(ctx context.Context) (unlock func(), err error) {
 	held, end := context.WithCancel(context.WithoutCancel(ctx))
 	waits := context.AfterFunc(ctx, end)
 	lock, err := c.Cluster.Lock(held, Holder{c.Who, owner}, func(holder string) { c.Reporter.Waiting("locked by " + holder) })
-	if broken := !waits(); broken && err == nil {
+	canceled := !waits()
+	if canceled && err == nil {
 		err = ctx.Err()
 	}
 
@@ -113,7 +114,8 @@ func nameIn(f *os.File) (string, error) {
 	}
 
 	made := rand.Text()
-	if _, err = f.WriteString(made); err == nil {
+	_, err = f.WriteString(made)
+	if err == nil {
 		err = f.Sync()
 	}
 	if err != nil { // discard a partially written ID, which might not be unique

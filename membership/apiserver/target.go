@@ -106,7 +106,8 @@ func (t target) external() (Choice, error) {
 		case len(at) == 0:
 			strange = append(strange, LeftOut{s, notAMember})
 		case !slices.ContainsFunc(at, func(m *Member) bool { return ineligible(m) != "" }):
-			if s = t.kept(s, at); !containsServer(c.Servers, s) {
+			s = t.kept(s, at)
+			if !containsServer(c.Servers, s) {
 				c.Servers = append(c.Servers, s)
 			}
 			for _, m := range at {
