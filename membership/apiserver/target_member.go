@@ -8,8 +8,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// membersAt returns the members that this host may reach at a server of the present list: one, or
-// all that a DNS name may belong to while it does not answer, or none.
+// membersAt returns the members that a URL in the current list may lead to. Usually there is at most one. For a DNS
+// name that does not respond, membersAt returns all unhealthy members that the name may belong to.
 func (t target) membersAt(server string) []*Member {
 	if m := t.known(server); m != nil {
 		return []*Member{m}
@@ -17,6 +17,7 @@ func (t target) membersAt(server string) []*Member {
 	if !t.unanswered(server) {
 		return nil
 	}
+
 	listed := make(map[uint64]bool)
 	names := 0
 	for _, s := range t.Current {
@@ -26,44 +27,49 @@ func (t target) membersAt(server string) []*Member {
 			names++
 		}
 	}
+
 	var silent []*Member
 	for i := range t.Members {
 		if m := &t.Members[i]; !m.Healthy && !m.Learner && m.Name != "" && !listed[m.ID] {
 			silent = append(silent, m)
 		}
 	}
-	if names > len(silent) { // one of the names has no member
+
+	if names > len(silent) { // at least one DNS name belongs to no member
 		return nil
 	}
 	return silent
 }
 
-// unanswered reports whether a server has a DNS name, and does not answer. It is kept while it may
-// belong to a silent member: otherwise the apiserver would restart each time members go down and
-// each time they come back.
+// isUnresponsiveName reports whether a server has a DNS name and did not respond. Such a server stays in the list while
+// it may belong to a member that is down. Otherwise the apiserver would restart whenever a member goes down or comes
+// back.
 func (t target) unanswered(server string) bool {
 	_, answered := t.Answers[server]
 	return t.Answers != nil && !answered && parseServer(server).named()
 }
 
-// known returns the member that certainly answers at a server, or nil.
+// knownMember returns the member that a server URL is known to lead to, or nil.
 func (t target) known(server string) *Member {
 	if id, asked := t.Answers[server]; asked {
 		return t.byID(id)
 	}
+
 	s := parseServer(server)
 	if s.loopback() {
 		if m := t.behind(s); m != nil {
 			return m
 		}
 	}
+
 	var found []*Member
 	for i := range t.Members {
 		if m := &t.Members[i]; containsServer(m.ClientURLs, server) {
 			found = append(found, m)
 		}
 	}
-	// Several members with the same loopback URL run on different hosts.
+
+	// A loopback URL that several members share is ambiguous, because these members run on different hosts.
 	if len(found) == 0 || len(found) > 1 && s.loopback() {
 		return nil
 	}
@@ -79,8 +85,8 @@ func (t target) byID(id uint64) *Member {
 	return nil
 }
 
-// behind returns the member of this host that a loopback URL reaches: the one with that
-// port, or the only one.
+// loopbackMember returns the local member that a loopback URL leads to, or nil. It matches by port, and falls back to
+// the host's only member.
 func (t target) behind(s server) *Member {
 	here := t.membersHere()
 	for _, m := range here {
@@ -88,6 +94,7 @@ func (t target) behind(s server) *Member {
 			return m
 		}
 	}
+
 	if len(here) == 1 {
 		return here[0]
 	}
@@ -104,15 +111,15 @@ func (t target) membersHere() []*Member {
 	return here
 }
 
-// here reports whether a member runs on this host: it has one of its addresses, or the
-// whole cluster runs on one host.
+// isLocal reports whether a member runs on this host. A member is local if a client URL has one of the host's
+// addresses, or if the whole cluster runs on one host.
 func (t target) here(m *Member) bool {
 	return slices.ContainsFunc(m.ClientURLs, func(url string) bool { return parseServer(url).among(t.Addresses) }) ||
 		len(m.ClientURLs) > 0 && t.oneHost()
 }
 
-// oneHost reports whether all members have loopback URLs, and all of these differ. Members
-// on several hosts would have the same ones.
+// isSingleHost reports whether the whole cluster runs on one host. It assumes so if all client URLs are distinct
+// loopback URLs, because members on different hosts would have identical loopback URLs.
 func (t target) oneHost() bool {
 	var all []string
 	for _, m := range t.Members {
@@ -126,8 +133,8 @@ func (t target) oneHost() bool {
 	return len(all) > 0
 }
 
-// usable returns the client URL at which this host reaches a member, or the reason why
-// there is none. It prefers a URL that is not on loopback.
+// usableURL returns a client URL at which this host can reach a member, or the reason why no URL is usable. It prefers
+// a non-loopback URL.
 func (t target) usable(m *Member) (url, reason string) {
 	var fallback string
 	for _, url := range m.ClientURLs {
@@ -141,6 +148,7 @@ func (t target) usable(m *Member) (url, reason string) {
 			fallback = url
 		}
 	}
+
 	if fallback != "" {
 		return fallback, ""
 	}
@@ -160,8 +168,8 @@ func (t target) unusable(s server, m *Member) string {
 	return ""
 }
 
-// kept returns the URL of a server that stays, and that reaches these members. When a stacked list
-// becomes external, 127.0.0.1 is replaced by the member's own address.
+// keptURL returns the URL to use for a server that stays in the list. The URL changes only when a stacked list becomes
+// external: the member's own address then replaces 127.0.0.1.
 func (t target) kept(server string, at []*Member) string {
 	if t.present == Stacked && parseServer(server).loopback() && len(at) == 1 {
 		if own, reason := t.usable(at[0]); reason == "" {
@@ -171,7 +179,7 @@ func (t target) kept(server string, at []*Member) string {
 	return server
 }
 
-// stacked chooses the member on this host.
+// chooseStacked builds a stacked server list, which contains only the member on this host.
 func (t target) stacked() (Choice, error) {
 	m, server, err := t.local()
 	if err != nil {
@@ -180,10 +188,12 @@ func (t target) stacked() (Choice, error) {
 	if why := ineligible(m); why != "" {
 		return Choice{}, goExternal(fail.Unsafef("%s, the member on this host, %s", m.Label(), why))
 	}
+
 	c := Choice{Topology: Stacked, Servers: []string{server}}
 	if !containsServer(t.Current, server) && !m.Healthy {
 		return Choice{}, fail.Unsafef("%s, the member on this host, %s", m.Label(), unhealthy(m))
 	}
+
 	for _, s := range t.Current {
 		if len(t.membersAt(s)) == 0 {
 			c.LeftOut = append(c.LeftOut, LeftOut{s, notAMember})
@@ -192,17 +202,20 @@ func (t target) stacked() (Choice, error) {
 	return c, nil
 }
 
-// local returns the member on this host and its URL in the list.
+// localMember returns the member on this host and the URL to list for it.
 func (t target) local() (m *Member, server string, err error) {
 	for _, s := range t.Current {
 		if at := t.membersAt(s); len(at) == 1 && (t.present == Stacked || parseServer(s).loopback()) {
 			return at[0], s, nil
 		}
 	}
+
+	// Prefer eligible members. Any other local members are being added or removed.
 	here := t.membersHere()
 	if able := slices.DeleteFunc(slices.Clone(here), func(m *Member) bool { return ineligible(m) != "" }); len(able) > 0 {
-		here = able // the others are being added or removed
+		here = able
 	}
+
 	switch {
 	case len(here) == 0:
 		return nil, "", goExternal(fail.Unsafef("no etcd member is running on this host"))
@@ -213,6 +226,7 @@ func (t target) local() (m *Member, server string, err error) {
 	case ineligible(here[0]) != "":
 		return here[0], "", nil
 	}
+
 	url, reason := t.usable(here[0])
 	if reason != "" {
 		return nil, "", goExternal(fail.Unsafef("%s, the member on this host, %s", here[0].Label(), reason))

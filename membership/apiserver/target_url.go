@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// server is a client URL. Its host is a name in lower case, or an IP address in canonical
-// form. A text that is not a URL is kept as the scheme.
+// server is a normalized client URL. The host is a lowercase name or a canonical IP address. If the input is not a URL,
+// the scheme field holds the whole input.
 type server struct{ scheme, host, port string }
 
 func parseServer(text string) server {
@@ -40,24 +40,24 @@ func (s server) String() string {
 	return s.scheme + "://" + s.host
 }
 
-// loopback reports whether only its own host can reach the server.
+// isLoopback reports whether the URL works only on the server's own host.
 func (s server) loopback() bool {
 	addr, err := netip.ParseAddr(s.host)
 	return s.host == "localhost" || err == nil && (addr.IsLoopback() || addr.IsUnspecified())
 }
 
-// named reports whether the host is a name, not an address.
+// hasDNSName reports whether the URL's host is a name rather than an IP address.
 func (s server) named() bool {
 	_, err := netip.ParseAddr(s.host)
 	return s.host != "" && err != nil
 }
 
-// among reports whether the host is one of the addresses.
+// hasAddressIn reports whether the URL's host is one of the given addresses.
 func (s server) among(addresses []string) bool {
 	return s.host != "" && slices.ContainsFunc(addresses, func(a string) bool { return canonicalHost(a) == s.host })
 }
 
-// on reports whether the server is on a host with these addresses.
+// isOnHost reports whether the URL points to loopback or to one of the given host addresses.
 func (s server) on(addresses []string) bool { return s.loopback() || s.among(addresses) }
 
 func containsServer(servers []string, server string) bool {
