@@ -212,8 +212,9 @@ func (t target) local() (m *Member, server string, err error) {
 
 	// Prefer eligible members. Any other local members are being added or removed.
 	here := t.membersHere()
-	if able := slices.DeleteFunc(slices.Clone(here), func(m *Member) bool { return ineligible(m) != "" }); len(able) > 0 {
-		here = able
+	eligible := slices.DeleteFunc(slices.Clone(here), func(m *Member) bool { return ineligible(m) != "" })
+	if len(eligible) > 0 {
+		here = eligible
 	}
 
 	switch {
