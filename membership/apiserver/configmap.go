@@ -96,7 +96,7 @@ func (c *KubeClient) CheckKubeadmStacked(ctx context.Context) error {
 }
 
 // maxUpdateAttempts limits the attempts to update the ConfigMap when they conflict with concurrent changes.
-const conflicts = 5
+const maxUpdateAttempts = 5
 
 // UpdateKubeadmConfig writes the endpoints of the external etcd to kubeadm's configuration, so that kubeadm upgrade
 // uses them in its manifests. It reports whether anything changed.
@@ -105,7 +105,7 @@ const conflicts = 5
 // [ErrKubeadmLoopback] if the list has a loopback address.
 func (c *KubeClient) UpdateKubeadmConfig(ctx context.Context, servers []string) (bool, error) {
 	var err error
-	for range conflicts {
+	for range maxUpdateAttempts {
 		var m *ConfigMap
 		if m, err = c.KubeadmConfig(ctx); err != nil {
 			if errors.Is(err, ErrNoKubeadm) {
@@ -117,7 +117,7 @@ func (c *KubeClient) UpdateKubeadmConfig(ctx context.Context, servers []string) 
 		if SameServers(m.File.Servers, servers) {
 			return false, nil
 		}
-		if slices.ContainsFunc(servers, func(s string) bool { return parseServer(s).loopback() }) {
+		if slices.ContainsFunc(servers, func(s string) bool { return parseServer(s).isLoopback() }) {
 			return false, fail.WithHint(ErrKubeadmLoopback, "%s", loopbackHint)
 		}
 
@@ -134,12 +134,12 @@ func (c *KubeClient) UpdateKubeadmConfig(ctx context.Context, servers []string) 
 }
 
 func isStatus(err error, code int) bool {
-	said, ok := errors.AsType[*statusError](err)
-	return ok && said.code == code
+	status, ok := errors.AsType[*statusError](err)
+	return ok && status.code == code
 }
 
 // withPermissionHint adds a hint to an error about missing permissions.
-func withRights(err error) error {
+func withPermissionHint(err error) error {
 	if isStatus(err, http.StatusForbidden) || isStatus(err, http.StatusUnauthorized) {
 		return fail.WithHint(err, "use a kubeconfig with permission to get and update that ConfigMap, such as kubeadm's admin.conf")
 	}

@@ -14,7 +14,7 @@ func (c *KubeClient) clusterConfiguration(ctx context.Context) (object map[strin
 		if isStatus(err, http.StatusNotFound) {
 			return nil, "", ErrNoKubeadm
 		}
-		return nil, "", withRights(fmt.Errorf("read %s: %w", kubeadmConfig, err))
+		return nil, "", withPermissionHint(fmt.Errorf("read %s: %w", kubeadmConfig, err))
 	}
 
 	data, _ := object["data"].(map[string]any)
@@ -36,7 +36,7 @@ func (c *KubeClient) putClusterConfiguration(ctx context.Context, object map[str
 
 	var changed map[string]any
 	if err := c.do(ctx, http.MethodPut, kubeadmConfigPath, body, &changed); err != nil {
-		return withRights(fmt.Errorf("change %s: %w", kubeadmConfig, err))
+		return withPermissionHint(fmt.Errorf("change %s: %w", kubeadmConfig, err))
 	}
 	return nil
 }
@@ -46,7 +46,7 @@ func (c *KubeClient) putClusterConfiguration(ctx context.Context, object map[str
 // configuration does not exist.
 func (c *KubeClient) ChangeClusterConfiguration(ctx context.Context, change func(string) (string, error)) (bool, error) {
 	var conflict error
-	for range conflicts {
+	for range maxUpdateAttempts {
 		object, before, err := c.clusterConfiguration(ctx)
 		if err != nil {
 			return false, err

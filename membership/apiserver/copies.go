@@ -23,32 +23,32 @@ const (
 	keptCopies = 10
 
 	// copyTimeLayout is the layout of the UTC timestamp in a copy's file name. The names sort chronologically.
-	copyTime = "20060102T150405.000000000Z"
+	copyTimeLayout = "20060102T150405.000000000Z"
 
 	// maxEscapedPath is the maximum length of the escaped path in a copy's file name. The path and the timestamp
 	// together must fit into 255 bytes.
-	maxEscaped = 200
+	maxEscapedPath = 200
 )
 
 // copies manages the saved copies of one file. The directory may also hold copies of other files.
 type copies struct{ dir, file string }
 
 // checkOutside returns an error if the copies directory is, or is inside, one of kubelet's manifest directories.
-func (c copies) outside(manifests ...string) error {
+func (c copies) checkOutside(manifests ...string) error {
 	if c.dir == "" {
 		return nil
 	}
 
-	dir, err := resolved(c.dir)
+	dir, err := resolvePath(c.dir)
 	if errors.Is(err, fs.ErrPermission) {
-		return c.denied(err)
+		return c.accessError(err)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot resolve the directory in which etcdha saves the apiserver's files before editing them: %w", err)
 	}
 
 	for _, m := range manifests {
-		m, err := resolved(m)
+		m, err := resolvePath(m)
 		if err != nil {
 			return err
 		}
@@ -61,16 +61,16 @@ func (c copies) outside(manifests ...string) error {
 }
 
 // accessError wraps an error about an unusable copies directory and adds a hint.
-func (c copies) denied(err error) error {
+func (c copies) accessError(err error) error {
 	err = fmt.Errorf("cannot use %s for copies of the apiserver's file: %w", c.dir, err)
-	if c.dir == earlierCopies {
+	if c.dir == legacyCopies {
 		return fail.WithHint(err, "install the agent again, so that it uses %s: docs/apiserver.md#the-agent", DefaultCopies)
 	}
 	return fail.WithHint(err, "run as the owner of that directory, or choose another one with --copies")
 }
 
 // resolvePath makes a path absolute and resolves its symbolic links. The trailing elements need not exist yet.
-func resolved(path string) (string, error) {
+func resolvePath(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "", err
@@ -81,7 +81,7 @@ func resolved(path string) (string, error) {
 		return real, err
 	}
 
-	parent, err := resolved(filepath.Dir(path))
+	parent, err := resolvePath(filepath.Dir(path))
 	return filepath.Join(parent, filepath.Base(path)), err
 }
 
@@ -89,14 +89,14 @@ func resolved(path string) (string, error) {
 // shortened and gets a checksum.
 func (c copies) prefix() string {
 	name := url.PathEscape(c.file)
-	if len(name) > maxEscaped {
-		name = sum([]byte(c.file))[:16] + "-" + name[len(name)-maxEscaped+17:]
+	if len(name) > maxEscapedPath {
+		name = sum([]byte(c.file))[:16] + "-" + name[len(name)-maxEscapedPath+17:]
 	}
 	return name + "."
 }
 
 // save stores data as a new copy and returns the copy's name. If the newest copy is identical, save returns that name instead.
-func (c copies) keep(data []byte, now time.Time) (name string, err error) {
+func (c copies) save(data []byte, now time.Time) (name string, err error) {
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return "", fmt.Errorf("keep a copy: %w", err)
 	}
@@ -113,15 +113,15 @@ func (c copies) keep(data []byte, now time.Time) (name string, err error) {
 
 	// Find an unused name that sorts after all existing copies.
 	for at := now.UTC(); ; at = at.Add(1) {
-		name = c.prefix() + at.Format(copyTime)
+		name = c.prefix() + at.Format(copyTimeLayout)
 		if len(names) > 0 && name <= names[0] { // the clock went back
-			if at, err = time.Parse(copyTime, strings.TrimPrefix(names[0], c.prefix())); err != nil {
+			if at, err = time.Parse(copyTimeLayout, strings.TrimPrefix(names[0], c.prefix())); err != nil {
 				return "", err
 			}
 			continue
 		}
 
-		err := write(filepath.Join(c.dir, name), data, (*atomicfile.File).CommitNew)
+		err := writeDurably(filepath.Join(c.dir, name), data, (*atomicfile.File).CommitNew)
 		switch {
 		case err == nil:
 			return name, nil
@@ -132,7 +132,7 @@ func (c copies) keep(data []byte, now time.Time) (name string, err error) {
 }
 
 // writeDurably writes data to a temporary file and calls commit to move that file to path.
-func write(path string, data []byte, commit func(*atomicfile.File) error) error {
+func writeDurably(path string, data []byte, commit func(*atomicfile.File) error) error {
 	f, err := atomicfile.Create(path)
 	if err != nil {
 		return err
@@ -152,10 +152,10 @@ func (c copies) list() ([]string, error) {
 		return nil, fmt.Errorf("list copies: %w", err)
 	}
 
-	if c.dir == earlierCopies {
+	if c.dir == legacyCopies {
 		entries = nil
 	}
-	return c.namesIn(append(entries, c.listEarlier()...)), nil
+	return c.namesIn(append(entries, c.listLegacy()...)), nil
 }
 
 // namesIn returns the names of the copies among the entries, newest first.
@@ -163,7 +163,7 @@ func (c copies) namesIn(entries []fs.DirEntry) []string {
 	var names []string
 	for _, e := range entries {
 		at, ok := strings.CutPrefix(e.Name(), c.prefix())
-		if _, err := time.Parse(copyTime, at); ok && err == nil {
+		if _, err := time.Parse(copyTimeLayout, at); ok && err == nil {
 			names = append(names, e.Name())
 		}
 	}
@@ -176,7 +176,7 @@ func (c copies) namesIn(entries []fs.DirEntry) []string {
 func (c copies) read(name string) ([]byte, error) {
 	data, err := c.readFile(name)
 	if err != nil {
-		return nil, c.nameUntrusted(fmt.Errorf("read copy: %w", err))
+		return nil, c.withUntrustedHint(fmt.Errorf("read copy: %w", err))
 	}
 	return data, nil
 }

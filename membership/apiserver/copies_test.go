@@ -17,7 +17,7 @@ func TestCopies(t *testing.T) {
 	long := copies{dir: dir, file: "/" + strings.Repeat("directory/", 40) + "kube-apiserver.yaml"}
 	keep := func(c copies, text string, at time.Time, want string) {
 		t.Helper()
-		name, err := c.keep([]byte(text), at)
+		name, err := c.save([]byte(text), at)
 		if err != nil || !strings.HasSuffix(name, want) {
 			t.Fatalf("kept as %s, %v; want %s", name, err, want)
 		}
@@ -40,7 +40,7 @@ func TestCopies(t *testing.T) {
 			t.Errorf("%s: %q, %v", c.file, names, err)
 		}
 	}
-	if name := filepath.Base(long.journal()); len(name) > 255 {
+	if name := filepath.Base(long.journalPath()); len(name) > 255 {
 		t.Errorf("the name of the record has %d bytes", len(name))
 	}
 }
@@ -48,21 +48,21 @@ func TestCopies(t *testing.T) {
 // A record that cannot be read is an error.
 func TestUnreadableRecord(t *testing.T) {
 	c := copies{dir: t.TempDir(), file: "/etc/kubernetes/manifests/kube-apiserver.yaml"}
-	if _, ok, err := c.record(); ok || err != nil {
+	if _, ok, err := c.readRecord(); ok || err != nil {
 		t.Errorf("none: %v, %v", ok, err)
 	}
 	want := record{File: c.file, Copy: "copy", Stage: stagePrepared, From: three, To: five, Processes: []identity{{4711, 99}}}
-	if err := c.write(want); err != nil {
+	if err := c.writeRecord(want); err != nil {
 		t.Fatal(err)
 	}
-	if got, ok, err := c.record(); !ok || err != nil || !slices.Equal(got.To, five) || !slices.Equal(got.Processes, want.Processes) {
+	if got, ok, err := c.readRecord(); !ok || err != nil || !slices.Equal(got.To, five) || !slices.Equal(got.Processes, want.Processes) {
 		t.Errorf("%+v, %v, %v", got, ok, err)
 	}
 	for _, text := range []string{"{", `{"file": "/another"}`} {
-		if err := os.WriteFile(c.journal(), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(c.journalPath(), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, ok, err := c.record(); ok || err == nil || !strings.Contains(err.Error(), c.journal()) {
+		if _, ok, err := c.readRecord(); ok || err == nil || !strings.Contains(err.Error(), c.journalPath()) {
 			t.Errorf("%s: %v, %v", text, ok, err)
 		}
 	}

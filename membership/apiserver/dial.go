@@ -20,7 +20,7 @@ import (
 // in f. These files are read again for each request. timeout limits each request.
 func NewDialer(f *etcdservers.File, timeout time.Duration) Dialer {
 	prefix, _ := f.Value("--etcd-prefix")
-	return &dialer{file: f, timeout: timeout, prefix: keysOf(prefix)}
+	return &dialer{file: f, timeout: timeout, prefix: keyPrefix(prefix)}
 }
 
 type dialer struct {
@@ -110,16 +110,16 @@ func withoutKind(err error) error {
 		return nil
 	}
 
-	said := errors.New(err.Error())
+	stripped := errors.New(err.Error())
 	if hint := fail.Hint(err); hint != "" {
-		return fail.WithHint(said, "%s", hint)
+		return fail.WithHint(stripped, "%s", hint)
 	}
-	return said
+	return stripped
 }
 
 // identityQueries is how many times in a row a server must report the same member ID. A single query is not enough,
 // because a load balancer or a DNS name with several addresses may lead to different members.
-const sameAnswers = 3
+const identityQueries = 3
 
 // Answers returns the member IDs of the current servers whose URLs match no member, such as DNS aliases. It asks each
 // such server for its ID; see [Wish]. A server is omitted if it does not respond, reports varying IDs, or belongs to
@@ -132,12 +132,12 @@ func Answers(ctx context.Context, dialer Dialer, w Wish, clusterID uint64) map[s
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, server := range w.Current {
-		if t.known(server) != nil {
+		if t.knownMember(server) != nil {
 			continue
 		}
 
 		all.Go(func() {
-			if id, ok := askWho(ctx, dialer, server, clusterID); ok {
+			if id, ok := queryMemberID(ctx, dialer, server, clusterID); ok {
 				mu.Lock()
 				defer mu.Unlock()
 				answers[server] = id
@@ -151,9 +151,9 @@ func Answers(ctx context.Context, dialer Dialer, w Wish, clusterID uint64) map[s
 
 // queryMemberID asks a server for its member ID. It returns false if the server fails to respond, belongs to another
 // cluster, or reports varying IDs.
-func askWho(ctx context.Context, dialer Dialer, server string, clusterID uint64) (uint64, bool) {
+func queryMemberID(ctx context.Context, dialer Dialer, server string, clusterID uint64) (uint64, bool) {
 	var id uint64
-	for i := range sameAnswers {
+	for i := range identityQueries {
 		answer, err := dialer.Ask(ctx, server)
 		if err != nil || answer.ClusterID != clusterID || i > 0 && answer.MemberID != id {
 			return 0, false

@@ -75,15 +75,15 @@ func ServedRevision(ctx context.Context, kubeconfig string) int64 {
 	defer cancel()
 
 	seen := make([]int64, endpointRequests)
-	var asking fail.Group
+	var requests fail.Group
 	for i := range seen {
-		asking.Go(func() {
+		requests.Go(func() {
 			if client, err := OpenKube(kubeconfig); err == nil {
 				seen[i], _ = client.revision(ctx)
 			}
 		})
 	}
-	asking.Wait()
+	requests.Wait()
 
 	return slices.Max(seen)
 }

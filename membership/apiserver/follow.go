@@ -24,7 +24,7 @@ const (
 	DefaultSettle = 30 * time.Second
 
 	// checkTimeout limits one membership check. The members are queried concurrently, and each has a few seconds to respond.
-	lookTimeout = 20 * time.Second
+	checkTimeout = 20 * time.Second
 )
 
 // FollowOptions are the options of a [Follower].
@@ -90,19 +90,19 @@ type Follower struct {
 	metrics *metrics
 	health  health
 
-	pending pending
-	tried   attempts
-	trouble trouble
-	sent    Report // the last report written to etcd; zero before the first report
-	list    listTopology
+	pending        pending
+	rewireAttempts attempts
+	problems       problemLog
+	lastReport     Report // the last report written to etcd; zero before the first report
+	list           listTopology
 
 	// runsOldList is true if the last check found that the apiserver process and its file have different server lists.
-	oldList bool
+	runsOldList bool
 
 	// configAttempts tracks the attempts to update kubeadm's configuration. Its servers field is the last list written.
-	config attempts
+	configAttempts attempts
 
-	enter func(*Site) site // replaced in tests
+	wrapSite func(*Site) site // replaced in tests
 }
 
 // NewFollower returns a follower. [Follower.Run] starts it.
@@ -117,9 +117,9 @@ func NewFollower(o FollowOptions) *Follower {
 		o.Sleep = timer.Sleep
 	}
 
-	f := &Follower{FollowOptions: o, metrics: newMetrics(), enter: func(s *Site) site { return s }}
-	f.health.beat(o.Now())
-	f.trouble.log = o.Log
+	f := &Follower{FollowOptions: o, metrics: newMetrics(), wrapSite: func(s *Site) site { return s }}
+	f.health.heartbeat(o.Now())
+	f.problems.log = o.Log
 	return f
 }
 
@@ -129,13 +129,13 @@ func (f *Follower) Run(ctx context.Context) error {
 	f.Log.Info("watching etcd for membership changes", "file", f.File, "period", f.Period, "settle", f.Settle)
 
 	for ctx.Err() == nil {
-		err := f.look(ctx)
+		err := f.check(ctx)
 		if ctx.Err() != nil {
 			break
 		}
 
-		f.trouble.tell(err)
-		f.health.looked(f.Now(), err, f.state())
+		f.problems.record(err)
+		f.health.recordCheck(f.Now(), err, f.state())
 		_ = f.Sleep(ctx, f.Period) // fails only when ctx is done, which ends the loop
 	}
 
@@ -144,41 +144,41 @@ func (f *Follower) Run(ctx context.Context) error {
 }
 
 // check reads the membership once, and changes the server list if a change is due.
-func (f *Follower) look(ctx context.Context) error {
-	f.health.beat(f.Now())
+func (f *Follower) check(ctx context.Context) error {
+	f.health.heartbeat(f.Now())
 
 	file, err := etcdservers.Read(f.FS, f.File)
 	if err != nil {
-		return f.outOfSight(during("read the file", err))
+		return f.abandonCheck(withStage("read the file", err))
 	}
 	f.metrics.servers.Set(float64(len(file.Servers)))
 
 	local, err := f.Open(ctx, file)
 	if err != nil {
-		return f.outOfSight(during("reach etcd", err))
+		return f.abandonCheck(withStage("reach etcd", err))
 	}
 	defer local.Close()
 
-	v := &visit{Follower: f, file: file, local: local}
-	if err := v.observe(ctx); err != nil {
-		return f.outOfSight(err)
+	c := &checkRun{Follower: f, file: file, local: local}
+	if err := c.observe(ctx); err != nil {
+		return f.abandonCheck(err)
 	}
-	if err := v.recognise(ctx); err != nil {
-		return f.outOfSight(err)
+	if err := c.detectTopology(ctx); err != nil {
+		return f.abandonCheck(err)
 	}
 
 	// Resume only after the members were observed, because resuming takes the lock, which requires quorum.
-	resumed, err := v.resume(ctx)
+	resumed, err := c.resume(ctx)
 	if resumed || err != nil {
-		return f.outOfSight(err)
+		return f.abandonCheck(err)
 	}
 
-	return v.act(ctx)
+	return c.act(ctx)
 }
 
 // abandonCheck records that a check ended without a usable view of the membership, and returns err. The waiting period
 // for a pending change starts over.
-func (f *Follower) outOfSight(err error) error {
+func (f *Follower) abandonCheck(err error) error {
 	f.pending = pending{}
 	f.metrics.pending.Set(0)
 	f.metrics.inStep.Set(0)
@@ -186,8 +186,8 @@ func (f *Follower) outOfSight(err error) error {
 	return err
 }
 
-// round holds the state of one membership check.
-type visit struct {
+// checkRun holds the state of one membership check.
+type checkRun struct {
 	*Follower
 	file    *etcdservers.File
 	local   *Local
@@ -196,19 +196,19 @@ type visit struct {
 }
 
 // observe reads the member list, and identifies the servers whose URLs match no member.
-func (v *visit) observe(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+func (c *checkRun) observe(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
-	m, err := v.local.Cluster.Observe(ctx)
+	m, err := c.local.Cluster.Observe(ctx)
 	if err != nil {
-		return during("observe the members", err)
+		return withStage("observe the members", err)
 	}
 
-	v.answers = Answers(ctx, v.local.Dialer, v.wish(m), m.ClusterID)
-	v.members = m
-	v.metrics.observed.Set(seconds(v.Now()))
-	v.health.beat(v.Now())
+	c.answers = Answers(ctx, c.local.Dialer, c.wish(m), m.ClusterID)
+	c.members = m
+	c.metrics.observed.Set(unixSeconds(c.Now()))
+	c.health.heartbeat(c.Now())
 	return nil
 }
 
@@ -216,103 +216,103 @@ func (v *visit) observe(ctx context.Context) error {
 // If the rewiring is still running, resume waits for it.
 //
 // resume reports whether it found a rewiring. If so, the file may have changed, and the current check is outdated.
-func (v *visit) resume(ctx context.Context) (bool, error) {
-	left, err := v.local.Left()
+func (c *checkRun) resume(ctx context.Context) (bool, error) {
+	left, err := c.local.Left()
 	if err == nil && !left {
 		return false, nil
 	}
 
 	var s *Site
 	if err == nil {
-		s, err = v.site(ctx)
+		s, err = c.site(ctx)
 	}
 	if err == nil {
-		err = v.enter(s).Resume(ctx, v.file)
+		err = c.wrapSite(s).Resume(ctx, c.file)
 	}
 	if err != nil {
-		return false, during("resume an interrupted change", err)
+		return false, withStage("resume an interrupted change", err)
 	}
 	return true, nil
 }
 
 // site returns the apiserver's [Site], set up to report its progress to this follower.
-func (v *visit) site(ctx context.Context) (*Site, error) {
-	s, err := v.local.Site(ctx)
+func (c *checkRun) site(ctx context.Context) (*Site, error) {
+	s, err := c.local.Site(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("inspect this host: %w", err)
 	}
 
-	s.Reporter = progress{v.Follower}
+	s.Reporter = progress{c.Follower}
 	if restart := s.Restart; restart != nil {
-		s.Restart = func(ctx context.Context) error { return v.patiently(ctx, s.Timeout, restart) }
+		s.Restart = func(ctx context.Context) error { return c.runLongStep(ctx, s.Timeout, restart) }
 	}
 	return s, nil
 }
 
 // runLongStep runs a function that reports no progress, and keeps the liveness check passing meanwhile. The function
 // must return within timeout.
-func (v *visit) patiently(ctx context.Context, timeout time.Duration, do func(context.Context) error) error {
-	v.health.beat(v.Now().Add(cmp.Or(timeout, DefaultTimeout)))
-	defer func() { v.health.beat(v.Now()) }()
+func (c *checkRun) runLongStep(ctx context.Context, timeout time.Duration, do func(context.Context) error) error {
+	c.health.heartbeat(c.Now().Add(cmp.Or(timeout, DefaultTimeout)))
+	defer func() { c.health.heartbeat(c.Now()) }()
 	return do(ctx)
 }
 
 // wish returns the input to [Choose] for the given membership.
-func (v *visit) wish(m *Membership) Wish {
+func (c *checkRun) wish(m *Membership) Wish {
 	return Wish{
-		Current: v.file.Servers, Topology: v.list.topology, Members: m.Members, Answers: v.answers,
-		Addresses: v.local.Addresses, Secure: v.local.Secure,
+		Current: c.file.Servers, Topology: c.list.topology, Members: m.Members, Answers: c.answers,
+		Addresses: c.local.Addresses, Secure: c.local.Secure,
 	}
 }
 
 // choose returns the server list that the given membership requires.
-func (v *visit) choose(m *Membership) (Choice, error) { return Choose(v.wish(m)) }
+func (c *checkRun) choose(m *Membership) (Choice, error) { return Choose(c.wish(m)) }
 
 // act rewires the apiserver if a change is due. Otherwise it reports which servers the apiserver uses.
 //
 // It never does both in one check. A report promises that every later rewiring takes into account all withdrawals up to
 // the report's revision.
-func (v *visit) act(ctx context.Context) error {
-	choice, refused := v.choose(v.members)
-	v.metrics.refused.Set(bit(refused != nil))
+func (c *checkRun) act(ctx context.Context) error {
+	choice, refused := c.choose(c.members)
+	c.metrics.refused.Set(boolToFloat(refused != nil))
 	if refused != nil {
-		v.pending = pending{}
+		c.pending = pending{}
 	} else {
-		v.pending = v.pending.next(v.Now(), choice.Servers, SameServers(choice.Servers, v.file.Servers), v.withdraws(choice))
+		c.pending = c.pending.next(c.Now(), choice.Servers, SameServers(choice.Servers, c.file.Servers), c.dropsWithdrawn(choice))
 	}
 
-	v.metrics.inStep.Set(bit(refused == nil && !v.pending.waits() && !v.oldList))
-	v.oldList = false // confirm sets this again if the process still has an old list
-	v.metrics.pending.Set(v.pending.age(v.Now()).Seconds())
+	c.metrics.inStep.Set(boolToFloat(refused == nil && !c.pending.exists() && !c.runsOldList))
+	c.runsOldList = false // confirm sets this again if the process still has an old list
+	c.metrics.pending.Set(c.pending.age(c.Now()).Seconds())
 
 	if refused != nil {
-		return errors.Join(during("choose the servers", refused), v.confirm(ctx))
+		return errors.Join(withStage("choose the servers", refused), c.confirm(ctx))
 	}
 
 	// While a command is changing the membership, keep restarting the waiting period. Withdrawals are exempt.
-	if v.members.IsChanging && !v.pending.withdrawn {
-		v.pending.since = v.Now()
+	if c.members.IsChanging && !c.pending.withdrawn {
+		c.pending.since = c.Now()
 	}
-	if !v.pending.due(v.Now(), v.Settle) {
-		return errors.Join(v.confirm(ctx), v.updateConfig(ctx, choice))
+	if !c.pending.isDue(c.Now(), c.Settle) {
+		return errors.Join(c.confirm(ctx), c.updateConfig(ctx, choice))
 	}
-	if err := v.tried.waits(v.Now(), choice.Servers); err != nil {
-		return errors.Join(err, v.confirm(ctx))
+	if err := c.rewireAttempts.backoffError(c.Now(), choice.Servers); err != nil {
+		return errors.Join(err, c.confirm(ctx))
 	}
 
-	return v.rewire(ctx, choice)
+	return c.rewire(ctx, choice)
 }
 
 // dropsWithdrawn reports whether choice drops a server only because its member is marked for removal.
-func (v *visit) withdraws(choice Choice) bool {
-	all := *v.members
+func (c *checkRun) dropsWithdrawn(choice Choice) bool {
+	all := *c.members
 	all.Members = slices.Clone(all.Members)
 	for i := range all.Members {
 		all.Members[i].Withdrawn = false
 	}
 
-	unmarked, err := v.choose(&all)
-	return err == nil && slices.ContainsFunc(v.file.Servers, func(server string) bool {
+	unmarked, err := c.choose(&all)
+	return err == nil && slices.ContainsFunc(c.file.Servers, func(server string) bool {
 		return slices.Contains(unmarked.Servers, server) && !slices.Contains(choice.Servers, server)
 	})
 }

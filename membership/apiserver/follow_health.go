@@ -19,24 +19,24 @@ const missedPeriods = 3
 // health is the state that the HTTP handlers show. The mutex allows them to read it while
 // the follower runs.
 type health struct {
-	mu     sync.Mutex
-	alive  time.Time // time of the last heartbeat; in the future during a long step
-	detail string    // status text from the last check
-	err    error
+	mu            sync.Mutex
+	lastHeartbeat time.Time // time of the last heartbeat; in the future during a long step
+	detail        string    // status text from the last check
+	err           error
 }
 
 // heartbeat records that the follower is alive. Before a long step, the caller passes a time in the future.
-func (h *health) beat(at time.Time) {
+func (h *health) heartbeat(at time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.alive = at
+	h.lastHeartbeat = at
 }
 
-func (h *health) looked(now time.Time, err error, detail string) {
+func (h *health) recordCheck(now time.Time, err error, detail string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	h.alive = now
+	h.lastHeartbeat = now
 	h.detail = detail
 	h.err = err
 }
@@ -54,7 +54,7 @@ func (h *health) last() (string, error) {
 
 // state returns a human-readable status that says whether the server list is up to date.
 func (f *Follower) state() string {
-	if f.pending.waits() {
+	if f.pending.exists() {
 		return fmt.Sprintf("the server list has been out of date since %s", f.pending.since.UTC().Format(time.RFC3339))
 	}
 	return "in step"
@@ -73,7 +73,7 @@ func (f *Follower) alive() (string, error) {
 	f.health.mu.Lock()
 	defer f.health.mu.Unlock()
 
-	if idle := f.Now().Sub(f.health.alive); idle > missedPeriods*f.Period+lookTimeout {
+	if idle := f.Now().Sub(f.health.lastHeartbeat); idle > missedPeriods*f.Period+checkTimeout {
 		return "", fmt.Errorf("no check for %s", idle.Round(time.Second))
 	}
 	return "ok", nil

@@ -48,7 +48,7 @@ func TestAFollowerThatHangsIsNotAlive(t *testing.T) {
 	n.wantReady(false, "the first check has not finished yet")
 	n.run(time.Minute - time.Second)
 	n.wantAlive()
-	n.clock = n.clock.Add(3*DefaultPeriod + lookTimeout - 9*time.Second)
+	n.clock = n.clock.Add(3*DefaultPeriod + checkTimeout - 9*time.Second)
 	n.wantAlive()
 	n.clock = n.clock.Add(time.Second)
 	if status, body := n.get("/healthz"); status != http.StatusServiceUnavailable || !strings.Contains(body, "no check for 51s") {

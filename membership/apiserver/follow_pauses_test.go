@@ -63,7 +63,7 @@ func TestHarmlessFailuresAreRetriedSoon(t *testing.T) {
 		}
 		n.wantReady(false, failure.Error())
 		n.fails = nil
-		n.run(firstPause + DefaultPeriod)
+		n.run(initialBackoff + DefaultPeriod)
 		n.wantServers(urls(1, 2), 1)
 	}
 }

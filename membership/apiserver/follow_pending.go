@@ -13,7 +13,7 @@ import (
 type pending struct {
 	servers   []string
 	since     time.Time
-	looks     int  // number of consecutive checks that chose this list
+	checks    int  // number of consecutive checks that chose this list
 	withdrawn bool // the list drops a member that is marked for removal
 }
 
@@ -24,32 +24,32 @@ func (p pending) next(now time.Time, servers []string, inStep, withdrawn bool) p
 		return pending{}
 	}
 
-	if !p.waits() || !SameServers(p.servers, servers) {
+	if !p.exists() || !SameServers(p.servers, servers) {
 		p = pending{servers: servers, since: now}
 	}
-	p.looks++
+	p.checks++
 	p.withdrawn = withdrawn
 	return p
 }
 
 // exists reports whether a new list is waiting to be applied.
-func (p pending) waits() bool { return p.looks > 0 }
+func (p pending) exists() bool { return p.checks > 0 }
 
 // withdrawalChecks is the number of consecutive checks that must agree before a withdrawn member is dropped. The
 // withdrawal is an operator's decision and does not flap, but the rest of the list can.
-const withdrawnLooks = 2
+const withdrawalChecks = 2
 
 // isDue reports whether the pending list has been stable for long enough to be applied.
-func (p pending) due(now time.Time, settle time.Duration) bool {
-	if p.withdrawn && p.looks >= withdrawnLooks {
+func (p pending) isDue(now time.Time, settle time.Duration) bool {
+	if p.withdrawn && p.checks >= withdrawalChecks {
 		return true
 	}
-	return p.waits() && p.age(now) >= settle
+	return p.exists() && p.age(now) >= settle
 }
 
 // age returns how long the list has been pending.
 func (p pending) age(now time.Time) time.Duration {
-	if !p.waits() {
+	if !p.exists() {
 		return 0
 	}
 	return now.Sub(p.since)
@@ -57,13 +57,13 @@ func (p pending) age(now time.Time) time.Duration {
 
 const (
 	// initialBackoff is the delay after the first failure. The delay doubles with each further failure.
-	firstPause = time.Minute
+	initialBackoff = time.Minute
 
 	// maxRewireBackoff is the longest delay between rewiring attempts, each of which may restart the apiserver twice.
-	longPause = time.Hour
+	maxRewireBackoff = time.Hour
 
 	// maxConfigBackoff is the longest delay between attempts to update kubeadm's configuration, which restart nothing.
-	configPause = 10 * time.Minute
+	maxConfigBackoff = 10 * time.Minute
 )
 
 // attempts tracks the failed attempts to write a server list, in order to delay retries.
@@ -75,9 +75,9 @@ type attempts struct {
 }
 
 // afterFailure returns a copy of a that records one more failure. The retry delay doubles, up to the limit longest.
-func (a attempts) again(now time.Time, longest time.Duration, err error) attempts {
+func (a attempts) afterFailure(now time.Time, longest time.Duration, err error) attempts {
 	const doublings = 10 // enough to exceed every maximum delay
-	a.until = now.Add(min(firstPause<<min(a.failed, doublings), longest))
+	a.until = now.Add(min(initialBackoff<<min(a.failed, doublings), longest))
 	a.err = err
 	a.failed++
 	return a
@@ -85,21 +85,21 @@ func (a attempts) again(now time.Time, longest time.Duration, err error) attempt
 
 // afterFailedRewire returns a copy of a that records a failed rewiring. The retry delay grows only if the failure may
 // have restarted the apiserver.
-func (a attempts) rewired(now time.Time, servers []string, err error) attempts {
+func (a attempts) afterFailedRewire(now time.Time, servers []string, err error) attempts {
 	if !SameServers(a.servers, servers) {
 		a = attempts{servers: servers}
 	}
 
 	if errors.Is(err, ErrTakenBack) {
-		return a.again(now, longPause, during(fmt.Sprintf("rewire, attempt %d", a.failed+1), err))
+		return a.afterFailure(now, maxRewireBackoff, withStage(fmt.Sprintf("rewire, attempt %d", a.failed+1), err))
 	}
-	a.until = now.Add(firstPause)
-	a.err = during("rewire", err)
+	a.until = now.Add(initialBackoff)
+	a.err = withStage("rewire", err)
 	return a
 }
 
 // backoffError returns the last attempt's error while it is too early to retry the given list, and nil otherwise.
-func (a attempts) waits(now time.Time, servers []string) error {
+func (a attempts) backoffError(now time.Time, servers []string) error {
 	if a.err == nil || !SameServers(a.servers, servers) || !now.Before(a.until) {
 		return nil
 	}
@@ -113,7 +113,7 @@ type stageError struct {
 	err   error
 }
 
-func during(stage string, err error) error {
+func withStage(stage string, err error) error {
 	return &stageError{stage, err}
 }
 
@@ -122,12 +122,12 @@ func (e *stageError) Error() string { return fmt.Sprintf("%s: %v", e.stage, e.er
 func (e *stageError) Unwrap() error { return e.err }
 
 // problemLog logs a problem once when it begins, and once when it ends.
-type trouble struct {
+type problemLog struct {
 	log   *slog.Logger
 	stage string
 }
 
-func (t *trouble) tell(err error) {
+func (t *problemLog) record(err error) {
 	stage := ""
 	if err != nil {
 		stage = "look"

@@ -158,7 +158,7 @@ func TestRandomHistoriesWithFailures(t *testing.T) {
 			}
 			for target, times := range attempts {
 				for i := 1; i < len(times); i++ {
-					if times[i].Sub(times[i-1]) < firstPause {
+					if times[i].Sub(times[i-1]) < initialBackoff {
 						t.Errorf("%s was tried %s after a failure", target, times[i].Sub(times[i-1]))
 					}
 				}

@@ -13,51 +13,51 @@ import (
 )
 
 // reportRenewal is the interval at which an unchanged report is written again.
-const renewal = time.Hour
+const reportRenewal = time.Hour
 
 // confirm writes a report of the apiserver's servers to etcd, if the last report is outdated or an operator is waiting
 // for a new report. It first verifies that the apiserver is ready and runs with the file's server list.
-func (v *visit) confirm(ctx context.Context) error {
-	report, err := v.report()
+func (c *checkRun) confirm(ctx context.Context) error {
+	report, err := c.report()
 	if err != nil {
-		if v.pending.waits() {
+		if c.pending.exists() {
 			return nil // the pending change will drop the unknown server
 		}
-		return during("find the etcd member for each URL in --etcd-servers", err)
+		return withStage("find the etcd member for each URL in --etcd-servers", err)
 	}
 
-	awaited, err := v.awaited(ctx)
+	awaited, err := c.hasNewWithdrawal(ctx)
 	if err != nil {
-		return during("read the withdrawals", err)
+		return withStage("read the withdrawals", err)
 	}
-	if !awaited && !outdated(v.sent, report) {
+	if !awaited && !isOutdated(c.lastReport, report) {
 		return nil
 	}
 
-	s, err := v.site(ctx)
+	s, err := c.site(ctx)
 	if err != nil {
-		return during("confirm the servers", err)
+		return withStage("confirm the servers", err)
 	}
-	if err := v.enter(s).Serving(ctx, v.file); err != nil {
-		v.oldList = errors.Is(err, ErrOldList)
-		return during("confirm the servers", err)
+	if err := c.wrapSite(s).Serving(ctx, c.file); err != nil {
+		c.runsOldList = errors.Is(err, ErrOldList)
+		return withStage("confirm the servers", err)
 	}
 
-	if err := v.local.Registry.Report(ctx, report); err != nil {
-		return during("report", err)
+	if err := c.local.Registry.Report(ctx, report); err != nil {
+		return withStage("report", err)
 	}
-	v.sent = report
-	v.metrics.reported.Set(seconds(v.Now()))
+	c.lastReport = report
+	c.metrics.reported.Set(unixSeconds(c.Now()))
 	return nil
 }
 
 // report builds the report from the apiserver's file, without checking the running process.
-func (v *visit) report() (Report, error) {
-	r, err := NewReport(v.file, v.members, v.wish(v.members), v.local.Announced)
-	r.Host = v.Host
+func (c *checkRun) report() (Report, error) {
+	r, err := NewReport(c.file, c.members, c.wish(c.members), c.local.Announced)
+	r.Host = c.Host
 	r.Agent = true
-	r.At = v.Now().UTC()
-	r.Topology = v.list.topology
+	r.At = c.Now().UTC()
+	r.Topology = c.list.topology
 	return r, err
 }
 
@@ -74,7 +74,7 @@ func ReportOf(endpoints []Endpoint, host string, f *etcdservers.File) *Report {
 // Retire records in etcd that the apiserver no longer has an agent. Call it after [Follower.Run] returns. If etcd is
 // unreachable, the agent's last report is left to expire.
 func (f *Follower) Retire(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 
 	if err := f.retire(ctx); err != nil {
@@ -109,21 +109,21 @@ func (f *Follower) retire(ctx context.Context) error {
 }
 
 // hasNewWithdrawal reports whether a member was marked for removal after the agent's last report.
-func (v *visit) awaited(ctx context.Context) (bool, error) {
-	if !slices.ContainsFunc(v.members.Members, func(m Member) bool { return m.Withdrawn }) {
+func (c *checkRun) hasNewWithdrawal(ctx context.Context) (bool, error) {
+	if !slices.ContainsFunc(c.members.Members, func(m Member) bool { return m.Withdrawn }) {
 		return false, nil
 	}
 
-	marks, _, err := v.local.Registry.Withdrawals(ctx)
-	return slices.ContainsFunc(marks, func(mark Withdrawal) bool { return mark.Revision > v.sent.Revision }), err
+	marks, _, err := c.local.Registry.Withdrawals(ctx)
+	return slices.ContainsFunc(marks, func(mark Withdrawal) bool { return mark.Revision > c.lastReport.Revision }), err
 }
 
 // isOutdated reports whether the last report differs from r or is due for renewal.
-func outdated(last, r Report) bool {
+func isOutdated(last, r Report) bool {
 	since := r.At.Sub(last.At)
 	r.At = last.At
 	r.Revision = last.Revision
-	return !reflect.DeepEqual(r, last) || since >= renewal
+	return !reflect.DeepEqual(r, last) || since >= reportRenewal
 }
 
 // NewReport builds the report for the apiserver configured in f. It uses w to map server URLs to members. announced is
@@ -149,7 +149,7 @@ func NewReport(f *etcdservers.File, m *Membership, w Wish, announced []string) (
 	}
 
 	for _, server := range overrides(f) {
-		if owner := t.known(server); owner != nil { // most override servers belong to another etcd cluster
+		if owner := t.knownMember(server); owner != nil { // most override servers belong to another etcd cluster
 			r.Members = append(r.Members, owner.ID)
 		}
 	}
@@ -181,23 +181,23 @@ type listTopology struct {
 
 // detectTopology determines the topology of the file's server list. A list that this agent wrote keeps the topology
 // that the agent chose, even across agent restarts. For any other list, the topology is inferred from the URLs.
-func (v *visit) recognise(ctx context.Context) error {
-	if v.list.topology != "" && SameServers(v.list.servers, v.file.Servers) {
+func (c *checkRun) detectTopology(ctx context.Context) error {
+	if c.list.topology != "" && SameServers(c.list.servers, c.file.Servers) {
 		return nil
 	}
 
-	list := listTopology{v.file.Servers, TopologyOf(v.file.Servers, v.local.Addresses)}
+	list := listTopology{c.file.Servers, TopologyOf(c.file.Servers, c.local.Addresses)}
 	if list.topology == Stacked {
-		endpoints, err := v.local.Registry.Endpoints(ctx)
+		endpoints, err := c.local.Registry.Endpoints(ctx)
 		if err != nil {
-			return during("read the last report", err)
+			return withStage("read the last report", err)
 		}
-		r := ReportOf(endpoints, v.Host, v.file)
-		if r != nil && r.ClusterID == v.members.ClusterID && SameServers(r.Servers, list.servers) {
+		r := ReportOf(endpoints, c.Host, c.file)
+		if r != nil && r.ClusterID == c.members.ClusterID && SameServers(r.Servers, list.servers) {
 			list.topology = r.Topology
 		}
 	}
 
-	v.list = list
+	c.list = list
 	return nil
 }

@@ -8,49 +8,49 @@ import (
 
 // rewire applies the chosen server list to the apiserver. The file and the members are checked again under the lock,
 // because acquiring the lock can take minutes.
-func (v *visit) rewire(ctx context.Context, choice Choice) error {
-	v.Log.Info("rewiring", "file", v.file.Path, "from", v.file.Servers, "to", choice.Servers)
-	s, err := v.site(ctx)
+func (c *checkRun) rewire(ctx context.Context, choice Choice) error {
+	c.Log.Info("rewiring", "file", c.file.Path, "from", c.file.Servers, "to", choice.Servers)
+	s, err := c.site(ctx)
 	if err == nil {
-		s.Recheck = func(m *Membership) error { return v.recheck(m, choice.Servers) }
-		err = v.enter(s).Rewire(ctx, v.file, choice.Servers)
+		s.Recheck = func(m *Membership) error { return c.recheck(m, choice.Servers) }
+		err = c.wrapSite(s).Rewire(ctx, c.file, choice.Servers)
 	}
 
 	switch {
-	case errors.Is(err, errMoved), errors.Is(err, ErrChanged):
-		v.Log.Info("did not update the kube-apiserver's file, because the file or the etcd member list changed in the meantime; "+
-			"checking again whether an update is needed", "file", v.file.Path, "what", err)
-		v.pending = pending{}
+	case errors.Is(err, errMembersChanged), errors.Is(err, ErrChanged):
+		c.Log.Info("did not update the kube-apiserver's file, because the file or the etcd member list changed in the meantime; "+
+			"checking again whether an update is needed", "file", c.file.Path, "what", err)
+		c.pending = pending{}
 		return nil
 	case err != nil && ctx.Err() != nil:
 		return err
 	case err != nil:
-		v.tried = v.tried.rewired(v.Now(), choice.Servers, err)
-		v.metrics.rewires.WithLabelValues(resultFailed).Inc()
-		return v.tried.err
+		c.rewireAttempts = c.rewireAttempts.afterFailedRewire(c.Now(), choice.Servers, err)
+		c.metrics.rewires.WithLabelValues(resultFailed).Inc()
+		return c.rewireAttempts.err
 	}
 
-	v.tried = attempts{}
-	v.pending = pending{}
-	v.list.servers = choice.Servers
-	v.metrics.rewires.WithLabelValues(resultDone).Inc()
-	v.metrics.rewired.Set(seconds(v.Now()))
-	v.metrics.servers.Set(float64(len(choice.Servers)))
-	v.metrics.inStep.Set(1)
-	v.metrics.pending.Set(0)
+	c.rewireAttempts = attempts{}
+	c.pending = pending{}
+	c.list.servers = choice.Servers
+	c.metrics.rewires.WithLabelValues(resultDone).Inc()
+	c.metrics.rewired.Set(unixSeconds(c.Now()))
+	c.metrics.servers.Set(float64(len(choice.Servers)))
+	c.metrics.inStep.Set(1)
+	c.metrics.pending.Set(0)
 
-	v.Log.Info("rewired", "file", v.file.Path, "servers", choice.Servers)
+	c.Log.Info("rewired", "file", c.file.Path, "servers", choice.Servers)
 	return nil
 }
 
 // errMembersChanged means that the membership changed while the agent waited for the lock, so the chosen list is outdated.
-var errMoved = errors.New("the member list changed while waiting for the lock")
+var errMembersChanged = errors.New("the member list changed while waiting for the lock")
 
 // recheck returns an error unless the membership m still requires the given servers.
-func (v *visit) recheck(m *Membership, servers []string) error {
-	choice, err := v.choose(m)
+func (c *checkRun) recheck(m *Membership, servers []string) error {
+	choice, err := c.choose(m)
 	if err != nil || !SameServers(choice.Servers, servers) {
-		return errMoved
+		return errMembersChanged
 	}
 	return nil
 }
@@ -59,36 +59,36 @@ func (v *visit) recheck(m *Membership, servers []string) error {
 type progress struct{ *Follower }
 
 func (p progress) Doing(stage string) {
-	p.health.beat(p.Now())
+	p.health.heartbeat(p.Now())
 	p.Log.Info(stage, "file", p.File)
 }
 
-func (p progress) Waiting(string) { p.health.beat(p.Now()) }
+func (p progress) Waiting(string) { p.health.heartbeat(p.Now()) }
 
 func (p progress) Done(result string) {
-	p.health.beat(p.Now())
+	p.health.heartbeat(p.Now())
 	p.Log.Info(result, "file", p.File)
 }
 
 // updateConfig writes the apiserver's server list to kubeadm's configuration, for use by upgrades. It does nothing for
 // a stacked etcd, whose configuration has no server list.
-func (v *visit) updateConfig(ctx context.Context, choice Choice) error {
+func (c *checkRun) updateConfig(ctx context.Context, choice Choice) error {
 	switch {
-	case v.UpdateConfig == nil, choice.Topology != External, v.pending.waits(),
-		slices.Equal(v.config.servers, v.file.Servers):
+	case c.UpdateConfig == nil, choice.Topology != External, c.pending.exists(),
+		slices.Equal(c.configAttempts.servers, c.file.Servers):
 		return nil
-	case v.Now().Before(v.config.until):
-		return v.config.err
+	case c.Now().Before(c.configAttempts.until):
+		return c.configAttempts.err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	if err := v.UpdateConfig(ctx, v.file.Servers); err != nil {
-		v.metrics.configFailures.Inc()
-		v.config = v.config.again(v.Now(), configPause, during("update kubeadm's configuration", err))
-		return v.config.err
+	if err := c.UpdateConfig(ctx, c.file.Servers); err != nil {
+		c.metrics.configFailures.Inc()
+		c.configAttempts = c.configAttempts.afterFailure(c.Now(), maxConfigBackoff, withStage("update kubeadm's configuration", err))
+		return c.configAttempts.err
 	}
 
-	v.config = attempts{servers: v.file.Servers}
+	c.configAttempts = attempts{servers: c.file.Servers}
 	return nil
 }

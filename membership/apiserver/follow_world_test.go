@@ -82,7 +82,7 @@ func newFollowed(t *testing.T) *followed {
 // start starts a new agent process.
 func (n *followed) start() {
 	n.follower = NewFollower(n.options)
-	n.follower.enter = func(s *Site) site { return &followedSite{n, s} }
+	n.follower.wrapSite = func(s *Site) site { return &followedSite{n, s} }
 }
 
 // newPlain returns a node with an environment file, for tests with many observations.

@@ -44,7 +44,7 @@ func (h procHost) APIServers(ctx context.Context) ([]Process, error) {
 			continue
 		}
 
-		process, err := read(p)
+		process, err := readProcess(p)
 		switch {
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ESRCH): // the process has exited
 		case err != nil:
@@ -59,7 +59,7 @@ func (h procHost) APIServers(ctx context.Context) ([]Process, error) {
 
 // readProcess reads an apiserver process's command line and start time. It reads the start time twice, because the
 // process may exit in between and its PID may be reused. A zombie has no command line and is treated as exited.
-func read(p procfs.Proc) (Process, error) {
+func readProcess(p procfs.Proc) (Process, error) {
 	before, err := p.Stat()
 	if err != nil {
 		return Process{}, err

@@ -9,14 +9,14 @@ import (
 
 // NewHost returns the host that this process runs on. Its processes can be read on Linux
 // only.
-func NewHost() Host { return blindHost{} }
+func NewHost() Host { return unsupportedHost{} }
 
-type blindHost struct{}
+type unsupportedHost struct{}
 
 // Addresses implements [Host].
-func (blindHost) Addresses() ([]string, error) { return addresses() }
+func (unsupportedHost) Addresses() ([]string, error) { return addresses() }
 
 // APIServers implements [Host].
-func (blindHost) APIServers(context.Context) ([]Process, error) {
+func (unsupportedHost) APIServers(context.Context) ([]Process, error) {
 	return nil, errors.New("inspecting kube-apiserver processes requires Linux")
 }

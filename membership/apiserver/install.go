@@ -36,7 +36,7 @@ type Agent struct {
 // apiserver and wait for readiness. If the agent is killed instead, it does this work at its next start.
 func (a *Agent) stopGrace() time.Duration {
 	timeout := cmp.Or(a.Timeout, DefaultTimeout)
-	return writeTime + timeout + (timeout + lastGrace)
+	return writeTime + timeout + (timeout + restartGrace)
 }
 
 // check returns an error if the agent's file is a kubeadm configuration, which does not start an apiserver.

@@ -97,8 +97,8 @@ func (a *Agent) container() (object, error) {
 // probe returns the httpGet settings of a kubelet probe for the given URL path. kubelet does not verify the certificate.
 func (a *Agent) probe(at string) (object, error) {
 	host, port, err := net.SplitHostPort(a.Listen)
-	number, bad := strconv.ParseUint(port, 10, 16)
-	if err != nil || bad != nil || number == 0 {
+	number, portErr := strconv.ParseUint(port, 10, 16)
+	if err != nil || portErr != nil || number == 0 {
 		return nil, fail.WithHint(fail.Usagef("--listen %q is not host:port", a.Listen), "for example %s", DefaultListen)
 	}
 

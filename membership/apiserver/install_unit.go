@@ -34,17 +34,17 @@ func (a *Agent) Unit() ([]byte, error) {
 
 	writable := []string{unitWord(path.Dir(a.target()))}
 	state, ok := strings.CutPrefix(path.Clean(a.Copies), stateRoot)
-	made := "StateDirectory=" + unitWord(state) + "\nStateDirectoryMode=0700"
+	createCopies := "StateDirectory=" + unitWord(state) + "\nStateDirectoryMode=0700"
 	if !ok {
 		// ReadWritePaths= needs a directory that exists when the agent starts.
-		made = "ExecStartPre=+/bin/mkdir -p -m 0700 " + strings.ReplaceAll(unitWord(a.Copies), "$", "$$")
+		createCopies = "ExecStartPre=+/bin/mkdir -p -m 0700 " + strings.ReplaceAll(unitWord(a.Copies), "$", "$$")
 		writable = append(writable, unitWord("-"+path.Clean(a.Copies)))
 	}
 	if socket, ok := strings.CutPrefix(a.Listen, listen.UnixScheme); ok {
 		writable = append(writable, unitWord(path.Dir(socket)))
 	}
 
-	return fmt.Appendf(nil, unitText, strings.Join(command, " "), made, int(a.stopGrace().Seconds()),
+	return fmt.Appendf(nil, unitText, strings.Join(command, " "), createCopies, int(a.stopGrace().Seconds()),
 		strings.Join(writable, " "), a.unitCapabilities()), nil
 }
 

@@ -41,33 +41,33 @@ const (
 )
 
 // journalPath returns the path of the journal file.
-func (c copies) journal() string { return filepath.Join(c.dir, c.prefix()+"change.json") }
+func (c copies) journalPath() string { return filepath.Join(c.dir, c.prefix()+"change.json") }
 
 // finishedPath returns the path of a marker file. If the journal of a finished change cannot be deleted, the marker
 // holds that journal's SHA-256.
-func (c copies) finished() string { return filepath.Join(c.dir, c.prefix()+"finished") }
+func (c copies) finishedPath() string { return filepath.Join(c.dir, c.prefix()+"finished") }
 
 // lockPath returns the path of the local lock file. It prefers an existing lock file from an earlier release, because
 // the owner name in that file is needed to take over a killed process's lock in etcd.
-func (c copies) owner() string {
+func (c copies) lockPath() string {
 	name := c.prefix() + "owner"
-	isEarlier := false
-	_ = c.inEarlier(func(dir *os.Root) error { // most hosts have no legacy directory
-		isEarlier = isFileOfRoot(dir, name) && unix.Access(filepath.Join(earlierCopies, name), unix.W_OK) == nil
+	isLegacy := false
+	_ = c.withLegacyDir(func(dir *os.Root) error { // most hosts have no legacy directory
+		isLegacy = isTrustedFile(dir, name) && unix.Access(filepath.Join(legacyCopies, name), unix.W_OK) == nil
 		return nil
 	})
 
-	if isEarlier {
-		return filepath.Join(earlierCopies, name)
+	if isLegacy {
+		return filepath.Join(legacyCopies, name)
 	}
 	return filepath.Join(c.dir, name)
 }
 
 // writeRecord durably replaces the journal file with r.
-func (c copies) write(r record) error {
+func (c copies) writeRecord(r record) error {
 	data, err := json.MarshalIndent(r, "", "  ")
 	if err == nil {
-		err = write(c.journal(), data, (*atomicfile.File).Commit)
+		err = writeDurably(c.journalPath(), data, (*atomicfile.File).Commit)
 	}
 	if err != nil {
 		return fmt.Errorf("record the change: %w", err)
@@ -78,12 +78,12 @@ func (c copies) write(r record) error {
 // readJournal returns the content of the journal file. It returns [fs.ErrNotExist] if the journal is missing or marked
 // as finished.
 func (c copies) readJournal() ([]byte, error) {
-	data, err := c.readFile(filepath.Base(c.journal()))
+	data, err := c.readFile(filepath.Base(c.journalPath()))
 	if err != nil {
 		return nil, err
 	}
 
-	finished, _ := c.readFile(filepath.Base(c.finished())) // the marker file rarely exists
+	finished, _ := c.readFile(filepath.Base(c.finishedPath())) // the marker file rarely exists
 	if string(finished) == sum(data) {
 		return nil, fs.ErrNotExist
 	}
@@ -91,13 +91,13 @@ func (c copies) readJournal() ([]byte, error) {
 }
 
 // readRecord reads and decodes the journal file. ok is false if there is no unfinished change.
-func (c copies) record() (r record, ok bool, err error) {
+func (c copies) readRecord() (r record, ok bool, err error) {
 	data, err := c.readJournal()
 	if errors.Is(err, fs.ErrNotExist) {
 		return record{}, false, nil
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return record{}, false, c.denied(err)
+		return record{}, false, c.accessError(err)
 	}
 
 	if err == nil {
@@ -108,7 +108,7 @@ func (c copies) record() (r record, ok bool, err error) {
 	}
 	if err != nil {
 		return record{}, false, fail.WithHint(fmt.Errorf("cannot read journal file %s, left by an interrupted change: %w",
-			c.pathOf(filepath.Base(c.journal())), err),
+			c.pathOf(filepath.Base(c.journalPath())), err),
 			"check that kube-apiserver is ready and has the right server list, then delete the journal file")
 	}
 
@@ -118,8 +118,8 @@ func (c copies) record() (r record, ok bool, err error) {
 // removeRecord deletes the journal file. The deletion is durable, because a journal that reappeared after a crash could
 // be confused with a later change. If an earlier release's journal cannot be deleted, removeRecord marks it as
 // finished.
-func (c copies) forget() error {
-	if err := c.remove(filepath.Base(c.journal())); err != nil {
+func (c copies) removeRecord() error {
+	if err := c.remove(filepath.Base(c.journalPath())); err != nil {
 		return fmt.Errorf("cannot delete the journal file for this change: %w", err)
 	}
 
@@ -128,10 +128,10 @@ func (c copies) forget() error {
 		return nil
 	}
 	if err == nil {
-		err = write(c.finished(), []byte(sum(left)), (*atomicfile.File).Commit)
+		err = writeDurably(c.finishedPath(), []byte(sum(left)), (*atomicfile.File).Commit)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot mark the journal file in %s as finished: %w", earlierCopies, err)
+		return fmt.Errorf("cannot mark the journal file in %s as finished: %w", legacyCopies, err)
 	}
 	return nil
 }

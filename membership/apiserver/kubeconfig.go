@@ -26,7 +26,7 @@ const (
 	kubeTimeout = 10 * time.Second
 
 	// maxKubeResponse is the size limit for a response, in bytes. Any Kubernetes object fits, because etcd accepts only 1.5 MiB.
-	kubeAnswer = 4 << 20
+	maxKubeResponse = 4 << 20
 )
 
 // KubeClient is a client of the Kubernetes API with the credentials of a kubeconfig.
@@ -135,14 +135,14 @@ func (c *KubeClient) do(ctx context.Context, method, path string, body []byte, o
 	}
 	defer answer.Body.Close()
 
-	data, err := io.ReadAll(io.LimitReader(answer.Body, kubeAnswer))
+	data, err := io.ReadAll(io.LimitReader(answer.Body, maxKubeResponse))
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", method, c.server+path, err)
 	}
 	if answer.StatusCode != http.StatusOK {
-		var said struct{ Message string }
-		_ = json.Unmarshal(data, &said) // a proxy may not answer in JSON
-		return fmt.Errorf("%s: %w", c.server, &statusError{answer.StatusCode, cmp.Or(said.Message, http.StatusText(answer.StatusCode))})
+		var status struct{ Message string }
+		_ = json.Unmarshal(data, &status) // a proxy may not answer in JSON
+		return fmt.Errorf("%s: %w", c.server, &statusError{answer.StatusCode, cmp.Or(status.Message, http.StatusText(answer.StatusCode))})
 	}
 
 	decoder := json.NewDecoder(bytes.NewReader(data))

@@ -27,7 +27,7 @@ const (
 	probeTimeout = 5 * time.Second
 
 	// maxReadyzSize is the size limit for a /readyz response, in bytes. An apiserver's list of checks is smaller.
-	maxHealth = 64 << 10
+	maxReadyzSize = 64 << 10
 
 	// etcdPassed is the line in a /readyz response that shows a passed etcd check.
 	etcdPassed = "[+]etcd ok"
@@ -53,7 +53,7 @@ type prober struct {
 
 // Ready implements [Prober].
 func (p *prober) Ready(ctx context.Context, address string) error {
-	config, err := p.trust(address)
+	config, err := p.tlsConfig(address)
 	if err != nil {
 		return err
 	}
@@ -69,11 +69,11 @@ func (p *prober) Ready(ctx context.Context, address string) error {
 	if client != nil {
 		certified := config.Clone()
 		certified.Certificates = []tls.Certificate{*client}
-		if err := ask(ctx, address, certified); !errors.Is(err, errNotAllowed) {
+		if err := getReadyz(ctx, address, certified); !errors.Is(err, errNotAllowed) {
 			return err
 		}
 	}
-	return ask(ctx, address, config)
+	return getReadyz(ctx, address, config)
 }
 
 // errNotAllowed means that the apiserver rejected the readiness request as unauthorized or forbidden.
@@ -83,7 +83,7 @@ var errNotAllowed = errors.New("not allowed to check the apiserver's readiness")
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // getReadyz requests an apiserver's /readyz and returns an error unless the apiserver is ready.
-func ask(ctx context.Context, address string, config *tls.Config) error {
+func getReadyz(ctx context.Context, address string, config *tls.Config) error {
 	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
 	client := &http.Client{Transport: transport, CheckRedirect: noRedirect}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/readyz?verbose", nil)
@@ -93,15 +93,15 @@ func ask(ctx context.Context, address string, config *tls.Config) error {
 
 	response, err := client.Do(request)
 	if err != nil {
-		return unanswered(address, errors.Unwrap(err)) // drop the *url.Error wrapper, which repeats the URL
+		return requestError(address, errors.Unwrap(err)) // drop the *url.Error wrapper, which repeats the URL
 	}
 	defer response.Body.Close()
 
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxHealth))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxReadyzSize))
 	if err != nil {
-		return unanswered(address, err)
+		return requestError(address, err)
 	}
-	return judge(address, response.StatusCode, string(body))
+	return checkReadyz(address, response.StatusCode, string(body))
 }
 
 // requestError wraps the error of a request that got no response.
@@ -109,22 +109,22 @@ func ask(ctx context.Context, address string, config *tls.Config) error {
 // A timeout or a refused or broken connection becomes [ErrNotReady], because kube-apiserver opens its port before it
 // can respond and drops connections when it exits. A certificate or protocol error does not, because it indicates that
 // a different server listens on the port.
-func unanswered(address string, err error) error {
-	failed, ok := errors.AsType[net.Error](err)
-	silent := ok && failed.Timeout()
-	for _, end := range []error{syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EPIPE, io.EOF, io.ErrUnexpectedEOF} {
-		silent = silent || errors.Is(err, end)
+func requestError(address string, err error) error {
+	netErr, ok := errors.AsType[net.Error](err)
+	isDown := ok && netErr.Timeout()
+	for _, connErr := range []error{syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EPIPE, io.EOF, io.ErrUnexpectedEOF} {
+		isDown = isDown || errors.Is(err, connErr)
 	}
 
 	err = fmt.Errorf("ask %s: %w", address, err)
-	if silent {
+	if isDown {
 		return fail.As(ErrNotReady, err)
 	}
 	return err
 }
 
 // checkReadyz returns an error unless a /readyz response shows a ready apiserver with a passed etcd check.
-func judge(address string, status int, body string) error {
+func checkReadyz(address string, status int, body string) error {
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return fail.WithHint(fmt.Errorf("ask %s: %w (status %d)", address, errNotAllowed, status),
@@ -150,7 +150,7 @@ func judge(address string, status int, body string) error {
 func lines(text string) []string { return strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n") }
 
 // tlsConfig returns the TLS settings that verify the apiserver at address.
-func (p *prober) trust(address string) (*tls.Config, error) {
+func (p *prober) tlsConfig(address string) (*tls.Config, error) {
 	serving, err := p.certificates(p.servingFile())
 	if err != nil {
 		return nil, err
@@ -185,27 +185,27 @@ func (p *prober) trust(address string) (*tls.Config, error) {
 		// The certificate may not cover the loopback address, so skip the standard verification. Instead, require the
 		// configured serving certificate or a certificate signed by a trusted CA.
 		config.InsecureSkipVerify = true
-		config.VerifyConnection = func(s tls.ConnectionState) error { return isOwn(s, serving, roots) }
+		config.VerifyConnection = func(s tls.ConnectionState) error { return verifyOwn(s, serving, roots) }
 	}
 	return config, nil
 }
 
 // verifyOwn returns an error unless the peer presents the local apiserver's serving certificate or a certificate that
 // chains to roots.
-func isOwn(s tls.ConnectionState, serving []*x509.Certificate, roots *x509.CertPool) error {
-	shown := s.PeerCertificates
-	if len(shown) == 0 {
+func verifyOwn(s tls.ConnectionState, serving []*x509.Certificate, roots *x509.CertPool) error {
+	chain := s.PeerCertificates
+	if len(chain) == 0 {
 		return errors.New("it shows no certificate")
 	}
-	if len(serving) > 0 && shown[0].Equal(serving[0]) {
+	if len(serving) > 0 && chain[0].Equal(serving[0]) {
 		return nil
 	}
 
-	between := x509.NewCertPool()
-	for _, c := range shown[1:] {
-		between.AddCert(c)
+	intermediates := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		intermediates.AddCert(c)
 	}
-	_, err := shown[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between})
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates})
 	return err
 }
 

@@ -44,7 +44,7 @@ type Report struct {
 func (r *Report) Followed(now time.Time) bool { return r.Agent && now.Sub(r.At) < agentStale }
 
 // agentStale is the report age at which an agent is considered stopped. It allows for one missed renewal.
-const agentStale = 2 * renewal
+const agentStale = 2 * reportRenewal
 
 // Endpoint describes an apiserver. The information comes from the Endpoints object default/kubernetes, from the host's
 // report, or from both.

@@ -31,7 +31,7 @@ const (
 var ErrAlarmed = errors.New("an alarm forbids writes")
 
 // registryTimeout limits one request, so that an unresponsive endpoint leaves time to try the next endpoint.
-const registryRequest = 2 * time.Second
+const registryTimeout = 2 * time.Second
 
 // EtcdRegistry implements [Registry] on an etcd cluster. It is safe for concurrent use.
 type EtcdRegistry struct {
@@ -51,7 +51,7 @@ type EtcdRegistry struct {
 // conn returns the connection to an endpoint; the caller closes these connections. prefix is kube-apiserver's
 // --etcd-prefix, or "" for the default.
 func NewRegistry(conn func(endpoint string) (*grpc.ClientConn, error), endpoints []string, prefix string) *EtcdRegistry {
-	return &EtcdRegistry{conn: conn, endpoints: etcdclient.NewEndpoints(endpoints), prefix: keysOf(prefix)}
+	return &EtcdRegistry{conn: conn, endpoints: etcdclient.NewEndpoints(endpoints), prefix: keyPrefix(prefix)}
 }
 
 // mark is the JSON value that is stored in etcd for a withdrawal.
@@ -169,7 +169,7 @@ func (r *EtcdRegistry) Endpoints(ctx context.Context) ([]Endpoint, error) {
 		kvs[i] = found.Responses[i].GetResponseRange().GetKvs()
 	}
 
-	named, err := namedEndpoints(kvs[0], kvs[1])
+	registered, err := registeredEndpoints(kvs[0], kvs[1])
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (r *EtcdRegistry) Endpoints(ctx context.Context) ([]Endpoint, error) {
 		return nil, err
 	}
 
-	endpoints := withReports(named, reports, found.Header.GetClusterId())
+	endpoints := withReports(registered, reports, found.Header.GetClusterId())
 	r.addPods(ctx, endpoints)
 	return endpoints, nil
 }
@@ -195,8 +195,8 @@ func (r *EtcdRegistry) write(ctx context.Context, ops ...clientv3.Op) error {
 // do sends a request to each endpoint in turn until one answers.
 func (r *EtcdRegistry) do(ctx context.Context, request func(context.Context, clientv3.KV) error) error {
 	return r.endpoints.Try(ctx, func(endpoint string) error {
-		err := r.once(ctx, endpoint, request)
-		if errors.Is(err, ErrAlarmed) || fail.Hint(err) == registryRole {
+		err := r.tryEndpoint(ctx, endpoint, request)
+		if errors.Is(err, ErrAlarmed) || fail.Hint(err) == registryRoleHint {
 			return etcdclient.FinalError{Err: err}
 		}
 		return err
@@ -204,20 +204,20 @@ func (r *EtcdRegistry) do(ctx context.Context, request func(context.Context, cli
 }
 
 // tryEndpoint sends a request to one endpoint. It fails if the endpoint belongs to a different cluster than earlier endpoints.
-func (r *EtcdRegistry) once(ctx context.Context, endpoint string, request func(context.Context, clientv3.KV) error) error {
+func (r *EtcdRegistry) tryEndpoint(ctx context.Context, endpoint string, request func(context.Context, clientv3.KV) error) error {
 	conn, err := r.conn(endpoint)
 	if err != nil {
 		return err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, registryRequest)
+	ctx, cancel := context.WithTimeout(ctx, registryTimeout)
 	defer cancel()
 
 	members, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		return etcdclient.Explain(endpoint, err)
 	}
-	if err := r.pin(endpoint, members); err != nil {
+	if err := r.pinCluster(endpoint, members); err != nil {
 		return err
 	}
 
@@ -233,7 +233,7 @@ func (r *EtcdRegistry) once(ctx context.Context, endpoint string, request func(c
 
 // pinCluster remembers the first cluster ID that it sees, and rejects endpoints of any other cluster. It also records
 // the member list.
-func (r *EtcdRegistry) pin(endpoint string, list *pb.MemberListResponse) error {
+func (r *EtcdRegistry) pinCluster(endpoint string, list *pb.MemberListResponse) error {
 	cluster := list.GetHeader().GetClusterId()
 	if cluster == 0 {
 		return fail.WithHint(fmt.Errorf("%s: the endpoint is a proxy and does not report a cluster ID", endpoint),
@@ -255,16 +255,16 @@ func (r *EtcdRegistry) pin(endpoint string, list *pb.MemberListResponse) error {
 }
 
 // registryRoleHint is the hint for a user who lacks permissions in etcd.
-const registryRole = `the etcd user must be allowed to write keys under etcdha/ and to read the apiserver addresses: ` +
+const registryRoleHint = `the etcd user must be allowed to write keys under etcdha/ and to read the apiserver addresses: ` +
 	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. ` +
 	`Also grant read on /registry/services/endpoints/default/kubernetes and /registry/masterleases/ --prefix`
 
 func explain(endpoint string, err error) error {
-	switch said := rpctypes.Error(err); {
-	case errors.Is(said, rpctypes.ErrNoSpace), errors.Is(said, rpctypes.ErrCorrupt):
+	switch rpcErr := rpctypes.Error(err); {
+	case errors.Is(rpcErr, rpctypes.ErrNoSpace), errors.Is(rpcErr, rpctypes.ErrCorrupt):
 		return fmt.Errorf("%s: %w", endpoint, ErrAlarmed)
-	case errors.Is(said, rpctypes.ErrPermissionDenied):
-		return fail.WithHint(fmt.Errorf("%s: the user lacks permission", endpoint), "%s", registryRole)
+	case errors.Is(rpcErr, rpctypes.ErrPermissionDenied):
+		return fail.WithHint(fmt.Errorf("%s: the user lacks permission", endpoint), "%s", registryRoleHint)
 	}
 	return etcdclient.Explain(endpoint, err)
 }

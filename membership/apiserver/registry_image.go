@@ -45,11 +45,11 @@ func imageOfPods(kvs []*mvccpb.KeyValue, version string) (image string) {
 			continue
 		}
 
-		own := pod.Spec.Containers[0].Image
-		if strings.Contains(own, ":"+version) || strings.Contains(own, ":v"+version) {
-			return own
+		podImage := pod.Spec.Containers[0].Image
+		if strings.Contains(podImage, ":"+version) || strings.Contains(podImage, ":v"+version) {
+			return podImage
 		}
-		image = cmp.Or(image, own)
+		image = cmp.Or(image, podImage)
 	}
 	return image
 }

@@ -27,14 +27,14 @@ const (
 )
 
 // keyPrefix returns the prefix of all Kubernetes keys for an --etcd-prefix value. It mirrors storage/etcd3 in k8s.io/apiserver.
-func keysOf(prefix string) string {
+func keyPrefix(prefix string) string {
 	return strings.TrimSuffix(path.Join("/", cmp.Or(prefix, DefaultEtcdPrefix)), "/") + "/"
 }
 
 // registeredEndpoints returns the apiservers that are listed in default/kubernetes or hold a lease. A new apiserver has
 // a lease shortly before it is listed. If default/kubernetes cannot be decoded, the lease keys alone are used.
-func namedEndpoints(endpoints, leases []*mvccpb.KeyValue) ([]Endpoint, error) {
-	var named []Endpoint
+func registeredEndpoints(endpoints, leases []*mvccpb.KeyValue) ([]Endpoint, error) {
+	var registered []Endpoint
 	port := 0
 	for _, kv := range endpoints {
 		found, err := decodeEndpoints(kv.Value)
@@ -44,20 +44,20 @@ func namedEndpoints(endpoints, leases []*mvccpb.KeyValue) ([]Endpoint, error) {
 
 		for _, e := range found {
 			port = e.Port
-			if !slices.ContainsFunc(named, func(n Endpoint) bool { return n.Called(e.Address) && n.Port == e.Port }) {
-				named = append(named, e)
+			if !slices.ContainsFunc(registered, func(n Endpoint) bool { return n.Called(e.Address) && n.Port == e.Port }) {
+				registered = append(registered, e)
 			}
 		}
 	}
 
 	for _, kv := range leases {
 		address := path.Base(string(kv.Key))
-		if !slices.ContainsFunc(named, func(n Endpoint) bool { return n.Called(address) }) {
-			named = append(named, Endpoint{Address: address, Port: port})
+		if !slices.ContainsFunc(registered, func(n Endpoint) bool { return n.Called(address) }) {
+			registered = append(registered, Endpoint{Address: address, Port: port})
 		}
 	}
 
-	return named, nil
+	return registered, nil
 }
 
 // storedEndpoints is the Go type of the Kubernetes object default/kubernetes.

@@ -71,7 +71,7 @@ func (r *EtcdRegistry) PodHosts(ctx context.Context) (addresses []string) {
 	for _, kv := range r.pods(ctx) {
 		var pod corev1.Pod
 		isMirror := kubeobject.Decode(kv.Value, &pod) == nil && pod.Name == "kube-apiserver-"+pod.Spec.NodeName
-		if isMirror && pod.Status.HostIP != "" && !r.lacksNode(ctx, pod.Spec.NodeName) {
+		if isMirror && pod.Status.HostIP != "" && !r.isNodeDeleted(ctx, pod.Spec.NodeName) {
 			addresses = append(addresses, pod.Status.HostIP)
 		}
 	}
@@ -79,7 +79,7 @@ func (r *EtcdRegistry) PodHosts(ctx context.Context) (addresses []string) {
 }
 
 // isNodeDeleted reports whether a Node is known to be deleted. A deleted Node's pods remain for about a minute.
-func (r *EtcdRegistry) lacksNode(ctx context.Context, name string) (isDeleted bool) {
+func (r *EtcdRegistry) isNodeDeleted(ctx context.Context, name string) (isDeleted bool) {
 	_ = r.do(ctx, func(ctx context.Context, kv clientv3.KV) error { // the etcd user may lack permission to read Nodes
 		found, err := kv.Get(ctx, r.prefix+nodesPrefix+name, clientv3.WithCountOnly())
 		isDeleted = err == nil && found.Count == 0

@@ -30,41 +30,41 @@ func readReports(kvs []*mvccpb.KeyValue) ([]Report, error) {
 // reports for that address are used. Older reports are used too if their agents may still be running.
 //
 // A report with a different cluster ID was brought in by a restore. It is used only for a registered apiserver.
-func withReports(named []Endpoint, reports []Report, cluster uint64) []Endpoint {
+func withReports(registered []Endpoint, reports []Report, cluster uint64) []Endpoint {
 	reports = slices.Clone(reports)
 	slices.SortStableFunc(reports, func(a, b Report) int { return newerFirst(a, b, cluster) })
 
 	var out []Endpoint
 	seen := make([]bool, len(reports))
-	for i, e := range named {
+	for i, e := range registered {
 		same := func(other Endpoint) bool { return other.Called(e.Address) }
-		if slices.ContainsFunc(named[:i], same) {
+		if slices.ContainsFunc(registered[:i], same) {
 			continue // already handled with the first apiserver at this address
 		}
 
 		var shared []Endpoint
-		for _, other := range named {
+		for _, other := range registered {
 			if same(other) {
 				shared = append(shared, other)
 			}
 		}
 
-		var theirs []*Report
+		var matching []*Report
 		for j := range reports {
 			if r := &reports[j]; (Endpoint{Report: r}).Called(e.Address) {
 				seen[j] = true
-				if len(theirs) < len(shared) || recentBeside(*r, *theirs[0]) {
-					theirs = append(theirs, r)
+				if len(matching) < len(shared) || isRecent(*r, *matching[0]) {
+					matching = append(matching, r)
 				}
 			}
 		}
 
-		out = append(out, pair(shared, theirs)...)
+		out = append(out, assignReports(shared, matching)...)
 	}
 
 	// Add the apiservers that are known only from a report.
 	for j := range reports {
-		if r := &reports[j]; !seen[j] && r.ClusterID == cluster && !slices.ContainsFunc(reports[:j], r.superseded) {
+		if r := &reports[j]; !seen[j] && r.ClusterID == cluster && !slices.ContainsFunc(reports[:j], r.isSupersededBy) {
 			out = append(out, Endpoint{Report: r})
 		}
 	}
@@ -74,7 +74,7 @@ func withReports(named []Endpoint, reports []Report, cluster uint64) []Endpoint 
 
 // assignReports assigns reports to the apiservers that share an address. The pairing is arbitrary, which is harmless
 // because every report appears in the result.
-func pair(shared []Endpoint, reports []*Report) []Endpoint {
+func assignReports(shared []Endpoint, reports []*Report) []Endpoint {
 	var out []Endpoint
 	for i := range max(len(shared), len(reports)) {
 		e := shared[min(i, len(shared)-1)]
@@ -90,12 +90,12 @@ func pair(shared []Endpoint, reports []*Report) []Endpoint {
 // revisions of different clusters cannot be compared.
 func newerFirst(a, b Report, cluster uint64) int {
 	if a.ClusterID != b.ClusterID {
-		return cmp.Compare(foreign(a, cluster), foreign(b, cluster))
+		return cmp.Compare(clusterRank(a, cluster), clusterRank(b, cluster))
 	}
 	return cmp.Or(cmp.Compare(b.Revision, a.Revision), b.At.Compare(a.At))
 }
 
-func foreign(r Report, cluster uint64) int {
+func clusterRank(r Report, cluster uint64) int {
 	if r.ClusterID == cluster {
 		return 0
 	}
@@ -103,13 +103,13 @@ func foreign(r Report, cluster uint64) int {
 }
 
 // isRecent reports whether r is so close in time to the newest report that the agents of both may still be running.
-func recentBeside(r, newest Report) bool {
+func isRecent(r, newest Report) bool {
 	return r.ClusterID == newest.ClusterID && newest.At.Sub(r.At) < agentStale
 }
 
 // isSupersededBy reports whether r is stale and newer comes from the same host, under a different hostname or file name.
-func (r *Report) superseded(newer Report) bool {
-	if len(r.Addresses) == 0 || recentBeside(*r, newer) {
+func (r *Report) isSupersededBy(newer Report) bool {
+	if len(r.Addresses) == 0 || isRecent(*r, newer) {
 		return false
 	}
 

@@ -17,7 +17,7 @@ func TestReportsFindTheirApiserver(t *testing.T) {
 	at := func(address string, port int) Endpoint { return Endpoint{Address: address, Port: port} }
 	elsewhere := func(r Report) Report { r.ClusterID = 0xc2; return r }
 	second := func(r Report) Report { r.File = "/b.yaml"; return r }
-	const long = 3 * renewal
+	const long = 3 * reportRenewal
 	for name, c := range map[string]struct {
 		named   []Endpoint
 		reports []Report
@@ -45,7 +45,7 @@ func TestReportsFindTheirApiserver(t *testing.T) {
 			[]string{"cp-2", "cp-1"},
 		},
 		"two apiservers on one host, both alive": {
-			[]Endpoint{at("192.0.2.24", 1)}, []Report{said("cp-4", 9, 0, "192.0.2.24"), second(said("cp-4", 8, renewal, "192.0.2.24"))},
+			[]Endpoint{at("192.0.2.24", 1)}, []Report{said("cp-4", 9, 0, "192.0.2.24"), second(said("cp-4", 8, reportRenewal, "192.0.2.24"))},
 			[]string{"cp-4 (192.0.2.24)", "cp-4 (192.0.2.24)"},
 		},
 		"two apiservers on one host, whose agent only one has": {
@@ -82,7 +82,7 @@ func TestAgentHasEnded(t *testing.T) {
 		agent bool
 		ago   time.Duration
 		want  bool
-	}{{true, renewal + time.Minute, true}, {true, 2 * renewal, false}, {false, 0, false}} {
+	}{{true, reportRenewal + time.Minute, true}, {true, 2 * reportRenewal, false}, {false, 0, false}} {
 		r := said("cp-1", 1, c.ago)
 		r.Agent = c.agent
 		if got := r.Followed(morning); got != c.want {

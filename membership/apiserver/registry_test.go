@@ -130,12 +130,12 @@ func TestEndpointsThatCannotBeRead(t *testing.T) {
 		"empty":           "",
 		"a field too far": "k8s\x00\x12\xff\xff\xff\xff\x0f",
 	} {
-		_, err := namedEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(value)}}, nil)
+		_, err := registeredEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(value)}}, nil)
 		if !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), endpointsKey) {
 			t.Errorf("%s: %v", name, err)
 		}
 		// The keys of the leases are never encrypted.
-		got, err := namedEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(value)}},
+		got, err := registeredEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(value)}},
 			[]*mvccpb.KeyValue{{Key: []byte("/registry/masterleases/192.0.2.10"), Value: []byte("k8s:enc:")}})
 		if want := []Endpoint{{Address: "192.0.2.10"}}; err != nil {
 			t.Errorf("%s, with a lease: %+v, %v", name, got, err)
@@ -148,7 +148,7 @@ func TestEndpointsThatCannotBeRead(t *testing.T) {
 // The leases come first: an apiserver that has just started has a lease, and is not in the endpoints yet.
 func TestApiserversWithLease(t *testing.T) {
 	lease := func(address string) *mvccpb.KeyValue { return &mvccpb.KeyValue{Key: []byte(leasesPrefix + address)} }
-	got, err := namedEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: stored(t, "endpoints.pb")}},
+	got, err := registeredEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: stored(t, "endpoints.pb")}},
 		[]*mvccpb.KeyValue{lease("192.0.2.10"), lease("192.0.2.11"), lease("2001:db8::1")})
 	want := []Endpoint{{Address: "192.0.2.10", Port: 47581}, {Address: "192.0.2.11", Port: 47581}, {Address: "2001:db8::1", Port: 47581}}
 	if err != nil {
@@ -158,7 +158,7 @@ func TestApiserversWithLease(t *testing.T) {
 	}
 	// Two apiservers share an address, so the holder of the lease is ambiguous.
 	shared := `{"kind":"Endpoints","subsets":[{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6443}]},{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6444}]}]}`
-	got, err = namedEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(shared)}}, []*mvccpb.KeyValue{lease("10.0.0.1")})
+	got, err = registeredEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(shared)}}, []*mvccpb.KeyValue{lease("10.0.0.1")})
 	if want := []Endpoint{{Address: "10.0.0.1", Port: 6443}, {Address: "10.0.0.1", Port: 6444}}; err != nil {
 		t.Errorf("%+v, %v", got, err)
 	} else if diff := cmp.Diff(want, got, cmp.AllowUnexported(Endpoint{})); diff != "" {

@@ -21,14 +21,14 @@ func ReplaceFile(path string, data []byte) error {
 		return err
 	}
 
-	if err := replaceable(path); err != nil {
+	if err := checkReplaceable(path); err != nil {
 		return err
 	}
 	return replace(path, data)
 }
 
 // checkReplaceable returns an error unless path is a regular file with a single hard link.
-func replaceable(path string) error {
+func checkReplaceable(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func replaceable(path string) error {
 // replace writes a temporary file and renames it to path. The temporary name starts with
 // a dot, so that kubelet ignores it.
 func replace(path string, data []byte) error {
-	return hintImmutable(write(path, data, func(f *atomicfile.File) error {
+	return hintImmutable(writeDurably(path, data, func(f *atomicfile.File) error {
 		if err := keepAttributes(f.File, path); err != nil {
 			return err
 		}

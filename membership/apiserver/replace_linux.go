@@ -12,18 +12,18 @@ import (
 )
 
 // signatureXattrs lists the extended attributes that sign a file's content. They would be invalid for the new content.
-var ofContent = []string{"security.ima", "security.evm"}
+var signatureXattrs = []string{"security.ima", "security.evm"}
 
 // keepExtended copies the extended attributes from the file at path to f. They include the SELinux context, the ACL,
 // and any other attributes that the caller can see.
 func keepExtended(f *os.File, path string) error {
-	names, err := extended(path)
+	names, err := listXattrs(path)
 	if err != nil {
 		return fmt.Errorf("cannot list the extended attributes of %s: %w", path, err)
 	}
 
 	for _, name := range names {
-		if slices.Contains(ofContent, name) {
+		if slices.Contains(signatureXattrs, name) {
 			continue
 		}
 
@@ -32,8 +32,8 @@ func keepExtended(f *os.File, path string) error {
 			return fmt.Errorf("cannot read the extended attribute %s of %s: %w", name, path, err)
 		}
 
-		has, err := readAttribute(func(buffer []byte) (int, error) { return unix.Fgetxattr(int(f.Fd()), name, buffer) })
-		if err == nil && bytes.Equal(has, value) {
+		current, err := readAttribute(func(buffer []byte) (int, error) { return unix.Fgetxattr(int(f.Fd()), name, buffer) })
+		if err == nil && bytes.Equal(current, value) {
 			continue
 		}
 		if err := unix.Fsetxattr(int(f.Fd()), name, value, 0); err != nil {
@@ -41,20 +41,20 @@ func keepExtended(f *os.File, path string) error {
 		}
 	}
 
-	return withoutList(f, names)
+	return removeInheritedACL(f, names)
 }
 
 // aclXattr is the extended attribute that holds a file's ACL, which a new file inherits from its directory.
-const accessList = "system.posix_acl_access"
+const aclXattr = "system.posix_acl_access"
 
 // removeInheritedACL removes f's inherited ACL, unless the old file also has an ACL. Other attributes set by the system
 // are kept, because SELinux needs a context.
-func withoutList(f *os.File, names []string) error {
-	if slices.Contains(names, accessList) {
+func removeInheritedACL(f *os.File, names []string) error {
+	if slices.Contains(names, aclXattr) {
 		return nil
 	}
 
-	err := unix.Fremovexattr(int(f.Fd()), accessList)
+	err := unix.Fremovexattr(int(f.Fd()), aclXattr)
 	if err != nil && !errors.Is(err, unix.ENODATA) && !errors.Is(err, unix.ENOTSUP) {
 		return fmt.Errorf("remove the inherited ACL from %s: %w", f.Name(), err)
 	}
@@ -62,7 +62,7 @@ func withoutList(f *os.File, names []string) error {
 }
 
 // listXattrs returns the names of a file's extended attributes.
-func extended(path string) ([]string, error) {
+func listXattrs(path string) ([]string, error) {
 	list, err := readAttribute(func(buffer []byte) (int, error) { return unix.Listxattr(path, buffer) })
 	if errors.Is(err, unix.ENOTSUP) {
 		return nil, nil

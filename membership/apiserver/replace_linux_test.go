@@ -80,7 +80,7 @@ func TestReplaceAddsNoAccessList(t *testing.T) {
 	if err := ReplaceFile(path, []byte("new")); err != nil {
 		t.Fatal(err)
 	}
-	if names, err := extended(path); err != nil || slices.Contains(names, accessList) {
+	if names, err := listXattrs(path); err != nil || slices.Contains(names, aclXattr) {
 		t.Errorf("its attributes are %q, %v", names, err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode() != 0o640 {

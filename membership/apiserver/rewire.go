@@ -115,9 +115,9 @@ func (s *Site) Rewire(ctx context.Context, f *etcdservers.File, servers []string
 	c.Restart = s.Restart // resume may have replaced Restart with Revive
 
 	if SameServers(f.Servers, servers) {
-		return c.restarted(ctx)
+		return c.checkRestarted(ctx)
 	}
-	if err := c.attempt(ctx, servers); err != nil {
+	if err := c.plan(ctx, servers); err != nil {
 		return err
 	}
 
@@ -127,7 +127,7 @@ func (s *Site) Rewire(ctx context.Context, f *etcdservers.File, servers []string
 	}
 	defer unlock()
 
-	return c.make(ctx)
+	return c.execute(ctx)
 }
 
 // Try returns an error if Rewire would be refused now. It checks the servers and the members, and looks for another
@@ -147,13 +147,13 @@ func (s *Site) Try(ctx context.Context, f *etcdservers.File, servers []string) e
 		return err
 	}
 	if same {
-		return c.restarted(ctx)
+		return c.checkRestarted(ctx)
 	}
 
-	if err := c.attempt(ctx, servers); err != nil {
+	if err := c.plan(ctx, servers); err != nil {
 		return err
 	}
-	return c.permitted(ctx)
+	return c.checkSafe(ctx)
 }
 
 // Interrupted reports whether there is an unfinished Rewire for [Site.Resume] to handle. That Rewire was killed or is
@@ -164,7 +164,7 @@ func (s *Site) Interrupted(f *etcdservers.File) (before []string, left bool, err
 		return nil, false, err
 	}
 
-	r, left, err := c.copies.record()
+	r, left, err := c.copies.readRecord()
 	return r.From, left, err
 }
 
@@ -182,21 +182,21 @@ func (s *Site) Unfinished(f *etcdservers.File) *Rewiring {
 	if err != nil {
 		return nil
 	}
-	if _, left, _ := c.copies.record(); !left {
+	if _, left, _ := c.copies.readRecord(); !left {
 		return nil
 	}
 
 	// The change is still running if another process holds the local lock.
 	isRunning := false
-	for _, dir := range []string{c.Copies, earlierCopies} {
-		lock, err := filelock.Share(filepath.Join(dir, filepath.Base(c.copies.owner())))
+	for _, dir := range []string{c.Copies, legacyCopies} {
+		lock, err := filelock.Share(filepath.Join(dir, filepath.Base(c.copies.lockPath())))
 		isRunning = isRunning || errors.Is(err, unix.EWOULDBLOCK)
 		if err == nil {
 			defer lock.Close()
 		}
 	}
 
-	r, left, _ := c.copies.record() // read again, because the change may have finished meanwhile
+	r, left, _ := c.copies.readRecord() // read again, because the change may have finished meanwhile
 	if !left {
 		return nil
 	}
@@ -215,12 +215,12 @@ func (s *Site) Write(f *etcdservers.File, servers []string) error {
 	if err != nil {
 		return err
 	}
-	if err := c.unchanged(); err != nil {
+	if err := c.checkUnchanged(); err != nil {
 		return err
 	}
 
 	if c.Copies != "" {
-		if _, err := c.copies.keep(f.Data(), c.Now()); err != nil {
+		if _, err := c.copies.save(f.Data(), c.Now()); err != nil {
 			return err
 		}
 	}
@@ -256,7 +256,7 @@ func (s *Site) Previous(f *etcdservers.File) ([]string, error) {
 
 	err = fail.Usagef("cannot find the previous server list: "+
 		"directory %s has no copy of %s whose server list differs from the current one", c.Copies, f.Path)
-	return nil, c.copies.nameUntrusted(err)
+	return nil, c.copies.withUntrustedHint(err)
 }
 
 // Resume finishes an interrupted Rewire, and may modify the file in doing so. The new list is kept if the apiserver

@@ -18,7 +18,7 @@ import (
 
 const (
 	// pollInterval is the delay between checks while waiting for an apiserver or a lock.
-	pause = time.Second
+	pollInterval = time.Second
 
 	// writeTime is the time allowed for writing and syncing a file. It is shorter than the remaining lifetime of a lock
 	// lease that is being renewed.
@@ -28,14 +28,14 @@ const (
 // rewrite holds the state of one change to an apiserver's file.
 type rewrite struct {
 	Site
-	file    *etcdservers.File // the file as it was when the change was approved
-	path    string            // the file's path with symbolic links resolved
-	copies  copies
-	servers []string // the new server list
-	content []byte   // the new content of the file
-	lock    Lock
-	record  record
-	newest  int64 // highest revision seen on any server so far
+	file        *etcdservers.File // the file as it was when the change was approved
+	path        string            // the file's path with symbolic links resolved
+	copies      copies
+	servers     []string // the new server list
+	content     []byte   // the new content of the file
+	lock        Lock
+	record      record
+	maxRevision int64 // highest revision seen on any server so far
 
 	// restarting is set once a restart may have been requested.
 	restarting bool
@@ -73,16 +73,16 @@ func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 	c.copies = copies{dir: c.Copies, file: path}
 
 	if f.Form == etcdservers.StaticPod {
-		err = c.copies.outside(filepath.Dir(f.Path), filepath.Dir(path))
+		err = c.copies.checkOutside(filepath.Dir(f.Path), filepath.Dir(path))
 	}
 	if err != nil {
 		return c, err
 	}
-	return c, c.copies.checkEarlier()
+	return c, c.copies.checkLegacyOwner()
 }
 
 // checkUnchanged returns an error if the file has changed since it was approved.
-func (c *rewrite) unchanged() error {
+func (c *rewrite) checkUnchanged() error {
 	data, err := textfile.Read(c.path)
 	if err != nil {
 		return fmt.Errorf("cannot check whether the file has changed: %w", err)
@@ -96,8 +96,8 @@ func (c *rewrite) unchanged() error {
 
 // checkRestarted returns an error if the file's server list was edited but the apiserver still runs with the old list.
 // Static pods are exempt, because kubelet restarts them automatically.
-func (c *rewrite) restarted(ctx context.Context) error {
-	if err := c.unchanged(); err != nil || c.file.Form == etcdservers.StaticPod {
+func (c *rewrite) checkRestarted(ctx context.Context) error {
+	if err := c.checkUnchanged(); err != nil || c.file.Form == etcdservers.StaticPod {
 		return err
 	}
 
@@ -108,28 +108,28 @@ func (c *rewrite) restarted(ctx context.Context) error {
 }
 
 // plan computes the file's new content and checks that the new servers are usable.
-func (c *rewrite) attempt(ctx context.Context, servers []string) (err error) {
+func (c *rewrite) plan(ctx context.Context, servers []string) (err error) {
 	c.servers = servers
 	if c.content, err = c.file.With(servers); err != nil {
 		return err
 	}
-	if err := c.unchanged(); err != nil {
+	if err := c.checkUnchanged(); err != nil {
 		return err
 	}
 
 	c.Reporter.Doing("check the etcd servers, using the apiserver's certificate")
-	answers, err := c.askServers(ctx)
+	answers, err := c.checkServers(ctx)
 	if err != nil {
 		return err
 	}
-	c.Reporter.Done("they belong to cluster " + formatID(answers.clusterID) + answers.unproven(c.file.Servers))
+	c.Reporter.Done("they belong to cluster " + formatID(answers.clusterID) + answers.unverifiedNote(c.file.Servers))
 	return nil
 }
 
 // execute makes the change, and rolls it back on failure. The caller holds the lock. All checks are repeated, because
 // other processes may have acted while this process waited for the lock.
-func (c *rewrite) make(ctx context.Context) error {
-	if err := c.permitted(ctx); err != nil {
+func (c *rewrite) execute(ctx context.Context) error {
+	if err := c.checkSafe(ctx); err != nil {
 		return err
 	}
 
@@ -137,31 +137,31 @@ func (c *rewrite) make(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.note(before); err != nil {
-		return errors.Join(err, c.forget())
+	if err := c.recordChange(before); err != nil {
+		return errors.Join(err, c.cleanUp())
 	}
 
 	cause := c.apply(ctx)
 	if cause == nil {
-		return c.forget()
+		return c.cleanUp()
 	}
-	if c.unchanged() == nil && c.record.Stage == stagePrepared { // the file was never written, so no rollback is needed
-		return errors.Join(cause, c.forget())
+	if c.checkUnchanged() == nil && c.record.Stage == stagePrepared { // the file was never written, so no rollback is needed
+		return errors.Join(cause, c.cleanUp())
 	}
 
 	if lost := c.lock.Held(0); lost != nil { // roll back even if the lock was lost
 		cause = fmt.Errorf("%w; also, %w. Without the lock, another apiserver may restart at the same time as this one", cause, lost)
 	}
-	if err := c.restore(ctx); err != nil {
+	if err := c.rollBack(ctx); err != nil {
 		return fail.As(ErrTakenBack, fmt.Errorf("%w; restoring the old file also failed: %w", cause, err))
 	}
 	return fail.As(ErrTakenBack, fmt.Errorf("%w; the old file was restored, and kube-apiserver is ready again", cause))
 }
 
 // recordChange saves a copy of the file and writes the journal.
-func (c *rewrite) note(before []Process) error {
+func (c *rewrite) recordChange(before []Process) error {
 	c.Reporter.Doing("keep a copy of " + c.path)
-	name, err := c.copies.keep(c.file.Data(), c.Now())
+	name, err := c.copies.save(c.file.Data(), c.Now())
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (c *rewrite) note(before []Process) error {
 		File: c.path, Copy: name, Spare: spareName(c.path), Stage: stagePrepared, Since: c.Now().UTC(),
 		From: c.file.Servers, To: c.servers, Old: sum(c.file.Data()), New: sum(c.content), Processes: identities(before),
 	}
-	if err := c.copies.write(c.record); err != nil {
+	if err := c.copies.writeRecord(c.record); err != nil {
 		return err
 	}
 
@@ -225,9 +225,9 @@ func (c *rewrite) restart(ctx context.Context) error {
 }
 
 // cleanUp deletes the journal, the oldest copies, and temporary files left by this change or by interrupted changes.
-func (c *rewrite) forget() error {
+func (c *rewrite) cleanUp() error {
 	_ = os.Remove(c.record.Spare) // a leftover hard link is hidden and harmless
 	_ = atomicfile.Sweep(filepath.Dir(c.path))
 	_ = atomicfile.Sweep(c.Copies)
-	return errors.Join(c.copies.forget(), c.copies.prune())
+	return errors.Join(c.copies.removeRecord(), c.copies.prune())
 }

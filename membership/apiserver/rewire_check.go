@@ -19,8 +19,8 @@ import (
 type answer struct {
 	server string
 	Server
-	err   error
-	lacks bool // the server lacks a revision that some server reported earlier
+	err      error
+	isBehind bool // the server lacks a revision that some server reported earlier
 }
 
 // answers holds the query results for all servers in the new and the current list.
@@ -31,7 +31,7 @@ type answers struct {
 
 // unverifiedNote returns a warning if no server in the current list responds, and "" otherwise. Without a response, it
 // is unknown whether both lists belong to the same cluster. This is normal after a disaster.
-func (a answers) unproven(present []string) string {
+func (a answers) unverifiedNote(present []string) string {
 	if slices.ContainsFunc(a.all, func(a answer) bool { return a.err == nil && containsServer(present, a.server) }) {
 		return ""
 	}
@@ -39,15 +39,15 @@ func (a answers) unproven(present []string) string {
 }
 
 // checkSafe returns an error unless it is safe to make the change now.
-func (c *rewrite) permitted(ctx context.Context) error {
-	if err := c.unchanged(); err != nil {
+func (c *rewrite) checkSafe(ctx context.Context) error {
+	if err := c.checkUnchanged(); err != nil {
 		return err
 	}
-	if err := replaceable(c.path); err != nil {
+	if err := checkReplaceable(c.path); err != nil {
 		return err
 	}
 
-	a, err := c.askServers(ctx)
+	a, err := c.checkServers(ctx)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (c *rewrite) permitted(ctx context.Context) error {
 // The list must not add a learner or a withdrawn member. The operator who is removing a member may already have been
 // told that no apiserver uses it.
 func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
 	m, err := c.Cluster.Observe(ctx)
@@ -100,7 +100,7 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 
 // checkServers queries the servers in the new and the current list. Every added server must respond and be usable. A
 // server that is in both lists may be down, because the apiserver's etcd client then uses the other servers.
-func (c *rewrite) askServers(ctx context.Context) (answers, error) {
+func (c *rewrite) checkServers(ctx context.Context) (answers, error) {
 	all := c.askAll(ctx, slices.Concat(c.servers, c.file.Servers))
 	if err := ctx.Err(); err != nil {
 		return answers{}, err
@@ -123,7 +123,7 @@ func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 	}
 
 	found := answers{clusterID: id, all: all}
-	if err := sameHistory(all); err != nil {
+	if err := checkSameHistory(all); err != nil {
 		return found, err
 	}
 	return found, found.checkNotEmpty(c.file.Servers)
@@ -133,7 +133,7 @@ func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 // Kubernetes would terminate all pods.
 func (a answers) checkNotEmpty(present []string) error {
 	i := slices.IndexFunc(a.all, func(a answer) bool { return a.IsEmpty })
-	if i < 0 || a.unproven(present) == "" {
+	if i < 0 || a.unverifiedNote(present) == "" {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the etcd at %s is empty: it has no Kubernetes objects", a.all[i].server),
@@ -156,10 +156,10 @@ func (c *rewrite) askAll(ctx context.Context, servers []string) []answer {
 	}
 	all.Wait()
 
-	known := c.newest
+	known := c.maxRevision
 	for i, a := range answers {
-		answers[i].lacks = checkAnswer(a) == nil && a.Revision < known
-		c.newest = max(c.newest, a.Revision)
+		answers[i].isBehind = checkAnswer(a) == nil && a.Revision < known
+		c.maxRevision = max(c.maxRevision, a.Revision)
 	}
 	return answers
 }
@@ -182,23 +182,23 @@ func checkAnswer(a answer) error {
 // checkSameHistory returns an error if the servers do not have the same data. Comparing cluster IDs is not enough. An
 // etcd that starts with old flags on an empty disk either bootstraps a cluster with the old IDs, or joins the restored
 // cluster without its data.
-func sameHistory(all []answer) error {
+func checkSameHistory(all []answer) error {
 	same := true
 	var cluster uint64
-	var each []string
+	var details []string
 	for _, a := range all {
 		if a.err != nil {
 			continue
 		}
 		cluster = cmp.Or(cluster, a.ClusterID)
-		same = same && a.ClusterID == cluster && !a.lacks
-		each = append(each, fmt.Sprintf("%s has revision %d of cluster %s", a.server, a.Revision, formatID(a.ClusterID)))
+		same = same && a.ClusterID == cluster && !a.isBehind
+		details = append(details, fmt.Sprintf("%s has revision %d of cluster %s", a.server, a.Revision, formatID(a.ClusterID)))
 	}
 
 	if same {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("the servers have different data: %s", strings.Join(each, ", ")),
+	return fail.WithHint(fail.Unsafef("the servers have different data: %s", strings.Join(details, ", ")),
 		"if an etcd was started with old flags on an empty disk, it has bootstrapped a new cluster: stop that etcd. "+
 			"If you do want the apiservers to use an etcd with different data, "+
 			"stop all apiservers, then run etcdha apiserver rewire with --offline for each apiserver")
@@ -209,17 +209,17 @@ func sameHistory(all []answer) error {
 //
 // If the local apiserver is not ready, checkOthers arranges for [Site.Revive] to restart it instead of kubelet.
 func (c *rewrite) checkOthers(ctx context.Context) error {
-	own := c.ownReady(ctx)
+	ownErr := c.probeOwn(ctx)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case own != nil && !errors.Is(own, ErrNotReady):
-		return fail.As(fail.ErrUnsafe, fmt.Errorf("cannot check whether this apiserver is ready: %w", own))
-	case own != nil && c.Restart == nil:
+	case ownErr != nil && !errors.Is(ownErr, ErrNotReady):
+		return fail.As(fail.ErrUnsafe, fmt.Errorf("cannot check whether this apiserver is ready: %w", ownErr))
+	case ownErr != nil && c.Restart == nil:
 		c.Restart = c.Revive
 	}
 
-	if err := c.visible(ctx, own == nil); err != nil || len(c.Others) == 0 {
+	if err := c.checkProcessVisible(ctx, ownErr == nil); err != nil || len(c.Others) == 0 {
 		return err
 	}
 
@@ -238,7 +238,7 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case own != nil: // the local apiserver is down too, so a restart loses nothing
+	case ownErr != nil: // the local apiserver is down too, so a restart loses nothing
 		c.Reporter.Done("no other apiserver is ready. Continuing, because this apiserver is not ready either")
 		return nil
 	}
@@ -249,21 +249,21 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 // ownReadyTimeout is how long to wait for a definite readiness result from the local apiserver. A newly started
 // apiserver denies the request until it has loaded the RBAC rules. On a busy host, several requests may exceed
 // [probeTimeout].
-const ownWait = 30 * time.Second
+const ownReadyTimeout = 30 * time.Second
 
 // probeOwn checks whether the local apiserver is ready. It retries while requests are denied or time out, for up to
 // [ownReadyTimeout].
-func (c *rewrite) ownReady(ctx context.Context) error {
+func (c *rewrite) probeOwn(ctx context.Context) error {
 	for began := c.Now(); ; {
 		err := c.Prober.Ready(ctx, c.Own)
-		late, isNet := errors.AsType[net.Error](err)
-		open := errors.Is(err, errNotAllowed) || isNet && late.Timeout()
-		if !open || c.Now().Sub(began) >= ownWait {
+		netErr, isNet := errors.AsType[net.Error](err)
+		inconclusive := errors.Is(err, errNotAllowed) || isNet && netErr.Timeout()
+		if !inconclusive || c.Now().Sub(began) >= ownReadyTimeout {
 			return err
 		}
 
 		c.Reporter.Waiting(timer.Reason("this apiserver has not said yet whether it is ready", err, c.Now().Sub(began)))
-		if stopped := c.Sleep(ctx, pause); stopped != nil {
+		if stopped := c.Sleep(ctx, pollInterval); stopped != nil {
 			return stopped
 		}
 	}
@@ -271,7 +271,7 @@ func (c *rewrite) ownReady(ctx context.Context) error {
 
 // checkProcessVisible returns an error if the apiserver is ready but its process cannot be found. A restart could then
 // not be confirmed.
-func (c *rewrite) visible(ctx context.Context, ready bool) error {
+func (c *rewrite) checkProcessVisible(ctx context.Context, ready bool) error {
 	processes, err := c.processes(ctx)
 	if err != nil || len(processes) > 0 || !ready {
 		return err

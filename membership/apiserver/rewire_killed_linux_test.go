@@ -172,7 +172,7 @@ func TestKilledDuringWrite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, three)
-			kept, err := copies{dir: n.copies(), file: n.path()}.keep([]byte(n.content(three)), n.Clock)
+			kept, err := copies{dir: n.copies(), file: n.path()}.save([]byte(n.content(three)), n.Clock)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -17,10 +17,10 @@ import (
 const (
 	// LockTTL is how long the lock lasts after its holder dies. If the holder was killed after writing the file, its
 	// apiserver looks ready but is about to restart. No other apiserver may restart until that restart has finished.
-	LockTTL = DefaultTimeout + lastGrace
+	LockTTL = DefaultTimeout + restartGrace
 
 	// releaseTimeout limits the attempt to release a lock. An unreleased lock expires by itself.
-	releaseTime = 5 * time.Second
+	releaseTimeout = 5 * time.Second
 )
 
 // Holder identifies the process that takes the lock.
@@ -37,16 +37,16 @@ type Holder struct {
 // The locks stay held after ctx is done, because a canceled change must be rolled back under them.
 func (c *rewrite) takeLock(ctx context.Context) (unlock func(), err error) {
 	c.Reporter.Doing("wait for the lock, so that only one apiserver restarts at a time")
-	host, owner, err := c.takeHost(ctx)
+	lockFile, owner, err := c.takeLocalLock(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("lock %s on this host: %w", c.path, err)
 	}
 
 	// Let ctx cancel the wait for the lock, but not the lock once it is acquired.
-	held, end := context.WithCancel(context.WithoutCancel(ctx))
-	waits := context.AfterFunc(ctx, end)
-	lock, err := c.Cluster.Lock(held, Holder{c.Who, owner}, func(holder string) { c.Reporter.Waiting("locked by " + holder) })
-	canceled := !waits()
+	lockCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	detach := context.AfterFunc(ctx, cancel)
+	lock, err := c.Cluster.Lock(lockCtx, Holder{c.Who, owner}, func(holder string) { c.Reporter.Waiting("locked by " + holder) })
+	canceled := !detach()
 	if canceled && err == nil {
 		err = ctx.Err()
 	}
@@ -55,8 +55,8 @@ func (c *rewrite) takeLock(ctx context.Context) (unlock func(), err error) {
 		if lock != nil {
 			release(lock, ctx)
 		}
-		end()
-		_ = host.Close() // closing the file releases the local lock
+		cancel()
+		_ = lockFile.Close() // closing the file releases the local lock
 	}
 	if err != nil {
 		unlock()
@@ -70,18 +70,18 @@ func (c *rewrite) takeLock(ctx context.Context) (unlock func(), err error) {
 
 // takeLocalLock acquires the local lock, which lasts until the returned file is closed. It also returns the value for
 // [Holder.Owner].
-func (c *rewrite) takeHost(ctx context.Context) (host *os.File, owner string, err error) {
+func (c *rewrite) takeLocalLock(ctx context.Context) (lockFile *os.File, owner string, err error) {
 	if err := os.MkdirAll(c.Copies, 0o700); err != nil {
 		return nil, "", err
 	}
 
-	f, err := filelock.Open(c.copies.owner(), os.O_RDWR|os.O_CREATE)
+	f, err := filelock.Open(c.copies.lockPath(), os.O_RDWR|os.O_CREATE)
 	for errors.Is(err, unix.EWOULDBLOCK) {
 		c.Reporter.Waiting("another etcdha process is changing this file")
-		if err := c.Sleep(ctx, pause); err != nil {
+		if err := c.Sleep(ctx, pollInterval); err != nil {
 			return nil, "", err
 		}
-		f, err = filelock.Open(c.copies.owner(), os.O_RDWR|os.O_CREATE)
+		f, err = filelock.Open(c.copies.lockPath(), os.O_RDWR|os.O_CREATE)
 	}
 	if err != nil {
 		return nil, "", err
@@ -89,7 +89,7 @@ func (c *rewrite) takeHost(ctx context.Context) (host *os.File, owner string, er
 
 	hostname, err := os.Hostname()
 	if err == nil {
-		owner, err = ownerOn(hostname, f)
+		owner, err = ownerName(hostname, f)
 	}
 	if err != nil {
 		return nil, "", errors.Join(err, f.Close())
@@ -101,32 +101,32 @@ func (c *rewrite) takeHost(ctx context.Context) (host *os.File, owner string, er
 // are needed: two hosts can share a hostname, and cloned virtual machines share the file.
 //
 // Earlier releases omitted the hostname. Their locks cannot be attributed to a host, and have to expire.
-func ownerOn(hostname string, f *os.File) (string, error) {
-	name, err := nameIn(f)
+func ownerName(hostname string, f *os.File) (string, error) {
+	name, err := readOrCreateID(f)
 	return name + "@" + hostname, err
 }
 
 // readOrCreateID returns the ID stored in the lock file. If the file is empty, it stores a new random ID first.
-func nameIn(f *os.File) (string, error) {
+func readOrCreateID(f *os.File) (string, error) {
 	name, err := io.ReadAll(f)
 	if err != nil || len(name) > 0 {
 		return string(name), err
 	}
 
-	made := rand.Text()
-	_, err = f.WriteString(made)
+	id := rand.Text()
+	_, err = f.WriteString(id)
 	if err == nil {
 		err = f.Sync()
 	}
 	if err != nil { // discard a partially written ID, which might not be unique
 		return "", errors.Join(err, f.Truncate(0))
 	}
-	return made, nil
+	return id, nil
 }
 
 // release releases the lock. If that fails, the lock expires.
 func release(lock Lock, ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	_ = lock.Release(ctx)
 }

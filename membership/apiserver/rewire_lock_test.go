@@ -157,7 +157,7 @@ func TestKilledWithTheLock(t *testing.T) {
 
 	came := a.Clock
 	a.Locked, a.LockedAt = "a test", came // its own lock, for which it does not wait
-	if err := a.site().Resume(t.Context(), a.file()); err != nil || a.Clock.Sub(came) > pause {
+	if err := a.site().Resume(t.Context(), a.file()); err != nil || a.Clock.Sub(came) > pollInterval {
 		t.Errorf("%v, after %s", err, a.Clock.Sub(came))
 	}
 	a.wantServing(five)
@@ -182,14 +182,14 @@ func TestTwoOnOneHost(t *testing.T) {
 	}
 	wantStages(t, n.waits, "another etcdha process is changing this file")
 	unlock()
-	first, err := os.ReadFile(c.copies.owner())
+	first, err := os.ReadFile(c.copies.lockPath())
 	if err != nil || len(first) == 0 {
 		t.Errorf("%q, %v", first, err)
 	}
 	if err := n.site().Rewire(t.Context(), n.file(), five); err != nil {
 		t.Error(err)
 	}
-	if again, err := os.ReadFile(c.copies.owner()); err != nil || string(again) != string(first) || !strings.HasPrefix(n.LockOwner, string(first)+"@") {
+	if again, err := os.ReadFile(c.copies.lockPath()); err != nil || string(again) != string(first) || !strings.HasPrefix(n.LockOwner, string(first)+"@") {
 		t.Errorf("the name of the owner was %q, is %q, and %q locked; %v", first, again, n.LockOwner, err)
 	}
 	if names, err := filepath.Glob(filepath.Join(n.copies(), "*owner")); err != nil || len(names) != 1 {
@@ -206,7 +206,7 @@ func TestOwnersOfClones(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.Close()
-		name, err := ownerOn(hostname, f)
+		name, err := ownerName(hostname, f)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -102,7 +102,7 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 // An apiserver that has just started refuses to say whether it is ready, until it has read the rules of RBAC. On a loaded host,
 // it answers late, and may still be the last one that serves. Without etcd, it never answers, and has to be repaired.
 func TestOwnApiserverIsAskedAgain(t *testing.T) {
-	late := unanswered("127.0.0.1:6443", context.DeadlineExceeded)
+	late := requestError("127.0.0.1:6443", context.DeadlineExceeded)
 	for name, c := range map[string]struct {
 		answer error
 		lasts  time.Duration

@@ -17,7 +17,7 @@ import (
 func left(t *testing.T, s stage, list []string) *node {
 	t.Helper()
 	n := newNode(t, three)
-	kept, err := copies{dir: n.copies(), file: n.path()}.keep([]byte(n.content(three)), n.Clock)
+	kept, err := copies{dir: n.copies(), file: n.path()}.save([]byte(n.content(three)), n.Clock)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,7 +196,7 @@ func (n *node) content(servers []string) string {
 
 func note(t testing.TB, n *node, r record) {
 	t.Helper()
-	if err := (copies{dir: n.copies(), file: n.path()}).write(r); err != nil {
+	if err := (copies{dir: n.copies(), file: n.path()}).writeRecord(r); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // restartGrace is how long an old process may keep running after its file has changed. kubelet checks its files every
 // 20 s and gives a process 30 s to exit.
-const lastGrace = time.Minute
+const restartGrace = time.Minute
 
 // goal is the state that an apiserver must reach.
 type goal struct {
@@ -27,9 +27,9 @@ type goal struct {
 	// acceptOldAfter is the time after which an old process with the right servers is accepted. The zero value means
 	// never. A rollback needs this, because kubelet may not have noticed the change and so may never restart the
 	// process.
-	staying time.Time
+	acceptOldAfter time.Time
 
-	several bool // more than one process is accepted
+	allowSeveral bool // more than one process is accepted
 }
 
 // goal returns the state that the apiserver must reach for the change to succeed.
@@ -41,16 +41,16 @@ func (c *rewrite) await(ctx context.Context, g goal, timeout time.Duration) erro
 	began := c.Now()
 
 	for {
-		p, why := c.settled(ctx, g)
+		p, why := c.checkGoal(ctx, g)
 		took := c.Now().Sub(began)
 		switch {
 		case why == "":
-			c.Reporter.Done(ready(took, p))
+			c.Reporter.Done(readyMessage(took, p))
 			return nil
 		case ctx.Err() != nil:
 			// The last check may have failed only because ctx ended.
-			if p, why := c.settled(context.WithoutCancel(ctx), g); why == "" {
-				c.Reporter.Done(ready(took, p))
+			if p, why := c.checkGoal(context.WithoutCancel(ctx), g); why == "" {
+				c.Reporter.Done(readyMessage(took, p))
 				return nil
 			}
 			return fmt.Errorf("wait for kube-apiserver: %w", ctx.Err())
@@ -59,15 +59,15 @@ func (c *rewrite) await(ctx context.Context, g goal, timeout time.Duration) erro
 				"check the kube-apiserver log, or raise --wait")
 		}
 
-		if _, other := c.only(ctx, g); other == "" { // the right process is running, so the readiness probe has failed
+		if _, other := c.matchProcess(ctx, g); other == "" { // the right process is running, so the readiness probe has failed
 			why = timer.Reason("kube-apiserver is not ready yet", why, took)
 		}
 		c.Reporter.Waiting(why)
-		_ = c.Sleep(ctx, pause) // fails only when ctx is done, which the next iteration handles
+		_ = c.Sleep(ctx, pollInterval) // fails only when ctx is done, which the next iteration handles
 	}
 }
 
-func ready(took time.Duration, p Process) string {
+func readyMessage(took time.Duration, p Process) string {
 	return fmt.Sprintf("ready after %s, process %d", took.Round(time.Second), p.PID)
 }
 
@@ -78,7 +78,7 @@ var ErrOldList = errors.New("kube-apiserver is running with an --etcd-servers li
 // [ErrOldList] if any of the apiserver's processes has a different list. This includes a process that is shutting down,
 // which uses its servers until it exits.
 func (s *Site) Serving(ctx context.Context, f *etcdservers.File) error {
-	p, why := (&rewrite{Site: *s, file: f}).settled(ctx, goal{servers: f.Servers, several: true})
+	p, why := (&rewrite{Site: *s, file: f}).checkGoal(ctx, goal{servers: f.Servers, allowSeveral: true})
 	switch {
 	case why == "":
 		return nil
@@ -92,8 +92,8 @@ func (s *Site) Serving(ctx context.Context, f *etcdservers.File) error {
 
 // checkGoal returns the apiserver's process and the reason why it has not reached g. The reason is empty if the process
 // matches g and is ready.
-func (c *rewrite) settled(ctx context.Context, g goal) (Process, string) {
-	p, why := c.only(ctx, g)
+func (c *rewrite) checkGoal(ctx context.Context, g goal) (Process, string) {
+	p, why := c.matchProcess(ctx, g)
 	if why != "" {
 		return p, why
 	}
@@ -103,7 +103,7 @@ func (c *rewrite) settled(ctx context.Context, g goal) (Process, string) {
 	}
 
 	// Check that the same process is still running. Otherwise another process may have answered the probe.
-	if again, why := c.only(ctx, g); why != "" || again.identity() != p.identity() {
+	if again, why := c.matchProcess(ctx, g); why != "" || again.identity() != p.identity() {
 		return p, fmt.Sprintf("process %d has ended", p.PID)
 	}
 	return p, ""
@@ -111,7 +111,7 @@ func (c *rewrite) settled(ctx context.Context, g goal) (Process, string) {
 
 // matchProcess returns the apiserver's process and the reason why the running processes do not match g. The reason is
 // empty if they match. Readiness is not checked.
-func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
+func (c *rewrite) matchProcess(ctx context.Context, g goal) (Process, string) {
 	processes, err := c.processes(ctx)
 	if err != nil {
 		return Process{}, err.Error()
@@ -121,10 +121,10 @@ func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 		switch old := slices.Contains(g.old, p.identity()); {
 		case !SameServers(serversOf(p), g.servers):
 			return p, fmt.Sprintf("process %d is still running with a different --etcd-servers list", p.PID)
-		case old && g.staying.IsZero():
+		case old && g.acceptOldAfter.IsZero():
 			return p, fmt.Sprintf("the old process %d is still running", p.PID)
-		case old && g.staying.After(c.Now()):
-			left := g.staying.Sub(c.Now()).Round(time.Second)
+		case old && g.acceptOldAfter.After(c.Now()):
+			left := g.acceptOldAfter.Sub(c.Now()).Round(time.Second)
 			return p, fmt.Sprintf("process %d may be about to restart: waiting up to %s to see if it does", p.PID, left)
 		}
 	}
@@ -132,7 +132,7 @@ func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 	switch {
 	case len(processes) == 0:
 		return Process{}, "kube-apiserver is not running with the expected server list yet"
-	case len(processes) == 1 || g.several:
+	case len(processes) == 1 || g.allowSeveral:
 		return processes[0], ""
 	}
 	return processes[0], fmt.Sprintf("%d processes are running with this server list", len(processes))
@@ -144,16 +144,16 @@ func (c *rewrite) processes(ctx context.Context) ([]Process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look for kube-apiserver's process: %w", err)
 	}
-	return slices.DeleteFunc(all, func(p Process) bool { return !runs(p, c.file) }), nil
+	return slices.DeleteFunc(all, func(p Process) bool { return !isProcessOf(p, c.file) }), nil
 }
 
 // isProcessOf reports whether p is the apiserver that f configures.
-func runs(p Process, f *etcdservers.File) bool {
-	is := &etcdservers.File{Args: p.Args}
+func isProcessOf(p Process, f *etcdservers.File) bool {
+	running := &etcdservers.File{Args: p.Args}
 	for _, flag := range identifyingFlags {
 		want, _ := f.Value(flag)
-		has, _ := is.Value(flag)
-		if want != has && !strings.ContainsAny(want, "$%") { // skip values that only kubelet or systemd can expand
+		got, _ := running.Value(flag)
+		if want != got && !strings.ContainsAny(want, "$%") { // skip values that only kubelet or systemd can expand
 			return false
 		}
 	}

@@ -51,23 +51,23 @@ type LeftOut struct {
 //
 // Choose returns [fail.ErrUnsafe] if no server would be left, or if a stacked list's member is about to be removed.
 func Choose(w Wish) (Choice, error) {
-	t := target{Wish: w, present: TopologyOf(w.Current, w.Addresses)}
+	t := target{Wish: w, currentTopology: TopologyOf(w.Current, w.Addresses)}
 	if t.Topology == "" {
-		t.Topology = t.present
+		t.Topology = t.currentTopology
 	}
 
 	switch t.Topology {
 	case External:
-		return t.external()
+		return t.chooseExternal()
 	case Stacked:
-		return t.stacked()
+		return t.chooseStacked()
 	}
 	return Choice{}, fail.Usagef("no topology %q", t.Topology)
 }
 
 // TopologyOf infers the topology of a server list, given the addresses of the apiserver's host. It has no side effects.
 func TopologyOf(servers, addresses []string) Topology {
-	if len(servers) == 1 && parseServer(servers[0]).on(addresses) {
+	if len(servers) == 1 && parseServer(servers[0]).isOnHost(addresses) {
 		return Stacked
 	}
 	return External
@@ -75,10 +75,10 @@ func TopologyOf(servers, addresses []string) Topology {
 
 // SameServers reports whether two lists have equivalent URLs, in any order. It has no side effects.
 func SameServers(a, b []string) bool {
-	return slices.Equal(normalised(a), normalised(b))
+	return slices.Equal(normalizeServers(a), normalizeServers(b))
 }
 
-func normalised(servers []string) []string {
+func normalizeServers(servers []string) []string {
 	all := make([]string, len(servers))
 	for i, s := range servers {
 		all[i] = parseServer(s).String()
@@ -91,22 +91,22 @@ func normalised(servers []string) []string {
 // target matches server URLs to members and computes the desired server list for [Choose].
 type target struct {
 	Wish
-	present Topology
+	currentTopology Topology
 }
 
 // chooseExternal builds an external server list. It keeps the current servers that are still eligible and adds the
 // missing members.
-func (t target) external() (Choice, error) {
+func (t target) chooseExternal() (Choice, error) {
 	c := Choice{Topology: External}
 	listed := make(map[uint64]bool) // members in the new list
-	var strange []LeftOut
+	var unknown []LeftOut
 	for _, s := range t.Current {
 		at := t.membersAt(s)
 		switch {
 		case len(at) == 0:
-			strange = append(strange, LeftOut{s, notAMember})
-		case !slices.ContainsFunc(at, func(m *Member) bool { return ineligible(m) != "" }):
-			s = t.kept(s, at)
+			unknown = append(unknown, LeftOut{s, notAMember})
+		case !slices.ContainsFunc(at, func(m *Member) bool { return whyIneligible(m) != "" }):
+			s = t.keptURL(s, at)
 			if !containsServer(c.Servers, s) {
 				c.Servers = append(c.Servers, s)
 			}
@@ -118,9 +118,9 @@ func (t target) external() (Choice, error) {
 
 	added, left := t.additions(listed)
 	c.Servers = append(c.Servers, added...)
-	c.LeftOut = append(left, strange...)
+	c.LeftOut = append(left, unknown...)
 	if len(c.Servers) == 0 {
-		return Choice{}, fail.Unsafef("the list of etcd servers would be empty%s", because(c.LeftOut))
+		return Choice{}, fail.Unsafef("the list of etcd servers would be empty%s", formatReasons(c.LeftOut))
 	}
 	return c, nil
 }
@@ -136,11 +136,11 @@ func (t target) additions(listed map[uint64]bool) (servers []string, left []Left
 			continue
 		}
 
-		server, reason := t.usable(m)
-		if why := ineligible(m); why != "" {
+		server, reason := t.usableURL(m)
+		if why := whyIneligible(m); why != "" {
 			reason = why
 		} else if reason == "" && !m.Healthy {
-			reason = unhealthy(m)
+			reason = whyUnhealthy(m)
 		}
 		if reason != "" {
 			left = append(left, LeftOut{m.Label(), reason})
@@ -157,7 +157,7 @@ func (t target) additions(listed map[uint64]bool) (servers []string, left []Left
 	return servers, left
 }
 
-func because(out []LeftOut) string {
+func formatReasons(out []LeftOut) string {
 	var reasons []string
 	for _, l := range out {
 		reasons = append(reasons, l.What+" "+l.Reason)
@@ -171,12 +171,12 @@ func because(out []LeftOut) string {
 
 const notAMember = "does not belong to any member"
 
-func unhealthy(m *Member) string {
+func whyUnhealthy(m *Member) string {
 	return "is not healthy: " + cmp.Or(m.Trouble, "it does not answer")
 }
 
 // whyIneligible returns the reason why a member must not be in any server list, or "" if the member is eligible.
-func ineligible(m *Member) string {
+func whyIneligible(m *Member) string {
 	switch {
 	case m.Name == "" || len(m.ClientURLs) == 0:
 		return "has not been started"

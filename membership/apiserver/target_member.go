@@ -11,53 +11,53 @@ import (
 // membersAt returns the members that a URL in the current list may lead to. Usually there is at most one. For a DNS
 // name that does not respond, membersAt returns all unhealthy members that the name may belong to.
 func (t target) membersAt(server string) []*Member {
-	if m := t.known(server); m != nil {
+	if m := t.knownMember(server); m != nil {
 		return []*Member{m}
 	}
-	if !t.unanswered(server) {
+	if !t.isUnresponsiveName(server) {
 		return nil
 	}
 
 	listed := make(map[uint64]bool)
 	names := 0
 	for _, s := range t.Current {
-		if m := t.known(s); m != nil {
+		if m := t.knownMember(s); m != nil {
 			listed[m.ID] = true
-		} else if t.unanswered(s) {
+		} else if t.isUnresponsiveName(s) {
 			names++
 		}
 	}
 
-	var silent []*Member
+	var down []*Member
 	for i := range t.Members {
 		if m := &t.Members[i]; !m.Healthy && !m.Learner && m.Name != "" && !listed[m.ID] {
-			silent = append(silent, m)
+			down = append(down, m)
 		}
 	}
 
-	if names > len(silent) { // at least one DNS name belongs to no member
+	if names > len(down) { // at least one DNS name belongs to no member
 		return nil
 	}
-	return silent
+	return down
 }
 
 // isUnresponsiveName reports whether a server has a DNS name and did not respond. Such a server stays in the list while
 // it may belong to a member that is down. Otherwise the apiserver would restart whenever a member goes down or comes
 // back.
-func (t target) unanswered(server string) bool {
+func (t target) isUnresponsiveName(server string) bool {
 	_, answered := t.Answers[server]
-	return t.Answers != nil && !answered && parseServer(server).named()
+	return t.Answers != nil && !answered && parseServer(server).hasDNSName()
 }
 
 // knownMember returns the member that a server URL is known to lead to, or nil.
-func (t target) known(server string) *Member {
+func (t target) knownMember(server string) *Member {
 	if id, asked := t.Answers[server]; asked {
 		return t.byID(id)
 	}
 
 	s := parseServer(server)
-	if s.loopback() {
-		if m := t.behind(s); m != nil {
+	if s.isLoopback() {
+		if m := t.loopbackMember(s); m != nil {
 			return m
 		}
 	}
@@ -70,7 +70,7 @@ func (t target) known(server string) *Member {
 	}
 
 	// A loopback URL that several members share is ambiguous, because these members run on different hosts.
-	if len(found) == 0 || len(found) > 1 && s.loopback() {
+	if len(found) == 0 || len(found) > 1 && s.isLoopback() {
 		return nil
 	}
 	return found[0]
@@ -87,44 +87,44 @@ func (t target) byID(id uint64) *Member {
 
 // loopbackMember returns the local member that a loopback URL leads to, or nil. It matches by port, and falls back to
 // the host's only member.
-func (t target) behind(s server) *Member {
-	here := t.membersHere()
-	for _, m := range here {
+func (t target) loopbackMember(s server) *Member {
+	local := t.localMembers()
+	for _, m := range local {
 		if slices.ContainsFunc(m.ClientURLs, func(url string) bool { return parseServer(url).port == s.port }) {
 			return m
 		}
 	}
 
-	if len(here) == 1 {
-		return here[0]
+	if len(local) == 1 {
+		return local[0]
 	}
 	return nil
 }
 
-func (t target) membersHere() []*Member {
-	var here []*Member
+func (t target) localMembers() []*Member {
+	var local []*Member
 	for i := range t.Members {
-		if m := &t.Members[i]; t.here(m) {
-			here = append(here, m)
+		if m := &t.Members[i]; t.isLocal(m) {
+			local = append(local, m)
 		}
 	}
-	return here
+	return local
 }
 
 // isLocal reports whether a member runs on this host. A member is local if a client URL has one of the host's
 // addresses, or if the whole cluster runs on one host.
-func (t target) here(m *Member) bool {
-	return slices.ContainsFunc(m.ClientURLs, func(url string) bool { return parseServer(url).among(t.Addresses) }) ||
-		len(m.ClientURLs) > 0 && t.oneHost()
+func (t target) isLocal(m *Member) bool {
+	return slices.ContainsFunc(m.ClientURLs, func(url string) bool { return parseServer(url).hasAddressIn(t.Addresses) }) ||
+		len(m.ClientURLs) > 0 && t.isSingleHost()
 }
 
 // isSingleHost reports whether the whole cluster runs on one host. It assumes so if all client URLs are distinct
 // loopback URLs, because members on different hosts would have identical loopback URLs.
-func (t target) oneHost() bool {
+func (t target) isSingleHost() bool {
 	var all []string
 	for _, m := range t.Members {
 		for _, url := range m.ClientURLs {
-			if !parseServer(url).loopback() || containsServer(all, url) {
+			if !parseServer(url).isLoopback() || containsServer(all, url) {
 				return false
 			}
 			all = append(all, url)
@@ -135,14 +135,14 @@ func (t target) oneHost() bool {
 
 // usableURL returns a client URL at which this host can reach a member, or the reason why no URL is usable. It prefers
 // a non-loopback URL.
-func (t target) usable(m *Member) (url, reason string) {
+func (t target) usableURL(m *Member) (url, reason string) {
 	var fallback string
 	for _, url := range m.ClientURLs {
-		switch why := t.unusable(parseServer(url), m); {
+		switch why := t.whyUnusable(parseServer(url), m); {
 		case why != "" && reason == "":
 			reason = fmt.Sprintf("has the client URL %s, %s", url, why)
 		case why != "":
-		case !parseServer(url).loopback():
+		case !parseServer(url).isLoopback():
 			return url, ""
 		case fallback == "":
 			fallback = url
@@ -155,10 +155,10 @@ func (t target) usable(m *Member) (url, reason string) {
 	return "", reason
 }
 
-func (t target) unusable(s server, m *Member) string {
+func (t target) whyUnusable(s server, m *Member) string {
 	switch {
 	case s.scheme != "https" && s.scheme != "http",
-		s.loopback() && !t.here(m):
+		s.isLoopback() && !t.isLocal(m):
 		return "which other hosts cannot reach"
 	case s.scheme == "http" && t.Secure:
 		return "but the apiserver connects to etcd over TLS"
@@ -170,9 +170,9 @@ func (t target) unusable(s server, m *Member) string {
 
 // keptURL returns the URL to use for a server that stays in the list. The URL changes only when a stacked list becomes
 // external: the member's own address then replaces 127.0.0.1.
-func (t target) kept(server string, at []*Member) string {
-	if t.present == Stacked && parseServer(server).loopback() && len(at) == 1 {
-		if own, reason := t.usable(at[0]); reason == "" {
+func (t target) keptURL(server string, at []*Member) string {
+	if t.currentTopology == Stacked && parseServer(server).isLoopback() && len(at) == 1 {
+		if own, reason := t.usableURL(at[0]); reason == "" {
 			return own
 		}
 	}
@@ -180,18 +180,18 @@ func (t target) kept(server string, at []*Member) string {
 }
 
 // chooseStacked builds a stacked server list, which contains only the member on this host.
-func (t target) stacked() (Choice, error) {
-	m, server, err := t.local()
+func (t target) chooseStacked() (Choice, error) {
+	m, server, err := t.localMember()
 	if err != nil {
 		return Choice{}, err
 	}
-	if why := ineligible(m); why != "" {
-		return Choice{}, goExternal(fail.Unsafef("%s, the member on this host, %s", m.Label(), why))
+	if why := whyIneligible(m); why != "" {
+		return Choice{}, withExternalHint(fail.Unsafef("%s, the member on this host, %s", m.Label(), why))
 	}
 
 	c := Choice{Topology: Stacked, Servers: []string{server}}
 	if !containsServer(t.Current, server) && !m.Healthy {
-		return Choice{}, fail.Unsafef("%s, the member on this host, %s", m.Label(), unhealthy(m))
+		return Choice{}, fail.Unsafef("%s, the member on this host, %s", m.Label(), whyUnhealthy(m))
 	}
 
 	for _, s := range t.Current {
@@ -203,36 +203,36 @@ func (t target) stacked() (Choice, error) {
 }
 
 // localMember returns the member on this host and the URL to list for it.
-func (t target) local() (m *Member, server string, err error) {
+func (t target) localMember() (m *Member, server string, err error) {
 	for _, s := range t.Current {
-		if at := t.membersAt(s); len(at) == 1 && (t.present == Stacked || parseServer(s).loopback()) {
+		if at := t.membersAt(s); len(at) == 1 && (t.currentTopology == Stacked || parseServer(s).isLoopback()) {
 			return at[0], s, nil
 		}
 	}
 
 	// Prefer eligible members. Any other local members are being added or removed.
-	here := t.membersHere()
-	eligible := slices.DeleteFunc(slices.Clone(here), func(m *Member) bool { return ineligible(m) != "" })
+	local := t.localMembers()
+	eligible := slices.DeleteFunc(slices.Clone(local), func(m *Member) bool { return whyIneligible(m) != "" })
 	if len(eligible) > 0 {
-		here = eligible
+		local = eligible
 	}
 
 	switch {
-	case len(here) == 0:
-		return nil, "", goExternal(fail.Unsafef("no etcd member is running on this host"))
-	case len(here) > 1:
-		return nil, "", fail.WithHint(fail.Unsafef("several etcd members are running on this host: %s and %s", here[0].Label(),
-			here[1].Label()),
+	case len(local) == 0:
+		return nil, "", withExternalHint(fail.Unsafef("no etcd member is running on this host"))
+	case len(local) > 1:
+		return nil, "", fail.WithHint(fail.Unsafef("several etcd members are running on this host: %s and %s", local[0].Label(),
+			local[1].Label()),
 			"choose one with --etcd-servers")
-	case ineligible(here[0]) != "":
-		return here[0], "", nil
+	case whyIneligible(local[0]) != "":
+		return local[0], "", nil
 	}
 
-	url, reason := t.usable(here[0])
+	url, reason := t.usableURL(local[0])
 	if reason != "" {
-		return nil, "", goExternal(fail.Unsafef("%s, the member on this host, %s", here[0].Label(), reason))
+		return nil, "", withExternalHint(fail.Unsafef("%s, the member on this host, %s", local[0].Label(), reason))
 	}
-	return here[0], onLoopback(parseServer(url)), nil
+	return local[0], onLoopback(parseServer(url)), nil
 }
 
 // onLoopback returns the loopback URL that kubeadm writes for a stacked member.
@@ -245,6 +245,6 @@ func onLoopback(s server) string {
 	return s.String()
 }
 
-func goExternal(err error) error {
+func withExternalHint(err error) error {
 	return fail.WithHint(err, "pass --topology external to make the apiserver use the other members")
 }

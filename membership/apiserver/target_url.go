@@ -41,24 +41,24 @@ func (s server) String() string {
 }
 
 // isLoopback reports whether the URL works only on the server's own host.
-func (s server) loopback() bool {
+func (s server) isLoopback() bool {
 	addr, err := netip.ParseAddr(s.host)
 	return s.host == "localhost" || err == nil && (addr.IsLoopback() || addr.IsUnspecified())
 }
 
 // hasDNSName reports whether the URL's host is a name rather than an IP address.
-func (s server) named() bool {
+func (s server) hasDNSName() bool {
 	_, err := netip.ParseAddr(s.host)
 	return s.host != "" && err != nil
 }
 
 // hasAddressIn reports whether the URL's host is one of the given addresses.
-func (s server) among(addresses []string) bool {
+func (s server) hasAddressIn(addresses []string) bool {
 	return s.host != "" && slices.ContainsFunc(addresses, func(a string) bool { return canonicalHost(a) == s.host })
 }
 
 // isOnHost reports whether the URL points to loopback or to one of the given host addresses.
-func (s server) on(addresses []string) bool { return s.loopback() || s.among(addresses) }
+func (s server) isOnHost(addresses []string) bool { return s.isLoopback() || s.hasAddressIn(addresses) }
 
 func containsServer(servers []string, server string) bool {
 	want := parseServer(server)

@@ -13,7 +13,7 @@ import (
 // in them. YAML is converted to JSON first, because text in one place may define values in other places.
 
 // canonicalText returns the canonical form of a unit or environment file, which is the unchanged content.
-func bytesOf(content string) (string, error) { return content, nil }
+func canonicalText(content string) (string, error) { return content, nil }
 
 // canonicalYAML returns the canonical form of a Pod manifest, which is its JSON encoding.
 func canonicalYAML(content string) (string, error) {
@@ -35,35 +35,35 @@ func canonicalKubeadm(content string) (string, error) {
 		return "", err
 	}
 
-	behind := ""
+	suffix := ""
 	for _, doc := range docs {
 		if inner := innerConfig(doc); inner != "" {
 			config, err := canonicalKubeadm(inner)
 			if err != nil {
 				return "", err
 			}
-			behind += "\n" + config
-			delete(dig(doc, "data").(map[string]any), configKey)
+			suffix += "\n" + config
+			delete(lookup(doc, "data").(map[string]any), configKey)
 		}
 
-		if external, ok := dig(doc, "etcd", "external").(map[string]any); ok && versionOf(doc) != "" {
+		if external, ok := lookup(doc, "etcd", "external").(map[string]any); ok && versionOf(doc) != "" {
 			endpoints, _ := urls(external["endpoints"])
-			behind += "\n" + strings.Join(endpoints, ",")
+			suffix += "\n" + strings.Join(endpoints, ",")
 			external["endpoints"] = nil
 			external["httpEndpoints"] = external["httpEndpoints"] != nil
 		}
 	}
 
 	rest, err := json.Marshal(docs)
-	return string(rest) + behind, err
+	return string(rest) + suffix, err
 }
 
 // listUnescaper removes line continuations from a server list and decodes JSON's escapes for white space.
-var unescapedList = strings.NewReplacer("\\\r\n", "", "\\\n", "", `\\\r\n`, "", `\\\n`, "", `\n`, "\n", `\r`, "\r", `\t`, "\t")
+var listUnescaper = strings.NewReplacer("\\\r\n", "", "\\\n", "", `\\\r\n`, "", `\\\n`, "", `\n`, "\n", `\r`, "\r", `\t`, "\t")
 
 // checkOnlyListDiffers returns an error if before and after differ in anything but the server list. Both must be in
 // canonical form.
-func onlyList(before, after string, from, to []string) error {
+func checkOnlyListDiffers(before, after string, from, to []string) error {
 	list := strings.Join(to, ",")
 	for at := 0; ; at++ {
 		i := strings.Index(after[at:], list)
@@ -77,7 +77,7 @@ func onlyList(before, after string, from, to []string) error {
 			continue
 		}
 
-		if old := before[len(head) : len(before)-len(tail)]; slices.Equal(Split(unescapedList.Replace(old)), from) {
+		if old := before[len(head) : len(before)-len(tail)]; slices.Equal(Split(listUnescaper.Replace(old)), from) {
 			return nil
 		}
 	}

@@ -15,7 +15,7 @@ func changed(canonical func(string) (string, error), before, after string, from,
 	if err != nil {
 		return err
 	}
-	return onlyList(was, is, from, to)
+	return checkOnlyListDiffers(was, is, from, to)
 }
 
 // edit is a replacement in a text.

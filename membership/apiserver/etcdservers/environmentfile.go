@@ -26,7 +26,7 @@ func readEnvironmentFile(_ systemdunit.Host, src *source) (*File, error) {
 
 	var found []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if isList(name, all[name].Value) {
+		if holdsList(name, all[name].Value) {
 			found = append(found, name)
 		}
 	}
@@ -34,13 +34,13 @@ func readEnvironmentFile(_ systemdunit.Host, src *source) (*File, error) {
 		return nil, fmt.Errorf("%s: %w", src.path, ErrNotFound)
 	}
 
-	f, err := inVariable(src, all[found[0]])
+	f, err := readVariable(src, all[found[0]])
 	if err == nil && len(found) > 1 {
 		err = src.refuse(0, "several variables contain the server list",
 			"pass the systemd unit that reads this file instead, so that etcdha can see which variable is used")
 	}
 	if err == nil {
-		err = refuseOther(src)
+		err = checkIsEnvironmentFile(src)
 	}
 	return f, err
 }
@@ -50,11 +50,11 @@ var otherLanguage = regexp.MustCompile(`\.(sh|tf|tfvars|toml|ini|hcl|py)$`)
 
 // checkIsEnvironmentFile refuses a file that has another format's extension, or a line that is not an assignment.
 // systemd ignores such lines, but they suggest that a file read without its unit is not an environment file.
-func refuseOther(src *source) error {
+func checkIsEnvironmentFile(src *source) error {
 	line := 0
 	all, stray := systemdunit.Assignments(src.data)
 	i := slices.IndexFunc(all, func(a systemdunit.Assignment) bool {
-		name, _ := exported(a.Name)
+		name, _ := cutExport(a.Name)
 		return !systemdunit.IsVariable(name)
 	})
 
@@ -71,7 +71,7 @@ func refuseOther(src *source) error {
 }
 
 // cutExport removes the shell's "export" prefix from a variable name, and reports whether the prefix was present.
-func exported(name string) (rest string, ok bool) {
+func cutExport(name string) (rest string, ok bool) {
 	rest, ok = strings.CutPrefix(name, "export")
 	if trimmed := strings.TrimSpace(rest); ok && trimmed != rest {
 		return trimmed, true
@@ -87,17 +87,17 @@ func environmentOf(src *source) (map[string]systemdunit.Assignment, error) {
 
 	assigned, _ := systemdunit.Assignments(src.data)
 	for _, a := range assigned {
-		if name, ok := exported(a.Name); ok && systemdunit.IsVariable(name) && isList(name, a.Value) {
+		if name, ok := cutExport(a.Name); ok && systemdunit.IsVariable(name) && holdsList(name, a.Value) {
 			return nil, src.refuse(src.line(a.At), `begins with "export", which systemd does not accept`, "edit it by hand")
 		}
 	}
 
 	set, err := systemdunit.EnvironmentOf(systemdunit.File{Path: src.path, Text: src.data})
-	return set, converted(err)
+	return set, convertUnitError(err)
 }
 
 // holdsList reports whether a variable holds the --etcd-servers flag or a bare server list.
-func isList(name, value string) bool {
+func holdsList(name, value string) bool {
 	words := systemdunit.Fields(value)
 	return slices.ContainsFunc(words, hasFlag) || listVariable.MatchString(name) && len(Split(value)) > 0
 }
@@ -106,7 +106,7 @@ func isList(name, value string) bool {
 var shellVariable = regexp.MustCompile(`(^|[^\\])(\\\\)*\$[A-Za-z_{(]`)
 
 // readVariable reads the server list from a variable assignment.
-func inVariable(src *source, a systemdunit.Assignment) (*File, error) {
+func readVariable(src *source, a systemdunit.Assignment) (*File, error) {
 	words := systemdunit.Fields(a.Value)
 	value, isFlag, err := flagValue(words)
 	switch {
@@ -123,8 +123,8 @@ func inVariable(src *source, a systemdunit.Assignment) (*File, error) {
 	}
 
 	return &File{
-		Flag: FlagName, Servers: Split(value), passages: inFlag(value), variables: map[string]string{a.Name: a.Value},
-		holders: []holder{{*src, EnvironmentFile, bytesOf}},
+		Flag: FlagName, Servers: Split(value), replacements: flagReplacements(value), variables: map[string]string{a.Name: a.Value},
+		candidates: []candidate{{*src, EnvironmentFile, canonicalText}},
 	}, checkList(src, src.line(a.At), value)
 }
 

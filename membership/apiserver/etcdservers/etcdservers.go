@@ -62,18 +62,18 @@ type File struct {
 	// Log is the path of kube-apiserver's log, or a command that shows the log. It is empty if unknown.
 	Log string
 
-	mounts    []mount
-	variables map[string]string // variables set by the unit or environment file
-	holders   []holder          // the files that may contain the server list
+	mounts     []mount
+	variables  map[string]string // variables set by the unit or environment file
+	candidates []candidate       // the files that may contain the server list
 
 	// replacements returns the possible text edits that change the list to the given servers.
-	passages func(servers []string) []passage
+	replacements func(servers []string) []replacement
 
 	// decode parses the configuration again, using the given content for one of its files.
 	decode func(changed source) (*File, error)
 
-	holder     // the file at Path
-	at     int // byte offset of the text to replace; -1 if the list could not be located
+	candidate     // the file at Path
+	offset    int // byte offset of the text to replace; -1 if the list could not be located
 }
 
 // mount maps a path in a container to a path on the host.
@@ -128,9 +128,9 @@ func (f *File) With(servers []string) ([]byte, error) {
 		return nil, err
 	}
 
-	var why error
-	for at, after := range replaced(f.data, f.passages(servers)) {
-		if at != f.at {
+	var firstErr error
+	for at, after := range editedVersions(f.data, f.replacements(servers)) {
+		if at != f.offset {
 			continue
 		}
 
@@ -138,11 +138,11 @@ func (f *File) With(servers []string) ([]byte, error) {
 		if err == nil {
 			return []byte(after), nil
 		}
-		why = cmp.Or(why, err)
+		firstErr = cmp.Or(firstErr, err)
 	}
 
-	why = cmp.Or(why, errors.New("it is built from several values, or contains escape sequences"))
-	return nil, f.refuse(0, "the server list cannot be changed safely: "+why.Error(), "edit the file by hand")
+	firstErr = cmp.Or(firstErr, errors.New("it is built from several values, or contains escape sequences"))
+	return nil, f.refuse(0, "the server list cannot be changed safely: "+firstErr.Error(), "edit the file by hand")
 }
 
 // check parses the edited content, and returns an error if anything but the server list has changed.
@@ -167,5 +167,5 @@ func (f *File) check(after string, servers []string) error {
 	if err != nil {
 		return err
 	}
-	return onlyList(was, is, f.Servers, servers)
+	return checkOnlyListDiffers(was, is, f.Servers, servers)
 }

@@ -13,13 +13,13 @@ import (
 // ok is false if the flag is missing.
 func flagValue(words []string) (value string, ok bool, err error) {
 	for i, word := range words {
-		name, found, both := strings.Cut(word, "=")
+		name, found, hasValue := strings.Cut(word, "=")
 		if !isFlag(name) {
 			continue
 		}
 
 		rest := words[i+1:]
-		if !both {
+		if !hasValue {
 			if len(rest) == 0 {
 				return "", false, fmt.Errorf("%s has no value", word)
 			}
@@ -41,8 +41,8 @@ func flagValue(words []string) (value string, ok bool, err error) {
 }
 
 // flagReplacements returns a function that builds the text edit from the given flag value to a new server list.
-func inFlag(value string) func([]string) []passage {
-	return func(servers []string) []passage { return []passage{{value, strings.Join(servers, ",")}} }
+func flagReplacements(value string) func([]string) []replacement {
+	return func(servers []string) []replacement { return []replacement{{value, strings.Join(servers, ",")}} }
 }
 
 // isFlag reports whether name is --etcd-servers. Like kube-apiserver, it accepts underscores in place of dashes.
@@ -58,7 +58,7 @@ func hasFlag(word string) bool {
 func withoutServers(args []string) []string {
 	args = slices.Clone(args)
 	for i, arg := range args {
-		if name, _, both := strings.Cut(arg, "="); isFlag(name) && both {
+		if name, _, hasValue := strings.Cut(arg, "="); isFlag(name) && hasValue {
 			args[i] = name + "="
 		} else if isFlag(name) && i+1 < len(args) {
 			args[i+1] = ""
@@ -70,9 +70,9 @@ func withoutServers(args []string) []string {
 // Value returns the value of a flag in Args, such as "--etcd-cafile". If the flag is repeated, the last value wins.
 func (f *File) Value(flag string) (value string, ok bool) {
 	for i, arg := range f.Args {
-		switch name, v, both := strings.Cut(arg, "="); {
+		switch name, v, hasValue := strings.Cut(arg, "="); {
 		case strings.ReplaceAll(name, "_", "-") != flag:
-		case both:
+		case hasValue:
 			value = v
 			ok = true
 		case i+1 < len(f.Args):

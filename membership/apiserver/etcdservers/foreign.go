@@ -9,19 +9,19 @@ import (
 
 // refuseForeign refuses files that etcdha must not edit: scripts, templates, generated files, and files that belong to
 // another system. Such a system would overwrite an edit or never read it.
-func foreign(src *source) error {
+func refuseForeign(src *source) error {
 	if strings.HasPrefix(src.data, "#!") {
 		return src.refuse(1, "is a script", "change the server list by hand, in the script or in the file that it reads")
 	}
 
 	content := uncommented(src.data)
 	for _, o := range owners {
-		if o.has(src.path, content) {
+		if o.owns(src.path, content) {
 			return src.refuse(0, o.reason, o.instead)
 		}
 	}
 
-	switch isGenerated := generated.MatchString(head(src.data)); {
+	switch isGenerated := generated.MatchString(leadingComments(src.data)); {
 	case isGenerated && looksLikeUnit(src.data):
 		return src.refuse(0, "is a generated unit", generatedInstead)
 	case isGenerated:
@@ -37,7 +37,7 @@ func foreign(src *source) error {
 }
 
 // leadingComments returns the comment lines at the beginning of a text.
-func head(data string) string {
+func leadingComments(data string) string {
 	var kept strings.Builder
 	for line := range strings.Lines(strings.TrimPrefix(data, bom)) {
 		if text := strings.TrimSpace(line); text != "" && text != "---" && !systemdunit.IsComment(text) {
@@ -78,14 +78,14 @@ var (
 // owner describes another system, such as k3s, that manages its own files. Its files are recognized by path or by content.
 type owner struct {
 	path, content   *regexp.Regexp
-	also            *regexp.Regexp // optional second pattern that the content must match
+	extraContent    *regexp.Regexp // optional second pattern that the content must match
 	reason, instead string
 }
 
 // owns reports whether a file belongs to this system.
-func (o owner) has(path, content string) bool {
+func (o owner) owns(path, content string) bool {
 	return o.path != nil && o.path.MatchString(path) ||
-		o.content != nil && o.content.MatchString(content) && (o.also == nil || o.also.MatchString(content))
+		o.content != nil && o.content.MatchString(content) && (o.extraContent == nil || o.extraContent.MatchString(content))
 }
 
 // topKey returns a pattern for a YAML or JSON line that begins with one of the given keys.
@@ -138,15 +138,15 @@ var owners = []owner{
 		instead: "for an external etcd, change spec.storage.etcd.externalCluster.endpoints in the k0s configuration and restart " +
 			"k0s. For the built-in etcd, add or remove controllers (`k0s etcd leave`)",
 	}, {
-		content: regexp.MustCompile(`(?m)^version: *["']?v1alpha1\b|"version"\s*:\s*"v1alpha1"`),
-		also:    regexp.MustCompile(`(?m)^(machine|cluster):|"(machine|cluster)"\s*:`),
-		reason:  "is a Talos machine configuration, and Talos sets the server list itself",
+		content:      regexp.MustCompile(`(?m)^version: *["']?v1alpha1\b|"version"\s*:\s*"v1alpha1"`),
+		extraContent: regexp.MustCompile(`(?m)^(machine|cluster):|"(machine|cluster)"\s*:`),
+		reason:       "is a Talos machine configuration, and Talos sets the server list itself",
 		instead: "let Talos manage the server list. To change the etcd members, add or remove control plane nodes (`talosctl etcd " +
 			"members`, `talosctl reset`)",
 	}, {
-		content: topKey(`cluster`),
-		also:    regexp.MustCompile(`(?m)^ +apiServer:`),
-		reason:  "is a patch for a Talos machine configuration, and Talos sets the server list itself",
+		content:      topKey(`cluster`),
+		extraContent: regexp.MustCompile(`(?m)^ +apiServer:`),
+		reason:       "is a patch for a Talos machine configuration, and Talos sets the server list itself",
 		instead: "remove the server list from the patch, and let Talos manage the list. To change the etcd members, add or remove " +
 			"control plane nodes (`talosctl etcd members`, `talosctl reset`)",
 	}, {
@@ -175,20 +175,20 @@ var owners = []owner{
 		instead: "for an external etcd, change spec.kubeadmConfigSpec.clusterConfiguration.etcd.external.endpoints of the " +
 			"KubeadmControlPlane in the management cluster. This replaces the machines. For a stacked etcd, add or remove machines",
 	}, {
-		content: topKey(`services`),
-		also:    regexp.MustCompile(`(?m)^ +kube-api:`),
-		reason:  "is an RKE cluster.yml",
-		instead: "edit nodes or services.etcd.external_urls in this file, then run `rke up`",
+		content:      topKey(`services`),
+		extraContent: regexp.MustCompile(`(?m)^ +kube-api:`),
+		reason:       "is an RKE cluster.yml",
+		instead:      "edit nodes or services.etcd.external_urls in this file, then run `rke up`",
 	}, {
 		path:    regexp.MustCompile(`/(group_vars|host_vars)/`),
 		content: topKey(`etcd_access_addresses|etcd_deployment_type|etcd_hosts|kube_apiserver_[a-z_]+`),
 		reason:  "contains Kubespray's Ansible variables",
 		instead: "change the inventory and run the playbook that adds or removes the node; afterwards `etcdha apiserver show --file` shows the result",
 	}, {
-		content: topKey(`services`),
-		also:    regexp.MustCompile(`(?m)^ +image:`),
-		reason:  "is a Docker Compose file",
-		instead: "edit the file by hand and run `docker compose up -d`, one host at a time",
+		content:      topKey(`services`),
+		extraContent: regexp.MustCompile(`(?m)^ +image:`),
+		reason:       "is a Docker Compose file",
+		instead:      "edit the file by hand and run `docker compose up -d`, one host at a time",
 	}, {
 		content: regexp.MustCompile(`(?m)^#cloud-config\b|^variant: *["']?(fcos|flatcar|openshift)\b|^\s*\{?\s*"ignition" *: *\{`),
 		reason:  "configures a machine at its first boot (cloud-init, Butane or Ignition), and is not read again",

@@ -55,7 +55,7 @@ func fuzzRead(t *testing.T, host fstest.MapFS, name string) {
 	if err != nil || !slices.Equal(again.Servers, target) || again.Path != f.Path {
 		t.Fatalf("%q became %q, which reads %+v, %v", f.Data(), after, again, err)
 	}
-	if err := onlyList(string(f.Data()), string(after), f.Servers, target); err != nil {
+	if err := checkOnlyListDiffers(string(f.Data()), string(after), f.Servers, target); err != nil {
 		t.Fatalf("%q became %q: %v", f.Data(), after, err)
 	}
 }

@@ -40,9 +40,9 @@ func isKubeadm(doc any) bool { return versionOf(doc) != "" || innerConfig(doc) !
 
 // versionOf returns the API version of a kubeadm ClusterConfiguration, or "" for any other document.
 func versionOf(doc any) string {
-	api, _ := dig(doc, "apiVersion").(string)
+	api, _ := lookup(doc, "apiVersion").(string)
 	group, version, _ := strings.Cut(api, "/")
-	if group != "kubeadm.k8s.io" || dig(doc, "kind") != configKey {
+	if group != "kubeadm.k8s.io" || lookup(doc, "kind") != configKey {
 		return ""
 	}
 	return version
@@ -50,8 +50,8 @@ func versionOf(doc any) string {
 
 // innerConfig returns the ClusterConfiguration text embedded in a ConfigMap, or "" for any other document.
 func innerConfig(doc any) string {
-	text, _ := dig(doc, "data", configKey).(string)
-	if dig(doc, "kind") != "ConfigMap" {
+	text, _ := lookup(doc, "data", configKey).(string)
+	if lookup(doc, "kind") != "ConfigMap" {
 		return ""
 	}
 	return text
@@ -109,7 +109,7 @@ func (c *configuration) read() (*File, error) {
 
 	f := &File{
 		Flag: ExternalEndpoints, Servers: c.servers,
-		passages: c.passages, holders: []holder{{*c.source, KubeadmConfig, canonicalKubeadm}},
+		replacements: c.replacements, candidates: []candidate{{*c.source, KubeadmConfig, canonicalKubeadm}},
 	}
 	if c.inner != "" {
 		f.Where = "in data." + configKey
@@ -124,16 +124,16 @@ func (c *configuration) check() error {
 	}
 
 	flag := strings.TrimPrefix(FlagName, "--")
-	extra := dig(c.doc, "apiServer", "extraArgs")
+	extra := lookup(c.doc, "apiServer", "extraArgs")
 	byName, _ := extra.(map[string]any)
 	listed, _ := extra.([]any)
 	_, overrides := byName[flag]
-	if overrides || slices.ContainsFunc(listed, func(arg any) bool { return dig(arg, "name") == flag }) {
+	if overrides || slices.ContainsFunc(listed, func(arg any) bool { return lookup(arg, "name") == flag }) {
 		return c.refuse(flag, "apiServer.extraArgs sets etcd-servers, which overrides "+ExternalEndpoints,
 			"remove etcd-servers from extraArgs, or change it by hand")
 	}
 
-	if dig(c.doc, "etcd", "external") == nil {
+	if lookup(c.doc, "etcd", "external") == nil {
 		refusal := c.refuse(configKey,
 			"etcd is stacked: kubeadm connects each apiserver to the member on its own host, so there is no server list to edit",
 			"no change is needed; to use an external etcd, set etcd.external")
@@ -147,10 +147,10 @@ func (c *configuration) check() error {
 // endpoints to httpEndpoints, which `kubeadm upgrade` uses to query etcd's version.
 func (c *configuration) readEndpoints() error {
 	const instead = "write the endpoints as a list of URLs, each on its own line"
-	external := dig(c.doc, "etcd", "external")
+	external := lookup(c.doc, "etcd", "external")
 
 	var err error
-	if c.servers, err = urls(dig(external, "endpoints")); err != nil {
+	if c.servers, err = urls(lookup(external, "endpoints")); err != nil {
 		return c.refuse("endpoints", ExternalEndpoints+" "+err.Error(), instead)
 	}
 	if err := c.checkServers(c.lineOf(c.servers[0]), c.servers); err != nil {
@@ -158,7 +158,7 @@ func (c *configuration) readEndpoints() error {
 	}
 
 	c.copies = 1
-	if list, _ := dig(external, "httpEndpoints").([]any); len(list) > 0 {
+	if list, _ := lookup(external, "httpEndpoints").([]any); len(list) > 0 {
 		http, err := urls(list)
 		if err != nil {
 			return c.refuse("httpEndpoints", "etcd.external.httpEndpoints "+err.Error(), instead)
@@ -170,7 +170,7 @@ func (c *configuration) readEndpoints() error {
 		c.copies = 2
 	}
 
-	if len(c.passages(probe)) == 0 {
+	if len(c.replacements(probeServers)) == 0 {
 		return c.refuse("endpoints", ExternalEndpoints+" cannot be edited: it has an alias, a comment inside [...], or an item that is "+
 			"not on its own line", instead)
 	}
@@ -201,20 +201,20 @@ func urls(value any) ([]string, error) {
 
 // replacements returns the possible text edits that change the endpoints to servers. It covers both plain YAML and YAML
 // that is embedded in a quoted string.
-func (c *configuration) passages(servers []string) []passage {
-	all := c.passagesIn(lines(c.data), servers)
-	for _, p := range c.passagesIn(c.inner, servers) {
-		all = append(all, passage{escapes.Replace(p.old), escapes.Replace(p.new)})
+func (c *configuration) replacements(servers []string) []replacement {
+	all := c.replacementsIn(normalizeText(c.data), servers)
+	for _, p := range c.replacementsIn(c.inner, servers) {
+		all = append(all, replacement{quoteEscaper.Replace(p.old), quoteEscaper.Replace(p.new)})
 	}
 	return all
 }
 
 // quoteEscaper escapes text for use in a double-quoted YAML or JSON string.
-var escapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`)
+var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`)
 
 // replacementsIn returns one edit for each group of c.copies consecutive server lists in text.
-func (c *configuration) passagesIn(text string, servers []string) []passage {
-	var all []passage
+func (c *configuration) replacementsIn(text string, servers []string) []replacement {
+	var all []replacement
 	lists := findLists(text, c.servers)
 	before := strings.Split(text, "\n")
 
@@ -228,7 +228,7 @@ func (c *configuration) passagesIn(text string, servers []string) []passage {
 		after := strings.Split(changed, "\n")
 		from := together[0].items[0].line
 		to := together[c.copies-1].last().line + 1
-		all = append(all, passage{strings.Join(before[from:to], "\n"), strings.Join(after[from:len(after)-len(before)+to], "\n")})
+		all = append(all, replacement{strings.Join(before[from:to], "\n"), strings.Join(after[from:len(after)-len(before)+to], "\n")})
 	}
 
 	return all

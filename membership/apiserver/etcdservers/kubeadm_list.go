@@ -57,7 +57,7 @@ func (s listStyle) find(text string, servers []string) []*list {
 	}
 
 	var all []*list
-	for _, found := range pattern.FindAllStringSubmatchIndex(text, maxPlaces) {
+	for _, found := range pattern.FindAllStringSubmatchIndex(text, maxOccurrences) {
 		l := &list{}
 		for i, server := range servers {
 			// Each item has three submatches (head, quote and tail), with two offsets each.
@@ -152,17 +152,17 @@ func (l *list) entries(servers []string) [][]string {
 
 // entry formats a server as a list item. A server that is already listed keeps its formatting. A new server is
 // formatted like the template item.
-func (l *list) entry(server string, like item, comment bool) string {
+func (l *list) entry(server string, template item, keepComment bool) string {
 	if i := slices.Index(l.servers(), server); i >= 0 {
 		return l.items[i].String()
 	}
 
-	like.url = server
-	if !comment {
-		like.tail = ""
+	template.url = server
+	if !keepComment {
+		template.tail = ""
 	}
-	if l.gaps != nil && like.quote == "" && strings.Contains(server, "[") {
-		like.quote = `"`
+	if l.gaps != nil && template.quote == "" && strings.Contains(server, "[") {
+		template.quote = `"`
 	}
-	return like.String()
+	return template.String()
 }

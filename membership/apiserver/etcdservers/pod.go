@@ -16,9 +16,9 @@ import (
 type container struct {
 	corev1.Container
 
-	words []string // the command line; starts with kube-apiserver if runsAPIServer is true
-	found bool
-	env   environment
+	words         []string // the command line; starts with kube-apiserver if runsAPIServer is true
+	runsAPIServer bool
+	env           environment
 }
 
 // readPod reads the server list from a static pod manifest.
@@ -61,27 +61,27 @@ func readPod(src *source, doc any) (*File, error) {
 
 	return &File{
 		Flag: FlagName, Where: "container " + c.Name, Servers: servers, Args: args, Log: "/var/log/pods/kube-system_kube-apiserver-*",
-		mounts: mounts(&pod, c), passages: inFlag(value), holders: []holder{{*src, StaticPod, canonicalYAML}},
+		mounts: mounts(&pod, c), replacements: flagReplacements(value), candidates: []candidate{{*src, StaticPod, canonicalYAML}},
 	}, nil
 }
 
 // findContainer returns the single container that runs kube-apiserver with --etcd-servers.
 func findContainer(src *source, all []corev1.Container) (*container, error) {
-	var with, running []*container
+	var withFlag, running []*container
 
 	// An unreadable container may be a sidecar, so its error is ignored if another container runs kube-apiserver.
-	var unread error
-	for _, one := range all {
-		c := &container{Container: one}
+	var readErr error
+	for _, spec := range all {
+		c := &container{Container: spec}
 		if err := c.read(src); err != nil {
-			unread = cmp.Or(unread, err)
+			readErr = cmp.Or(readErr, err)
 			continue
 		}
 
 		if slices.ContainsFunc(c.words, mentionsFlag) {
-			with = append(with, c)
+			withFlag = append(withFlag, c)
 		}
-		if c.found {
+		if c.runsAPIServer {
 			running = append(running, c)
 		}
 	}
@@ -90,14 +90,14 @@ func findContainer(src *source, all []corev1.Container) (*container, error) {
 	switch {
 	case len(running) == 1:
 		return running[0], nil
-	case unread != nil:
-		return nil, unread
-	case len(with) > 1:
+	case readErr != nil:
+		return nil, readErr
+	case len(withFlag) > 1:
 		return nil, src.refuse(line, "several containers have "+FlagName, "put each container into its own Pod")
-	case len(with) == 1 && with[0].isAPIServer():
-		return with[0], nil
-	case len(with) == 1:
-		return nil, src.refuse(line, fmt.Sprintf("container %s runs %s, not kube-apiserver", with[0].Name, with[0].words[0]),
+	case len(withFlag) == 1 && withFlag[0].looksLikeAPIServer():
+		return withFlag[0], nil
+	case len(withFlag) == 1:
+		return nil, src.refuse(line, fmt.Sprintf("container %s runs %s, not kube-apiserver", withFlag[0].Name, withFlag[0].words[0]),
 			"pass the kube-apiserver manifest")
 	case mentionsFlag(src.data):
 		return nil, src.refuse(0, FlagName+" is not in any container's command", "add the flag to the command, or edit the file by hand")
@@ -107,7 +107,7 @@ func findContainer(src *source, all []corev1.Container) (*container, error) {
 
 // looksLikeAPIServer reports whether the container appears to run kube-apiserver although its command does not name
 // that program. The image's entrypoint or a script may start the program.
-func (c *container) isAPIServer() bool {
+func (c *container) looksLikeAPIServer() bool {
 	return strings.HasPrefix(c.words[0], "-") || strings.Contains(c.Name, "kube-apiserver")
 }
 
@@ -142,9 +142,9 @@ func (c *container) read(src *source) error {
 	}
 
 	c.words = words
-	if wrapper, _, ok := unwrap(words); ok {
+	if wrapper, _, ok := splitWrapper(words); ok {
 		c.words = words[len(wrapper):]
-		c.found = true
+		c.runsAPIServer = true
 	}
 	return nil
 }
@@ -172,14 +172,14 @@ func mounts(pod *corev1.Pod, c *container) []mount {
 
 // environment holds a container's variables. kubelet expands them as $(NAME), and a shell expands them as $NAME.
 type environment struct {
-	known   map[string]string
-	unknown map[string]bool // variables whose values come from outside the manifest
-	open    bool            // envFrom may define additional variables
+	known      map[string]string
+	unknown    map[string]bool // variables whose values come from outside the manifest
+	hasEnvFrom bool            // envFrom may define additional variables
 }
 
 // readEnvironment reads the container's variables in order, because a value may refer to earlier variables.
 func (c *container) readEnvironment() {
-	c.env = environment{known: map[string]string{}, unknown: map[string]bool{}, open: len(c.EnvFrom) > 0}
+	c.env = environment{known: map[string]string{}, unknown: map[string]bool{}, hasEnvFrom: len(c.EnvFrom) > 0}
 	for _, v := range c.Env {
 		delete(c.env.known, v.Name)
 		c.env.unknown[v.Name] = v.ValueFrom != nil
@@ -215,7 +215,7 @@ func (env environment) refuseVariable(src *source, value string) error {
 	}
 
 	from := "not set in the manifest"
-	if env.unknown[name] || env.open {
+	if env.unknown[name] || env.hasEnvFrom {
 		from = "set outside of the manifest"
 	}
 	return src.refuse(src.lineWith(flagMention), fmt.Sprintf("the server list is in the variable %s, which is %s", name, from),

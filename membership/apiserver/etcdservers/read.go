@@ -24,14 +24,14 @@ func Read(fsys fs.FS, name string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := foreign(src); err != nil {
+	if err := refuseForeign(src); err != nil {
 		return nil, err
 	}
 
 	read := readerOf(src)
 	f, err := read(systemdunit.Host{FS: fsys}, src)
 	if err != nil {
-		return nil, src.hidden(err)
+		return nil, src.refuseIfMentioned(err)
 	}
 	if len(f.Servers) == 0 {
 		return nil, fmt.Errorf("%s: the list of servers is empty", name)
@@ -53,7 +53,7 @@ func Read(fsys fs.FS, name string) (*File, error) {
 	if systemdunit.IsDropIn(name) {
 		return nil, src.refuse(0, "does not contain the server list for "+cmp.Or(f.Unit, "its unit"), "pass "+f.Path+" instead")
 	}
-	if err := foreign(&f.source); err != nil {
+	if err := refuseForeign(&f.source); err != nil {
 		return nil, err
 	}
 	return f, nil
@@ -64,7 +64,7 @@ var mention = regexp.MustCompile(`(?i)etcd[-_]servers($|[^-_a-z0-9])|\bkind\\?["
 
 // refuseIfMentioned turns an [ErrNotFound] into a refusal if the file mentions the server list in an unsupported place.
 // Otherwise the user would believe that the file has no list.
-func (s *source) hidden(err error) error {
+func (s *source) refuseIfMentioned(err error) error {
 	_, refused := errors.AsType[*Refusal](err)
 	if refused || !errors.Is(err, ErrNotFound) {
 		return err
@@ -139,7 +139,7 @@ func readerOf(src *source) func(systemdunit.Host, *source) (*File, error) {
 // readSource reads a file of the host by its absolute path.
 func readSource(h systemdunit.Host, name string) (*source, error) {
 	f, err := h.Read(name)
-	return sourceOf(f), converted(err)
+	return sourceOf(f), convertUnitError(err)
 }
 
 func sourceOf(f systemdunit.File) *source { return &source{f.Path, f.Text} }
@@ -152,7 +152,7 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 
 // convertUnitError converts an error from package systemdunit to a [*Refusal] or an [ErrNotFound]. Other errors are
 // returned unchanged.
-func converted(err error) error {
+func convertUnitError(err error) error {
 	if e, ok := errors.AsType[*systemdunit.Error](err); ok {
 		return &Refusal{Path: e.Path, Line: e.Line, Reason: e.Reason, Instead: cmp.Or(e.Hint, "pass the file that contains "+FlagName)}
 	}

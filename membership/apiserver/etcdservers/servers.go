@@ -14,7 +14,7 @@ import (
 
 // urlChars lists the characters that are allowed in an etcd server URL. None of them is special in a quoted string in
 // YAML, systemd or a shell.
-const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/.-_[]"
+const urlChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:/.-_[]"
 
 // Split splits the value of --etcd-servers at its commas. It drops empty items and white space around the URLs, so that
 // a list with such mistakes can be shown and repaired.
@@ -43,10 +43,10 @@ func CheckServers(servers []string) error {
 			return fail.WithHint(fail.Usagef("server %d of the list has a user name or password in its URL", i+1),
 				"omit the credentials: kube-apiserver authenticates to etcd with its certificate")
 		}
-		if why := flaw(server); why != "" {
+		if why := urlProblem(server); why != "" {
 			return fail.WithHint(fail.Usagef("%q is not a valid etcd URL: %s", server, why), "example: https://10.0.0.1:2379")
 		}
-		if slices.ContainsFunc(servers[:i], func(other string) bool { return canonical(other) == canonical(server) }) {
+		if slices.ContainsFunc(servers[:i], func(other string) bool { return canonicalURL(other) == canonicalURL(server) }) {
 			return fail.Usagef("%s is in the list twice", server)
 		}
 	}
@@ -55,13 +55,13 @@ func CheckServers(servers []string) error {
 }
 
 // canonicalURL normalizes a URL for comparison: it converts the URL to lower case and drops trailing slashes.
-func canonical(server string) string { return strings.TrimRight(strings.ToLower(server), "/") }
+func canonicalURL(server string) string { return strings.TrimRight(strings.ToLower(server), "/") }
 
 // urlProblem returns the reason why server is not a valid etcd client URL, or "" if it is valid.
-func flaw(server string) string {
+func urlProblem(server string) string {
 	u, err := url.Parse(server)
 	switch {
-	case err != nil || strings.Trim(server, plain) != "":
+	case err != nil || strings.Trim(server, urlChars) != "":
 		return "it cannot be parsed, or has special characters"
 	case !strings.HasPrefix(server, "https://") && !strings.HasPrefix(server, "http://"):
 		return "it must begin with https:// or http://"
@@ -82,7 +82,7 @@ func flaw(server string) string {
 }
 
 // hostLabel matches one dot-separated part of a hostname. It accepts underscores, which DNS forbids but container names use.
-var label = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$`)
+var hostLabel = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$`)
 
 // isHost reports whether a URL's host is a valid name or IP address. A host that consists only of digits and dots must
 // be an IP address.
@@ -93,7 +93,7 @@ func isHost(host, name string) bool {
 	}
 
 	for part := range strings.SplitSeq(strings.TrimSuffix(name, "."), ".") {
-		if !label.MatchString(part) {
+		if !hostLabel.MatchString(part) {
 			return false
 		}
 	}
@@ -102,7 +102,7 @@ func isHost(host, name string) bool {
 
 var (
 	// placeholderMark matches the characters and words that indicate a template placeholder. No server URL contains them.
-	mark = regexp.MustCompile(`(?i)[${}<>%@]|\[\[|\]\]|__|placeholder`)
+	placeholderMark = regexp.MustCompile(`(?i)[${}<>%@]|\[\[|\]\]|__|placeholder`)
 
 	// variableName matches a server or a host that looks like the name of a variable.
 	variableName = regexp.MustCompile(`^[A-Z_]+[A-Z0-9_]*$|://[A-Z][A-Z0-9]*_[A-Z0-9_]*(:|/|$)`)
@@ -122,10 +122,10 @@ func (s *source) checkServers(line int, servers []string) error {
 		case strings.Contains(server, "@"):
 			return s.refuse(line, "is a template: the server list contains a placeholder",
 				"change the template's values, then render it again")
-		case mark.MatchString(server) || variableName.MatchString(server):
+		case placeholderMark.MatchString(server) || variableName.MatchString(server):
 			return s.refuse(line, fmt.Sprintf("is a template: %s has no value yet", server),
 				"change the template's values, then render it again")
-		case strings.Trim(server, plain) != "" || !webURL.MatchString(server):
+		case strings.Trim(server, urlChars) != "" || !webURL.MatchString(server):
 			return s.refuse(line, fmt.Sprintf("%q in the list is not an http or https URL", server), "edit the file by hand")
 		}
 	}

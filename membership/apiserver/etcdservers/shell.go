@@ -24,15 +24,15 @@ func shellScript(words []string) (script string, rest []string, ok bool) {
 		return "", nil, false
 	}
 
-	command := false
+	hasCommandOption := false
 	for i := 1; i < len(words); i++ {
 		option := words[i]
 		if !strings.HasPrefix(option, "-") && !strings.HasPrefix(option, "+") {
-			return option, words[i+1:], command
+			return option, words[i+1:], hasCommandOption
 		}
 
 		if !strings.HasPrefix(option, "--") {
-			command = command || strings.Contains(option, "c")
+			hasCommandOption = hasCommandOption || strings.Contains(option, "c")
 			if strings.HasSuffix(option, "o") { // skip the option's argument, as in -o pipefail
 				i++
 			}
@@ -53,7 +53,7 @@ func readCommandLine(script string, env environment) ([]string, error) {
 		return nil, fmt.Errorf("the shell command cannot be parsed: %w", err)
 	}
 
-	call := plainCommand(parsed)
+	call := singleCommand(parsed)
 	if call == nil {
 		return nil, errors.New("is a shell script with more than one command")
 	}
@@ -77,7 +77,7 @@ func readCommandLine(script string, env environment) ([]string, error) {
 }
 
 // singleCommand returns the script's command, or nil unless the script consists of exactly one simple command.
-func plainCommand(script *syntax.File) *syntax.CallExpr {
+func singleCommand(script *syntax.File) *syntax.CallExpr {
 	if len(script.Stmts) != 1 {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (w *shellWord) read(parts []syntax.WordPart, quoted bool) error {
 				err = w.read(p.Parts, true)
 			}
 		default:
-			err = w.variable(raw, quoted)
+			err = w.expandVariable(raw, quoted)
 		}
 
 		if err != nil {
@@ -153,7 +153,7 @@ func unquoted(raw string, quoted bool) string {
 //
 // Only a shell can evaluate other expressions. They are kept verbatim in the values of flags other than --etcd-servers,
 // and refused everywhere else.
-func (w *shellWord) variable(raw string, quoted bool) error {
+func (w *shellWord) expandVariable(raw string, quoted bool) error {
 	name := strings.TrimPrefix(raw, "$")
 	if inner, ok := strings.CutPrefix(name, "{"); ok {
 		name = strings.TrimSuffix(inner, "}")

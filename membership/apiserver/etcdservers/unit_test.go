@@ -297,7 +297,7 @@ func TestOnlyTheList(t *testing.T) {
 		{"x=https://a:1,https://b:1 y", false},
 		{"https://c:1", false},
 	} {
-		if err := onlyList("x=https://a:1,https://b:1 y", c.after, from, to); (err == nil) != c.same {
+		if err := checkOnlyListDiffers("x=https://a:1,https://b:1 y", c.after, from, to); (err == nil) != c.same {
 			t.Errorf("%q: %v", c.after, err)
 		}
 	}

@@ -28,7 +28,7 @@ func readYAML(_ systemdunit.Host, src *source) (*File, error) {
 	}
 
 	// kubelet reads only the first document of a file.
-	if dig(docs[0], "kind") == "Pod" {
+	if lookup(docs[0], "kind") == "Pod" {
 		if strings.HasPrefix(strings.TrimSpace(src.data), "{") && !isJSON(src.data) {
 			return nil, src.refuse(0, "is not valid JSON (kubelet reads it as JSON because it begins with {)", "repair the file first")
 		}
@@ -38,12 +38,12 @@ func readYAML(_ systemdunit.Host, src *source) (*File, error) {
 	if !mentionsFlag(src.data) {
 		return nil, fmt.Errorf("%s: %w", src.path, ErrNotFound)
 	}
-	if slices.ContainsFunc(docs, func(doc any) bool { return dig(doc, "kind") == "Pod" }) {
+	if slices.ContainsFunc(docs, func(doc any) bool { return lookup(doc, "kind") == "Pod" }) {
 		return nil, src.refuse(0, "has several documents, and kubelet reads only the first one", "put the Pod into a file of its own")
 	}
 
 	kind := "of another system"
-	if name, _ := dig(docs[0], "kind").(string); name != "" {
+	if name, _ := lookup(docs[0], "kind").(string); name != "" {
 		kind = "a " + name
 	}
 	return nil, src.refuse(0, "is "+kind+", which kubelet does not run as a static pod",
@@ -95,12 +95,12 @@ func splitDocuments(text string) []string {
 var separator = regexp.MustCompile(`^---(\s|$)`)
 
 // normalizeText removes the byte order mark from text and converts its line endings to LF.
-func lines(text string) string {
+func normalizeText(text string) string {
 	return strings.ReplaceAll(strings.TrimPrefix(text, bom), "\r\n", "\n")
 }
 
 // lookup follows a path of keys through nested maps and returns the value, or nil if a key is missing.
-func dig(value any, keys ...string) any {
+func lookup(value any, keys ...string) any {
 	for _, key := range keys {
 		m, _ := value.(map[string]any)
 		value = m[key]

@@ -15,24 +15,24 @@ import (
 
 // rollBack restores the old file and waits until kube-apiserver is ready with it, even if ctx is done. Once the old
 // file is back, the journal is deleted whether or not the apiserver becomes ready, because etcdha can do nothing more.
-func (c *rewrite) restore(ctx context.Context) error {
+func (c *rewrite) rollBack(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
 	c.Reporter.Doing("restore the old file")
 
 	c.record.Stage = stageRestoring
 	// Continue even if the journal cannot be updated. A later call can still resume the change, only more slowly.
-	noted := c.copies.write(c.record)
+	journalErr := c.copies.writeRecord(c.record)
 
-	if err := c.putBack(); err != nil {
-		return errors.Join(err, noted)
+	if err := c.restoreFile(); err != nil {
+		return errors.Join(err, journalErr)
 	}
 	c.Reporter.Done("restored")
 
-	return c.settle(ctx)
+	return c.finishRollback(ctx)
 }
 
 // restoreFile puts the old file back, unless somebody else has modified the file since the change.
-func (c *rewrite) putBack() error {
+func (c *rewrite) restoreFile() error {
 	data, err := textfile.Read(c.path)
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func (c *rewrite) putBack() error {
 		return nil
 	case c.record.New:
 	default:
-		return errors.Join(fmt.Errorf("%s was changed by somebody else, so the old version was not restored", c.path), c.forget())
+		return errors.Join(fmt.Errorf("%s was changed by somebody else, so the old version was not restored", c.path), c.cleanUp())
 	}
 
 	// Prefer the hard link to the old file, and fall back to the saved copy.
@@ -67,23 +67,23 @@ func (c *rewrite) putBack() error {
 
 // finishRollback waits until kube-apiserver is ready with the restored file, and deletes the journal. If a restart was
 // requested earlier, it always requests a second restart, because the first may still be queued with the new list.
-func (c *rewrite) settle(ctx context.Context) error {
-	g := goal{servers: c.record.From, old: c.record.Processes, staying: c.Now().Add(lastGrace)}
+func (c *rewrite) finishRollback(ctx context.Context) error {
+	g := goal{servers: c.record.From, old: c.record.Processes, acceptOldAfter: c.Now().Add(restartGrace)}
 
-	var restarted error
-	if _, all := c.runWith(ctx, g.servers); c.restarting || !all {
-		restarted = c.restart(ctx)
+	var restartErr error
+	if _, all := c.runsWith(ctx, g.servers); c.restarting || !all {
+		restartErr = c.restart(ctx)
 	}
 
-	err := c.await(ctx, g, c.Timeout+lastGrace)
+	err := c.await(ctx, g, c.Timeout+restartGrace)
 	if err != nil {
-		err = fail.As(ErrTakenBack, errors.Join(restarted, fmt.Errorf("the old file was restored, but %w", err)))
+		err = fail.As(ErrTakenBack, errors.Join(restartErr, fmt.Errorf("the old file was restored, but %w", err)))
 	}
-	return errors.Join(err, c.forget())
+	return errors.Join(err, c.cleanUp())
 }
 
 // runsWith reports whether some, and whether all, of the apiserver's processes run with the given servers.
-func (c *rewrite) runWith(ctx context.Context, servers []string) (some, all bool) {
+func (c *rewrite) runsWith(ctx context.Context, servers []string) (some, all bool) {
 	processes, _ := c.processes(ctx) // treat an error as if no process were running
 
 	matching := 0
@@ -99,7 +99,7 @@ func (c *rewrite) runWith(ctx context.Context, servers []string) (some, all bool
 // is still running. The change may be old, so resume repeats the safety checks before it restores or restarts anything.
 // If the apiserver is ready with the new list, the new list is kept.
 func (c *rewrite) resume(ctx context.Context) error {
-	if _, ok, err := c.copies.record(); err != nil || !ok {
+	if _, ok, err := c.copies.readRecord(); err != nil || !ok {
 		return err
 	}
 
@@ -110,7 +110,7 @@ func (c *rewrite) resume(ctx context.Context) error {
 	defer unlock()
 
 	// Read the journal again, because the previous lock holder may have finished the change.
-	left, ok, err := c.copies.record()
+	left, ok, err := c.copies.readRecord()
 	if err != nil || !ok {
 		return err
 	}
@@ -121,30 +121,30 @@ func (c *rewrite) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	newRuns, _ := c.runWith(ctx, left.To)
+	newRuns, _ := c.runsWith(ctx, left.To)
 
-	switch now := sum(data); {
-	case now == left.New && left.Stage == stageRestoring:
-		if _, why := c.settled(ctx, c.goal()); why == "" {
-			return c.forget()
+	switch checksum := sum(data); {
+	case checksum == left.New && left.Stage == stageRestoring:
+		if _, why := c.checkGoal(ctx, c.goal()); why == "" {
+			return c.cleanUp()
 		}
-		return c.takeBack(ctx)
-	case now == left.New:
+		return c.checkAndRollBack(ctx)
+	case checksum == left.New:
 		return c.complete(ctx)
-	case now == left.Old && (left.Stage == stageRestoring || newRuns):
+	case checksum == left.Old && (left.Stage == stageRestoring || newRuns):
 		if err := c.checkRestart(ctx, left.From); err != nil {
 			return err
 		}
-		return c.settle(ctx)
+		return c.finishRollback(ctx)
 	}
-	return c.forget() // nothing was written yet, or somebody else has changed the file since
+	return c.cleanUp() // nothing was written yet, or somebody else has changed the file since
 }
 
 // complete finishes an interrupted change whose new file is already in place. It rolls back if the apiserver does not
 // become ready.
 func (c *rewrite) complete(ctx context.Context) error {
 	var err error
-	if _, all := c.runWith(ctx, c.record.To); (c.Restart != nil || c.Revive != nil) && !all {
+	if _, all := c.runsWith(ctx, c.record.To); (c.Restart != nil || c.Revive != nil) && !all {
 		if err := c.checkOthers(ctx); err != nil {
 			return err // keep the journal, so that a later call tries again
 		}
@@ -154,21 +154,21 @@ func (c *rewrite) complete(ctx context.Context) error {
 		err = c.await(ctx, c.goal(), c.Timeout)
 	}
 	if err == nil {
-		return c.forget()
+		return c.cleanUp()
 	}
 
 	if ctx.Err() != nil {
 		return err // a later call resumes the change
 	}
-	return fail.As(ErrTakenBack, c.takeBack(ctx))
+	return fail.As(ErrTakenBack, c.checkAndRollBack(ctx))
 }
 
 // checkAndRollBack rolls back an earlier process's change, after checking that a restart with the old servers is safe.
-func (c *rewrite) takeBack(ctx context.Context) error {
+func (c *rewrite) checkAndRollBack(ctx context.Context) error {
 	if err := c.checkRestart(ctx, c.record.From); err != nil {
 		return err
 	}
-	return c.restore(ctx)
+	return c.rollBack(ctx)
 }
 
 // checkRestart returns an error unless it is safe to restart the apiserver with the given old servers. If none of them
@@ -182,10 +182,10 @@ func (c *rewrite) checkRestart(ctx context.Context, servers []string) error {
 	if !slices.ContainsFunc(answers, func(a answer) bool { return checkAnswer(a) == nil }) {
 		err := fail.WithHint(fmt.Errorf("none of the old etcd servers is responding: %w", checkAnswer(answers[0])),
 			"%s was not changed. Run etcdha apiserver rewire with etcd servers that are responding", c.path)
-		return errors.Join(err, c.forget())
+		return errors.Join(err, c.cleanUp())
 	}
 
-	if err := sameHistory(c.askAll(ctx, slices.Concat(c.record.From, c.record.To))); err != nil {
+	if err := checkSameHistory(c.askAll(ctx, slices.Concat(c.record.From, c.record.To))); err != nil {
 		return err
 	}
 

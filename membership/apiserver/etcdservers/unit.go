@@ -40,13 +40,13 @@ type service struct {
 func readUnit(h systemdunit.Host, src *source) (*File, error) {
 	s, err := h.ServiceOf(src.path)
 	if err != nil {
-		return nil, converted(err)
+		return nil, convertUnitError(err)
 	}
 
 	commands, commandsErr := s.Commands()
 	vars, varsErr := s.Variables()
 	if err := cmp.Or(commandsErr, varsErr); err != nil {
-		return nil, converted(err)
+		return nil, convertUnitError(err)
 	}
 
 	for _, f := range vars.Files {
@@ -55,14 +55,14 @@ func readUnit(h systemdunit.Host, src *source) (*File, error) {
 		}
 	}
 
-	return service{s, vars, h.FS}.file(src, commands)
+	return service{s, vars, h.FS}.findList(src, commands)
 }
 
 // findList finds the server list in the service's commands. src is the file that the user named.
-func (s service) file(src *source, all []systemdunit.Command) (*File, error) {
+func (s service) findList(src *source, all []systemdunit.Command) (*File, error) {
 	var found *File
 	for _, c := range all {
-		f, err := s.inCommand(c)
+		f, err := s.readCommand(c)
 		if err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func (s service) file(src *source, all []systemdunit.Command) (*File, error) {
 }
 
 // readCommand reads the server list from one command. It returns nil if the command has no list.
-func (s service) inCommand(c systemdunit.Command) (*File, error) {
+func (s service) readCommand(c systemdunit.Command) (*File, error) {
 	refuse := func(reason, instead string) error { return sourceOf(c.File).refuse(c.Line, reason, instead) }
 
 	all := c.Expand(s.vars.Value)
@@ -100,7 +100,7 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 		return nil, s.refuseHidden(c, all)
 	}
 
-	wrapper, args, runs := unwrap(all)
+	wrapper, args, runs := splitWrapper(all)
 	if !runs && !runsAPIServer([]string{c.Program}) {
 		return nil, refuse("runs "+c.Program+" with "+FlagName+", but that program is not kube-apiserver",
 			"edit the server list by hand in the file that starts kube-apiserver")
@@ -116,7 +116,7 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 
 	f := &File{
 		Flag: FlagName, Where: "ExecStart=", Servers: Split(value), Args: args,
-		mounts: containerMounts(wrapper), passages: inFlag(value), variables: s.vars.Certain(), holders: s.holders(),
+		mounts: containerMounts(wrapper), replacements: flagReplacements(value), variables: s.vars.Certain(), candidates: s.candidates(),
 	}
 
 	if !strings.HasSuffix(s.Name, "@.service") { // for a template unit, the running instance is unknown
@@ -127,31 +127,31 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 		f.Log = "journalctl -u " + name
 	}
 
-	return f, s.check(c, f.holders, value)
+	return f, s.check(c, f.candidates, value)
 }
 
 // candidates returns the unit files and environment files that may contain the server list.
-func (s service) holders() []holder {
-	var all []holder
+func (s service) candidates() []candidate {
+	var all []candidate
 	for _, src := range s.Files {
-		all = append(all, holder{*sourceOf(src), SystemdUnit, bytesOf})
+		all = append(all, candidate{*sourceOf(src), SystemdUnit, canonicalText})
 	}
 	for _, src := range s.vars.Files {
-		all = append(all, holder{*sourceOf(src), EnvironmentFile, bytesOf})
+		all = append(all, candidate{*sourceOf(src), EnvironmentFile, canonicalText})
 	}
 	return all
 }
 
 // check refuses a server list that cannot be determined or contains anything other than URLs. If the list appears
 // literally in a file, the refusal points to that line.
-func (s service) check(c systemdunit.Command, holders []holder, value string) error {
+func (s service) check(c systemdunit.Command, candidates []candidate, value string) error {
 	src := sourceOf(c.File)
 	line := c.Line
 	if why := s.WhyUnknown(value); why != "" {
 		return src.refuse(line, "the server list cannot be determined before the service starts: "+why, "edit the file by hand")
 	}
 
-	for _, h := range holders {
+	for _, h := range candidates {
 		if at := h.lineOf(value); at > 0 {
 			src = &h.source
 			line = at
@@ -162,7 +162,7 @@ func (s service) check(c systemdunit.Command, holders []holder, value string) er
 
 // splitWrapper splits a command line into a wrapper, such as a container engine, go-runner or nice, and the
 // kube-apiserver command. ok is false if kube-apiserver does not appear before --etcd-servers.
-func unwrap(all []string) (wrapper, args []string, ok bool) {
+func splitWrapper(all []string) (wrapper, args []string, ok bool) {
 	flag := slices.IndexFunc(all, hasFlag)
 
 	// Check the first word first, because a later argument, such as a log directory, may also be named kube-apiserver.

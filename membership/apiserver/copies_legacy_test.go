@@ -18,38 +18,38 @@ const foreignMode = 0o750
 
 // afterUpgrade returns the copies in both directories. An earlier release has left a copy and a record in its own.
 func afterUpgrade(t *testing.T) (earlier, present copies, copied string) {
-	oldEarlier, oldPresent, oldOwner := earlierCopies, presentCopies, ownerOf
-	t.Cleanup(func() { earlierCopies, presentCopies, ownerOf = oldEarlier, oldPresent, oldOwner })
-	earlierCopies, presentCopies = filepath.Join(t.TempDir(), "apiserver"), filepath.Join(t.TempDir(), "etcdha-apiserver")
+	oldEarlier, oldPresent, oldOwner := legacyCopies, currentCopies, ownerOf
+	t.Cleanup(func() { legacyCopies, currentCopies, ownerOf = oldEarlier, oldPresent, oldOwner })
+	legacyCopies, currentCopies = filepath.Join(t.TempDir(), "apiserver"), filepath.Join(t.TempDir(), "etcdha-apiserver")
 	ownerOf = func(info fs.FileInfo) int {
 		if info.Mode().Perm() == foreignMode {
 			return os.Geteuid() + 1
 		}
 		return os.Geteuid()
 	}
-	earlier, present = copies{earlierCopies, "/etc/kube-apiserver.service"}, copies{presentCopies, "/etc/kube-apiserver.service"}
-	copied, err := earlier.keep([]byte("old unit"), time.Unix(1e9, 0))
+	earlier, present = copies{legacyCopies, "/etc/kube-apiserver.service"}, copies{currentCopies, "/etc/kube-apiserver.service"}
+	copied, err := earlier.save([]byte("old unit"), time.Unix(1e9, 0))
 	expect.NoError(t, err)
-	expect.NoError(t, earlier.write(record{File: earlier.file, Copy: copied}))
+	expect.NoError(t, earlier.writeRecord(record{File: earlier.file, Copy: copied}))
 	return earlier, present, copied
 }
 
 func TestTheRecordOfAnEarlierReleaseIsTakenOver(t *testing.T) {
 	earlier, present, copied := afterUpgrade(t)
-	newer, err := present.keep([]byte("new unit"), time.Unix(2e9, 0))
+	newer, err := present.save([]byte("new unit"), time.Unix(2e9, 0))
 	expect.NoError(t, err)
-	r, _, err := present.record()
+	r, _, err := present.readRecord()
 	expect.NoError(t, err)
 	data, err := present.read(r.Copy)
 	if names, _ := present.list(); string(data) != "old unit" || len(names) != 2 || names[0]+names[1] != newer+copied {
 		t.Errorf("copy %q, %v; all: %q", data, err, names)
 	}
-	expect.NoError(t, os.WriteFile(earlier.owner(), []byte("name"), 0o600))
-	if present.owner() != earlier.owner() {
-		t.Errorf("the releases lock %s and %s", earlier.owner(), present.owner())
+	expect.NoError(t, os.WriteFile(earlier.lockPath(), []byte("name"), 0o600))
+	if present.lockPath() != earlier.lockPath() {
+		t.Errorf("the releases lock %s and %s", earlier.lockPath(), present.lockPath())
 	}
-	expect.NoError(t, present.forget())
-	if _, isLeft, err := earlier.record(); isLeft || err != nil {
+	expect.NoError(t, present.removeRecord())
+	if _, isLeft, err := earlier.readRecord(); isLeft || err != nil {
 		t.Errorf("the agent of that release would resume it again: %v", err)
 	}
 }
@@ -57,7 +57,7 @@ func TestTheRecordOfAnEarlierReleaseIsTakenOver(t *testing.T) {
 func TestWhatTheServiceHasWrittenIsIgnored(t *testing.T) {
 	for _, isDirectory := range []bool{true, false} {
 		earlier, present, copied := afterUpgrade(t)
-		planted := []string{earlier.journal(), filepath.Join(earlier.dir, copied)}
+		planted := []string{earlier.journalPath(), filepath.Join(earlier.dir, copied)}
 		if isDirectory {
 			planted = []string{earlier.dir}
 		}
@@ -65,13 +65,13 @@ func TestWhatTheServiceHasWrittenIsIgnored(t *testing.T) {
 			expect.NoError(t, os.Chmod(name, foreignMode))
 		}
 		for _, c := range []copies{earlier, present} {
-			_, isLeft, _ := c.record()
+			_, isLeft, _ := c.readRecord()
 			names, _ := c.list()
 			if _, err := c.read(copied); isLeft || len(names) > 0 || err == nil {
 				t.Errorf("%s uses %q", c.dir, planted)
 			}
 		}
-		if err := earlier.checkEarlier(); (err != nil) != isDirectory {
+		if err := earlier.checkLegacyOwner(); (err != nil) != isDirectory {
 			t.Errorf("an agent of that release, with %q: %v", planted, err)
 		}
 	}
@@ -80,38 +80,38 @@ func TestWhatTheServiceHasWrittenIsIgnored(t *testing.T) {
 // The unit of an agent can write only to its own directory.
 func TestAnAgentFinishesARecordThatItCannotDelete(t *testing.T) {
 	earlier, present, _ := afterUpgrade(t)
-	removeEarlier = func(*os.Root, string) error { return syscall.EROFS }
-	t.Cleanup(func() { removeEarlier = (*os.Root).Remove })
+	removeLegacy = func(*os.Root, string) error { return syscall.EROFS }
+	t.Cleanup(func() { removeLegacy = (*os.Root).Remove })
 	for i := range keptCopies {
-		_, err := present.keep([]byte{byte(i)}, time.Unix(2e9, 0))
+		_, err := present.save([]byte{byte(i)}, time.Unix(2e9, 0))
 		expect.NoError(t, err)
 	}
 
 	for _, change := range []string{"of the earlier release", "of this agent"} {
-		if _, isLeft, err := present.record(); !isLeft {
+		if _, isLeft, err := present.readRecord(); !isLeft {
 			t.Errorf("the change %s has no record: %v", change, err)
 		}
-		expect.NoError(t, present.forget())
+		expect.NoError(t, present.removeRecord())
 		expect.NoError(t, present.prune())
-		if _, isLeft, err := present.record(); isLeft || err != nil {
+		if _, isLeft, err := present.readRecord(); isLeft || err != nil {
 			t.Errorf("a record is left after the change %s: %v", change, err)
 		}
-		expect.NoError(t, present.write(record{File: present.file}))
+		expect.NoError(t, present.writeRecord(record{File: present.file}))
 	}
 
-	expect.NoError(t, present.forget())
-	expect.NoError(t, earlier.write(record{File: earlier.file, Stage: stageRestoring}))
-	if _, isLeft, err := present.record(); !isLeft {
+	expect.NoError(t, present.removeRecord())
+	expect.NoError(t, earlier.writeRecord(record{File: earlier.file, Stage: stageRestoring}))
+	if _, isLeft, err := present.readRecord(); !isLeft {
 		t.Errorf("another record of the earlier release is ignored: %v", err)
 	}
 }
 
 func TestADamagedRecordOfAnEarlierReleaseIsNamed(t *testing.T) {
 	earlier, present, _ := afterUpgrade(t)
-	expect.NoError(t, os.WriteFile(earlier.journal(), []byte("{"), 0o600))
+	expect.NoError(t, os.WriteFile(earlier.journalPath(), []byte("{"), 0o600))
 
-	_, _, err := present.record()
-	expect.Contains(t, err, earlier.journal())
+	_, _, err := present.readRecord()
+	expect.Contains(t, err, earlier.journalPath())
 }
 
 func TestAnUntrustedCopyIsNamed(t *testing.T) {
@@ -119,7 +119,7 @@ func TestAnUntrustedCopyIsNamed(t *testing.T) {
 		earlier, present, _ := afterUpgrade(t)
 		n := newNode(t, three)
 		earlier.file, present.file = n.path(), n.path()
-		copied, err := earlier.keep(n.file().Data(), time.Unix(1e9, 0))
+		copied, err := earlier.save(n.file().Data(), time.Unix(1e9, 0))
 		expect.NoError(t, err)
 
 		site := &Site{Copies: present.dir}

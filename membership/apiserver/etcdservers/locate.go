@@ -13,10 +13,10 @@ import (
 // new list. This rules out the same text in a comment or in another flag.
 
 // replacement is a text edit. old is the text as a reader decodes it, and new is the text to write instead.
-type passage struct{ old, new string }
+type replacement struct{ old, new string }
 
 // candidate is a file that may contain the server list.
-type holder struct {
+type candidate struct {
 	source
 	form Form
 
@@ -26,32 +26,32 @@ type holder struct {
 }
 
 // probeServers is a dummy server list that occurs in no real file. It is used to locate the real list.
-var probe = []string{"https://etcdha-probe-1.invalid:1", "https://etcdha-probe-2.invalid:1"}
+var probeServers = []string{"https://etcdha-probe-1.invalid:1", "https://etcdha-probe-2.invalid:1"}
 
 // locate finds the file and line that hold the server list. If the list is not written in a single place, it can still
 // be shown, but [File.With] refuses to change it.
 func (f *File) locate(decode func(source) (*File, error)) {
 	f.decode = decode
-	f.at = -1
+	f.offset = -1
 
-	for _, h := range f.holders {
-		for at, after := range replaced(h.data, f.passages(probe)) {
+	for _, h := range f.candidates {
+		for at, after := range editedVersions(h.data, f.replacements(probeServers)) {
 			changed, err := decode(source{h.path, after})
-			if err == nil && slices.Equal(changed.Servers, probe) {
-				f.hold(h, at, changed)
+			if err == nil && slices.Equal(changed.Servers, probeServers) {
+				f.setLocation(h, at, changed)
 				return
 			}
 		}
 	}
 
-	f.hold(f.holders[0], -1, f)
+	f.setLocation(f.candidates[0], -1, f)
 }
 
 // setLocation records the file and byte offset of the server list. changed is the same configuration decoded with a
 // different list, which reveals the variable that holds the list.
-func (f *File) hold(h holder, at int, changed *File) {
-	f.holder = h
-	f.at = at
+func (f *File) setLocation(h candidate, at int, changed *File) {
+	f.candidate = h
+	f.offset = at
 	f.Path = h.path
 	f.Form = h.form
 
@@ -73,16 +73,16 @@ func (f *File) hold(h holder, at int, changed *File) {
 }
 
 // maxOccurrences limits the search effort for a file that repeats the server list many times.
-const maxPlaces = 50
+const maxOccurrences = 50
 
 // editedVersions yields every version of data that results from applying one replacement at one position. Each version
 // comes with the byte offset of the edit.
-func replaced(data string, passages []passage) iter.Seq2[int, string] {
+func editedVersions(data string, replacements []replacement) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
-		for _, p := range passages {
-			for _, place := range places(data, p.old) {
+		for _, p := range replacements {
+			for _, place := range findOccurrences(data, p.old) {
 				from, to := place[0], place[1]
-				text, ok := withEndings(p.new, data[from:min(to+2, len(data))])
+				text, ok := withLineEndings(p.new, data[from:min(to+2, len(data))])
 				if !ok {
 					continue
 				}
@@ -105,11 +105,11 @@ func replaced(data string, passages []passage) iter.Seq2[int, string] {
 
 // withLineEndings converts text to the line endings that sample uses. ok is false if text has several lines and sample
 // has mixed line endings.
-func withEndings(text, like string) (changed string, ok bool) {
-	switch strings.Count(like, "\r\n") {
+func withLineEndings(text, sample string) (changed string, ok bool) {
+	switch strings.Count(sample, "\r\n") {
 	case 0:
 		return text, true
-	case strings.Count(like, "\n"):
+	case strings.Count(sample, "\n"):
 		return strings.ReplaceAll(text, "\n", "\r\n"), true
 	}
 	return text, !strings.Contains(text, "\n")
@@ -120,7 +120,7 @@ func withEndings(text, like string) (changed string, ok bool) {
 const lineBreak = `(?:\\\r?\n[ \t]*\\?)?`
 
 // findOccurrences returns the byte ranges at which text occurs in data, even if it is wrapped across lines.
-func places(data, text string) [][]int {
+func findOccurrences(data, text string) [][]int {
 	var parts []string
 	for i, c := range text {
 		switch {
@@ -138,7 +138,7 @@ func places(data, text string) [][]int {
 	if err != nil || text == "" {
 		return nil // the text is empty or too long for a pattern
 	}
-	return pattern.FindAllStringIndex(data, maxPlaces)
+	return pattern.FindAllStringIndex(data, maxOccurrences)
 }
 
 // beforeScalar matches the optional key, tag and anchor that precede a scalar inside YAML brackets.

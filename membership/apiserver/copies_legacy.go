@@ -16,65 +16,65 @@ import (
 // legacyCopies is the directory that earlier releases used as [DefaultCopies]. Agents installed by those releases still
 // use it. The service user owns the parent directory and could replace this directory, so a file in it is trusted only
 // if root owns both the file and the directory.
-var earlierCopies = "/var/lib/etcdha/apiserver"
+var legacyCopies = "/var/lib/etcdha/apiserver"
 
 // Tests override these variables, as well as legacyCopies.
 var (
-	presentCopies = DefaultCopies
-	removeEarlier = (*os.Root).Remove
+	currentCopies = DefaultCopies
+	removeLegacy  = (*os.Root).Remove
 	ownerOf       = func(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
 )
 
-var errForeign = errors.New("it does not belong to root")
+var errUntrustedOwner = errors.New("it does not belong to root")
 
 // hasTrustedOwner reports whether a file belongs to root or to the current user. The current user would gain nothing by
 // tampering with the file.
-func isOfRoot(info fs.FileInfo) bool {
+func hasTrustedOwner(info fs.FileInfo) bool {
 	owner := ownerOf(info)
 	return owner == 0 || owner == os.Geteuid()
 }
 
 // checkLegacyOwner returns an error if the copies directory is [legacyCopies] and has an untrusted owner.
-func (c copies) checkEarlier() error {
-	if info, err := os.Lstat(c.dir); c.dir == earlierCopies && err == nil && !isOfRoot(info) {
-		return c.denied(errForeign)
+func (c copies) checkLegacyOwner() error {
+	if info, err := os.Lstat(c.dir); c.dir == legacyCopies && err == nil && !hasTrustedOwner(info) {
+		return c.accessError(errUntrustedOwner)
 	}
 	return nil
 }
 
-func (c copies) includesEarlier() bool { return c.dir == earlierCopies || c.dir == presentCopies }
+func (c copies) includesLegacy() bool { return c.dir == legacyCopies || c.dir == currentCopies }
 
 // withLegacyDir opens [legacyCopies] and passes it to use. It returns [fs.ErrNotExist] if a custom copies directory is
 // configured, or if the legacy directory has an untrusted owner. The open handle keeps referring to the checked
 // directory, even if its path is replaced.
-func (c copies) inEarlier(use func(*os.Root) error) error {
-	if !c.includesEarlier() {
+func (c copies) withLegacyDir(use func(*os.Root) error) error {
+	if !c.includesLegacy() {
 		return fs.ErrNotExist
 	}
 
-	dir, err := os.OpenRoot(earlierCopies)
-	if err != nil && c.dir == earlierCopies {
+	dir, err := os.OpenRoot(legacyCopies)
+	if err != nil && c.dir == legacyCopies {
 		return err
 	} else if err != nil {
 		return fs.ErrNotExist
 	}
 	defer dir.Close()
 
-	if info, err := dir.Stat("."); err != nil || !isOfRoot(info) {
+	if info, err := dir.Stat("."); err != nil || !hasTrustedOwner(info) {
 		return fs.ErrNotExist
 	}
 	return use(dir)
 }
 
-func isFileOfRoot(dir *os.Root, name string) bool {
+func isTrustedFile(dir *os.Root, name string) bool {
 	info, err := dir.Lstat(name)
-	return err == nil && info.Mode().IsRegular() && isOfRoot(info)
+	return err == nil && info.Mode().IsRegular() && hasTrustedOwner(info)
 }
 
-func (c copies) listEarlier() (entries []fs.DirEntry) {
-	_ = c.inEarlier(func(dir *os.Root) (err error) { // most hosts have no legacy directory
+func (c copies) listLegacy() (entries []fs.DirEntry) {
+	_ = c.withLegacyDir(func(dir *os.Root) (err error) { // most hosts have no legacy directory
 		entries, err = fs.ReadDir(dir.FS(), ".")
-		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !isFileOfRoot(dir, e.Name()) })
+		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !isTrustedFile(dir, e.Name()) })
 		return err
 	})
 	return entries
@@ -82,14 +82,14 @@ func (c copies) listEarlier() (entries []fs.DirEntry) {
 
 // readFile reads a copy or a journal file. It falls back to the directory that earlier releases used.
 func (c copies) readFile(name string) (data []byte, err error) {
-	if c.dir != earlierCopies {
+	if c.dir != legacyCopies {
 		if data, err = textfile.Read(filepath.Join(c.dir, name)); !errors.Is(err, fs.ErrNotExist) {
 			return data, err
 		}
 	}
 
-	err = c.inEarlier(func(dir *os.Root) error {
-		if !isFileOfRoot(dir, name) {
+	err = c.withLegacyDir(func(dir *os.Root) error {
+		if !isTrustedFile(dir, name) {
 			return &fs.PathError{Op: "open", Path: filepath.Join(c.dir, name), Err: fs.ErrNotExist}
 		}
 		data, err = textfile.ReadFS(dir.FS(), name)
@@ -102,8 +102,8 @@ func (c copies) readFile(name string) (data []byte, err error) {
 func (c copies) pathOf(name string) string {
 	path := filepath.Join(c.dir, name)
 	_, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) && c.dir == presentCopies {
-		return filepath.Join(earlierCopies, name)
+	if errors.Is(err, fs.ErrNotExist) && c.dir == currentCopies {
+		return filepath.Join(legacyCopies, name)
 	}
 	return path
 }
@@ -119,34 +119,34 @@ func (c copies) remove(name string) error {
 		return err
 	}
 
-	_ = c.inEarlier(func(dir *os.Root) error {
-		if !isFileOfRoot(dir, name) {
+	_ = c.withLegacyDir(func(dir *os.Root) error {
+		if !isTrustedFile(dir, name) {
 			return nil
 		}
-		return errors.Join(removeEarlier(dir, name), atomicfile.SyncDir(earlierCopies))
+		return errors.Join(removeLegacy(dir, name), atomicfile.SyncDir(legacyCopies))
 	})
 	return nil
 }
 
 // withUntrustedHint adds a hint to an error about a missing copy, if [legacyCopies] has a copy that was ignored as untrusted.
-func (c copies) nameUntrusted(missing error) error {
-	if !c.includesEarlier() {
+func (c copies) withUntrustedHint(missing error) error {
+	if !c.includesLegacy() {
 		return missing
 	}
 
-	entries, _ := os.ReadDir(earlierCopies) // most hosts have no legacy directory
-	trusted := c.namesIn(c.listEarlier())
+	entries, _ := os.ReadDir(legacyCopies) // most hosts have no legacy directory
+	trusted := c.namesIn(c.listLegacy())
 	untrusted := slices.DeleteFunc(c.namesIn(entries), func(name string) bool { return slices.Contains(trusted, name) })
 	if len(untrusted) == 0 {
 		return missing
 	}
 
-	record := filepath.Base(c.journal())
+	record := filepath.Base(c.journalPath())
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == record }) {
-		missing = fail.WithHint(missing, "%s shows that a rewiring by an earlier release was interrupted", filepath.Join(earlierCopies, record))
+		missing = fail.WithHint(missing, "%s shows that a rewiring by an earlier release was interrupted", filepath.Join(legacyCopies, record))
 	}
 
 	return fail.WithHint(missing, "the copy of an earlier release is not used, because a user other than root could have changed it: %s\n"+
 		"check the server list in that file, then run: etcdha apiserver rewire --etcd-servers LIST",
-		filepath.Join(earlierCopies, untrusted[0]))
+		filepath.Join(legacyCopies, untrusted[0]))
 }

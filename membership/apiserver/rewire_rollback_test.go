@@ -204,7 +204,7 @@ func TestProcessOfAFile(t *testing.T) {
 		"192.0.2.10": true, "192.0.2.11": false, "$(HOST_IP)": true, "${HOST_IP}": true, "$HOST_IP": true, "%i": true,
 	} {
 		f := &etcdservers.File{Args: []string{"kube-apiserver", "--advertise-address=" + address, "--secure-port=6443"}}
-		if got := runs(p, f); got != want {
+		if got := isProcessOf(p, f); got != want {
 			t.Errorf("%s: %t", address, got)
 		}
 	}
