@@ -76,7 +76,8 @@ func (c *KubeClient) KubeadmConfig(ctx context.Context) (*ConfigMap, error) {
 	}
 
 	m := &ConfigMap{object: object}
-	if m.File, err = etcdservers.ReadKubeadm(kubeadmConfig, []byte(text)); err != nil {
+	m.File, err = etcdservers.ReadKubeadm(kubeadmConfig, []byte(text))
+	if err != nil {
 		return nil, err
 	}
 	return m, nil
@@ -107,7 +108,8 @@ func (c *KubeClient) UpdateKubeadmConfig(ctx context.Context, servers []string) 
 	var err error
 	for range maxUpdateAttempts {
 		var m *ConfigMap
-		if m, err = c.KubeadmConfig(ctx); err != nil {
+		m, err = c.KubeadmConfig(ctx)
+		if err != nil {
 			if errors.Is(err, ErrNoKubeadm) {
 				return false, nil
 			}

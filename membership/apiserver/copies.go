@@ -115,7 +115,8 @@ func (c copies) save(data []byte, now time.Time) (name string, err error) {
 	for at := now.UTC(); ; at = at.Add(1) {
 		name = c.prefix() + at.Format(copyTimeLayout)
 		if len(names) > 0 && name <= names[0] { // the clock went back
-			if at, err = time.Parse(copyTimeLayout, strings.TrimPrefix(names[0], c.prefix())); err != nil {
+			at, err = time.Parse(copyTimeLayout, strings.TrimPrefix(names[0], c.prefix()))
+			if err != nil {
 				return "", err
 			}
 			continue

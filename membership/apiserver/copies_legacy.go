@@ -83,7 +83,8 @@ func (c copies) listLegacy() (entries []fs.DirEntry) {
 // readFile reads a copy or a journal file. It falls back to the directory that earlier releases used.
 func (c copies) readFile(name string) (data []byte, err error) {
 	if c.dir != legacyCopies {
-		if data, err = textfile.Read(filepath.Join(c.dir, name)); !errors.Is(err, fs.ErrNotExist) {
+		data, err = textfile.Read(filepath.Join(c.dir, name))
+		if !errors.Is(err, fs.ErrNotExist) {
 			return data, err
 		}
 	}

@@ -55,7 +55,9 @@ func TestUnreadableRecord(t *testing.T) {
 	if err := c.writeRecord(want); err != nil {
 		t.Fatal(err)
 	}
-	if got, ok, err := c.readRecord(); !ok || err != nil || !slices.Equal(got.To, five) || !slices.Equal(got.Processes, want.Processes) {
+	got, ok, err := c.readRecord()
+	same := slices.Equal(got.To, five) && slices.Equal(got.Processes, want.Processes)
+	if !ok || err != nil || !same {
 		t.Errorf("%+v, %v, %v", got, ok, err)
 	}
 	for _, text := range []string{"{", `{"file": "/another"}`} {

@@ -42,7 +42,8 @@ func (f *Follower) certificates() (*tls.Config, error) {
 		if !ok {
 			return nil, errNoCertificate
 		}
-		if pair[i], err = textfile.ReadFS(f.FS, strings.TrimPrefix(file.HostPath(name), "/")); err != nil {
+		pair[i], err = textfile.ReadFS(f.FS, strings.TrimPrefix(file.HostPath(name), "/"))
+		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", flag, err)
 		}
 	}

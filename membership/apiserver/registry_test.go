@@ -158,7 +158,8 @@ func TestApiserversWithLease(t *testing.T) {
 	}
 	// Two apiservers share an address, so the holder of the lease is ambiguous.
 	shared := `{"kind":"Endpoints","subsets":[{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6443}]},{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6444}]}]}`
-	got, err = registeredEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(shared)}}, []*mvccpb.KeyValue{lease("10.0.0.1")})
+	got, err = registeredEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(shared)}},
+		[]*mvccpb.KeyValue{lease("10.0.0.1")})
 	if want := []Endpoint{{Address: "10.0.0.1", Port: 6443}, {Address: "10.0.0.1", Port: 6444}}; err != nil {
 		t.Errorf("%+v, %v", got, err)
 	} else if diff := cmp.Diff(want, got, cmp.AllowUnexported(Endpoint{})); diff != "" {

@@ -110,7 +110,8 @@ func (c *rewrite) checkRestarted(ctx context.Context) error {
 // plan computes the file's new content and checks that the new servers are usable.
 func (c *rewrite) plan(ctx context.Context, servers []string) (err error) {
 	c.servers = servers
-	if c.content, err = c.file.With(servers); err != nil {
+	c.content, err = c.file.With(servers)
+	if err != nil {
 		return err
 	}
 	if err := c.checkUnchanged(); err != nil {

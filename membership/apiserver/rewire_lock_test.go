@@ -189,7 +189,8 @@ func TestTwoOnOneHost(t *testing.T) {
 	if err := n.site().Rewire(t.Context(), n.file(), five); err != nil {
 		t.Error(err)
 	}
-	if again, err := os.ReadFile(c.copies.lockPath()); err != nil || string(again) != string(first) || !strings.HasPrefix(n.LockOwner, string(first)+"@") {
+	again, err := os.ReadFile(c.copies.lockPath())
+	if err != nil || string(again) != string(first) || !strings.HasPrefix(n.LockOwner, string(first)+"@") {
 		t.Errorf("the name of the owner was %q, is %q, and %q locked; %v", first, again, n.LockOwner, err)
 	}
 	if names, err := filepath.Glob(filepath.Join(n.copies(), "*owner")); err != nil || len(names) != 1 {

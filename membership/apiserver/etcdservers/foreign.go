@@ -84,8 +84,13 @@ type owner struct {
 
 // owns reports whether a file belongs to this system.
 func (o owner) owns(path, content string) bool {
-	return o.path != nil && o.path.MatchString(path) ||
-		o.content != nil && o.content.MatchString(content) && (o.extraContent == nil || o.extraContent.MatchString(content))
+	if o.path != nil && o.path.MatchString(path) {
+		return true
+	}
+	if o.content == nil || !o.content.MatchString(content) {
+		return false
+	}
+	return o.extraContent == nil || o.extraContent.MatchString(content)
 }
 
 // topKey returns a pattern for a YAML or JSON line that begins with one of the given keys.

@@ -150,7 +150,8 @@ func (c *configuration) readEndpoints() error {
 	external := lookup(c.doc, "etcd", "external")
 
 	var err error
-	if c.servers, err = urls(lookup(external, "endpoints")); err != nil {
+	c.servers, err = urls(lookup(external, "endpoints"))
+	if err != nil {
 		return c.refuse("endpoints", ExternalEndpoints+" "+err.Error(), instead)
 	}
 	if err := c.checkServers(c.lineOf(c.servers[0]), c.servers); err != nil {

@@ -149,7 +149,13 @@ var beforeScalar = regexp.MustCompile(`(?s)^(?:.*:\s)?\s*(?:[&!]\S*\s+)*`)
 func flowScalar(data string, from, to int) (start, end int, ok bool) {
 	start = strings.LastIndexAny(data[:from], "[{,\"'\\") + 1
 	length := strings.IndexAny(data[to:], ",]}\"'\\\n")
-	if start == 0 || length < 0 || strings.IndexByte("[{,", data[start-1]) < 0 || strings.IndexByte("\"'\\", data[to+length]) >= 0 {
+	if start == 0 || length < 0 {
+		return 0, 0, false
+	}
+
+	inBrackets := strings.IndexByte("[{,", data[start-1]) >= 0
+	isQuoted := strings.IndexByte("\"'\\", data[to+length]) >= 0
+	if !inBrackets || isQuoted {
 		return 0, 0, false
 	}
 

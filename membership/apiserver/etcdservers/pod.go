@@ -130,7 +130,8 @@ func (c *container) read(src *source) error {
 			"write the full kube-apiserver command in the manifest")
 	case ok:
 		var err error
-		if words, err = readCommandLine(script, c.env); err != nil {
+		words, err = readCommandLine(script, c.env)
+		if err != nil {
 			return src.refuse(src.lineWith(flagMention), err.Error(), "write the flags as items of the command, or edit the file by hand")
 		}
 	default:

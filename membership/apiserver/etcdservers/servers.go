@@ -24,7 +24,8 @@ const urlChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789
 func Split(value string) []string {
 	var servers []string
 	for server := range strings.SplitSeq(value, ",") {
-		if server = strings.TrimSpace(server); server != "" {
+		server = strings.TrimSpace(server)
+		if server != "" {
 			servers = append(servers, server)
 		}
 	}

@@ -21,7 +21,8 @@ func isUnitName(name string) bool {
 // looksLikeUnit reports whether the first non-comment line is a systemd section header, such as [Service].
 func looksLikeUnit(data string) bool {
 	for line := range strings.Lines(data) {
-		if line = strings.TrimSpace(line); line != "" && !systemdunit.IsComment(line) {
+		line = strings.TrimSpace(line)
+		if line != "" && !systemdunit.IsComment(line) {
 			return line == "[Unit]" || line == "[Service]" || line == "[Install]"
 		}
 	}
@@ -87,7 +88,8 @@ func (s service) readCommand(c systemdunit.Command) (*File, error) {
 	all := c.Expand(s.vars.Value)
 	if script, _, ok := shellScript(all); ok && mentionsFlag(script) {
 		var err error
-		if all, err = readCommandLine(script, environment{known: s.vars.Certain()}); err != nil {
+		all, err = readCommandLine(script, environment{known: s.vars.Certain()})
+		if err != nil {
 			return nil, refuse(err.Error(), "write the flags into ExecStart= without a shell, or edit the file by hand")
 		}
 	}
@@ -172,8 +174,9 @@ func splitWrapper(all []string) (wrapper, args []string, ok bool) {
 
 	for i := flag; i >= 0; i-- {
 		hyperkube := i > 0 && strings.HasPrefix(path.Base(all[i-1]), "hyperkube")
+		isOtherArgument := i > 0 && all[i] == "apiserver" && !hyperkube
 		switch {
-		case strings.HasPrefix(all[i], "-") || !runsAPIServer(all[i:]) || i > 0 && all[i] == "apiserver" && !hyperkube:
+		case strings.HasPrefix(all[i], "-") || !runsAPIServer(all[i:]) || isOtherArgument:
 			continue
 		case hyperkube:
 			i--
@@ -189,12 +192,15 @@ func containerMounts(wrapper []string) []mount {
 	var all []mount
 	for i, word := range wrapper {
 		volume, ok := strings.CutPrefix(word, "--volume=")
-		if !ok && i > 0 && (wrapper[i-1] == "-v" || wrapper[i-1] == "--volume") {
+		followsFlag := i > 0 && (wrapper[i-1] == "-v" || wrapper[i-1] == "--volume")
+		if !ok && followsFlag {
 			volume = word
 			ok = true
 		}
 
-		if parts := strings.Split(volume, ":"); ok && len(parts) > 1 && path.IsAbs(parts[0]) && path.IsAbs(parts[1]) {
+		parts := strings.Split(volume, ":")
+		isBindMount := len(parts) > 1 && path.IsAbs(parts[0]) && path.IsAbs(parts[1])
+		if ok && isBindMount {
 			all = append(all, mount{container: path.Clean(parts[1]), host: path.Clean(parts[0])})
 		}
 	}
