@@ -16,11 +16,10 @@ import (
 // slow check and one late check.
 const missedPeriods = 3
 
-// health is the state that the HTTP handlers show. The mutex allows them to read it while
-// the follower runs.
+// health holds the follower's status for the HTTP health endpoints. It is safe for concurrent use.
 type health struct {
 	mu            sync.Mutex
-	lastHeartbeat time.Time // time of the last heartbeat; in the future during a long step
+	lastHeartbeat time.Time // set to a future time while a slow operation runs
 	detail        string    // status text from the last check
 	err           error
 }

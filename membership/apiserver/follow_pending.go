@@ -74,7 +74,7 @@ type attempts struct {
 	err     error     // error of the last failed attempt; nil if none has failed
 }
 
-// afterFailure returns a copy of a that records one more failure. The retry delay doubles, up to the limit longest.
+// afterFailure returns the retry state after one more failure. The delay doubles, up to the given maximum.
 func (a attempts) afterFailure(now time.Time, longest time.Duration, err error) attempts {
 	const doublings = 10 // enough to exceed every maximum delay
 	a.until = now.Add(min(initialBackoff<<min(a.failed, doublings), longest))
@@ -83,7 +83,7 @@ func (a attempts) afterFailure(now time.Time, longest time.Duration, err error) 
 	return a
 }
 
-// afterFailedRewire returns a copy of a that records a failed rewiring. The retry delay grows only if the failure may
+// afterFailedRewire returns the retry state after a failed rewiring. The retry delay grows only if the failure may
 // have restarted the apiserver.
 func (a attempts) afterFailedRewire(now time.Time, servers []string, err error) attempts {
 	if !SameServers(a.servers, servers) {

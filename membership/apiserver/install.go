@@ -118,9 +118,9 @@ func directories(names []string) []string {
 	return outer
 }
 
-// capabilities returns the Linux capabilities that the agent needs. It needs them only if some of its files do not
-// belong to root, in order to write the new file and set its owner and mode. Reading command lines in /proc requires no
-// capability.
+// capabilities returns the Linux capabilities that the agent needs. The result is nil if root owns all files that the
+// agent uses. Otherwise the agent needs capabilities to write the new file and to set its owner and mode. Reading
+// command lines in /proc requires no capability.
 func (a *Agent) capabilities() []string {
 	names := append(a.credentials(), a.target(), path.Dir(a.target()))
 	if a.Kubeconfig != "" {

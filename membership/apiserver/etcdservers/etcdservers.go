@@ -85,7 +85,7 @@ type Refusal struct {
 	Line   int    // 0 if the refusal concerns the whole file
 	Reason string // for example, "is a shell script"
 
-	// Instead advises the user on another way to change the server list.
+	// Instead is a hint that describes another way to change the server list.
 	Instead string
 
 	stacked bool // etcd is stacked, so there is no list to change

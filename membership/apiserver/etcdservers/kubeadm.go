@@ -200,8 +200,8 @@ func urls(value any) ([]string, error) {
 	return all, nil
 }
 
-// replacements returns the possible text edits that change the endpoints to servers. It covers both plain YAML and YAML
-// that is embedded in a quoted string.
+// replacements returns the possible text edits that set the endpoints to the given servers. It covers both plain YAML
+// and YAML that is embedded in a quoted string.
 func (c *configuration) replacements(servers []string) []replacement {
 	all := c.replacementsIn(normalizeText(c.data), servers)
 	for _, p := range c.replacementsIn(c.inner, servers) {

@@ -47,8 +47,10 @@ func (f *File) locate(decode func(source) (*File, error)) {
 	f.setLocation(f.candidates[0], -1, f)
 }
 
-// setLocation records the file and byte offset of the server list. changed is the same configuration decoded with a
-// different list, which reveals the variable that holds the list.
+// setLocation records the file and byte offset of the server list.
+//
+// The parameter changed is the same configuration with a different server list. If an environment variable differs
+// between f and changed, that variable holds the list.
 func (f *File) setLocation(h candidate, at int, changed *File) {
 	f.candidate = h
 	f.offset = at

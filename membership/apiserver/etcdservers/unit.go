@@ -121,7 +121,7 @@ func (s service) readCommand(c systemdunit.Command) (*File, error) {
 		mounts: containerMounts(wrapper), replacements: flagReplacements(value), variables: s.vars.Certain(), candidates: s.candidates(),
 	}
 
-	if !strings.HasSuffix(s.Name, "@.service") { // for a template unit, the running instance is unknown
+	if !strings.HasSuffix(s.Name, "@.service") { // the running instance of a systemd template unit is unknown
 		f.Unit = s.Name
 	}
 	if name, err := syntax.Quote(f.Unit, syntax.LangPOSIX); err == nil && f.Unit != "" {
@@ -167,7 +167,7 @@ func (s service) check(c systemdunit.Command, candidates []candidate, value stri
 func splitWrapper(all []string) (wrapper, args []string, ok bool) {
 	flag := slices.IndexFunc(all, hasFlag)
 
-	// Check the first word first, because a later argument, such as a log directory, may also be named kube-apiserver.
+	// Start with the program name, because a later argument, such as a log directory, may also be named kube-apiserver.
 	if flag >= 0 && runsAPIServer(all) {
 		return nil, all, true
 	}
