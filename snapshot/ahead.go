@@ -6,22 +6,25 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Decrypting and decompressing a snapshot takes about as long as hashing and writing it.
+// The size and number of the buffers that copyAhead uses.
 const (
 	aheadSize    = 256 << 10
 	aheadBuffers = 3
 )
 
-// copyAhead is like [io.Copy], but reads the next bytes while it writes the last ones.
+// copyAhead is like [io.Copy], but reads and writes concurrently. This saves time, because decrypting and decompressing
+// a snapshot takes about as long as hashing and writing it.
 func copyAhead(w io.Writer, r io.Reader) error {
 	free, full := make(chan []byte, aheadBuffers), make(chan []byte, aheadBuffers)
 	for range aheadBuffers {
 		free <- make([]byte, aheadSize)
 	}
-	var readErr error // set before full is closed
+
+	var readErr error // set before the channel full is closed
 	go func() {
 		defer close(full)
 		defer fail.Catch(&readErr)
+
 		for buf := range free {
 			n, err := r.Read(buf)
 			full <- buf[:n]
@@ -31,20 +34,22 @@ func copyAhead(w io.Writer, r io.Reader) error {
 			}
 		}
 	}()
+
 	var writeErr error
 	for buf := range full {
 		if writeErr == nil {
 			if _, writeErr = w.Write(buf); writeErr != nil {
-				close(free) // ends the reading
+				close(free) // stops the reading goroutine
 				continue
 			}
 			free <- buf[:aheadSize]
 		}
 	}
+
 	if writeErr != nil {
 		return writeErr
 	}
-	if readErr == io.EOF { //nolint:errorlint // a wrapped one is a failure
+	if readErr == io.EOF { //nolint:errorlint // a wrapped io.EOF is a failure
 		return nil
 	}
 	return readErr

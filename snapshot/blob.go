@@ -18,14 +18,14 @@ const (
 	fieldBlob      = 3
 )
 
-// inPlace makes a snapshot stream receive into a [blob]. The generated code copies every
-// blob twice, which takes a third of the client's processor time.
+// decodeInPlace is a call option that decodes a snapshot stream into [blob] values without copying. The generated code
+// copies the data twice, which takes a third of the client's processor time.
 var inPlace = grpc.ForceCodecV2(blobCodec{encoding.GetCodecV2(proto.Name)})
 
-// blob is a SnapshotResponse in the buffers in which gRPC received it.
+// blob is a decoded SnapshotResponse whose data is still in gRPC's receive buffers.
 type blob struct {
 	buffers   mem.BufferSlice
-	pieces    [][]byte // the blob, inside buffers
+	pieces    [][]byte // the snapshot data; points into buffers
 	remaining int64    // bytes that the member still has to send
 }
 
@@ -37,9 +37,10 @@ func (b *blob) size() int64 {
 	return n
 }
 
-// writeTo writes the blob to w, and frees its buffers for the next ones.
+// writeTo writes the blob to w and returns its buffers to gRPC for reuse.
 func (b *blob) writeTo(w io.Writer) error {
 	defer b.buffers.Free()
+
 	for _, piece := range b.pieces {
 		if _, err := w.Write(piece); err != nil {
 			return err
@@ -48,10 +49,10 @@ func (b *blob) writeTo(w io.Writer) error {
 	return nil
 }
 
-// blobCodec is the protobuf codec, except that it decodes a [blob].
+// blobCodec extends the protobuf codec so that it can decode into a [blob].
 type blobCodec struct{ encoding.CodecV2 }
 
-// Name keeps the content type of every other request, which a proxy may expect.
+// Name returns "", so that the request keeps gRPC's default content type. A proxy may expect the default.
 func (blobCodec) Name() string { return "" }
 
 func (c blobCodec) Unmarshal(data mem.BufferSlice, v any) error {
@@ -59,6 +60,7 @@ func (c blobCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	if !ok {
 		return c.CodecV2.Unmarshal(data, v)
 	}
+
 	r := data.Reader()
 	defer r.Close()
 	for r.Remaining() > 0 {
@@ -66,21 +68,23 @@ func (c blobCodec) Unmarshal(data mem.BufferSlice, v any) error {
 			return fmt.Errorf("snapshot response: %w", err)
 		}
 	}
-	data.Ref() // until writeTo
+
+	data.Ref() // writeTo releases this reference
 	b.buffers = data
 	return nil
 }
 
-// field decodes the next field. All of them are integers or byte strings.
+// decodeField decodes the next protobuf field. Every field of a SnapshotResponse is an integer or a byte string.
 func (b *blob) field(r *mem.Reader) error {
 	tag, err := binary.ReadUvarint(r)
 	if err != nil {
 		return err
 	}
-	value, err := binary.ReadUvarint(r) // of a byte string: its length
+	value, err := binary.ReadUvarint(r) // an integer's value, or a byte string's length
 	if err != nil {
 		return err
 	}
+
 	switch number, kind := protowire.DecodeTag(tag); {
 	case kind == protowire.VarintType:
 		if number == fieldRemaining {
@@ -94,6 +98,7 @@ func (b *blob) field(r *mem.Reader) error {
 	case number == fieldBlob:
 		b.pieces, err = r.Peek(int(value), nil)
 	}
+
 	if err == nil {
 		_, err = r.Discard(int(value))
 	}

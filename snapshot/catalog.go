@@ -22,9 +22,9 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Names below a backup's own prefix; see docs/store-format.md.
+// Names of the objects and directories of a backup; see docs/store-format.md.
 const (
-	dataStem      = "db" // and what the sealing adds
+	dataStem      = "db" // compression and encryption each add a suffix
 	manifestName  = "manifest.json"
 	signatureName = "manifest.sig"
 	reportsDir    = "reports"
@@ -34,17 +34,17 @@ const (
 
 func dataName(f seal.Format) string { return dataStem + f.Suffix() }
 
-// maxSmallObject is the largest record or signature that is read, in bytes.
+// maxSmallObject is the size limit for reading a record or a signature, in bytes.
 const maxSmallObject = 4 << 20
 
 // parallelReads is how many small objects are read at the same time, to hide the
 // round trips of a remote store.
 const parallelReads = 8
 
-// Catalog is the backups of one named cluster in a store.
+// Catalog gives access to the backups of one named cluster in a store.
 type Catalog struct {
 	Store   storage.Store
-	Cluster string // the user's name for it
+	Cluster string // the name that the user gave the cluster
 	Lineage string // "" for all lineages of the cluster
 
 	// VerifyKeys are the public keys that may have signed a manifest. If there are
@@ -55,36 +55,35 @@ type Catalog struct {
 	// listed, compared with their manifest, and copied.
 	Identities *seal.Identities
 
-	// CacheDir is a private, temporary directory, or "". If it has much room, Fetch keeps each compressed or encrypted snapshot
-	// there in plain form, and reads that file the next time in place of the stored one. The caller removes the directory.
+	// CacheDir is a private, temporary directory for decoded snapshots, or "" for no cache. If there is ample disk
+	// space, Fetch caches each compressed or encrypted snapshot there in plain form. Later calls read the cached file
+	// instead of the store. The caller removes the directory.
 	CacheDir string
 
-	// Connect connects to the live cluster, for the methods that get only its status. If it is nil, they compare counters alone,
-	// and cannot tell a cluster from its clone.
+	// Connect connects to the live cluster. Methods that are given only the cluster's status use it to compare keys. If
+	// Connect is nil, they compare only raft counters and revisions, and cannot distinguish a cluster from its clone.
 	Connect func(context.Context) (*Cluster, error)
 
-	// MayAct is called right before a save into this catalog, or a copy from it, writes
-	// the manifest. If it returns an error, there is no backup. It may be nil.
+	// MayAct is an optional hook that can cancel a save into this catalog or a copy from it. It is called right before
+	// the manifest is written. If it returns an error, the backup is not created.
 	MayAct func() error
 
-	// Now is the clock that reports whether a backup is dated in the future. If it is
-	// nil, no backup is.
+	// Now returns the current time, which is used to detect backups dated in the future. A nil Now disables this check.
 	Now func() time.Time
 
-	// Log gets a warning if newer backups than "latest" are suspicious. It may be nil.
+	// Log receives a warning if "latest" skips newer, suspicious backups. It may be nil.
 	Log *slog.Logger
 
-	// Progress is called with the progress of a Fetch in plain bytes, and of a Copy in
-	// stored bytes. It may be nil.
+	// Progress reports the progress of Fetch and Copy. Fetch counts decoded bytes, and Copy counts stored bytes. It may be nil.
 	Progress func(done, total int64)
 }
 
-// Backup is a committed backup: one that has a manifest.
+// Backup is a committed backup. A backup is committed once its manifest is stored.
 type Backup struct {
 	*Manifest
 	prefix  string
-	reports []string // keys, oldest first
-	holds   []string // keys of holds and releases
+	reports []string // object keys, oldest first
+	holds   []string // object keys of holds and releases
 }
 
 // Problem is a backup that cannot be read.
@@ -98,7 +97,7 @@ func backupPrefix(cluster, lineage, id string) string {
 	return path.Join(cluster, lineage, snapshotsDir, id)
 }
 
-// entry has the objects under one id. It may have no manifest.
+// entry groups the objects that are stored under one backup id. The manifest may be missing.
 type entry struct {
 	prefix  string
 	objects []storage.Object
@@ -112,7 +111,7 @@ func (e *entry) committed() bool {
 	return slices.ContainsFunc(e.objects, func(o storage.Object) bool { return o.Key == path.Join(e.prefix, manifestName) })
 }
 
-// below returns the keys in a directory of the entry, in order.
+// keysIn returns the sorted object keys in a subdirectory of the entry.
 func (e *entry) below(dir string) []string {
 	var keys []string
 	for _, o := range e.objects {
@@ -123,15 +122,13 @@ func (e *entry) below(dir string) []string {
 	return keys
 }
 
-// ErrForeign means that a part of a store has too many objects of others to look for
-// backups among them.
+// ErrForeign means that the search for backups was abandoned because the store has too many unrelated objects.
 var ErrForeign = errors.New("found many unrelated objects in the store, but no backups")
 
-// maxForeign is how many objects of others are listed in a row: ten requests to S3.
+// maxForeign is the number of consecutive unrelated objects after which a search gives up. It equals ten S3 list requests.
 const maxForeign = 10_000
 
-// isOurs reports whether a key has the form of a backup's, a log's or a job's. It was split at the
-// slashes.
+// isEtcdhaKey reports whether an object key belongs to a backup, a change log or a job. parts is the key split at slashes.
 func isOurs(parts []string) bool {
 	return len(parts) >= 4 && (parts[1] == jobsDir || parts[2] == snapshotsDir || parts[2] == changelog.Dir)
 }
@@ -144,10 +141,12 @@ func (c *Catalog) entries(ctx context.Context, prefix string) ([]*entry, error) 
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", c.Store, err)
 		}
+
 		parts := strings.Split(object.Key, "/")
 		if len(parts) < 5 || parts[2] != snapshotsDir {
-			continue // of others, or not a backup
+			continue // not part of a backup
 		}
+
 		dir := path.Join(parts[:4]...)
 		if len(all) == 0 || all[len(all)-1].prefix != dir {
 			all = append(all, &entry{prefix: dir})
@@ -155,13 +154,14 @@ func (c *Catalog) entries(ctx context.Context, prefix string) ([]*entry, error) 
 		last := all[len(all)-1]
 		last.objects = append(last.objects, object)
 	}
+
 	return all, nil
 }
 
-// prefix begins the keys of the catalog's backups.
+// prefix returns the key prefix of the catalog's backups.
 func (c *Catalog) prefix() string { return path.Join(c.Cluster, c.Lineage) + "/" }
 
-// List returns the committed backups, oldest first, and those that cannot be read.
+// List returns the readable backups, oldest first, and a Problem for each unreadable backup.
 func (c *Catalog) List(ctx context.Context) ([]*Backup, []Problem, error) {
 	listed, err := c.Index(ctx)
 	if err != nil {
@@ -186,8 +186,8 @@ func byStart(a, b *Backup) int {
 	return cmp.Or(a.Started.Compare(b.Started), strings.Compare(a.prefix, b.prefix))
 }
 
-// Clusters returns the names of the clusters that the store has backups of. After
-// [maxForeign] other objects in a row, it returns those that it has found, and [ErrForeign].
+// Clusters returns the names of the clusters that have backups in the store. If it meets more than [maxForeign]
+// unrelated objects in a row, it returns the names found so far along with [ErrForeign].
 func (c *Catalog) Clusters(ctx context.Context) ([]string, error) {
 	var names []string
 	foreign := 0
@@ -195,6 +195,7 @@ func (c *Catalog) Clusters(ctx context.Context) ([]string, error) {
 		if err != nil {
 			return names, fmt.Errorf("list %s: %w", c.Store, err)
 		}
+
 		parts := strings.Split(object.Key, "/")
 		switch {
 		case !isOurs(parts):
@@ -207,17 +208,20 @@ func (c *Catalog) Clusters(ctx context.Context) ([]string, error) {
 		}
 		foreign = 0
 	}
+
 	return names, nil
 }
 
-// readManifests returns the listed backups that can be read, oldest first, and the others.
+// readManifests reads the listed backups. It returns the readable backups, oldest first, and a Problem for each of the rest.
 func (c *Catalog) readManifests(ctx context.Context, listed []Listing) ([]*Backup, []Problem, error) {
 	backups, problems := make([]*Backup, len(listed)), make([]Problem, len(listed))
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelReads)
 	for i, l := range listed {
 		group.Go(func() (err error) {
 			defer fail.Catch(&err)
+
 			b, err := c.Read(ctx, l)
 			switch {
 			case err == nil:
@@ -233,15 +237,17 @@ func (c *Catalog) readManifests(ctx context.Context, listed []Listing) ([]*Backu
 	if err := group.Wait(); err != nil {
 		return nil, nil, err
 	}
+
 	backups = slices.DeleteFunc(backups, func(b *Backup) bool { return b == nil })
 	slices.SortFunc(backups, byStart)
 	return backups, slices.DeleteFunc(problems, func(p Problem) bool { return p.Err == nil }), nil
 }
 
-// unavailable returns the error of a store that lists its objects but returns none
-// of them, or nil. Callers ask only if they could read no backup at all: one object
-// that cannot be read, for lack of a permission or because of a bad disk, must not
-// hide the others.
+// unavailableError returns the first error among problems that is [storage.ErrUnavailable], or nil. It detects a store
+// that lists objects but does not return them.
+//
+// A listing should fail with this error only if no backup was readable. A single object may be unreadable because of a
+// missing permission or a bad disk, and must not hide the other backups.
 func unavailable(problems []Problem) error {
 	for _, p := range problems {
 		if errors.Is(p.Err, storage.ErrUnavailable) {
@@ -257,6 +263,7 @@ func (c *Catalog) readManifest(ctx context.Context, prefix string) (*Manifest, [
 	if err != nil {
 		return nil, nil, err
 	}
+
 	m, err := parseManifest(data, path.Base(prefix))
 	if err != nil {
 		return nil, nil, err
@@ -265,9 +272,11 @@ func (c *Catalog) readManifest(ctx context.Context, prefix string) (*Manifest, [
 		return nil, nil, fail.Verificationf("the manifest belongs to %s/%s, but is stored under %s",
 			m.Cluster.Name, m.Cluster.Lineage, prefix)
 	}
+
 	if len(c.VerifyKeys) == 0 {
 		return m, data, nil
 	}
+
 	signature, err := c.readSmall(ctx, path.Join(prefix, signatureName))
 	if errors.Is(err, storage.ErrNotExist) {
 		return nil, nil, fail.As(fail.ErrVerification, errUnsigned)
@@ -284,6 +293,7 @@ func (c *Catalog) readSmall(ctx context.Context, key string) ([]byte, error) {
 		return nil, err
 	}
 	defer r.Close()
+
 	data, err := io.ReadAll(io.LimitReader(r, maxSmallObject+1))
 	if err == nil && len(data) > maxSmallObject {
 		err = fail.Verificationf("%s is too large", key)
@@ -291,8 +301,8 @@ func (c *Catalog) readSmall(ctx context.Context, key string) ([]byte, error) {
 	return data, err
 }
 
-// record reads the bytes of a record or a manifest. It is [storage.Lasting]: another
-// instance may already rely on the object when the one that puts it stops waiting.
+// recordReader supplies the bytes of a record or a manifest to Put. It implements [storage.Lasting], because another
+// etcdha instance may already rely on the object when the writer gives up waiting for the Put.
 type record struct{ *bytes.Reader }
 
 func newRecord(data []byte) record { return record{bytes.NewReader(data)} }
@@ -300,13 +310,14 @@ func newRecord(data []byte) record { return record{bytes.NewReader(data)} }
 // Lasting implements [storage.Lasting].
 func (record) Lasting() {}
 
-// putRecord puts a record and reads it back. A hold, for example, must not depend on a
-// store that confirms what it has not kept.
+// putRecord stores v as a record and reads it back. A store may acknowledge a write that it has lost, and the loss of a
+// record such as a hold must not go unnoticed.
 func (c *Catalog) putRecord(ctx context.Context, key string, v any) error {
 	data, err := encodeRecord(v)
 	if err != nil {
 		return err
 	}
+
 	if err := c.Store.Put(ctx, key, newRecord(data)); err != nil {
 		return err
 	}

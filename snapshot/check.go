@@ -18,8 +18,8 @@ const (
 	NotAsked      Verdict = "not-asked"
 )
 
-// Rungs of the verification ladder, from the bottom. docs/verification.md says
-// what each proves and does not prove.
+// The names of the verification checks, called rungs, starting with the most basic. docs/verification.md says what each
+// check proves and does not prove.
 const (
 	RungReports   = "reports"
 	RungStored    = "stored bytes"
@@ -27,23 +27,27 @@ const (
 	RungStructure = "structure"
 	RungRecords   = "records"
 	RungLive      = "live"
-	RungFiles     = "files" // those that are kept beside the snapshot
+	RungFiles     = "files" // checks the host files in the backup
 
-	RungEncryption = "encryption" // the kept files decrypt the objects; only in a rehearsal
+	// RungEncryption checks that the keys in the backup's host files decrypt the Kubernetes objects. Only a rehearsal runs it.
+	RungEncryption = "encryption"
 )
 
 // Check is the result of one check.
 type Check struct {
-	Name    string  `json:"name"` // a rung, or a stage of a rehearsal
+	Name    string  `json:"name"` // a Rung constant, or the name of a rehearsal stage
 	Verdict Verdict `json:"verdict"`
 	Detail  string  `json:"detail"`
-	Seconds float64 `json:"seconds"` // duration
+	Seconds float64 `json:"seconds"` // how long the check took
 
-	// LacksKeys is set if the kept files do not decrypt every object. The verdict is then NotComparable: after a Mismatch, every
-	// version would take the snapshot for damaged, and would neither choose nor keep it.
+	// LacksKeys is set if the keys in the backup's host files do not decrypt every Kubernetes object. The verdict in
+	// this case is NotComparable. A Mismatch would make every etcdha version treat the snapshot as damaged, and neither
+	// select nor keep it.
 	LacksKeys bool `json:"lacksKeys,omitempty"`
-	// FilesUnread is set if no key was tried, because the kept files could not be read.
+
+	// FilesUnread is set if no decryption key was tried because the backup's host files could not be read.
 	FilesUnread bool `json:"filesUnread,omitempty"`
+
 	// Hint says what to do about a Mismatch. It may be "", and is not stored.
 	Hint string `json:"-"`
 }
@@ -51,24 +55,25 @@ type Check struct {
 // Checks are the checks of a verification or a rehearsal, in order.
 type Checks []Check
 
-// Err returns [fail.ErrVerification] if a check found a mismatch, and else nil.
+// Err returns [fail.ErrVerification] if a check found a mismatch, and nil otherwise.
 func (cs Checks) Err() error {
 	var errs []error
 	for _, c := range cs {
 		if c.Verdict != Mismatch {
 			continue
 		}
+
 		err := fmt.Errorf("%s: %s", c.Name, c.Detail)
 		if c.Hint != "" {
 			err = fail.WithHint(err, "%s", c.Hint)
 		}
 		errs = append(errs, err)
 	}
+
 	return fail.As(fail.ErrVerification, errors.Join(errs...))
 }
 
-// ContentErr is like [Checks.Err], but ignores damaged reports, holds and files: the
-// snapshot can still be restored.
+// ContentErr is like [Checks.Err], but ignores damaged reports, holds and host files, which do not prevent a restore.
 func (cs Checks) ContentErr() error {
 	return slices.DeleteFunc(slices.Clone(cs), func(c Check) bool { return c.Name == RungReports || c.Name == RungFiles }).Err()
 }

@@ -18,11 +18,10 @@ import (
 
 // Copied is the result of a copy.
 type Copied struct {
-	Data  bool // the snapshot was copied; false if the store had it already
+	Data  bool // true if the snapshot was copied, false if the destination already had it
 	Added int  // number of reports and holds copied
 
-	// Damaged names the records that were not copied because they are damaged. The
-	// backup itself was copied.
+	// Damaged describes the reports and holds that were skipped because they are damaged. The backup itself was copied.
 	Damaged error
 }
 
@@ -40,14 +39,16 @@ func (c *Catalog) Copy(ctx context.Context, b *Backup, to storage.Store) (Copied
 // CopyWith is [Catalog.Copy] with options.
 func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o CopyOptions) (Copied, error) {
 	target := &Catalog{Store: to, Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage, VerifyKeys: c.VerifyKeys, Identities: c.Identities, MayAct: c.MayAct}
+
 	var out Copied
 	there := false
 	again, manifest, err := c.readManifest(ctx, b.prefix)
 	if err == nil {
-		// The data is compared with the manifest that is copied.
+		// Check the data against the manifest that was just read, because the destination gets that manifest.
 		b = &Backup{Manifest: again, prefix: b.prefix, reports: b.reports, holds: b.holds}
 		there, err = c.isThere(ctx, b, target, o)
 	}
+
 	switch {
 	case err != nil:
 	case there:
@@ -57,6 +58,7 @@ func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o C
 	default:
 		out, err = c.copyUnchanged(ctx, b, target, manifest)
 	}
+
 	if err == nil && o.Recipients != nil {
 		err = target.removePlain(ctx, b)
 	}
@@ -66,8 +68,8 @@ func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o C
 	return out, nil
 }
 
-// isThere reports whether the other store has the backup. It may be compressed or encrypted
-// differently there, by a save to both or a copy that encrypted it.
+// existsIn reports whether the destination already has the backup. Compression and encryption may differ between the
+// stores, after a save to both stores or a copy that encrypted the backup.
 func (c *Catalog) isThere(ctx context.Context, b *Backup, to *Catalog, o CopyOptions) (bool, error) {
 	there, _, err := to.readManifest(ctx, b.prefix)
 	switch {
@@ -81,12 +83,14 @@ func (c *Catalog) isThere(ctx context.Context, b *Backup, to *Catalog, o CopyOpt
 		return false, fail.WithHint(fail.Unsafef("the backup already exists in the destination, but is not encrypted to the "+
 			"requested recipients"), "copy it to another directory or prefix")
 	}
+
 	err = to.checkPresent(ctx, &Backup{Manifest: there, prefix: b.prefix})
 	if err == nil && b.Files != nil && there.Files != nil && *there.Files == *b.Files {
 		if _, err = to.readFiles(ctx, b); errors.Is(err, fail.ErrVerification) {
-			err = c.copyFiles(ctx, b, to) // an older version copies only the snapshot
+			err = c.copyFiles(ctx, b, to) // older etcdha versions did not copy the host files
 		}
 	}
+
 	return err == nil, err
 }
 
@@ -96,40 +100,44 @@ func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, man
 		return out, err
 	}
 	out.Data = true
+
 	if out.Added, out.Damaged, err = c.copyRecords(ctx, b, to); err != nil {
 		return out, err
 	}
 	return out, c.copyManifest(ctx, b, to, manifest)
 }
 
-// leftThere adds the hint for an object that is in the way.
+// withLeftoverHint adds a hint to err about how to remove a leftover object that blocks a copy.
 func (c *Catalog) leftThere(err error) error {
 	return fail.WithHint(err, "this object is left over from a failed copy or save, and is not listed as a backup. For now, copy to "+
 		"another directory or prefix. After a day, and once any Object Lock has expired, remove the object with: etcdha snapshot prune "+
 		"--apply --store %s", text.Quote(c.Store.String()))
 }
 
-// copyData copies the data object and the files.
+// copyData copies the data object and the host files.
 func (c *Catalog) copyData(ctx context.Context, b *Backup, to *Catalog) error {
 	stored, err := c.openChecked(ctx, b)
 	if err != nil {
 		return err
 	}
 	defer stored.Close()
+
 	err = to.Store.Put(ctx, path.Join(b.prefix, b.Stored.Name), stored)
-	if err != nil && !errors.Is(err, storage.ErrExist) { // an interrupted copy may have put it already
+	if err != nil && !errors.Is(err, storage.ErrExist) { // an interrupted copy may have stored the object already
 		return err
 	}
+
 	if err := to.CheckStored(ctx, b); err != nil {
 		return to.leftThere(fmt.Errorf("read back: %w", err))
 	}
+
 	if err := c.copyFiles(ctx, b, to); err != nil {
 		return fmt.Errorf("copy files: %w", err)
 	}
 	return nil
 }
 
-// checkPresent looks for the data of a backup in the listing, without reading it.
+// checkPresent checks that the store lists the backup's data object with the right size. It does not read the object.
 func (c *Catalog) checkPresent(ctx context.Context, b *Backup) error {
 	key := path.Join(b.prefix, b.Stored.Name)
 	for o, err := range c.Store.List(ctx, key) {
@@ -140,11 +148,12 @@ func (c *Catalog) checkPresent(ctx context.Context, b *Backup) error {
 			return nil
 		}
 	}
+
 	return fail.WithHint(fail.Verificationf("the backup exists in the destination, but its data is missing or has the wrong size"),
 		"remove the damaged objects by hand; to find them, run: etcdha snapshot verify %s --store %s", b.ID, text.Quote(c.Store.String()))
 }
 
-// copyRecords copies the missing reports and holds. damaged names those that it skips.
+// copyRecords copies the reports and holds that the destination lacks. It skips damaged records and describes them in damaged.
 func (c *Catalog) copyRecords(ctx context.Context, b *Backup, to *Catalog) (added int, damaged, err error) {
 	there := make(map[string]bool)
 	for o, err := range to.Store.List(ctx, b.prefix+"/") {
@@ -153,10 +162,12 @@ func (c *Catalog) copyRecords(ctx context.Context, b *Backup, to *Catalog) (adde
 		}
 		there[o.Key] = true
 	}
+
 	for _, key := range slices.Concat(b.reports, b.holds) {
 		if there[key] {
 			continue
 		}
+
 		data, err := c.readRecord(ctx, b, key)
 		if err == nil {
 			err = to.putSame(ctx, key, data)
@@ -170,6 +181,7 @@ func (c *Catalog) copyRecords(ctx context.Context, b *Backup, to *Catalog) (adde
 			added++
 		}
 	}
+
 	return added, damaged, nil
 }
 
@@ -180,22 +192,26 @@ func (c *Catalog) copyManifest(ctx context.Context, b *Backup, to *Catalog, mani
 	if err != nil && !errors.Is(err, storage.ErrNotExist) {
 		return err
 	}
-	if len(c.VerifyKeys) > 0 { // the signature was read again, and this one is copied
+
+	// Verify the signature again, because it was read a second time and these bytes are copied.
+	if len(c.VerifyKeys) > 0 {
 		if err := checkSignature(c.VerifyKeys, manifest, signature); err != nil {
 			return err
 		}
 	}
+
 	return to.putManifest(ctx, b, manifest, signature)
 }
 
-// checkNotSwept removes a new manifest if a prune has just removed its data as a
-// leftover. The prune checks for the manifest as well, so that one of the two notices;
-// see [Catalog.removeUncommitted].
+// checkNotSwept checks that the backup's data still exists after its manifest was written. If a concurrent prune has
+// removed the data as a leftover, checkNotSwept deletes the manifest. The prune makes the matching check, so at least
+// one side detects the race; see [Catalog.removeUncommitted].
 func (c *Catalog) checkNotSwept(ctx context.Context, b *Backup) error {
 	key := path.Join(b.prefix, b.Stored.Name)
 	if store, ok := c.Store.(storage.Ranger); ok && store.ReadRange(ctx, key, make([]byte, 1), 0) == nil {
-		return nil // Open would begin a download, which is billed
+		return nil // avoids Open, which would start a billed download
 	}
+
 	data, err := c.Store.Open(ctx, key)
 	if err == nil {
 		data.Close()
@@ -204,14 +220,15 @@ func (c *Catalog) checkNotSwept(ctx context.Context, b *Backup) error {
 	if !errors.Is(err, storage.ErrNotExist) {
 		return err
 	}
+
 	return errors.Join(errSwept, c.Store.Delete(ctx, path.Join(b.prefix, manifestName)))
 }
 
 // errSwept means that a prune has removed an upload that was still in progress.
 var errSwept = errors.New("a concurrent prune removed the data during the upload: try again")
 
-// putSame puts data, unless the object exists with the same content. It always reads the
-// object back, because a store may confirm a put and change the data.
+// putAndCheck stores data under key. An existing object with the same content is not an error. It always reads the
+// object back, because a store may acknowledge a write and still corrupt the data.
 func (c *Catalog) putSame(ctx context.Context, key string, data []byte) error {
 	err := c.Store.Put(ctx, key, newRecord(data))
 	if err != nil && !errors.Is(err, storage.ErrExist) {
@@ -228,7 +245,7 @@ func (c *Catalog) holdsSame(ctx context.Context, key string, data []byte) error 
 	return err
 }
 
-// openChecked opens the data object of a backup to copy it.
+// openChecked opens the data object of a backup. The reader verifies the data against the manifest.
 func (c *Catalog) openChecked(ctx context.Context, b *Backup) (*checkedReader, error) {
 	stored, err := c.openStored(ctx, b)
 	if err != nil {
@@ -237,8 +254,8 @@ func (c *Catalog) openChecked(ctx context.Context, b *Backup) (*checkedReader, e
 	return &checkedReader{Closer: stored, r: progress.Reader(ctx, stored, b.Stored.Size, c.Progress), b: b, meter: seal.NewMeter()}, nil
 }
 
-// checkedReader returns io.EOF only if it has read exactly the bytes that the manifest
-// describes, and else an error, so that no other data becomes an object.
+// checkedReader reads a data object and verifies it against the manifest. On a mismatch, it returns an error instead of
+// io.EOF, so that an upload of wrong data never completes.
 type checkedReader struct {
 	io.Closer
 	r     io.Reader

@@ -18,15 +18,16 @@ import (
 
 // CopyOptions are the options of [Catalog.CopyWith].
 type CopyOptions struct {
-	// Recipients can decrypt the copy; nil copies a backup as it is. A backup that is encrypted
-	// to others is decrypted on the way, which takes an identity of the catalog.
+	// Recipients are the public keys to which the copy is encrypted. If nil, the backup is copied unchanged.
+	// Re-encrypting a backup that has other recipients requires a matching key in [Catalog.Identities].
 	Recipients *seal.Recipients
-	// SignKey signs the copy of a signed backup if it is encrypted on the way: its manifest is a
-	// new one. Who has signed the backup is checked before.
+
+	// SignKey signs the new manifest that results when a signed backup is encrypted during the copy. The original
+	// signature is verified first.
 	SignKey ed25519.PrivateKey
 }
 
-// changes reports whether a copy of b has to be encrypted on the way.
+// needsEncryption reports whether b must be encrypted or re-encrypted to match o.Recipients.
 func (o *CopyOptions) changes(b *Backup) bool {
 	if o.Recipients == nil || b.Encryption == nil {
 		return o.Recipients != nil
@@ -34,8 +35,8 @@ func (o *CopyOptions) changes(b *Backup) bool {
 	return !slices.Equal(slices.Sorted(slices.Values(b.Encryption.Recipients)), slices.Sorted(slices.Values(o.Recipients.Fingerprints())))
 }
 
-// copyEncrypted copies a backup, and encrypts it on the way. Its id, its snapshot and its
-// records stay the same. The copy has a manifest of its own.
+// copyEncrypted copies a backup and encrypts it to o.Recipients. The copy has the same id, snapshot and records, but a
+// new manifest.
 func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, manifest []byte, o CopyOptions) (out Copied, err error) {
 	if !c.CanOpen(b) {
 		return out, fmt.Errorf("cannot re-encrypt the backup to different recipients: %w", needsIdentity(b, seal.ErrNoIdentity))
@@ -44,14 +45,17 @@ func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, man
 	if err != nil {
 		return out, err
 	}
+
 	m := *b.Manifest
 	m.Encryption, m.Files = &Encryption{Format: encryptionFormat, Recipients: o.Recipients.Fingerprints()}, nil
-	m.Installation = nil // it is for the old recovery key
+	m.Installation = nil // it is encrypted to the old recovery key
 	copied := &Backup{Manifest: &m, prefix: b.prefix}
+
 	if err := c.encryptData(ctx, b, to, copied, o.Recipients); err != nil {
 		return out, err
 	}
 	out.Data = true
+
 	err = c.encryptFiles(ctx, b, to, copied, o.Recipients)
 	if err == nil {
 		out.Added, out.Damaged, err = c.copyRecords(ctx, b, to)
@@ -60,11 +64,12 @@ func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, man
 		to.discard(ctx, copied)
 		return out, err
 	}
+
 	return out, to.commit(ctx, copied, key)
 }
 
-// removePlain removes the data that an interrupted copy without encryption has left beside an encrypted backup. No prune
-// would, before it removes the backup.
+// removePlain deletes unencrypted data that an interrupted copy has left in the directory of an encrypted backup. A
+// prune would delete this data only together with the backup.
 func (c *Catalog) removePlain(ctx context.Context, b *Backup) error {
 	for o, err := range c.Store.List(ctx, path.Join(b.prefix, dataStem)) {
 		if err != nil {
@@ -73,16 +78,18 @@ func (c *Catalog) removePlain(ctx context.Context, b *Backup) error {
 		if strings.HasSuffix(o.Key, ".age") {
 			continue
 		}
+
 		if err := c.Store.Delete(ctx, o.Key); err != nil {
 			return fail.WithHint(fmt.Errorf("cannot delete the unencrypted data left by an interrupted copy: %w", err),
 				"in %s, delete %s", c.Store, o.Key)
 		}
 	}
+
 	return nil
 }
 
-// keyForCopy returns the key that signs the new manifest of a signed backup, and nil for any other backup: only who
-// takes a backup can say that it is genuine.
+// keyForCopy returns the key that signs the manifest of the copy, after verifying the original signature. It returns
+// nil for an unsigned backup, because only the creator of a backup can vouch for it.
 func (c *Catalog) keyForCopy(ctx context.Context, b *Backup, manifest []byte, key ed25519.PrivateKey) (ed25519.PrivateKey, error) {
 	signature, err := c.readSmall(ctx, path.Join(b.prefix, signatureName))
 	switch {
@@ -93,6 +100,7 @@ func (c *Catalog) keyForCopy(ctx context.Context, b *Backup, manifest []byte, ke
 	case key == nil:
 		return nil, fail.WithHint(fail.Usagef("the backup is signed, so a newly encrypted copy needs a new signature"), "give --sign-key")
 	}
+
 	keys := c.VerifyKeys
 	if len(keys) == 0 {
 		keys = []ed25519.PublicKey{key.Public().(ed25519.PublicKey)}
@@ -103,29 +111,32 @@ func (c *Catalog) keyForCopy(ctx context.Context, b *Backup, manifest []byte, ke
 	return key, nil
 }
 
-// encryptData copies the data object, and reads it back.
+// encryptData writes an encrypted copy of the data object to the destination and reads it back.
 func (c *Catalog) encryptData(ctx context.Context, b *Backup, to *Catalog, copied *Backup, recipients *seal.Recipients) error {
 	stored, err := c.openChecked(ctx, b)
 	if err != nil {
 		return err
 	}
 	defer stored.Close()
+
 	reader, err := c.encrypt(ctx, b, stored, b.Stored.Size, recipients)
 	if err != nil {
 		return err
 	}
 	defer reader.Close()
+
 	sealed := &sealedReader{Reader: reader}
 	copied.Stored = StoredObject{Name: dataName(copied.format())}
 	err = to.Store.Put(ctx, path.Join(copied.prefix, copied.Stored.Name), sealed)
 	switch {
-	case errors.Is(err, storage.ErrExist): // each encryption is another one, so that no copy can continue it
+	case errors.Is(err, storage.ErrExist): // the copy cannot resume, because each encryption yields different bytes
 		return to.leftThere(err)
 	case errors.Is(err, seal.ErrNoIdentity):
 		return needsIdentity(b, err)
 	case err != nil:
 		return err
 	}
+
 	copied.Stored.Sum = sealed.Sum()
 	if !sealed.ended {
 		err = errPutEarly
@@ -138,7 +149,8 @@ func (c *Catalog) encryptData(ctx context.Context, b *Backup, to *Catalog, copie
 	return err
 }
 
-// encrypt returns what is stored of b, encrypted to recipients. What is inside of the encryption stays as it is.
+// encrypt returns a reader that encrypts a stored object of b to recipients. It first decrypts the object if necessary,
+// and leaves the compression unchanged.
 func (c *Catalog) encrypt(ctx context.Context, b *Backup, stored io.Reader, size int64, recipients *seal.Recipients) (*seal.Reader, error) {
 	opened, err := seal.Open(stored, seal.Format{Compression: seal.None, Encrypted: b.Encryption != nil}, c.Identities)
 	if err != nil {
@@ -147,15 +159,17 @@ func (c *Catalog) encrypt(ctx context.Context, b *Backup, stored io.Reader, size
 	return seal.NewReader(ctx, opened, size, seal.Options{Compression: seal.None, Recipients: recipients})
 }
 
-// encryptFiles copies the files, if there are any.
+// encryptFiles writes a re-encrypted copy of the backup's host files, if any, to the destination.
 func (c *Catalog) encryptFiles(ctx context.Context, b *Backup, to *Catalog, copied *Backup, recipients *seal.Recipients) error {
 	if b.Files == nil {
 		return nil
 	}
+
 	stored, err := c.readFiles(ctx, b)
 	if err != nil {
 		return err
 	}
+
 	reader, err := c.encrypt(ctx, b, bytes.NewReader(stored), b.Files.Size, recipients)
 	if err != nil {
 		return err
@@ -165,16 +179,17 @@ func (c *Catalog) encryptFiles(ctx context.Context, b *Backup, to *Catalog, copi
 	if err != nil {
 		return err
 	}
+
 	copied.Files = new(*b.Files)
 	copied.Files.Sum = reader.Sum()
 	return to.putSame(ctx, path.Join(copied.prefix, filesName), sealed)
 }
 
-// discard removes the encrypted objects of a failed copy, as far as the store allows. Otherwise they would be in the way
-// of the next one for a day.
+// discard tries to delete the encrypted objects of a failed copy. If they remain, they block the next copy for a day.
 func (c *Catalog) discard(ctx context.Context, copied *Backup) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
 	defer cancel()
+
 	_ = c.Store.Delete(ctx, path.Join(copied.prefix, copied.Stored.Name))
 	if copied.Files != nil {
 		_ = c.Store.Delete(ctx, path.Join(copied.prefix, copied.Files.Name))

@@ -8,19 +8,20 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// hasCorruptAlarm reports whether the errors in Status include the alarm, such as
-// "memberID:1234 alarm:CORRUPT". It ignores the id: the alarm may name a good member, or none.
+// hasCorruptAlarm reports whether the member's status lists a CORRUPT alarm, such as "memberID:1234 alarm:CORRUPT". It
+// ignores the member id, because the alarm may name a healthy member or no member.
 func (m *Member) hasCorruptAlarm() bool {
 	return slices.ContainsFunc(m.Status.Errors, func(e string) bool { return strings.Contains(e, "alarm:CORRUPT") })
 }
 
-// withoutCorrupt returns the members that hold the same data as a majority of the voters, if a
-// CORRUPT alarm is on. If there is no such majority, any member may be wrong, and the error is
+// withoutCorrupt filters out the members that may be corrupt. While a CORRUPT alarm is active, it keeps only members
+// whose data matches a majority of the voters. Without such a majority, any member may be corrupt, and the error is
 // [fail.ErrUnsafe].
 func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Member, error) {
 	if !slices.ContainsFunc(members, (*Member).hasCorruptAlarm) {
 		return members, nil
 	}
+
 	right := c.majority(ctx)
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -31,6 +32,7 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 			"compare the members: etcdha member status --hash\nsave the data of one member: etcdha snapshot save FILE --emergency "+
 				"--endpoints=URL")
 	}
+
 	return slices.DeleteFunc(members, func(m *Member) bool {
 		wrong := !slices.Contains(right, m.ID)
 		if wrong {
@@ -41,15 +43,17 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 	}), nil
 }
 
-// majority returns the voters that hold the same data, if they are a majority. It asks all voters, one at
-// a time, including those that are not among the endpoints. It can compare their newest hashes, because
-// etcd writes nothing while the alarm is on.
+// majority returns the ids of a majority of voters with identical data, or nil if there is no such majority. It queries
+// all voters one at a time, even voters that are not among the endpoints. Their current hashes are comparable, because
+// etcd accepts no writes during a CORRUPT alarm.
 func (c *Cluster) majority(ctx context.Context) []uint64 {
 	type content struct {
 		hash                uint32
 		revision, compacted int64
 	}
+
 	c.Discover(ctx)
+
 	voters := 0
 	holders := make(map[content][]uint64)
 	for _, listed := range c.list(ctx) {
@@ -57,6 +61,7 @@ func (c *Cluster) majority(ctx context.Context) []uint64 {
 			continue
 		}
 		voters++
+
 		m := c.Member(listed.ID)
 		if m == nil {
 			continue
@@ -66,9 +71,11 @@ func (c *Cluster) majority(ctx context.Context) []uint64 {
 			c.log.Warn("member gives no hash", "member", m.String(), "error", err)
 			continue
 		}
+
 		has := content{resp.Hash, hashedRevision(resp), resp.CompactRevision}
 		holders[has] = append(holders[has], m.ID)
 	}
+
 	for _, ids := range holders {
 		if len(ids) > voters/2 {
 			return ids

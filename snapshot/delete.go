@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
-// PlanDelete returns a plan that removes only one backup. If no policy would remove it, the error is [ErrUnsafe].
+// PlanDelete returns a plan that removes only b. It returns [ErrUnsafe] if every retention policy would keep b.
 func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*PrunePlan, error) {
 	own := *c
 	own.Lineage = b.Cluster.Lineage
@@ -19,13 +19,16 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 	if err != nil {
 		return nil, err
 	}
+
 	if b.Started.After(now) {
 		if err := p.releaseMisdated(ctx, b, now); err != nil {
 			return nil, err
 		}
 	}
+
 	p.Decisions = slices.DeleteFunc(p.Decisions, func(d PruneDecision) bool { return d.Backup.ID != b.ID })
 	p.Changes = nil
+
 	switch {
 	case len(p.Decisions) == 0:
 		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: its metadata cannot be read", b.ID),
@@ -39,8 +42,8 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 	return p, nil
 }
 
-// releaseMisdated lets a backup go that a prune keeps only for its date in the future. A sound backup with a right date has to
-// replace it, because the wrong clock may be that of this host.
+// releaseMisdated marks b for removal if the plan keeps it only because it is dated in the future. An undamaged,
+// correctly dated backup must be able to replace b, because this host's clock may be the wrong clock.
 func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Time) error {
 	i := slices.IndexFunc(p.Decisions, func(d PruneDecision) bool { return d.Backup.ID == b.ID })
 	lock, err := p.catalog.Locked(ctx, b)
@@ -50,8 +53,11 @@ func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Tim
 	if held, err := p.catalog.held(ctx, b); held || err != nil {
 		return err
 	}
+
 	others := *p.catalog
-	if others.IsFarFuture(b.Started) { // otherwise its lineage may be the newest, whatever the revisions of earlier ones
+	// Search other lineages only if b is far in the future. Otherwise b may belong to the newest lineage, even if
+	// earlier lineages have higher revisions.
+	if others.IsFarFuture(b.Started) {
 		others.Lineage = ""
 	}
 	found, err := others.Find(ctx, Search{Ref: Latest, AnyLineage: true, Skip: func(l Listing) bool { return l.began().After(now) }})
@@ -61,6 +67,7 @@ func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Tim
 	if err != nil {
 		return err
 	}
+
 	damaged, err := others.FoundDamaged(ctx, found.Backup)
 	replaces := found.Backup.ID != b.ID && found.Backup.Revision >= b.Revision
 	if err == nil && !damaged && replaces {

@@ -17,10 +17,11 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Fetch writes the plain snapshot of a backup to w, including the digest trailer, and
-// compares the stored and the plain bytes with the manifest. If it returns an error, do
-// not use what it has written. Damage is [fail.ErrVerification]. If no identity can
-// decrypt the backup, the error is [seal.ErrNoIdentity]. See also [Catalog.CacheDir].
+// Fetch writes the plain snapshot of a backup to w, including the digest trailer. It verifies both the stored and the
+// decoded bytes against the manifest. After an error, discard the output.
+//
+// Fetch returns [fail.ErrVerification] if the backup is damaged, and [seal.ErrNoIdentity] if no identity can decrypt
+// it. See also [Catalog.CacheDir].
 func (c *Catalog) Fetch(ctx context.Context, b *Backup, w io.Writer) error {
 	if !c.CanOpen(b) {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, needsIdentity(b, seal.ErrNoIdentity))
@@ -37,6 +38,7 @@ func (c *Catalog) fetchStored(ctx context.Context, b *Backup, w io.Writer) error
 		return err
 	}
 	defer stored.Close()
+
 	if to, ok := w.(*dbcopy.File); ok {
 		if from := stored.plainFile(b); from != nil {
 			return c.copyPlain(ctx, b, to, from)
@@ -45,33 +47,38 @@ func (c *Catalog) fetchStored(ctx context.Context, b *Backup, w io.Writer) error
 	return c.decode(ctx, b, stored, w, newPlainCheck(b.DB))
 }
 
-// A snapshotCheck judges the plain snapshot that was written to it.
+// A snapshotCheck verifies the plain snapshot that was written to it.
 type snapshotCheck interface {
 	io.Writer
 	check() error
 }
 
-// decode writes the plain snapshot of a stored object to w. It compares the object with the manifest, and lets plain judge the snapshot.
+// decode decrypts and decompresses a stored object into w. It verifies the stored bytes against the manifest, and the
+// decoded bytes with the given snapshotCheck.
 func (c *Catalog) decode(ctx context.Context, b *Backup, stored io.Reader, w io.Writer, plain snapshotCheck) error {
 	opened, err := seal.Open(stored, b.format(), c.Identities)
 	if err != nil {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, err)
 	}
 	defer opened.Close()
+
 	size := b.DB.Size + dbfile.DigestSize
 	r := progress.Reader(ctx, opened, size, c.Progress)
-	copyErr := copyAhead(io.MultiWriter(w, plain), io.LimitReader(r, size+1)) // one more byte shows that it is too long
+	copyErr := copyAhead(io.MultiWriter(w, plain), io.LimitReader(r, size+1)) // the extra byte detects oversized data
 	noIdentity := errors.Is(copyErr, seal.ErrNoIdentity)
 	if copyErr != nil && !noIdentity && !errors.Is(copyErr, seal.ErrDamaged) {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, copyErr)
 	}
-	sum, err := opened.Sum() // also without an identity: a damaged header looks like one for another key
+
+	// Check the stored bytes even if no identity matched, because a damaged header also looks like a wrong key.
+	sum, err := opened.Sum()
 	if err != nil {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, err)
 	}
 	if err := checkStored(b, sum); err != nil {
 		return err
 	}
+
 	if noIdentity {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, needsIdentity(b, copyErr))
 	}
@@ -84,12 +91,13 @@ func (c *Catalog) decode(ctx context.Context, b *Backup, stored io.Reader, w io.
 	return nil
 }
 
-// copyPlain is Fetch of an object that is the snapshot itself. Its size, digest and trailer prove every stored byte,
-// so the hash of the whole object is not computed.
+// copyPlain implements Fetch for a file that is neither compressed nor encrypted. It does not hash the object as a
+// whole, because the checks of size, digest and trailer already cover every byte.
 func (c *Catalog) copyPlain(ctx context.Context, b *Backup, to *dbcopy.File, from *os.File) error {
 	if err := dbcopy.Copy(ctx, to, from, 0, b.DB.Size+dbfile.DigestSize, c.Progress); err != nil {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, err)
 	}
+
 	digest, err := to.CheckedDigest()
 	if err == nil {
 		err = checkDigest(digest[:], b.DB)
@@ -100,17 +108,18 @@ func (c *Catalog) copyPlain(ctx context.Context, b *Backup, to *dbcopy.File, fro
 	return nil
 }
 
-// fill is Fetch to an empty spool.
+// fetchToSpool fetches the plain snapshot of b into an empty spool.
 func (c *Catalog) fill(ctx context.Context, b *Backup, spool *Spool) error {
 	if !b.isPlain() {
 		return c.Fetch(ctx, b, spool)
 	}
+
 	file := spool.hashed(ctx, b.Stored.Size)
 	defer file.Stop()
 	return spool.explain(c.Fetch(ctx, b, file))
 }
 
-// needsIdentity adds a hint with the keys that can decrypt the backup, and how to find them among others.
+// withIdentityHint adds a hint to err that lists the fingerprints of the keys that can decrypt b.
 func needsIdentity(b *Backup, err error) error {
 	if b.Encryption == nil {
 		return err
@@ -121,14 +130,15 @@ func needsIdentity(b *Backup, err error) error {
 		strings.Join(b.Encryption.Recipients, ", "))
 }
 
-// CheckStored compares the stored object of a backup with the manifest. It needs no
-// identity. Damage is [fail.ErrVerification].
+// CheckStored verifies the stored object of a backup against the manifest. It needs no identity. It returns
+// [fail.ErrVerification] if the object is damaged.
 func (c *Catalog) CheckStored(ctx context.Context, b *Backup) error {
 	stored, err := c.openStored(ctx, b)
 	if err != nil {
 		return err
 	}
 	defer stored.Close()
+
 	meter := seal.NewMeter()
 	if _, err := io.Copy(meter, progress.Reader(ctx, stored, b.Stored.Size, c.Progress)); err != nil {
 		return fmt.Errorf("read backup %s: %w", b.ID, err)
@@ -136,8 +146,7 @@ func (c *Catalog) CheckStored(ctx context.Context, b *Backup) error {
 	return checkStored(b, meter.Sum())
 }
 
-// CanOpen reports whether a backup is not encrypted, or there are identities that may
-// decrypt it.
+// CanOpen reports whether the backup is unencrypted or the catalog has identities to try on it.
 func (c *Catalog) CanOpen(b *Backup) bool { return b.Encryption == nil || c.Identities != nil }
 
 // Decrypts reports whether one of the identities decrypts a backup. It reads only the beginning of the stored object.
@@ -147,11 +156,13 @@ func (c *Catalog) Decrypts(ctx context.Context, b *Backup) (bool, error) {
 		return false, err
 	}
 	defer stored.Close()
+
 	opened, err := seal.Open(stored, b.format(), c.Identities)
 	if err != nil {
 		return false, err
 	}
 	defer opened.Close()
+
 	_, err = io.ReadFull(opened, make([]byte, 1))
 	if errors.Is(err, seal.ErrNoIdentity) {
 		return false, nil
@@ -159,13 +170,13 @@ func (c *Catalog) Decrypts(ctx context.Context, b *Backup) (bool, error) {
 	return err == nil, err
 }
 
-// storedReader reads the object of a backup.
+// storedReader reads the data object of a backup.
 type storedReader struct {
 	io.Reader
-	io.Closer // as the store has returned it
+	io.Closer // the value that Store.Open returned
 }
 
-// plainFile returns the file of the object, if that is the snapshot itself and has the right size, and nil otherwise.
+// plainFile returns the underlying file if the object is a local, plain snapshot of the expected size. Otherwise it returns nil.
 func (s *storedReader) plainFile(b *Backup) *os.File {
 	f, ok := s.Closer.(*os.File)
 	if !ok || !b.isPlain() {
@@ -185,14 +196,15 @@ func (c *Catalog) openStored(ctx context.Context, b *Backup) (*storedReader, err
 	if err != nil {
 		return nil, err
 	}
-	return &storedReader{io.LimitReader(stored, b.Stored.Size+1), stored}, nil // one more byte shows that it is too long
+
+	return &storedReader{io.LimitReader(stored, b.Stored.Size+1), stored}, nil // the extra byte detects an oversized object
 }
 
 func checkStored(b *Backup, is seal.Sum) error {
 	if is == b.Stored.Sum {
 		return nil
 	}
-	if is.Size > b.Stored.Size { // one more was read, to see that
+	if is.Size > b.Stored.Size { // the real size is unknown, because only one extra byte was read
 		return fail.Verificationf("backup %s: the stored data is larger than the manifest says (%d bytes)", b.ID, b.Stored.Size)
 	}
 	return fail.Verificationf("backup %s: the stored data is %d bytes with SHA-256 %.16s…, but the manifest says %d bytes with %.16s…",

@@ -14,10 +14,11 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// cacheRoom is how many copies of a db have to fit: the cache must not take the room of a restore and its temporary files.
+// cacheSpaceFactor is the free disk space that caching a db requires, as a multiple of the db size. The cache must
+// leave enough space for a restore and its temporary files.
 const cacheRoom = 5
 
-// fetchCached is [Catalog.Fetch] with a CacheDir. A cached file is compared with the manifest again.
+// fetchCached implements [Catalog.Fetch] when CacheDir is set. It verifies a cached file against the manifest on every read.
 func (c *Catalog) fetchCached(ctx context.Context, b *Backup, w io.Writer) error {
 	name := filepath.Join(c.CacheDir, b.ID+".db")
 	cached, err := os.Open(name)
@@ -25,6 +26,7 @@ func (c *Catalog) fetchCached(ctx context.Context, b *Backup, w io.Writer) error
 		return c.fetchAndCache(ctx, b, w, name)
 	}
 	defer cached.Close()
+
 	if to, ok := w.(*dbcopy.File); ok {
 		err = c.copyPlain(ctx, b, to, cached)
 	} else {
@@ -34,6 +36,7 @@ func (c *Catalog) fetchCached(ctx context.Context, b *Backup, w io.Writer) error
 			err = plain.check()
 		}
 	}
+
 	if errors.Is(err, fail.ErrVerification) {
 		err = fail.WithHint(err, "the backup was sound when it was fetched: check the disk of this host, and repeat the command")
 	}
@@ -43,15 +46,18 @@ func (c *Catalog) fetchCached(ctx context.Context, b *Backup, w io.Writer) error
 	return nil
 }
 
-// fetchAndCache does not sync the file, which need not outlast a power cut.
+// fetchAndCache fetches b into w and, if possible, into the named cache file. It does not sync the file, because the
+// cache need not survive a power cut.
 func (c *Catalog) fetchAndCache(ctx context.Context, b *Backup, w io.Writer, name string) error {
 	if diskspace.Check(diskspace.With(ctx, diskspace.Deferrable), c.CacheDir, cacheRoom*b.DB.Size, spoolHint) != nil {
 		return c.fetchStored(ctx, b, w)
 	}
+
 	f, err := os.CreateTemp(c.CacheDir, "partial-")
 	if err != nil {
 		return c.fetchStored(ctx, b, w)
 	}
+
 	if err := errors.Join(c.fetchStored(ctx, b, io.MultiWriter(w, f)), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}

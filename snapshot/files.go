@@ -23,37 +23,41 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// A backup can have files of a host beside the snapshot, which a restored cluster needs as well: CAs, keys of service
-// accounts, the configuration of encryption. They are in a tar archive, sealed like the snapshot, whose hashes are in the
-// manifest.
+// A backup can include host files that a restored cluster needs: CAs, service account keys and the encryption
+// configuration. The files are stored in a compressed and encrypted tar archive. The manifest records the archive's
+// hashes.
 
 const (
 	filesName = "files.tar.zst.age"
-	// maxFiles is the size of the archive in bytes. Sealed, it is still smaller than maxSmallObject.
+
+	// maxFiles is the size limit of the host file archive, in bytes. Even after encryption, the archive stays below
+	// maxSmallObject.
 	maxFiles = 3 << 20
 )
 
-// filesFormat is the same for all, however the snapshot is sealed.
+// filesFormat is the compression and encryption of every host file archive, regardless of the snapshot's format.
 var filesFormat = seal.Format{Compression: seal.Zstd, Encrypted: true}
 
-// KeptFiles describe the archive of files in a manifest.
+// KeptFiles is the manifest entry that describes a backup's host file archive.
 type KeptFiles struct {
-	StoredObject          // in the store
-	Archive      seal.Sum `json:"archive"` // before it was sealed
+	StoredObject          // the compressed and encrypted archive
+	Archive      seal.Sum `json:"archive"` // the size and hash of the plain archive
 
 	// Incomplete is set if some files could not be read.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// Keys is [Files.Keys], for readers that cannot decrypt the archive. It is "" in backups of earlier versions.
+
+	// Keys is the result of [Files.Keys], recorded for readers that cannot decrypt the archive. It is "" in backups
+	// from earlier etcdha versions.
 	Keys string `json:"keys,omitempty"`
 }
 
-// Files is an archive of files.
+// Files is an in-memory tar archive of host files.
 type Files struct {
 	archive    []byte
 	incomplete bool
 }
 
-// HostFile is a file of a host.
+// HostFile is the content and metadata of one file in a [Files] archive.
 type HostFile struct {
 	Name     string // absolute path
 	Mode     fs.FileMode
@@ -61,12 +65,12 @@ type HostFile struct {
 	Modified time.Time
 	Data     []byte
 
-	// Backups of earlier versions lack these.
-	User, Group string                   // "" if the id had no name
-	Directories map[string]HostDirectory // above the file, by absolute path
+	// The following fields are empty in backups from earlier etcdha versions.
+	User, Group string                   // "" if the UID or GID had no name
+	Directories map[string]HostDirectory // the parent directories, keyed by absolute path
 }
 
-// ReadFiles reads files of this host. The error names each file that cannot be read.
+// ReadFiles reads the named local files into an archive. The error names each file that cannot be read.
 func ReadFiles(names ...string) (*Files, error) {
 	var archive bytes.Buffer
 	var failed []error
@@ -79,28 +83,32 @@ func ReadFiles(names ...string) (*Files, error) {
 			return nil, fail.Usagef("the host files are too large to back up (limit: %d MiB in total)", maxFiles>>20)
 		}
 	}
+
 	if len(failed) > 0 {
 		return nil, fail.As(fail.ErrUsage, errors.Join(failed...))
 	}
+
 	if err := w.Close(); err != nil {
 		return nil, err
 	}
 	return &Files{archive: archive.Bytes()}, nil
 }
 
-// ReadRemainingFiles returns the readable files among some, marked as incomplete, or nil. It is for a caller that has already failed
-// to find or read all files, and reports that error.
+// ReadRemainingFiles is like [ReadFiles], but skips unreadable files and marks the archive as incomplete. It returns
+// nil if it cannot archive any file. Use it as a fallback after reporting that some files are missing or unreadable.
 func ReadRemainingFiles(names ...string) *Files {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return addFile(tar.NewWriter(io.Discard), name) != nil })
+
 	files, err := ReadFiles(names...)
 	if err != nil || len(names) == 0 {
 		return nil
 	}
+
 	files.incomplete = true
 	return files
 }
 
-// AreComplete reports whether a backup has all files that it was meant to keep. k may be nil.
+// AreComplete reports whether the backup includes all requested host files. It returns false if k is nil.
 func (k *KeptFiles) AreComplete() bool { return k != nil && !k.Incomplete }
 
 func addFile(w *tar.Writer, name string) error {
@@ -113,6 +121,7 @@ func addFile(w *tar.Writer, name string) error {
 		return err
 	}
 	defer f.Close()
+
 	fi, err := f.Stat()
 	if err != nil {
 		return err
@@ -120,6 +129,7 @@ func addFile(w *tar.Writer, name string) error {
 	if !fi.Mode().IsRegular() || fi.Size() > maxFiles {
 		return fmt.Errorf("%s is too large or is not a regular file", name)
 	}
+
 	header, err := headerOf(name, fi)
 	if err != nil {
 		return err
@@ -131,7 +141,7 @@ func addFile(w *tar.Writer, name string) error {
 	return err
 }
 
-// All returns the files.
+// All returns the files in the archive.
 func (f *Files) All() ([]HostFile, error) {
 	var all []HostFile
 	r := tar.NewReader(bytes.NewReader(f.archive))
@@ -146,11 +156,13 @@ func (f *Files) All() ([]HostFile, error) {
 		if h.Typeflag != tar.TypeReg || !filepath.IsLocal(h.Name) || path.Clean(h.Name) != h.Name {
 			return nil, fail.Verificationf("host file archive: %q has an invalid path or is not a regular file", h.Name)
 		}
+
 		dirs, dirsErr := directoriesIn(h)
 		data, err := io.ReadAll(r)
 		if err := errors.Join(dirsErr, err); err != nil {
 			return nil, fail.As(fail.ErrVerification, fmt.Errorf("host file archive: %w", err))
 		}
+
 		all = append(all, HostFile{
 			Name: "/" + h.Name, Mode: h.FileInfo().Mode().Perm(), UID: h.Uid, GID: h.Gid, Modified: h.ModTime, Data: data,
 			User: h.Uname, Group: h.Gname, Directories: dirs,
@@ -158,10 +170,10 @@ func (f *Files) All() ([]HostFile, error) {
 	}
 }
 
-// Keys lists the keys of a control plane among the files; see docs/store-format.md. f may be nil.
+// Keys lists which control-plane private keys the archive contains; see docs/store-format.md. f may be nil.
 func (f *Files) Keys() string {
 	files := make(map[string][]byte)
-	all, _ := cmp.Or(f, new(Files)).All() // an invalid archive has none
+	all, _ := cmp.Or(f, new(Files)).All() // treat an invalid archive as empty
 	for _, file := range all {
 		files[file.Name] = file.Data
 	}
@@ -180,25 +192,28 @@ func (f *Files) seal(ctx context.Context, to *seal.Recipients) ([]byte, seal.Sum
 		return nil, seal.Sum{}, err
 	}
 	defer reader.Close()
+
 	sealed, err := io.ReadAll(reader)
 	return sealed, reader.Sum(), err
 }
 
-// keepFiles puts the files beside the data object.
+// uploadFiles encrypts the host files, if any, and stores them next to the data object.
 func (s *save) keepFiles(ctx context.Context, c *Catalog, b *Backup) error {
 	if s.Files == nil {
 		return nil
 	}
+
 	sealed, sum, err := s.Files.seal(ctx, s.Seal.Recipients)
 	if err != nil {
 		return err
 	}
+
 	b.Files = &KeptFiles{StoredObject: StoredObject{Name: filesName, Sum: sum}, Archive: s.Files.sum(), Incomplete: s.Files.incomplete}
 	b.Files.Keys = s.Files.Keys()
 	return c.putSame(ctx, path.Join(b.prefix, b.Files.Name), sealed)
 }
 
-// checkFilesOptions refuses to keep files where others could read them.
+// checkFilesOptions returns an error if host files are requested without an encrypted backup in a store.
 func (o *SaveOptions) checkFilesOptions() error {
 	if o.Files == nil || len(o.Catalogs) > 0 && o.Seal.Recipients != nil {
 		return nil
@@ -208,7 +223,7 @@ func (o *SaveOptions) checkFilesOptions() error {
 		"encrypt the backup in the store with --encrypt-to")
 }
 
-// readFiles returns the sealed files of a backup. Damage is [fail.ErrVerification].
+// readFiles returns the backup's host file archive, still encrypted. It returns [fail.ErrVerification] if the archive is damaged.
 func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 	sealed, err := c.readSmall(ctx, path.Join(b.prefix, b.Files.Name))
 	if errors.Is(err, storage.ErrNotExist) {
@@ -218,6 +233,7 @@ func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	meter := seal.NewMeter()
 	_, _ = meter.Write(sealed) // a hash never fails
 	if meter.Sum() != b.Files.Sum {
@@ -226,16 +242,18 @@ func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 	return sealed, nil
 }
 
-// Files returns the files that a backup has beside the snapshot, after all checks against the manifest.
+// Files returns the host files of a backup, after verifying them against the manifest.
 func (c *Catalog) Files(ctx context.Context, b *Backup) (*Files, error) {
 	if b.Files == nil {
 		return nil, fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID),
 			"to include them in new backups, use snapshot save --with-files")
 	}
+
 	sealed, err := c.readFiles(ctx, b)
 	if err != nil {
 		return nil, err
 	}
+
 	opened, err := seal.Open(bytes.NewReader(sealed), filesFormat, c.Identities)
 	if err != nil {
 		return nil, err
@@ -248,6 +266,7 @@ func (c *Catalog) Files(ctx context.Context, b *Backup) (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	f := &Files{archive: archive}
 	if f.sum() != b.Files.Archive {
 		return nil, fail.Verificationf("backup %s: its host file archive does not match the SHA-256 in the manifest", b.ID)
@@ -255,11 +274,12 @@ func (c *Catalog) Files(ctx context.Context, b *Backup) (*Files, error) {
 	return f, nil
 }
 
-// checkFiles compares the stored files with the manifest. There is no check if there are none.
+// checkFiles verifies the stored host files against the manifest. It returns no Check for a backup without host files.
 func (c *Catalog) checkFiles(ctx context.Context, b *Backup) (Checks, error) {
 	if b.Files == nil {
 		return nil, nil
 	}
+
 	check := Check{Name: RungFiles, Verdict: Match, Detail: fmt.Sprintf("%d bytes, SHA-256 matches the manifest", b.Files.Size)}
 	_, err := c.readFiles(ctx, b)
 	if errors.Is(err, fail.ErrVerification) {
@@ -268,11 +288,12 @@ func (c *Catalog) checkFiles(ctx context.Context, b *Backup) (Checks, error) {
 	return Checks{check}, err
 }
 
-// copyFiles copies the sealed files.
+// copyFiles copies the backup's host file archive, if any, without decrypting it.
 func (c *Catalog) copyFiles(ctx context.Context, b *Backup, to *Catalog) error {
 	if b.Files == nil {
 		return nil
 	}
+
 	sealed, err := c.readFiles(ctx, b)
 	if err != nil {
 		return err

@@ -10,22 +10,24 @@ import (
 	"strings"
 )
 
-// directoriesRecord is the PAX record of a file that describes the directories above it. Earlier versions of etcdha refuse
-// entries for directories, and tar warns of any keyword of our own.
+// directoriesRecord is the keyword of the PAX record that describes a file's parent directories. Separate directory
+// entries would be rejected by earlier etcdha versions, and a custom keyword would make tar print a warning.
 const directoriesRecord = "comment"
 
-// HostDirectory is a directory above a [HostFile].
+// HostDirectory describes a parent directory of a [HostFile].
 type HostDirectory struct {
 	Mode  uint32 `json:"mode"` // as for chmod(2)
 	UID   int    `json:"uid"`
 	GID   int    `json:"gid"`
 	User  string `json:"user,omitempty"`
 	Group string `json:"group,omitempty"`
-	// Link is set for a symbolic link to a directory beside it, and is the name of that. The other fields describe the target.
+
+	// Link is the name of the target if this directory is a symbolic link to a sibling directory. In that case, the
+	// other fields describe the target.
 	Link string `json:"link,omitempty"`
 }
 
-// headerOf returns the header for a file with this absolute path.
+// headerOf returns the tar header for a file. name must be an absolute path.
 func headerOf(name string, info fs.FileInfo) (*tar.Header, error) {
 	dirs := make(map[string]HostDirectory)
 	for dir := filepath.Dir(name); dir != "/"; dir = filepath.Dir(dir) {
@@ -35,10 +37,12 @@ func headerOf(name string, info fs.FileInfo) (*tar.Header, error) {
 		}
 		dirs[dir] = d
 	}
+
 	record, err := json.Marshal(dirs)
 	if err != nil {
 		return nil, err
 	}
+
 	owner, err := tar.FileInfoHeader(info, "")
 	if err != nil {
 		return nil, err
@@ -59,17 +63,20 @@ func readDirectory(dir string) (HostDirectory, error) {
 	if err != nil {
 		return HostDirectory{}, err
 	}
+
 	return HostDirectory{
 		Mode: uint32(h.Mode & 0o7777), UID: h.Uid, GID: h.Gid, User: h.Uname, Group: h.Gname, Link: linkBeside(dir, info),
 	}, nil
 }
 
-// linkBeside returns [HostDirectory.Link]. Other links may lead to a disk that a new host lacks, so they count as directories.
+// siblingLink returns the target's name if dir is a symbolic link to a sibling directory, and "" otherwise. Other links
+// are treated as directories, because they may point to a disk that a new host lacks.
 func linkBeside(dir string, target fs.FileInfo) string {
 	link, err := os.Readlink(dir)
 	if err != nil {
 		return ""
 	}
+
 	name := filepath.Base(link)
 	if beside, err := os.Lstat(filepath.Join(filepath.Dir(dir), name)); err != nil || !os.SameFile(beside, target) || !isBaseName(name) {
 		return ""
@@ -79,13 +86,14 @@ func linkBeside(dir string, target fs.FileInfo) string {
 
 func isBaseName(name string) bool { return name != "." && name != ".." && !strings.Contains(name, "/") }
 
-// directoriesIn returns [HostFile.Directories].
+// directoriesIn decodes [HostFile.Directories] from a tar header.
 func directoriesIn(h *tar.Header) (dirs map[string]HostDirectory, _ error) {
 	if record, ok := h.PAXRecords[directoriesRecord]; ok {
 		if err := json.Unmarshal([]byte(record), &dirs); err != nil {
 			return nil, fmt.Errorf("directories of %q: %w", h.Name, err)
 		}
 	}
+
 	for name, d := range dirs {
 		if !isBaseName(d.Link) {
 			return nil, fmt.Errorf("directory %q has an invalid link target %q", name, d.Link)
