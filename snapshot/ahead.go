@@ -15,7 +15,8 @@ const (
 // copyAhead is like [io.Copy], but reads and writes concurrently. This saves time, because decrypting and decompressing
 // a snapshot takes about as long as hashing and writing it.
 func copyAhead(w io.Writer, r io.Reader) error {
-	free, full := make(chan []byte, aheadBuffers), make(chan []byte, aheadBuffers)
+	free := make(chan []byte, aheadBuffers)
+	full := make(chan []byte, aheadBuffers)
 	for range aheadBuffers {
 		free <- make([]byte, aheadSize)
 	}
@@ -38,7 +39,8 @@ func copyAhead(w io.Writer, r io.Reader) error {
 	var writeErr error
 	for buf := range full {
 		if writeErr == nil {
-			if _, writeErr = w.Write(buf); writeErr != nil {
+			_, writeErr = w.Write(buf)
+			if writeErr != nil {
 				close(free) // stops the reading goroutine
 				continue
 			}

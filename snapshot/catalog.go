@@ -199,7 +199,8 @@ func (c *Catalog) Clusters(ctx context.Context) ([]string, error) {
 		parts := strings.Split(object.Key, "/")
 		switch {
 		case !isOurs(parts):
-			if foreign++; foreign > maxForeign {
+			foreign++
+			if foreign > maxForeign {
 				return names, fmt.Errorf("list %s: %w", c.Store, ErrForeign)
 			}
 			continue
@@ -214,7 +215,8 @@ func (c *Catalog) Clusters(ctx context.Context) ([]string, error) {
 
 // readManifests reads the listed backups. It returns the readable backups, oldest first, and a Problem for each of the rest.
 func (c *Catalog) readManifests(ctx context.Context, listed []Listing) ([]*Backup, []Problem, error) {
-	backups, problems := make([]*Backup, len(listed)), make([]Problem, len(listed))
+	backups := make([]*Backup, len(listed))
+	problems := make([]Problem, len(listed))
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelReads)

@@ -86,7 +86,8 @@ func (c *Catalog) isThere(ctx context.Context, b *Backup, to *Catalog, o CopyOpt
 
 	err = to.checkPresent(ctx, &Backup{Manifest: there, prefix: b.prefix})
 	if err == nil && b.Files != nil && there.Files != nil && *there.Files == *b.Files {
-		if _, err = to.readFiles(ctx, b); errors.Is(err, fail.ErrVerification) {
+		_, err = to.readFiles(ctx, b)
+		if errors.Is(err, fail.ErrVerification) {
 			err = c.copyFiles(ctx, b, to) // older etcdha versions did not copy the host files
 		}
 	}

@@ -32,7 +32,10 @@ func (o *CopyOptions) changes(b *Backup) bool {
 	if o.Recipients == nil || b.Encryption == nil {
 		return o.Recipients != nil
 	}
-	return !slices.Equal(slices.Sorted(slices.Values(b.Encryption.Recipients)), slices.Sorted(slices.Values(o.Recipients.Fingerprints())))
+
+	current := slices.Sorted(slices.Values(b.Encryption.Recipients))
+	requested := slices.Sorted(slices.Values(o.Recipients.Fingerprints()))
+	return !slices.Equal(current, requested)
 }
 
 // copyEncrypted copies a backup and encrypts it to o.Recipients. The copy has the same id, snapshot and records, but a
@@ -47,7 +50,8 @@ func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, man
 	}
 
 	m := *b.Manifest
-	m.Encryption, m.Files = &Encryption{Format: encryptionFormat, Recipients: o.Recipients.Fingerprints()}, nil
+	m.Encryption = &Encryption{Format: encryptionFormat, Recipients: o.Recipients.Fingerprints()}
+	m.Files = nil
 	m.Installation = nil // it is encrypted to the old recovery key
 	copied := &Backup{Manifest: &m, prefix: b.prefix}
 

@@ -71,7 +71,8 @@ func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Tim
 	damaged, err := others.FoundDamaged(ctx, found.Backup)
 	replaces := found.Backup.ID != b.ID && found.Backup.Revision >= b.Revision
 	if err == nil && !damaged && replaces {
-		p.Decisions[i].Keep, p.reliedOn[b.ID] = false, []*Backup{found.Backup}
+		p.Decisions[i].Keep = false
+		p.reliedOn[b.ID] = []*Backup{found.Backup}
 	}
 	return err
 }

@@ -283,7 +283,9 @@ func (c *Catalog) checkFiles(ctx context.Context, b *Backup) (Checks, error) {
 	check := Check{Name: RungFiles, Verdict: Match, Detail: fmt.Sprintf("%d bytes, SHA-256 matches the manifest", b.Files.Size)}
 	_, err := c.readFiles(ctx, b)
 	if errors.Is(err, fail.ErrVerification) {
-		check.Verdict, check.Detail, err = Mismatch, err.Error(), nil
+		check.Verdict = Mismatch
+		check.Detail = err.Error()
+		err = nil
 	}
 	return Checks{check}, err
 }
