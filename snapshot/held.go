@@ -9,30 +9,30 @@ import (
 	"google.golang.org/grpc"
 )
 
-// A held snapshot is a stream that a member has begun to send and cannot finish, because
-// nobody receives it. The member sends from a read transaction of its db. Until that ends,
-// bbolt overwrites none of the pages that existed at its beginning, so that they can be
-// copied from the db file.
+// A pausedSnapshot is a snapshot stream that the member cannot finish, because the client has stopped reading. The
+// member serves the stream from a read transaction. While the transaction is open, bbolt does not overwrite its pages,
+// so they can be copied from the db file.
 //
-// The transaction ends when the member has sent the last byte. Only what fits into the
-// flow-control window and the buffers of both sides can be sent while nobody receives.
+// The transaction ends when the member has sent the last byte. While the stream is paused, the member can only fill the
+// flow-control window and the buffers on both sides.
 type held struct {
 	client *clientv3.Client
 	stream grpc.ServerStreamingClient[pb.SnapshotResponse]
-	blob   []byte // received, but not read yet
+	blob   []byte // data that was received but not yet returned by Read
 	left   uint64 // bytes of the db that the member has not sent
 }
 
 const (
-	// window is the smallest flow-control window that gRPC has. It is fixed, as gRPC would
-	// otherwise increase it up to 16 MiB.
+	// window is the flow-control window of a paused snapshot, the smallest that gRPC allows. It is static, because gRPC
+	// would otherwise grow it up to 16 MiB.
 	window = 64 << 10
-	// maxUnread is more than a member can send while nobody receives: a window, as much in
-	// gRPC's queue, a few blobs of 32 KiB on their way through the member, and a margin.
+
+	// maxUnread is an upper bound on the bytes that a member can send on a paused stream. It covers the flow-control
+	// window, the same amount in gRPC's queue, a few 32 KiB messages inside the member, and a margin.
 	maxUnread = 1 << 20
 )
 
-// hold begins a snapshot on a connection of its own. ctx limits the whole life of it.
+// pauseSnapshot starts a snapshot stream on a new connection and does not read from it. The stream ends when ctx is done.
 func (m *Member) hold(ctx context.Context) (*held, error) {
 	client, err := m.config.Dial(m.Endpoint,
 		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
@@ -40,9 +40,11 @@ func (m *Member) hold(ctx context.Context) (*held, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := m.checkFiles(ctx, client, m.onHost.Files); err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
+
 	stream, err := pb.NewMaintenanceClient(client.ActiveConnection()).Snapshot(ctx, &pb.SnapshotRequest{})
 	if err != nil {
 		return nil, errors.Join(streamError(ctx, m, err), client.Close())
@@ -50,7 +52,7 @@ func (m *Member) hold(ctx context.Context) (*held, error) {
 	return &held{client: client, stream: stream}, nil
 }
 
-// Read receives as much of the db as p needs.
+// Read implements [io.Reader]. It receives a message only when the previous message is used up.
 func (h *held) Read(p []byte) (int, error) {
 	for len(h.blob) == 0 {
 		response, err := h.stream.Recv()
@@ -59,6 +61,7 @@ func (h *held) Read(p []byte) (int, error) {
 		}
 		h.blob, h.left = response.Blob, response.RemainingBytes
 	}
+
 	n := copy(p, h.blob)
 	h.blob = h.blob[n:]
 	return n, nil
@@ -67,5 +70,5 @@ func (h *held) Read(p []byte) (int, error) {
 // unread returns the number of bytes of the db that were not read.
 func (h *held) unread() int64 { return int64(len(h.blob)) + int64(h.left) }
 
-// release ends the transaction.
+// release closes the connection, which ends the member's read transaction.
 func (h *held) release() { _ = h.client.Close() }

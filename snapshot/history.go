@@ -13,20 +13,20 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// A Period is a part of a cluster's history of which every moment can be restored.
+// A Period is a span of a cluster's history in which every moment can be restored.
 type Period struct {
 	Lineage string    `json:"lineage"`
 	Since   time.Time `json:"since"`
 	Until   time.Time `json:"until"`
 	First   int64     `json:"firstRevision"`
 	Last    int64     `json:"lastRevision"`
-	Backups int       `json:"backups"` // that together have it
+	Backups int       `json:"backups"` // the number of backups that cover the period
 }
 
-// Period returns the history that the backup has: everything since the newest compaction. If the time of that is not known,
-// Since is the time of the backup.
+// Period returns the span of history in the backup, which starts at the last compaction. If the time of the compaction
+// is unknown, Since is the backup's start time.
 func (m *Manifest) Period() Period {
-	first := max(m.CompactRevision, 1) // a cluster begins at 1
+	first := max(m.CompactRevision, 1) // the first revision of a cluster is 1
 	since := m.HistorySince
 	if since.IsZero() || since.After(m.Started) {
 		since = m.Started
@@ -34,18 +34,19 @@ func (m *Manifest) Period() Period {
 	return Period{m.Cluster.Lineage, since, m.Started, first, max(first, m.Revision), 1}
 }
 
-// Periods joins the histories of single backups where none of the revisions between them is missing. The others have holes
-// between them. The oldest period is the first.
+// Periods merges the periods of a lineage whose revisions overlap or are adjacent. It returns the result oldest first.
 func Periods(all []Period) []Period {
 	all = slices.SortedFunc(slices.Values(all), func(a, b Period) int {
 		return cmp.Or(strings.Compare(a.Lineage, b.Lineage), cmp.Compare(a.First, b.First), cmp.Compare(a.Last, b.Last))
 	})
+
 	var joined []Period
 	for _, p := range all {
 		if len(joined) == 0 || joined[len(joined)-1].Lineage != p.Lineage || p.First > joined[len(joined)-1].Last+1 {
 			joined = append(joined, p)
 			continue
 		}
+
 		last := &joined[len(joined)-1]
 		last.Last, last.Backups = max(last.Last, p.Last), last.Backups+p.Backups
 		if p.Since.Before(last.Since) {
@@ -55,18 +56,20 @@ func Periods(all []Period) []Period {
 			last.Until = p.Until
 		}
 	}
+
 	slices.SortStableFunc(joined, func(a, b Period) int { return a.Since.Compare(b.Since) })
 	return joined
 }
 
-// ResolveRevision finds the backup whose history has a revision. Of several, it is the oldest: the users, alarms and
-// leases in it are the nearest. live is that of [Catalog.Resolve].
+// ResolveRevision finds the backup whose history contains revision. If several match, it returns the oldest, whose
+// users, alarms and leases are closest to that revision. See [Catalog.Resolve] for the live parameter.
 func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func(context.Context) *pb.StatusResponse) (*Backup, error) {
 	backups, _, err := c.Line(ctx, live)
 	if err != nil {
 		return nil, err
 	}
-	var before, after *Backup // the nearest ones without the revision
+
+	var before, after *Backup // the nearest backups on either side of the revision
 	for _, b := range backups {
 		p := b.Period()
 		switch {
@@ -78,6 +81,7 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 			after = b
 		}
 	}
+
 	var nearest []string
 	if before != nil {
 		nearest = append(nearest, fmt.Sprintf("%d (in %s)", before.Period().Last, before.ID))
@@ -85,10 +89,12 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 	if after != nil {
 		nearest = append(nearest, fmt.Sprintf("%d (in %s)", after.Period().First, after.ID))
 	}
+
 	err = fail.Usagef("no backup of cluster %s in %s contains revision %d", c.Cluster, c.Store, revision)
 	if len(nearest) == 0 {
 		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}
+
 	hint := "the nearest available revisions: " + strings.Join(nearest, ", ")
 	if before != nil && after == nil {
 		hint = stillLive + ". " + hint
@@ -96,23 +102,25 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 	return nil, fail.WithHint(err, "%s", hint)
 }
 
-// stillLive is for a moment after the newest backup.
+// liveHistoryHint is the hint for a requested time or revision that is later than the newest backup.
 const stillLive = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. Leave the cluster running. " +
 	"Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
 
-// ResolveTime finds the first backup that was taken after a time. If any backup has that moment in its history, this one
-// has. live is that of [Catalog.Resolve].
+// ResolveTime finds the first backup that started at or after the given time. If this backup's history lacks that
+// moment, so do all other backups. See [Catalog.Resolve] for the live parameter.
 func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(context.Context) *pb.StatusResponse) (*Backup, error) {
 	backups, _, err := c.Line(ctx, live)
 	if err != nil {
 		return nil, err
 	}
+
 	backups = c.withoutOvertaken(backups)
 	for _, b := range backups {
 		if !b.Started.Before(at) {
 			return b, nil
 		}
 	}
+
 	err = fail.Usagef("no backup of cluster %s in %s was taken after %s", c.Cluster, c.Store, at.UTC().Format(time.RFC3339))
 	if len(backups) == 0 {
 		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
@@ -121,23 +129,26 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s", stillLive, newest.ID)
 }
 
-// ResolveSince returns as few backups as have the history since a time, oldest first. There can be holes between them. It
-// returns none if no backup was taken since. It also returns the unreadable backups since then. live is that of [Catalog.Resolve].
+// ResolveSince returns the smallest set of backups that covers the available history since the given time, oldest
+// first. The history may have holes. The set is empty if no backup was taken in that period. ResolveSince also returns
+// the period's unreadable backups. See [Catalog.Resolve] for the live parameter.
 func (c *Catalog) ResolveSince(ctx context.Context, since time.Time, live func(context.Context) *pb.StatusResponse) ([]*Backup, []Problem, error) {
 	line, problems, err := c.Line(ctx, live)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	problems = slices.DeleteFunc(problems, func(p Problem) bool {
 		taken, ok := idTime(p.ID)
 		return ok && taken.Before(since.Truncate(time.Second))
 	})
+
 	line = c.withoutOvertaken(line)
 	return cover(slices.DeleteFunc(line, func(b *Backup) bool { return b.Started.Before(since) })), problems, nil
 }
 
-// cover returns as few backups as together have the changes of all. all is sorted by time. The history of a backup has the
-// state at its first revision, and the changes after that.
+// minimalCover returns the smallest subset of the backups that still contains all their changes. The input must be
+// sorted by time. A backup contains the state at its first revision and the changes after that revision.
 func cover(all []*Backup) (chosen []*Backup) {
 	known := int64(0) // the last revision of the chosen backups
 	for i := 0; i < len(all); i++ {
@@ -151,13 +162,14 @@ func cover(all []*Backup) (chosen []*Backup) {
 	return chosen
 }
 
-// Line returns the ordinary backups of one lineage, oldest first, and the unreadable ones. It chooses the lineage as
-// [Catalog.Resolve] does.
+// Line returns the ordinary backups of one lineage, oldest first, and a Problem for each unreadable backup. It chooses
+// the lineage as [Catalog.Resolve] does.
 func (c *Catalog) Line(ctx context.Context, live func(context.Context) *pb.StatusResponse) ([]*Backup, []Problem, error) {
 	listed, err := c.Index(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	lineage, err := c.chooseLineage(ctx, listed, live)
 	if err != nil {
 		return nil, nil, err
@@ -165,6 +177,7 @@ func (c *Catalog) Line(ctx context.Context, live func(context.Context) *pb.Statu
 	if lineage != "" {
 		listed = slices.DeleteFunc(listed, func(l Listing) bool { return l.Lineage != lineage })
 	}
+
 	backups, problems, err := c.readAll(ctx, listed)
 	return slices.DeleteFunc(backups, func(b *Backup) bool { return b.Kind != KindOrdinary }), problems, err
 }

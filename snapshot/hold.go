@@ -14,28 +14,27 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Hold is a record that protects a backup from being pruned, or that ends this
-// protection. A record is written once, so a release is a record of its own. It has the
-// name of the hold that it ends, so that no clock decides which of them came last.
+// Hold is a record that protects a backup from pruning, or that releases this protection. Records are immutable, so a
+// release is a separate record. A release is named after its hold, so matching the two does not depend on clocks.
 type Hold struct {
 	Format int       `json:"format"`
-	Backup string    `json:"backup"` // its id
-	Name   string    `json:"name"`   // below the backup's own prefix
+	Backup string    `json:"backup"` // the backup's id
+	Name   string    `json:"name"`   // the record's path within the backup's directory
 	Time   time.Time `json:"time"`
 	Reason string    `json:"reason"`
 	Etcdha string    `json:"etcdha"`
 }
 
-// How the names of holds and of their releases end.
+// Name suffixes of hold and release records.
 const (
 	holdSuffix    = "-hold.json"
 	releaseSuffix = "-release.json"
 )
 
-// Held reports whether a backup is held.
+// Held reports whether a hold protects the backup from pruning.
 func (b *Backup) Held() bool { return len(b.activeHolds()) > 0 }
 
-// activeHolds returns the keys of the holds without a release, without their suffix.
+// activeHolds returns the object keys of the unreleased holds, with holdSuffix removed.
 func (b *Backup) activeHolds() []string {
 	var active []string
 	for _, key := range b.holds {
@@ -46,16 +45,17 @@ func (b *Backup) activeHolds() []string {
 	return active
 }
 
-// held reports whether a prune must treat a backup as held. A release that cannot be
-// read does not end a hold.
+// isHeld reports whether a prune must treat a backup as held. An unreadable release record does not end a hold.
 func (c *Catalog) held(ctx context.Context, b *Backup) (bool, error) {
 	if b.Held() {
 		return true, nil
 	}
+
 	for _, key := range b.holds {
 		if !strings.HasSuffix(key, releaseSuffix) {
 			continue
 		}
+
 		_, err := c.readRecord(ctx, b, key)
 		if errors.Is(err, fail.ErrVerification) || errors.Is(err, ErrNewerFormat) {
 			return true, nil
@@ -64,6 +64,7 @@ func (c *Catalog) held(ctx context.Context, b *Backup) (bool, error) {
 			return false, err
 		}
 	}
+
 	return false, nil
 }
 
@@ -77,6 +78,7 @@ func (c *Catalog) Hold(ctx context.Context, b *Backup, h Hold, random io.Reader)
 	if err := c.putHold(ctx, b, h); err != nil {
 		return err
 	}
+
 	if _, _, err := c.readManifest(ctx, b.prefix); err != nil {
 		return fmt.Errorf("cannot put a hold on backup %s: a prune may have just removed the backup: %w", b.ID, err)
 	}
@@ -89,7 +91,7 @@ func (c *Catalog) Release(ctx context.Context, b *Backup, h Hold) error {
 		h.Name = path.Join(holdsDir, path.Base(stem)+releaseSuffix)
 		err := c.putHold(ctx, b, h)
 		switch {
-		case errors.Is(err, storage.ErrExist): // somebody else has just released it
+		case errors.Is(err, storage.ErrExist): // another process has just released the hold
 			b.holds = append(b.holds, stem+releaseSuffix)
 		case err != nil:
 			return err
@@ -100,10 +102,12 @@ func (c *Catalog) Release(ctx context.Context, b *Backup, h Hold) error {
 
 func (c *Catalog) putHold(ctx context.Context, b *Backup, h Hold) error {
 	h.Format, h.Backup, h.Time = Format, b.ID, h.Time.UTC()
+
 	key := path.Join(b.prefix, h.Name)
 	if err := c.putRecord(ctx, key, h); err != nil {
 		return fmt.Errorf("cannot save a marker (such as a hold) for backup %s: %w", b.ID, err)
 	}
+
 	b.holds = append(b.holds, key)
 	return nil
 }

@@ -20,59 +20,64 @@ const (
 	// FromAuto copies the db file of a member on this host if it can be read and has 16 MiB
 	// or more. Otherwise, or if the copy fails, a member streams its db.
 	FromAuto From = "auto"
+
 	// FromHost copies the db file of a member on this host, or fails.
 	FromHost From = "host"
+
 	// FromStream lets a member stream its db.
 	FromStream From = "stream"
 )
 
-// minHostCopy is the size in bytes from which a db file is copied. With much less, a
-// member sends its whole db at once, and there is no time to copy the file; see [held].
+// minHostCopy is the minimum db size for a file copy, in bytes. A member sends a much smaller db all at once, which
+// leaves no time to copy the file; see [pausedSnapshot].
 const minHostCopy = 16 << 20
 
-// Host configures the copies of db files on this host. It can be used for many saves.
+// Host configures how a save copies the db file of a member on this host. It can be reused for many saves.
 type Host struct {
 	From From // default FromAuto
-	// DataDir is the data directory of the member on this host. By default, the files that
-	// a running etcd has open are found, or those in /var/lib/etcd.
+
+	// DataDir is the data directory of the member on this host. By default, a save looks at the open files of running
+	// etcd processes and at /var/lib/etcd.
 	DataDir string
-	// Guard is a command that calls [GuardConnection]. No file is copied without it.
+
+	// Guard is the command line of a program that calls [GuardConnection]. It is required for a file copy.
 	Guard []string
 
 	mu     sync.Mutex
-	logged string // the last reason why no file is copied
+	logged string // the last logged reason for not copying the db file
 }
 
 // dbOnHost is the db file of a member on this host.
 type dbOnHost struct {
 	datadir.Files
 	guard []string
-	only  bool // if it cannot be copied, the save fails
+	only  bool // if the copy fails, fail the save instead of streaming
 }
 
-// Reasons not to copy a file that need no attention.
+// Expected reasons for not copying the db file. They are not logged.
 var (
 	errNotOnHost = errors.New("no cluster member is running on this host")
 	errSmall     = errors.New("the db is too small for a file copy")
 )
 
-// errForeign means that a data directory is not that of a connected member.
+// errOtherMember means that a data directory does not belong to any connected member.
 var errForeign = errors.New("the member is not among the given endpoints")
 
-// ChooseOnHost is [Cluster.Choose], and prefers a member whose db file can be copied on
-// this host: [Save] then copies the file. If the file cannot be read, ChooseOnHost logs
-// the reason, and logs it again only after another result.
+// ChooseOnHost is like [Cluster.Choose], but prefers a member on this host, so that [Save] can copy its db file. If the
+// file cannot be read, ChooseOnHost logs the reason. It does not log the same reason twice in a row.
 //
 // With [FromAuto], the db of an emergency backup is streamed.
 func (c *Cluster) ChooseOnHost(ctx context.Context, h *Host, emergency bool) (*Member, error) {
 	if h.From == FromStream || h.From != FromHost && emergency {
 		return c.Choose(ctx, emergency)
 	}
+
 	err := c.locate(ctx, h)
 	if h.From != FromHost {
 		h.logOnce(c.log, err)
 		return c.Choose(ctx, emergency)
 	}
+
 	if err == nil {
 		var m *Member
 		if m, err = c.Choose(ctx, emergency); err != nil || m.onHost != nil {
@@ -86,12 +91,13 @@ func (c *Cluster) ChooseOnHost(ctx context.Context, h *Host, emergency bool) (*M
 const hostHint = "to copy the db file, run etcdha on a member's host, as root or as etcd's user. The db must be 16 MiB or more. " +
 	"If that is not possible, let the member stream its db"
 
-// logOnce logs why no file is copied, unless that was logged last.
+// logOnce logs why the db file is not copied, unless the previous call had the same reason.
 func (h *Host) logOnce(log *slog.Logger, err error) {
 	reason := ""
 	if err != nil && !errors.Is(err, errNotOnHost) && !errors.Is(err, errSmall) {
 		reason = err.Error()
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if reason != "" && reason != h.logged {
@@ -106,14 +112,16 @@ func (c *Cluster) locate(ctx context.Context, h *Host) error {
 	if h.DataDir == "" {
 		candidates = append(datadir.Running(), datadir.In(datadir.Default))
 	}
+
 	for _, m := range c.Members {
 		m.onHost = nil
 	}
+
 	reason := errNotOnHost
 	for _, files := range candidates {
 		m, err := c.owner(files)
 		if err == nil && m.onHost != nil {
-			continue // found already
+			continue // an earlier candidate has already matched this member
 		}
 		if err == nil && m.Status.DbSize < minHostCopy {
 			err = errSmall
@@ -121,28 +129,32 @@ func (c *Cluster) locate(ctx context.Context, h *Host) error {
 		if err == nil {
 			err = m.checkFiles(ctx, m.client, files)
 		}
+
 		switch {
 		case err == nil:
 			m.onHost = &dbOnHost{Files: files, guard: h.Guard, only: h.From == FromHost}
 			reason = nil
-		case reason == nil: // another one can be copied
+		case reason == nil: // ignore the error, because another db file can be copied
 		case h.DataDir != "" || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errForeign):
 			reason = err
 		}
 	}
+
 	return reason
 }
 
-// owner returns the member to which readable files belong.
+// owner returns the member that the files belong to. It also checks that the db file is readable.
 func (c *Cluster) owner(files datadir.Files) (*Member, error) {
 	owner, err := files.Owner()
 	if err != nil {
 		return nil, err
 	}
+
 	m := c.Member(owner.Member)
 	if m == nil || owner.Cluster != c.ID {
 		return nil, fmt.Errorf("%s belongs to member %x of cluster %x: %w", files.DB, owner.Member, owner.Cluster, errForeign)
 	}
+
 	db, err := os.Open(files.DB)
 	if err != nil {
 		return nil, err

@@ -19,17 +19,19 @@ import (
 type hostCopy struct {
 	streamed
 	file  *dbcopy.File // nil until the size is known
-	proof []byte       // what the member sent after the copy: the db from headSize on
+	proof []byte       // the db bytes after headSize, received from the member after the copy
 
 	checksum io.Writer // see [save.startChecksum]
 }
 
 const (
-	// headSize is two pages of the largest size. The first two are the meta pages, which the
-	// member makes for each snapshot. Those in the file belong to newer transactions.
+	// headSize is the number of leading bytes that come from the stream instead of the db file. It covers the two meta
+	// pages at the largest page size. The member generates these pages for each snapshot, while the file's meta pages
+	// belong to newer transactions.
 	headSize = 2 * 64 << 10
-	// copyStall is the longest time that a copy may make no progress. It is less than that of
-	// a stream, because writers can be waiting for the copy.
+
+	// copyStall is how long a file copy may make no progress. It is shorter than a stream's stall timeout, because
+	// etcd's writers may be waiting for the copy.
 	copyStall = 10 * time.Second
 )
 
@@ -39,16 +41,17 @@ var (
 )
 
 const (
-	// paceCheck is when the copy of a large db ends if it will take too long, so that a save
-	// from a slow disk loses little time.
+	// paceCheck is the delay after which the speed of copying a large db is checked. A copy that would take too long is
+	// aborted at this point, so that a slow disk wastes little time.
 	paceCheck = 3 * time.Second
-	largeDB   = 2 << 30 // bytes
+
+	largeDB = 2 << 30 // in bytes
 )
 
-// fill copies the db file of the member to the spool while a held snapshot keeps its pages. The copy is
-// good only if it can be verified and [hostCopy.compare] agrees. The caller must call [hostCopy.stop].
+// fill copies the member's db file to the spool while a paused snapshot keeps the pages unchanged. The copy is valid
+// only if it passes verification and [hostCopy.compare]. The caller must call [hostCopy.stop].
 func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time.Duration, progress func(done, total int64)) error {
-	hashing := ctx // goes on after the pages are released
+	hashing := ctx // hashing continues after the snapshot is released
 	ctx, cancel := context.WithTimeoutCause(ctx, holdLimit, errHeldTooLong)
 	defer cancel()
 	ctx, giveUp := context.WithCancelCause(ctx)
@@ -60,14 +63,17 @@ func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time
 		return err
 	}
 	defer held.release()
+
 	head := make([]byte, headSize)
 	if _, err := io.ReadFull(held, head); err != nil {
 		return streamError(ctx, m, err)
 	}
+
 	size := headSize + held.unread()
 	c.size = size + dbfile.DigestSize
 	c.file = spool.hashed(hashing, c.size)
 	c.file.Tee = c.checksum
+
 	var copied atomic.Int64
 	pace := time.AfterFunc(paceCheck, func() {
 		if size >= largeDB && copied.Load() < size/int64(holdLimit/paceCheck) {
@@ -75,6 +81,7 @@ func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time
 		}
 	})
 	defer pace.Stop()
+
 	err = copyHeld(ctx, c.file, m.onHost.DB, head, size, func(done, _ int64) {
 		watchdog.Reset(stall)
 		copied.Store(done)
@@ -83,8 +90,8 @@ func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time
 	if err != nil {
 		return spool.explain(err)
 	}
-	// The transaction stood until here if the member goes on to send more than it can have
-	// sent before.
+
+	// Prove that the transaction stayed open during the copy, by reading more than the member can have sent while paused.
 	c.proof = make([]byte, maxUnread)
 	if _, err := io.ReadFull(held, c.proof); err != nil {
 		return streamError(ctx, m, err)
@@ -99,30 +106,33 @@ func (c *hostCopy) stop() {
 	}
 }
 
-// copyHeld writes head and the rest of the db file to w. The file is opened only now, since a
-// defragmentation before the snapshot has replaced it.
+// copyDBFile writes head and the rest of the db file to w. The file must be opened after the snapshot has started,
+// because a defragmentation may replace it until then.
 func copyHeld(ctx context.Context, w io.Writer, name string, head []byte, size int64, progress func(done, total int64)) error {
 	db, err := os.Open(name)
 	if err != nil {
 		return err
 	}
 	defer db.Close()
+
 	if err := checkNotOlder(db, head); err != nil {
 		return err
 	}
+
 	if _, err := w.Write(head); err != nil {
 		return err
 	}
 	return dbcopy.Copy(ctx, w, db, headSize, size, progress)
 }
 
-// checkNotOlder returns an error if the db file ends before the transaction of the snapshot
-// that begins with head.
+// checkNotOlder returns an error if the newest transaction in the db file is older than the snapshot's transaction.
+// head holds the first bytes of the snapshot.
 func checkNotOlder(db *os.File, head []byte) error {
 	held, err := dbfile.Transaction(bytes.NewReader(head))
 	if err != nil {
 		return err
 	}
+
 	newest, err := dbfile.Transaction(db)
 	if err == nil && newest < held {
 		err = fmt.Errorf("the db file is an old copy: it ends at transaction %d, but the member had already reached "+
@@ -134,7 +144,7 @@ func checkNotOlder(db *os.File, head []byte) error {
 	return nil
 }
 
-// seal appends the digest trailer to the copy, as soon as all of it is hashed.
+// appendTrailer waits until the whole copy is hashed, and appends the digest trailer.
 func (c *hostCopy) seal() (err error) {
 	if c.digest, err = c.file.Digest(); err != nil {
 		return err
@@ -143,11 +153,12 @@ func (c *hostCopy) seal() (err error) {
 	return err
 }
 
-// compare checks that the copy has the pages that the member sent after it. Free pages can
-// differ, since the member writes new ones there.
+// compare checks the copy against the pages that the member streamed afterward. It skips free pages, which the member
+// may have reused.
 func (c *hostCopy) compare(copied io.ReaderAt, v *Verification) error {
 	page := make([]byte, v.Report.PageSize)
 	id := headSize / v.Report.PageSize
+
 	for sent := range slices.Chunk(c.proof, len(page)) {
 		if _, err := copied.ReadAt(page, id*v.Report.PageSize); err != nil {
 			return err

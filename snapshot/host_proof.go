@@ -17,37 +17,43 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// checkFiles returns an error unless the member that answers to client writes the files. Their ids do not prove that: a clone
-// of the machine has the same ones, as has a second cluster that was restored from the same snapshot.
+// checkOwnsFiles checks that the files belong to the member that client is connected to. The ids in the files do not
+// prove this: a cloned machine has the same ids, and so does a second cluster restored from the same snapshot.
 //
-// The proof is a request with a random number that the WAL then contains. Every member logs a request for the list of alarms,
-// as `etcdctl endpoint health` sends it, and ignores the member id in it. So this works wherever the files can be read: in
-// containers, as an unprivileged user, and with any network in between.
+// The check sends a request with a random number and looks for the number in the WAL. The request lists the alarms, as
+// `etcdctl endpoint health` does. Every member logs this request and ignores its member id, which carries the number.
+// This works wherever the files are readable: in containers, as an unprivileged user, and over any network.
 func (m *Member) checkFiles(ctx context.Context, client *clientv3.Client, files datadir.Files) error {
 	ctx, cancel := m.short(ctx)
 	defer cancel()
+
 	listed, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		return etcdclient.Explain(m.Endpoint, err)
 	}
-	if id := listed.GetHeader().GetMemberId(); id != m.ID { // 0: a proxy, which lists itself
+	if id := listed.GetHeader().GetMemberId(); id != m.ID { // a proxy reports member id 0
 		return fmt.Errorf("requests to %s do not always reach the same member", m.Endpoint)
 	}
-	if m.Status.Leader == 0 { // it logs nothing; see takeCopy
+
+	// Without a leader, the member does not write the request to its WAL. takeCopy compares the HashKV instead.
+	if m.Status.Leader == 0 {
 		return nil
 	}
+
 	var random [8]byte
-	_, _ = rand.Read(random[:])                             // never fails
-	number := binary.NativeEndian.Uint64(random[:]) | 1<<63 // always encoded in ten bytes
+	_, _ = rand.Read(random[:])                             // rand.Read never fails
+	number := binary.NativeEndian.Uint64(random[:]) | 1<<63 // the high bit makes the varint ten bytes long
 	if _, err := pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET, MemberID: number}); err != nil {
 		return etcdclient.Explain(m.Endpoint, err)
 	}
-	// A follower can answer before it has written to its WAL what the leader knows to be committed.
+
+	// Poll the WAL, because a follower can respond before it has written the committed entry.
 	for pause := time.Millisecond; ; pause *= 4 {
 		logged, err := files.Logged(protowire.AppendVarint(nil, number))
 		if logged || err != nil {
 			return err
 		}
+
 		if pause > time.Second/2 {
 			return fail.As(errForeign,
 				fmt.Errorf("cannot confirm that db file %s belongs to member %s: a test request to that member did not appear "+

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// timeFormat is the time in ids and report names: UTC, to the second, sortable.
+// timeFormat is the time layout in backup ids and report names. It is sortable and uses whole seconds in UTC.
 const timeFormat = "20060102T150405Z"
 
-// newID returns the id of a backup that begins at start, from a member at revision.
-// The snapshot has that revision or a later one.
+// newID returns a new backup id from the start time and the member's current revision. The snapshot itself may have a
+// later revision.
 func newID(start time.Time, revision int64, random io.Reader) (string, error) {
 	suffix, err := randomHex(random, 2)
 	if err != nil {
@@ -22,7 +22,7 @@ func newID(start time.Time, revision int64, random io.Reader) (string, error) {
 	return fmt.Sprintf("%s-r%d-%s", start.UTC().Format(timeFormat), revision, suffix), nil
 }
 
-// randomHex returns 2n hexadecimal digits.
+// randomHex returns 2n random hexadecimal digits.
 func randomHex(random io.Reader, n int) (string, error) {
 	b := make([]byte, n)
 	if _, err := io.ReadFull(random, b); err != nil {
@@ -31,8 +31,8 @@ func randomHex(random io.Reader, n int) (string, error) {
 	return hex.EncodeToString(b), nil
 }
 
-// HighestRevision returns the highest revision in the ids of backups, or 0. A cluster whose backups they are has had at
-// least this revision.
+// HighestRevision returns the highest revision in the ids of the listed backups, or 0. The cluster that they came from
+// has reached at least this revision.
 func HighestRevision(listed []Listing) int64 {
 	highest := int64(0)
 	for _, l := range listed {
@@ -45,7 +45,7 @@ func HighestRevision(listed []Listing) int64 {
 	return highest
 }
 
-// idTime returns the time in an id; ok is false if id has another form.
+// idTime returns the start time encoded in a backup id. ok is false if the id is malformed.
 func idTime(id string) (t time.Time, ok bool) {
 	at, _, ok := strings.Cut(id, "-r")
 	if !ok {

@@ -9,14 +9,13 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Listing is a committed backup as far as the names of its objects describe it. While
-// its records are the same, the backup has not changed, because objects are never
-// overwritten.
+// Listing describes a committed backup using only the names of its objects. Objects are never overwritten, so a backup
+// is unchanged as long as it lists the same records.
 type Listing struct {
 	ID, Lineage string
-	Records     int    // reports, holds and releases
-	Newest      string // key of the last of them, in the order of keys
-	Signed      bool   // there is a signature; it has not been checked
+	Records     int    // the number of reports, holds and releases
+	Newest      string // the object key of the record that sorts last
+	Signed      bool   // a signature exists, but has not been verified
 
 	backup  Backup
 	objects []storage.Object
@@ -29,13 +28,14 @@ func (c *Catalog) Index(ctx context.Context) ([]Listing, error) {
 	return committed(all), err
 }
 
-// committed returns the entries that are backups.
+// listingsOf returns a Listing for each entry that has a manifest.
 func committed(all []*entry) []Listing {
 	var listed []Listing
 	for _, e := range all {
 		if !e.committed() {
 			continue
 		}
+
 		l := Listing{ID: e.id(), Lineage: e.lineage(), backup: Backup{prefix: e.prefix, reports: e.below(reportsDir), holds: e.below(holdsDir)}}
 		l.objects = e.objects
 		l.Signed = slices.ContainsFunc(e.objects, func(o storage.Object) bool { return path.Base(o.Key) == signatureName })
@@ -45,29 +45,32 @@ func committed(all []*entry) []Listing {
 		}
 		listed = append(listed, l)
 	}
+
 	return listed
 }
 
-// readNewest reads manifests, the newest first, until enough returns true. It passes
-// them to enough in groups: each group is older than the one before it, and is sorted
-// oldest first. Backups of the same second are in the same group, because an id has
-// its time in seconds.
+// readNewest reads manifests from newest to oldest, until the callback enough returns true. The callback receives the
+// backups in groups. Each group is older than the previous group, and is sorted oldest first. Backups from the same
+// second share a group, because their ids do not show their order.
 //
-// It reads one backup first, which is usually sufficient, and doubles the size of
-// each further group, so that a long search takes few round trips.
+// The first group has one backup, which is usually sufficient. The size then doubles, so that a long search takes few
+// round trips.
 func (c *Catalog) readNewest(ctx context.Context, listed []Listing, enough func([]*Backup) (bool, error)) ([]Problem, error) {
 	listed = slices.SortedStableFunc(slices.Values(listed), func(a, b Listing) int { return b.began().Compare(a.began()) })
+
 	var problems []Problem
 	for size := 1; len(listed) > 0; size *= 2 {
 		n := min(size, len(listed))
 		for n < len(listed) && listed[n].began().Equal(listed[n-1].began()) {
 			n++
 		}
+
 		backups, unreadable, err := c.readManifests(ctx, listed[:n])
 		if err != nil {
 			return nil, err
 		}
 		problems = append(problems, unreadable...)
+
 		if len(backups) > 0 {
 			if done, err := enough(backups); done || err != nil {
 				return problems, err
@@ -75,15 +78,17 @@ func (c *Catalog) readNewest(ctx context.Context, listed []Listing, enough func(
 		}
 		listed = listed[n:]
 	}
+
 	return problems, nil
 }
 
-// Read reads the manifest of a backup of an index.
+// Read reads the manifest of a backup that [Catalog.Index] has listed.
 func (c *Catalog) Read(ctx context.Context, l Listing) (*Backup, error) {
 	b := l.backup
-	if b.Manifest != nil { // see [Catalog.lines]
+	if b.Manifest != nil { // cached by [Catalog.summarizeLineages]
 		return &b, nil
 	}
+
 	var err error
 	b.Manifest, _, err = c.readManifest(ctx, b.prefix)
 	return &b, err
@@ -95,16 +100,16 @@ func (c *Catalog) Gone(ctx context.Context, b *Backup) (bool, error) {
 	return err == nil && (len(all) == 0 || !all[0].committed()), err
 }
 
-// LacksObjects reports whether an object that the manifest names is missing, or has another size. It lists the backup again,
-// because a listing is not atomic. A backup that has been removed lacks nothing.
+// LacksObjects reports whether an object named in the manifest is missing or has the wrong size. It lists the backup
+// again, because a listing is not atomic. It returns false if the whole backup has been removed.
 func (c *Catalog) LacksObjects(ctx context.Context, b *Backup) (bool, error) {
 	all, err := c.entries(ctx, b.prefix+"/")
 	listed := committed(all)
 	return err == nil && len(listed) > 0 && !listed[0].HasObjectsOf(b.Manifest), err
 }
 
-// ReportedAt returns the time in the name of the newest report of the given kinds,
-// whatever its result. It is zero if there is none.
+// ReportedAt returns the time of the newest report of the given kinds, passed or failed. The time comes from the
+// report's name. It is zero if there is no such report.
 func (b *Backup) ReportedAt(kinds ...string) time.Time {
 	var newest time.Time
 	for _, key := range b.reports {
@@ -115,7 +120,7 @@ func (b *Backup) ReportedAt(kinds ...string) time.Time {
 	return newest
 }
 
-// IsHeld is [Backup.Held].
+// IsHeld reports whether a hold protects the backup from pruning.
 func (l Listing) IsHeld() bool { return l.backup.Held() }
 
 // HasFiles reports whether the backup has an archive of host files.
@@ -123,7 +128,7 @@ func (l Listing) HasFiles() bool {
 	return slices.ContainsFunc(l.objects, func(o storage.Object) bool { return path.Base(o.Key) == filesName })
 }
 
-// HasObjectsOf reports whether the objects that a manifest names are listed with their sizes.
+// HasObjectsOf reports whether the listing contains every object named in m, with the right size.
 func (l Listing) HasObjectsOf(m *Manifest) bool {
 	has := func(name string, size int64) bool {
 		return slices.ContainsFunc(l.objects, func(o storage.Object) bool { return path.Base(o.Key) == name && o.Size == size })
@@ -131,8 +136,7 @@ func (l Listing) HasObjectsOf(m *Manifest) bool {
 	return has(m.Stored.Name, m.Stored.Size) && (m.Files == nil || has(m.Files.Name, m.Files.Size))
 }
 
-// Began returns when the backup began, to the second, from its id. ok is false if the id
-// has no time.
+// Began returns the backup's start time as encoded in its id, in whole seconds. ok is false if the id contains no time.
 func (l Listing) Began() (t time.Time, ok bool) { return idTime(l.ID) }
 
 func (l Listing) began() time.Time {
@@ -140,5 +144,5 @@ func (l Listing) began() time.Time {
 	return t
 }
 
-// ReportedAt is [Backup.ReportedAt].
+// ReportedAt returns the time of the newest report of the given kinds; see [Backup.ReportedAt].
 func (l Listing) ReportedAt(kinds ...string) time.Time { return l.backup.ReportedAt(kinds...) }

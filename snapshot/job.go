@@ -11,15 +11,14 @@ import (
 	"time"
 )
 
-// jobsDir has the records of jobs. It is below the name of the cluster and not below a
-// lineage, because a job is about all lineages.
+// jobsDir is the directory for job records. It is directly below the cluster's directory, because a job applies to all lineages.
 const jobsDir = "jobs"
 
-// JobRecord names the record of one slot of a job. The caller defines its content: a
-// struct with the member "format", as in every record.
+// JobRecord identifies the record of one scheduled run of a job. The caller defines the content, which must be a struct
+// with the JSON field "format".
 type JobRecord struct {
-	Job  string    // an element of a key
-	Slot time.Time // to the second
+	Job  string    // the job's name, used as one path element
+	Slot time.Time // the scheduled time, in whole seconds
 }
 
 func (c *Catalog) jobKey(r JobRecord) string {
@@ -34,15 +33,18 @@ func (c *Catalog) JobRecords(ctx context.Context, job string) ([]JobRecord, erro
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", c.Store, err)
 		}
+
 		name, ok := strings.CutSuffix(strings.TrimPrefix(o.Key, prefix), ".json")
 		if slot, err := time.Parse(timeFormat, name); ok && err == nil {
 			all = append(all, JobRecord{Job: job, Slot: slot})
 		}
 	}
+
 	return all, nil
 }
 
-// JobName returns the name under which a cluster records a job. Clusters that share a name have one each, since their slots are the same.
+// JobName returns the name under which the cluster records a job. If several clusters share a cluster name, the lineage
+// is appended. Their records for the same scheduled time would otherwise collide.
 func (o *Ownership) JobName(job string) string {
 	if o.SharedSince.IsZero() {
 		return job
@@ -50,14 +52,16 @@ func (o *Ownership) JobName(job string) string {
 	return job + "." + cmp.Or(o.Lineage, "new")
 }
 
-// OwnJobRecords is [Catalog.JobRecords] without the runs of other clusters. Until a cluster has a record under [Ownership.JobName],
-// it returns the runs that finished before the name was shared. It reads that time from the member "finished".
+// OwnJobRecords is like [Catalog.JobRecords], but omits the runs of other clusters with the same name. If there is no
+// record under [Ownership.JobName] yet, it returns the runs that finished before the cluster name became shared. The
+// end of a run is read from the record's JSON field "finished".
 func (c *Catalog) OwnJobRecords(ctx context.Context, own *Ownership, job string) ([]JobRecord, error) {
 	all, err := c.JobRecords(ctx, own.JobName(job))
 	since := own.SharedSince
 	if err != nil || len(all) > 0 || since.IsZero() {
 		return all, err
 	}
+
 	all, err = c.JobRecords(ctx, job)
 	for i, r := range slices.Backward(all) {
 		var run struct {
@@ -67,28 +71,30 @@ func (c *Catalog) OwnJobRecords(ctx context.Context, own *Ownership, job string)
 			return all[:i+1], nil
 		}
 	}
+
 	return nil, err
 }
 
-// AddJobRecord puts the record v. If there is a record with other content, the error is
-// [storage.ErrExist].
+// AddJobRecord stores v as the record r. It returns [storage.ErrExist] if the record exists with different content.
 func (c *Catalog) AddJobRecord(ctx context.Context, r JobRecord, v any) error {
 	data, err := encodeRecord(v)
 	if err != nil {
 		return err
 	}
+
 	putErr := c.Store.Put(ctx, c.jobKey(r), newRecord(data))
 	if putErr == nil {
 		return c.holdsSame(ctx, c.jobKey(r), data)
 	}
-	// The put may have succeeded although its answer was lost.
+
+	// The Put may have succeeded even though its response was lost.
 	if there, err := c.readSmall(ctx, c.jobKey(r)); err == nil && bytes.Equal(there, data) {
 		return nil
 	}
 	return fmt.Errorf("save the record of job %s for %s: %w", r.Job, r.Slot.UTC().Format(time.RFC3339), putErr)
 }
 
-// ReadJobRecord reads a record into v. Damage is [fail.ErrVerification].
+// ReadJobRecord reads a record into v. It returns [fail.ErrVerification] if the record is damaged.
 func (c *Catalog) ReadJobRecord(ctx context.Context, r JobRecord, v any) error {
 	data, err := c.readSmall(ctx, c.jobKey(r))
 	if err == nil {

@@ -15,16 +15,16 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// leftoverAge is how old the newest object of an upload without a manifest has to be
-// before it counts as abandoned. A copy of a large backup over a slow line takes hours,
-// and the space is not needed within a day.
+// leftoverAge is how long an upload without a manifest must be idle to be considered abandoned. Copying a large backup
+// over a slow link takes hours, and freeing the space can wait a day.
 const leftoverAge = 24 * time.Hour
 
-// leftovers returns abandoned uploads, abandoned objects without a manifest, and those
-// of a storage check. It omits what the store keeps locked, and other lineages that have
-// backups: their own plans remove their leftovers.
+// leftovers returns abandoned data: unfinished uploads, backup objects without a manifest, and test objects of a
+// storage check. It omits locked objects. It also omits other lineages that still have backups, because they are pruned
+// separately.
 func (c *Catalog) leftovers(ctx context.Context, all []*entry, lineage string, now time.Time) ([]storage.Leftover, error) {
-	if clock, ok := c.Store.(storage.Clock); ok { // ages are by the store's clock, and ours may be wrong
+	// Prefer the store's clock. It sets the modification times, and the local clock may be wrong.
+	if clock, ok := c.Store.(storage.Clock); ok {
 		switch at, err := clock.Now(ctx); {
 		case err == nil:
 			now = at
@@ -33,10 +33,12 @@ func (c *Catalog) leftovers(ctx context.Context, all []*entry, lineage string, n
 		}
 	}
 	before := now.Add(-leftoverAge)
+
 	alive := make(map[string]bool)
 	for _, e := range all {
 		alive[e.lineage()] = alive[e.lineage()] || e.committed()
 	}
+
 	var out []storage.Leftover
 	for _, e := range all {
 		since := e.since()
@@ -48,9 +50,11 @@ func (c *Catalog) leftovers(ctx context.Context, all []*entry, lineage string, n
 		} else if locked {
 			continue
 		}
+
 		out = append(out, storage.Leftover{Name: e.prefix, Since: since,
 			Remove: func(ctx context.Context) error { return c.removeUncommitted(ctx, e.prefix, before) }})
 	}
+
 	checks, err := c.leftoverChecks(ctx, before)
 	if err != nil {
 		return nil, err
@@ -59,9 +63,11 @@ func (c *Catalog) leftovers(ctx context.Context, all []*entry, lineage string, n
 	return slices.Concat(out, checks, uploads), err
 }
 
-// isUnwritable reports whether a store cannot be written to, because it is full or read-only. To know its own clock, a
-// directory has to write, and a prune must not need that: it may be what makes room. Our clock then decides. If it is a
-// day ahead, the worst case is an upload that fails, because its data was removed.
+// isUnwritable reports whether err means that the store is full or read-only.
+//
+// A directory store must write a file to read its clock. A prune has to work on a full disk too, so it falls back to
+// the local clock. If the local clock is a day ahead, the worst outcome is that a running upload loses its data and
+// fails.
 func isUnwritable(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
 }
@@ -76,6 +82,7 @@ func (c *Catalog) leftoverChecks(ctx context.Context, before time.Time) ([]stora
 		if !o.Modified.Before(before) || clutter.Is(o.Key) {
 			continue
 		}
+
 		if locked, err := c.allLocked(ctx, o); err != nil {
 			return nil, err
 		} else if !locked {
@@ -83,6 +90,7 @@ func (c *Catalog) leftoverChecks(ctx context.Context, before time.Time) ([]stora
 				Remove: func(ctx context.Context) error { return c.Store.Delete(ctx, o.Key) }})
 		}
 	}
+
 	return out, nil
 }
 
@@ -92,6 +100,7 @@ func (c *Catalog) allLocked(ctx context.Context, objects ...storage.Object) (boo
 	if !ok {
 		return false, nil
 	}
+
 	for _, o := range objects {
 		if lock, err := firstLock(ctx, locker, o.Key); lock == "" || err != nil {
 			return false, err
@@ -107,6 +116,7 @@ func (c *Catalog) leftoverUploads(ctx context.Context, before time.Time) ([]stor
 	if !ok {
 		return nil, nil
 	}
+
 	all, err := sweeper.Leftovers(ctx, before)
 	return slices.DeleteFunc(all, func(l storage.Leftover) bool {
 		parts := strings.Split(l.Name, "/")
@@ -123,7 +133,7 @@ func (e *entry) hasData() bool {
 	})
 }
 
-// since returns when the newest object of an entry was put.
+// lastModified returns the modification time of the entry's newest object.
 func (e *entry) since() time.Time {
 	var last time.Time
 	for _, o := range e.objects {
@@ -134,12 +144,13 @@ func (e *entry) since() time.Time {
 	return last
 }
 
-// removeUncommitted removes an abandoned upload, unless a copy has continued it.
+// removeUncommitted removes an abandoned upload, unless a copy has resumed the upload.
 func (c *Catalog) removeUncommitted(ctx context.Context, prefix string, before time.Time) error {
 	again, err := c.entries(ctx, prefix+"/")
 	if err != nil {
 		return err
 	}
+
 	for _, e := range again {
 		if e.committed() || e.since().After(before) {
 			return fmt.Errorf("cannot remove %s: another process is writing to it", prefix)
@@ -148,15 +159,17 @@ func (c *Catalog) removeUncommitted(ctx context.Context, prefix string, before t
 			return err
 		}
 	}
+
 	return c.takeBack(ctx, prefix)
 }
 
-// takeBack removes a manifest that a copy has written while its data was removed.
+// removeOrphanedManifest deletes a manifest that a concurrent copy wrote while the prune was deleting the backup's data.
 func (c *Catalog) takeBack(ctx context.Context, prefix string) error {
 	again, err := c.entries(ctx, prefix+"/")
 	if err != nil {
 		return err
 	}
+
 	for _, e := range again {
 		if e.committed() && !e.hasData() {
 			return errors.Join(fmt.Errorf("remove %s: %w", prefix, errSwept), c.Store.Delete(ctx, path.Join(prefix, manifestName)))

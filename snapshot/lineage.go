@@ -12,8 +12,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// lineageHint is also correct for the daemon. It always uses the lineage of the live
-// cluster, and its configuration cannot choose another one.
+// lineageHint explains how to select a lineage. It mentions only the command line, because the daemon always uses the
+// live cluster's lineage and cannot be configured otherwise.
 const lineageHint = "on the command line, select a lineage with --cluster NAME/LINEAGE"
 
 func newLineage(clusterID uint64, random io.Reader) (string, error) {
@@ -21,27 +21,32 @@ func newLineage(clusterID uint64, random io.Reader) (string, error) {
 	return fmt.Sprintf("%x-%s", clusterID, suffix), err
 }
 
-// chooseLineage returns the lineage that a restore means, or "" if the newest trusted backup of the store decides. It is that of the
-// live cluster, or else the only contender. A lineage whose ordinary backups are all suspicious does not count: the one before it does.
+// chooseLineage returns the lineage to restore from, or "" to use the newest trusted backup of any lineage. It prefers
+// the live cluster's lineage. Otherwise it takes the newest lineage, and fails if other lineages compete with it. A
+// lineage whose ordinary backups are all suspicious is skipped in favor of its predecessor.
 func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func(context.Context) *pb.StatusResponse) (string, error) {
 	if !slices.ContainsFunc(listed, func(l Listing) bool { return l.Lineage != listed[0].Lineage }) {
 		return "", nil
 	}
+
 	all, omitted, err := c.lines(ctx, listed)
 	if err != nil {
 		return "", err
 	}
-	if err := unavailable(omitted); err != nil { // the lineage that is meant may be among them
+	if err := unavailable(omitted); err != nil { // the right lineage may be one of the unreadable lineages
 		return "", err
 	}
+
 	if s := askLive(ctx, live, all); s != nil {
 		w, err := c.whoseStatus(ctx, s, listed)
 		if err != nil {
 			return "", err
 		}
-		if c.Connect != nil && w.member == nil { // counters alone could choose a clone
+		// If the connection has failed, ignore the live cluster. Its raft counters alone could match a clone's lineage.
+		if c.Connect != nil && w.member == nil {
 			return c.chooseLineage(ctx, listed, nil)
 		}
+
 		ours := c.current(slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return w.IsOther(l.name) }))
 		if w.own != nil && (w.own.trusted != nil || len(ours) == 0) {
 			return w.own.name, nil
@@ -50,10 +55,12 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 			all = ours
 		}
 	}
+
 	current := c.current(all)
 	if len(current) == 0 {
 		return "", nil
 	}
+
 	newest := current[len(current)-1]
 	if err := c.addLogs(ctx, current, newest); err != nil {
 		return "", err
@@ -65,7 +72,7 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 	return newest.name, nil
 }
 
-// askLive returns the status of the live cluster, or nil. It asks only if there is a choice.
+// liveStatus returns the status of the live cluster, or nil. It queries the cluster only if there are several lineages.
 func askLive(ctx context.Context, live func(context.Context) *pb.StatusResponse, all []*line) *pb.StatusResponse {
 	if live == nil || len(all) < 2 {
 		return nil
@@ -73,12 +80,12 @@ func askLive(ctx context.Context, live func(context.Context) *pb.StatusResponse,
 	return live(ctx)
 }
 
-// LineagesError means that a store holds several lineages of a cluster, and that nothing chooses one.
+// LineagesError means that a store holds several lineages of a cluster, and the user has to choose among them.
 type LineagesError struct {
 	Cluster string
-	Newest  []*Backup // the newest one of each lineage, oldest first
+	Newest  []*Backup // the newest backup of each lineage, oldest first
 
-	// InOneStore means that lineages compete within a store, so that [Catalog.RetireOthers] can end the question.
+	// InOneStore is set if the competing lineages are in the same store. [Catalog.RetireOthers] can resolve such a conflict.
 	InOneStore bool
 }
 
@@ -90,11 +97,12 @@ func (e *LineagesError) Error() string {
 	return fmt.Sprintf("the store holds several lineages (separate histories) of cluster %s: %s", e.Cluster, strings.Join(lines, ", "))
 }
 
-// recent reads the newest trusted ordinary backup with a cluster id and all newer backups
-// with that id, of any kind. It returns them oldest first.
+// recentBackups reads the backups with the given cluster id, back to the newest trusted, ordinary backup. It returns
+// them oldest first, whatever their kind.
 func (c *Catalog) recent(ctx context.Context, listed []Listing, clusterID uint64) ([]*Backup, []Problem, error) {
 	own := slices.DeleteFunc(slices.Clone(listed), func(l Listing) bool { return !strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", clusterID)) })
 	own = slices.DeleteFunc(own, c.overtaken(own))
+
 	var recent []*Backup
 	problems, err := c.readNewest(ctx, own, func(group []*Backup) (bool, error) {
 		recent = slices.Concat(group, recent)
@@ -103,20 +111,18 @@ func (c *Catalog) recent(ctx context.Context, listed []Listing, clusterID uint64
 	return recent, problems, err
 }
 
-// continued returns the lineage that the cluster with status s continues, or "".
-// recent has the newest trusted backup with its cluster id; see [Catalog.recent].
+// continuedLineage returns the lineage that the cluster with status s continues, or "". recent is the result of
+// [Catalog.recentBackups].
 //
-// A cluster id is not unique: a cluster that was restored or created again with the
-// same names, URLs and token has the same id. It is the same lineage only if its raft
-// log has not gone back behind that backup. An older lineage with this id is not a
-// better match.
+// A cluster id is not unique: a cluster that was restored or recreated with the same names, URLs and token has the same
+// id. The cluster therefore continues the newest trusted backup only if its raft log is not behind that backup. Older
+// lineages with the same id are not considered.
 //
-// If the cluster has lost its data, the newest backups are suspicious. They count only if
-// it does not continue the trusted one: when the data are back, so is their lineage. But a
-// new cluster grows, and some day has more revisions than the old one. So after the last
-// suspicious backup had half of them, nothing but [Catalog.Accept] makes it trusted.
+// After a data loss, the newest backups are suspicious. The trusted lineage still takes precedence, so a cluster whose
+// data returns also returns to its lineage. However, an emptied cluster eventually outgrows the old revision. Once a
+// suspicious backup has reached half of the trusted revision, only [Catalog.Accept] can make the cluster trusted again.
 //
-// Emergency backups do not count: the survivor may have been behind.
+// Emergency backups are ignored, because the surviving member may have been behind.
 func continued(recent []*Backup, s *pb.StatusResponse) string {
 	trusted, suspicious := lastTrusted(recent), lastSuspicious(recent)
 	if trusted != nil && continues(trusted, s) && (suspicious == nil || suspicious.Revision < trusted.Revision/2) {
@@ -128,8 +134,8 @@ func continued(recent []*Backup, s *pb.StatusResponse) string {
 	return ""
 }
 
-// continues reports whether neither raft log nor revision have gone back behind a backup. A
-// member that has not applied all entries of the log has an older revision.
+// continues reports whether the raft term, raft index and revision in s are at least as high as in b. It ignores the
+// revision while the member has not yet applied the backup's raft index.
 func continues(b *Backup, s *pb.StatusResponse) bool {
 	return s.RaftTerm >= b.RaftTerm && s.RaftIndex >= b.RaftIndex && (s.RaftAppliedIndex < b.RaftIndex || s.Header.Revision >= b.Revision)
 }
@@ -141,8 +147,8 @@ func (c *Catalog) SameLife(ctx context.Context, b *Backup, s *pb.StatusResponse)
 	return newest != nil && newest.Cluster.Lineage == b.Cluster.Lineage, err
 }
 
-// Continued returns the newest ordinary backup of the lineage of the live cluster with status s. It returns nil if the next
-// backup will begin a new lineage.
+// Continued returns the newest ordinary backup in the live cluster's lineage. s is the cluster's status. The result is
+// nil if the next backup will start a new lineage.
 func (c *Catalog) Continued(ctx context.Context, s *pb.StatusResponse) (*Backup, error) {
 	w, err := c.whoseStatus(ctx, s, nil)
 	if err == nil {

@@ -14,20 +14,21 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// A capture deletes 115,000 objects a day. A bucket with versions keeps a marker for each, and scans them in every listing
-// that passes by. Backups are therefore listed directory by directory.
+// Backups are listed directory by directory in order to skip the change log. A capture deletes 115,000 log objects a
+// day. A versioned bucket keeps a delete marker for each object, and a recursive listing would scan all these markers.
 
-// maxDirs limits the requests in a bucket that others use as well. A directory with more entries is listed as a whole.
+// maxDirs is the largest number of subdirectories that are listed one by one. A directory with more entries gets one
+// recursive listing. This limits the number of requests in a bucket shared with other programs.
 const maxDirs = 200
 
 // lineageDir matches the directory of a lineage; see [newLineage].
 var lineageDir = regexp.MustCompile(`^[^/]+/[0-9a-f]+-[0-9a-f]{8}/$`)
 
-// IsLineage reports whether a name has the form of a lineage, which is a directory below that of a cluster in a store.
+// IsLineage reports whether name has the form of a lineage name. In a store, each lineage is a subdirectory of its cluster.
 func IsLineage(name string) bool { return lineageDir.MatchString("cluster/" + name + "/") }
 
-// listBackups is List for a directory of the store. It may leave out whatever does not belong to a backup. It leaves out
-// stray files, which are therefore never verified, copied or deleted.
+// listBackups lists the objects below dir. It may omit objects that do not belong to a backup. It always omits stray
+// files that other programs have left among the backups, so they are never verified, copied or deleted.
 func (c *Catalog) listBackups(ctx context.Context, dir string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		prefixes, err := c.backupPrefixes(ctx, dir)
@@ -35,6 +36,7 @@ func (c *Catalog) listBackups(ctx context.Context, dir string) iter.Seq2[storage
 			yield(storage.Object{}, err)
 			return
 		}
+
 		var strays strayFilter
 		for _, prefix := range prefixes {
 			for o, err := range c.Store.List(ctx, prefix) {
@@ -49,35 +51,40 @@ func (c *Catalog) listBackups(ctx context.Context, dir string) iter.Seq2[storage
 	}
 }
 
-// recordEnd matches the end of every name that can count as a report or a hold, including the kinds of later versions.
+// recordEnd matches the name suffix of every report and hold, including kinds that later etcdha versions may add.
 var recordEnd = regexp.MustCompile(`-[a-z]+\.json$`)
 
-// strayFilter recognises the files that other programs have left among backups. It needs the keys in order.
+// strayFilter recognizes files that other programs have left among the backups. It must see the object keys in sorted order.
 type strayFilter struct {
-	record string // record is the key of the last report or hold, without its extension.
+	record string // the key of the last report or hold seen, without its extension
 }
 
-// isStray reports whether an object belongs to another program. A file among the records whose name begins with a time is stray only
-// if it is named after an existing record, as the copies of editors and synchronisers are. Otherwise it is a record that was renamed,
-// and a verification has to find it.
+// isStray reports whether an object belongs to another program.
+//
+// In the reports and holds directories, a name may start with a time but lack a record's suffix. If it extends the name
+// of an existing record, the file is a stray copy made by an editor or a sync tool. Otherwise it is a renamed record,
+// which verification must see.
 func (f *strayFilter) isStray(key string) bool {
 	if !isOurs(strings.Split(key, "/")) {
-		return false // Callers count these objects; see [maxForeign].
+		return false // callers need to count unrelated objects; see [maxForeign]
 	}
+
 	dir, name := path.Split(key)
 	if parent := path.Base(dir); parent != reportsDir && parent != holdsDir {
 		return clutter.Is(name)
 	}
+
 	if recordEnd.MatchString(name) {
 		f.record = strings.TrimSuffix(key, ".json")
 		return false
 	}
+
 	_, hasTime := reportTime(key)
 	isCopy := f.record != "" && strings.HasPrefix(key, f.record)
 	return !hasTime || isCopy
 }
 
-// backupPrefixes returns prefixes that together have all backups below dir, in order.
+// backupPrefixes returns sorted key prefixes that together cover all backups below dir.
 func (c *Catalog) backupPrefixes(ctx context.Context, dir string) (prefixes []string, _ error) {
 	const ofCluster, ofLineage = 1, 2
 	depth := strings.Count(dir, "/")
@@ -87,6 +94,7 @@ func (c *Catalog) backupPrefixes(ctx context.Context, dir string) (prefixes []st
 	if _, ok := c.Store.(storage.DirLister); !ok || depth > ofLineage {
 		return []string{dir}, nil
 	}
+
 	names, err := c.listDir(ctx, dir)
 	if err != nil || len(names) > maxDirs {
 		return []string{dir}, err
@@ -94,17 +102,20 @@ func (c *Catalog) backupPrefixes(ctx context.Context, dir string) (prefixes []st
 	if depth == ofCluster && len(names) > 0 && !slices.ContainsFunc(names, lineageDir.MatchString) {
 		return []string{dir}, nil
 	}
+
 	for _, name := range names {
 		isJobs := depth == ofCluster && path.Base(name) == jobsDir
 		if !strings.HasSuffix(name, "/") || isJobs {
 			continue
 		}
+
 		below, err := c.backupPrefixes(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		prefixes = append(prefixes, below...)
 	}
+
 	return prefixes, nil
 }
 
@@ -114,6 +125,7 @@ func (c *Catalog) listDir(ctx context.Context, dir string) (names []string, _ er
 		if err != nil {
 			return nil, err
 		}
+
 		if names = append(names, name); len(names) > maxDirs {
 			break
 		}
@@ -131,25 +143,30 @@ func (c *Catalog) LineagesElsewhere(ctx context.Context, clusterID string) (map[
 		if errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil {
 			return found, err
 		}
-		first = cmp.Or(first, err) // a directory of others may be closed
+		first = cmp.Or(first, err) // keep searching, since an unrelated directory may deny access
+
 		for _, dir := range dirs {
 			if lineageDir.MatchString(dir) && strings.HasPrefix(dir, name+"/"+clusterID+"-") {
 				found[name] = append(found[name], path.Base(dir))
 			}
 		}
 	}
+
 	return found, first
 }
 
-// possibleNames returns the directories at the top of the store. If they are too many to enter, it is [Catalog.Clusters].
+// possibleNames returns the top-level directories of the store, which may be cluster names. If there are too many
+// directories to search, it falls back to [Catalog.Clusters].
 func (c *Catalog) possibleNames(ctx context.Context) (names []string, _ error) {
 	if _, ok := c.Store.(storage.DirLister); !ok {
 		return c.Clusters(ctx)
 	}
+
 	entries, err := c.listDir(ctx, "")
 	if len(entries) > maxDirs {
 		return c.Clusters(ctx)
 	}
+
 	for _, entry := range entries {
 		if name, isDir := strings.CutSuffix(entry, "/"); isDir {
 			names = append(names, name)

@@ -18,30 +18,30 @@ import (
 type LiveHash string
 
 const (
-	LiveAuto LiveHash = "auto" // if the member needs about a second for it at most
+	LiveAuto LiveHash = "auto" // compare only if the member can compute the hash in about a second
 	LiveOn   LiveHash = "on"
 	LiveOff  LiveHash = "off"
 )
 
-// hashTimeout is long, because a member with a cold page cache is slow, and a timeout
-// does not stop it from computing.
+// hashTimeout limits a HashKV request. It is long, because a member with a cold page cache is slow, and the member
+// keeps computing after a timeout anyway.
 const hashTimeout = 5 * time.Minute
 
-// liveResult is the comparison of a snapshot with a member.
+// liveResult is the result of comparing a snapshot with a live member.
 type liveResult struct {
 	verdict Verdict
 	detail  string
 }
 
-// compareLive asks m for its HashKV at the revision of the snapshot, and
-// computes the same from the file with the compact revision that m returns.
+// compareLive compares the snapshot's HashKV with the HashKV of m at the same revision. The snapshot is hashed with the
+// compact revision that m reports.
 func compareLive(ctx context.Context, m *Member, db *dbfile.File, report *dbfile.Report) liveResult {
 	revision := report.CurrentRevision()
 	resp, err := m.hashKV(ctx, revision, hashTimeout)
-	// Before its first compaction a member returns -1.
+	// A member reports a compact revision of -1 before its first compaction.
 	if err == nil && max(resp.CompactRevision, 0) < report.CompactRevision && m.Status.Header.Revision == revision {
-		// The answer is from the cache of compaction hashes. Revision 0 bypasses the
-		// cache and returns the hash at the newest revision.
+		// The response came from etcd's cache of compaction hashes. Revision 0 bypasses the cache and returns the hash
+		// at the newest revision.
 		resp, err = m.hashKV(ctx, 0, hashTimeout)
 		if err == nil && hashedRevision(resp) != revision {
 			return liveResult{NotComparable, fmt.Sprintf("%s has advanced to revision %d", m, hashedRevision(resp))}
@@ -50,10 +50,12 @@ func compareLive(ctx context.Context, m *Member, db *dbfile.File, report *dbfile
 	if err != nil {
 		return liveResult{NotComparable, notHashed(m, revision, err)}
 	}
+
 	want, known := report.HashKVAt(revision, resp.CompactRevision)
 	if !known {
 		want, err = db.HashKV(ctx, revision, resp.CompactRevision)
 	}
+
 	switch {
 	case errors.Is(err, dbfile.ErrNotComparable):
 		return liveResult{NotComparable,
@@ -68,8 +70,8 @@ func compareLive(ctx context.Context, m *Member, db *dbfile.File, report *dbfile
 	return liveResult{Match, fmt.Sprintf("HashKV %08x at revision %d, same on %s", want, revision, m)}
 }
 
-// hashedRevision returns the revision of a hash. etcd 3.5 does not send it. The revision
-// in the header was read after the hash, so it is the same or later.
+// hashedRevision returns the revision at which the hash was computed. etcd 3.5 does not report it, so the header's
+// revision is the fallback. etcd reads the header's revision after hashing, so it may be higher.
 func hashedRevision(resp *pb.HashKVResponse) int64 {
 	if resp.HashRevision == 0 {
 		return resp.GetHeader().GetRevision()
@@ -87,9 +89,8 @@ func notHashed(m *Member, revision int64, err error) string {
 	return etcdclient.Explain(m.Endpoint, err).Error()
 }
 
-// Live compares a snapshot with the member that streamed it, source. If source is 0, which
-// means unknown, it uses the first endpoint. With all, it compares the snapshot with every
-// member, one at a time and the leader last.
+// Live compares a snapshot with the member that streamed it, whose id is source. If source is 0 (unknown), it uses the
+// first endpoint. If all is true, it compares the snapshot with every member, one at a time and the leader last.
 func (c *Cluster) Live(ctx context.Context, db *dbfile.File, report *dbfile.Report, source uint64, all bool, now func() time.Time) Checks {
 	var checks Checks
 	if all || source != 0 && c.Member(source) == nil {
@@ -99,6 +100,7 @@ func (c *Cluster) Live(ctx context.Context, db *dbfile.File, report *dbfile.Repo
 			}
 		}
 	}
+
 	members := c.Members
 	if !all {
 		m := c.Members[0]
@@ -110,8 +112,10 @@ func (c *Cluster) Live(ctx context.Context, db *dbfile.File, report *dbfile.Repo
 		}
 		members = []*Member{m}
 	}
+
 	members = slices.Clone(members)
 	slices.SortStableFunc(members, func(a, b *Member) int { return rank(a) - rank(b) })
+
 	for _, m := range members {
 		start := now()
 		r := compareLive(ctx, m, db, report)
