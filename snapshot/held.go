@@ -59,7 +59,8 @@ func (h *held) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		h.blob, h.left = response.Blob, response.RemainingBytes
+		h.blob = response.Blob
+		h.left = response.RemainingBytes
 	}
 
 	n := copy(p, h.blob)

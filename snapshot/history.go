@@ -48,7 +48,8 @@ func Periods(all []Period) []Period {
 		}
 
 		last := &joined[len(joined)-1]
-		last.Last, last.Backups = max(last.Last, p.Last), last.Backups+p.Backups
+		last.Last = max(last.Last, p.Last)
+		last.Backups = last.Backups + p.Backups
 		if p.Since.Before(last.Since) {
 			last.Since = p.Since
 		}

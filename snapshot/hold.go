@@ -101,7 +101,9 @@ func (c *Catalog) Release(ctx context.Context, b *Backup, h Hold) error {
 }
 
 func (c *Catalog) putHold(ctx context.Context, b *Backup, h Hold) error {
-	h.Format, h.Backup, h.Time = Format, b.ID, h.Time.UTC()
+	h.Format = Format
+	h.Backup = b.ID
+	h.Time = h.Time.UTC()
 
 	key := path.Join(b.prefix, h.Name)
 	if err := c.putRecord(ctx, key, h); err != nil {

@@ -80,7 +80,8 @@ func (c *Cluster) ChooseOnHost(ctx context.Context, h *Host, emergency bool) (*M
 
 	if err == nil {
 		var m *Member
-		if m, err = c.Choose(ctx, emergency); err != nil || m.onHost != nil {
+		m, err = c.Choose(ctx, emergency)
+		if err != nil || m.onHost != nil {
 			return m, err
 		}
 		err = errors.New("the member on this host cannot be the source of a backup")

@@ -47,7 +47,8 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 			return c.chooseLineage(ctx, listed, nil)
 		}
 
-		ours := c.current(slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return w.IsOther(l.name) }))
+		notForeign := slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return w.IsOther(l.name) })
+		ours := c.current(notForeign)
 		if w.own != nil && (w.own.trusted != nil || len(ours) == 0) {
 			return w.own.name, nil
 		}

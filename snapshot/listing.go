@@ -86,12 +86,16 @@ func (f *strayFilter) isStray(key string) bool {
 
 // backupPrefixes returns sorted key prefixes that together cover all backups below dir.
 func (c *Catalog) backupPrefixes(ctx context.Context, dir string) (prefixes []string, _ error) {
-	const ofCluster, ofLineage = 1, 2
+	const (
+		clusterDepth = 1
+		lineageDepth = 2
+	)
+
 	depth := strings.Count(dir, "/")
-	if depth == ofLineage {
+	if depth == lineageDepth {
 		return []string{dir + snapshotsDir + "/"}, nil
 	}
-	if _, ok := c.Store.(storage.DirLister); !ok || depth > ofLineage {
+	if _, ok := c.Store.(storage.DirLister); !ok || depth > lineageDepth {
 		return []string{dir}, nil
 	}
 
@@ -99,12 +103,12 @@ func (c *Catalog) backupPrefixes(ctx context.Context, dir string) (prefixes []st
 	if err != nil || len(names) > maxDirs {
 		return []string{dir}, err
 	}
-	if depth == ofCluster && len(names) > 0 && !slices.ContainsFunc(names, lineageDir.MatchString) {
+	if depth == clusterDepth && len(names) > 0 && !slices.ContainsFunc(names, lineageDir.MatchString) {
 		return []string{dir}, nil
 	}
 
 	for _, name := range names {
-		isJobs := depth == ofCluster && path.Base(name) == jobsDir
+		isJobs := depth == clusterDepth && path.Base(name) == jobsDir
 		if !strings.HasSuffix(name, "/") || isJobs {
 			continue
 		}
@@ -126,7 +130,8 @@ func (c *Catalog) listDir(ctx context.Context, dir string) (names []string, _ er
 			return nil, err
 		}
 
-		if names = append(names, name); len(names) > maxDirs {
+		names = append(names, name)
+		if len(names) > maxDirs {
 			break
 		}
 	}
