@@ -13,14 +13,13 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Format is the major format of manifests and reports that this version
-// writes, and the only one that it reads.
+// Format is the format version of manifests and reports. This package reads and writes only this version.
 const Format = 1
 
 // Kinds of backup.
 const (
 	KindOrdinary  = "ordinary"
-	KindEmergency = "emergency" // from a single survivor, possibly stale; never "latest"
+	KindEmergency = "emergency" // from a single surviving member and possibly stale; "latest" skips it
 )
 
 // Manifest describes a backup. It is written last: a backup exists if its manifest
@@ -42,51 +41,55 @@ type Manifest struct {
 	RaftTerm        uint64 `json:"raftTerm"`
 	RaftIndex       uint64 `json:"raftIndex"`
 	TotalKeys       int64  `json:"totalKeys"`
-	Events          *int64 `json:"events,omitempty"` // of TotalKeys, those of Kubernetes' events; nil: not known
+	Events          *int64 `json:"events,omitempty"` // the number of keys that are Kubernetes Events; nil if unknown
 	Leases          *int   `json:"leases,omitempty"` // nil in backups of earlier versions of etcdha
-	SizeInUse       int64  `json:"sizeInUse"`        // bytes of the db in pages that are not free
+	SizeInUse       int64  `json:"sizeInUse"`        // the size of the db without its free pages, in bytes
 	StorageVersion  string `json:"storageVersion,omitempty"`
 
 	// KubeSystem means that the backup has the key [dbfile.KubeSystem]. It is false in backups of earlier versions of etcdha.
 	KubeSystem bool `json:"kubeSystem,omitempty"`
 
-	// HistorySince is when the history of the snapshot begins, which is its newest compaction. It is known for
-	// Kubernetes only, whose leases have times.
+	// HistorySince is the time of the compact revision, at which the snapshot's history starts. It is known only for
+	// Kubernetes, whose Lease objects contain timestamps.
 	HistorySince time.Time `json:"historySince,omitzero"`
 
-	// Members are those in the db. Up to etcd 3.5, the member list comes from another place and can differ.
-	// Backups of earlier versions of etcdha have none, or see [Manifest.MayHaveWrongRoles].
+	// Members lists the members recorded in the db. Up to etcd 3.5, the live member list has another source and can
+	// differ. In backups from earlier etcdha versions, the list may be empty or inaccurate; see
+	// [Manifest.MayHaveWrongRoles].
 	Members []StoredMember `json:"members,omitempty"`
-	// StaleMembers are as in [dbfile.Content]. An upgrade to etcd 3.6 can bring them back.
+
+	// StaleMembers lists the outdated member entries in the db; see [dbfile.Content]. An upgrade to etcd 3.6 can revive them.
 	StaleMembers []StoredMember `json:"staleMembers,omitempty"`
 
-	// Auth is nil for clusters before etcd 3.5, which cannot be asked for it, and in backups of earlier versions of etcdha.
+	// Auth is the cluster's authentication state. It is nil before etcd 3.5, which cannot report the state, and in
+	// backups from earlier etcdha versions.
 	Auth *Auth `json:"auth,omitempty"`
 
-	StatusHash uint32       `json:"statusHash"` // etcdutl's
+	StatusHash uint32       `json:"statusHash"` // the hash that "etcdutl snapshot status" prints
 	HashKV     ManifestHash `json:"hashKV"`
 
-	DB          seal.Sum         `json:"db"`     // plain, without the digest trailer: its SHA-256 is the trailer
+	DB          seal.Sum         `json:"db"`     // the size and hash of the plain db, without the digest trailer
 	Stored      StoredObject     `json:"stored"` // the data object in the store
 	Compression seal.Compression `json:"compression"`
 	Encryption  *Encryption      `json:"encryption,omitempty"`
-	Files       *KeptFiles       `json:"files,omitempty"` // files of a host, in the store beside the data object
+	Files       *KeptFiles       `json:"files,omitempty"` // the host file archive, or nil
 	Values      dbfile.Values    `json:"values"`
 
-	// Installation is the sealed configuration of the daemon that took the backup, or nil. See [Manifest.OpenInstallation].
+	// Installation is the encrypted configuration of the daemon that took the backup, or nil. See [Manifest.OpenInstallation].
 	Installation []byte `json:"installation,omitempty"`
 
-	// Suspicious says why the backup may lack the data of its cluster, compared with earlier backups in the store. It
-	// is "" for most. See [Backup.Trusted].
+	// Suspicious says why the cluster seems to have lost data since earlier backups in the store. It is normally "".
+	// See [Backup.Trusted].
 	Suspicious string `json:"suspicious,omitempty"`
 
-	// Missing describes the revisions that a salvage could not find. Keys can then be old, missing, or back from deletion.
+	// Missing describes the revisions that a salvage could not find. If it is set, keys may be outdated or absent, and
+	// deleted keys may have reappeared.
 	Missing string `json:"missing,omitempty"`
 
-	Etcdha string `json:"etcdha"` // version that wrote this
+	Etcdha string `json:"etcdha"` // the etcdha version that wrote the backup
 }
 
-// Auth identifies the users and roles of a cluster, as Auth.AuthStatus of etcd does.
+// Auth is a cluster's authentication state, as etcd's AuthStatus call reports it. Revision identifies the users and roles.
 type Auth struct {
 	Enabled  bool   `json:"enabled"`
 	Revision uint64 `json:"revision"`
@@ -94,16 +97,16 @@ type Auth struct {
 
 // ClusterRef names the cluster and the lineage that a backup belongs to.
 type ClusterRef struct {
-	Name    string `json:"name"`    // the user's
-	ID      string `json:"id"`      // etcd's, in hex
-	Lineage string `json:"lineage"` // from one restore or rebuild to the next; see docs/store-format.md
+	Name    string `json:"name"`    // the name that the user gave the cluster
+	ID      string `json:"id"`      // etcd's cluster id, in hex
+	Lineage string `json:"lineage"` // changes with each restore or rebuild; see docs/store-format.md
 }
 
 // MemberRef is the member that streamed the snapshot.
 type MemberRef struct {
 	ID      string `json:"id"` // in hex
 	Name    string `json:"name"`
-	Version string `json:"version"` // of etcd
+	Version string `json:"version"` // the etcd version
 }
 
 // StoredMember is a member in the db of a snapshot.
@@ -120,8 +123,9 @@ func storedMembers(members []dbfile.Member) (stored []StoredMember) {
 	return stored
 }
 
-// MayHaveWrongRoles reports whether a learner among the members may be a voter. Earlier versions of etcdha did not correct the roles
-// that etcd 3.5 leaves in its db. The db of the backup has the right ones: see [dbfile.Content].
+// MayHaveWrongRoles reports whether m.Members may list a voter as a learner. etcd 3.5 leaves outdated roles in its db,
+// and earlier etcdha versions did not correct them. Read the backup's db to get the correct roles; see
+// [dbfile.Content].
 func (m *Manifest) MayHaveWrongRoles() bool {
 	hasLearner := slices.ContainsFunc(m.Members, func(member StoredMember) bool { return member.Learner })
 	return hasLearner && m.StorageVersion == "" && len(m.StaleMembers) == 0
@@ -132,17 +136,17 @@ type ManifestHash struct {
 	Hash            uint32  `json:"hash"`
 	Revision        int64   `json:"revision"`
 	CompactRevision int64   `json:"compactRevision"`
-	Live            Verdict `json:"live"` // comparison with the member that streamed it
+	Live            Verdict `json:"live"` // the result of the comparison with the source member
 	Reason          string  `json:"reason,omitempty"`
 }
 
-// StoredObject is an object beside the manifest.
+// StoredObject describes an object in the backup's directory by name, size and hash.
 type StoredObject struct {
 	Name string `json:"name"`
 	seal.Sum
 }
 
-// encryptionFormat is the only format: https://age-encryption.org/v1.
+// encryptionFormat is the only supported encryption format: https://age-encryption.org/v1.
 const encryptionFormat = "age"
 
 // Encryption describes how a stored object is encrypted.
@@ -178,7 +182,7 @@ func (m *Manifest) check(id string) error {
 	case m.Files != nil && (m.Encryption == nil || m.Files.Name != filesName):
 		return fail.Verificationf("the manifest is invalid: its archive of host files, %q, has the wrong name or is not encrypted",
 			m.Files.Name)
-	case m.Files != nil && (m.Files.Archive.Size <= 0 || m.Files.Archive.Size > 2*maxFiles): // maxFiles, and the end of the archive
+	case m.Files != nil && (m.Files.Archive.Size <= 0 || m.Files.Archive.Size > 2*maxFiles): // the tar footer may exceed maxFiles
 		return fail.Verificationf("manifest has an invalid size for the host file archive: %d bytes", m.Files.Archive.Size)
 	}
 	return nil
@@ -189,7 +193,7 @@ func (m *Manifest) format() seal.Format {
 	return seal.Format{Compression: m.Compression, Encrypted: m.Encryption != nil}
 }
 
-// isPlain reports whether the stored object is the snapshot itself.
+// isPlain reports whether the snapshot is stored without compression or encryption.
 func (m *Manifest) isPlain() bool {
 	return m.format() == seal.Format{Compression: seal.None} && m.Stored.Size == m.DB.Size+dbfile.DigestSize
 }
@@ -200,10 +204,12 @@ func newManifest(r *dbfile.Report) *Manifest {
 	if r.Events >= 0 {
 		events = new(r.Events)
 	}
+
 	var auth *Auth
 	if r.RaftTerm > 0 && !strings.HasPrefix(r.ClusterVersion, "3.4.") {
 		auth = &Auth{Enabled: r.AuthEnabled, Revision: r.AuthRevision}
 	}
+
 	return &Manifest{
 		Format:          Format,
 		Kind:            KindOrdinary,

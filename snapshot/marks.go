@@ -12,35 +12,45 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Marks describe the keys that a cluster had created last. A key keeps the revision of its creation, so marks can be compared
-// after a compaction, unlike a HashKV: a cluster that has another key from those revisions has another history.
+// Marks is a sample of a cluster's most recently created keys, which serves as a fingerprint of its history. If a
+// cluster has a different key that was created in the sampled revisions, its history differs. Unlike a HashKV, marks
+// remain comparable after a compaction, because a key keeps its creation revision.
 type Marks struct {
-	Of      string `json:"of"`      // the range of keys: "leases", "masterleases" or "all"
-	First   int64  `json:"first"`   // Created has each key from revision First
-	Last    int64  `json:"last"`    // to revision Last that existed at Last
-	Created string `json:"created"` // for each, its revision and 4 bits of a hash: too few to confirm a guess of its name
+	Of    string `json:"of"`    // the sampled key range: "leases", "masterleases" or "all"
+	First int64  `json:"first"` // the first sampled revision
+	Last  int64  `json:"last"`  // the last sampled revision
 
-	// Modified is the sum of the revisions at which those keys were last changed. It can be compared until Last is compacted.
+	// Created lists the keys that were created from revision First to Last and still existed at Last. Each entry has
+	// the creation revision and 4 bits of the key's hash, which is too little to confirm a guessed key name.
+	Created string `json:"created"`
+
+	// Modified is the sum of the sampled keys' modification revisions. It is comparable until revision Last is compacted.
 	Modified int64 `json:"modified,omitempty"`
 }
 
 const (
-	// marksOfLeases are small, and there is about one for each node.
+	// marksOfLeases samples the Kubernetes Leases. They are small, and there is about one per node.
 	marksOfLeases = "leases"
-	// marksOfAPIServers are created whenever a kube-apiserver starts.
+
+	// marksOfAPIServers samples the keys that each kube-apiserver creates when it starts.
 	marksOfAPIServers = "masterleases"
-	marksOfAll        = "all"
-	// maxMarkedSize limits the db for marksOfAll, in bytes: a member reads the whole range into memory.
+
+	marksOfAll = "all"
+
+	// maxMarkedSize is the largest db, in bytes, for which all keys are sampled. The member reads the whole key range
+	// into memory.
 	maxMarkedSize = 16 << 20
-	maxMarks      = 16
+
+	maxMarks = 16
 )
 
 func markOf(kv *mvccpb.KeyValue) string {
 	return fmt.Sprintf("%d:%x", kv.CreateRevision, sha256.Sum256(kv.Key)[0]>>4)
 }
 
-// created returns the newest keys that were created in the revisions of some marks. It returns nil if that costs too much or fails:
-// a backup must not depend on it. It reads at a revision; 0 is the current one.
+// createdKeys returns the newest keys that were created in the key range and revision range of the given marks. It
+// reads at the given revision, where 0 means the current revision. It returns nil if the query is too expensive or
+// fails, because a backup must succeed without marks.
 func (m *Member) created(ctx context.Context, in Marks, revision int64) *pb.RangeResponse {
 	r := &pb.RangeRequest{
 		KeysOnly: true, Serializable: true, MinCreateRevision: in.First, MaxCreateRevision: in.Last,
@@ -56,6 +66,7 @@ func (m *Member) created(ctx context.Context, in Marks, revision int64) *pb.Rang
 	default:
 		return nil
 	}
+
 	ctx, cancel := m.short(ctx)
 	defer cancel()
 	found, err := pb.NewKVClient(m.client.ActiveConnection()).Range(ctx, r)
@@ -65,27 +76,30 @@ func (m *Member) created(ctx context.Context, in Marks, revision int64) *pb.Rang
 	return found
 }
 
-// marks returns the marks of the member's current revision.
+// marks samples the member's most recently created keys in each key range.
 func (m *Member) marks(ctx context.Context) (all []Marks) {
 	for _, of := range []string{marksOfLeases, marksOfAPIServers, marksOfAll} {
 		found := m.created(ctx, Marks{Of: of}, 0)
-		if found == nil { // a member that hangs is not asked twice
+		if found == nil { // the member may be hanging, so do not query it again
 			break
 		}
 		if len(found.Kvs) == 0 {
 			continue
 		}
+
 		var created []string
 		for _, kv := range found.Kvs {
 			created = append(created, markOf(kv))
 		}
+
 		marks := Marks{Of: of, Last: found.Header.Revision, Created: strings.Join(created, " ")}
-		if found.More { // the oldest revision may have created more keys
+		if found.More { // exclude the oldest revision, whose keys may be incomplete
 			marks.First = found.Kvs[len(found.Kvs)-1].CreateRevision + 1
 		}
 		marks.Modified = marks.sumModified(found.Kvs)
 		all = append(all, marks)
 	}
+
 	return all
 }
 
@@ -98,7 +112,8 @@ func (m Marks) sumModified(kvs []*mvccpb.KeyValue) (sum int64) {
 	return sum
 }
 
-// Follows reports whether id, raft log and content of a backup continue those of an earlier one, as far as the manifests show.
+// Follows reports whether m continues the history of an earlier backup. It compares the cluster id, raft position and
+// key samples in the two manifests.
 func (m *Manifest) Follows(earlier *Manifest) bool {
 	isLater := m.RaftTerm >= earlier.RaftTerm && m.RaftIndex >= earlier.RaftIndex && m.Revision >= earlier.Revision
 	return m.Cluster.ID == earlier.Cluster.ID && isLater && !slices.ContainsFunc(m.origin().Marks, func(ours Marks) bool {
@@ -106,7 +121,7 @@ func (m *Manifest) Follows(earlier *Manifest) bool {
 	})
 }
 
-// contradict reports whether the marks have a key that earlier marks lack, although it was created in their revisions.
+// contradict reports whether m has a key that was created in the revision range of the earlier sample, but is missing from it.
 func (m Marks) contradict(earlier Marks) bool {
 	return m.Of == earlier.Of && slices.ContainsFunc(strings.Fields(m.Created), func(mark string) bool {
 		number, _, _ := strings.Cut(mark, ":")
@@ -115,14 +130,17 @@ func (m Marks) contradict(earlier Marks) bool {
 	})
 }
 
-// likeness counts the live keys from the marked revisions. The backup has the shared keys, and lacks the foreign keys.
+// markComparison is the result of comparing a live member's keys with a backup's [Marks].
 type likeness struct {
+	// shared is the number of sampled live keys that the backup also has. foreign is the number that it lacks.
 	shared, foreign int
-	ranges          int  // the member has answered for this many of the marked ranges
-	hasOtherChanges bool // see [Marks.Modified]
+
+	ranges          int  // the number of key ranges that were queried successfully
+	hasOtherChanges bool // the modification revisions differ; see [Marks.Modified]
 }
 
-// differs and matches are both false without evidence.
+// differs reports whether the member's history is known to differ from the backup's. If no keys could be compared, the
+// methods differs and matches both return false.
 func (l likeness) differs() bool { return l.foreign > 0 || l.hasOtherChanges }
 
 func (l likeness) matches() bool { return l.shared > 0 && !l.differs() }
@@ -135,14 +153,16 @@ func (m *Member) compareMarks(ctx context.Context, b *Backup) (l likeness) {
 		}
 		l.ranges++
 		l.hasOtherChanges = l.hasOtherChanges || m.hasOtherChanges(ctx, marks)
+
 		for _, kv := range found.Kvs {
 			if slices.Contains(strings.Fields(marks.Created), markOf(kv)) {
 				l.shared++
-			} else if found.Header.Revision >= marks.Last { // a member that is behind has keys that were deleted since
+			} else if found.Header.Revision >= marks.Last { // a lagging member may still have keys that were deleted before the backup
 				l.foreign++
 			}
 		}
 	}
+
 	return l
 }
 

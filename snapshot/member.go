@@ -19,25 +19,25 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Member is an etcd member that answered.
+// Member is a connected etcd member.
 type Member struct {
 	Endpoint string
 	ID       uint64
 	Name     string
-	Status   *pb.StatusResponse // when it was last asked
+	Status   *pb.StatusResponse // the most recently read status
 
 	client *clientv3.Client
 	config etcdclient.Config
 	onHost *dbOnHost // set by ChooseOnHost if the db file can be copied
-	file   string    // set by Gone
+	file   string    // the snapshot file of a member created by [Gone]
 
-	clientURLs map[string][]string // of all members of its cluster, by id
+	clientURLs map[string][]string // the client URLs of all members of the cluster, keyed by member id
 }
 
-// IDString is the member's id as etcdctl prints it.
+// IDString returns the member's id as etcdctl prints it.
 func (m *Member) IDString() string { return fmt.Sprintf("%x", m.ID) }
 
-// String names the member for people.
+// String returns the member's name, or else its id, followed by its endpoint.
 func (m *Member) String() string {
 	if m.Name == "" {
 		return fmt.Sprintf("%s (%s)", m.IDString(), m.Endpoint)
@@ -45,14 +45,13 @@ func (m *Member) String() string {
 	return fmt.Sprintf("%s (%s)", m.Name, m.Endpoint)
 }
 
-// IsLeader reports whether the member was the leader when it was last asked.
+// IsLeader reports whether the member is the leader according to m.Status.
 func (m *Member) IsLeader() bool { return m.Status.Leader == m.ID }
 
-// OnHost reports whether [Save] copies the member's db file instead of a stream.
+// OnHost reports whether [Save] copies the member's db file instead of requesting a stream.
 func (m *Member) OnHost() bool { return m.onHost != nil }
 
-// maintenance returns the maintenance service of this member. The client's own would
-// choose an endpoint.
+// maintenance returns a maintenance client for this member's connection. The wrapper in clientv3 would choose its own endpoint.
 func (m *Member) maintenance() pb.MaintenanceClient {
 	return pb.NewMaintenanceClient(m.client.ActiveConnection())
 }
@@ -64,6 +63,7 @@ func (m *Member) short(ctx context.Context) (context.Context, context.CancelFunc
 func (m *Member) status(ctx context.Context) (*pb.StatusResponse, error) {
 	ctx, cancel := m.short(ctx)
 	defer cancel()
+
 	s, err := m.maintenance().Status(ctx, &pb.StatusRequest{})
 	if err == nil && s.GetHeader().GetMemberId() == 0 {
 		return nil, fail.WithHint(fmt.Errorf("%s: the server does not report a member id", m.Endpoint),
@@ -72,7 +72,7 @@ func (m *Member) status(ctx context.Context) (*pb.StatusResponse, error) {
 	return s, m.config.Diagnose(ctx, m.Endpoint, err)
 }
 
-// Cluster has the connected members of one cluster. Close it after use.
+// Cluster holds the connections to the members of one cluster. Close it after use.
 type Cluster struct {
 	ID      uint64
 	Members []*Member
@@ -80,19 +80,20 @@ type Cluster struct {
 	log     *slog.Logger
 }
 
-// Newest returns the member with the newest raft log. A member that was cut off would look like another lineage to
-// [Catalog.SameLife].
+// Newest returns the member with the highest raft index. Pass its status to [Catalog.SameLife], because a lagging
+// member would seem to belong to another lineage.
 func (c *Cluster) Newest() *Member {
 	return slices.MaxFunc(c.Members, func(a, b *Member) int { return cmp.Compare(a.Status.RaftIndex, b.Status.RaftIndex) })
 }
 
-// HasLeader reports whether one of the members had a leader when it was last asked.
+// HasLeader reports whether any member's most recently read status names a leader.
 func (c *Cluster) HasLeader() bool {
 	return slices.ContainsFunc(c.Members, func(m *Member) bool { return m.Status.Leader != 0 })
 }
 
-// EtcdConfig has the options of a connection, which are those of etcdctl. [Connect] needs Endpoints and a positive
-// CommandTimeout, the limit of one short request. CACert, Cert and Key name the files for TLS, and User and Password log in.
+// EtcdConfig holds the connection options, which match etcdctl's flags. [Connect] requires Endpoints and a positive
+// CommandTimeout, which limits each short request. CACert, Cert and Key name the TLS files. User and Password are the
+// login credentials.
 type EtcdConfig = etcdclient.Config
 
 // Connect asks every endpoint of config for its status, all at the same time. It is an
@@ -102,6 +103,7 @@ func Connect(ctx context.Context, config EtcdConfig, log *slog.Logger) (*Cluster
 	if len(config.Endpoints) == 0 || config.CommandTimeout <= 0 {
 		return nil, fail.Usagef("connect to etcd: the configuration needs an endpoint and a positive command timeout")
 	}
+
 	members := make([]*Member, len(config.Endpoints))
 	errs := make([]error, len(config.Endpoints))
 	var wg fail.Group
@@ -109,9 +111,10 @@ func Connect(ctx context.Context, config EtcdConfig, log *slog.Logger) (*Cluster
 		wg.Go(func() { members[i], errs[i] = connect(ctx, config, endpoint) })
 	}
 	wg.Wait()
-	if err := ctx.Err(); err != nil { // gRPC returns another error for it
+	if err := ctx.Err(); err != nil { // gRPC does not return the context's own error
 		return nil, err
 	}
+
 	c := &Cluster{config: config, log: log}
 	for i, m := range members {
 		if errs[i] != nil {
@@ -119,6 +122,7 @@ func Connect(ctx context.Context, config EtcdConfig, log *slog.Logger) (*Cluster
 		}
 		c.Members = append(c.Members, m)
 	}
+
 	if len(c.Members) == 0 {
 		for i, endpoint := range config.Endpoints {
 			wg.Go(func() { errs[i] = config.Silence(ctx, endpoint, errs[i]) })
@@ -126,16 +130,19 @@ func Connect(ctx context.Context, config EtcdConfig, log *slog.Logger) (*Cluster
 		wg.Wait()
 		return nil, fmt.Errorf("connect to etcd: %w", errors.Join(errs...))
 	}
+
 	c.ID = c.Members[0].Status.Header.ClusterId
 	for _, err := range errs {
 		if err != nil {
 			log.Warn("endpoint does not answer", "error", err)
 		}
 	}
+
 	if err := c.checkOneCluster(); err != nil {
 		c.Close()
 		return nil, err
 	}
+
 	c.learnNames(ctx)
 	return c, nil
 }
@@ -145,6 +152,7 @@ func connect(ctx context.Context, config etcdclient.Config, endpoint string) (*M
 	if err != nil {
 		return nil, err
 	}
+
 	m := &Member{Endpoint: endpoint, client: client, config: config}
 	ctx, cancel := m.short(ctx)
 	defer cancel()
@@ -158,12 +166,12 @@ func connect(ctx context.Context, config etcdclient.Config, endpoint string) (*M
 		_ = client.Close()
 		return nil, err
 	}
+
 	m.ID = m.Status.Header.MemberId
 	return m, nil
 }
 
-// reconnect replaces the connection. After a restart of the member, the first request on the
-// old one can fail.
+// reconnect replaces the connection. If the member has restarted, the first request on the old connection can fail.
 func (m *Member) reconnect(ctx context.Context) error {
 	again, err := connect(ctx, m.config, m.Endpoint)
 	if err != nil {
@@ -173,7 +181,8 @@ func (m *Member) reconnect(ctx context.Context) error {
 		_ = again.client.Close()
 		return fmt.Errorf("%s: this endpoint now reaches member %s instead of member %s", m.Endpoint, again.IDString(), m.IDString())
 	}
-	_ = m.client.Close() // nothing is in flight
+
+	_ = m.client.Close() // no request is in flight
 	m.client = again.client
 	return nil
 }
@@ -182,7 +191,7 @@ func (m *Member) reconnect(ctx context.Context) error {
 // a second, and panics if it is asked for its status.
 func (m *Member) removed(ctx context.Context) bool {
 	resp, err := pb.NewClusterClient(m.client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
-	id := resp.GetHeader().GetMemberId() // 0: a proxy, which lists itself
+	id := resp.GetHeader().GetMemberId() // a proxy reports member id 0
 	return err == nil && id != 0 && !slices.ContainsFunc(resp.Members, func(listed *pb.Member) bool { return listed.ID == id })
 }
 
@@ -197,7 +206,7 @@ func (c *Cluster) checkOneCluster() error {
 	return nil
 }
 
-// list reads the member list that one member has, without quorum.
+// listMembers returns the member list from the first member that responds, or nil. It does not need quorum.
 func (c *Cluster) list(ctx context.Context) []*pb.Member {
 	for _, m := range c.Members {
 		ctx, cancel := m.short(ctx)
@@ -210,13 +219,14 @@ func (c *Cluster) list(ctx context.Context) []*pb.Member {
 	return nil
 }
 
-// learnNames sets the names and addresses of the members. A backup must not depend on them, so it ignores errors.
+// loadNames sets the members' names and client URLs. It ignores errors, because a backup must succeed without this information.
 func (c *Cluster) learnNames(ctx context.Context) {
 	urls := make(map[string][]string)
 	for _, listed := range c.list(ctx) {
 		if len(listed.ClientURLs) > 0 {
 			urls[fmt.Sprintf("%x", listed.ID)] = listed.ClientURLs
 		}
+
 		for _, m := range c.Members {
 			m.clientURLs = urls
 			if m.ID == listed.ID {
@@ -226,14 +236,15 @@ func (c *Cluster) learnNames(ctx context.Context) {
 	}
 }
 
-// Discover connects to the members that are not among the endpoints, by the client URLs in
-// the member list. It returns the names of those that do not answer.
+// Discover connects to the members that are not among the endpoints, using the client URLs in the member list. It
+// returns the names of the members that do not respond.
 func (c *Cluster) Discover(ctx context.Context) (silent []string) {
 	for _, listed := range c.list(ctx) {
 		known := slices.ContainsFunc(c.Members, func(m *Member) bool { return m.ID == listed.ID })
 		if known {
 			continue
 		}
+
 		for _, url := range listed.ClientURLs {
 			m, err := connect(ctx, c.config, url)
 			if err == nil && m.ID == listed.ID && m.Status.Header.ClusterId == c.ID {
@@ -242,19 +253,21 @@ func (c *Cluster) Discover(ctx context.Context) (silent []string) {
 				known = true
 				break
 			}
-			if err == nil { // another member answers there, through a tunnel or a loopback address
+			if err == nil { // the URL reached a different member, through a tunnel or a loopback address
 				_ = m.client.Close()
 			}
 		}
+
 		if !known {
 			silent = append(silent, fmt.Sprintf("%s (%x)", listed.Name, listed.ID))
 		}
 	}
+
 	return silent
 }
 
-// Shares reports whether the cluster has one of the given members, which are those of a
-// snapshot. Member ids depend on names, URLs and token, so another cluster has other ids.
+// Shares reports whether the cluster has a member id in common with a snapshot's member list. Ids are derived from
+// names, URLs and the cluster token, so a different cluster has different ids.
 func (c *Cluster) Shares(ctx context.Context, members []dbfile.Member) bool {
 	return slices.ContainsFunc(c.list(ctx), func(listed *pb.Member) bool {
 		return slices.ContainsFunc(members, func(m dbfile.Member) bool { return m.ID == listed.ID })
@@ -274,17 +287,15 @@ func (c *Cluster) Member(id uint64) *Member {
 // Close closes the connections.
 func (c *Cluster) Close() {
 	for _, m := range c.Members {
-		_ = m.client.Close() // nothing is in flight
+		_ = m.client.Close() // no request is in flight
 	}
 }
 
-// Choose returns the member to save from: a healthy voter that is up to date, and a
-// follower rather than the leader. If no endpoint is known to have all acknowledged
-// writes, the error is [fail.ErrUnsafe]. If none has a leader, Choose first waits a few
+// Choose returns the member to save from: a healthy, up-to-date voter, preferably a follower. If no endpoint is known
+// to have all acknowledged writes, the error is [fail.ErrUnsafe]. If no member has a leader, Choose first waits a few
 // seconds for an election.
 //
-// With emergency, Choose takes the only endpoint without any check: in a disaster there
-// may be no better one.
+// If emergency is true, Choose returns the only endpoint without any check, because a disaster may leave no better member.
 func (c *Cluster) Choose(ctx context.Context, emergency bool) (*Member, error) {
 	if emergency {
 		if len(c.config.Endpoints) != 1 {
@@ -293,12 +304,14 @@ func (c *Cluster) Choose(ctx context.Context, emergency bool) (*Member, error) {
 		}
 		return c.Members[0], nil
 	}
+
 	c.awaitLeader(ctx)
 	candidates, err := c.withoutCorrupt(ctx, slices.Clone(c.Members))
 	if err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(candidates, func(a, b *Member) int { return rank(a) - rank(b) })
+
 	var committed uint64
 	for _, m := range c.Members {
 		if m.IsLeader() {
@@ -307,6 +320,7 @@ func (c *Cluster) Choose(ctx context.Context, emergency bool) (*Member, error) {
 			}
 		}
 	}
+
 	var refusals []string
 	for _, m := range candidates {
 		reason := m.checkCurrent(ctx, committed)
@@ -316,24 +330,28 @@ func (c *Cluster) Choose(ctx context.Context, emergency bool) (*Member, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+
 		c.log.Warn("member not used", "member", m.String(), "reason", reason)
 		refusals = append(refusals, m.String()+" "+reason)
 	}
+
 	return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: %s", strings.Join(refusals, "; ")),
 		"if quorum is lost, save the data of one surviving member: etcdha snapshot save FILE --emergency --endpoints=URL")
 }
 
 const (
-	// electionTime is four of etcd's default election timeouts: up to two for an election, and two more after a tied vote.
+	// electionTime is how long to wait for a leader. It allows two of etcd's default election timeouts for an election,
+	// and two more after a tied vote.
 	electionTime = 4 * time.Second
 	electionPoll = 100 * time.Millisecond
 )
 
-// awaitLeader reads the status of the members again until one has a leader, so that an election is not taken for the loss
-// of quorum.
+// awaitLeader polls the members until one of them reports a leader, for at most electionTime. This keeps an election
+// from being mistaken for a loss of quorum.
 func (c *Cluster) awaitLeader(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
+
 	for !c.HasLeader() && timer.Sleep(ctx, electionPoll) == nil {
 		for _, m := range c.Members {
 			if s, err := m.status(ctx); err == nil && s.Header.MemberId == m.ID {
@@ -343,7 +361,7 @@ func (c *Cluster) awaitLeader(ctx context.Context) {
 	}
 }
 
-// rank orders members on this host before others, and followers before the leader.
+// rank returns a sort key that puts members on this host first, and followers before the leader.
 func rank(m *Member) int {
 	rank := 0
 	if m.onHost == nil {
@@ -355,9 +373,9 @@ func rank(m *Member) int {
 	return rank
 }
 
-// checkCurrent returns why the member cannot be the source of a backup, or "". A
-// linearizable read makes the member catch up with the leader's current commit index.
-// After that, its applied index must not be lower than committed, which was read before.
+// checkCurrent returns why the member cannot be the source of a backup, or "". It sends a linearizable read, which
+// makes the member catch up with the leader. The member must then have applied at least committed, a commit index that
+// the caller read earlier.
 func (m *Member) checkCurrent(ctx context.Context, committed uint64) string {
 	switch {
 	case m.Status.IsLearner:
@@ -365,12 +383,14 @@ func (m *Member) checkCurrent(ctx context.Context, committed uint64) string {
 	case m.Status.Leader == 0:
 		return "has no leader"
 	}
+
 	readCtx, cancel := m.short(ctx)
 	defer cancel()
 	_, err := m.client.Get(readCtx, "\x00", clientv3.WithCountOnly())
 	if err != nil && !strings.Contains(err.Error(), "permission denied") { // etcd checks permissions after it has caught up
 		return "is cut off from its leader: " + etcdclient.Explain(m.Endpoint, err).Error()
 	}
+
 	s, err := m.status(ctx)
 	if err != nil {
 		return err.Error()
@@ -378,11 +398,12 @@ func (m *Member) checkCurrent(ctx context.Context, committed uint64) string {
 	if s.RaftAppliedIndex < committed {
 		return fmt.Sprintf("is behind: applied index %d, committed index %d", s.RaftAppliedIndex, committed)
 	}
+
 	m.Status = s
 	return ""
 }
 
-// hashKV asks the member for its hash. The member applies no writes while it computes it.
+// hashKV requests the member's HashKV. The member applies no writes during the computation.
 func (m *Member) hashKV(ctx context.Context, revision int64, timeout time.Duration) (*pb.HashKVResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -8,24 +8,26 @@ import (
 	"github.com/etcdha/etcdha/internal/duration"
 )
 
-// A date in the future comes from a wrong clock, which can also be the clock of the reader. So revisions decide whether such a
-// backup is the newest.
+// A backup is dated in the future if the clock of either its writer or its reader is wrong. Revisions, not dates,
+// therefore decide whether such a backup is the newest.
 
 const (
-	// usualSkew is more than the difference between clocks that NTP keeps. A save warns of a larger one.
+	// usualSkew is an upper bound on the skew between clocks synchronized by NTP. A save warns about a larger skew.
 	usualSkew = time.Minute
-	// farSkew is more than the difference between the clocks of two maintained hosts.
+
+	// farSkew is an upper bound on the clock skew between two well-maintained hosts.
 	farSkew = time.Hour
 )
 
 // IsFuture reports whether a time in the store is ahead of [Catalog.Now] by more than five minutes.
 func (c *Catalog) IsFuture(t time.Time) bool { return c.Now != nil && duration.IsFuture(t, c.Now()) }
 
-// IsFarFuture reports whether a time is ahead of [Catalog.Now] by more than an hour. Such a date does not make a lineage the newest.
+// IsFarFuture reports whether t is ahead of [Catalog.Now] by more than an hour. Such dates are ignored when the newest
+// lineage is chosen.
 func (c *Catalog) IsFarFuture(t time.Time) bool { return c.Now != nil && t.After(c.Now().Add(farSkew)) }
 
-// LastListed returns the backup that was added last, of any kind and even if it is damaged. It ignores misdated ones. listed must
-// not be empty.
+// LastListed returns the most recently added backup, of any kind and even if it is damaged. It ignores backups that are
+// wrongly dated in the future. listed must not be empty.
 func (c *Catalog) LastListed(listed []Listing) Listing {
 	dated, _ := c.splitMisdated(listed, "")
 	if len(dated) == 0 {
@@ -36,8 +38,8 @@ func (c *Catalog) LastListed(listed []Listing) Listing {
 
 func (l Listing) revision() int64 { return HighestRevision([]Listing{l}) }
 
-// overtaken returns a function that reports whether a backup is dated in the future, although a rightly dated one of its
-// lineage has reached its revision.
+// overtaken returns a predicate that reports whether a backup is overtaken. A backup is overtaken if it is dated in the
+// future and a correctly dated backup in its lineage has the same or a higher revision.
 func (c *Catalog) overtaken(listed []Listing) func(Listing) bool {
 	reached := make(map[string]int64)
 	for _, l := range listed {
@@ -48,13 +50,17 @@ func (c *Catalog) overtaken(listed []Listing) func(Listing) bool {
 	return func(l Listing) bool { return c.IsFuture(l.began()) && l.revision() <= reached[l.Lineage] }
 }
 
-// splitMisdated separates the backups that only their date would make the newest. Revisions of two lineages cannot be compared:
-// a backup far in the future has to be of the given lineage or, if that is "", of the newest one without such backups.
+// splitMisdated separates out the backups that look newest only because they are dated in the future.
+//
+// Within a lineage, revisions decide; see [Catalog.overtaken]. Revisions are not comparable across lineages, so any
+// far-future backup outside the given lineage is misdated. If lineage is "", it defaults to the lineage of the newest
+// backup that is not far in the future.
 func (c *Catalog) splitMisdated(listed []Listing, lineage string) (dated, misdated []Listing) {
 	isFar := func(l Listing) bool { return c.IsFarFuture(l.began()) }
 	if near := slices.DeleteFunc(slices.Clone(listed), isFar); lineage == "" && len(near) > 0 {
 		lineage = slices.MaxFunc(near, func(a, b Listing) int { return a.began().Compare(b.began()) }).Lineage
 	}
+
 	isOvertaken := c.overtaken(listed)
 	for _, l := range listed {
 		isOther := lineage != "" && l.Lineage != lineage
@@ -67,21 +73,23 @@ func (c *Catalog) splitMisdated(listed []Listing, lineage string) (dated, misdat
 	return dated, misdated
 }
 
-// withoutOvertaken removes the misdated backups from those of a lineage, so that they are in the order of their revisions.
+// withoutOvertaken removes the misdated backups from the backups of one lineage, so that date order matches revision order.
 func (c *Catalog) withoutOvertaken(line []*Backup) []*Backup {
 	var listed []Listing
 	for _, b := range line {
 		listed = append(listed, Listing{ID: b.ID})
 	}
+
 	isOvertaken := c.overtaken(listed)
 	return slices.DeleteFunc(line, func(b *Backup) bool { return isOvertaken(Listing{ID: b.ID}) })
 }
 
-// warnOfClock warns if the store has a backup with a later date than the new one. The save cannot tell which clock is right.
+// warnOfClock logs a warning if a stored backup is dated later than the new backup. It is unknown which clock is wrong.
 func (s *save) warnOfClock(t *target) {
 	if t.Err != nil || len(t.whose.listed) == 0 {
 		return
 	}
+
 	last := slices.MaxFunc(t.whose.listed, func(a, b Listing) int { return a.began().Compare(b.began()) })
 	if last.began().After(s.Now().Add(usualSkew)) {
 		s.Log.Warn("a stored backup is dated after this host's clock, so 'latest' may select that backup instead of the new one",

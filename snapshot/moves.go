@@ -9,22 +9,24 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
-// A move means that two backups have members in common, and none of these has kept its client address. A copy of a machine that saves
-// while the original is off looks the same. So the last backup before a move is kept, and a restore names it.
+// A cluster has moved between two backups if they have members in common and none of these members has kept its client
+// address. A cloned machine that saves while the original is off also looks like a move. A prune therefore keeps the
+// last backup before a move, and a restore mentions that backup.
 
-// maxDoubt is how long the backups of a silent machine may still be those of production.
+// originalGracePeriod is how long a machine that has stopped saving backups may still be the production machine.
 const maxDoubt = 30 * 24 * time.Hour
 
-// placement says what the common members of two backups show about their machines.
+// placement says whether two backups come from the same machines, judging by the members' addresses.
 type placement int
 
 const (
-	unknownPlace placement = iota // no member has its addresses in both backups, as after a restore with new ids
+	unknownPlace placement = iota // the backups have no member with known addresses in common, as after a restore
 	samePlace
-	otherPlace // a move
+	otherPlace // the cluster has moved
 )
 
-// comparePlace is the only test for a move. The order of the backups does not matter.
+// comparePlace compares the client URLs of the members that two backups have in common. The order of the backups does
+// not matter. All detection of moves uses this method.
 func (m *Manifest) comparePlace(other *Manifest) placement {
 	place := unknownPlace
 	for id, ours := range m.origin().ClientURLs {
@@ -37,31 +39,33 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 		switch {
 		case slices.ContainsFunc(kept, func(url string) bool { return !etcdclient.OnLoopback(url) }):
 			return samePlace
-		case len(kept) < min(len(ours), len(theirs)): // an address was exchanged for another one
+		case len(kept) < min(len(ours), len(theirs)): // an address was replaced
 			place = otherPlace
-		default: // a copy keeps loopback addresses too, so the other members decide
+		default: // weak evidence, because a cloned machine has the same loopback addresses
 			place = cmp.Or(place, samePlace)
 		}
 	}
 	return place
 }
 
-// hasAddresses is false for a backup of an earlier version.
+// hasAddresses reports whether the manifest records client URLs. Earlier etcdha versions did not record them.
 func (m *Manifest) hasAddresses() bool { return len(m.origin().ClientURLs) > 0 }
 
-// HasOtherAddresses reports whether there is a move between two backups: they have members in common, the client URLs of these have
-// changed, and none has kept a URL other than on loopback. Adding, removing or replacing members is not a move.
+// HasOtherAddresses reports whether the cluster has moved between two backups. In a move, the common members' client
+// URLs have changed, and no common member has kept a non-loopback URL. Adding, removing or replacing members is not a
+// move.
 func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
 	return m.comparePlace(other) == otherPlace
 }
 
-// WriterBefore is [Manifest.Writer] for a backup before a move.
+// WriterBefore returns the same text as [Manifest.Writer]. It ignores its argument.
 //
 // Deprecated: Use [Manifest.Writer].
 func (m *Manifest) WriterBefore(*Manifest) string { return m.Writer() }
 
-// beforeMoves returns the backups of a lineage that are the last before a move, and no older than maxDoubt. Both lists have the
-// oldest first. The backup next, which may be nil, counts as following them all. As in retention, suspicious backups count separately.
+// beforeMoves returns the last backup before each move of the cluster to other addresses, within originalGracePeriod.
+// The input and the result are sorted oldest first. If next is not nil, it is treated as the backup that follows the
+// lineage. As in retention, trusted and suspicious backups form separate series.
 func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup) {
 	following := map[bool]*Backup{false: next, true: next} // by trust
 	for _, b := range slices.Backward(lineage) {
@@ -78,8 +82,8 @@ func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup
 	return last
 }
 
-// neededForMoves returns the backups of beforeMoves, and those that the next prune needs to find the same moves. If all members were
-// replaced after a move, only a backup from before that replacement still shows it.
+// neededForMoves returns the result of beforeMoves, plus the later backups that the next prune needs to detect the same
+// moves. If all members were replaced after a move, only a backup from before the replacement still shows the move.
 func neededForMoves(lineage []*Backup, next *Backup, now time.Time) (needed []*Backup) {
 	for _, before := range beforeMoves(lineage, next, now) {
 		needed = append(needed, before)
@@ -100,9 +104,11 @@ func neededForMoves(lineage []*Backup, next *Backup, now time.Time) (needed []*B
 	return needed
 }
 
-// BeforeMoves returns the listed backups that a prune keeps because the members' client addresses changed after them, at most 30 days
-// before b. Each may be the last backup of another machine. It returns the newest one for each set of addresses, the newest first.
-// Backups that cannot be read, and suspicious ones that lack kube-system, are left out.
+// BeforeMoves returns the listed backups after which the members' client addresses changed, going back 30 days from b.
+// A prune keeps these backups, because each may be the last backup of another machine.
+//
+// The result has the newest backup for each set of addresses, newest first. It omits unreadable backups, and suspicious
+// backups that lack the kube-system namespace.
 func (c *Catalog) BeforeMoves(ctx context.Context, listed []Listing, b *Backup) (last []*Backup) {
 	recent := make(map[string][]Listing)
 	for _, l := range listed {
@@ -110,15 +116,19 @@ func (c *Catalog) BeforeMoves(ctx context.Context, listed []Listing, b *Backup) 
 			recent[l.Lineage] = append(recent[l.Lineage], l)
 		}
 	}
+
 	var all, skipped []*Backup
 	for _, lineage := range recent {
 		backups, _ := c.readMoves(ctx, lineage)
 		all = append(all, beforeMoves(backups, b, b.Started)...)
 		skipped = append(skipped, slices.DeleteFunc(backups, func(other *Backup) bool { return !other.Started.After(b.Started) })...)
 	}
-	// After b, both machines may have taken suspicious backups, each in a lineage of its own.
+
+	// Also compare the backups newer than b across lineages. A machine and its clone may each have saved suspicious
+	// backups in a separate lineage.
 	slices.SortFunc(skipped, byStart)
 	all = append(all, beforeMoves(skipped, nil, b.Started)...)
+
 	slices.SortFunc(all, byStart)
 	for _, older := range slices.Backward(all) {
 		isSuperseded := slices.ContainsFunc(last, func(newer *Backup) bool { return newer.comparePlace(older.Manifest) == samePlace })
@@ -130,20 +140,26 @@ func (c *Catalog) BeforeMoves(ctx context.Context, listed []Listing, b *Backup) 
 	return last
 }
 
-// maxSampled is more backups than the usual rules of retention keep. It limits the requests in a store that nobody prunes.
+// maxSampled limits how many manifests readMoves samples, which matters in a store that is never pruned. Typical
+// retention rules keep fewer backups.
 const maxSampled = 128
 
-// readMoves returns backups of one lineage that show its moves, oldest first, and whether the store has returned all that were asked
-// for. Of many backups, it reads a sample, and then about as many again between the newest ones that differ.
+// readMoves reads enough backups of one lineage to detect its address changes, and returns them oldest first.
+// isComplete is false if the store failed to return a manifest.
+//
+// In a large lineage, readMoves first reads an evenly spaced sample. It then fills in the newest gaps in which the
+// addresses changed, reading about maxSampled more backups at most.
 func (c *Catalog) readMoves(ctx context.Context, listed []Listing) (_ []*Backup, isComplete bool) {
 	listed = slices.SortedFunc(slices.Values(listed), func(a, b Listing) int { return cmp.Compare(a.ID, b.ID) })
+
 	var sample, between []Listing
 	for i, l := range listed {
 		if i%(len(listed)/maxSampled+1) == 0 || i == len(listed)-1 {
 			sample = append(sample, l)
 		}
 	}
-	backups, problems, _ := c.readManifests(ctx, sample) // its error is that of the context
+	backups, problems, _ := c.readManifests(ctx, sample) // fails only if ctx is done, which is checked below
+
 	for i := len(backups) - 1; i > 0 && len(between) < maxSampled; i-- {
 		if from, to := backups[i-1], backups[i]; to.hasAddresses() && from.comparePlace(to.Manifest) != samePlace {
 			isOutside := func(l Listing) bool { return l.ID <= from.ID || l.ID >= to.ID }
@@ -151,6 +167,7 @@ func (c *Catalog) readMoves(ctx context.Context, listed []Listing) (_ []*Backup,
 		}
 	}
 	more, moreProblems, _ := c.readManifests(ctx, between)
+
 	isComplete = ctx.Err() == nil && storeFailure(append(problems, moreProblems...)) == nil
 	return slices.SortedFunc(slices.Values(append(backups, more...)), byStart), isComplete
 }

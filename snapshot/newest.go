@@ -11,44 +11,50 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Two of the reasons in [Passed], for [errors.Is].
+// Errors that [Passed.Reason] can wrap, for use with [errors.Is].
 var (
 	// ErrUnreadable means that the manifest of a backup cannot be read, or lacks a valid signature.
 	ErrUnreadable = errors.New("cannot be read")
+
 	// ErrMisdated means that a backup is dated in the future, and that its revision does not show it to be the newest.
 	ErrMisdated = errors.New("is dated in the future")
 )
 
-// Passed is a backup that is not chosen although its date is later.
+// Passed is a backup that a search skipped, although it is dated later than the chosen backup.
 type Passed struct {
 	Listing Listing
-	Backup  *Backup // nil if it is unreadable or misdated; otherwise it is suspicious, an emergency backup, or of another lineage
-	Reason  error   // names the backup
+
+	// Backup is nil if the skipped backup is unreadable or misdated. It is set if the backup is suspicious, is an
+	// emergency backup, or belongs to another lineage.
+	Backup *Backup
+
+	Reason error // why the backup was skipped; the text includes its id
 }
 
 // Found is the result of [Catalog.Find].
 type Found struct {
 	Backup *Backup
-	Passed []Passed // the newest first
-	// Doubt is not nil if a newer backup cannot be read. Backup must then not be taken for the latest without a word.
+	Passed []Passed // the skipped backups, newest first
+
+	// Doubt is set if a newer backup cannot be read. In that case, the caller must not silently use Backup as the latest.
 	Doubt error
 
-	problems []Problem // all that were met, also of older backups
+	problems []Problem // every unreadable backup that the search met, even if older than Backup
 }
 
-// wanted restricts the search for the newest backup.
+// searchFilter restricts the search for the newest backup.
 type wanted struct {
-	lineage   string // "" for any
+	lineage   string // "" matches any lineage
 	rehearsed bool
 }
 
-// newest returns the latest backup of a store that is ordinary, trusted and not
-// misdated. It reads manifests only as far back as that one.
+// newest finds the latest backup that is ordinary, trusted and not misdated. It stops reading manifests once it has a match.
 func (c *Catalog) newest(ctx context.Context, listed []Listing, w wanted) (found Found, _ error) {
 	listed, misdated := c.splitMisdated(listed, w.lineage)
 	for _, l := range misdated {
 		found.pass(l, nil, ErrMisdated)
 	}
+
 	problems, err := c.readNewest(ctx, listed, func(group []*Backup) (bool, error) {
 		for _, b := range slices.Backward(group) {
 			if reason := w.check(b); reason != nil {
@@ -62,18 +68,20 @@ func (c *Catalog) newest(ctx context.Context, listed []Listing, w wanted) (found
 		}
 		return false, nil
 	})
+
 	found.problems = problems
 	for _, p := range problems {
 		found.passUnreadable(listingOf(listed, p.Lineage, p.ID), p.Err)
 	}
 	slices.SortStableFunc(found.Passed, func(a, b Passed) int { return b.Listing.began().Compare(a.Listing.began()) })
+
 	if err == nil && found.Backup == nil {
 		err = unavailable(problems)
 	}
 	return found, err
 }
 
-// check returns why a backup is chosen only by its id, or nil.
+// check returns why the search must skip b, or nil. A skipped backup can still be selected by its id.
 func (w wanted) check(b *Backup) error {
 	switch {
 	case b.Kind != KindOrdinary:
@@ -86,7 +94,7 @@ func (w wanted) check(b *Backup) error {
 	return nil
 }
 
-// isProven reports whether the latest rehearsal of a backup has passed, if that is wanted.
+// meetsRehearsal reports whether the latest rehearsal of b has passed. It returns true if the filter requires no rehearsal.
 func (c *Catalog) isProven(ctx context.Context, b *Backup, w wanted) (bool, error) {
 	if !w.rehearsed {
 		return true, nil
@@ -113,12 +121,13 @@ func (f *Found) passUnreadable(l Listing, err error) {
 	if !isNewer {
 		return
 	}
+
 	f.pass(l, nil, fmt.Errorf("%w: %w", ErrUnreadable, err))
 	doubt := fmt.Errorf("the newest backup, %s, cannot be read: %w", l.ID, err)
 	f.Doubt = cmp.Or(f.Doubt, fail.WithHint(doubt, "to use an older backup, specify its id"))
 }
 
-// Later returns the readable backups that were passed over, oldest first.
+// Later returns the readable backups that the search skipped, oldest first.
 func (f Found) Later() (later []*Backup) {
 	for _, p := range slices.Backward(f.Passed) {
 		if p.Backup != nil {

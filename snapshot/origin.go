@@ -9,18 +9,30 @@ import (
 // Origin says who wrote a backup, and what that writer knew of the other lineages. docs/store-format.md explains each field.
 type Origin struct {
 	Host       string              `json:"host,omitempty"`
-	ClientURLs map[string][]string `json:"clientURLs,omitempty"` // by the id of the member, in hex
+	ClientURLs map[string][]string `json:"clientURLs,omitempty"` // keyed by member id, in hex
 	Marks      []Marks             `json:"marks,omitempty"`
 
-	Since     time.Time            `json:"since"`               // start of the first backup of the lineage
-	Previous  time.Time            `json:"previous,omitzero"`   // start of the ordinary backup before this one in the lineage
-	Ahead     map[string]time.Time `json:"ahead,omitempty"`     // the later dates that other lineages had by then, from wrong clocks
-	Replaces  string               `json:"replaces,omitempty"`  // the lineage that its cluster had left then
-	Unrelated []string             `json:"unrelated,omitempty"` // lineages that were current then, and that it was not restored from
-	Rivals    []string             `json:"rivals,omitempty"`    // lineages of other clusters that have run beside it
+	// Since is the start time of the lineage's first backup.
+	Since time.Time `json:"since"`
+
+	// Previous is the start time of the previous ordinary backup in the lineage.
+	Previous time.Time `json:"previous,omitzero"`
+
+	// Ahead holds the dates in other lineages that were still in the future when this lineage started, keyed by
+	// lineage. Such dates come from wrong clocks.
+	Ahead map[string]time.Time `json:"ahead,omitempty"`
+
+	// Replaces is the lineage that the cluster had most likely left when this lineage started.
+	Replaces string `json:"replaces,omitempty"`
+
+	// Unrelated lists the lineages that were in use when this lineage started, except any that the cluster was restored from.
+	Unrelated []string `json:"unrelated,omitempty"`
+
+	// Rivals lists the lineages of other clusters that have run at the same time as this cluster.
+	Rivals []string `json:"rivals,omitempty"`
 }
 
-// origin is empty for a backup of an earlier version.
+// origin returns m.Origin, or the zero value for a backup from an earlier etcdha version.
 func (m *Manifest) origin() Origin {
 	if m.Origin == nil {
 		return Origin{}
@@ -28,7 +40,7 @@ func (m *Manifest) origin() Origin {
 	return *m.Origin
 }
 
-// Writer says for people where a backup comes from.
+// Writer describes the member and host that a backup came from, for use in messages.
 func (m *Manifest) Writer() string {
 	text := "member " + m.Member.Name
 	if urls := m.origin().ClientURLs[m.Member.ID]; len(urls) > 0 {

@@ -17,7 +17,7 @@ type plainCheck struct {
 	left    int64 // bytes of the db still to come
 	db      hash.Hash
 	trailer []byte
-	extra   bool // more than a trailer came after the db
+	extra   bool // there was extra data after the trailer
 }
 
 func newPlainCheck(want seal.Sum) *plainCheck {
@@ -28,6 +28,7 @@ func (p *plainCheck) Write(b []byte) (int, error) {
 	n := min(int64(len(b)), p.left)
 	_, _ = p.db.Write(b[:n]) // a hash never fails
 	p.left -= n
+
 	rest := b[n:]
 	if len(p.trailer)+len(rest) > sha256.Size {
 		p.extra = true
@@ -44,6 +45,7 @@ func (p *plainCheck) check() error {
 	case p.extra || len(p.trailer) != sha256.Size:
 		return fail.Verificationf("the unpacked snapshot does not end with its digest trailer")
 	}
+
 	digest := p.db.Sum(nil)
 	if err := checkDigest(digest, p.want); err != nil {
 		return err
@@ -54,7 +56,7 @@ func (p *plainCheck) check() error {
 	return nil
 }
 
-// checkDigest compares the SHA-256 of a db with that in its manifest.
+// checkDigest compares the computed SHA-256 of a db with the value from the manifest.
 func checkDigest(digest []byte, want seal.Sum) error {
 	if got := hex.EncodeToString(digest); got != want.SHA256 {
 		return fail.Verificationf("SHA-256 of the db is %s, but the manifest says %s", got, want.SHA256)
