@@ -116,18 +116,33 @@ func (m Marks) sumModified(kvs []*mvccpb.KeyValue) (sum int64) {
 // key samples in the two manifests.
 func (m *Manifest) Follows(earlier *Manifest) bool {
 	isLater := m.RaftTerm >= earlier.RaftTerm && m.RaftIndex >= earlier.RaftIndex && m.Revision >= earlier.Revision
-	return m.Cluster.ID == earlier.Cluster.ID && isLater && !slices.ContainsFunc(m.origin().Marks, func(ours Marks) bool {
-		return slices.ContainsFunc(earlier.origin().Marks, ours.contradict)
-	})
+	if m.Cluster.ID != earlier.Cluster.ID || !isLater {
+		return false
+	}
+
+	for _, ours := range m.origin().Marks {
+		if slices.ContainsFunc(earlier.origin().Marks, ours.contradict) {
+			return false
+		}
+	}
+	return true
 }
 
 // contradict reports whether m has a key that was created in the revision range of the earlier sample, but is missing from it.
 func (m Marks) contradict(earlier Marks) bool {
-	return m.Of == earlier.Of && slices.ContainsFunc(strings.Fields(m.Created), func(mark string) bool {
+	if m.Of != earlier.Of {
+		return false
+	}
+
+	for mark := range strings.FieldsSeq(m.Created) {
 		number, _, _ := strings.Cut(mark, ":")
-		created, _ := strconv.ParseInt(number, 10, 64) // etcdha wrote it, and the manifest has a checksum
-		return created >= earlier.First && created <= earlier.Last && !slices.Contains(strings.Fields(earlier.Created), mark)
-	})
+		created, _ := strconv.ParseInt(number, 10, 64) // always valid: etcdha wrote the manifest, which has a checksum
+		isInRange := created >= earlier.First && created <= earlier.Last
+		if isInRange && !slices.Contains(strings.Fields(earlier.Created), mark) {
+			return true
+		}
+	}
+	return false
 }
 
 // markComparison is the result of comparing a live member's keys with a backup's [Marks].

@@ -248,7 +248,8 @@ func (c *Cluster) Discover(ctx context.Context) (silent []string) {
 		for _, url := range listed.ClientURLs {
 			m, err := connect(ctx, c.config, url)
 			if err == nil && m.ID == listed.ID && m.Status.Header.ClusterId == c.ID {
-				m.Name, m.clientURLs = listed.Name, c.Members[0].clientURLs
+				m.Name = listed.Name
+				m.clientURLs = c.Members[0].clientURLs
 				c.Members = append(c.Members, m)
 				known = true
 				break

@@ -67,17 +67,27 @@ func (m *Manifest) WriterBefore(*Manifest) string { return m.Writer() }
 // The input and the result are sorted oldest first. If next is not nil, it is treated as the backup that follows the
 // lineage. As in retention, trusted and suspicious backups form separate series.
 func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup) {
-	following := map[bool]*Backup{false: next, true: next} // by trust
+	nextTrusted := next
+	nextSuspicious := next
 	for _, b := range slices.Backward(lineage) {
 		if b.Kind != KindOrdinary || !b.hasAddresses() {
 			continue
 		}
-		later := following[b.Trusted()]
+
+		var later *Backup
+		if b.Trusted() {
+			later = nextTrusted
+			nextTrusted = b
+		} else {
+			later = nextSuspicious
+			nextSuspicious = b
+		}
+
 		if later != nil && b.HasOtherAddresses(later.Manifest) && now.Sub(b.Started) <= maxDoubt {
 			last = append(last, b)
 		}
-		following[b.Trusted()] = b
 	}
+
 	slices.Reverse(last)
 	return last
 }
@@ -121,7 +131,8 @@ func (c *Catalog) BeforeMoves(ctx context.Context, listed []Listing, b *Backup) 
 	for _, lineage := range recent {
 		backups, _ := c.readMoves(ctx, lineage)
 		all = append(all, beforeMoves(backups, b, b.Started)...)
-		skipped = append(skipped, slices.DeleteFunc(backups, func(other *Backup) bool { return !other.Started.After(b.Started) })...)
+		newer := slices.DeleteFunc(backups, func(other *Backup) bool { return !other.Started.After(b.Started) })
+		skipped = append(skipped, newer...)
 	}
 
 	// Also compare the backups newer than b across lineages. A machine and its clone may each have saved suspicious

@@ -59,7 +59,8 @@ func (c *Catalog) OpenHistory(ctx context.Context, b *Backup, spoolDir string) (
 	p.read = make([]bool, (size+seal.FrameSize-1)/seal.FrameSize)
 
 	h := &History{part: p}
-	if err = p.plain.f.Truncate(size); err == nil {
+	err = p.plain.f.Truncate(size)
+	if err == nil {
 		err = h.open(ctx, size, b.Manifest)
 	}
 	if err != nil {
@@ -175,7 +176,8 @@ func (p *part) missing(wanted []bool) []run {
 
 		from, to := p.sealed.Stored(i)
 		if last := len(runs) - 1; last >= 0 && runs[last].end == i && to-runs[last].from <= maxRunBytes {
-			runs[last].end, runs[last].to = i+1, to
+			runs[last].end = i + 1
+			runs[last].to = to
 			continue
 		}
 		runs = append(runs, run{i, i + 1, from, to})
@@ -245,17 +247,21 @@ func (r *remote) load(from, to int64) error {
 		return nil
 	}
 
-	if r.budget -= requestBytes + to - from; r.budget < 0 {
+	r.budget -= requestBytes + to - from
+	if r.budget < 0 {
 		r.err = ErrWhole
 		return r.err
 	}
 
 	window := make([]byte, max(to-from, 0))
-	if r.err = r.store.ReadRange(r.ctx, r.key, window, from); r.err != nil {
+	r.err = r.store.ReadRange(r.ctx, r.key, window, from)
+	if r.err != nil {
 		return r.err
 	}
 
-	r.window, r.at, r.read = window, from, r.read+int64(len(window))
+	r.window = window
+	r.at = from
+	r.read += int64(len(window))
 	return nil
 }
 
