@@ -14,57 +14,75 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// ErrOtherCluster means that a prune is connected to a cluster that has no backups under the name.
+// ErrOtherCluster means that the backups to prune do not belong to the connected cluster.
 var ErrOtherCluster = errors.New("the backups have neither the id nor the data of the connected cluster")
 
 // PrunePlan lists what a prune would remove, with the reasons.
 type PrunePlan struct {
 	Lineage   string
-	Decisions []PruneDecision    // newest first; then the removals from expired lineages
-	Others    []OtherLineage     // not touched
-	Problems  []Problem          // backups that cannot be read; not touched
-	Leftovers []storage.Leftover // of killed saves, copies and prunes
-	Changes   *storage.Leftover  // the part of the log that no backup which stays needs; nil for none
+	Decisions []PruneDecision    // newest first, followed by the removals from expired lineages
+	Others    []OtherLineage     // other lineages, whose backups are kept
+	Problems  []Problem          // unreadable backups, which are kept
+	Leftovers []storage.Leftover // objects left by interrupted saves, copies and prunes
+	Changes   *storage.Leftover  // the part of the change log that no kept backup needs, or nil
 
-	IsPast         bool               // the live cluster has chosen Lineage, which has fallen silent while another one went on
-	ExpiredChanges []storage.Leftover // the logs of the earlier lineages that are removed
+	// IsPast is set if Lineage belongs to the live cluster but has stopped receiving backups, while another lineage has
+	// continued.
+	IsPast bool
 
-	catalog    *Catalog
-	listed     []*entry             // of all lineages
-	keepsMoves bool                 // see beforeMoves; false if the user has named the backup that goes
-	isShared   bool                 // another cluster may still use the name
-	forked     time.Time            // earlier backups may belong to such a cluster; zero: none does
-	proven     *Backup              // see newestProven
-	retained   []*Backup            // would stay without their locks, too
-	reliedOn   map[string][]*Backup // by the id of a backup that goes; see reliedOn
+	// ExpiredChanges lists the change logs of the expired lineages that the plan removes.
+	ExpiredChanges []storage.Leftover
+
+	catalog *Catalog
+	listed  []*entry // the entries of all lineages
+
+	// keepsMoves is set if the plan keeps the last backup before each address change; see beforeMoves. It is false when
+	// the user deletes a specific backup.
+	keepsMoves bool
+
+	// isShared is set if another cluster may still use the same cluster name.
+	isShared bool
+
+	// forked is the time before which backups may belong to another cluster with the same name. It is zero if there are
+	// no such backups.
+	forked time.Time
+
+	// proven is the newest trusted backup that has passed a full verification or a rehearsal, or nil.
+	proven *Backup
+
+	// retained lists the backups that the plan would keep even if they were not locked.
+	retained []*Backup
+
+	// reliedOn maps the id of each backup to be removed to the backups that must still exist at its removal.
+	reliedOn map[string][]*Backup
 }
 
-// PruneDecision is the decision about one backup.
+// PruneDecision says whether a prune keeps a backup, and why.
 type PruneDecision struct {
 	Backup  *Backup
 	Keep    bool
 	Reasons []string
 }
 
-// OtherLineage has the backups that stay in another lineage of the cluster.
+// OtherLineage summarizes the backups that a prune keeps in another lineage of the cluster.
 type OtherLineage struct {
 	Lineage string
 	Backups int
 	Newest  time.Time
-	Reason  string // why they stay in spite of [retention.Policy.Lineages]; "" without that rule
+	Reason  string // why [retention.Policy.Lineages] does not remove the backups; "" if that rule is not set
 }
 
-// Remove returns the decisions to remove a backup.
+// Remove returns the decisions for the backups that the plan removes.
 func (p *PrunePlan) Remove() []PruneDecision {
 	return slices.DeleteFunc(slices.Clone(p.Decisions), func(d PruneDecision) bool { return d.Keep })
 }
 
-// PlanPrune decides which backups of one lineage to remove: the lineage of the catalog,
-// or the newest one if the catalog has none. Only in the second case, and only with
-// [retention.Policy.Lineages], it also removes earlier lineages. While several clusters write in turn, the
-// live cluster has to show which one is meant; see [Catalog.Connect] and [ErrOtherCluster].
+// PlanPrune decides which backups of one lineage to remove. It uses the catalog's lineage, or the newest lineage if
+// none is set. In the second case, [retention.Policy.Lineages] can also remove earlier lineages. If several clusters
+// save under the same name, PlanPrune needs the live cluster to choose the lineage; see [Catalog.Connect] and
+// [ErrOtherCluster].
 //
-// For 30 days, it keeps the last backup before each move; see [Manifest.HasOtherAddresses].
+// The last backup before each change of the members' addresses is kept for 30 days; see [Manifest.HasOtherAddresses].
 func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now time.Time) (*PrunePlan, error) {
 	p, err := c.planPrune(ctx, &PrunePlan{Lineage: c.Lineage, keepsMoves: true}, policy, now)
 	if err != nil {
@@ -74,7 +92,7 @@ func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now ti
 	return p, err
 }
 
-// planPrune completes a plan, except for its leftovers.
+// planPrune fills in the plan p, except for p.Leftovers.
 func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.Policy, now time.Time) (*PrunePlan, error) {
 	everything := *c
 	everything.Lineage = ""
@@ -88,22 +106,26 @@ func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.
 	}
 	p.listed = all
 	p.Problems = problems
+
 	if p.Lineage == "" && len(backups) > 0 {
 		if err := c.choosePruned(ctx, p, backups, now); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := c.decide(ctx, p, p.split(backups), policy, now); err != nil {
 		return nil, err
 	}
 	p.catalog = c
+
 	if c.Lineage == "" && policy.Lineages > 0 && policy.Check() == nil {
 		p.expireLineages(ctx, backups, policy.Lineages, now)
 	}
 	return p, nil
 }
 
-// choosePruned sets the lineage of a plan: that of the live cluster, or else the newest one.
+// choosePruned sets p.Lineage to the live cluster's lineage, or else to the newest lineage. It also records whether
+// other clusters share the name.
 func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Backup, now time.Time) error {
 	w, err := c.whoseLive(ctx, backups)
 	if err != nil {
@@ -113,32 +135,38 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 		return fail.WithHint(fmt.Errorf("cannot prune %s in %s: %w", c.Cluster, c.Store, ErrOtherCluster),
 			"if the name belongs to this cluster, take a backup first: etcdha snapshot save")
 	}
+
 	problems := p.Problems
 	if w.own != nil {
 		backups = []*Backup{w.own.head}
 		problems = slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return w.IsOther(p.Lineage) })
 		p.IsPast = slices.ContainsFunc(w.all, func(l *line) bool { return !l.isMisdated && w.own.hasEnded(l) })
 	}
+
 	p.Lineage, err = newestLineage(backups, problems, now)
 	pruned := lineNamed(w.all, p.Lineage)
 	if pruned == nil {
 		return err
 	}
-	if w.status != nil && w.IsOther(p.Lineage) { // the next backup of the live cluster begins its own lineage
+
+	if w.status != nil && w.IsOther(p.Lineage) { // the live cluster's next backup will start a new lineage
 		p.isShared, p.forked = true, now
 	}
+
 	for _, l := range w.all {
 		isRival, goesOn := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned), !l.hasEnded(pruned)
 		if competes := isRival && (goesOn || c.isAwaited(ctx, l, pruned)); !competes {
 			continue
 		}
-		mayBeOurs := w.own == nil && goesOn // the rules may be those of that cluster
+
+		mayBeOurs := w.own == nil && goesOn // the retention rules may be meant for the cluster of l
 		if mayBeOurs && l.savedTwiceDuring(pruned) {
 			return fail.WithHint(fmt.Errorf("cannot tell which cluster's backups to prune: several clusters use the name %s", c.Cluster),
 				"connect to your cluster with the flags of snapshot save, or select its lineage:\n"+
 					"  --cluster %[1]s/%[2]s  # %[3]s\n  --cluster %[1]s/%[4]s  # %[5]s",
 				c.Cluster, pruned.name, pruned.head.Writer(), l.name, l.head.Writer())
 		}
+
 		p.isShared = true
 		switch {
 		case mayBeOurs && l.last.After(p.forked):
@@ -147,13 +175,13 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 			p.forked = l.since
 		}
 	}
+
 	return nil
 }
 
-// newestLineage returns the lineage of the newest ordinary backup that is not dated in
-// the future. Without such a backup it returns that of the newest one. It is an error if
-// another lineage has a newer backup that cannot be read: that lineage may be the
-// current one, and the caller has to choose.
+// newestLineage returns the lineage of the newest ordinary backup that is not dated in the future. If there is no such
+// backup, it uses the first backup. It fails if another lineage has a newer, unreadable backup. That lineage may be
+// current, so the caller has to choose.
 func newestLineage(all []*Backup, problems []Problem, now time.Time) (string, error) {
 	var newest *Backup
 	for _, b := range all { // oldest first
@@ -164,6 +192,7 @@ func newestLineage(all []*Backup, problems []Problem, now time.Time) (string, er
 	if newest == nil {
 		return "", nil
 	}
+
 	for _, p := range problems {
 		at, ok := idTime(p.ID)
 		if ok && p.Lineage != newest.Cluster.Lineage && at.After(newest.Started) && !at.After(now) {
@@ -173,10 +202,11 @@ func newestLineage(all []*Backup, problems []Problem, now time.Time) (string, er
 				lineageHint)
 		}
 	}
+
 	return newest.Cluster.Lineage, nil
 }
 
-// split returns the backups of the plan's lineage, and lists the others.
+// split returns the backups of the plan's lineage, and summarizes the remaining backups in p.Others.
 func (p *PrunePlan) split(all []*Backup) []*Backup {
 	var own []*Backup
 	for _, b := range all {
@@ -184,6 +214,7 @@ func (p *PrunePlan) split(all []*Backup) []*Backup {
 			own = append(own, b)
 			continue
 		}
+
 		i := slices.IndexFunc(p.Others, func(o OtherLineage) bool { return o.Lineage == b.Cluster.Lineage })
 		if i < 0 {
 			i = len(p.Others)
@@ -192,23 +223,25 @@ func (p *PrunePlan) split(all []*Backup) []*Backup {
 		p.Others[i].Backups++
 		p.Others[i].Newest = b.Started
 	}
+
 	return own
 }
 
-// decide finds out which backups are proven, held and locked, and applies the policy. A
-// backup with an unreadable report is a problem and is not touched, because it may be
-// the only proven one.
+// decide applies the retention policy, taking reports, holds and locks into account. A backup with an unreadable report
+// is added to p.Problems and kept, because it may be the only verified backup.
 func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, policy retention.Policy, now time.Time) error {
 	inputs, problems, err := c.retentionInputs(ctx, backups)
 	if err != nil {
 		return err
 	}
-	// Without keys: a segment that is not signed is still needed by somebody who does not ask for signatures.
+
+	// Read the change log without checking signatures. A reader that does not require signatures still needs unsigned segments.
 	log := &changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: p.Lineage}
 	index, err := log.Index(ctx)
 	if err != nil {
 		return err
 	}
+
 	byID := make(map[string]*Backup)
 	var readable []retention.Backup
 	moved := neededForMoves(backups, nil, now)
@@ -217,6 +250,7 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 			p.Problems = append(p.Problems, Problem{ID: b.ID, Lineage: b.Cluster.Lineage, Err: problems[i]})
 			continue
 		}
+
 		for _, s := range index.Spans {
 			if s.Continues(b.Period().Last) {
 				inputs[i].LogUntil = s.Until
@@ -226,9 +260,11 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 		byID[b.ID] = b
 		readable = append(readable, inputs[i])
 	}
+
 	plan := retention.Plan(readable, policy, now)
 	p.retained, p.proven = retained(readable, byID, policy, now), newestProven(plan, byID, now)
-	var needed []int64 // revisions after which the log stays
+
+	var needed []int64 // the change log after each of these revisions must be kept
 	for _, d := range plan {
 		if !d.Keep && d.Started.Before(p.forked) {
 			d.Keep, d.Reasons = true, []string{"may belong to another cluster with the same name"}
@@ -241,6 +277,7 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 		}
 		p.Decisions = append(p.Decisions, PruneDecision{Backup: byID[d.ID], Keep: d.Keep, Reasons: d.Reasons})
 	}
+
 	if len(needed) > 0 {
 		kept, err := log.FirstLocked(ctx, index, slices.Min(needed))
 		if err != nil {
@@ -248,6 +285,7 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 		}
 		p.Changes = log.Before(index, kept)
 	}
+
 	p.reliedOn = make(map[string][]*Backup)
 	for _, suspicious := range []bool{false, true} {
 		group := slices.DeleteFunc(slices.Clone(plan), func(d retention.Decision) bool { return byID[d.ID].Trusted() == suspicious })
@@ -260,17 +298,17 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 	return nil
 }
 
-// reliedOn returns, for each backup that goes, the ids of those that have to stay for
-// it. There are at most four, whatever the policy keeps:
+// reliedOn maps the id of each backup to be removed to the ids of the kept backups that make
+// its removal safe. There are at most four, regardless of the policy:
 //
-//   - The next newer backup that stays. A rule keeps the newest backup of an hour, day,
-//     week, month or year. The next newer one is not newer than that, and so belongs to
-//     the same period: while it is there, the period does not lose its last backup.
-//   - The newest backup, which is one of the last N, and from which --keep-within counts.
-//   - The newest backup that was verified again and the newest rehearsed one. While
-//     they are there, the cluster has a proven one.
+//   - The next newer kept backup. If a rule keeps the newest backup of the same hour, day,
+//     week, month or year, the next newer kept backup is also in that period. While it
+//     exists, the period has a backup.
+//   - The newest backup. It is one of the last N, and --keep-within is measured from it.
+//   - The newest re-verified backup and the newest rehearsed backup. While they exist, the
+//     cluster has a backup that is known to be good.
 //
-// Backups that have failed or are dated in the future count for no rule.
+// Backups that have failed a check or are dated in the future satisfy no rule.
 func reliedOn(plan []retention.Decision, now time.Time) map[string][]string {
 	var newest, verified, rehearsed, newer string
 	var removed []string
@@ -291,6 +329,7 @@ func reliedOn(plan []retention.Decision, now time.Time) map[string][]string {
 			}
 		}
 	}
+
 	relied := make(map[string][]string)
 	for _, id := range removed {
 		ids := slices.DeleteFunc([]string{before[id], newest, verified, rehearsed}, func(id string) bool { return id == "" })

@@ -12,14 +12,16 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// retentionInputs returns for each backup what the policy depends on, or why its records cannot be read.
+// retentionInputs calls retentionInput for each backup. If the records of backups[i] are unreadable, problems[i] says why.
 func (c *Catalog) retentionInputs(ctx context.Context, backups []*Backup) (inputs []retention.Backup, problems []error, _ error) {
 	inputs, problems = make([]retention.Backup, len(backups)), make([]error, len(backups))
+
 	group, reading := errgroup.WithContext(ctx)
 	group.SetLimit(parallelReads)
 	for i, b := range backups {
 		group.Go(func() (err error) {
 			defer fail.Catch(&err)
+
 			in, err := c.retentionInput(reading, b)
 			if errors.Is(err, fail.ErrVerification) || errors.Is(err, ErrNewerFormat) {
 				problems[i], err = err, nil
@@ -28,17 +30,19 @@ func (c *Catalog) retentionInputs(ctx context.Context, backups []*Backup) (input
 			return err
 		})
 	}
+
 	return inputs, problems, group.Wait()
 }
 
-// retentionInput returns what the policy depends on. Suspicious backups are a lineage of their own: somebody may still
-// accept them, and they must not push out the trusted ones.
+// retentionInput collects the facts about b that the retention policy needs. Suspicious backups are treated as a
+// separate lineage. The user may still accept them, but they must not displace trusted backups.
 func (c *Catalog) retentionInput(ctx context.Context, b *Backup) (retention.Backup, error) {
 	in := retention.Backup{ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Emergency: b.Kind == KindEmergency}
 	in.Revision = b.Period().Last
 	if !b.Trusted() {
 		in.Lineage += " (suspicious)"
 	}
+
 	var err error
 	if in.Held, err = c.held(ctx, b); err != nil {
 		return in, err
@@ -53,7 +57,7 @@ func (c *Catalog) retentionInput(ctx context.Context, b *Backup) (retention.Back
 	return in, err
 }
 
-// proof returns the result of the report of the given kinds that counts.
+// proof converts the result of [Catalog.LatestReport] to a [retention.Proof].
 func (c *Catalog) proof(ctx context.Context, b *Backup, kinds ...string) (retention.Proof, error) {
 	r, err := c.LatestReport(ctx, b, kinds...)
 	switch {
@@ -67,8 +71,8 @@ func (c *Catalog) proof(ctx context.Context, b *Backup, kinds ...string) (retent
 	return retention.Unproven, nil
 }
 
-// Locked describes how the store protects the backup from being deleted. It returns ""
-// if the store does not, or if the credentials cannot see it.
+// Locked describes the store's lock that protects the backup from deletion. It returns "" if there is no lock, or if
+// the credentials do not allow reading it.
 func (c *Catalog) Locked(ctx context.Context, b *Backup) (string, error) {
 	locker, ok := c.Store.(storage.Locker)
 	if !ok {

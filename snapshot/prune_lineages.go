@@ -15,8 +15,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// expireLineages adds the earlier lineages that have expired to a plan; see [retention.Policy.Lineages]. A lineage that cannot be
-// judged stays, and does not affect the others.
+// expireLineages adds the removal of expired lineages to the plan; see [retention.Policy.Lineages]. If a lineage cannot
+// be evaluated, it is kept, and the remaining lineages are still processed.
 func (p *PrunePlan) expireLineages(ctx context.Context, all []*Backup, keep time.Duration, now time.Time) {
 	for i := range p.Others {
 		other := &p.Others[i]
@@ -29,11 +29,13 @@ func (p *PrunePlan) expireLineages(ctx context.Context, all []*Backup, keep time
 			other.Reason = err.Error()
 		}
 	}
+
 	p.Others = slices.DeleteFunc(p.Others, func(o OtherLineage) bool { return o.Backups == 0 })
 }
 
-// checkExpired returns why a whole lineage stays, or else its changes, which may be nil. No prune would find a log without
-// backups, so they wait for it.
+// checkExpired returns an error that says why a lineage must be kept. If the lineage has expired, it returns the change
+// log to remove, which may be nil. The backups are kept as long as the log is, because no prune would find a log
+// without backups.
 func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, newest *Backup, keep time.Duration) (*storage.Leftover, error) {
 	isRecent := func(end time.Time) bool { return p.proven.Started.Sub(end) <= keep }
 	switch {
@@ -48,28 +50,32 @@ func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, newest
 	case slices.ContainsFunc(p.Problems, func(problem Problem) bool { return problem.Lineage == other.Lineage }):
 		return nil, errors.New("one of its backups cannot be read, so etcdha cannot tell whether that backup has expired")
 	}
+
 	log := &changelog.Log{Store: p.catalog.Store, Cluster: p.catalog.Cluster, Lineage: other.Lineage}
 	index, err := log.Index(ctx)
 	switch {
 	case err != nil, index.End.Number == 0:
 		return nil, err
-	case index.Damage != nil: // neither the time nor the lock of that part is known
+	case index.Damage != nil: // the age and the locks of the damaged part are unknown
 		return nil, index.Damage
 	case slices.ContainsFunc(index.Spans, func(s changelog.Span) bool { return isRecent(s.Until) }):
 		return nil, errors.New("its captured changes have not expired")
 	}
+
 	if locked, err := log.FirstLocked(ctx, index, math.MaxInt64); locked != math.MaxInt64 {
 		return nil, cmp.Or(err, errors.New("its changes are locked"))
 	}
 	return new(log.Whole(index)), nil
 }
 
-// expire removes a lineage, except for the backups that are held, locked or before a move. Its changes stay with a held or locked one.
+// expire plans the removal of a lineage. It keeps backups that are held, locked, or the last before an address change.
+// It keeps the change log if any backup is held or locked.
 func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Backup, changes *storage.Leftover, now time.Time) error {
 	inputs, problems, err := p.catalog.retentionInputs(ctx, own)
 	if err := cmp.Or(err, cmp.Or(problems...)); err != nil {
 		return err
 	}
+
 	*other = OtherLineage{Lineage: other.Lineage}
 	moved := keptForMoves(own, inputs, p.proven, now)
 	keepsLog := false
@@ -86,6 +92,7 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 		}
 		other.Backups, other.Newest = other.Backups+1, cmp.Or(other.Newest, b.Started)
 	}
+
 	if !keepsLog && changes != nil {
 		checked := *changes
 		checked.Remove = func(ctx context.Context) error {
@@ -96,22 +103,26 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 		}
 		p.ExpiredChanges = append(p.ExpiredChanges, checked)
 	}
+
 	return nil
 }
 
-// keptForMoves returns the ids of the backups that retention keeps because of a move, which includes the move to the backup next.
+// keptForMoves returns the ids of the backups that retention keeps because the members' addresses changed. It also
+// considers a change between the lineage's last backup and next.
 func keptForMoves(own []*Backup, inputs []retention.Backup, next *Backup, now time.Time) map[string]bool {
 	moved, kept := neededForMoves(own, next, now), make(map[string]bool)
 	for i, b := range own {
 		inputs[i].IsBeforeMove = slices.Contains(moved, b)
 	}
+
 	for _, d := range retention.Plan(inputs, retention.Policy{Last: 1, Location: time.UTC}, now) {
 		kept[d.ID] = slices.Contains(d.Reasons, retention.BeforeMove)
 	}
 	return kept
 }
 
-// checkAllRemovable returns [ErrChanged] if the lineage of some backups has got another one, or if one of them has to stay now.
+// checkAllRemovable returns [ErrChanged] if the lineage of the given backups has gained a backup, or if any of them
+// must now be kept.
 func (c *Catalog) checkAllRemovable(ctx context.Context, own []*Backup) error {
 	entries, err := c.entries(ctx, path.Join(c.Cluster, own[0].Cluster.Lineage)+"/")
 	for _, e := range entries {
@@ -127,7 +138,7 @@ func (c *Catalog) checkAllRemovable(ctx context.Context, own []*Backup) error {
 	return err
 }
 
-// newestProven returns the newest trusted ordinary backup of a plan that was verified again or rehearsed, or nil.
+// newestProven returns the plan's newest trusted, ordinary backup that was re-verified or rehearsed, or nil.
 func newestProven(plan []retention.Decision, byID map[string]*Backup, now time.Time) *Backup {
 	for _, d := range plan { // newest first
 		isProven := d.Verified == retention.Passed && d.Rehearsed != retention.Failed

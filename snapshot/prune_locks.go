@@ -12,12 +12,14 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// retained returns the backups that stay for another reason than their locks. If a lock were a reason, it would never end.
+// retained returns the backups that the policy would keep even if they were not locked. Only their locks are extended,
+// because otherwise no lock would ever expire.
 func retained(inputs []retention.Backup, byID map[string]*Backup, policy retention.Policy, now time.Time) (kept []*Backup) {
 	inputs = slices.Clone(inputs)
 	for i := range inputs {
 		inputs[i].Locked = ""
 	}
+
 	for _, d := range retention.Plan(inputs, policy, now) {
 		if d.Keep {
 			kept = append(kept, byID[d.ID])
@@ -26,19 +28,21 @@ func retained(inputs []retention.Backup, byID map[string]*Backup, policy retenti
 	return kept
 }
 
-// ExtendLocks renews the locks of the backups that the policy or a hold keeps, without those of their reports. It goes on after a
-// backup that fails, and returns the number of the others with the first error.
+// ExtendLocks renews the locks of the backups that the policy or a hold keeps. It does not renew the locks of reports.
+// It continues after a failure, and returns the number of renewed backups along with the first error.
 func (p *PrunePlan) ExtendLocks(ctx context.Context, store storage.LockExtender, skip func(id string) bool) (extended int, first error) {
 	for _, b := range p.retained {
 		if skip(b.ID) {
 			continue
 		}
+
 		if err := p.extendLock(ctx, store, b); err != nil {
 			first = cmp.Or(first, fmt.Errorf("cannot extend the lock on backup %s: %w", b.ID, err))
 		} else {
 			extended++
 		}
 	}
+
 	return extended, first
 }
 

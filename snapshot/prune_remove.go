@@ -22,19 +22,19 @@ type ApplyOptions struct {
 	// MayAct is called right before the manifest of each backup is deleted, and before
 	// each leftover is checked again. An error ends the prune.
 	MayAct func() error
-	Done   func(name string, err error) // called after each backup and leftover
+
+	Done func(name string, err error) // called after each backup and leftover
 }
 
-// ApplyAll removes the backups, changes and leftovers of the plan. A backup that was held,
-// locked, accepted, verified or rehearsed since the plan was made stays, and its error is
-// [ErrChanged]. If a backup that has to stay is gone or no longer proven, no further
-// backup is removed, but for a few whose removal has begun. A store that is unavailable
-// ends the prune. An abandoned upload that the credentials may not abort is skipped.
+// ApplyAll removes the plan's backups, change logs and leftovers.
 //
-// ApplyAll checks all backups that stay once, before the first removal. Before each
-// removal it checks only the backup itself and the few that this removal relies on
-// (see reliedOn). That is enough when another prune with another policy runs at the
-// same time, and the time grows with the number of backups and not with its square.
+// A backup that was held, locked, accepted, verified or rehearsed since the plan was made is kept, and its error is
+// [ErrChanged]. If a backup that the plan keeps is missing or no longer verified, no further backup removal starts. An
+// unavailable store ends the prune. An abandoned upload is skipped if the credentials do not allow aborting it.
+//
+// ApplyAll checks all kept backups once, before the first removal. Before each removal, it checks only the backup
+// itself and the few backups that the removal relies on (see reliedOn). This is safe against a concurrent prune with
+// another policy, and takes linear instead of quadratic time.
 func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 	var refused error
 	var asking sync.Mutex
@@ -46,6 +46,7 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 		}
 		return refused
 	}
+
 	var failed []error
 	done := func(name string, err error) (goOn bool) {
 		if o.Done != nil {
@@ -56,12 +57,15 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 		}
 		return refused == nil && !errors.Is(err, storage.ErrUnavailable) && ctx.Err() == nil
 	}
+
 	remove := p.Remove()
-	var stale error // why the plan no longer holds
+	var stale error // why the plan is out of date, or nil
 	if len(remove) > 0 || p.Changes != nil {
 		stale = p.checkAllKept(ctx)
 	}
-	for _, l := range p.ExpiredChanges { // before their backups, by which the next prune would find them
+
+	// Remove expired change logs first. Once their backups are gone, a later prune could not find them.
+	for _, l := range p.ExpiredChanges {
 		err := stale
 		if err == nil {
 			err = mayAct()
@@ -70,14 +74,16 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 			err = l.Remove(ctx)
 		}
 		done(l.Name, err)
-		if err != nil { // the plan's own lineage is still pruned
+		if err != nil { // keep the expired lineages, but still prune p.Lineage
 			remove = slices.DeleteFunc(remove, func(d PruneDecision) bool { return d.Backup.Cluster.Lineage != p.Lineage })
 			break
 		}
 	}
+
 	for together := range slices.Chunk(remove, removedTogether) {
 		var errs []error
 		errs, stale = p.removeTogether(ctx, together, stale, mayAct)
+
 		goOn := true
 		for i, d := range together {
 			err := errs[i]
@@ -90,6 +96,7 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 			return errors.Join(failed...)
 		}
 	}
+
 	others := p.Leftovers
 	if p.Changes != nil && stale == nil {
 		others = append([]storage.Leftover{*p.Changes}, others...)
@@ -99,21 +106,22 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 		if err == nil {
 			err = l.Remove(ctx)
 		}
-		if errors.Is(err, storage.ErrOptionalRight) { // the store has warned
+		if errors.Is(err, storage.ErrOptionalRight) { // the store has already logged a warning
 			continue
 		}
 		if !done(l.Name, err) {
 			break
 		}
 	}
+
 	return errors.Join(failed...)
 }
 
-// removedTogether limits the backups that are removed at the same time. Each takes about ten requests, one after the other.
+// removalBatchSize is the number of backups that are removed concurrently. Each removal takes about ten sequential requests.
 const removedTogether = 16
 
-// removeTogether removes some backups, and returns the error of each. If the plan does not hold any more because of stale,
-// it removes none. It returns why the plan does not hold for those that come next.
+// removeBatch removes backups concurrently and returns one error per backup. If stale is not nil, the plan is out of
+// date and nothing is removed. The second result is the value of stale for the next batch.
 func (p *PrunePlan) removeTogether(ctx context.Context, together []PruneDecision, stale error, mayAct func() error) (errs []error, _ error) {
 	errs = make([]error, len(together))
 	outdated := make([]error, len(together))
@@ -123,6 +131,7 @@ func (p *PrunePlan) removeTogether(ctx context.Context, together []PruneDecision
 			errs[i] = stale
 			continue
 		}
+
 		removing.Go(func() {
 			if outdated[i] = p.checkReliedOn(ctx, d.Backup); outdated[i] != nil {
 				errs[i] = outdated[i]
@@ -131,20 +140,23 @@ func (p *PrunePlan) removeTogether(ctx context.Context, together []PruneDecision
 			errs[i] = p.remove(ctx, d.Backup, mayAct)
 		})
 	}
+
 	removing.Wait()
 	return errs, cmp.Or(stale, cmp.Or(outdated...))
 }
 
-// checkAllKept checks every backup that stays, with one listing.
+// checkAllKept calls checkKept for every backup that the plan keeps. It lists the store only once.
 func (p *PrunePlan) checkAllKept(ctx context.Context) error {
 	all, err := p.catalog.entries(ctx, path.Join(p.catalog.Cluster, p.Lineage)+"/")
 	if err != nil {
 		return err
 	}
+
 	present := make(map[string]*entry)
 	for _, e := range all {
 		present[e.prefix] = e
 	}
+
 	for _, d := range p.Decisions {
 		if !d.Keep {
 			continue
@@ -153,10 +165,11 @@ func (p *PrunePlan) checkAllKept(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
-// checkReliedOn checks the backups that have to stay if b is removed.
+// checkReliedOn checks the kept backups that make the removal of b safe.
 func (p *PrunePlan) checkReliedOn(ctx context.Context, b *Backup) error {
 	for _, kept := range p.reliedOn[b.ID] {
 		e, err := p.catalog.entry(ctx, kept)
@@ -170,7 +183,7 @@ func (p *PrunePlan) checkReliedOn(ctx context.Context, b *Backup) error {
 	return nil
 }
 
-// entry lists the objects of one backup; nil if there are none.
+// entry lists the objects of one backup. It returns nil if there are none.
 func (c *Catalog) entry(ctx context.Context, b *Backup) (*entry, error) {
 	all, err := c.entries(ctx, b.prefix+"/")
 	if err != nil || len(all) == 0 {
@@ -179,27 +192,28 @@ func (c *Catalog) entry(ctx context.Context, b *Backup) (*entry, error) {
 	return all[0], nil
 }
 
-// remove checks a backup again and removes it. It deletes the manifest first, so that
-// an interrupted removal leaves no backup without its data. It calls mayAct after
-// everything that takes time.
+// remove checks a backup again and removes it. It deletes the manifest first, so that an interruption never leaves a
+// listed backup without data. It calls mayAct after the slow checks, right before deleting.
 func (p *PrunePlan) remove(ctx context.Context, b *Backup, mayAct func() error) error {
 	e, err := p.catalog.entry(ctx, b)
-	if err != nil || e == nil { // another prune has removed it
+	if err != nil || e == nil { // e is nil if another prune has removed the backup
 		return err
 	}
+
 	if err := p.catalog.checkRemoval(ctx, b, e); err != nil {
 		return err
 	}
 	if err := mayAct(); err != nil {
 		return err
 	}
+
 	if err := p.catalog.Store.Delete(ctx, path.Join(b.prefix, manifestName)); err != nil {
 		return err
 	}
 	return p.catalog.removeObjects(ctx, e)
 }
 
-// now returns the backup with the records in e, which was just listed.
+// withRecords returns a copy of b with the reports and holds that e lists.
 func (b *Backup) now(e *entry) *Backup {
 	return &Backup{Manifest: b.Manifest, prefix: b.prefix, reports: e.below(reportsDir), holds: e.below(holdsDir)}
 }
@@ -211,6 +225,7 @@ func (c *Catalog) checkRemoval(ctx context.Context, b *Backup, e *entry) error {
 	if err != nil {
 		return err
 	}
+
 	held, err := c.held(ctx, now)
 	switch {
 	case err != nil:
@@ -231,16 +246,17 @@ func newReports(b, now *Backup) bool {
 	return slices.ContainsFunc(now.reports, func(key string) bool { return !slices.Contains(b.reports, key) })
 }
 
-// checkKept returns an error if a backup that stays is gone, or if a new report takes
-// its proof back.
+// checkKept returns an error if a kept backup no longer exists, or if a new report has invalidated its verification.
 func (c *Catalog) checkKept(ctx context.Context, b *Backup, e *entry) error {
 	if e == nil || !e.committed() {
 		return fmt.Errorf("%w: backup %s, which the plan keeps, no longer exists", ErrChanged, b.ID)
 	}
+
 	now := b.now(e)
 	if !newReports(b, now) {
 		return nil
 	}
+
 	for _, kinds := range [][]string{{ReportVerification, ReportRehearsal}, {ReportRehearsal}} {
 		before, err := c.proof(ctx, b, kinds...)
 		if err != nil {
@@ -250,16 +266,18 @@ func (c *Catalog) checkKept(ctx context.Context, b *Backup, e *entry) error {
 		if err != nil {
 			return err
 		}
+
 		if after != before && after != retention.Passed {
 			return fmt.Errorf("%w: backup %s, which the plan keeps, has a new verification or rehearsal result, "+
 				"and no longer counts as verified", ErrChanged, b.ID)
 		}
 	}
+
 	return nil
 }
 
-// removeObjects removes the objects that the store does not keep locked. A report has its own lock, which can end long after
-// that of the data; a later prune removes it. If all are locked, the error is [storage.ErrLocked].
+// removeObjects deletes the entry's unlocked objects. A report's lock can expire long after the data's lock, so a later
+// prune deletes the report. If all objects are locked, the error is [storage.ErrLocked].
 func (c *Catalog) removeObjects(ctx context.Context, e *entry) error {
 	var locked error
 	removed := false
@@ -274,6 +292,7 @@ func (c *Catalog) removeObjects(ctx context.Context, e *entry) error {
 		}
 		removed = true
 	}
+
 	if removed {
 		return nil
 	}

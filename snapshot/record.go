@@ -10,9 +10,9 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// A record is a manifest, a report or a hold: indented JSON whose last member is the
-// SHA-256 of everything before the comma in front of it. It shows a flipped bit in a
-// record, which nothing else would:
+// These constants describe the checksum at the end of a record (a manifest, report or hold).
+// A record is indented JSON. Its last field is the SHA-256 of all bytes before the preceding
+// comma. Nothing else would detect a flipped bit in a record. To compute the checksum by hand:
 //
 //	head -c -83 manifest.json | sha256sum
 const (
@@ -21,25 +21,27 @@ const (
 	sumLength = len(sumBefore) + 2*sha256.Size + len(sumAfter)
 )
 
-// encodeRecord returns the record of v, a struct.
+// encodeRecord encodes the struct v as JSON with a trailing checksum field.
 func encodeRecord(v any) ([]byte, error) {
 	data, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
 		return nil, err
 	}
+
 	data = bytes.TrimSuffix(data, []byte("\n}"))
 	sum := sha256.Sum256(data)
 	return fmt.Appendf(data, "%s%x%s", sumBefore, sum, sumAfter), nil
 }
 
-// decodeRecord reads a record of this format into v. Damage is
-// [fail.ErrVerification].
+// decodeRecord checks a record's checksum and format, and decodes it into v. It returns [fail.ErrVerification] if the
+// record is damaged.
 func decodeRecord(data []byte, v any) error {
 	body, ok := recordBody(data)
 	if !ok {
 		return fail.Verificationf("damaged: it does not match its SHA-256")
 	}
 	body = append(bytes.Clone(body), '}')
+
 	var head struct {
 		Format int `json:"format"`
 	}
@@ -49,14 +51,14 @@ func decodeRecord(data []byte, v any) error {
 	if head.Format != Format {
 		return fail.WithHint(fmt.Errorf("%w %d", ErrNewerFormat, head.Format), "it was written by a newer version: upgrade etcdha")
 	}
+
 	if err := json.Unmarshal(body, v); err != nil {
 		return fail.Verificationf("not readable: %v", err)
 	}
 	return nil
 }
 
-// recordBody returns the part of a record that its SHA-256 covers. It returns false if
-// the two do not match.
+// recordBody returns the part of a record that its checksum covers, and whether the checksum matches.
 func recordBody(data []byte) ([]byte, bool) {
 	n := len(data) - sumLength
 	if n < 0 {

@@ -17,9 +17,9 @@ import (
 // Report is a record that a backup was verified or rehearsed.
 type Report struct {
 	Format int       `json:"format"`
-	Backup string    `json:"backup"` // its id
+	Backup string    `json:"backup"` // the backup's id
 	Kind   string    `json:"kind"`
-	Name   string    `json:"name"` // below the backup's own prefix
+	Name   string    `json:"name"` // the report's path within the backup's directory
 	Time   time.Time `json:"time"`
 	Passed bool      `json:"passed"`
 	Checks Checks    `json:"checks"`
@@ -32,37 +32,38 @@ const (
 	ReportRehearsal    = "rehearsal"
 )
 
-// Reached reports whether a rung passed.
+// Reached reports whether the named check passed.
 func (r *Report) Reached(rung string) bool {
 	return slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == rung && c.Verdict == Match })
 }
 
-// deep reports whether the structure of the db was checked. A rehearsal always checks
-// it, because it restores the db.
+// isFull reports whether the structure of the db was checked. This is true of every rehearsal, because it restores the db.
 func (r *Report) deep() bool { return r.Kind == ReportRehearsal || r.Reached(RungStructure) }
 
-// Sound reports whether nothing was wrong with the snapshot itself. A live member that
-// differs is a problem of the member, and a damaged report one of the report.
+// Sound reports whether the checks found the snapshot itself intact. It ignores a mismatch with a live member, and
+// damaged reports or host files.
 func (r *Report) Sound() bool {
 	return r.Passed || !slices.ContainsFunc(r.Checks, func(c Check) bool {
 		return c.Verdict == Mismatch && c.Name != RungLive && c.Name != RungReports && c.Name != RungFiles
 	})
 }
 
-// maxAtOnce is how many reports of one backup can have the same time.
+// maxNameAttempts is the number of names that AddReport tries if other reports have the same timestamp.
 const maxAtOnce = 1000
 
-// AddReport puts a report beside the manifest. The time in its name is later than that
-// of every other report, even if the clock of an earlier writer was ahead.
+// AddReport stores a report with the backup. The timestamp in the new report's name is later than in all existing
+// names, even if an earlier writer's clock was ahead.
 func (c *Catalog) AddReport(ctx context.Context, b *Backup, r Report) error {
 	r.Format, r.Backup, r.Passed, r.Time = Format, b.ID, r.Checks.Err() == nil, r.Time.UTC()
+
 	at := r.Time
 	for _, key := range b.reports {
 		if before, ok := reportTime(key); ok && before.After(at) {
 			at = before.Add(time.Second)
 		}
 	}
-	// Reports are never overwritten: of two with the same time, one takes the next second.
+
+	// Reports are never overwritten. If the name is taken, advance its timestamp by one second.
 	for range maxAtOnce {
 		r.Name = path.Join(reportsDir, at.UTC().Format(timeFormat)+"-"+r.label()+".json")
 		key := path.Join(b.prefix, r.Name)
@@ -76,21 +77,24 @@ func (c *Catalog) AddReport(ctx context.Context, b *Backup, r Report) error {
 		}
 		at = at.Add(time.Second)
 	}
+
 	return fmt.Errorf("save the %s report of backup %s: %w", r.Kind, b.ID, storage.ErrExist)
 }
 
-// Examined returns when the newest report of the given kinds was written, or zero if that
-// is unknown. The time is in the name of the report. If that time is in the future, an
-// earlier writer had a wrong clock, and Examined reads the report instead.
+// Examined returns when the newest report of the given kinds was written, or zero if unknown. It normally takes the
+// time from the report's name. If an earlier writer's wrong clock has pushed the name into the future, Examined reads
+// the report itself.
 func (c *Catalog) Examined(ctx context.Context, b *Backup, kinds ...string) (time.Time, error) {
 	at := b.ReportedAt(kinds...)
 	if !c.IsFuture(at) {
 		return at, nil
 	}
+
 	for _, key := range slices.Backward(b.reports) {
 		if !ofKind(key, kinds) {
 			continue
 		}
+
 		r, err := c.readReport(ctx, b, key)
 		switch {
 		case errors.Is(err, fail.ErrVerification), errors.Is(err, ErrNewerFormat):
@@ -102,12 +106,12 @@ func (c *Catalog) Examined(ctx context.Context, b *Backup, kinds ...string) (tim
 		}
 		return time.Time{}, nil
 	}
+
 	return time.Time{}, nil
 }
 
-// storedOnly is in the name of a report that passed, but only for the stored bytes. Other
-// reports count more, and are found without reading this one. Reports of earlier versions
-// do not have it.
+// storedOnly marks the name of a successful report that checked only the stored bytes. A search for more thorough
+// reports can skip such a report without reading it. Earlier etcdha versions did not add this marker.
 const storedOnly = "stored-"
 
 func (r *Report) label() string {
@@ -121,7 +125,7 @@ func ofKind(key string, kinds []string) bool {
 	return slices.ContainsFunc(kinds, func(kind string) bool { return strings.HasSuffix(key, "-"+kind+".json") })
 }
 
-// reportTime is the time in the name of a report.
+// reportTime parses the timestamp in the name of a report.
 func reportTime(key string) (time.Time, bool) {
 	at, _, _ := strings.Cut(path.Base(key), "-")
 	t, err := time.Parse(timeFormat, at)
@@ -141,16 +145,16 @@ func (c *Catalog) Conclude(ctx context.Context, b *Backup, r Report) error {
 	return nil
 }
 
-// LatestReport returns the report of the given kinds that counts, or nil if there is
-// none. It is the newest one that checked the structure of the db, or failed. A newer
-// report that passed but checked only the stored bytes does not replace it: the bytes
-// are the same. Such a report counts only if there is no other.
+// LatestReport returns the report of the given kinds that determines the backup's status, or nil. This is the newest
+// report that failed or that checked the db's structure. A successful check of only the stored bytes is used only if no
+// other report exists, because it merely shows that the bytes are unchanged.
 func (c *Catalog) LatestReport(ctx context.Context, b *Backup, kinds ...string) (*Report, error) {
-	newest := "" // of those that checked only the stored bytes
+	newest := "" // the key of the newest report that checked only the stored bytes
 	for _, key := range slices.Backward(b.reports) {
 		if !ofKind(key, kinds) {
 			continue
 		}
+
 		if !strings.Contains(path.Base(key), storedOnly) {
 			r, err := c.readReport(ctx, b, key)
 			if err != nil || !r.Sound() || r.deep() {
@@ -159,6 +163,7 @@ func (c *Catalog) LatestReport(ctx context.Context, b *Backup, kinds ...string) 
 		}
 		newest = cmp.Or(newest, key)
 	}
+
 	if newest == "" {
 		return nil, nil
 	}
@@ -181,8 +186,8 @@ func parseReport(b *Backup, key string, data []byte) (*Report, error) {
 	return r, b.owns(key, r.Backup, r.Name)
 }
 
-// owns returns an error if a record was moved to another backup, or to the name of
-// another record, which would change the order of the records.
+// checkRecordKey checks that a record's backup id and name match the key under which it is stored. This detects a
+// record that was moved to another backup, or renamed and thereby reordered.
 func (b *Backup) owns(key, id, name string) error {
 	if id != b.ID || path.Join(b.prefix, name) != key {
 		return fail.Verificationf("%s is in the wrong place: its content says that it is the file %q of backup %q", key, name, id)
@@ -190,7 +195,8 @@ func (b *Backup) owns(key, id, name string) error {
 	return nil
 }
 
-// FoundDamaged reports whether the report that counts has found a backup damaged. A damaged report says nothing.
+// FoundDamaged reports whether the result of [Catalog.LatestReport] shows the backup to be damaged. A report that is
+// itself damaged is not evidence.
 func (c *Catalog) FoundDamaged(ctx context.Context, b *Backup) (bool, error) {
 	r, err := c.LatestReport(ctx, b, ReportVerification, ReportRehearsal)
 	if errors.Is(err, storage.ErrUnavailable) {

@@ -15,29 +15,30 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Words that stand for an id.
+// Keywords that can be used in place of a backup id.
 const (
 	Latest          = "latest"
 	LatestRehearsed = "latest-rehearsed"
 )
 
-// Resolve finds the backup that ref names: an id, a unique prefix of one,
-// "latest", "latest-rehearsed", or "@TIME", the newest that began at or before TIME
-// (RFC 3339, or the form in ids; to the second). An unknown or ambiguous ref is [fail.ErrUsage].
+// Resolve finds the backup that ref names. ref is an id, a unique id prefix, "latest", "latest-rehearsed" or "@TIME".
+// "@TIME" selects the newest backup that started at or before TIME, compared in whole seconds. TIME has the format of
+// RFC 3339 or of backup ids. Resolve returns [fail.ErrUsage] if ref is unknown or ambiguous.
 //
-// The last three never mean a suspicious backup, and refer to one lineage. If the catalog has several and none is
-// chosen, Resolve calls live for the status of the live cluster. live may be nil,
-// and may return nil if the cluster does not answer. The newest lineage is then meant, unless another one may be of another cluster.
+// "latest", "latest-rehearsed" and "@TIME" skip suspicious backups and search only one lineage. If the catalog spans
+// several lineages, Resolve calls live to get the live cluster's status. live may be nil, and may return nil if the
+// cluster does not respond. Without a status, Resolve uses the newest lineage, unless the lineages may belong to
+// different clusters.
 //
-// A backup that is dated in the future is the newest only if it has the highest revision. A newer backup that cannot be
-// read is an error.
+// A backup dated in the future is the newest only if it has the highest revision. Resolve fails if a newer backup is unreadable.
 //
-// It lists the store once and reads only the manifests that decide.
+// Resolve lists the store once and reads only the manifests that it needs.
 func (c *Catalog) Resolve(ctx context.Context, ref string, live func(context.Context) *pb.StatusResponse) (*Backup, error) {
 	found, err := c.Find(ctx, Search{Ref: ref, Live: live})
 	if err := cmp.Or(err, found.Doubt); err != nil {
 		return nil, err
 	}
+
 	for _, p := range found.Passed {
 		if p.Backup == nil && c.Log != nil {
 			c.Log.Warn("skipping a backup", "store", c.Store.String(), "reason", p.Reason)
@@ -47,16 +48,16 @@ func (c *Catalog) Resolve(ctx context.Context, ref string, live func(context.Con
 	return found.Backup, nil
 }
 
-// Search has the options of [Catalog.Find]. Ref and Live are the arguments of [Catalog.Resolve].
+// Search holds the options of [Catalog.Find]. See [Catalog.Resolve] for the meaning of Ref and Live.
 type Search struct {
 	Ref        string
 	Live       func(context.Context) *pb.StatusResponse
-	AnyLineage bool               // the newest backup decides the lineage
+	AnyLineage bool               // search all lineages instead of choosing one first
 	Skip       func(Listing) bool // reports whether to ignore a backup; it may be nil
 }
 
-// Find is [Catalog.Resolve] for a caller that judges the backups which were passed over. It logs nothing, and a newer backup
-// that cannot be read is not an error. Found.Passed is also set if no backup is found, which is an error.
+// Find is like [Catalog.Resolve], but also returns the skipped backups for the caller to evaluate. It logs nothing, and
+// does not fail if a newer backup is unreadable. If no backup matches, it returns an error and still sets Found.Passed.
 func (c *Catalog) Find(ctx context.Context, s Search) (found Found, _ error) {
 	listed, err := c.Index(ctx)
 	if err != nil {
@@ -65,11 +66,13 @@ func (c *Catalog) Find(ctx context.Context, s Search) (found Found, _ error) {
 	if s.Skip != nil {
 		listed = slices.DeleteFunc(listed, s.Skip)
 	}
+
 	if s.Ref == Latest || s.Ref == LatestRehearsed || strings.HasPrefix(s.Ref, "@") {
 		found, err = c.byWord(ctx, listed, s)
 	} else {
 		found.Backup, err = c.byPrefix(ctx, listed, s.Ref)
 	}
+
 	if err == nil && found.Backup == nil {
 		err = fail.WithHint(fail.Usagef("no backup %q found for cluster %s in %s", s.Ref, c.Cluster, c.Store),
 			"check the cluster name, and list the backups: etcdha snapshot list")
@@ -84,6 +87,7 @@ func (c *Catalog) byPrefix(ctx context.Context, listed []Listing, ref string) (*
 	if !exact {
 		matches = slices.DeleteFunc(listed, func(l Listing) bool { return !strings.HasPrefix(l.ID, ref) })
 	}
+
 	if len(matches) > 1 && !exact {
 		var ids []string
 		for _, l := range matches {
@@ -92,6 +96,7 @@ func (c *Catalog) byPrefix(ctx context.Context, listed []Listing, ref string) (*
 		return nil, fail.WithHint(fail.Usagef("%q is ambiguous: it matches %d backups: %s", ref, len(ids), strings.Join(ids, ", ")),
 			"specify more characters of the id")
 	}
+
 	backups, problems, err := c.readManifests(ctx, matches)
 	switch {
 	case err != nil:
@@ -112,15 +117,19 @@ func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found
 			return found, err
 		}
 	}
+
 	w := wanted{rehearsed: s.Ref == LatestRehearsed}
 	if !s.AnyLineage {
 		if w.lineage, err = c.chooseLineage(ctx, listed, s.Live); err != nil {
 			return found, err
 		}
 	}
-	if !until.IsZero() { // by the time in the id, which has no fractions of a second, like the times that people copy
+
+	// Compare with the time in the id. It has whole seconds, like the times that users copy.
+	if !until.IsZero() {
 		listed = slices.DeleteFunc(listed, func(l Listing) bool { return l.began().After(until) })
 	}
+
 	if found, err = c.newest(ctx, listed, w); err != nil || found.Backup != nil {
 		return found, err
 	}
@@ -130,16 +139,18 @@ func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found
 	return found, c.whyNone(s.Ref, w.lineage, found)
 }
 
-// whyNone explains why ref means no backup although the store has some. It returns nil if there is nothing to explain.
+// explainNoMatch returns an error that says why ref matches none of the stored backups, or nil if there is no special reason.
 func (c *Catalog) whyNone(ref, lineage string, found Found) error {
 	if b := lastSuspicious(onlySuspicious(found.Later())); b != nil {
 		return fail.WithHint(fail.Usagef("all backups that match %q are suspicious (may lack data): backup %s %s", ref, b.ID, b.Suspicious),
 			"to use the backup anyway, specify its id; if its data is correct, run: etcdha snapshot accept %s", b.ID)
 	}
+
 	if lineage != "" {
 		return fail.WithHint(fail.Usagef("no backup %q found in the current lineage (cluster history) %s/%s", ref, c.Cluster, lineage),
 			"the store has other lineages: "+lineageHint)
 	}
+
 	if len(found.Passed) > 0 && errors.Is(found.Passed[0].Reason, ErrMisdated) {
 		return fail.WithHint(fail.Usagef("no backup matches %q. A backup was skipped: %w", ref, found.Passed[0].Reason),
 			"to use the skipped backup, specify its id")

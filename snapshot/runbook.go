@@ -13,12 +13,12 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// runbookName is the name of a text for people, beside the manifest. It is not encrypted: it is for the time after a
-// disaster, when the keys may be gone.
+// runbookName is the object name of the recovery guide in a backup's directory. The guide is not encrypted, because the
+// keys may be lost in a disaster.
 const runbookName = "runbook.md"
 
-// AddRunbook stores beside a backup how to recover its cluster. The text is removed with the backup, and must not have
-// secrets. A backup keeps its first runbook.
+// AddRunbook stores a recovery guide with a backup. The guide must not contain secrets, and is removed together with
+// the backup. An existing runbook is not replaced.
 func (c *Catalog) AddRunbook(ctx context.Context, b *Backup, markdown []byte) error {
 	err := c.Store.Put(ctx, path.Join(b.prefix, runbookName), bytes.NewReader(markdown))
 	if err != nil && !errors.Is(err, storage.ErrExist) {
@@ -27,23 +27,26 @@ func (c *Catalog) AddRunbook(ctx context.Context, b *Backup, markdown []byte) er
 	return nil
 }
 
-// Runbook returns the newest runbook in the store, or [storage.ErrNotExist]. It omits those of suspicious backups, which
-// restore a cluster without its data, and those of misdated backups.
+// Runbook returns the newest runbook in the store, or [storage.ErrNotExist]. It skips misdated backups. It also skips
+// suspicious backups, whose runbooks would restore a cluster without its data.
 func (c *Catalog) Runbook(ctx context.Context) ([]byte, error) {
 	all, err := c.entries(ctx, c.prefix())
 	if err != nil {
 		return nil, err
 	}
+
 	_, misdated := c.splitMisdated(committed(all), "")
 	all = slices.DeleteFunc(all, func(e *entry) bool {
 		return slices.ContainsFunc(misdated, func(l Listing) bool { return l.ID == e.id() })
 	})
 	slices.SortFunc(all, func(a, b *entry) int { return strings.Compare(b.id(), a.id()) })
+
 	for _, e := range all {
 		key := path.Join(e.prefix, runbookName)
 		if !slices.ContainsFunc(e.objects, func(o storage.Object) bool { return o.Key == key }) || c.suspects(ctx, e) {
 			continue
 		}
+
 		r, err := c.Store.Open(ctx, key)
 		if err != nil {
 			return nil, err
@@ -51,6 +54,7 @@ func (c *Catalog) Runbook(ctx context.Context) ([]byte, error) {
 		defer r.Close()
 		return io.ReadAll(io.LimitReader(r, maxSmallObject))
 	}
+
 	return nil, fmt.Errorf("runbook of %s: %w", c.Cluster, storage.ErrNotExist)
 }
 

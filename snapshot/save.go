@@ -29,35 +29,44 @@ import (
 type SaveOptions struct {
 	Member *Member
 
-	File      string // gets the exact bytes of the stream; "" for none
+	File      string // the file that receives the exact bytes of the stream, or ""
 	NoClobber bool   // refuse to replace File
 
-	Out io.Writer // gets the same bytes after they were verified, and nothing if that fails; nil for none
+	// Out receives the snapshot after it has been verified, and nothing if verification fails. It may be nil.
+	Out io.Writer
 
-	Catalogs  []*Catalog         // each gets a backup with the same id
+	Catalogs  []*Catalog         // each catalog gets a backup with the same id
 	Seal      seal.Options       // compression and encryption in the stores
-	SignKey   ed25519.PrivateKey // signs the manifests; nil for none
-	Files     *Files             // kept in each backup; they have to be encrypted; nil for none
-	Emergency bool               // mark the backup as one of a single survivor
-	Missing   string             // the revisions that a salvaged snapshot lacks, for people; it makes the backup one of an emergency
-	Lineage   string             // for stores without backups of the current lineage; "" begins a new one
-	// NewLineage begins a new lineage although the cluster continues its last backup: it has lost later revisions.
-	// The backup is suspicious.
+	SignKey   ed25519.PrivateKey // signs the manifests; may be nil
+	Files     *Files             // host files to include, or nil; they require encryption
+	Emergency bool               // mark the backup as taken from a single surviving member
+
+	// Missing describes in words which revisions a salvaged snapshot lacks. Setting it implies Emergency.
+	Missing string
+
+	// Lineage is the lineage to use if no store has a backup that the cluster continues. If it is "", a new lineage starts.
+	Lineage string
+
+	// NewLineage forces a new lineage and marks the backup as suspicious. Set it if the cluster continues its last
+	// backup, but has lost revisions written after that backup.
 	NewLineage bool
 
-	SpoolDir     string        // "" is the temporary directory; not used with File
+	SpoolDir     string        // defaults to the temporary directory; unused if File is set
 	LiveHash     LiveHash      // default LiveAuto
 	StallTimeout time.Duration // default DefaultStallTimeout
 
 	Now      func() time.Time
-	Random   io.Reader // for ids
+	Random   io.Reader // the source of randomness for ids
 	Log      *slog.Logger
-	Progress func(done, total int64) // bytes; may be nil
-	// Waiting is called when only the stores are left. Until stop, it may call state for a text that says how far they are. It may be nil.
-	Waiting func(state func() string) (stop func())
-	Version string // of etcdha, for the manifest
+	Progress func(done, total int64) // reports progress in bytes; may be nil
 
-	// Installation is a result of [SealInstallation], or nil. Only an encrypted backup keeps it.
+	// Waiting is an optional hook that is called when only the uploads remain. The hook may call state to get a
+	// progress text, until Save calls the returned stop function.
+	Waiting func(state func() string) (stop func())
+
+	Version string // the etcdha version, recorded in the manifest
+
+	// Installation is a result of [SealInstallation], or nil. It is stored only in encrypted backups.
 	Installation []byte
 }
 
@@ -65,7 +74,7 @@ func (o *SaveOptions) fill() error {
 	if o.File == "" && o.Out == nil && len(o.Catalogs) == 0 {
 		return fail.WithHint(fail.Usagef("nowhere to save to"), "give a FILE, or --store, or both")
 	}
-	for _, c := range o.Catalogs { // otherwise the backup would be stored where no listing finds it
+	for _, c := range o.Catalogs { // no listing would find a backup under an invalid cluster name
 		if c.Store == nil || c.Cluster == "" || c.Cluster == "." || c.Cluster == ".." || strings.Contains(c.Cluster, "/") {
 			return fail.Usagef("a backup needs a store and a cluster name; the name must be a valid directory name without slashes, got %q",
 				c.Cluster)
@@ -77,6 +86,7 @@ func (o *SaveOptions) fill() error {
 	if err := o.checkFilesOptions(); err != nil {
 		return err
 	}
+
 	o.Emergency = o.Emergency || o.Missing != ""
 	if o.LiveHash == "" {
 		o.LiveHash = LiveAuto
@@ -95,8 +105,8 @@ func (o *SaveOptions) fill() error {
 
 // Saved is the result of a save.
 type Saved struct {
-	File   bool     // File and Out are complete
-	Stores []Stored // the result of each catalog, in their order
+	File   bool     // SaveOptions.File and SaveOptions.Out were written completely
+	Stores []Stored // one result per catalog, in the same order
 	Size   int64    // bytes of the snapshot, digest trailer included
 	Checks Checks
 	Report *dbfile.Report
@@ -105,21 +115,20 @@ type Saved struct {
 // Stored is the result of a save in one store.
 type Stored struct {
 	Catalog *Catalog
-	Backup  *Backup // nil if it failed
-	Trusted *Backup // the newest trusted backup before it, with which it was compared; nil if there was none
-	Check   Check   // of the bytes that were read back
+	Backup  *Backup // nil if the save to this store failed
+	Trusted *Backup // the previous trusted backup, with which Backup was compared; may be nil
+	Check   Check   // the result of reading the backup back
 	Err     error
 }
 
-// Save takes a snapshot from a member and verifies it. Only then does it rename the
-// file and write the manifests. If it fails, an existing file stays as it was, and no
-// incomplete backup is listed.
+// Save takes a snapshot from a member and verifies it. Only then does it rename the file and write the manifests. If
+// Save fails, an existing file is unchanged, and no incomplete backup is listed.
 //
-// A failure of one store, or of File or Out, does not affect the others. Save then
-// returns the error and a Saved that lists what was kept. If nothing was kept, it
-// returns no Saved.
+// The destinations (each store, File and Out) fail independently. After a partial failure, Save returns both the error
+// and a Saved that lists the successes. If all destinations fail, the Saved is nil.
 //
-// On a disk with etcd's data, only an emergency backup, or a small spool, takes the space that is reserved for etcd.
+// On a disk that holds etcd's data, some space is reserved for etcd. Only an emergency backup or a small spool may use
+// this space.
 func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 	if err := o.fill(); err != nil {
 		return nil, err
@@ -127,20 +136,24 @@ func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 	if o.Emergency {
 		ctx = diskspace.With(ctx, diskspace.Urgent)
 	}
+
 	s := &save{SaveOptions: o, started: o.Now()}
 	defer s.cleanUp()
 	if err := s.prepare(ctx); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends uploads that are still waiting
 	if err := s.openTargets(ctx); err != nil {
 		return nil, err
 	}
+
 	uploads, err := s.take(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	fileErr := errors.Join(s.commitFile(), s.writeOut(ctx))
 	if s.Waiting != nil {
 		defer s.Waiting(s.uploadState)()
@@ -152,8 +165,8 @@ func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 type save struct {
 	SaveOptions
 	started time.Time
-	file    *atomicfile.File // nil without File
-	spool   *Spool           // a file of its own, or a second handle of file
+	file    *atomicfile.File // nil unless SaveOptions.File is set
+	spool   *Spool           // a temporary file, or a second handle on the output file
 	id      string
 	targets []*target
 
@@ -170,12 +183,13 @@ func (s *save) prepare(ctx context.Context) error {
 	if s.File != "" {
 		return s.openFile(ctx, need)
 	}
+
 	var err error
 	s.spool, err = NewSpoolFor(ctx, s.SpoolDir, need)
 	return err
 }
 
-// roomFor allows a db to grow by a sixteenth while it is streamed.
+// spaceFor returns the disk space that a snapshot needs. It allows the db to grow by a sixteenth while it is streamed.
 func roomFor(dbSize int64) int64 { return dbSize + dbSize/16 + dbfile.DigestSize }
 
 func (s *save) openFile(ctx context.Context, need int64) error {
@@ -186,12 +200,14 @@ func (s *save) openFile(ctx context.Context, need int64) error {
 	case err == nil && !fi.Mode().IsRegular():
 		return fail.Usagef("cannot save to %s: not a regular file", s.File)
 	}
+
 	if err := mountpoint.Check(filepath.Dir(s.File)); err != nil {
 		return fmt.Errorf("save %s: %w", s.File, err)
 	}
 	if err := diskspace.Check(ctx, filepath.Dir(s.File), need, fileHint); err != nil {
 		return err
 	}
+
 	if s.file, err = atomicfile.Create(s.File); err != nil {
 		return fmt.Errorf("save %s: %w", s.File, err)
 	}
@@ -206,7 +222,7 @@ func (s *save) cleanUp() {
 		s.file.Abort()
 	}
 	if s.spool != nil {
-		_ = s.spool.Close() // its content was kept elsewhere, or is not needed
+		_ = s.spool.Close() // the spool's content is no longer needed
 	}
 }
 
@@ -229,22 +245,26 @@ func (s *save) verify(ctx context.Context) error {
 	if err := s.verified.Checks.Err(); err != nil {
 		return err
 	}
+
 	if had, has := s.Member.Status.Header.Revision, s.verified.Report.CurrentRevision(); has < had {
 		return fail.WithHint(fail.Verificationf("the snapshot ends at revision %d, but member %s was already at revision %d: "+
 			"the snapshot came from another member", has, s.Member, had),
 			"a proxy may send each request to a different member: use the client URLs of the members themselves")
 	}
+
 	s.compareLive(ctx)
 	if err := s.verified.Checks.Err(); err != nil {
 		return err
 	}
+
 	if timeline, err := objects.ReadTimeline(ctx, s.verified.DB, nil); err == nil && len(s.Catalogs) > 0 {
-		// A Lease can have any time, and JSON has only the years 0 to 9999.
+		// Ignore implausible times. A Kubernetes Lease can contain any time, but JSON can encode only the years 0 to 9999.
 		if _, since := timeline.Time(s.verified.Report.CompactRevision); since.Unix() > 0 && !since.After(s.started) {
 			s.since = since
 		}
 	}
-	return ctx.Err() // compareLive reports an interrupt as a member that does not answer
+
+	return ctx.Err() // compareLive does not report a cancellation as an error
 }
 
 func (s *save) compareLive(ctx context.Context) {
@@ -266,18 +286,21 @@ func (s *save) compareLive(ctx context.Context) {
 			Check{Name: RungLive, Verdict: s.live.verdict, Detail: s.live.detail, Seconds: s.Now().Sub(start).Seconds()})
 		return
 	}
+
 	s.verified.Checks = append(s.verified.Checks, Check{Name: RungLive, Verdict: s.live.verdict, Detail: s.live.detail})
 }
 
-// commitFile renames the file, if there is one. Slow stores can still read the spool.
+// commitFile gives the output file, if any, its final name. Uploads that are still running can continue to read the spool.
 func (s *save) commitFile() error {
 	if s.file == nil {
 		return nil
 	}
+
 	commit := s.file.Commit
 	if s.NoClobber {
 		commit = s.file.CommitNew
 	}
+
 	err := s.spool.flushed()
 	if err == nil {
 		err = commit()
@@ -294,11 +317,13 @@ func (s *save) writeOut(ctx context.Context) error {
 	if s.Out == nil {
 		return nil
 	}
+
 	written := make(chan error, 1)
 	go func() {
 		_, err := io.Copy(s.Out, s.spool.Follow(ctx))
 		written <- err
 	}()
+
 	select {
 	case err := <-written:
 		if err != nil {
@@ -310,7 +335,7 @@ func (s *save) writeOut(ctx context.Context) error {
 	}
 }
 
-// saved returns what was kept, and the errors of the rest.
+// result returns the outcome of the save, and the errors of the destinations that failed.
 func (s *save) saved(fileErr error) (*Saved, error) {
 	out := &Saved{File: (s.file != nil || s.Out != nil) && fileErr == nil, Size: s.received.size, Checks: s.verified.Checks, Report: s.verified.Report}
 	kept := out.File
@@ -318,6 +343,7 @@ func (s *save) saved(fileErr error) (*Saved, error) {
 		out.Stores = append(out.Stores, t.Stored)
 		kept = kept || t.Backup != nil
 	}
+
 	err := errors.Join(fileErr, s.failed())
 	if !kept {
 		return nil, err

@@ -8,11 +8,12 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// startChecksum returns the writer that has to get the snapshot, trailer included, as its SHA-256 is computed. The spool can change
-// afterwards, so a checksum of the spool would prove nothing.
+// startChecksum starts a fast checksum of the snapshot and returns its writer. The caller must write the snapshot,
+// including the trailer, while it computes the SHA-256. A later checksum of the spool would prove nothing, because the
+// spool could have changed.
 //
-// The checksum only shows that a stored object decodes to the same bytes, which is far cheaper than a second SHA-256. It is never
-// stored, and need not resist forgery: the object is compared with its own SHA-256 as well.
+// The checksum shows that a stored object decodes to the original bytes, at far less cost than a second SHA-256. It is
+// never stored. It need not resist forgery, because the stored object is also verified by its own SHA-256.
 func (s *save) startChecksum() io.Writer {
 	s.checksum = xxhash.New()
 	if len(s.Catalogs) == 0 {

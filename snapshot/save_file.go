@@ -10,8 +10,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Gone returns a member that does not run any more, for [Save]: its snapshot is in a file already. report is that of the
-// snapshot.
+// Gone returns a Member for an etcd member that no longer runs. [Save] reads its snapshot from file. report must
+// describe this snapshot.
 func Gone(file string, cluster, member uint64, name string, report *dbfile.Report) *Member {
 	return &Member{ID: member, Name: name, file: file, Status: &pb.StatusResponse{
 		Header: &pb.ResponseHeader{ClusterId: cluster, MemberId: member, Revision: report.CurrentRevision()},
@@ -19,27 +19,31 @@ func Gone(file string, cluster, member uint64, name string, report *dbfile.Repor
 	}}
 }
 
-// readFile fills the spool from the file of a member that is gone, and verifies it.
+// readFile fills the spool from the snapshot file that was passed to [Gone], and verifies the snapshot.
 func (s *save) readFile(ctx context.Context) error {
 	f, err := os.Open(s.Member.file)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	fi, err := f.Stat()
 	if err != nil {
 		return err
 	}
 	s.received = &streamed{size: fi.Size()}
+
 	file := s.spool.hashed(ctx, fi.Size())
 	defer file.Stop()
 	file.Tee = s.startChecksum()
 	if err := dbcopy.Copy(ctx, file, f, 0, fi.Size(), nil); err != nil {
 		return s.spool.explain(err)
 	}
+
 	if s.received.digest, err = file.CheckedDigest(); err != nil {
 		return err
 	}
-	_, _ = file.Tee.Write(s.received.digest[:]) // the trailer; a hash never fails
+	_, _ = file.Tee.Write(s.received.digest[:]) // add the trailer to the checksum; this cannot fail
+
 	return s.verify(ctx)
 }
