@@ -150,11 +150,13 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	}
 
 	if w.status != nil && w.IsOther(p.Lineage) { // the live cluster's next backup will start a new lineage
-		p.isShared, p.forked = true, now
+		p.isShared = true
+		p.forked = now
 	}
 
 	for _, l := range w.all {
-		isRival, goesOn := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned), !l.hasEnded(pruned)
+		isRival := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned)
+		goesOn := !l.hasEnded(pruned)
 		if competes := isRival && (goesOn || c.isAwaited(ctx, l, pruned)); !competes {
 			continue
 		}
@@ -262,12 +264,14 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 	}
 
 	plan := retention.Plan(readable, policy, now)
-	p.retained, p.proven = retained(readable, byID, policy, now), newestProven(plan, byID, now)
+	p.retained = retained(readable, byID, policy, now)
+	p.proven = newestProven(plan, byID, now)
 
 	var needed []int64 // the change log after each of these revisions must be kept
 	for _, d := range plan {
 		if !d.Keep && d.Started.Before(p.forked) {
-			d.Keep, d.Reasons = true, []string{"may belong to another cluster with the same name"}
+			d.Keep = true
+			d.Reasons = []string{"may belong to another cluster with the same name"}
 		}
 		if d.KeepLog {
 			needed = append(needed, byID[d.ID].Period().Last)
@@ -287,15 +291,31 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 	}
 
 	p.reliedOn = make(map[string][]*Backup)
-	for _, suspicious := range []bool{false, true} {
-		group := slices.DeleteFunc(slices.Clone(plan), func(d retention.Decision) bool { return byID[d.ID].Trusted() == suspicious })
-		for id, others := range reliedOn(group, now) {
-			for _, other := range others {
-				p.reliedOn[id] = append(p.reliedOn[id], byID[other])
-			}
+	trusted, suspicious := splitByTrust(plan, byID)
+	p.addReliedOn(trusted, byID, now)
+	p.addReliedOn(suspicious, byID, now)
+	return nil
+}
+
+// splitByTrust separates the decisions about trusted backups from the decisions about suspicious backups.
+func splitByTrust(plan []retention.Decision, byID map[string]*Backup) (trusted, suspicious []retention.Decision) {
+	for _, d := range plan {
+		if byID[d.ID].Trusted() {
+			trusted = append(trusted, d)
+		} else {
+			suspicious = append(suspicious, d)
 		}
 	}
-	return nil
+	return trusted, suspicious
+}
+
+// addReliedOn records in p.reliedOn which kept backups each removal in group depends on.
+func (p *PrunePlan) addReliedOn(group []retention.Decision, byID map[string]*Backup, now time.Time) {
+	for id, others := range reliedOn(group, now) {
+		for _, other := range others {
+			p.reliedOn[id] = append(p.reliedOn[id], byID[other])
+		}
+	}
 }
 
 // reliedOn maps the id of each backup to be removed to the ids of the kept backups that make
@@ -320,7 +340,8 @@ func reliedOn(plan []retention.Decision, now time.Time) map[string][]string {
 			removed = append(removed, d.ID)
 			before[d.ID] = newer
 		case counts:
-			newest, newer = cmp.Or(newest, d.ID), d.ID
+			newest = cmp.Or(newest, d.ID)
+			newer = d.ID
 			if d.Verified == retention.Passed {
 				verified = cmp.Or(verified, d.ID)
 			}

@@ -14,7 +14,8 @@ import (
 
 // retentionInputs calls retentionInput for each backup. If the records of backups[i] are unreadable, problems[i] says why.
 func (c *Catalog) retentionInputs(ctx context.Context, backups []*Backup) (inputs []retention.Backup, problems []error, _ error) {
-	inputs, problems = make([]retention.Backup, len(backups)), make([]error, len(backups))
+	inputs = make([]retention.Backup, len(backups))
+	problems = make([]error, len(backups))
 
 	group, reading := errgroup.WithContext(ctx)
 	group.SetLimit(parallelReads)
@@ -24,7 +25,8 @@ func (c *Catalog) retentionInputs(ctx context.Context, backups []*Backup) (input
 
 			in, err := c.retentionInput(reading, b)
 			if errors.Is(err, fail.ErrVerification) || errors.Is(err, ErrNewerFormat) {
-				problems[i], err = err, nil
+				problems[i] = err
+				err = nil
 			}
 			inputs[i] = in
 			return err

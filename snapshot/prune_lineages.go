@@ -82,7 +82,8 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 	for i, b := range slices.Backward(own) {
 		switch {
 		case inputs[i].Held || inputs[i].Locked != "":
-			other.Reason, keepsLog = "held or locked", true
+			other.Reason = "held or locked"
+			keepsLog = true
 		case moved[b.ID]:
 			other.Reason = cmp.Or(other.Reason, retention.BeforeMove)
 		default:
@@ -90,7 +91,8 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 			p.reliedOn[b.ID] = []*Backup{p.proven}
 			continue
 		}
-		other.Backups, other.Newest = other.Backups+1, cmp.Or(other.Newest, b.Started)
+		other.Backups = other.Backups + 1
+		other.Newest = cmp.Or(other.Newest, b.Started)
 	}
 
 	if !keepsLog && changes != nil {
@@ -110,7 +112,8 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 // keptForMoves returns the ids of the backups that retention keeps because the members' addresses changed. It also
 // considers a change between the lineage's last backup and next.
 func keptForMoves(own []*Backup, inputs []retention.Backup, next *Backup, now time.Time) map[string]bool {
-	moved, kept := neededForMoves(own, next, now), make(map[string]bool)
+	moved := neededForMoves(own, next, now)
+	kept := make(map[string]bool)
 	for i, b := range own {
 		inputs[i].IsBeforeMove = slices.Contains(moved, b)
 	}

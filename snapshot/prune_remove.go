@@ -133,7 +133,8 @@ func (p *PrunePlan) removeTogether(ctx context.Context, together []PruneDecision
 		}
 
 		removing.Go(func() {
-			if outdated[i] = p.checkReliedOn(ctx, d.Backup); outdated[i] != nil {
+			outdated[i] = p.checkReliedOn(ctx, d.Backup)
+			if outdated[i] != nil {
 				errs[i] = outdated[i]
 				return
 			}

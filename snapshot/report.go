@@ -54,7 +54,10 @@ const maxAtOnce = 1000
 // AddReport stores a report with the backup. The timestamp in the new report's name is later than in all existing
 // names, even if an earlier writer's clock was ahead.
 func (c *Catalog) AddReport(ctx context.Context, b *Backup, r Report) error {
-	r.Format, r.Backup, r.Passed, r.Time = Format, b.ID, r.Checks.Err() == nil, r.Time.UTC()
+	r.Format = Format
+	r.Backup = b.ID
+	r.Passed = r.Checks.Err() == nil
+	r.Time = r.Time.UTC()
 
 	at := r.Time
 	for _, key := range b.reports {

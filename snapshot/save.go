@@ -246,9 +246,11 @@ func (s *save) verify(ctx context.Context) error {
 		return err
 	}
 
-	if had, has := s.Member.Status.Header.Revision, s.verified.Report.CurrentRevision(); has < had {
+	memberRevision := s.Member.Status.Header.Revision
+	snapshotRevision := s.verified.Report.CurrentRevision()
+	if snapshotRevision < memberRevision {
 		return fail.WithHint(fail.Verificationf("the snapshot ends at revision %d, but member %s was already at revision %d: "+
-			"the snapshot came from another member", has, s.Member, had),
+			"the snapshot came from another member", snapshotRevision, s.Member, memberRevision),
 			"a proxy may send each request to a different member: use the client URLs of the members themselves")
 	}
 
