@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// take fills the spool with a verified snapshot, and returns the uploads, which read the
-// spool meanwhile. It copies the db file if the member was chosen on this host. If the
-// copy fails or cannot be proven, the member streams its db instead.
+// take fills the spool with a verified snapshot, and returns a WaitGroup for the uploads that read from the spool. It
+// copies the db file if the member is on this host. If the copy fails or cannot be verified, it falls back to
+// streaming.
 func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	if s.Member.file != "" {
 		return s.upload(ctx, s.readFile)
@@ -17,6 +17,7 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	if from == nil {
 		return s.upload(ctx, s.stream)
 	}
+
 	s.Log.Info("copying the db file from this host", "member", s.Member.String(), "file", from.DB)
 	uploads, err := s.takeCopy(ctx)
 	if err == nil || from.only || ctx.Err() != nil {
@@ -25,6 +26,7 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	if s.nowhere() {
 		return nil, s.failed()
 	}
+
 	s.Log.Warn("stopped copying the db file, so the snapshot will be requested from the member over the etcd API instead",
 		"member", s.Member.String(), "reason", err)
 	if err := s.spool.reset(); err != nil {
@@ -36,8 +38,8 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	return s.upload(ctx, s.stream)
 }
 
-// takeCopy starts the uploads after the copy, so that they do not slow it down: writers can
-// be waiting for its end.
+// takeCopy copies the member's db file to the spool and then starts the uploads. Starting them earlier would slow down
+// the copy, for which etcd's writers may be waiting.
 func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 	c := &hostCopy{checksum: s.startChecksum()}
 	defer c.stop()
@@ -45,20 +47,26 @@ func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 		return nil, err
 	}
 	s.received = &c.streamed
-	leaderless := s.Member.Status.Leader == 0 // its HashKV proves the copy, and stops no writer; see checkFiles
+
+	// Without a leader, checkOwnsFiles cannot prove that the file belongs to the member, so compare the HashKV instead.
+	// There are no writes for the hashing to block.
+	leaderless := s.Member.Status.Leader == 0
 	if leaderless {
 		s.LiveHash = LiveOn
 	}
+
 	return s.upload(ctx, func(ctx context.Context) error {
-		if err := s.verify(ctx); err != nil { // reads only pages, while the copy is still hashed
+		if err := s.verify(ctx); err != nil { // needs no digest, so it runs while the copy is being hashed
 			return err
 		}
 		if err := c.seal(); err != nil {
 			return s.spool.explain(err)
 		}
+
 		if leaderless && s.live.verdict != Match {
 			return fmt.Errorf("cannot confirm that the db file copied from disk belongs to the member being backed up: %s", s.live.detail)
 		}
+
 		s.verified.Checks[0].Detail = "SHA-256 was computed from the copy of the db file" // the member has sent no trailer
 		return c.compare(s.spool, s.verified)
 	})

@@ -15,32 +15,33 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// past is what a store has of a cluster before a new backup.
+// ancestry describes how a new backup relates to the earlier backups in one store.
 type past struct {
-	lineage string   // that the new backup belongs to; "" if it begins a new one
-	before  *Backup  // the newest trusted one, of this cluster id or else of any; nil if there is none
+	lineage string   // the lineage of the new backup; "" if it starts a new lineage
+	before  *Backup  // the newest trusted backup, preferably with the same cluster id; may be nil
 	lost    bool     // the cluster continues a suspicious lineage
-	damaged *Problem // newer than all readable backups; nil for none
-	unread  error    // why the store did not return a backup; nil if it returned all
+	damaged *Problem // an unreadable backup that is newer than all readable backups, or nil
+	unread  error    // the error if the store failed to return a manifest
 	whose   *ownerSearch
-	origin  Origin // of the new backup
+	origin  Origin // the Origin for the new backup's manifest
 }
 
-// carriedOn returns the past of the cluster with status s. An emergency backup
-// belongs to the newest lineage of the cluster, even though the survivor may be
-// behind its last backup.
+// readAncestry determines which stored backups the cluster with status s continues. An emergency backup joins the
+// cluster's newest lineage, even if the surviving member is behind the last backup.
 func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse, emergency bool) (p past, err error) {
 	everything := *c
 	everything.Lineage, everything.VerifyKeys = "", nil // unsigned backups belong to a lineage, too
+
 	p.whose = &ownerSearch{Catalog: everything, member: m, status: s}
 	err = p.whose.decide(ctx)
 	listed, recent, problems := p.whose.listed, p.whose.latest, p.whose.problems
-	if err == nil && len(recent) == 0 && len(problems) > 0 { // is it this backup, or the whole store?
+	if err == nil && len(recent) == 0 && len(problems) > 0 { // find out whether the whole store is failing
 		_, _, err = everything.readAll(ctx, listed)
 	}
 	if err != nil {
 		return p, err
 	}
+
 	var newest *Backup
 	if len(recent) > 0 {
 		newest = recent[len(recent)-1]
@@ -48,12 +49,14 @@ func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse
 	if emergency && newest != nil {
 		return past{lineage: newest.Cluster.Lineage, whose: p.whose}, nil
 	}
+
 	p.before, p.unread = everything.findTrusted(ctx, listed, recent)
 	p.unread = cmp.Or(storeFailure(problems), p.unread)
 	if own := p.whose.own; own != nil {
 		p.lineage = own.name
 	}
 	p.lost = p.before != nil && p.lineage != "" && p.lineage != p.before.Cluster.Lineage
+
 	problems = slices.DeleteFunc(problems, func(unread Problem) bool { return unread.fits(p.lineage, s) })
 	if p.damaged = newerProblem(problems, newest); p.damaged != nil {
 		p.lineage = ""
@@ -61,15 +64,16 @@ func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse
 	return p, nil
 }
 
-// fits reports whether the unreadable backup can be ignored when a save continues lineage. That is so if it was pruned,
-// or if the store failed to return a backup of that lineage whose revision is at most the one in s.
+// isIgnorable reports whether a save can continue lineage despite this unreadable backup. A pruned backup is always
+// ignorable. After a store failure, a backup is ignorable if it is in that lineage and the cluster has reached its
+// revision.
 func (p Problem) fits(lineage string, s *pb.StatusResponse) bool {
 	pruned := errors.Is(p.Err, storage.ErrNotExist)
 	passed := p.Lineage == lineage && HighestRevision([]Listing{{ID: p.ID}}) <= s.Header.Revision
 	return pruned || passed && p.ofStore()
 }
 
-// ofStore reports whether the store has failed, so that nothing is known about the backup.
+// isStoreFailure reports whether the problem was caused by the store, so that the state of the backup is unknown.
 func (p Problem) ofStore() bool {
 	return !errors.Is(p.Err, fail.ErrVerification) && !errors.Is(p.Err, ErrNewerFormat) && !errors.Is(p.Err, storage.ErrNotExist)
 }
@@ -83,15 +87,18 @@ func storeFailure(problems []Problem) error {
 	return nil
 }
 
-// findPast is carriedOn for the member of a save. A store that fails begins no lineage, unless it is an emergency.
+// findAncestry calls readAncestry for the save's member, and logs why a new lineage starts. If a store failure would
+// start a new lineage, it returns an error instead, except for an emergency backup.
 func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
 	p, err := c.carriedOn(ctx, s.Member, s.Member.Status, s.Emergency)
 	leavesLineage := err == nil && p.lineage == "" && p.before != nil
-	if leavesLineage && s.Member.client != nil { // the backup of another save can be newer than the status
+	// Retry with a fresh status, because a concurrent save may have stored a backup since the status was read.
+	if leavesLineage && s.Member.client != nil {
 		if status, statusErr := s.Member.status(ctx); statusErr == nil {
 			p, err = c.carriedOn(ctx, s.Member, status, s.Emergency)
 		}
 	}
+
 	switch {
 	case err != nil || p.lineage != "":
 	case p.unread != nil && !s.Emergency:
@@ -109,25 +116,31 @@ func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
 	return p, err
 }
 
-// isBehindLog reports whether the cluster lacks revisions that were captured in its lineage, as after its disks were reverted. A backup
-// in that lineage would be restored with the changes of another history.
+// isBehindLog reports whether the cluster lacks revisions that are in the lineage's change log, as after a disk
+// rollback. The new backup must not join such a lineage, because a restore would replay changes from a different
+// history.
 func (s *save) isBehindLog(ctx context.Context, c *Catalog, lineage string) bool {
 	isLive := !s.Emergency && s.Member.client != nil
 	if !isLive || s.NewLineage || lineage == "" {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
-	last, _ := (&changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: lineage}).LastRevision(ctx) // the backup matters more
+
+	// Ignore the error, because an unreadable change log must not prevent a backup.
+	last, _ := (&changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: lineage}).LastRevision(ctx)
 	if last <= s.Member.Status.Header.Revision {
 		return false
 	}
-	now, err := s.Member.client.Get(ctx, "\x00") // linearizable, and after the log was read
+
+	// The status may be older than the change log, so confirm with a linearizable read.
+	now, err := s.Member.client.Get(ctx, "\x00")
 	return err == nil && now.Header.Revision < last
 }
 
-// newerProblem returns an unreadable backup that is newer than all readable ones, or
-// nil. Its raft index is unknown, so that no lineage can be continued.
+// newerProblem returns an unreadable backup that is newer than all readable backups, or nil. Such a backup forces a new
+// lineage, because its raft index is unknown.
 func newerProblem(problems []Problem, newest *Backup) *Problem {
 	for _, p := range problems {
 		if at, ok := idTime(p.ID); ok && (newest == nil || at.After(newest.Started)) {
@@ -137,7 +150,7 @@ func newerProblem(problems []Problem, newest *Backup) *Problem {
 	return nil
 }
 
-// originOf returns the origin of a new backup. The caller sets its marks.
+// originOf returns the Origin of a new backup. The caller sets the Marks field.
 func (s *save) originOf(ctx context.Context, p past) Origin {
 	w, o := p.whose, Origin{Since: s.started.UTC()}
 	if own := lineNamed(w.all, p.lineage); own != nil {
@@ -146,8 +159,10 @@ func (s *save) originOf(ctx context.Context, p past) Origin {
 	} else {
 		w.describePredecessors(ctx, &o)
 	}
-	o.Host, _ = os.Hostname() // it may stay unknown
+
+	o.Host, _ = os.Hostname() // the host name is optional
 	o.ClientURLs = s.Member.clientURLs
+
 	for _, other := range w.Others {
 		if name := other.Newest.Cluster.Lineage; !other.Ended && !slices.Contains(o.Rivals, name) {
 			o.Rivals = append(o.Rivals, name)

@@ -26,14 +26,13 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// target is the part of a save that goes to one store. Until the uploads have ended, only
-// its own goroutine writes to it.
+// target is the state of a save for one store. While the uploads run, only the target's own goroutine writes to it.
 type target struct {
 	Stored
 	past
 	prefix   string
-	ended    chan struct{} // closed when its upload has ended
-	sent     atomic.Int64  // plain bytes that the upload has taken
+	ended    chan struct{} // closed when the upload has ended
+	sent     atomic.Int64  // the number of plain bytes that the upload has read
 	uploaded atomic.Bool
 }
 
@@ -46,12 +45,14 @@ func (s *save) openTargets(ctx context.Context) error {
 	if len(s.Catalogs) == 0 {
 		return nil
 	}
+
 	status := s.Member.Status
 	var err error
 	if s.id, err = newID(s.started, status.Header.Revision, s.Random); err != nil {
 		return err
 	}
 	marks := s.Member.marks(ctx)
+
 	var asking sync.WaitGroup
 	var isReverted atomic.Bool
 	for _, c := range s.Catalogs {
@@ -66,6 +67,7 @@ func (s *save) openTargets(ctx context.Context) error {
 		})
 	}
 	asking.Wait()
+
 	if isReverted.Load() {
 		s.NewLineage, s.Lineage = true, ""
 	}
@@ -85,6 +87,7 @@ func (s *save) openTargets(ctx context.Context) error {
 	if err := s.beginLineages(status); err != nil {
 		return err
 	}
+
 	for _, t := range s.targets {
 		t.prefix = backupPrefix(t.Catalog.Cluster, t.lineage, s.id)
 		s.warnOfClock(t)
@@ -93,14 +96,15 @@ func (s *save) openTargets(ctx context.Context) error {
 				"before", t.before.ID, "hint", "give --encrypt-to, or the --config of the other backups")
 		}
 	}
+
 	if s.nowhere() {
 		return s.failed()
 	}
 	return nil
 }
 
-// beginLineages sets the lineage of the stores that have no backup of the current one. It
-// takes the lineage from another store, or else from the options, or else creates one.
+// beginLineages assigns a lineage to each target that has none. It uses the lineage of another target, or else the
+// lineage from the options, or else a new lineage.
 func (s *save) beginLineages(status *pb.StatusResponse) error {
 	lineage := s.Lineage
 	for _, t := range s.targets {
@@ -109,12 +113,14 @@ func (s *save) beginLineages(status *pb.StatusResponse) error {
 			break
 		}
 	}
+
 	if lineage == "" {
 		var err error
 		if lineage, err = newLineage(status.Header.ClusterId, s.Random); err != nil {
 			return err
 		}
 	}
+
 	for _, t := range s.targets {
 		if t.lineage == "" {
 			t.lineage = lineage
@@ -128,7 +134,7 @@ func (s *save) remaining() []*target {
 	return slices.DeleteFunc(slices.Clone(s.targets), func(t *target) bool { return t.Err != nil })
 }
 
-// nowhere reports whether nothing can be kept, because every store has failed.
+// hasNoDestination reports whether every store has failed and neither File nor Out is set.
 func (s *save) nowhere() bool { return s.file == nil && s.Out == nil && len(s.remaining()) == 0 }
 
 // failed returns the errors of the stores that failed.
@@ -142,34 +148,37 @@ func (s *save) failed() error {
 	return errors.Join(errs...)
 }
 
-// upload starts the uploads, and calls prove, which returns when the spool has a verified
-// snapshot. Only then can an upload be completed. If prove fails, no store keeps anything,
-// and upload can be called again.
+// upload starts the uploads and calls produce, which must leave a verified snapshot in the spool. The uploads can
+// complete only after produce succeeds. If produce fails, nothing is stored, and upload can be called again.
 func (s *save) upload(ctx context.Context, prove func(context.Context) error) (*sync.WaitGroup, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	uploads := s.startUploads(ctx, cancel)
 	err := prove(ctx)
 	if err == nil {
-		s.spool.End(nil) // the uploads complete their objects
+		s.spool.End(nil) // lets the uploads complete
 		return uploads, nil
 	}
-	cancel(err) // before the uploads fail, which must not look as if every store had failed
+
+	// Cancel before ending the spool, so that the failing uploads are not mistaken for a failure of every store.
+	cancel(err)
 	s.spool.End(err)
 	if errors.Is(context.Cause(ctx), errNoneLeft) {
 		return nil, s.failed()
 	}
+
 	s.renewTargets()
 	return nil, err
 }
 
-// startUploads starts an upload to each target, which reads the spool while it grows. If
-// all uploads fail and there is no file, it ends the stream.
+// startUploads starts one upload per target. Each upload reads the spool as it grows. If all uploads fail and there is
+// no other destination, the snapshot stream is canceled.
 func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc) *sync.WaitGroup {
 	var uploads sync.WaitGroup
 	var mu sync.Mutex
 	targets := s.remaining()
 	left := len(targets)
 	ctx = s.behindSpool(ctx)
+
 	for _, t := range targets {
 		t.ended = make(chan struct{})
 		uploads.Go(func() {
@@ -177,6 +186,7 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 			if t.Err = s.keep(ctx, t); t.Err == nil {
 				return
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			if left--; left == 0 && s.file == nil && s.Out == nil {
@@ -184,10 +194,12 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 			}
 		})
 	}
+
 	return &uploads
 }
 
-// behindSpool lets a store on the disk of the spool run out of room first, because all other stores need the spool.
+// reserveSpoolSpace returns a context in which uploads leave enough disk space for the spool. A store on the spool's
+// disk must run out of space first, because all other stores depend on the spool.
 func (s *save) behindSpool(ctx context.Context) context.Context {
 	dir, spool, size := cmp.Or(s.SpoolDir, os.TempDir()), s.spool, roomFor(s.Member.Status.DbSize)
 	if s.File != "" {
@@ -201,21 +213,23 @@ const endTimeout = 10 * time.Second
 
 var errNotEnded = errors.New("timed out waiting for the store to abort a cancelled upload")
 
-// renewTargets waits for the end of the cancelled uploads, and lets their targets begin again.
-// It leaves a store behind that does not end its upload, as on a dead mount.
+// renewTargets waits for the canceled uploads to end, and resets their targets for another attempt. A target fails if
+// its upload does not end in time, for example on a dead mount.
 func (s *save) renewTargets() {
 	waiting, cancel := context.WithTimeout(context.Background(), min(s.StallTimeout, endTimeout))
 	defer cancel()
+
 	for i, t := range s.targets {
 		if t.ended == nil {
-			continue // it had failed before
+			continue // the target failed before its upload started
 		}
+
 		s.targets[i] = &target{Stored: Stored{Catalog: t.Catalog}, past: t.past, prefix: t.prefix}
 		select {
 		case <-t.ended:
 		case <-waiting.Done():
 			select {
-			case <-t.ended: // while another one was waited for
+			case <-t.ended: // the upload has ended too, so ignore the timeout
 			default:
 				s.targets[i].Err = errNotEnded
 			}
@@ -223,17 +237,18 @@ func (s *save) renewTargets() {
 	}
 }
 
-// keep uploads the snapshot while the spool grows, reads it back, and writes the
-// manifest. The spool ends only after the snapshot was verified, so that no other data
-// is ever stored.
+// storeBackup uploads the snapshot as the spool grows, reads it back, and writes the manifest. Unverified data is never
+// stored, because the spool reports EOF only after the snapshot has been verified.
 func (s *save) keep(ctx context.Context, t *target) (err error) {
 	defer fail.Recover(s.Log, &err)
+
 	plain := progress.Reader(ctx, s.spool.Follow(ctx), 0, func(done, _ int64) { t.sent.Store(done) })
 	reader, err := seal.NewReader(ctx, plain, roomFor(s.Member.Status.DbSize), s.Seal)
 	if err != nil {
 		return err
 	}
 	defer reader.Close()
+
 	sealed := &sealedReader{Reader: reader}
 	name := dataName(s.Seal.Format())
 	err = t.Catalog.Store.Put(ctx, path.Join(t.prefix, name), sealed)
@@ -244,26 +259,30 @@ func (s *save) keep(ctx context.Context, t *target) (err error) {
 	if !sealed.ended {
 		return errPutEarly
 	}
+
 	b := &Backup{Manifest: s.manifest(t), prefix: t.prefix}
 	b.Stored = StoredObject{Name: name, Sum: sealed.Sum()}
 	start := s.Now()
 	if t.Check, err = t.Catalog.readBack(ctx, b, s.newChecksumCheck()); err != nil {
 		return fmt.Errorf("read back: %w", err)
 	}
+
 	if err := s.keepFiles(ctx, t.Catalog, b); err != nil {
 		return fmt.Errorf("keep files: %w", err)
 	}
+
 	end := s.Now()
 	t.Check.Seconds = end.Sub(start).Seconds()
 	b.Finished = end.UTC()
 	if err := t.Catalog.commit(ctx, b, s.SignKey); err != nil {
 		return fmt.Errorf("commit backup %s: %w", b.ID, err)
 	}
+
 	t.Backup, t.Trusted = b, t.before
 	return nil
 }
 
-// uploadState says how far the first store is that has not ended its upload.
+// uploadState describes the progress of the first unfinished upload.
 func (s *save) uploadState() string {
 	for _, t := range s.targets {
 		if t.ended != nil && !t.uploaded.Load() {
@@ -285,13 +304,12 @@ type sealedReader struct {
 
 func (s *sealedReader) Read(p []byte) (int, error) {
 	n, err := s.Reader.Read(p)
-	s.ended = s.ended || err == io.EOF //nolint:errorlint // a wrapped one is a failure
+	s.ended = s.ended || err == io.EOF //nolint:errorlint // a wrapped io.EOF is a failure
 	return n, err
 }
 
-// readBack checks that a store returns the bytes that it was given. If it can decrypt
-// them, plain also compares the decoded snapshot with the original: the spool, from which
-// the object was made, can have changed since it was hashed.
+// readBack checks that the store returns the uploaded bytes. If the backup can be decrypted, it also verifies the
+// decoded snapshot with the given snapshotCheck. This detects a spool that changed between hashing and uploading.
 func (c *Catalog) readBack(ctx context.Context, b *Backup, plain snapshotCheck) (Check, error) {
 	quiet := *c
 	quiet.Progress = nil
@@ -308,7 +326,7 @@ func (c *Catalog) readBack(ctx context.Context, b *Backup, plain snapshotCheck) 
 	defer stored.Close()
 
 	err = quiet.decode(ctx, b, stored, io.Discard, plain)
-	if errors.Is(err, seal.ErrNoIdentity) { // the identities have other keys; the stored bytes were compared
+	if errors.Is(err, seal.ErrNoIdentity) { // no identity matches, but decode has verified the stored bytes
 		return sealed, nil
 	}
 	return opened, err
@@ -320,38 +338,42 @@ func (c *Catalog) commit(ctx context.Context, b *Backup, key ed25519.PrivateKey)
 	if err != nil {
 		return err
 	}
+
 	if key == nil {
 		return c.putManifest(ctx, b, data, nil)
 	}
 	return c.putManifest(ctx, b, data, ed25519.Sign(key, data))
 }
 
-// putManifest puts the signature, if there is one, and then the manifest. It checks that
-// no prune has removed the data. It calls MayAct right before the manifest.
+// putManifest stores the signature, if any, and then the manifest. It calls MayAct right before storing the manifest.
+// Afterward, it checks that no prune has removed the data.
 func (c *Catalog) putManifest(ctx context.Context, b *Backup, manifest, signature []byte) error {
 	if signature != nil {
 		if err := c.putSame(ctx, path.Join(b.prefix, signatureName), signature); err != nil {
 			return err
 		}
 	}
+
 	if c.MayAct != nil {
 		if err := c.MayAct(); err != nil {
 			return err
 		}
 	}
+
 	if err := c.putSame(ctx, path.Join(b.prefix, manifestName), manifest); err != nil {
 		return err
 	}
 	return c.checkNotSwept(ctx, b)
 }
 
-// manifest returns the manifest for one store, without the data object.
+// manifest builds the manifest for one store. The caller fills in the Stored field.
 func (s *save) manifest(t *target) *Manifest {
 	m := newManifest(s.verified.Report)
 	m.ID, m.Missing, m.Origin = s.id, s.Missing, &t.origin
 	if s.Emergency {
 		m.Kind = KindEmergency
 	}
+
 	status := s.Member.Status
 	m.Cluster = ClusterRef{Name: t.Catalog.Cluster, ID: fmt.Sprintf("%x", status.Header.ClusterId), Lineage: t.lineage}
 	m.Member = MemberRef{ID: s.Member.IDString(), Name: s.Member.Name, Version: status.Version}
@@ -359,16 +381,19 @@ func (s *save) manifest(t *target) *Manifest {
 	m.HashKV.Live, m.HashKV.Reason = s.live.verdict, s.live.detail
 	m.DB = seal.Sum{SHA256: hex.EncodeToString(s.received.digest[:]), Size: s.received.size - dbfile.DigestSize}
 	m.Compression = s.Seal.Format().Compression
+
 	if s.Seal.Recipients != nil {
 		m.Encryption = &Encryption{Format: encryptionFormat, Recipients: s.Seal.Recipients.Fingerprints()}
 		m.Installation = s.Installation
 	}
+
 	if !s.Emergency {
 		m.Suspicious = suspicion(m, t.before, t.lost)
 	}
 	if s.NewLineage {
 		m.Suspicious = cmp.Or(m.Suspicious, "lacks revisions that were captured from its cluster")
 	}
+
 	m.Etcdha = s.Version
 	return m
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// A signature signs the stored bytes of the manifest with pure Ed25519 (RFC 8032). It is
-// an object of 64 bytes. openssl can make the keys and check signatures;
-// docs/recover-by-hand.md shows how.
+// A manifest's signature is a separate 64-byte object. It covers the stored bytes of the manifest and uses pure Ed25519
+// (RFC 8032). docs/recover-by-hand.md shows how to create keys and check signatures with openssl.
 
-// ReadSignKey reads an Ed25519 private key: PKCS #8, not encrypted.
+// ReadSignKey reads an unencrypted Ed25519 private key in PKCS #8 form from a PEM file.
 func ReadSignKey(name string) (ed25519.PrivateKey, error) {
 	der, err := readKey(name, textfile.PrivateKey)
 	if err != nil {
 		return nil, err
 	}
+
 	parsed, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
 		return nil, notAKey(name, "PKCS #8 private key")
@@ -32,12 +32,13 @@ func ReadSignKey(name string) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// ReadVerifyKey reads an Ed25519 public key: SubjectPublicKeyInfo.
+// ReadVerifyKey reads an Ed25519 public key in SubjectPublicKeyInfo form from a PEM file.
 func ReadVerifyKey(name string) (ed25519.PublicKey, error) {
 	der, err := readKey(name, textfile.PublicKey)
 	if err != nil {
 		return nil, err
 	}
+
 	parsed, err := x509.ParsePKIXPublicKey(der)
 	if err != nil {
 		return nil, notAKey(name, "public key")
@@ -54,6 +55,7 @@ func readKey(name, kind string) ([]byte, error) {
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("read key: %w", err))
 	}
+
 	found, err := textfile.FindPEM(name, data, kind)
 	if err != nil {
 		return nil, fail.WithHint(err, "%s", keyHint)
@@ -65,7 +67,7 @@ func readKey(name, kind string) ([]byte, error) {
 const keyHint = "create a key pair with openssl genpkey -algorithm ed25519 -out sign.pem, and openssl pkey -in sign.pem -pubout -out " +
 	"verify.pem"
 
-// notAKey does not quote the content of the file, which may be secret.
+// invalidKeyError returns the error for an invalid key file. It does not quote the file's content, which may be secret.
 func notAKey(name, want string) error {
 	return fail.WithHint(fail.Usagef("%s is not a valid %s", name, want), "%s", keyHint)
 }

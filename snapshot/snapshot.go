@@ -1,11 +1,10 @@
-// Package snapshot takes backups of live etcd clusters, keeps them in a
-// catalog, and proves them.
+// Package snapshot takes backups of live etcd clusters, keeps them in a catalog, and verifies them.
 //
-// A save streams once, from one member, into a spool. The stores read the spool
-// while it grows; see [Save]. A file gets its name and a backup its manifest only
-// after the snapshot was verified: digest, page structure, records, and where it is
-// cheap the HashKV of the live member; see [Verify].
+// A save streams a snapshot from one member into a temporary file, the spool. Uploads to the stores read the spool as
+// it grows; see [Save]. The output file is renamed and the manifests are written only after the snapshot has been
+// verified. Verification covers the digest, the page structure, the records and, if cheap, the live member's HashKV;
+// see [Verify].
 //
-// Objects are written once and never changed. New facts about a backup are new
-// objects: a report, a hold, a release. Only [PrunePlan.ApplyAll] deletes backups.
+// Objects are written once and never changed. New facts about a backup, such as reports, holds and releases, are new
+// objects. Only [PrunePlan.ApplyAll] deletes backups.
 package snapshot

@@ -26,14 +26,14 @@ import (
 type Spool struct {
 	f     *os.File
 	meter *diskspace.Meter // may be nil
-	hint  string           // what to do if the disk is full
+	hint  string           // advice for the user if the disk is full
 
-	kept     *atomicfile.File // nil if the file is not kept
-	flushing sync.WaitGroup   // see flush
-	flushErr [2]error         // of flush and of drain
+	kept     *atomicfile.File // the output file that backs the spool; nil for a temporary spool
+	flushing sync.WaitGroup   // tracks the goroutines of startFlush
+	flushErr [2]error         // the errors of the flush and drain goroutines
 
 	mu      sync.Mutex
-	changed chan struct{} // closed and replaced when a reader can go on
+	changed chan struct{} // closed and replaced to wake waiting readers
 	wanted  int64         // the smallest size for which a reader waits
 	size    int64
 	ended   bool
@@ -45,7 +45,7 @@ const (
 	fileHint  = "choose a FILE in a directory with more free space"
 )
 
-// NewSpool creates an empty spool in dir; "" is the temporary directory.
+// NewSpool creates an empty spool in dir, or in the temporary directory if dir is "".
 func NewSpool(dir string) (*Spool, error) {
 	f, err := atomicfile.Scratch(cmp.Or(dir, os.TempDir()))
 	if err != nil {
@@ -54,13 +54,16 @@ func NewSpool(dir string) (*Spool, error) {
 	return newSpool(f, spoolHint), nil
 }
 
-// NewSpoolFor is [NewSpool] for about size bytes. It fails if they do not fit. On a disk with etcd's data, it also fails, then or
-// in a later write, before it takes the space that etcd needs, unless it stays below a sixteenth of the free space.
+// NewSpoolFor is like [NewSpool], but fails unless the disk has space for size bytes.
+//
+// On a disk that holds etcd's data, NewSpoolFor and later writes fail rather than use the space reserved for etcd. A
+// spool smaller than a sixteenth of the free space is exempt from this rule.
 func NewSpoolFor(ctx context.Context, dir string, size int64) (*Spool, error) {
 	ctx, dir = diskspace.Temporary(ctx), cmp.Or(dir, os.TempDir())
 	if err := diskspace.Check(ctx, dir, size, spoolHint); err != nil {
 		return nil, err
 	}
+
 	s, err := NewSpool(dir)
 	if err == nil {
 		s.meter = diskspace.NewMeter(ctx, dir, spoolHint)
@@ -68,14 +71,14 @@ func NewSpoolFor(ctx context.Context, dir string, size int64) (*Spool, error) {
 	return s, err
 }
 
-// spoolInto spools into the file f in dir by a handle of its own, so that f can be
-// closed while readers still follow. The file will be kept, so it is written to the disk
-// at once.
+// spoolInto returns a spool backed by the output file f in dir. The spool has its own descriptor, so f can be closed
+// while readers are still active. The file is permanent, so it is flushed to disk as it grows.
 func spoolInto(ctx context.Context, f *atomicfile.File, dir string) (*Spool, error) {
 	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("duplicate file handle: %w", err)
 	}
+
 	s := newSpool(os.NewFile(uintptr(fd), f.Name()), fileHint)
 	s.kept, s.meter = f, diskspace.NewMeter(ctx, dir, fileHint)
 	s.startFlush()
@@ -93,14 +96,14 @@ func (s *Spool) Write(p []byte) (int, error) {
 	return n, s.explain(err)
 }
 
-// hashed returns a writer that fills the empty spool with a snapshot of size bytes, and hashes it.
+// hashingWriter returns a writer that fills the empty spool with a snapshot of size bytes, and hashes the snapshot.
 func (s *Spool) hashed(ctx context.Context, size int64) *dbcopy.File {
 	file := dbcopy.NewFile(ctx, s.f, size, size-dbfile.DigestSize, func(size int64) { s.update(func() { s.size = size }) })
 	file.Meter = s.meter
 	return file
 }
 
-// missing returns how many of size bytes may still be written.
+// remaining returns how many bytes the spool needs to reach size, or 0 if the spool has ended.
 func (s *Spool) missing(size int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,7 +113,7 @@ func (s *Spool) missing(size int64) int64 {
 	return max(size-s.size, 0)
 }
 
-// explain adds a hint to an error of a write to the spool. It returns other errors unchanged.
+// explain adds a hint to err if it is a write error. It returns other errors unchanged.
 func (s *Spool) explain(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op == "write" {
 		return fail.WithHint(fmt.Errorf("write spool: %w", err), "%s", s.hint)
@@ -118,17 +121,19 @@ func (s *Spool) explain(err error) error {
 	return err
 }
 
-// reset empties a spool that nobody follows, so that it can be filled again.
+// reset empties the spool so that it can be filled again. The spool must have no active readers.
 func (s *Spool) reset() error {
 	s.End(errReset)
 	if err := s.flushed(); err != nil {
 		return err
 	}
+
 	if err := s.f.Truncate(0); err != nil {
 		return err
 	}
 	_, err := s.f.Seek(0, io.SeekStart)
 	s.update(func() { s.size, s.ended, s.err = 0, false, nil })
+
 	if s.kept != nil {
 		s.startFlush()
 	}
@@ -149,6 +154,7 @@ func (s *Spool) End(err error) {
 func (s *Spool) update(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	change()
 	if s.size >= s.wanted || s.ended {
 		close(s.changed)
@@ -176,22 +182,23 @@ func (s *Spool) Close() error {
 	return s.f.Close()
 }
 
-// wait waits until the spool has size bytes. If it ends before, wait returns io.EOF or the
-// error of End.
+// wait blocks until the spool holds size bytes. If the spool ends first, wait returns io.EOF or the error passed to End.
 func (s *Spool) wait(ctx context.Context, size int64) error {
 	for {
 		s.mu.Lock()
 		have, ended, err, changed := s.size, s.ended, s.err, s.changed
 		s.wanted = min(s.wanted, size)
 		s.mu.Unlock()
+
 		switch {
 		case ended && err != nil:
-			return err // the rest must not look like a complete snapshot
+			return err // a failed spool must not look like a complete snapshot
 		case have >= size:
 			return nil
 		case ended:
 			return io.EOF
 		}
+
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -216,6 +223,7 @@ func (f *follower) Read(p []byte) (int, error) {
 	if err := f.spool.wait(f.ctx, f.off+1); err != nil {
 		return 0, err
 	}
+
 	n, err := f.spool.f.ReadAt(p[:min(int64(len(p)), f.spool.Size()-f.off)], f.off)
 	f.off += int64(n)
 	return n, err

@@ -8,11 +8,11 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// drainSize is how much may collect in the cache of the disk. A disk stores that within a tenth of a second.
+// drainSize is how many bytes may accumulate in the disk's write cache. A disk persists this amount within a tenth of a second.
 const drainSize = 16 * atomicfile.PacedSize
 
-// startFlush writes a spool that is kept to the disk while it grows. Neither the system nor the disk gets
-// much data at once, because a member on this host waits behind it with each write.
+// startFlush starts writing the spool to disk in the background as it grows. It writes in small steps, because a large
+// flush would delay every write of an etcd member on this host.
 func (s *Spool) startFlush() {
 	due := make(chan struct{}, 1)
 	s.flushing.Go(func() {
@@ -26,15 +26,16 @@ func (s *Spool) startFlush() {
 	})
 }
 
-// flush hands the spool to the disk piece by piece, and signals when a drain is due.
+// flush writes the spool to disk in small steps. After every drainSize bytes, it signals that the disk's cache should be drained.
 func (s *Spool) flush(due chan<- struct{}) error {
 	for off := int64(0); ; off += atomicfile.PacedSize {
 		if s.wait(context.Background(), off+atomicfile.PacedSize) != nil {
-			return nil // the sync at the end writes the rest
+			return nil // the final sync writes the remaining data
 		}
 		if err := atomicfile.FlushPaced(s.f, off, atomicfile.PacedSize); err != nil {
 			return err
 		}
+
 		if (off+atomicfile.PacedSize)%drainSize == 0 {
 			select {
 			case due <- struct{}{}:
@@ -53,8 +54,8 @@ func (s *Spool) drain(due <-chan struct{}) error {
 	return nil
 }
 
-// flushed waits until the flush has ended, which is soon after End. The caller must check the
-// error: the system reports a failed write to only one sync.
+// waitFlushed waits for the background flush, which stops soon after End. The caller must check the error, because the
+// kernel reports a failed write only once.
 func (s *Spool) flushed() error {
 	s.flushing.Wait()
 	return errors.Join(s.flushErr[:]...)

@@ -17,25 +17,25 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// writeSize is two blobs of the stream. They are hashed and written while they are still
-// in the processor's cache, which takes a fifth less time than 1 MiB at a time.
+// writeSize is the size of the write buffer, equal to two stream messages. This little data is hashed and written while
+// it is still in the CPU cache, which takes a fifth less time than with a 1 MiB buffer.
 const writeSize = 64 << 10
 
 // DefaultStallTimeout is how long a stream may make no progress. A member sends pages as
 // fast as its disk reads them, so a minute without data is not just a slow disk.
 const DefaultStallTimeout = time.Minute
 
-// ErrStalled means that a member sent no data, or only empty blobs, for the stall timeout.
+// ErrStalled means that a member sent no snapshot data for the duration of the stall timeout. Empty messages are not data.
 var ErrStalled = errors.New("the snapshot stream has stalled")
 
-// streamed describes a complete stream.
+// streamSummary holds the digest and size of a complete snapshot stream.
 type streamed struct {
-	digest [sha256.Size]byte // of the db, equal to the trailer
-	size   int64             // bytes, trailer included
+	digest [sha256.Size]byte // the SHA-256 of the db, equal to the trailer
+	size   int64             // in bytes, including the trailer
 }
 
-// receive writes the member's snapshot stream to w, unchanged, and compares its SHA-256
-// with the trailer. gRPC receives the next blobs meanwhile, in a goroutine of its own.
+// receive writes the member's snapshot stream to w, unchanged, and compares its SHA-256 with the trailer. gRPC receives
+// further messages in the background while w is being written.
 func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, progress func(done, total int64)) (*streamed, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -46,9 +46,10 @@ func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, p
 	if err != nil {
 		return nil, streamError(ctx, m, err)
 	}
+
 	sum, out := newTrailed(), &streamed{}
 	writer := bufio.NewWriterSize(io.MultiWriter(sum, w), writeSize)
-	var announced int64 // by the first blob
+	var announced int64 // the total size according to the first message
 	for {
 		blob := new(blob)
 		err := stream.RecvMsg(blob)
@@ -62,11 +63,13 @@ func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, p
 		if n == 0 {
 			continue
 		}
-		watchdog.Stop() // a disk that is slow to write is not the member's fault
+
+		watchdog.Stop() // a slow local disk is not a stalled stream
 		if err := blob.writeTo(writer); err != nil {
 			return nil, err
 		}
 		watchdog.Reset(stall)
+
 		if out.size == 0 {
 			announced = n + blob.remaining + sha256.Size
 		}
@@ -75,6 +78,7 @@ func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, p
 		}
 		progress(out.size, out.size+blob.remaining)
 	}
+
 	if err := writer.Flush(); err != nil {
 		return nil, err
 	}
@@ -82,7 +86,7 @@ func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, p
 	return out, sum.check(out.size)
 }
 
-// streamError returns why the stream ended: the watchdog, the caller, or etcd.
+// streamError returns the error for a failed stream. If ctx is done, the context's cause takes precedence over etcd's error.
 func streamError(ctx context.Context, m *Member, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause
@@ -92,7 +96,7 @@ func streamError(ctx context.Context, m *Member, err error) error {
 	return fmt.Errorf("snapshot of %s: %w", m, err)
 }
 
-// check compares the digest that the member sent with the computed one.
+// check compares the digest that the member sent with the computed digest.
 func (t *trailed) check(size int64) error {
 	computed := t.digest()
 	if size%dbPageMultiple != sha256.Size {
@@ -104,11 +108,11 @@ func (t *trailed) check(size int64) error {
 	return nil
 }
 
-// dbPageMultiple divides every page size; see [dbfile.DigestSize].
+// dbPageMultiple is a divisor of every db page size. A stream's size modulo this value shows whether it has a trailer;
+// see [dbfile.DigestSize].
 const dbPageMultiple = 512
 
-// trailed computes the SHA-256 of all that is written to it but the last 32 bytes, which
-// are the digest trailer of a snapshot.
+// streamHasher computes the SHA-256 of a snapshot stream, excluding the last 32 bytes, which are the digest trailer.
 type trailed struct {
 	sum  hash.Hash
 	last []byte
@@ -117,7 +121,7 @@ type trailed struct {
 func newTrailed() *trailed { return &trailed{sum: sha256.New()} }
 
 func (t *trailed) Write(p []byte) (int, error) {
-	before := max(0, len(t.last)+len(p)-sha256.Size) // bytes that are not the trailer
+	before := max(0, len(t.last)+len(p)-sha256.Size) // the number of bytes that cannot be part of the trailer
 	old := min(before, len(t.last))
 	_, _ = t.sum.Write(t.last[:old]) // a hash never fails
 	_, _ = t.sum.Write(p[:before-old])

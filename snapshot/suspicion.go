@@ -12,21 +12,20 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// acceptSuffix ends the names of the records that somebody has accepted a suspicious
-// backup. They are stored beside the holds, have the same fields, and hold nothing.
+// acceptSuffix is the name suffix of a record that accepts a suspicious backup. The record has the same directory and
+// fields as a hold, but does not prevent pruning.
 const acceptSuffix = "-accept.json"
 
-// fewKeys is less than a new cluster of Kubernetes has. Half of fewer keys come and go in
-// ordinary work.
+// minKeysForLoss is the smallest key count at which losing half of the keys is suspicious. Smaller data sets can halve
+// in normal use. Even a new Kubernetes cluster has more keys.
 const fewKeys = 100
 
-// Trusted reports whether a backup has the data of its cluster, as far as the backups
-// before it show, or whether somebody has accepted it.
+// Trusted reports whether the backup shows no sign of data loss compared with earlier backups, or a user has accepted it.
 func (b *Backup) Trusted() bool {
 	return b.Suspicious == "" || slices.ContainsFunc(b.holds, func(key string) bool { return strings.HasSuffix(key, acceptSuffix) })
 }
 
-// counts reports whether a backup can be the latest one.
+// canBeLatest reports whether "latest" may select the backup.
 func (b *Backup) counts() bool { return b.Kind == KindOrdinary && b.Trusted() }
 
 // lastTrusted returns the newest trusted ordinary backup, or nil. backups is sorted by time.
@@ -52,8 +51,8 @@ func lastSuspicious(backups []*Backup) *Backup {
 	return nil
 }
 
-// SinceTrusted returns the newest trusted ordinary backup of all lineages that can be read, and all backups since, oldest
-// first. It returns none if none is trusted.
+// SinceTrusted returns the newest readable, trusted, ordinary backup of any lineage, followed by all later backups.
+// It returns nil if no backup is trusted.
 //
 // Deprecated: Use [Catalog.Find], which also says which backups are unreadable or misdated.
 func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
@@ -61,6 +60,7 @@ func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	found, _ := c.newest(ctx, listed, wanted{}) // a backup that cannot be read is not an error here
 	if found.Backup == nil {
 		return nil, ctx.Err()
@@ -68,26 +68,27 @@ func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 	return append([]*Backup{found.Backup}, found.Later()...), nil
 }
 
-// raised is by how many revisions a restore for Kubernetes leads at least above the last
-// backup: half of the bump, since it can go back first. No work writes as many between
-// two backups.
+// minBump is the smallest revision increase since a backup that indicates a restore with a revision bump. It is half of
+// the bump for Kubernetes, because the restore may start from an older revision. No workload writes this many revisions
+// between two backups.
 const raised = 500_000_000
 
-// suspicion returns why a new backup may lack the data of its cluster, or "". before is
-// the newest trusted backup, or nil. lost means that the cluster continues a lineage
-// whose backups are suspicious.
+// suspicion returns why a new backup may lack the data of its cluster, or "". before is the newest trusted backup, or
+// nil. lost is true if the cluster continues a lineage of suspicious backups.
 //
-// Within a lineage, revisions never go back, and only Kubernetes keeps most of its keys.
-// In a new lineage, the cluster was restored or bootstrapped on empty disks. If its revision
-// was raised, it was restored on purpose, perhaps to a time with few keys.
+// Within a lineage, revisions never decrease, and losing most keys is suspicious only for Kubernetes. A new lineage
+// means that the cluster was restored or bootstrapped on empty disks. A bumped revision shows a deliberate restore,
+// which may legitimately have few keys.
 func suspicion(m *Manifest, before *Backup, lost bool) string {
 	if before == nil {
 		return ""
 	}
+
 	begins := m.Cluster.Lineage != before.Cluster.Lineage
 	if begins && !lost && m.Revision-before.Revision >= raised {
 		return ""
 	}
+
 	behind := (lost || begins && m.Revision < before.Revision) && before.TotalKeys > 0
 	hasLostKeys := (begins || before.Values.HasKubernetes()) && mostGone(m, before.Manifest)
 	if !behind && !hasLostKeys {
@@ -96,18 +97,20 @@ func suspicion(m *Manifest, before *Backup, lost bool) string {
 		}
 		return ""
 	}
+
 	return fmt.Sprintf("has %s %s and revision %s; %s had %s and revision %s",
 		humanize.Comma(m.TotalKeys), english.PluralWord(int(m.TotalKeys), "key", ""), humanize.Comma(m.Revision),
 		before.ID, humanize.Comma(before.TotalKeys), humanize.Comma(before.Revision))
 }
 
-// lacksKubeSystemOf reports whether that namespace is known to be gone since an earlier backup.
+// lacksKubeSystemOf reports whether the kube-system namespace is known to have disappeared since an earlier backup.
 func (m *Manifest) lacksKubeSystemOf(earlier *Manifest) bool {
 	return earlier.KubeSystem && !m.KubeSystem && m.Events != nil
 }
 
-// WasBootstrappedSince reports whether the cluster has left the history of an earlier backup without a restore, which would give it
-// more revisions than raft entries. It was then bootstrapped again, or its disks were reverted.
+// WasBootstrappedSince reports whether the cluster was bootstrapped again, or its disks were reverted, since an earlier
+// backup. This is the case if the lineage changed without a restore. A restored cluster is recognized by having more
+// revisions than raft entries.
 func (b *Backup) WasBootstrappedSince(earlier *Backup) bool {
 	return b.Cluster.Lineage != earlier.Cluster.Lineage && b.Revision <= int64(b.RaftIndex)
 }
@@ -121,9 +124,9 @@ func (b *Backup) HasLostKubernetes(earlier *Backup) bool {
 	return b.WasBootstrappedSince(earlier) || b.lacksKubeSystemOf(earlier.Manifest)
 }
 
-// mostGone reports whether more than half of the keys are gone. Events do not count,
-// because they expire after an hour and can be most of the keys. Backups of earlier
-// versions do not say how many they have.
+// hasLostMostKeys reports whether more than half of the keys have disappeared. It excludes Kubernetes Events, which
+// expire after an hour and can make up most of the keys. It returns false for backups from earlier etcdha versions,
+// which lack the Event count.
 func mostGone(m, before *Manifest) bool {
 	if m.Events == nil || before.Events == nil {
 		return false
@@ -132,9 +135,8 @@ func mostGone(m, before *Manifest) bool {
 	return had >= fewKeys && 2*(m.TotalKeys-*m.Events) < had
 }
 
-// Accept records that a suspicious backup is right, and returns the ids of the accepted
-// backups: later ones of its lineage with about the same data are accepted as well.
-// It returns none if all of them were trusted before.
+// Accept marks a suspicious backup as trusted, along with later backups in its lineage that have about the same data.
+// It returns the ids of the newly accepted backups, which excludes backups that were already trusted.
 func (c *Catalog) Accept(ctx context.Context, b *Backup, h Hold, random io.Reader) ([]string, error) {
 	own := *c
 	own.Lineage = b.Cluster.Lineage
@@ -142,11 +144,13 @@ func (c *Catalog) Accept(ctx context.Context, b *Backup, h Hold, random io.Reade
 	if err != nil {
 		return nil, err
 	}
+
 	var accepted []string
 	for _, later := range backups {
 		if later.ID != b.ID && (later.Started.Before(b.Started) || suspicion(later.Manifest, b, false) != "") || later.Trusted() {
 			continue
 		}
+
 		suffix, err := randomHex(random, 2)
 		if err != nil {
 			return accepted, err
@@ -157,6 +161,7 @@ func (c *Catalog) Accept(ctx context.Context, b *Backup, h Hold, random io.Reade
 		}
 		accepted = append(accepted, later.ID)
 	}
+
 	return accepted, nil
 }
 
@@ -164,12 +169,14 @@ func onlySuspicious(backups []*Backup) []*Backup {
 	return slices.DeleteFunc(slices.Clone(backups), func(b *Backup) bool { return b.Kind != KindOrdinary || b.Trusted() })
 }
 
-// WarnOfSuspicious logs that ref means found because later backups are suspicious, if any are. later is sorted by time.
+// WarnOfSuspicious logs a warning if ref resolved to the backup found because newer backups are suspicious. later holds
+// the newer backups, sorted by time.
 func (c *Catalog) WarnOfSuspicious(ref string, found *Backup, later []*Backup) {
 	passed := onlySuspicious(later)
 	if c.Log == nil || len(passed) == 0 {
 		return
 	}
+
 	newest := passed[len(passed)-1]
 	c.Log.Warn("using an older backup, because the newer backups are suspicious (they may lack data). "+
 		"If the data in a suspicious backup is correct, accept that backup with etcdha snapshot accept ID",

@@ -7,15 +7,15 @@ import (
 	"strconv"
 )
 
-// NewestSuspicious returns the newest ordinary backup in a result of [Catalog.List] if it is suspicious, or nil.
-// A trusted backup that is dated far in the future does not hide it.
+// NewestSuspicious returns the newest ordinary backup if it is suspicious, and nil otherwise. It ignores trusted
+// backups dated far in the future. backups is a result of [Catalog.List].
 func (c *Catalog) NewestSuspicious(backups []*Backup) *Backup {
 	isOutOfOrder := func(b *Backup) bool { return b.Trusted() && c.IsFarFuture(b.Started) }
 	return lastSuspicious(slices.DeleteFunc(slices.Clone(backups), isOutOfOrder))
 }
 
-// LastTrusted returns the backup with which a save compares the cluster of b, or nil. That is the newest trusted backup with
-// the same cluster id, or else with any id. It searches all lineages, and does not check signatures.
+// LastTrusted returns the newest trusted backup with the same cluster id as b, or else with any id, or nil. A save
+// compares the cluster with this backup. LastTrusted searches all lineages and does not check signatures.
 func (c *Catalog) LastTrusted(ctx context.Context, b *Backup) (*Backup, error) {
 	everything := *c
 	everything.Lineage, everything.VerifyKeys = "", nil
@@ -32,16 +32,16 @@ func (c *Catalog) LastTrusted(ctx context.Context, b *Backup) (*Backup, error) {
 	return everything.findTrusted(ctx, listed, recent)
 }
 
-// findTrusted is [Catalog.LastTrusted] for a result of [Catalog.recent]. If the store fails to return some manifests, it
-// returns that error together with the best of the others.
+// findTrusted implements [Catalog.LastTrusted], given the result of [Catalog.recentBackups]. If the store fails to
+// return some manifests, it returns the best readable backup along with the store's error.
 func (c *Catalog) findTrusted(ctx context.Context, listed []Listing, recent []*Backup) (*Backup, error) {
 	if b := lastTrusted(recent); b != nil {
 		return b, nil
 	}
 
-	found, _ := c.newest(ctx, listed, wanted{}) // a failure of the store is among the problems
+	found, _ := c.newest(ctx, listed, wanted{}) // store failures are also recorded in found.problems
 
-	// If every trusted backup has a wrong date, they still show what the cluster had.
+	// If all trusted backups are misdated, ignore the clock. They still show what data the cluster had.
 	isMisdated := func(p Passed) bool { return errors.Is(p.Reason, ErrMisdated) }
 	if found.Backup == nil && slices.ContainsFunc(found.Passed, isMisdated) {
 		withoutClock := *c

@@ -37,9 +37,8 @@ func (v *Verification) Readable() error {
 	return fail.WithHint(errors.New("the backup is encrypted"), "give an identity (private key) to decrypt the backup")
 }
 
-// Verify checks the digest, structure and records of the plain snapshot of size bytes in
-// r. Damage is a check with the verdict Mismatch and not an error. An error means that
-// the snapshot could not be checked.
+// Verify checks the digest, structure and records of the plain snapshot in r, which is size bytes long. It reports
+// damage as a Check with the verdict Mismatch. It returns an error only if the snapshot could not be checked.
 func Verify(ctx context.Context, r io.ReaderAt, size int64, now func() time.Time) (*Verification, error) {
 	v := new(Verification)
 	db, err := dbfile.Open(r, size)
@@ -47,8 +46,8 @@ func Verify(ctx context.Context, r io.ReaderAt, size int64, now func() time.Time
 		return v, v.add(RungStructure, err, "", 0)
 	}
 	v.DB = db
-	// The digest needs the processor and the pages need the disk, so that both together
-	// take no longer than one of them.
+
+	// Compute the digest while inspecting the pages. Hashing is CPU-bound and inspection is disk-bound, so they overlap well.
 	type result struct {
 		err  error
 		took time.Duration
@@ -62,9 +61,11 @@ func Verify(ctx context.Context, r io.ReaderAt, size int64, now func() time.Time
 		}()
 		digest <- result{err, now().Sub(start)}
 	}()
+
 	start := now()
 	inspectErr := v.inspect(ctx)
 	took := now().Sub(start)
+
 	d := <-digest
 	if err := v.add(RungDigest, d.err, "SHA-256 equals the trailer", d.took); err != nil {
 		return v, err
@@ -81,18 +82,20 @@ func inspected(ctx context.Context, r io.ReaderAt, size int64, now func() time.T
 		return v, v.add(RungStructure, err, "", 0)
 	}
 	v.DB = db
+
 	start := now()
 	err = v.inspect(ctx)
 	return v, v.addInspection(err, now().Sub(start))
 }
 
 func (v *Verification) inspect(ctx context.Context) error {
-	// A db copied from a data directory has no digest, and may have another form.
+	// Check the form of streamed snapshots only. A db copied from a data directory has no digest, and its form may differ.
 	if v.DB.HasDigest() {
 		if err := v.DB.CheckSnapshotForm(); err != nil {
 			return err
 		}
 	}
+
 	report, err := v.DB.Inspect(ctx)
 	if err == nil {
 		v.Report = report
@@ -109,14 +112,14 @@ func (v *Verification) addInspection(err error, took time.Duration) error {
 	if err != nil {
 		return v.add(RungStructure, err, "", took)
 	}
+
 	r := v.Report
 	pages := r.TotalSize / r.PageSize
 	_ = v.add(RungStructure, nil, fmt.Sprintf("%d pages, %d free", pages, r.FreePages), took)
 	return v.add(RungRecords, nil, fmt.Sprintf("%s, %s, revision %d", text.Count(r.Records, "record"), text.Count(r.TotalKeys, "key"), r.Revision), took)
 }
 
-// add appends the result of a rung: Match if err is nil, Mismatch if err is damage. It
-// returns any other error.
+// add appends the result of a check: Match if err is nil, or Mismatch if err indicates damage. It returns any other error.
 func (v *Verification) add(rung string, err error, passed string, took time.Duration) error {
 	check := Check{Name: rung, Verdict: Match, Detail: passed, Seconds: took.Seconds()}
 	switch {
@@ -128,6 +131,7 @@ func (v *Verification) add(rung string, err error, passed string, took time.Dura
 	default:
 		return err
 	}
+
 	v.Checks = append(v.Checks, check)
 	return nil
 }

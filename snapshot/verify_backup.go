@@ -17,23 +17,27 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// VerifyBackup verifies a backup: its records, the stored bytes, and the plain snapshot,
-// which it writes to a spool in spoolDir. It returns the spool for more checks, and the
-// caller closes it. The spool is nil if the stored bytes are damaged, or if no identity
-// can decrypt them. Damage is not an error: see [Checks.Err] and [Verification.Readable], which mean nothing if the error is not nil.
+// VerifyBackup verifies a backup's records, its stored bytes and its plain snapshot. It writes the snapshot to a spool
+// in spoolDir and returns the spool for further checks. The caller closes the spool. The spool is nil if the stored
+// bytes are damaged or no identity can decrypt them.
+//
+// Damage is reported by [Checks.Err] and [Verification.Readable], not by the returned error. Do not use the
+// Verification if the error is not nil.
 func (c *Catalog) VerifyBackup(ctx context.Context, b *Backup, spoolDir string, now func() time.Time) (*Verification, *Spool, error) {
 	checks, err := c.checkRecords(ctx, b)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if !c.CanOpen(b) {
 		check, err := c.verifySealed(ctx, b, now)
 		sealed := needsIdentity(b, fail.As(seal.ErrNoIdentity, errors.New("the backup is encrypted")))
 		return &Verification{Checks: append(checks, check...), sealed: sealed}, nil, err
 	}
+
 	spool, check, err := c.spool(ctx, b, spoolDir, now)
 	var sealed error
-	if errors.Is(err, seal.ErrNoIdentity) { // the identities have other keys
+	if errors.Is(err, seal.ErrNoIdentity) { // none of the identities can decrypt the backup
 		sealed = err
 		check, err = c.verifySealed(ctx, b, now)
 	}
@@ -41,23 +45,25 @@ func (c *Catalog) VerifyBackup(ctx context.Context, b *Backup, spoolDir string, 
 	if err != nil || spool == nil {
 		return &Verification{Checks: checks, sealed: sealed}, nil, err
 	}
+
 	v, err := inspected(ctx, spool, spool.Size(), now)
 	if err != nil {
 		_ = spool.Close()
 		return nil, nil, err
 	}
+
 	v.Checks[0].Detail = "SHA-256 equals the trailer and the manifest"
 	v.Checks = append(checks, v.Checks...)
 	v.compareManifest(b.Manifest)
 	return v, spool, nil
 }
 
-// checkRecords checks the reports and holds of a backup. Nothing else would notice a
-// damaged one.
+// checkRecords verifies the reports and holds of a backup. No other check would detect damage to them.
 func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 	if len(b.reports)+len(b.holds) == 0 {
 		return nil, nil
 	}
+
 	check := Check{Name: RungReports, Verdict: Match, Detail: fmt.Sprintf("%d, all unchanged", len(b.reports)+len(b.holds))}
 	var damaged []error
 	for _, key := range slices.Concat(b.reports, b.holds) {
@@ -67,6 +73,7 @@ func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 		}
 		damaged = append(damaged, err)
 	}
+
 	if err := errors.Join(damaged...); err != nil {
 		check.Verdict, check.Detail = Mismatch,
 			err.Error()+": find the cause, then manually remove the damaged file from the store. "+
@@ -83,6 +90,7 @@ func (c *Catalog) readRecord(ctx context.Context, b *Backup, key string) ([]byte
 	if err != nil {
 		return nil, err
 	}
+
 	if slices.Contains(b.holds, key) {
 		return data, checkHold(b, key, data)
 	}
@@ -90,12 +98,13 @@ func (c *Catalog) readRecord(ctx context.Context, b *Backup, key string) ([]byte
 	return data, err
 }
 
-// verifySealed checks only the stored bytes, and marks the other rungs as not asked.
+// verifySealed verifies a backup that cannot be decrypted. It checks the stored bytes and marks the other checks as NotAsked.
 func (c *Catalog) verifySealed(ctx context.Context, b *Backup, now func() time.Time) (Checks, error) {
 	checks, err := c.VerifyStored(ctx, b, now)
 	if err != nil {
 		return nil, err
 	}
+
 	needs := "needs an identity"
 	if c.Identities != nil {
 		needs = "needs another identity"
@@ -107,8 +116,8 @@ func (c *Catalog) verifySealed(ctx context.Context, b *Backup, now func() time.T
 	return checks, nil
 }
 
-// VerifyStored checks only the stored bytes, which needs no identity and no disk space.
-// Damage is a check with the verdict Mismatch.
+// VerifyStored checks only the stored bytes, which needs no identity and no disk space. It reports damage as a Check
+// with the verdict Mismatch.
 func (c *Catalog) VerifyStored(ctx context.Context, b *Backup, now func() time.Time) (Checks, error) {
 	start := now()
 	err := c.CheckStored(ctx, b)
@@ -116,11 +125,12 @@ func (c *Catalog) VerifyStored(ctx context.Context, b *Backup, now func() time.T
 	if err != nil {
 		return nil, err
 	}
+
 	files, err := c.checkFiles(ctx, b)
 	return append(Checks{check}, files...), err
 }
 
-// storedCheck returns the check of the stored bytes. err is the error of reading them.
+// storedCheck converts the outcome of reading the stored bytes into a Check. It returns err unless err indicates damage.
 func storedCheck(b *Backup, err error, took time.Duration) (Check, error) {
 	check := Check{Name: RungStored, Verdict: Match, Detail: fmt.Sprintf("%d bytes, SHA-256 matches the manifest", b.Stored.Size),
 		Seconds: took.Seconds()}
@@ -135,6 +145,7 @@ func (c *Catalog) spool(ctx context.Context, b *Backup, dir string, now func() t
 	if err != nil {
 		return nil, nil, err
 	}
+
 	start := now()
 	check, err := storedCheck(b, c.fill(ctx, b, spool), now().Sub(start))
 	if err != nil || check.Verdict != Match {
@@ -144,6 +155,7 @@ func (c *Catalog) spool(ctx context.Context, b *Backup, dir string, now func() t
 	if err != nil {
 		return nil, nil, err
 	}
+
 	files, err := c.checkFiles(ctx, b)
 	if err != nil {
 		if spool != nil {
@@ -151,6 +163,7 @@ func (c *Catalog) spool(ctx context.Context, b *Backup, dir string, now func() t
 		}
 		return nil, nil, err
 	}
+
 	return spool, append(Checks{check}, files...), nil
 }
 
@@ -160,6 +173,7 @@ func (v *Verification) compareManifest(m *Manifest) {
 	if r == nil {
 		return
 	}
+
 	is := newManifest(r)
 	if is.StatusHash != m.StatusHash || is.Revision != m.Revision || is.TotalKeys != m.TotalKeys || is.HashKV.Hash != m.HashKV.Hash {
 		v.Checks = append(v.Checks, Check{Name: RungRecords, Verdict: Mismatch,
@@ -177,19 +191,23 @@ func (c *Catalog) Get(ctx context.Context, b *Backup, file string) error {
 	if err := diskspace.Check(ctx, filepath.Dir(file), b.DB.Size+dbfile.DigestSize, fileHint); err != nil {
 		return err
 	}
+
 	f, err := atomicfile.Create(file)
 	if err != nil {
 		return err
 	}
 	defer f.Abort()
+
 	spool, err := spoolInto(ctx, f, filepath.Dir(file))
 	if err != nil {
 		return err
 	}
 	defer spool.Close()
+
 	if err := c.fill(ctx, b, spool); err != nil {
 		return err
 	}
+
 	spool.End(nil)
 	if err := spool.flushed(); err != nil {
 		return err
