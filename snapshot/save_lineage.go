@@ -30,11 +30,14 @@ type past struct {
 // cluster's newest lineage, even if the surviving member is behind the last backup.
 func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse, emergency bool) (p past, err error) {
 	everything := *c
-	everything.Lineage, everything.VerifyKeys = "", nil // unsigned backups belong to a lineage, too
+	everything.Lineage = ""
+	everything.VerifyKeys = nil // unsigned backups belong to a lineage, too
 
 	p.whose = &ownerSearch{Catalog: everything, member: m, status: s}
 	err = p.whose.decide(ctx)
-	listed, recent, problems := p.whose.listed, p.whose.latest, p.whose.problems
+	listed := p.whose.listed
+	recent := p.whose.latest
+	problems := p.whose.problems
 	if err == nil && len(recent) == 0 && len(problems) > 0 { // find out whether the whole store is failing
 		_, _, err = everything.readAll(ctx, listed)
 	}
@@ -58,7 +61,8 @@ func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse
 	p.lost = p.before != nil && p.lineage != "" && p.lineage != p.before.Cluster.Lineage
 
 	problems = slices.DeleteFunc(problems, func(unread Problem) bool { return unread.fits(p.lineage, s) })
-	if p.damaged = newerProblem(problems, newest); p.damaged != nil {
+	p.damaged = newerProblem(problems, newest)
+	if p.damaged != nil {
 		p.lineage = ""
 	}
 	return p, nil
@@ -152,10 +156,13 @@ func newerProblem(problems []Problem, newest *Backup) *Problem {
 
 // originOf returns the Origin of a new backup. The caller sets the Marks field.
 func (s *save) originOf(ctx context.Context, p past) Origin {
-	w, o := p.whose, Origin{Since: s.started.UTC()}
+	w := p.whose
+	o := Origin{Since: s.started.UTC()}
 	if own := lineNamed(w.all, p.lineage); own != nil {
 		o = own.head.origin()
-		o.Since, o.Previous, o.Rivals = own.since, own.head.Started, slices.Clone(o.Rivals)
+		o.Since = own.since
+		o.Previous = own.head.Started
+		o.Rivals = slices.Clone(o.Rivals)
 	} else {
 		w.describePredecessors(ctx, &o)
 	}

@@ -69,7 +69,8 @@ func (s *save) openTargets(ctx context.Context) error {
 	asking.Wait()
 
 	if isReverted.Load() {
-		s.NewLineage, s.Lineage = true, ""
+		s.NewLineage = true
+		s.Lineage = ""
 	}
 	for _, t := range s.targets {
 		if s.NewLineage {
@@ -183,13 +184,15 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 		t.ended = make(chan struct{})
 		uploads.Go(func() {
 			defer close(t.ended)
-			if t.Err = s.keep(ctx, t); t.Err == nil {
+			t.Err = s.keep(ctx, t)
+			if t.Err == nil {
 				return
 			}
 
 			mu.Lock()
 			defer mu.Unlock()
-			if left--; left == 0 && s.file == nil && s.Out == nil {
+			left--
+			if left == 0 && s.file == nil && s.Out == nil {
 				cancel(errNoneLeft)
 			}
 		})
@@ -201,7 +204,9 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 // reserveSpoolSpace returns a context in which uploads leave enough disk space for the spool. A store on the spool's
 // disk must run out of space first, because all other stores depend on the spool.
 func (s *save) behindSpool(ctx context.Context) context.Context {
-	dir, spool, size := cmp.Or(s.SpoolDir, os.TempDir()), s.spool, roomFor(s.Member.Status.DbSize)
+	dir := cmp.Or(s.SpoolDir, os.TempDir())
+	spool := s.spool
+	size := roomFor(s.Member.Status.DbSize)
 	if s.File != "" {
 		dir = filepath.Dir(s.File)
 	}
@@ -278,7 +283,8 @@ func (s *save) keep(ctx context.Context, t *target) (err error) {
 		return fmt.Errorf("commit backup %s: %w", b.ID, err)
 	}
 
-	t.Backup, t.Trusted = b, t.before
+	t.Backup = b
+	t.Trusted = t.before
 	return nil
 }
 
@@ -313,8 +319,9 @@ func (s *sealedReader) Read(p []byte) (int, error) {
 func (c *Catalog) readBack(ctx context.Context, b *Backup, plain snapshotCheck) (Check, error) {
 	quiet := *c
 	quiet.Progress = nil
-	opened, sealed := Check{Name: RungStored, Verdict: Match, Detail: "read back; the decoded data matches the snapshot"},
-		Check{Name: RungStored, Verdict: Match, Detail: "read back without decrypting, SHA-256 matches the upload"}
+
+	opened := Check{Name: RungStored, Verdict: Match, Detail: "read back; the decoded data matches the snapshot"}
+	sealed := Check{Name: RungStored, Verdict: Match, Detail: "read back without decrypting, SHA-256 matches the upload"}
 	if !quiet.CanOpen(b) {
 		return sealed, quiet.CheckStored(ctx, b)
 	}
@@ -369,7 +376,9 @@ func (c *Catalog) putManifest(ctx context.Context, b *Backup, manifest, signatur
 // manifest builds the manifest for one store. The caller fills in the Stored field.
 func (s *save) manifest(t *target) *Manifest {
 	m := newManifest(s.verified.Report)
-	m.ID, m.Missing, m.Origin = s.id, s.Missing, &t.origin
+	m.ID = s.id
+	m.Missing = s.Missing
+	m.Origin = &t.origin
 	if s.Emergency {
 		m.Kind = KindEmergency
 	}
@@ -377,8 +386,10 @@ func (s *save) manifest(t *target) *Manifest {
 	status := s.Member.Status
 	m.Cluster = ClusterRef{Name: t.Catalog.Cluster, ID: fmt.Sprintf("%x", status.Header.ClusterId), Lineage: t.lineage}
 	m.Member = MemberRef{ID: s.Member.IDString(), Name: s.Member.Name, Version: status.Version}
-	m.Started, m.HistorySince = s.started.UTC(), s.since.UTC()
-	m.HashKV.Live, m.HashKV.Reason = s.live.verdict, s.live.detail
+	m.Started = s.started.UTC()
+	m.HistorySince = s.since.UTC()
+	m.HashKV.Live = s.live.verdict
+	m.HashKV.Reason = s.live.detail
 	m.DB = seal.Sum{SHA256: hex.EncodeToString(s.received.digest[:]), Size: s.received.size - dbfile.DigestSize}
 	m.Compression = s.Seal.Format().Compression
 

@@ -59,7 +59,8 @@ func NewSpool(dir string) (*Spool, error) {
 // On a disk that holds etcd's data, NewSpoolFor and later writes fail rather than use the space reserved for etcd. A
 // spool smaller than a sixteenth of the free space is exempt from this rule.
 func NewSpoolFor(ctx context.Context, dir string, size int64) (*Spool, error) {
-	ctx, dir = diskspace.Temporary(ctx), cmp.Or(dir, os.TempDir())
+	ctx = diskspace.Temporary(ctx)
+	dir = cmp.Or(dir, os.TempDir())
 	if err := diskspace.Check(ctx, dir, size, spoolHint); err != nil {
 		return nil, err
 	}
@@ -80,7 +81,8 @@ func spoolInto(ctx context.Context, f *atomicfile.File, dir string) (*Spool, err
 	}
 
 	s := newSpool(os.NewFile(uintptr(fd), f.Name()), fileHint)
-	s.kept, s.meter = f, diskspace.NewMeter(ctx, dir, fileHint)
+	s.kept = f
+	s.meter = diskspace.NewMeter(ctx, dir, fileHint)
 	s.startFlush()
 	return s, nil
 }
@@ -132,7 +134,11 @@ func (s *Spool) reset() error {
 		return err
 	}
 	_, err := s.f.Seek(0, io.SeekStart)
-	s.update(func() { s.size, s.ended, s.err = 0, false, nil })
+	s.update(func() {
+		s.size = 0
+		s.ended = false
+		s.err = nil
+	})
 
 	if s.kept != nil {
 		s.startFlush()
@@ -146,7 +152,8 @@ var errReset = errors.New("the spool was emptied")
 func (s *Spool) End(err error) {
 	s.update(func() {
 		if !s.ended {
-			s.ended, s.err = true, err
+			s.ended = true
+			s.err = err
 		}
 	})
 }
@@ -158,7 +165,8 @@ func (s *Spool) update(change func()) {
 	change()
 	if s.size >= s.wanted || s.ended {
 		close(s.changed)
-		s.changed, s.wanted = make(chan struct{}), math.MaxInt64
+		s.changed = make(chan struct{})
+		s.wanted = math.MaxInt64
 	}
 }
 
@@ -186,7 +194,10 @@ func (s *Spool) Close() error {
 func (s *Spool) wait(ctx context.Context, size int64) error {
 	for {
 		s.mu.Lock()
-		have, ended, err, changed := s.size, s.ended, s.err, s.changed
+		have := s.size
+		ended := s.ended
+		err := s.err
+		changed := s.changed
 		s.wanted = min(s.wanted, size)
 		s.mu.Unlock()
 

@@ -47,7 +47,8 @@ func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, p
 		return nil, streamError(ctx, m, err)
 	}
 
-	sum, out := newTrailed(), &streamed{}
+	sum := newTrailed()
+	out := &streamed{}
 	writer := bufio.NewWriterSize(io.MultiWriter(sum, w), writeSize)
 	var announced int64 // the total size according to the first message
 	for {
@@ -73,7 +74,8 @@ func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, p
 		if out.size == 0 {
 			announced = n + blob.remaining + sha256.Size
 		}
-		if out.size += n; out.size > announced {
+		out.size += n
+		if out.size > announced {
 			return nil, fail.Verificationf("the stream is longer than the %d bytes that the member announced", announced)
 		}
 		progress(out.size, out.size+blob.remaining)

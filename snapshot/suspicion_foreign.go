@@ -10,6 +10,7 @@ func ForeignSuspicion(m, before Manifest) string {
 		return ""
 	}
 
-	m.Cluster.Lineage, before.Cluster.Lineage = "new", "old"
+	m.Cluster.Lineage = "new"
+	before.Cluster.Lineage = "old"
 	return suspicion(&m, &Backup{Manifest: &before}, false)
 }

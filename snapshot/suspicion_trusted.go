@@ -18,7 +18,8 @@ func (c *Catalog) NewestSuspicious(backups []*Backup) *Backup {
 // compares the cluster with this backup. LastTrusted searches all lineages and does not check signatures.
 func (c *Catalog) LastTrusted(ctx context.Context, b *Backup) (*Backup, error) {
 	everything := *c
-	everything.Lineage, everything.VerifyKeys = "", nil
+	everything.Lineage = ""
+	everything.VerifyKeys = nil
 	listed, err := everything.Index(ctx)
 	if err != nil {
 		return nil, err

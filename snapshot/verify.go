@@ -125,9 +125,11 @@ func (v *Verification) add(rung string, err error, passed string, took time.Dura
 	switch {
 	case err == nil:
 	case errors.Is(err, dbfile.ErrNoDigest):
-		check.Verdict, check.Detail = Mismatch, "no digest trailer: the checksum cannot be verified"
+		check.Verdict = Mismatch
+		check.Detail = "no digest trailer: the checksum cannot be verified"
 	case errors.Is(err, dbfile.ErrCorrupt):
-		check.Verdict, check.Detail = Mismatch, err.Error()
+		check.Verdict = Mismatch
+		check.Detail = err.Error()
 	default:
 		return err
 	}

@@ -75,10 +75,10 @@ func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 	}
 
 	if err := errors.Join(damaged...); err != nil {
-		check.Verdict, check.Detail = Mismatch,
-			err.Error()+": find the cause, then manually remove the damaged file from the store. "+
-				"That file is a report, or a marker from a command such as etcdha snapshot hold or etcdha snapshot accept. "+
-				"The other checks show whether the backup itself is intact"
+		check.Verdict = Mismatch
+		check.Detail = err.Error() + ": find the cause, then manually remove the damaged file from the store. " +
+			"That file is a report, or a marker from a command such as etcdha snapshot hold or etcdha snapshot accept. " +
+			"The other checks show whether the backup itself is intact"
 	}
 	return Checks{check}, nil
 }
@@ -135,7 +135,9 @@ func storedCheck(b *Backup, err error, took time.Duration) (Check, error) {
 	check := Check{Name: RungStored, Verdict: Match, Detail: fmt.Sprintf("%d bytes, SHA-256 matches the manifest", b.Stored.Size),
 		Seconds: took.Seconds()}
 	if errors.Is(err, fail.ErrVerification) {
-		check.Verdict, check.Detail, err = Mismatch, err.Error(), nil
+		check.Verdict = Mismatch
+		check.Detail = err.Error()
+		err = nil
 	}
 	return check, err
 }
