@@ -9,38 +9,47 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Several clusters can save under one name: clones, restored copies, and namesakes. Two that have run at the same time are rivals.
-// Three rules keep them apart:
+// Several clusters can save under one name: clones, restored copies, and unrelated clusters. Two clusters that have run at the
+// same time are called rivals. Three rules keep their backups apart:
 //
-//  1. History decides, never an address or a host name. A cluster continues a lineage if its id, raft log and content continue the
-//     newest backup (findOwn). A clone is therefore found only once its content differs.
-//  2. Two lineages compete only while both are being written. Then neither prunes the other, and a restore without a live cluster
-//     asks (contenders). A lineage that has fallen silent is the past (hasEnded). If it is the original, a restore
-//     asks for 30 days (isAwaited).
-//  3. Doubt does not stop a prune. Without a live cluster, it is refused only while two clusters write in turn (choosePruned).
-//     It keeps the last backup before the doubt (beforeMoves).
+//  1. A cluster is identified by its history, never by an address or a host name. It continues a lineage if its id, raft log and
+//     content continue the newest backup (findOwn). A clone is therefore detected only once its content differs.
+//  2. Two lineages compete only while both receive backups (contenders). During that time, neither cluster prunes the other's
+//     backups, and a restore without a live cluster asks the user to choose. An inactive lineage stops competing (hasEnded).
+//     If it belongs to the original cluster, a restore keeps asking for 30 days (mayBeOriginal).
+//  3. Uncertain ownership does not stop a prune. A prune without a live cluster is refused only while two clusters save
+//     alternately (choosePruned). A prune keeps the last backup before each address change (beforeMoves).
 //
-// No rule refuses a backup: a cluster that continues no lineage begins a new one.
+// No rule refuses a backup. A cluster that continues no lineage starts a new lineage.
 
-// Ownership says which backups under a name are those of a cluster. The lineages that it does not name are the cluster's past.
+// Ownership says which of the backups under a cluster name belong to a given cluster. Any lineage that it does not
+// mention is an earlier lineage of that cluster.
 type Ownership struct {
-	Newest *Backup        // the newest ordinary backup that the cluster continues; nil if its next backup begins a lineage
-	Others []OtherCluster // never counted, compared with, or pruned by the rules of this cluster
+	// Newest is the newest ordinary backup that the cluster continues. It is nil if the next backup will start a new lineage.
+	Newest *Backup
 
-	// Lineage is that of Newest, or else the presumed last lineage of the cluster. It may be "".
+	// Others lists the lineages of other clusters. This cluster never counts, compares with or prunes their backups.
+	Others []OtherCluster
+
+	// Lineage is the lineage that the cluster continues, or else its presumed last lineage. It may be "".
 	Lineage string
-	// SharedSince is a time before which no other cluster used the name. It is zero if none ever did.
+
+	// SharedSince is the earliest time at which another cluster may have used the same name. It is zero if the name was
+	// never shared.
 	SharedSince time.Time
-	// IsNewcomer means that the cluster has no lineage, and that no lineage has its id or its data.
+
+	// IsNewcomer is set if the store has lineages, but none matches the cluster's id or data.
 	IsNewcomer bool
-	// NeedsBackup means that only a new backup shows a reader of the store that the cluster runs beside the others.
+
+	// NeedsBackup is set if the store does not yet show that this cluster runs at the same time as the other clusters.
+	// A new backup would record this fact.
 	NeedsBackup bool
 }
 
 // OtherCluster is a lineage of another cluster with the same name.
 type OtherCluster struct {
 	Newest *Backup
-	Ended  bool // it was retired, replaced, or has fallen silent
+	Ended  bool // the lineage was retired or replaced, or no longer receives backups
 }
 
 // IsOther reports whether a lineage belongs to another cluster.
@@ -48,13 +57,14 @@ func (o *Ownership) IsOther(lineage string) bool {
 	return slices.ContainsFunc(o.Others, func(other OtherCluster) bool { return other.Newest.Cluster.Lineage == lineage })
 }
 
-// Whose decides which backups are those of the cluster of a member. known has the backups of all lineages, if the caller has read
-// them; Whose then reads no manifest. If m is nil, the cluster is that of the catalog's lineage, or else of the newest one.
+// Whose determines which backups belong to the cluster of member m. If m is nil, it assumes the cluster that wrote the
+// catalog's lineage, or else the newest lineage. A caller that has already read the backups of all lineages can pass
+// them as known, so that no manifest is read again.
 func (c *Catalog) Whose(ctx context.Context, m *Member, known []*Backup) (*Ownership, error) {
 	return ownershipOf(c.whose(ctx, m, known))
 }
 
-// WhoseLive is [Catalog.Whose] for the cluster of [Catalog.Connect], which need not answer.
+// WhoseLive is like [Catalog.Whose], but gets the member from [Catalog.Connect]. An unreachable cluster is not an error.
 func (c *Catalog) WhoseLive(ctx context.Context, known []*Backup) (*Ownership, error) {
 	return ownershipOf(c.whoseLive(ctx, known))
 }
@@ -91,23 +101,23 @@ func (c *Catalog) whoseLive(ctx context.Context, known []*Backup) (*ownerSearch,
 type ownerSearch struct {
 	Catalog
 	status *pb.StatusResponse // nil without a live cluster
-	member *Member            // nil if only the counters of the status can be compared
-	listed []Listing          // nil: not listed yet; after the decision, without the backups of others
+	member *Member            // nil if only the status is available, so that keys cannot be compared
+	listed []Listing          // nil until the store is listed; decide removes other clusters' backups
 
 	Ownership
-	all      []*line   // oldest first
-	own      *line     // nil with Newest
-	home     *line     // own, or else the presumed last lineage of the cluster; it may be nil
-	latest   []*Backup // see [Catalog.recent]
-	problems []Problem // of those
+	all      []*line   // all lineages, oldest first
+	own      *line     // the lineage that the cluster continues, or nil
+	home     *line     // the lineage that the cluster continues or most likely left; may be nil
+	latest   []*Backup // the result of [Catalog.recentBackups]
+	problems []Problem // the recent backups that could not be read
 	compared map[string]likeness
 }
 
-// whoseStatus decides for a caller that has only the status of its cluster. listed may be nil.
+// searchByStatus determines the ownership for a caller that has the cluster's status, but no Member. listed may be nil.
 func (c *Catalog) whoseStatus(ctx context.Context, s *pb.StatusResponse, listed []Listing) (*ownerSearch, error) {
 	w := &ownerSearch{Catalog: *c, status: s, listed: slices.Clone(listed)}
 	if c.Connect != nil {
-		if cluster, err := c.Connect(ctx); err == nil { // a slow member is not a failure of the store
+		if cluster, err := c.Connect(ctx); err == nil { // ignore the error: a slow member is not a store failure
 			defer cluster.Close()
 			w.member = cluster.Newest()
 		}
@@ -118,6 +128,7 @@ func (c *Catalog) whoseStatus(ctx context.Context, s *pb.StatusResponse, listed 
 func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	assumed := w.Catalog.Lineage
 	w.Catalog.Lineage, w.compared = "", make(map[string]likeness)
+
 	if w.listed == nil {
 		if w.listed, err = w.Index(ctx); err != nil {
 			return err
@@ -126,26 +137,32 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	if w.all, _, err = w.lines(ctx, w.listed); err != nil || len(w.listed) == 0 {
 		return err
 	}
+
 	if w.status == nil {
 		w.assume(assumed)
 		return nil
 	}
+
 	if w.latest, w.problems, err = w.recent(ctx, w.listed, w.status.Header.ClusterId); err != nil {
 		return err
 	}
+
 	w.own = w.findOwn(ctx)
 	if w.own != nil {
 		w.Newest = w.own.head
 	}
+
 	w.findOthers(ctx)
 	if len(w.Others) > 0 {
 		w.listed = slices.DeleteFunc(w.listed, func(l Listing) bool { return w.IsOther(l.Lineage) })
 		w.latest, w.problems, err = w.recent(ctx, w.listed, w.status.Header.ClusterId)
 	}
-	return cmp.Or(err, ctx.Err()) // an interrupted comparison finds no difference
+
+	return cmp.Or(err, ctx.Err()) // a canceled comparison would look as if nothing differed
 }
 
-// assume decides without a live cluster, for a lineage or else the newest one. It leaves Newest nil, since that is a guess.
+// assume sets the ownership without a live cluster. It assumes that the cluster wrote the given lineage, or else the
+// newest lineage. It leaves w.Newest nil, because this is only a guess.
 func (w *ownerSearch) assume(lineage string) {
 	if all := slices.Concat(w.all, w.current(w.all)); len(all) > 0 {
 		w.home = cmp.Or(lineNamed(w.all, lineage), all[len(all)-1])
@@ -153,7 +170,8 @@ func (w *ownerSearch) assume(lineage string) {
 	}
 }
 
-// addOthers adds the rivals of the cluster. If a rival is older than the cluster, the lineages before it are the past of that rival.
+// addOthers adds the lineages for which isRival is true to w.Others. If a rival is older than this cluster, lineages
+// that ended before the rival started are attributed to the rival and added too.
 func (w *ownerSearch) addOthers(isRival func(*line) bool) {
 	var elderBegan time.Time
 	for _, l := range slices.Backward(w.all) {
@@ -168,14 +186,16 @@ func (w *ownerSearch) addOthers(isRival func(*line) bool) {
 		default:
 			continue
 		}
+
 		if w.SharedSince.IsZero() || l.since.Before(w.SharedSince) {
 			w.SharedSince = l.since
 		}
 	}
+
 	if !w.IsOther(w.home.name) {
 		w.Ownership.Lineage = w.home.name
 	}
-	if len(w.Others) == 0 && len(w.home.head.origin().Rivals) > 0 { // their backups were removed
+	if len(w.Others) == 0 && len(w.home.head.origin().Rivals) > 0 { // the name was shared, but the other clusters' backups are gone
 		w.SharedSince = w.home.since
 	}
 }

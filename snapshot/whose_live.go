@@ -22,6 +22,7 @@ func (w *ownerSearch) findOwn(ctx context.Context) *line {
 		}
 		return newest
 	}
+
 	for i, l := range slices.Backward(w.all) {
 		replaces := func(newer *line) bool { return w.hasID(newer) && !w.hasBypassed(ctx, l, newer) }
 		fits := w.hasID(l) && continues(l.head, w.status) && !w.compare(ctx, l.head).differs()
@@ -29,29 +30,33 @@ func (w *ownerSearch) findOwn(ctx context.Context) *line {
 			return l
 		}
 	}
+
 	return nil
 }
 
-// hasBypassed reports whether the cluster has come from a lineage without passing through a newer one with the same id. Counters alone
-// do not show that, because each new cluster outgrows them some day.
+// hasBypassed reports whether the cluster descends directly from lineage l, and not from the newer lineage with the
+// same id. Raft counters alone cannot show this, because any new cluster eventually exceeds the old counters.
 func (w *ownerSearch) hasBypassed(ctx context.Context, l, newer *line) bool {
 	isProven := w.hasLogOf(l.head) && (l.isRival(newer) || w.compare(ctx, l.head).matches())
 	isBetween := func(b *Backup) bool { return b.Started.After(l.head.Started) && w.hasLogOf(b) }
 	return isProven && (w.hasRunSince(ctx, l.head) || w.lastShared(ctx, newer, isBetween) == nil)
 }
 
-// findHome returns the lineage that the cluster has most likely left: the newest with its data, or else with its id, or nil.
+// findPresumed returns the lineage that the cluster has most likely left. This is the newest lineage with matching
+// data, or else the newest with the same cluster id, or nil.
 func (w *ownerSearch) findHome(ctx context.Context) *line {
 	for _, l := range slices.Backward(contenders(w.current(w.all))) {
 		if w.hasDataOf(ctx, l) {
 			return l
 		}
 	}
+
 	for _, l := range slices.Backward(dropUnlessAll(w.all, (*line).isRetired)) {
 		if w.hasID(l) {
 			return l
 		}
 	}
+
 	return nil
 }
 
@@ -59,18 +64,23 @@ func (w *ownerSearch) hasDataOf(ctx context.Context, l *line) bool {
 	return w.status.Header.Revision >= l.head.Revision && w.compare(ctx, l.head).matches()
 }
 
-// findOthers sets the rest of the ownership. A cluster without a lineage has the rivals of its home.
+// findOthers finds the lineages of other clusters and completes w.Ownership. A cluster that continues no lineage
+// inherits the rivals of its presumed last lineage.
 func (w *ownerSearch) findOthers(ctx context.Context) {
 	w.home = w.own
 	if w.own == nil {
 		w.home = w.findHome(ctx)
-	} else if w.own.trusted == nil { // it seems to have lost its data, but the cluster with those data may still run
-		_ = w.addLogs(ctx, w.all, w.own) // the next backup of that cluster shows the same
+	} else if w.own.trusted == nil {
+		// This cluster seems to have lost its data, but another cluster with that data may still be writing a change
+		// log. An error is harmless, because the other cluster's next backup reveals it too.
+		_ = w.addLogs(ctx, w.all, w.own)
 	}
+
 	if w.home == nil {
 		w.IsNewcomer = len(w.all) > 0
 		return
 	}
+
 	w.addOthers(func(l *line) bool {
 		switch {
 		case w.own != nil:
@@ -81,27 +91,32 @@ func (w *ownerSearch) findOthers(ctx context.Context) {
 		mayBeHome := w.hasID(l) && !l.isRetired() && !w.hasDataOf(ctx, w.home)
 		return l.isRival(w.home) && !mayBeHome
 	})
+
 	w.NeedsBackup = slices.ContainsFunc(w.Others, func(other OtherCluster) bool {
 		isShown := slices.Contains(w.home.head.origin().Rivals, other.Newest.Cluster.Lineage) && !w.home.isRetired()
 		return !isShown && !other.Ended
 	})
 }
 
-// isTakenOver reports whether a clone has written the newest backups of the cluster's lineage. The clone cannot know that: it sees only
-// a restart. A cluster whose disk was rolled back also continues an older backup, but did not run meanwhile.
+// isTakenOver reports whether a clone has written the newest backups in this cluster's lineage. The clone cannot detect
+// this itself, because cloning looks like a restart. A disk rollback also leaves a cluster behind the newest backups,
+// but such a cluster was not running separately while they were taken.
 func (w *ownerSearch) isTakenOver(ctx context.Context, l *line) bool {
 	if !w.hasID(l) || w.isRaisedAbove(l.head) {
 		return false
 	}
+
 	common := w.lastShared(ctx, l, w.hasLogOf)
 	switch {
 	case common == nil:
 		return false
-	case w.compare(ctx, l.head).differs(): // a rollback that has caught up looks the same, until the lineage falls silent
+	case w.compare(ctx, l.head).differs():
+		// A rolled-back cluster that has caught up also ends up here, until the old lineage is considered inactive.
 		return true
-	case l.head.RaftTerm == common.RaftTerm: // the writer was never restarted, so it is the original
+	case l.head.RaftTerm == common.RaftTerm: // the cluster that wrote the backups never restarted, so it is not a clone
 		return false
 	}
+
 	ranMeanwhile := common.RaftTerm == w.status.RaftTerm || w.startedBefore(ctx, l)
 	return ranMeanwhile && w.staysBehind(ctx, l.head)
 }
@@ -117,14 +132,15 @@ func (w *ownerSearch) compare(ctx context.Context, b *Backup) likeness {
 	return w.compared[b.prefix]
 }
 
-// hasLogOf reports whether the raft log can have led from a backup to the cluster: each revision takes an entry. A restore begins a
-// new log.
+// hasLogOf reports whether the cluster's raft log can be a continuation of backup b. Each revision since b needs at
+// least one raft entry. A restore starts a new raft log.
 func (w *ownerSearch) hasLogOf(b *Backup) bool {
 	isLater := b.Cluster.ID == w.clusterID() && continues(b, w.status)
 	return isLater && int64(w.status.RaftIndex-b.RaftIndex) >= w.status.Header.Revision-b.Period().Last
 }
 
-// hasRunSince reports whether the cluster has run without a break since a backup. Each start takes an election, and so a new term.
+// hasRunSince reports whether the cluster has run without a restart since backup b. Every restart causes an election,
+// which increases the raft term.
 func (w *ownerSearch) hasRunSince(ctx context.Context, b *Backup) bool {
 	isSameTerm := b.RaftTerm == w.status.RaftTerm && w.hasLogOf(b)
 	return isSameTerm && w.compare(ctx, b).matches()
@@ -138,14 +154,16 @@ func (w *ownerSearch) isRaisedAbove(b *Backup) bool {
 // maxSearched limits the backups of a lineage that lastShared reads.
 const maxSearched = 16
 
-// lastShared returns the newest backup of a lineage that is a candidate, and whose content is in the cluster's history, or nil.
+// lastShared returns the newest backup in l that satisfies isCandidate and matches the live cluster's history, or nil.
 func (w *ownerSearch) lastShared(ctx context.Context, l *line, isCandidate func(*Backup) bool) *Backup {
 	if w.member == nil || len(l.head.origin().Marks) == 0 {
 		return nil
 	}
+
 	listed := slices.DeleteFunc(slices.Clone(w.listed), func(b Listing) bool { return b.Lineage != l.name })
 	slices.SortFunc(listed, func(a, b Listing) int { return cmp.Compare(b.ID, a.ID) })
 	backups, _, _ := w.readManifests(ctx, listed[:min(len(listed), maxSearched)]) // an unreadable backup proves nothing
+
 	for _, b := range slices.Backward(backups) {
 		if isCandidate(b) && w.compare(ctx, b).matches() {
 			return b
@@ -157,20 +175,21 @@ func (w *ownerSearch) lastShared(ctx context.Context, l *line, isCandidate func(
 // startMargin covers the rounding of the start time of a process, and the difference between synchronized clocks.
 const startMargin = 5 * time.Second
 
-// startedBefore reports whether the process of the member is older than the newest backup of a lineage.
+// startedBefore reports whether the member's process started before the newest backup in l.
 func (w *ownerSearch) startedBefore(ctx context.Context, l *line) bool {
 	if w.member == nil || w.member.client == nil {
 		return false
 	}
+
 	ctx, cancel := w.member.short(ctx)
 	defer cancel()
 	started, ok := w.member.config.StartTime(ctx, w.member.Endpoint)
 	return ok && !l.isMisdated && l.head.Started.Sub(started) > startMargin
 }
 
-// staysBehind reports whether the member is still behind a backup after it has caught up with its leader. Its earlier status can be
-// older than the backup, and a member that is cut off misses elections.
+// staysBehind reports whether the member is still behind backup b after catching up with its leader. The cached status
+// is not enough: it may predate the backup, and a partitioned member misses elections.
 func (w *ownerSearch) staysBehind(ctx context.Context, b *Backup) bool {
-	current := *w.member // other stores use the member meanwhile
+	current := *w.member // copy the member, because the goroutines of other stores share it
 	return current.checkCurrent(ctx, 0) == "" && !continues(b, current.Status)
 }

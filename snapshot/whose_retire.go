@@ -9,20 +9,23 @@ import (
 	"strings"
 )
 
-// retireSuffix ends the name of the record that a lineage has ended with this backup. It is stored like [acceptSuffix].
+// retireSuffix is the name suffix of a record that marks a backup as the last of its lineage. The record is stored with
+// the holds.
 const retireSuffix = "-retire.json"
 
 func (l *line) isRetired() bool {
 	return slices.ContainsFunc(l.head.holds, func(key string) bool { return strings.HasSuffix(key, retireSuffix) })
 }
 
-// RetireOthers records that the other clusters with this name are gone or renamed, so that the name means the cluster of b. It returns
-// their lineages. Their backups stay, and a new backup brings its lineage back.
+// RetireOthers records that the other clusters with this name are gone or renamed, so that the name refers to the
+// cluster of b. It returns the retired lineages. Their backups are kept. A new backup in a retired lineage reactivates
+// the lineage.
 func (c *Catalog) RetireOthers(ctx context.Context, b *Backup, h Hold, random io.Reader) (retired []string, _ error) {
 	others, err := c.competitors(ctx, b.Cluster.Lineage)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, l := range others {
 		suffix, err := randomHex(random, 2)
 		if err != nil {
@@ -34,16 +37,18 @@ func (c *Catalog) RetireOthers(ctx context.Context, b *Backup, h Hold, random io
 		}
 		retired = append(retired, l.name)
 	}
+
 	return retired, nil
 }
 
-// competitors returns the lineages that the store or the live cluster shows to be of other clusters, unless they are retired.
+// competitors returns the unretired lineages that belong to other clusters, according to the store or the live cluster.
 func (c *Catalog) competitors(ctx context.Context, lineage string) ([]*line, error) {
 	w, err := c.whose(ctx, nil, nil)
 	own := lineNamed(w.all, lineage)
 	if own == nil || len(w.all) == 1 {
 		return nil, err
 	}
+
 	if err := c.addLogs(ctx, w.all, nil); err != nil {
 		return nil, err
 	}
@@ -51,6 +56,7 @@ func (c *Catalog) competitors(ctx context.Context, lineage string) ([]*line, err
 	if err != nil {
 		return nil, err
 	}
+
 	return slices.DeleteFunc(w.all, func(l *line) bool {
 		isSeenLive := live.Lineage == lineage && live.IsOther(l.name)
 		competes := isSeenLive || l.isRival(own) || l.isUnrelated(own)

@@ -10,31 +10,34 @@ import (
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// This file has what a store shows of its lineages without a live cluster.
+// This file relates lineages to each other using only the store, without a live cluster.
 
-// A line sums up one lineage.
+// A lineageSummary holds the newest backups and the backup times of one lineage.
 type line struct {
 	name        string
 	head        *Backup // the newest ordinary backup
-	trusted     *Backup // the newest trusted one, or nil
+	trusted     *Backup // the newest trusted backup, or nil
 	since, last time.Time
-	starts      []time.Time // of all backups, oldest first
+	starts      []time.Time // the start times of all backups, oldest first
 	listed      []Listing
 	isMisdated  bool
 }
 
-// lines returns the lineages that have a readable ordinary backup, by the date of the newest one. It keeps the manifests that it
-// reads in listed. omitted has the problems of the other lineages.
+// summarizeLineages summarizes each lineage that has a readable ordinary backup, sorted by the date of its newest such
+// backup. For the remaining lineages, it returns the unreadable backups as omitted. It caches the manifests that it
+// reads in listed.
 func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, omitted []Problem, _ error) {
 	byName := make(map[string][]Listing)
 	for _, l := range slices.DeleteFunc(slices.Clone(listed), c.overtaken(listed)) {
 		byName[l.Lineage] = append(byName[l.Lineage], l)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		l := &line{name: name, since: byName[name][0].began(), listed: byName[name]}
 		for _, b := range byName[name] {
 			l.starts = append(l.starts, b.began())
 		}
+
 		problems, err := c.readNewest(ctx, byName[name], func(group []*Backup) (bool, error) {
 			for _, b := range slices.Backward(group) {
 				listed[slices.IndexFunc(listed, func(l Listing) bool { return l.backup.prefix == b.prefix })].backup.Manifest = b.Manifest
@@ -49,21 +52,24 @@ func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, omi
 			omitted = append(omitted, problems...)
 			continue
 		}
-		if previous := l.head.origin().Previous; len(l.starts) == 1 && !previous.IsZero() { // it was pruned
+
+		if previous := l.head.origin().Previous; len(l.starts) == 1 && !previous.IsZero() { // the previous backup was pruned
 			l.starts = slices.Insert(l.starts, 0, previous)
 		}
 		l.isMisdated = c.IsFuture(l.last)
 		all = append(all, l)
 	}
+
 	slices.SortFunc(all, func(a, b *line) int { return byStart(a.head, b.head) })
 	return all, omitted, nil
 }
 
-// add is called with the newest backup first.
+// add updates the summary with b. Backups must be added newest first.
 func (l *line) add(b *Backup) {
 	if l.trusted == nil && b.counts() {
 		l.trusted = b
 	}
+
 	if l.head != nil || b.Kind != KindOrdinary {
 		return
 	}
@@ -73,13 +79,14 @@ func (l *line) add(b *Backup) {
 	}
 }
 
-// addLogs extends the lineages with another cluster id than own to the ends of their change logs. With the same id, the log may be
-// from the same cluster, whose capture had not seen the new lineage yet.
+// addLogs advances each lineage's last write time to the end of its change log. It skips lineages with the same cluster
+// id as own. Their logs may come from this very cluster, written before its capture noticed the new lineage.
 func (c *Catalog) addLogs(ctx context.Context, all []*line, own *line) error {
 	for _, l := range all {
 		if own != nil && l.head.Cluster.ID == own.head.Cluster.ID {
 			continue
 		}
+
 		index, err := (&changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: l.name}).Index(ctx)
 		if err != nil {
 			return err
@@ -88,6 +95,7 @@ func (c *Catalog) addLogs(ctx context.Context, all []*line, own *line) error {
 			l.last = index.End.Until
 		}
 	}
+
 	return nil
 }
 
@@ -96,24 +104,27 @@ func (l *line) wroteDuring(other *line) bool {
 	return !l.isMisdated && l.last.After(other.since) && l.last.After(other.head.origin().Ahead[l.name])
 }
 
-// savedTwiceDuring reports whether l has taken two backups since the other lineage began. A drill or a late save takes one.
+// savedTwiceDuring reports whether l has received at least two backups since the other lineage started. A single backup
+// may be just a recovery drill or a late save.
 func (l *line) savedTwiceDuring(other *line) bool {
 	return l.head.origin().Previous.After(other.since) || len(l.starts) > 1 && l.starts[len(l.starts)-2].After(other.since)
 }
 
-// A lineage has fallen silent when it has missed two backups while another one went on. The lower limit allows for a short
-// outage. The upper limit allows for weekly backups, and for gaps that retention has widened.
+// Bounds on how long a lineage can go without backups before it is considered ended. Within the bounds, a lineage ends
+// when it misses two backups while another lineage continues. The lower bound allows for a short outage. The upper
+// bound allows for weekly backups, and for gaps that pruning has widened.
 const (
 	minSilence = 2 * 24 * time.Hour
 	maxSilence = 8 * 24 * time.Hour
 )
 
-// hasEnded reports whether l no longer competes with another lineage.
+// hasEnded reports whether l is retired, or has received no backups for a long time while the active lineage continued.
 func (l *line) hasEnded(beside *line) bool {
 	return l.isRetired() || beside.last.Sub(l.last) > min(max(2*l.interval(), minSilence), maxSilence)
 }
 
-// interval returns the median of the last three gaps between backups, so that one extra or late backup does not count.
+// interval estimates the time between backups. It uses the median of the last three gaps, so that one extra or late
+// backup has no effect.
 func (l *line) interval() time.Duration {
 	var gaps []time.Duration
 	for i := max(1, len(l.starts)-3); i < len(l.starts); i++ {
@@ -122,6 +133,7 @@ func (l *line) interval() time.Duration {
 	if len(gaps) == 0 {
 		return 0
 	}
+
 	slices.Sort(gaps)
 	return gaps[(len(gaps)-1)/2]
 }
@@ -131,29 +143,32 @@ func (l *line) isRival(other *line) bool {
 	if l.name == other.name || l.splitByLoss(other) {
 		return false
 	}
+
 	isRecorded := slices.Contains(l.head.origin().Rivals, other.name) || slices.Contains(other.head.origin().Rivals, l.name)
 	overlaps := l.wroteDuring(other) && other.wroteDuring(l)
 	return isRecorded || overlaps
 }
 
-// ranBeside is isRival for a lineage whose cluster is known to run now.
+// ranBeside reports whether the cluster of l ran at the same time as the cluster of live, which is known to be running now.
 func (l *line) ranBeside(live *line) bool {
 	ranMeanwhile := l != live && l.wroteDuring(live) && !l.splitByLoss(live)
 	return ranMeanwhile || l.isRival(live)
 }
 
-// IsRivalOf reports whether a backup is known to be of another cluster with the name of own. Each is the newest of its lineage.
+// IsRivalOf reports whether b and own are known to come from different clusters with the same name. Each backup must be
+// the newest in its lineage.
 func (b *Backup) IsRivalOf(own *Backup) bool {
 	theirs, ours := &line{name: b.Cluster.Lineage}, &line{name: own.Cluster.Lineage}
 	theirs.add(b)
 	ours.add(own)
-	if theirs.head == nil || ours.head == nil { // an emergency backup
+
+	if theirs.head == nil || ours.head == nil { // one of the two is an emergency backup
 		return false
 	}
 	return theirs.isRetired() || b.Origin != nil && theirs.isRival(ours)
 }
 
-// isUnrelated reports whether one lineage began beside the other, and not with a restore of it.
+// isUnrelated reports whether one lineage started while the other was in use, without being restored from it.
 func (l *line) isUnrelated(other *line) bool {
 	if l.head.Origin == nil && other.head.Origin == nil {
 		distance := l.head.Revision - other.head.Revision
@@ -162,8 +177,8 @@ func (l *line) isUnrelated(other *line) bool {
 	return slices.Contains(l.head.origin().Unrelated, other.name) || slices.Contains(other.head.origin().Unrelated, l.name)
 }
 
-// splitByLoss reports whether one of two lineages comes from a member of the other cluster that has started on an empty disk. That is a
-// loss of data, and not a second cluster, even while the other members go on.
+// isSplitByLoss reports whether one of the two lineages was written by a member of the other's cluster that restarted
+// on an empty disk. This is treated as data loss and not as a second cluster, even if the other members keep running.
 func (l *line) splitByLoss(other *line) bool {
 	return l.isEmptied(other.head) || other.isEmptied(l.head)
 }
@@ -176,14 +191,14 @@ func (l *line) isEmptied(full *Backup) bool {
 	return l.trusted == nil && (isAlone || isNew)
 }
 
-// current returns the lineages that "latest" can mean.
+// current returns the lineages from which "latest" may select a backup.
 func (c *Catalog) current(all []*line) []*line {
 	all = slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return l.trusted == nil })
 	all = dropUnlessAll(all, (*line).isRetired)
 	return dropUnlessAll(all, func(l *line) bool { return c.IsFarFuture(l.trusted.Started) })
 }
 
-// contenders returns the lineages that still compete with the newest one, followed by the newest one.
+// contenders returns the newest lineage and the lineages that still compete with it, oldest first.
 func contenders(current []*line) []*line {
 	return slices.DeleteFunc(slices.Clone(current), func(l *line) bool {
 		newest := current[len(current)-1]
@@ -199,7 +214,7 @@ func dropUnlessAll(all []*line, drop func(*line) bool) []*line {
 	return all
 }
 
-// askWhich returns the error that leaves the choice among contenders to the user.
+// ambiguityError returns the error that asks the user to choose among the given lineages.
 func (c *Catalog) askWhich(contenders []*line) error {
 	several := &LineagesError{Cluster: c.Cluster, InOneStore: true}
 	for _, l := range contenders {

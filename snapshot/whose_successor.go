@@ -13,13 +13,14 @@ import (
 
 // This file decides whether a cluster that begins a lineage has replaced an earlier cluster.
 
-// CheckName returns a [fail.ErrUsage] if the name of the catalog is taken: it has backups, and the cluster of m has neither written
-// them nor replaced their cluster.
+// CheckName returns [fail.ErrUsage] if another cluster already uses the catalog's cluster name. The name is available
+// if it has no backups, or if the cluster of m wrote them or has replaced their cluster.
 func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
 	w, err := c.whose(ctx, m, nil)
 	if err != nil {
 		return err
 	}
+
 	mayKeep := func(l *line) bool { // a cluster that was rebuilt in place may keep its name
 		isRebuilt := !w.hasID(l) && m.hasAddressOf(l.head.origin())
 		return isRebuilt || w.succeeds(ctx, l)
@@ -27,12 +28,13 @@ func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
 	if len(w.all) == 0 || slices.ContainsFunc(w.all, mayKeep) {
 		return nil
 	}
+
 	b := w.all[len(w.all)-1].head
 	return fail.Usagef("the cluster name %s is already in use in %s: backup %s belongs to another cluster (%s)", c.Cluster, c.Store,
 		b.ID, b.Writer())
 }
 
-// hasAddressOf reports whether the cluster has a client URL of an origin. Each host has its own loopback addresses.
+// hasAddressOf reports whether the member's cluster has any client URL that o records. Loopback URLs match only on the same host.
 func (m *Member) hasAddressOf(o Origin) bool {
 	host, _ := os.Hostname()
 	ours := slices.Concat(slices.Collect(maps.Values(m.clientURLs))...)
@@ -41,11 +43,13 @@ func (m *Member) hasAddressOf(o Origin) bool {
 	})
 }
 
-// describePredecessors records what a new lineage finds in the store. A log that cannot be read does not stop a backup.
+// describePredecessors records in o how a new lineage relates to the existing lineages. It ignores unreadable change
+// logs, which must not prevent a backup.
 func (w *ownerSearch) describePredecessors(ctx context.Context, o *Origin) {
 	if w.home != nil {
 		o.Replaces = w.home.name
 	}
+
 	current := contenders(w.current(w.all))
 	_ = w.addLogs(ctx, current, nil)
 	for _, l := range current {
@@ -53,6 +57,7 @@ func (w *ownerSearch) describePredecessors(ctx context.Context, o *Origin) {
 			o.Unrelated = append(o.Unrelated, l.name)
 		}
 	}
+
 	for _, l := range w.all {
 		if l.last.After(o.Since) {
 			if o.Ahead == nil {
@@ -63,31 +68,34 @@ func (w *ownerSearch) describePredecessors(ctx context.Context, o *Origin) {
 	}
 }
 
-// succeeds reports whether the cluster has replaced that of a lineage: it was restored from it, or created again with its id.
+// isSuccessorOf reports whether the live cluster has replaced the cluster that wrote l. A successor was restored from
+// l, or recreated with the same cluster id.
 func (w *ownerSearch) succeeds(ctx context.Context, l *line) bool {
 	switch like := w.compare(ctx, l.head); {
 	case l == w.own, w.isRaisedAbove(l.head), w.isRestoredFrom(ctx, l):
 		return true
-	case w.hasLogOf(l.head): // a copy of its disk
+	case w.hasLogOf(l.head): // the cluster runs on a copy of the old cluster's disk
 		return !like.differs()
 	case w.hasID(l):
 		return true
-	case len(l.head.origin().Marks) == 0: // any restore counts
+	case len(l.head.origin().Marks) == 0: // there are no keys to compare, so accept any restored cluster
 		return w.status.Header.Revision > int64(w.status.RaftIndex)
 	default:
 		return like.shared > like.foreign
 	}
 }
 
-// isRestoredFrom reports whether the cluster was restored from a lineage without a bump. Each revision takes an entry of the raft log,
-// so the revisions that the log cannot explain come from a snapshot.
+// isRestoredFrom reports whether the cluster was restored from l without a revision bump. Each revision needs a raft
+// entry, so any revisions in excess of the raft index were inherited from a snapshot.
 func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *line) bool {
 	revision := w.status.Header.Revision
 	inherited := revision - int64(w.status.RaftIndex)
-	isCopyOfRestored := w.hasID(l) && l.head.Revision > int64(l.head.RaftIndex) // a clone inherits those revisions too
+	// A clone of a restored cluster also has more revisions than raft entries.
+	isCopyOfRestored := w.hasID(l) && l.head.Revision > int64(l.head.RaftIndex)
 	if inherited <= 0 || isCopyOfRestored {
 		return false
 	}
+
 	isReached := func(b *Backup) bool { return b.Revision <= revision }
 	beginsAtHead := inherited <= l.head.Period().Last && isReached(l.head)
 	like := w.compare(ctx, l.head)
@@ -95,5 +103,6 @@ func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *line) bool {
 	if beginsAtHead && isCompared && !like.differs() {
 		return true
 	}
+
 	return w.lastShared(ctx, l, isReached) != nil
 }
