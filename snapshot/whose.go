@@ -127,14 +127,16 @@ func (c *Catalog) whoseStatus(ctx context.Context, s *pb.StatusResponse, listed 
 
 func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	assumed := w.Catalog.Lineage
-	w.Catalog.Lineage, w.compared = "", make(map[string]likeness)
+	w.Catalog.Lineage = ""
+	w.compared = make(map[string]likeness)
 
 	if w.listed == nil {
 		if w.listed, err = w.Index(ctx); err != nil {
 			return err
 		}
 	}
-	if w.all, _, err = w.lines(ctx, w.listed); err != nil || len(w.listed) == 0 {
+	w.all, _, err = w.lines(ctx, w.listed)
+	if err != nil || len(w.listed) == 0 {
 		return err
 	}
 

@@ -11,7 +11,8 @@ import (
 // candidates returns the lineages among which the user must choose for a restore. These are the competing lineages,
 // plus inactive lineages that may belong to the original of a cloned cluster.
 func (c *Catalog) candidates(ctx context.Context, current []*line) []*line {
-	newest, competing := current[len(current)-1], contenders(current)
+	newest := current[len(current)-1]
+	competing := contenders(current)
 	return slices.DeleteFunc(slices.Clone(current), func(l *line) bool {
 		return !slices.Contains(competing, l) && !c.isAwaited(ctx, l, newest)
 	})

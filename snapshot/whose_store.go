@@ -40,7 +40,8 @@ func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, omi
 
 		problems, err := c.readNewest(ctx, byName[name], func(group []*Backup) (bool, error) {
 			for _, b := range slices.Backward(group) {
-				listed[slices.IndexFunc(listed, func(l Listing) bool { return l.backup.prefix == b.prefix })].backup.Manifest = b.Manifest
+				i := slices.IndexFunc(listed, func(l Listing) bool { return l.backup.prefix == b.prefix })
+				listed[i].backup.Manifest = b.Manifest
 				l.add(b)
 			}
 			return l.trusted != nil, nil
@@ -73,7 +74,8 @@ func (l *line) add(b *Backup) {
 	if l.head != nil || b.Kind != KindOrdinary {
 		return
 	}
-	l.head, l.last = b, b.Started
+	l.head = b
+	l.last = b.Started
 	if b.Origin != nil {
 		l.since = b.Origin.Since
 	}
@@ -158,7 +160,8 @@ func (l *line) ranBeside(live *line) bool {
 // IsRivalOf reports whether b and own are known to come from different clusters with the same name. Each backup must be
 // the newest in its lineage.
 func (b *Backup) IsRivalOf(own *Backup) bool {
-	theirs, ours := &line{name: b.Cluster.Lineage}, &line{name: own.Cluster.Lineage}
+	theirs := &line{name: b.Cluster.Lineage}
+	ours := &line{name: own.Cluster.Lineage}
 	theirs.add(b)
 	ours.add(own)
 

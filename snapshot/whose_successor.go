@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"context"
-	"maps"
 	"os"
 	"slices"
 	"time"
@@ -37,10 +36,21 @@ func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
 // hasAddressOf reports whether the member's cluster has any client URL that o records. Loopback URLs match only on the same host.
 func (m *Member) hasAddressOf(o Origin) bool {
 	host, _ := os.Hostname()
-	ours := slices.Concat(slices.Collect(maps.Values(m.clientURLs))...)
-	return slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(o.ClientURLs))...), func(url string) bool {
+
+	var ours []string
+	for _, urls := range m.clientURLs {
+		ours = append(ours, urls...)
+	}
+
+	isOurs := func(url string) bool {
 		return slices.Contains(ours, url) && (host == o.Host || !slices.ContainsFunc(etcdclient.Hosts(url), etcdclient.IsLoopback))
-	})
+	}
+	for _, urls := range o.ClientURLs {
+		if slices.ContainsFunc(urls, isOurs) {
+			return true
+		}
+	}
+	return false
 }
 
 // describePredecessors records in o how a new lineage relates to the existing lineages. It ignores unreadable change
