@@ -20,7 +20,7 @@ const (
 
 // decodeInPlace is a call option that decodes a snapshot stream into [blob] values without copying. The generated code
 // copies the data twice, which takes a third of the client's processor time.
-var inPlace = grpc.ForceCodecV2(blobCodec{encoding.GetCodecV2(proto.Name)})
+var decodeInPlace = grpc.ForceCodecV2(blobCodec{encoding.GetCodecV2(proto.Name)})
 
 // blob is a decoded SnapshotResponse whose data is still in gRPC's receive buffers.
 type blob struct {
@@ -64,7 +64,7 @@ func (c blobCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	r := data.Reader()
 	defer r.Close()
 	for r.Remaining() > 0 {
-		if err := b.field(r); err != nil {
+		if err := b.decodeField(r); err != nil {
 			return fmt.Errorf("snapshot response: %w", err)
 		}
 	}
@@ -75,7 +75,7 @@ func (c blobCodec) Unmarshal(data mem.BufferSlice, v any) error {
 }
 
 // decodeField decodes the next protobuf field. Every field of a SnapshotResponse is an integer or a byte string.
-func (b *blob) field(r *mem.Reader) error {
+func (b *blob) decodeField(r *mem.Reader) error {
 	tag, err := binary.ReadUvarint(r)
 	if err != nil {
 		return err

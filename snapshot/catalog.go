@@ -107,12 +107,12 @@ func (e *entry) id() string { return path.Base(e.prefix) }
 
 func (e *entry) lineage() string { return path.Base(path.Dir(path.Dir(e.prefix))) }
 
-func (e *entry) committed() bool {
+func (e *entry) isCommitted() bool {
 	return slices.ContainsFunc(e.objects, func(o storage.Object) bool { return o.Key == path.Join(e.prefix, manifestName) })
 }
 
 // keysIn returns the sorted object keys in a subdirectory of the entry.
-func (e *entry) below(dir string) []string {
+func (e *entry) keysIn(dir string) []string {
 	var keys []string
 	for _, o := range e.objects {
 		if path.Dir(o.Key) == path.Join(e.prefix, dir) {
@@ -129,7 +129,7 @@ var ErrForeign = errors.New("found many unrelated objects in the store, but no b
 const maxForeign = 10_000
 
 // isEtcdhaKey reports whether an object key belongs to a backup, a change log or a job. parts is the key split at slashes.
-func isOurs(parts []string) bool {
+func isEtcdhaKey(parts []string) bool {
 	return len(parts) >= 4 && (parts[1] == jobsDir || parts[2] == snapshotsDir || parts[2] == changelog.Dir)
 }
 
@@ -174,7 +174,7 @@ func (c *Catalog) List(ctx context.Context) ([]*Backup, []Problem, error) {
 func (c *Catalog) readAll(ctx context.Context, listed []Listing) ([]*Backup, []Problem, error) {
 	backups, problems, err := c.readManifests(ctx, listed)
 	if err == nil && len(backups) == 0 {
-		err = unavailable(problems)
+		err = unavailableError(problems)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -198,7 +198,7 @@ func (c *Catalog) Clusters(ctx context.Context) ([]string, error) {
 
 		parts := strings.Split(object.Key, "/")
 		switch {
-		case !isOurs(parts):
+		case !isEtcdhaKey(parts):
 			foreign++
 			if foreign > maxForeign {
 				return names, fmt.Errorf("list %s: %w", c.Store, ErrForeign)
@@ -250,7 +250,7 @@ func (c *Catalog) readManifests(ctx context.Context, listed []Listing) ([]*Backu
 //
 // A listing should fail with this error only if no backup was readable. A single object may be unreadable because of a
 // missing permission or a bad disk, and must not hide the other backups.
-func unavailable(problems []Problem) error {
+func unavailableError(problems []Problem) error {
 	for _, p := range problems {
 		if errors.Is(p.Err, storage.ErrUnavailable) {
 			return p.Err
@@ -305,12 +305,12 @@ func (c *Catalog) readSmall(ctx context.Context, key string) ([]byte, error) {
 
 // recordReader supplies the bytes of a record or a manifest to Put. It implements [storage.Lasting], because another
 // etcdha instance may already rely on the object when the writer gives up waiting for the Put.
-type record struct{ *bytes.Reader }
+type recordReader struct{ *bytes.Reader }
 
-func newRecord(data []byte) record { return record{bytes.NewReader(data)} }
+func newRecordReader(data []byte) recordReader { return recordReader{bytes.NewReader(data)} }
 
 // Lasting implements [storage.Lasting].
-func (record) Lasting() {}
+func (recordReader) Lasting() {}
 
 // putRecord stores v as a record and reads it back. A store may acknowledge a write that it has lost, and the loss of a
 // record such as a hold must not go unnoticed.
@@ -320,8 +320,8 @@ func (c *Catalog) putRecord(ctx context.Context, key string, v any) error {
 		return err
 	}
 
-	if err := c.Store.Put(ctx, key, newRecord(data)); err != nil {
+	if err := c.Store.Put(ctx, key, newRecordReader(data)); err != nil {
 		return err
 	}
-	return c.holdsSame(ctx, key, data)
+	return c.checkContent(ctx, key, data)
 }

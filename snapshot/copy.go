@@ -41,19 +41,19 @@ func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o C
 	target := &Catalog{Store: to, Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage, VerifyKeys: c.VerifyKeys, Identities: c.Identities, MayAct: c.MayAct}
 
 	var out Copied
-	there := false
-	again, manifest, err := c.readManifest(ctx, b.prefix)
+	exists := false
+	reread, manifest, err := c.readManifest(ctx, b.prefix)
 	if err == nil {
 		// Check the data against the manifest that was just read, because the destination gets that manifest.
-		b = &Backup{Manifest: again, prefix: b.prefix, reports: b.reports, holds: b.holds}
-		there, err = c.isThere(ctx, b, target, o)
+		b = &Backup{Manifest: reread, prefix: b.prefix, reports: b.reports, holds: b.holds}
+		exists, err = c.existsIn(ctx, b, target, o)
 	}
 
 	switch {
 	case err != nil:
-	case there:
+	case exists:
 		out.Added, out.Damaged, err = c.copyRecords(ctx, b, target)
-	case o.changes(b):
+	case o.needsEncryption(b):
 		out, err = c.copyEncrypted(ctx, b, target, manifest, o)
 	default:
 		out, err = c.copyUnchanged(ctx, b, target, manifest)
@@ -70,22 +70,22 @@ func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o C
 
 // existsIn reports whether the destination already has the backup. Compression and encryption may differ between the
 // stores, after a save to both stores or a copy that encrypted the backup.
-func (c *Catalog) isThere(ctx context.Context, b *Backup, to *Catalog, o CopyOptions) (bool, error) {
-	there, _, err := to.readManifest(ctx, b.prefix)
+func (c *Catalog) existsIn(ctx context.Context, b *Backup, to *Catalog, o CopyOptions) (bool, error) {
+	existing, _, err := to.readManifest(ctx, b.prefix)
 	switch {
 	case errors.Is(err, storage.ErrNotExist):
 		return false, nil
 	case err != nil:
 		return false, err
-	case there.DB != b.DB:
+	case existing.DB != b.DB:
 		return false, fail.Verificationf("another backup with the same id exists in the destination")
-	case o.changes(&Backup{Manifest: there}):
+	case o.needsEncryption(&Backup{Manifest: existing}):
 		return false, fail.WithHint(fail.Unsafef("the backup already exists in the destination, but is not encrypted to the "+
 			"requested recipients"), "copy it to another directory or prefix")
 	}
 
-	err = to.checkPresent(ctx, &Backup{Manifest: there, prefix: b.prefix})
-	if err == nil && b.Files != nil && there.Files != nil && *there.Files == *b.Files {
+	err = to.checkPresent(ctx, &Backup{Manifest: existing, prefix: b.prefix})
+	if err == nil && b.Files != nil && existing.Files != nil && *existing.Files == *b.Files {
 		_, err = to.readFiles(ctx, b)
 		if errors.Is(err, fail.ErrVerification) {
 			err = c.copyFiles(ctx, b, to) // older etcdha versions did not copy the host files
@@ -109,7 +109,7 @@ func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, man
 }
 
 // withLeftoverHint adds a hint to err about how to remove a leftover object that blocks a copy.
-func (c *Catalog) leftThere(err error) error {
+func (c *Catalog) withLeftoverHint(err error) error {
 	return fail.WithHint(err, "this object is left over from a failed copy or save, and is not listed as a backup. For now, copy to "+
 		"another directory or prefix. After a day, and once any Object Lock has expired, remove the object with: etcdha snapshot prune "+
 		"--apply --store %s", text.Quote(c.Store.String()))
@@ -129,7 +129,7 @@ func (c *Catalog) copyData(ctx context.Context, b *Backup, to *Catalog) error {
 	}
 
 	if err := to.CheckStored(ctx, b); err != nil {
-		return to.leftThere(fmt.Errorf("read back: %w", err))
+		return to.withLeftoverHint(fmt.Errorf("read back: %w", err))
 	}
 
 	if err := c.copyFiles(ctx, b, to); err != nil {
@@ -156,22 +156,22 @@ func (c *Catalog) checkPresent(ctx context.Context, b *Backup) error {
 
 // copyRecords copies the reports and holds that the destination lacks. It skips damaged records and describes them in damaged.
 func (c *Catalog) copyRecords(ctx context.Context, b *Backup, to *Catalog) (added int, damaged, err error) {
-	there := make(map[string]bool)
+	existing := make(map[string]bool)
 	for o, err := range to.Store.List(ctx, b.prefix+"/") {
 		if err != nil {
 			return 0, nil, err
 		}
-		there[o.Key] = true
+		existing[o.Key] = true
 	}
 
 	for _, key := range slices.Concat(b.reports, b.holds) {
-		if there[key] {
+		if existing[key] {
 			continue
 		}
 
 		data, err := c.readRecord(ctx, b, key)
 		if err == nil {
-			err = to.putSame(ctx, key, data)
+			err = to.putAndCheck(ctx, key, data)
 		}
 		switch {
 		case errors.Is(err, fail.ErrVerification), errors.Is(err, ErrNewerFormat):
@@ -230,17 +230,17 @@ var errSwept = errors.New("a concurrent prune removed the data during the upload
 
 // putAndCheck stores data under key. An existing object with the same content is not an error. It always reads the
 // object back, because a store may acknowledge a write and still corrupt the data.
-func (c *Catalog) putSame(ctx context.Context, key string, data []byte) error {
-	err := c.Store.Put(ctx, key, newRecord(data))
+func (c *Catalog) putAndCheck(ctx context.Context, key string, data []byte) error {
+	err := c.Store.Put(ctx, key, newRecordReader(data))
 	if err != nil && !errors.Is(err, storage.ErrExist) {
 		return err
 	}
-	return c.holdsSame(ctx, key, data)
+	return c.checkContent(ctx, key, data)
 }
 
-func (c *Catalog) holdsSame(ctx context.Context, key string, data []byte) error {
-	there, err := c.readSmall(ctx, key)
-	if err == nil && !bytes.Equal(there, data) {
+func (c *Catalog) checkContent(ctx context.Context, key string, data []byte) error {
+	stored, err := c.readSmall(ctx, key)
+	if err == nil && !bytes.Equal(stored, data) {
 		err = fail.Verificationf("object %s was read back with different content", key)
 	}
 	return err

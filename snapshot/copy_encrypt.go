@@ -28,7 +28,7 @@ type CopyOptions struct {
 }
 
 // needsEncryption reports whether b must be encrypted or re-encrypted to match o.Recipients.
-func (o *CopyOptions) changes(b *Backup) bool {
+func (o *CopyOptions) needsEncryption(b *Backup) bool {
 	if o.Recipients == nil || b.Encryption == nil {
 		return o.Recipients != nil
 	}
@@ -42,7 +42,7 @@ func (o *CopyOptions) changes(b *Backup) bool {
 // new manifest.
 func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, manifest []byte, o CopyOptions) (out Copied, err error) {
 	if !c.CanOpen(b) {
-		return out, fmt.Errorf("cannot re-encrypt the backup to different recipients: %w", needsIdentity(b, seal.ErrNoIdentity))
+		return out, fmt.Errorf("cannot re-encrypt the backup to different recipients: %w", withIdentityHint(b, seal.ErrNoIdentity))
 	}
 	key, err := c.keyForCopy(ctx, b, manifest, o.SignKey)
 	if err != nil {
@@ -134,9 +134,9 @@ func (c *Catalog) encryptData(ctx context.Context, b *Backup, to *Catalog, copie
 	err = to.Store.Put(ctx, path.Join(copied.prefix, copied.Stored.Name), sealed)
 	switch {
 	case errors.Is(err, storage.ErrExist): // the copy cannot resume, because each encryption yields different bytes
-		return to.leftThere(err)
+		return to.withLeftoverHint(err)
 	case errors.Is(err, seal.ErrNoIdentity):
-		return needsIdentity(b, err)
+		return withIdentityHint(b, err)
 	case err != nil:
 		return err
 	}
@@ -186,7 +186,7 @@ func (c *Catalog) encryptFiles(ctx context.Context, b *Backup, to *Catalog, copi
 
 	copied.Files = new(*b.Files)
 	copied.Files.Sum = reader.Sum()
-	return to.putSame(ctx, path.Join(copied.prefix, filesName), sealed)
+	return to.putAndCheck(ctx, path.Join(copied.prefix, filesName), sealed)
 }
 
 // discard tries to delete the encrypted objects of a failed copy. If they remain, they block the next copy for a day.

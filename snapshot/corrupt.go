@@ -22,11 +22,11 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 		return members, nil
 	}
 
-	right := c.majority(ctx)
+	majority := c.majority(ctx)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if len(right) == 0 {
+	if len(majority) == 0 {
 		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is active, so a member is trusted "+
 			"only if a majority of the voters have the same data as that member. etcdha could not find such a majority"),
 			"compare the members: etcdha member status --hash\nsave the data of one member: etcdha snapshot save FILE --emergency "+
@@ -34,12 +34,12 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 	}
 
 	return slices.DeleteFunc(members, func(m *Member) bool {
-		wrong := !slices.Contains(right, m.ID)
-		if wrong {
+		differs := !slices.Contains(majority, m.ID)
+		if differs {
 			c.log.Warn("member not used", "member", m.String(), "reason",
 				"a CORRUPT alarm is active, and this member's data may differ from the majority")
 		}
-		return wrong
+		return differs
 	}), nil
 }
 
@@ -56,7 +56,7 @@ func (c *Cluster) majority(ctx context.Context) []uint64 {
 
 	voters := 0
 	holders := make(map[content][]uint64)
-	for _, listed := range c.list(ctx) {
+	for _, listed := range c.listMembers(ctx) {
 		if listed.IsLearner {
 			continue
 		}
@@ -72,8 +72,8 @@ func (c *Cluster) majority(ctx context.Context) []uint64 {
 			continue
 		}
 
-		has := content{resp.Hash, hashedRevision(resp), resp.CompactRevision}
-		holders[has] = append(holders[has], m.ID)
+		state := content{resp.Hash, hashedRevision(resp), resp.CompactRevision}
+		holders[state] = append(holders[state], m.ID)
 	}
 
 	for _, ids := range holders {

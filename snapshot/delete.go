@@ -50,7 +50,7 @@ func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Tim
 	if i < 0 || err != nil || lock != "" {
 		return err
 	}
-	if held, err := p.catalog.held(ctx, b); held || err != nil {
+	if held, err := p.catalog.isHeld(ctx, b); held || err != nil {
 		return err
 	}
 

@@ -24,7 +24,7 @@ import (
 // it. See also [Catalog.CacheDir].
 func (c *Catalog) Fetch(ctx context.Context, b *Backup, w io.Writer) error {
 	if !c.CanOpen(b) {
-		return fmt.Errorf("fetch backup %s: %w", b.ID, needsIdentity(b, seal.ErrNoIdentity))
+		return fmt.Errorf("fetch backup %s: %w", b.ID, withIdentityHint(b, seal.ErrNoIdentity))
 	}
 	if c.CacheDir != "" && !b.isPlain() {
 		return c.fetchCached(ctx, b, w)
@@ -80,7 +80,7 @@ func (c *Catalog) decode(ctx context.Context, b *Backup, stored io.Reader, w io.
 	}
 
 	if noIdentity {
-		return fmt.Errorf("fetch backup %s: %w", b.ID, needsIdentity(b, copyErr))
+		return fmt.Errorf("fetch backup %s: %w", b.ID, withIdentityHint(b, copyErr))
 	}
 	if copyErr != nil {
 		return fail.As(fail.ErrVerification, fmt.Errorf("backup %s: %w", b.ID, copyErr))
@@ -109,18 +109,18 @@ func (c *Catalog) copyPlain(ctx context.Context, b *Backup, to *dbcopy.File, fro
 }
 
 // fetchToSpool fetches the plain snapshot of b into an empty spool.
-func (c *Catalog) fill(ctx context.Context, b *Backup, spool *Spool) error {
+func (c *Catalog) fetchToSpool(ctx context.Context, b *Backup, spool *Spool) error {
 	if !b.isPlain() {
 		return c.Fetch(ctx, b, spool)
 	}
 
-	file := spool.hashed(ctx, b.Stored.Size)
+	file := spool.hashingWriter(ctx, b.Stored.Size)
 	defer file.Stop()
 	return spool.explain(c.Fetch(ctx, b, file))
 }
 
 // withIdentityHint adds a hint to err that lists the fingerprints of the keys that can decrypt b.
-func needsIdentity(b *Backup, err error) error {
+func withIdentityHint(b *Backup, err error) error {
 	if b.Encryption == nil {
 		return err
 	}
@@ -200,13 +200,13 @@ func (c *Catalog) openStored(ctx context.Context, b *Backup) (*storedReader, err
 	return &storedReader{io.LimitReader(stored, b.Stored.Size+1), stored}, nil // the extra byte detects an oversized object
 }
 
-func checkStored(b *Backup, is seal.Sum) error {
-	if is == b.Stored.Sum {
+func checkStored(b *Backup, got seal.Sum) error {
+	if got == b.Stored.Sum {
 		return nil
 	}
-	if is.Size > b.Stored.Size { // the real size is unknown, because only one extra byte was read
+	if got.Size > b.Stored.Size { // the real size is unknown, because only one extra byte was read
 		return fail.Verificationf("backup %s: the stored data is larger than the manifest says (%d bytes)", b.ID, b.Stored.Size)
 	}
 	return fail.Verificationf("backup %s: the stored data is %d bytes with SHA-256 %.16s…, but the manifest says %d bytes with %.16s…",
-		b.ID, is.Size, is.SHA256, b.Stored.Size, b.Stored.SHA256)
+		b.ID, got.Size, got.SHA256, b.Stored.Size, b.Stored.SHA256)
 }

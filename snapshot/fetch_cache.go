@@ -16,7 +16,7 @@ import (
 
 // cacheSpaceFactor is the free disk space that caching a db requires, as a multiple of the db size. The cache must
 // leave enough space for a restore and its temporary files.
-const cacheRoom = 5
+const cacheSpaceFactor = 5
 
 // fetchCached implements [Catalog.Fetch] when CacheDir is set. It verifies a cached file against the manifest on every read.
 func (c *Catalog) fetchCached(ctx context.Context, b *Backup, w io.Writer) error {
@@ -49,7 +49,7 @@ func (c *Catalog) fetchCached(ctx context.Context, b *Backup, w io.Writer) error
 // fetchAndCache fetches b into w and, if possible, into the named cache file. It does not sync the file, because the
 // cache need not survive a power cut.
 func (c *Catalog) fetchAndCache(ctx context.Context, b *Backup, w io.Writer, name string) error {
-	if diskspace.Check(diskspace.With(ctx, diskspace.Deferrable), c.CacheDir, cacheRoom*b.DB.Size, spoolHint) != nil {
+	if diskspace.Check(diskspace.With(ctx, diskspace.Deferrable), c.CacheDir, cacheSpaceFactor*b.DB.Size, spoolHint) != nil {
 		return c.fetchStored(ctx, b, w)
 	}
 

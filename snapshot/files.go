@@ -198,7 +198,7 @@ func (f *Files) seal(ctx context.Context, to *seal.Recipients) ([]byte, seal.Sum
 }
 
 // uploadFiles encrypts the host files, if any, and stores them next to the data object.
-func (s *save) keepFiles(ctx context.Context, c *Catalog, b *Backup) error {
+func (s *save) uploadFiles(ctx context.Context, c *Catalog, b *Backup) error {
 	if s.Files == nil {
 		return nil
 	}
@@ -210,7 +210,7 @@ func (s *save) keepFiles(ctx context.Context, c *Catalog, b *Backup) error {
 
 	b.Files = &KeptFiles{StoredObject: StoredObject{Name: filesName, Sum: sum}, Archive: s.Files.sum(), Incomplete: s.Files.incomplete}
 	b.Files.Keys = s.Files.Keys()
-	return c.putSame(ctx, path.Join(b.prefix, b.Files.Name), sealed)
+	return c.putAndCheck(ctx, path.Join(b.prefix, b.Files.Name), sealed)
 }
 
 // checkFilesOptions returns an error if host files are requested without an encrypted backup in a store.
@@ -261,7 +261,7 @@ func (c *Catalog) Files(ctx context.Context, b *Backup) (*Files, error) {
 	defer opened.Close()
 	archive, err := io.ReadAll(io.LimitReader(opened, b.Files.Archive.Size+1))
 	if errors.Is(err, seal.ErrNoIdentity) {
-		return nil, needsIdentity(b, err)
+		return nil, withIdentityHint(b, err)
 	}
 	if err != nil {
 		return nil, err
@@ -300,5 +300,5 @@ func (c *Catalog) copyFiles(ctx context.Context, b *Backup, to *Catalog) error {
 	if err != nil {
 		return err
 	}
-	return to.putSame(ctx, path.Join(b.prefix, b.Files.Name), sealed)
+	return to.putAndCheck(ctx, path.Join(b.prefix, b.Files.Name), sealed)
 }

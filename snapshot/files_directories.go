@@ -65,20 +65,20 @@ func readDirectory(dir string) (HostDirectory, error) {
 	}
 
 	return HostDirectory{
-		Mode: uint32(h.Mode & 0o7777), UID: h.Uid, GID: h.Gid, User: h.Uname, Group: h.Gname, Link: linkBeside(dir, info),
+		Mode: uint32(h.Mode & 0o7777), UID: h.Uid, GID: h.Gid, User: h.Uname, Group: h.Gname, Link: siblingLink(dir, info),
 	}, nil
 }
 
 // siblingLink returns the target's name if dir is a symbolic link to a sibling directory, and "" otherwise. Other links
 // are treated as directories, because they may point to a disk that a new host lacks.
-func linkBeside(dir string, target fs.FileInfo) string {
+func siblingLink(dir string, target fs.FileInfo) string {
 	link, err := os.Readlink(dir)
 	if err != nil {
 		return ""
 	}
 
 	name := filepath.Base(link)
-	if beside, err := os.Lstat(filepath.Join(filepath.Dir(dir), name)); err != nil || !os.SameFile(beside, target) || !isBaseName(name) {
+	if sibling, err := os.Lstat(filepath.Join(filepath.Dir(dir), name)); err != nil || !os.SameFile(sibling, target) || !isBaseName(name) {
 		return ""
 	}
 	return name

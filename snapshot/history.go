@@ -98,13 +98,13 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 
 	hint := "the nearest available revisions: " + strings.Join(nearest, ", ")
 	if before != nil && after == nil {
-		hint = stillLive + ". " + hint
+		hint = liveHistoryHint + ". " + hint
 	}
 	return nil, fail.WithHint(err, "%s", hint)
 }
 
 // liveHistoryHint is the hint for a requested time or revision that is later than the newest backup.
-const stillLive = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. Leave the cluster running. " +
+const liveHistoryHint = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. Leave the cluster running. " +
 	"Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
 
 // ResolveTime finds the first backup that started at or after the given time. If this backup's history lacks that
@@ -127,14 +127,14 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}
 	newest := backups[len(backups)-1]
-	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s", stillLive, newest.ID)
+	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s", liveHistoryHint, newest.ID)
 }
 
 // ResolveSince returns the smallest set of backups that covers the available history since the given time, oldest
 // first. The history may have holes. The set is empty if no backup was taken in that period. ResolveSince also returns
 // the period's unreadable backups. See [Catalog.Resolve] for the live parameter.
 func (c *Catalog) ResolveSince(ctx context.Context, since time.Time, live func(context.Context) *pb.StatusResponse) ([]*Backup, []Problem, error) {
-	line, problems, err := c.Line(ctx, live)
+	backups, problems, err := c.Line(ctx, live)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -144,13 +144,13 @@ func (c *Catalog) ResolveSince(ctx context.Context, since time.Time, live func(c
 		return ok && taken.Before(since.Truncate(time.Second))
 	})
 
-	line = c.withoutOvertaken(line)
-	return cover(slices.DeleteFunc(line, func(b *Backup) bool { return b.Started.Before(since) })), problems, nil
+	backups = c.withoutOvertaken(backups)
+	return minimalCover(slices.DeleteFunc(backups, func(b *Backup) bool { return b.Started.Before(since) })), problems, nil
 }
 
 // minimalCover returns the smallest subset of the backups that still contains all their changes. The input must be
 // sorted by time. A backup contains the state at its first revision and the changes after that revision.
-func cover(all []*Backup) (chosen []*Backup) {
+func minimalCover(all []*Backup) (chosen []*Backup) {
 	known := int64(0) // the last revision of the chosen backups
 	for i := 0; i < len(all); i++ {
 		known = max(known, all[i].Period().First)

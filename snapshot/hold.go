@@ -46,7 +46,7 @@ func (b *Backup) activeHolds() []string {
 }
 
 // isHeld reports whether a prune must treat a backup as held. An unreadable release record does not end a hold.
-func (c *Catalog) held(ctx context.Context, b *Backup) (bool, error) {
+func (c *Catalog) isHeld(ctx context.Context, b *Backup) (bool, error) {
 	if b.Held() {
 		return true, nil
 	}
@@ -119,5 +119,5 @@ func checkHold(b *Backup, key string, data []byte) error {
 	if err := decodeRecord(data, h); err != nil {
 		return fmt.Errorf("hold %s: %w", key, err)
 	}
-	return b.owns(key, h.Backup, h.Name)
+	return b.checkRecordKey(key, h.Backup, h.Name)
 }

@@ -50,8 +50,8 @@ type Host struct {
 // dbOnHost is the db file of a member on this host.
 type dbOnHost struct {
 	datadir.Files
-	guard []string
-	only  bool // if the copy fails, fail the save instead of streaming
+	guard    []string
+	required bool // if the copy fails, fail the save instead of streaming
 }
 
 // Expected reasons for not copying the db file. They are not logged.
@@ -61,7 +61,7 @@ var (
 )
 
 // errOtherMember means that a data directory does not belong to any connected member.
-var errForeign = errors.New("the member is not among the given endpoints")
+var errOtherMember = errors.New("the member is not among the given endpoints")
 
 // ChooseOnHost is like [Cluster.Choose], but prefers a member on this host, so that [Save] can copy its db file. If the
 // file cannot be read, ChooseOnHost logs the reason. It does not log the same reason twice in a row.
@@ -128,15 +128,15 @@ func (c *Cluster) locate(ctx context.Context, h *Host) error {
 			err = errSmall
 		}
 		if err == nil {
-			err = m.checkFiles(ctx, m.client, files)
+			err = m.checkOwnsFiles(ctx, m.client, files)
 		}
 
 		switch {
 		case err == nil:
-			m.onHost = &dbOnHost{Files: files, guard: h.Guard, only: h.From == FromHost}
+			m.onHost = &dbOnHost{Files: files, guard: h.Guard, required: h.From == FromHost}
 			reason = nil
 		case reason == nil: // ignore the error, because another db file can be copied
-		case h.DataDir != "" || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errForeign):
+		case h.DataDir != "" || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errOtherMember):
 			reason = err
 		}
 	}
@@ -153,7 +153,7 @@ func (c *Cluster) owner(files datadir.Files) (*Member, error) {
 
 	m := c.Member(owner.Member)
 	if m == nil || owner.Cluster != c.ID {
-		return nil, fmt.Errorf("%s belongs to member %x of cluster %x: %w", files.DB, owner.Member, owner.Cluster, errForeign)
+		return nil, fmt.Errorf("%s belongs to member %x of cluster %x: %w", files.DB, owner.Member, owner.Cluster, errOtherMember)
 	}
 
 	db, err := os.Open(files.DB)

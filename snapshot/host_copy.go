@@ -17,7 +17,7 @@ import (
 // hostCopy describes a copy of the db file of a member on this host. The copy has the bytes
 // that the member would have streamed, except in free pages.
 type hostCopy struct {
-	streamed
+	streamSummary
 	file  *dbcopy.File // nil until the size is known
 	proof []byte       // the db bytes after headSize, received from the member after the copy
 
@@ -36,8 +36,8 @@ const (
 )
 
 var (
-	errHeldTooLong = fmt.Errorf("the copy took more than %s", holdLimit)
-	errTooSlow     = fmt.Errorf("the disk is too slow to copy the db within %s", holdLimit)
+	errCopyTimeout = fmt.Errorf("the copy took more than %s", pauseLimit)
+	errTooSlow     = fmt.Errorf("the disk is too slow to copy the db within %s", pauseLimit)
 )
 
 const (
@@ -51,38 +51,38 @@ const (
 // fill copies the member's db file to the spool while a paused snapshot keeps the pages unchanged. The copy is valid
 // only if it passes verification and [hostCopy.compare]. The caller must call [hostCopy.stop].
 func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time.Duration, progress func(done, total int64)) error {
-	hashing := ctx // hashing continues after the snapshot is released
-	ctx, cancel := context.WithTimeoutCause(ctx, holdLimit, errHeldTooLong)
+	hashCtx := ctx // hashing continues after the snapshot is released
+	ctx, cancel := context.WithTimeoutCause(ctx, pauseLimit, errCopyTimeout)
 	defer cancel()
 	ctx, giveUp := context.WithCancelCause(ctx)
 	watchdog := time.AfterFunc(stall, func() { giveUp(ErrStalled) })
 	defer watchdog.Stop()
 
-	held, err := m.hold(ctx)
+	paused, err := m.pauseSnapshot(ctx)
 	if err != nil {
 		return err
 	}
-	defer held.release()
+	defer paused.release()
 
 	head := make([]byte, headSize)
-	if _, err := io.ReadFull(held, head); err != nil {
+	if _, err := io.ReadFull(paused, head); err != nil {
 		return streamError(ctx, m, err)
 	}
 
-	size := headSize + held.unread()
+	size := headSize + paused.unread()
 	c.size = size + dbfile.DigestSize
-	c.file = spool.hashed(hashing, c.size)
+	c.file = spool.hashingWriter(hashCtx, c.size)
 	c.file.Tee = c.checksum
 
 	var copied atomic.Int64
 	pace := time.AfterFunc(paceCheck, func() {
-		if size >= largeDB && copied.Load() < size/int64(holdLimit/paceCheck) {
+		if size >= largeDB && copied.Load() < size/int64(pauseLimit/paceCheck) {
 			giveUp(errTooSlow)
 		}
 	})
 	defer pace.Stop()
 
-	err = copyHeld(ctx, c.file, m.onHost.DB, head, size, func(done, _ int64) {
+	err = copyDBFile(ctx, c.file, m.onHost.DB, head, size, func(done, _ int64) {
 		watchdog.Reset(stall)
 		copied.Store(done)
 		progress(done, c.size)
@@ -93,7 +93,7 @@ func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time
 
 	// Prove that the transaction stayed open during the copy, by reading more than the member can have sent while paused.
 	c.proof = make([]byte, maxUnread)
-	if _, err := io.ReadFull(held, c.proof); err != nil {
+	if _, err := io.ReadFull(paused, c.proof); err != nil {
 		return streamError(ctx, m, err)
 	}
 	return nil
@@ -108,7 +108,7 @@ func (c *hostCopy) stop() {
 
 // copyDBFile writes head and the rest of the db file to w. The file must be opened after the snapshot has started,
 // because a defragmentation may replace it until then.
-func copyHeld(ctx context.Context, w io.Writer, name string, head []byte, size int64, progress func(done, total int64)) error {
+func copyDBFile(ctx context.Context, w io.Writer, name string, head []byte, size int64, progress func(done, total int64)) error {
 	db, err := os.Open(name)
 	if err != nil {
 		return err
@@ -128,15 +128,15 @@ func copyHeld(ctx context.Context, w io.Writer, name string, head []byte, size i
 // checkNotOlder returns an error if the newest transaction in the db file is older than the snapshot's transaction.
 // head holds the first bytes of the snapshot.
 func checkNotOlder(db *os.File, head []byte) error {
-	held, err := dbfile.Transaction(bytes.NewReader(head))
+	snapshotTx, err := dbfile.Transaction(bytes.NewReader(head))
 	if err != nil {
 		return err
 	}
 
 	newest, err := dbfile.Transaction(db)
-	if err == nil && newest < held {
+	if err == nil && newest < snapshotTx {
 		err = fmt.Errorf("the db file is an old copy: it ends at transaction %d, but the member had already reached "+
-			"transaction %d when the snapshot began", newest, held)
+			"transaction %d when the snapshot began", newest, snapshotTx)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", db.Name(), err)
@@ -145,7 +145,7 @@ func checkNotOlder(db *os.File, head []byte) error {
 }
 
 // appendTrailer waits until the whole copy is hashed, and appends the digest trailer.
-func (c *hostCopy) seal() (err error) {
+func (c *hostCopy) appendTrailer() (err error) {
 	if c.digest, err = c.file.Digest(); err != nil {
 		return err
 	}

@@ -23,8 +23,8 @@ import (
 // The check sends a request with a random number and looks for the number in the WAL. The request lists the alarms, as
 // `etcdctl endpoint health` does. Every member logs this request and ignores its member id, which carries the number.
 // This works wherever the files are readable: in containers, as an unprivileged user, and over any network.
-func (m *Member) checkFiles(ctx context.Context, client *clientv3.Client, files datadir.Files) error {
-	ctx, cancel := m.short(ctx)
+func (m *Member) checkOwnsFiles(ctx context.Context, client *clientv3.Client, files datadir.Files) error {
+	ctx, cancel := m.withTimeout(ctx)
 	defer cancel()
 
 	listed, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
@@ -55,7 +55,7 @@ func (m *Member) checkFiles(ctx context.Context, client *clientv3.Client, files 
 		}
 
 		if pause > time.Second/2 {
-			return fail.As(errForeign,
+			return fail.As(errOtherMember,
 				fmt.Errorf("cannot confirm that db file %s belongs to member %s: a test request to that member did not appear "+
 					"in the file's WAL. Perhaps another member is writing these files", files.DB, m))
 		}

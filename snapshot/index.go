@@ -25,18 +25,18 @@ type Listing struct {
 // and reads no manifest.
 func (c *Catalog) Index(ctx context.Context) ([]Listing, error) {
 	all, err := c.entries(ctx, c.prefix())
-	return committed(all), err
+	return listingsOf(all), err
 }
 
 // listingsOf returns a Listing for each entry that has a manifest.
-func committed(all []*entry) []Listing {
+func listingsOf(all []*entry) []Listing {
 	var listed []Listing
 	for _, e := range all {
-		if !e.committed() {
+		if !e.isCommitted() {
 			continue
 		}
 
-		l := Listing{ID: e.id(), Lineage: e.lineage(), backup: Backup{prefix: e.prefix, reports: e.below(reportsDir), holds: e.below(holdsDir)}}
+		l := Listing{ID: e.id(), Lineage: e.lineage(), backup: Backup{prefix: e.prefix, reports: e.keysIn(reportsDir), holds: e.keysIn(holdsDir)}}
 		l.objects = e.objects
 		l.Signed = slices.ContainsFunc(e.objects, func(o storage.Object) bool { return path.Base(o.Key) == signatureName })
 		l.Records = len(l.backup.reports) + len(l.backup.holds)
@@ -97,14 +97,14 @@ func (c *Catalog) Read(ctx context.Context, l Listing) (*Backup, error) {
 // Gone reports whether a backup has been removed since it was listed.
 func (c *Catalog) Gone(ctx context.Context, b *Backup) (bool, error) {
 	all, err := c.entries(ctx, b.prefix+"/")
-	return err == nil && (len(all) == 0 || !all[0].committed()), err
+	return err == nil && (len(all) == 0 || !all[0].isCommitted()), err
 }
 
 // LacksObjects reports whether an object named in the manifest is missing or has the wrong size. It lists the backup
 // again, because a listing is not atomic. It returns false if the whole backup has been removed.
 func (c *Catalog) LacksObjects(ctx context.Context, b *Backup) (bool, error) {
 	all, err := c.entries(ctx, b.prefix+"/")
-	listed := committed(all)
+	listed := listingsOf(all)
 	return err == nil && len(listed) > 0 && !listed[0].HasObjectsOf(b.Manifest), err
 }
 
@@ -113,7 +113,7 @@ func (c *Catalog) LacksObjects(ctx context.Context, b *Backup) (bool, error) {
 func (b *Backup) ReportedAt(kinds ...string) time.Time {
 	var newest time.Time
 	for _, key := range b.reports {
-		if at, ok := reportTime(key); ok && ofKind(key, kinds) && at.After(newest) {
+		if at, ok := reportTime(key); ok && isOfKind(key, kinds) && at.After(newest) {
 			newest = at
 		}
 	}

@@ -82,13 +82,13 @@ func (c *Catalog) AddJobRecord(ctx context.Context, r JobRecord, v any) error {
 		return err
 	}
 
-	putErr := c.Store.Put(ctx, c.jobKey(r), newRecord(data))
+	putErr := c.Store.Put(ctx, c.jobKey(r), newRecordReader(data))
 	if putErr == nil {
-		return c.holdsSame(ctx, c.jobKey(r), data)
+		return c.checkContent(ctx, c.jobKey(r), data)
 	}
 
 	// The Put may have succeeded even though its response was lost.
-	if there, err := c.readSmall(ctx, c.jobKey(r)); err == nil && bytes.Equal(there, data) {
+	if stored, err := c.readSmall(ctx, c.jobKey(r)); err == nil && bytes.Equal(stored, data) {
 		return nil
 	}
 	return fmt.Errorf("save the record of job %s for %s: %w", r.Job, r.Slot.UTC().Format(time.RFC3339), putErr)

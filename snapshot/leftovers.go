@@ -34,15 +34,15 @@ func (c *Catalog) leftovers(ctx context.Context, all []*entry, lineage string, n
 	}
 	before := now.Add(-leftoverAge)
 
-	alive := make(map[string]bool)
+	hasBackups := make(map[string]bool)
 	for _, e := range all {
-		alive[e.lineage()] = alive[e.lineage()] || e.committed()
+		hasBackups[e.lineage()] = hasBackups[e.lineage()] || e.isCommitted()
 	}
 
 	var out []storage.Leftover
 	for _, e := range all {
-		since := e.since()
-		if e.committed() || since.After(before) || e.lineage() != lineage && alive[e.lineage()] {
+		since := e.lastModified()
+		if e.isCommitted() || since.After(before) || e.lineage() != lineage && hasBackups[e.lineage()] {
 			continue
 		}
 		if locked, err := c.allLocked(ctx, e.objects...); err != nil {
@@ -120,7 +120,7 @@ func (c *Catalog) leftoverUploads(ctx context.Context, before time.Time) ([]stor
 	all, err := sweeper.Leftovers(ctx, before)
 	return slices.DeleteFunc(all, func(l storage.Leftover) bool {
 		parts := strings.Split(l.Name, "/")
-		ours := isOurs(parts) && parts[0] == c.Cluster
+		ours := isEtcdhaKey(parts) && parts[0] == c.Cluster
 		return !ours && !strings.HasPrefix(l.Name, storage.ProbePrefix)
 	}), err
 }
@@ -134,7 +134,7 @@ func (e *entry) hasData() bool {
 }
 
 // lastModified returns the modification time of the entry's newest object.
-func (e *entry) since() time.Time {
+func (e *entry) lastModified() time.Time {
 	var last time.Time
 	for _, o := range e.objects {
 		if o.Modified.After(last) {
@@ -146,13 +146,13 @@ func (e *entry) since() time.Time {
 
 // removeUncommitted removes an abandoned upload, unless a copy has resumed the upload.
 func (c *Catalog) removeUncommitted(ctx context.Context, prefix string, before time.Time) error {
-	again, err := c.entries(ctx, prefix+"/")
+	current, err := c.entries(ctx, prefix+"/")
 	if err != nil {
 		return err
 	}
 
-	for _, e := range again {
-		if e.committed() || e.since().After(before) {
+	for _, e := range current {
+		if e.isCommitted() || e.lastModified().After(before) {
 			return fmt.Errorf("cannot remove %s: another process is writing to it", prefix)
 		}
 		if err := c.removeObjects(ctx, e); err != nil {
@@ -160,18 +160,18 @@ func (c *Catalog) removeUncommitted(ctx context.Context, prefix string, before t
 		}
 	}
 
-	return c.takeBack(ctx, prefix)
+	return c.removeOrphanedManifest(ctx, prefix)
 }
 
 // removeOrphanedManifest deletes a manifest that a concurrent copy wrote while the prune was deleting the backup's data.
-func (c *Catalog) takeBack(ctx context.Context, prefix string) error {
-	again, err := c.entries(ctx, prefix+"/")
+func (c *Catalog) removeOrphanedManifest(ctx context.Context, prefix string) error {
+	current, err := c.entries(ctx, prefix+"/")
 	if err != nil {
 		return err
 	}
 
-	for _, e := range again {
-		if e.committed() && !e.hasData() {
+	for _, e := range current {
+		if e.isCommitted() && !e.hasData() {
 			return errors.Join(fmt.Errorf("remove %s: %w", prefix, errSwept), c.Store.Delete(ctx, path.Join(prefix, manifestName)))
 		}
 	}

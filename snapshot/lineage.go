@@ -29,16 +29,16 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 		return "", nil
 	}
 
-	all, omitted, err := c.lines(ctx, listed)
+	all, omitted, err := c.summarizeLineages(ctx, listed)
 	if err != nil {
 		return "", err
 	}
-	if err := unavailable(omitted); err != nil { // the right lineage may be one of the unreadable lineages
+	if err := unavailableError(omitted); err != nil { // the right lineage may be one of the unreadable lineages
 		return "", err
 	}
 
-	if s := askLive(ctx, live, all); s != nil {
-		w, err := c.whoseStatus(ctx, s, listed)
+	if s := liveStatus(ctx, live, all); s != nil {
+		w, err := c.searchByStatus(ctx, s, listed)
 		if err != nil {
 			return "", err
 		}
@@ -47,8 +47,8 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 			return c.chooseLineage(ctx, listed, nil)
 		}
 
-		notForeign := slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return w.IsOther(l.name) })
-		ours := c.current(notForeign)
+		withoutOthers := slices.DeleteFunc(slices.Clone(all), func(l *lineageSummary) bool { return w.IsOther(l.name) })
+		ours := c.current(withoutOthers)
 		if w.own != nil && (w.own.trusted != nil || len(ours) == 0) {
 			return w.own.name, nil
 		}
@@ -67,14 +67,14 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 		return "", err
 	}
 	if several := c.candidates(ctx, current); len(several) > 1 {
-		return "", fail.WithHint(c.askWhich(several), "specify a backup id instead of latest; "+lineageHint+
+		return "", fail.WithHint(c.ambiguityError(several), "specify a backup id instead of latest; "+lineageHint+
 			"\nif one cluster has replaced the others, accept its newest backup: etcdha snapshot accept ID")
 	}
 	return newest.name, nil
 }
 
 // liveStatus returns the status of the live cluster, or nil. It queries the cluster only if there are several lineages.
-func askLive(ctx context.Context, live func(context.Context) *pb.StatusResponse, all []*line) *pb.StatusResponse {
+func liveStatus(ctx context.Context, live func(context.Context) *pb.StatusResponse, all []*lineageSummary) *pb.StatusResponse {
 	if live == nil || len(all) < 2 {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (e *LineagesError) Error() string {
 
 // recentBackups reads the backups with the given cluster id, back to the newest trusted, ordinary backup. It returns
 // them oldest first, whatever their kind.
-func (c *Catalog) recent(ctx context.Context, listed []Listing, clusterID uint64) ([]*Backup, []Problem, error) {
+func (c *Catalog) recentBackups(ctx context.Context, listed []Listing, clusterID uint64) ([]*Backup, []Problem, error) {
 	own := slices.DeleteFunc(slices.Clone(listed), func(l Listing) bool { return !strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", clusterID)) })
 	own = slices.DeleteFunc(own, c.overtaken(own))
 
@@ -124,7 +124,7 @@ func (c *Catalog) recent(ctx context.Context, listed []Listing, clusterID uint64
 // suspicious backup has reached half of the trusted revision, only [Catalog.Accept] can make the cluster trusted again.
 //
 // Emergency backups are ignored, because the surviving member may have been behind.
-func continued(recent []*Backup, s *pb.StatusResponse) string {
+func continuedLineage(recent []*Backup, s *pb.StatusResponse) string {
 	trusted, suspicious := lastTrusted(recent), lastSuspicious(recent)
 	if trusted != nil && continues(trusted, s) && (suspicious == nil || suspicious.Revision < trusted.Revision/2) {
 		return trusted.Cluster.Lineage
@@ -151,9 +151,9 @@ func (c *Catalog) SameLife(ctx context.Context, b *Backup, s *pb.StatusResponse)
 // Continued returns the newest ordinary backup in the live cluster's lineage. s is the cluster's status. The result is
 // nil if the next backup will start a new lineage.
 func (c *Catalog) Continued(ctx context.Context, s *pb.StatusResponse) (*Backup, error) {
-	w, err := c.whoseStatus(ctx, s, nil)
+	w, err := c.searchByStatus(ctx, s, nil)
 	if err == nil {
-		err = unavailable(w.problems) // damaged backups are ignored
+		err = unavailableError(w.problems) // damaged backups are ignored
 	}
 	if err != nil {
 		return nil, err

@@ -65,7 +65,7 @@ type strayFilter struct {
 // of an existing record, the file is a stray copy made by an editor or a sync tool. Otherwise it is a renamed record,
 // which verification must see.
 func (f *strayFilter) isStray(key string) bool {
-	if !isOurs(strings.Split(key, "/")) {
+	if !isEtcdhaKey(strings.Split(key, "/")) {
 		return false // callers need to count unrelated objects; see [maxForeign]
 	}
 

@@ -48,7 +48,7 @@ func compareLive(ctx context.Context, m *Member, db *dbfile.File, report *dbfile
 		}
 	}
 	if err != nil {
-		return liveResult{NotComparable, notHashed(m, revision, err)}
+		return liveResult{NotComparable, describeHashError(m, revision, err)}
 	}
 
 	want, known := report.HashKVAt(revision, resp.CompactRevision)
@@ -79,7 +79,7 @@ func hashedRevision(resp *pb.HashKVResponse) int64 {
 	return resp.HashRevision
 }
 
-func notHashed(m *Member, revision int64, err error) string {
+func describeHashError(m *Member, revision int64, err error) string {
 	switch text := err.Error(); {
 	case strings.Contains(text, "required revision has been compacted"):
 		return fmt.Sprintf("revision %d has already been compacted on %s", revision, m)

@@ -51,7 +51,7 @@ func markOf(kv *mvccpb.KeyValue) string {
 // createdKeys returns the newest keys that were created in the key range and revision range of the given marks. It
 // reads at the given revision, where 0 means the current revision. It returns nil if the query is too expensive or
 // fails, because a backup must succeed without marks.
-func (m *Member) created(ctx context.Context, in Marks, revision int64) *pb.RangeResponse {
+func (m *Member) createdKeys(ctx context.Context, in Marks, revision int64) *pb.RangeResponse {
 	r := &pb.RangeRequest{
 		KeysOnly: true, Serializable: true, MinCreateRevision: in.First, MaxCreateRevision: in.Last,
 		SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_DESCEND, Limit: maxMarks, Revision: revision,
@@ -67,7 +67,7 @@ func (m *Member) created(ctx context.Context, in Marks, revision int64) *pb.Rang
 		return nil
 	}
 
-	ctx, cancel := m.short(ctx)
+	ctx, cancel := m.withTimeout(ctx)
 	defer cancel()
 	found, err := pb.NewKVClient(m.client.ActiveConnection()).Range(ctx, r)
 	if err != nil || found.GetHeader().GetMemberId() != m.ID {
@@ -79,7 +79,7 @@ func (m *Member) created(ctx context.Context, in Marks, revision int64) *pb.Rang
 // marks samples the member's most recently created keys in each key range.
 func (m *Member) marks(ctx context.Context) (all []Marks) {
 	for _, of := range []string{marksOfLeases, marksOfAPIServers, marksOfAll} {
-		found := m.created(ctx, Marks{Of: of}, 0)
+		found := m.createdKeys(ctx, Marks{Of: of}, 0)
 		if found == nil { // the member may be hanging, so do not query it again
 			break
 		}
@@ -146,7 +146,7 @@ func (m Marks) contradict(earlier Marks) bool {
 }
 
 // markComparison is the result of comparing a live member's keys with a backup's [Marks].
-type likeness struct {
+type markComparison struct {
 	// shared is the number of sampled live keys that the backup also has. foreign is the number that it lacks.
 	shared, foreign int
 
@@ -156,13 +156,13 @@ type likeness struct {
 
 // differs reports whether the member's history is known to differ from the backup's. If no keys could be compared, the
 // methods differs and matches both return false.
-func (l likeness) differs() bool { return l.foreign > 0 || l.hasOtherChanges }
+func (l markComparison) differs() bool { return l.foreign > 0 || l.hasOtherChanges }
 
-func (l likeness) matches() bool { return l.shared > 0 && !l.differs() }
+func (l markComparison) matches() bool { return l.shared > 0 && !l.differs() }
 
-func (m *Member) compareMarks(ctx context.Context, b *Backup) (l likeness) {
+func (m *Member) compareMarks(ctx context.Context, b *Backup) (l markComparison) {
 	for _, marks := range b.origin().Marks {
-		found := m.created(ctx, marks, 0)
+		found := m.createdKeys(ctx, marks, 0)
 		if found == nil {
 			continue
 		}
@@ -185,6 +185,6 @@ func (m *Member) hasOtherChanges(ctx context.Context, marks Marks) bool {
 	if marks.Modified == 0 {
 		return false
 	}
-	then := m.created(ctx, marks, marks.Last)
-	return then != nil && marks.sumModified(then.Kvs) != marks.Modified
+	atLast := m.createdKeys(ctx, marks, marks.Last)
+	return atLast != nil && marks.sumModified(atLast.Kvs) != marks.Modified
 }

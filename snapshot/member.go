@@ -56,12 +56,12 @@ func (m *Member) maintenance() pb.MaintenanceClient {
 	return pb.NewMaintenanceClient(m.client.ActiveConnection())
 }
 
-func (m *Member) short(ctx context.Context) (context.Context, context.CancelFunc) {
+func (m *Member) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, m.config.CommandTimeout)
 }
 
 func (m *Member) status(ctx context.Context) (*pb.StatusResponse, error) {
-	ctx, cancel := m.short(ctx)
+	ctx, cancel := m.withTimeout(ctx)
 	defer cancel()
 
 	s, err := m.maintenance().Status(ctx, &pb.StatusRequest{})
@@ -143,7 +143,7 @@ func Connect(ctx context.Context, config EtcdConfig, log *slog.Logger) (*Cluster
 		return nil, err
 	}
 
-	c.learnNames(ctx)
+	c.loadNames(ctx)
 	return c, nil
 }
 
@@ -154,9 +154,9 @@ func connect(ctx context.Context, config etcdclient.Config, endpoint string) (*M
 	}
 
 	m := &Member{Endpoint: endpoint, client: client, config: config}
-	ctx, cancel := m.short(ctx)
+	ctx, cancel := m.withTimeout(ctx)
 	defer cancel()
-	if m.removed(ctx) {
+	if m.isRemoved(ctx) {
 		err = fail.WithHint(fmt.Errorf("%s: this member was removed from the cluster", endpoint),
 			"specify the client URLs of the cluster's current members")
 	} else {
@@ -173,23 +173,23 @@ func connect(ctx context.Context, config etcdclient.Config, endpoint string) (*M
 
 // reconnect replaces the connection. If the member has restarted, the first request on the old connection can fail.
 func (m *Member) reconnect(ctx context.Context) error {
-	again, err := connect(ctx, m.config, m.Endpoint)
+	fresh, err := connect(ctx, m.config, m.Endpoint)
 	if err != nil {
 		return err
 	}
-	if again.ID != m.ID {
-		_ = again.client.Close()
-		return fmt.Errorf("%s: this endpoint now reaches member %s instead of member %s", m.Endpoint, again.IDString(), m.IDString())
+	if fresh.ID != m.ID {
+		_ = fresh.client.Close()
+		return fmt.Errorf("%s: this endpoint now reaches member %s instead of member %s", m.Endpoint, fresh.IDString(), m.IDString())
 	}
 
 	_ = m.client.Close() // no request is in flight
-	m.client = again.client
+	m.client = fresh.client
 	return nil
 }
 
-// removed reports whether the member is no longer in its own member list. Such a member still answers for
+// isRemoved reports whether the member is no longer in its own member list. Such a member still answers for
 // a second, and panics if it is asked for its status.
-func (m *Member) removed(ctx context.Context) bool {
+func (m *Member) isRemoved(ctx context.Context) bool {
 	resp, err := pb.NewClusterClient(m.client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	id := resp.GetHeader().GetMemberId() // a proxy reports member id 0
 	return err == nil && id != 0 && !slices.ContainsFunc(resp.Members, func(listed *pb.Member) bool { return listed.ID == id })
@@ -207,9 +207,9 @@ func (c *Cluster) checkOneCluster() error {
 }
 
 // listMembers returns the member list from the first member that responds, or nil. It does not need quorum.
-func (c *Cluster) list(ctx context.Context) []*pb.Member {
+func (c *Cluster) listMembers(ctx context.Context) []*pb.Member {
 	for _, m := range c.Members {
-		ctx, cancel := m.short(ctx)
+		ctx, cancel := m.withTimeout(ctx)
 		resp, err := m.client.MemberList(ctx, clientv3.WithSerializable())
 		cancel()
 		if err == nil {
@@ -220,9 +220,9 @@ func (c *Cluster) list(ctx context.Context) []*pb.Member {
 }
 
 // loadNames sets the members' names and client URLs. It ignores errors, because a backup must succeed without this information.
-func (c *Cluster) learnNames(ctx context.Context) {
+func (c *Cluster) loadNames(ctx context.Context) {
 	urls := make(map[string][]string)
-	for _, listed := range c.list(ctx) {
+	for _, listed := range c.listMembers(ctx) {
 		if len(listed.ClientURLs) > 0 {
 			urls[fmt.Sprintf("%x", listed.ID)] = listed.ClientURLs
 		}
@@ -238,8 +238,8 @@ func (c *Cluster) learnNames(ctx context.Context) {
 
 // Discover connects to the members that are not among the endpoints, using the client URLs in the member list. It
 // returns the names of the members that do not respond.
-func (c *Cluster) Discover(ctx context.Context) (silent []string) {
-	for _, listed := range c.list(ctx) {
+func (c *Cluster) Discover(ctx context.Context) (unreachable []string) {
+	for _, listed := range c.listMembers(ctx) {
 		known := slices.ContainsFunc(c.Members, func(m *Member) bool { return m.ID == listed.ID })
 		if known {
 			continue
@@ -260,17 +260,17 @@ func (c *Cluster) Discover(ctx context.Context) (silent []string) {
 		}
 
 		if !known {
-			silent = append(silent, fmt.Sprintf("%s (%x)", listed.Name, listed.ID))
+			unreachable = append(unreachable, fmt.Sprintf("%s (%x)", listed.Name, listed.ID))
 		}
 	}
 
-	return silent
+	return unreachable
 }
 
 // Shares reports whether the cluster has a member id in common with a snapshot's member list. Ids are derived from
 // names, URLs and the cluster token, so a different cluster has different ids.
 func (c *Cluster) Shares(ctx context.Context, members []dbfile.Member) bool {
-	return slices.ContainsFunc(c.list(ctx), func(listed *pb.Member) bool {
+	return slices.ContainsFunc(c.listMembers(ctx), func(listed *pb.Member) bool {
 		return slices.ContainsFunc(members, func(m dbfile.Member) bool { return m.ID == listed.ID })
 	})
 }
@@ -385,7 +385,7 @@ func (m *Member) checkCurrent(ctx context.Context, committed uint64) string {
 		return "has no leader"
 	}
 
-	readCtx, cancel := m.short(ctx)
+	readCtx, cancel := m.withTimeout(ctx)
 	defer cancel()
 	_, err := m.client.Get(readCtx, "\x00", clientv3.WithCountOnly())
 	if err != nil && !strings.Contains(err.Error(), "permission denied") { // etcd checks permissions after it has caught up

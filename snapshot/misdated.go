@@ -74,23 +74,23 @@ func (c *Catalog) splitMisdated(listed []Listing, lineage string) (dated, misdat
 }
 
 // withoutOvertaken removes the misdated backups from the backups of one lineage, so that date order matches revision order.
-func (c *Catalog) withoutOvertaken(line []*Backup) []*Backup {
+func (c *Catalog) withoutOvertaken(backups []*Backup) []*Backup {
 	var listed []Listing
-	for _, b := range line {
+	for _, b := range backups {
 		listed = append(listed, Listing{ID: b.ID})
 	}
 
 	isOvertaken := c.overtaken(listed)
-	return slices.DeleteFunc(line, func(b *Backup) bool { return isOvertaken(Listing{ID: b.ID}) })
+	return slices.DeleteFunc(backups, func(b *Backup) bool { return isOvertaken(Listing{ID: b.ID}) })
 }
 
 // warnOfClock logs a warning if a stored backup is dated later than the new backup. It is unknown which clock is wrong.
 func (s *save) warnOfClock(t *target) {
-	if t.Err != nil || len(t.whose.listed) == 0 {
+	if t.Err != nil || len(t.search.listed) == 0 {
 		return
 	}
 
-	last := slices.MaxFunc(t.whose.listed, func(a, b Listing) int { return a.began().Compare(b.began()) })
+	last := slices.MaxFunc(t.search.listed, func(a, b Listing) int { return a.began().Compare(b.began()) })
 	if last.began().After(s.Now().Add(usualSkew)) {
 		s.Log.Warn("a stored backup is dated after this host's clock, so 'latest' may select that backup instead of the new one",
 			"store", t.Catalog.Store.String(), "id", last.ID, "now", s.started.UTC().Format(time.RFC3339),

@@ -14,7 +14,7 @@ import (
 // last backup before a move, and a restore mentions that backup.
 
 // originalGracePeriod is how long a machine that has stopped saving backups may still be the production machine.
-const maxDoubt = 30 * 24 * time.Hour
+const originalGracePeriod = 30 * 24 * time.Hour
 
 // placement says whether two backups come from the same machines, judging by the members' addresses.
 type placement int
@@ -83,7 +83,7 @@ func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup
 			nextSuspicious = b
 		}
 
-		if later != nil && b.HasOtherAddresses(later.Manifest) && now.Sub(b.Started) <= maxDoubt {
+		if later != nil && b.HasOtherAddresses(later.Manifest) && now.Sub(b.Started) <= originalGracePeriod {
 			last = append(last, b)
 		}
 	}
@@ -122,7 +122,7 @@ func neededForMoves(lineage []*Backup, next *Backup, now time.Time) (needed []*B
 func (c *Catalog) BeforeMoves(ctx context.Context, listed []Listing, b *Backup) (last []*Backup) {
 	recent := make(map[string][]Listing)
 	for _, l := range listed {
-		if b.Started.Sub(l.began()) <= maxDoubt {
+		if b.Started.Sub(l.began()) <= originalGracePeriod {
 			recent[l.Lineage] = append(recent[l.Lineage], l)
 		}
 	}

@@ -43,23 +43,23 @@ type Found struct {
 }
 
 // searchFilter restricts the search for the newest backup.
-type wanted struct {
+type searchFilter struct {
 	lineage   string // "" matches any lineage
 	rehearsed bool
 }
 
 // newest finds the latest backup that is ordinary, trusted and not misdated. It stops reading manifests once it has a match.
-func (c *Catalog) newest(ctx context.Context, listed []Listing, w wanted) (found Found, _ error) {
+func (c *Catalog) newest(ctx context.Context, listed []Listing, w searchFilter) (found Found, _ error) {
 	listed, misdated := c.splitMisdated(listed, w.lineage)
 	for _, l := range misdated {
-		found.pass(l, nil, ErrMisdated)
+		found.skip(l, nil, ErrMisdated)
 	}
 
 	problems, err := c.readNewest(ctx, listed, func(group []*Backup) (bool, error) {
 		for _, b := range slices.Backward(group) {
 			if reason := w.check(b); reason != nil {
-				found.pass(listingOf(listed, b.Cluster.Lineage, b.ID), b, reason)
-			} else if ok, err := c.isProven(ctx, b, w); err != nil {
+				found.skip(listingOf(listed, b.Cluster.Lineage, b.ID), b, reason)
+			} else if ok, err := c.meetsRehearsal(ctx, b, w); err != nil {
 				return false, err
 			} else if ok {
 				found.Backup = b
@@ -71,18 +71,18 @@ func (c *Catalog) newest(ctx context.Context, listed []Listing, w wanted) (found
 
 	found.problems = problems
 	for _, p := range problems {
-		found.passUnreadable(listingOf(listed, p.Lineage, p.ID), p.Err)
+		found.skipUnreadable(listingOf(listed, p.Lineage, p.ID), p.Err)
 	}
 	slices.SortStableFunc(found.Passed, func(a, b Passed) int { return b.Listing.began().Compare(a.Listing.began()) })
 
 	if err == nil && found.Backup == nil {
-		err = unavailable(problems)
+		err = unavailableError(problems)
 	}
 	return found, err
 }
 
 // check returns why the search must skip b, or nil. A skipped backup can still be selected by its id.
-func (w wanted) check(b *Backup) error {
+func (w searchFilter) check(b *Backup) error {
 	switch {
 	case b.Kind != KindOrdinary:
 		return fmt.Errorf("is not an ordinary backup (kind: %s)", b.Kind)
@@ -95,7 +95,7 @@ func (w wanted) check(b *Backup) error {
 }
 
 // meetsRehearsal reports whether the latest rehearsal of b has passed. It returns true if the filter requires no rehearsal.
-func (c *Catalog) isProven(ctx context.Context, b *Backup, w wanted) (bool, error) {
+func (c *Catalog) meetsRehearsal(ctx context.Context, b *Backup, w searchFilter) (bool, error) {
 	if !w.rehearsed {
 		return true, nil
 	}
@@ -107,12 +107,12 @@ func listingOf(listed []Listing, lineage, id string) Listing {
 	return listed[slices.IndexFunc(listed, func(l Listing) bool { return l.ID == id && l.Lineage == lineage })]
 }
 
-func (f *Found) pass(l Listing, b *Backup, reason error) {
+func (f *Found) skip(l Listing, b *Backup, reason error) {
 	f.Passed = append(f.Passed, Passed{l, b, fmt.Errorf("backup %s %w", l.ID, reason)})
 }
 
-// passUnreadable records an unreadable backup, unless it is older than f.Backup.
-func (f *Found) passUnreadable(l Listing, err error) {
+// skipUnreadable records an unreadable backup, unless it is older than f.Backup.
+func (f *Found) skipUnreadable(l Listing, err error) {
 	began, isNewer := l.Began()
 	if b := f.Backup; isNewer && b != nil {
 		isSameSecond := began.Equal(b.Started.Truncate(time.Second))
@@ -122,7 +122,7 @@ func (f *Found) passUnreadable(l Listing, err error) {
 		return
 	}
 
-	f.pass(l, nil, fmt.Errorf("%w: %w", ErrUnreadable, err))
+	f.skip(l, nil, fmt.Errorf("%w: %w", ErrUnreadable, err))
 	doubt := fmt.Errorf("the newest backup, %s, cannot be read: %w", l.ID, err)
 	f.Doubt = cmp.Or(f.Doubt, fail.WithHint(doubt, "to use an older backup, specify its id"))
 }

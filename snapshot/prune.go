@@ -100,7 +100,7 @@ func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.
 	if err != nil {
 		return nil, err
 	}
-	backups, problems, err := everything.readAll(ctx, committed(all))
+	backups, problems, err := everything.readAll(ctx, listingsOf(all))
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.
 // choosePruned sets p.Lineage to the live cluster's lineage, or else to the newest lineage. It also records whether
 // other clusters share the name.
 func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Backup, now time.Time) error {
-	w, err := c.whoseLive(ctx, backups)
+	w, err := c.searchLive(ctx, backups)
 	if err != nil {
 		return err
 	}
@@ -140,11 +140,11 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	if w.own != nil {
 		backups = []*Backup{w.own.head}
 		problems = slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return w.IsOther(p.Lineage) })
-		p.IsPast = slices.ContainsFunc(w.all, func(l *line) bool { return !l.isMisdated && w.own.hasEnded(l) })
+		p.IsPast = slices.ContainsFunc(w.all, func(l *lineageSummary) bool { return !l.isMisdated && w.own.hasEnded(l) })
 	}
 
 	p.Lineage, err = newestLineage(backups, problems, now)
-	pruned := lineNamed(w.all, p.Lineage)
+	pruned := findLineage(w.all, p.Lineage)
 	if pruned == nil {
 		return err
 	}
@@ -156,12 +156,12 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 
 	for _, l := range w.all {
 		isRival := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned)
-		goesOn := !l.hasEnded(pruned)
-		if competes := isRival && (goesOn || c.isAwaited(ctx, l, pruned)); !competes {
+		isActive := !l.hasEnded(pruned)
+		if competes := isRival && (isActive || c.mayBeOriginal(ctx, l, pruned)); !competes {
 			continue
 		}
 
-		mayBeOurs := w.own == nil && goesOn // the retention rules may be meant for the cluster of l
+		mayBeOurs := w.own == nil && isActive // the retention rules may be meant for the cluster of l
 		if mayBeOurs && l.savedTwiceDuring(pruned) {
 			return fail.WithHint(fmt.Errorf("cannot tell which cluster's backups to prune: several clusters use the name %s", c.Cluster),
 				"connect to your cluster with the flags of snapshot save, or select its lineage:\n"+
@@ -334,12 +334,12 @@ func reliedOn(plan []retention.Decision, now time.Time) map[string][]string {
 	var removed []string
 	before := make(map[string]string)
 	for _, d := range plan { // newest first
-		counts := !d.Emergency && d.Verified != retention.Failed && d.Rehearsed != retention.Failed && !d.Started.After(now)
+		isEligible := !d.Emergency && d.Verified != retention.Failed && d.Rehearsed != retention.Failed && !d.Started.After(now)
 		switch {
 		case !d.Keep:
 			removed = append(removed, d.ID)
 			before[d.ID] = newer
-		case counts:
+		case isEligible:
 			newest = cmp.Or(newest, d.ID)
 			newer = d.ID
 			if d.Verified == retention.Passed {

@@ -17,13 +17,13 @@ func (c *Catalog) retentionInputs(ctx context.Context, backups []*Backup) (input
 	inputs = make([]retention.Backup, len(backups))
 	problems = make([]error, len(backups))
 
-	group, reading := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelReads)
 	for i, b := range backups {
 		group.Go(func() (err error) {
 			defer fail.Catch(&err)
 
-			in, err := c.retentionInput(reading, b)
+			in, err := c.retentionInput(groupCtx, b)
 			if errors.Is(err, fail.ErrVerification) || errors.Is(err, ErrNewerFormat) {
 				problems[i] = err
 				err = nil
@@ -46,7 +46,7 @@ func (c *Catalog) retentionInput(ctx context.Context, b *Backup) (retention.Back
 	}
 
 	var err error
-	if in.Held, err = c.held(ctx, b); err != nil {
+	if in.Held, err = c.isHeld(ctx, b); err != nil {
 		return in, err
 	}
 	if in.Verified, err = c.proof(ctx, b, ReportVerification, ReportRehearsal); err != nil {
@@ -67,7 +67,7 @@ func (c *Catalog) proof(ctx context.Context, b *Backup, kinds ...string) (retent
 		return retention.Unproven, err
 	case !r.Sound():
 		return retention.Failed, nil
-	case r.deep():
+	case r.isFull():
 		return retention.Passed, nil
 	}
 	return retention.Unproven, nil

@@ -131,7 +131,7 @@ func (c *Catalog) checkAllRemovable(ctx context.Context, own []*Backup) error {
 	for _, e := range entries {
 		if i := slices.IndexFunc(own, func(b *Backup) bool { return b.prefix == e.prefix }); i >= 0 {
 			err = c.checkRemoval(ctx, own[i], e)
-		} else if e.committed() {
+		} else if e.isCommitted() {
 			err = fmt.Errorf("%w: %s is new", ErrChanged, e.id())
 		}
 		if err != nil {
@@ -145,7 +145,7 @@ func (c *Catalog) checkAllRemovable(ctx context.Context, own []*Backup) error {
 func newestProven(plan []retention.Decision, byID map[string]*Backup, now time.Time) *Backup {
 	for _, d := range plan { // newest first
 		isProven := d.Verified == retention.Passed && d.Rehearsed != retention.Failed
-		if isProven && byID[d.ID].counts() && !d.Started.After(now) {
+		if isProven && byID[d.ID].canBeLatest() && !d.Started.After(now) {
 			return byID[d.ID]
 		}
 	}

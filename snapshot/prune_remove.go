@@ -37,10 +37,10 @@ type ApplyOptions struct {
 // another policy, and takes linear instead of quadratic time.
 func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 	var refused error
-	var asking sync.Mutex
+	var mu sync.Mutex
 	mayAct := func() error {
-		asking.Lock()
-		defer asking.Unlock()
+		mu.Lock()
+		defer mu.Unlock()
 		if o.MayAct != nil && refused == nil {
 			refused = o.MayAct()
 		}
@@ -48,7 +48,7 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 	}
 
 	var failed []error
-	done := func(name string, err error) (goOn bool) {
+	done := func(name string, err error) (proceed bool) {
 		if o.Done != nil {
 			o.Done(name, err)
 		}
@@ -80,19 +80,19 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 		}
 	}
 
-	for together := range slices.Chunk(remove, removedTogether) {
+	for batch := range slices.Chunk(remove, removalBatchSize) {
 		var errs []error
-		errs, stale = p.removeTogether(ctx, together, stale, mayAct)
+		errs, stale = p.removeBatch(ctx, batch, stale, mayAct)
 
-		goOn := true
-		for i, d := range together {
+		proceed := true
+		for i, d := range batch {
 			err := errs[i]
 			if err != nil {
 				err = fmt.Errorf("remove backup %s: %w", d.Backup.ID, err)
 			}
-			goOn = done(d.Backup.ID, err) && goOn
+			proceed = done(d.Backup.ID, err) && proceed
 		}
-		if !goOn {
+		if !proceed {
 			return errors.Join(failed...)
 		}
 	}
@@ -118,15 +118,15 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 }
 
 // removalBatchSize is the number of backups that are removed concurrently. Each removal takes about ten sequential requests.
-const removedTogether = 16
+const removalBatchSize = 16
 
 // removeBatch removes backups concurrently and returns one error per backup. If stale is not nil, the plan is out of
 // date and nothing is removed. The second result is the value of stale for the next batch.
-func (p *PrunePlan) removeTogether(ctx context.Context, together []PruneDecision, stale error, mayAct func() error) (errs []error, _ error) {
-	errs = make([]error, len(together))
-	outdated := make([]error, len(together))
+func (p *PrunePlan) removeBatch(ctx context.Context, batch []PruneDecision, stale error, mayAct func() error) (errs []error, _ error) {
+	errs = make([]error, len(batch))
+	outdated := make([]error, len(batch))
 	var removing fail.Group
-	for i, d := range together {
+	for i, d := range batch {
 		if stale != nil {
 			errs[i] = stale
 			continue
@@ -215,19 +215,19 @@ func (p *PrunePlan) remove(ctx context.Context, b *Backup, mayAct func() error) 
 }
 
 // withRecords returns a copy of b with the reports and holds that e lists.
-func (b *Backup) now(e *entry) *Backup {
-	return &Backup{Manifest: b.Manifest, prefix: b.prefix, reports: e.below(reportsDir), holds: e.below(holdsDir)}
+func (b *Backup) withRecords(e *entry) *Backup {
+	return &Backup{Manifest: b.Manifest, prefix: b.prefix, reports: e.keysIn(reportsDir), holds: e.keysIn(holdsDir)}
 }
 
 // checkRemoval returns an error unless b can still be removed.
 func (c *Catalog) checkRemoval(ctx context.Context, b *Backup, e *entry) error {
-	now := b.now(e)
+	current := b.withRecords(e)
 	lock, err := c.Locked(ctx, b)
 	if err != nil {
 		return err
 	}
 
-	held, err := c.held(ctx, now)
+	held, err := c.isHeld(ctx, current)
 	switch {
 	case err != nil:
 		return err
@@ -235,26 +235,26 @@ func (c *Catalog) checkRemoval(ctx context.Context, b *Backup, e *entry) error {
 		return fmt.Errorf("%w: locked, %s", ErrChanged, lock)
 	case held:
 		return fmt.Errorf("%w: held", ErrChanged)
-	case b.Trusted() != now.Trusted():
+	case b.Trusted() != current.Trusted():
 		return fmt.Errorf("%w: accepted", ErrChanged)
-	case newReports(b, now):
+	case hasNewReports(b, current):
 		return fmt.Errorf("%w: verified or rehearsed", ErrChanged)
 	}
 	return nil
 }
 
-func newReports(b, now *Backup) bool {
-	return slices.ContainsFunc(now.reports, func(key string) bool { return !slices.Contains(b.reports, key) })
+func hasNewReports(b, current *Backup) bool {
+	return slices.ContainsFunc(current.reports, func(key string) bool { return !slices.Contains(b.reports, key) })
 }
 
 // checkKept returns an error if a kept backup no longer exists, or if a new report has invalidated its verification.
 func (c *Catalog) checkKept(ctx context.Context, b *Backup, e *entry) error {
-	if e == nil || !e.committed() {
+	if e == nil || !e.isCommitted() {
 		return fmt.Errorf("%w: backup %s, which the plan keeps, no longer exists", ErrChanged, b.ID)
 	}
 
-	now := b.now(e)
-	if !newReports(b, now) {
+	current := b.withRecords(e)
+	if !hasNewReports(b, current) {
 		return nil
 	}
 
@@ -263,7 +263,7 @@ func (c *Catalog) checkKept(ctx context.Context, b *Backup, e *entry) error {
 		if err != nil {
 			return err
 		}
-		after, err := c.proof(ctx, now, kinds...)
+		after, err := c.proof(ctx, current, kinds...)
 		if err != nil {
 			return err
 		}

@@ -38,7 +38,7 @@ func (r *Report) Reached(rung string) bool {
 }
 
 // isFull reports whether the structure of the db was checked. This is true of every rehearsal, because it restores the db.
-func (r *Report) deep() bool { return r.Kind == ReportRehearsal || r.Reached(RungStructure) }
+func (r *Report) isFull() bool { return r.Kind == ReportRehearsal || r.Reached(RungStructure) }
 
 // Sound reports whether the checks found the snapshot itself intact. It ignores a mismatch with a live member, and
 // damaged reports or host files.
@@ -49,7 +49,7 @@ func (r *Report) Sound() bool {
 }
 
 // maxNameAttempts is the number of names that AddReport tries if other reports have the same timestamp.
-const maxAtOnce = 1000
+const maxNameAttempts = 1000
 
 // AddReport stores a report with the backup. The timestamp in the new report's name is later than in all existing
 // names, even if an earlier writer's clock was ahead.
@@ -67,7 +67,7 @@ func (c *Catalog) AddReport(ctx context.Context, b *Backup, r Report) error {
 	}
 
 	// Reports are never overwritten. If the name is taken, advance its timestamp by one second.
-	for range maxAtOnce {
+	for range maxNameAttempts {
 		r.Name = path.Join(reportsDir, at.UTC().Format(timeFormat)+"-"+r.label()+".json")
 		key := path.Join(b.prefix, r.Name)
 		err := c.putRecord(ctx, key, r)
@@ -94,7 +94,7 @@ func (c *Catalog) Examined(ctx context.Context, b *Backup, kinds ...string) (tim
 	}
 
 	for _, key := range slices.Backward(b.reports) {
-		if !ofKind(key, kinds) {
+		if !isOfKind(key, kinds) {
 			continue
 		}
 
@@ -118,13 +118,13 @@ func (c *Catalog) Examined(ctx context.Context, b *Backup, kinds ...string) (tim
 const storedOnly = "stored-"
 
 func (r *Report) label() string {
-	if r.Sound() && !r.deep() {
+	if r.Sound() && !r.isFull() {
 		return storedOnly + r.Kind
 	}
 	return r.Kind
 }
 
-func ofKind(key string, kinds []string) bool {
+func isOfKind(key string, kinds []string) bool {
 	return slices.ContainsFunc(kinds, func(kind string) bool { return strings.HasSuffix(key, "-"+kind+".json") })
 }
 
@@ -154,13 +154,13 @@ func (c *Catalog) Conclude(ctx context.Context, b *Backup, r Report) error {
 func (c *Catalog) LatestReport(ctx context.Context, b *Backup, kinds ...string) (*Report, error) {
 	newest := "" // the key of the newest report that checked only the stored bytes
 	for _, key := range slices.Backward(b.reports) {
-		if !ofKind(key, kinds) {
+		if !isOfKind(key, kinds) {
 			continue
 		}
 
 		if !strings.Contains(path.Base(key), storedOnly) {
 			r, err := c.readReport(ctx, b, key)
-			if err != nil || !r.Sound() || r.deep() {
+			if err != nil || !r.Sound() || r.isFull() {
 				return r, err
 			}
 		}
@@ -186,12 +186,12 @@ func parseReport(b *Backup, key string, data []byte) (*Report, error) {
 	if err := decodeRecord(data, r); err != nil {
 		return nil, fmt.Errorf("report %s: %w", key, err)
 	}
-	return r, b.owns(key, r.Backup, r.Name)
+	return r, b.checkRecordKey(key, r.Backup, r.Name)
 }
 
 // checkRecordKey checks that a record's backup id and name match the key under which it is stored. This detects a
 // record that was moved to another backup, or renamed and thereby reordered.
-func (b *Backup) owns(key, id, name string) error {
+func (b *Backup) checkRecordKey(key, id, name string) error {
 	if id != b.ID || path.Join(b.prefix, name) != key {
 		return fail.Verificationf("%s is in the wrong place: its content says that it is the file %q of backup %q", key, name, id)
 	}

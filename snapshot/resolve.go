@@ -68,9 +68,9 @@ func (c *Catalog) Find(ctx context.Context, s Search) (found Found, _ error) {
 	}
 
 	if s.Ref == Latest || s.Ref == LatestRehearsed || strings.HasPrefix(s.Ref, "@") {
-		found, err = c.byWord(ctx, listed, s)
+		found, err = c.findByKeyword(ctx, listed, s)
 	} else {
-		found.Backup, err = c.byPrefix(ctx, listed, s.Ref)
+		found.Backup, err = c.findByPrefix(ctx, listed, s.Ref)
 	}
 
 	if err == nil && found.Backup == nil {
@@ -80,8 +80,8 @@ func (c *Catalog) Find(ctx context.Context, s Search) (found Found, _ error) {
 	return found, err
 }
 
-// byPrefix returns the backup whose id is ref or begins with it, or nil.
-func (c *Catalog) byPrefix(ctx context.Context, listed []Listing, ref string) (*Backup, error) {
+// findByPrefix returns the backup whose id is ref or begins with it, or nil.
+func (c *Catalog) findByPrefix(ctx context.Context, listed []Listing, ref string) (*Backup, error) {
 	matches := slices.DeleteFunc(slices.Clone(listed), func(l Listing) bool { return l.ID != ref })
 	exact := len(matches) > 0
 	if !exact {
@@ -109,8 +109,8 @@ func (c *Catalog) byPrefix(ctx context.Context, listed []Listing, ref string) (*
 	return nil, nil
 }
 
-// byWord finds the backup that "latest", "latest-rehearsed" or "@TIME" names.
-func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found Found, err error) {
+// findByKeyword finds the backup that "latest", "latest-rehearsed" or "@TIME" names.
+func (c *Catalog) findByKeyword(ctx context.Context, listed []Listing, s Search) (found Found, err error) {
 	until := time.Time{}
 	if at, ok := strings.CutPrefix(s.Ref, "@"); ok {
 		if until, err = parseTime(at); err != nil {
@@ -118,7 +118,7 @@ func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found
 		}
 	}
 
-	w := wanted{rehearsed: s.Ref == LatestRehearsed}
+	w := searchFilter{rehearsed: s.Ref == LatestRehearsed}
 	if !s.AnyLineage {
 		if w.lineage, err = c.chooseLineage(ctx, listed, s.Live); err != nil {
 			return found, err
@@ -136,11 +136,11 @@ func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found
 	if found.Doubt != nil {
 		return found, found.Doubt
 	}
-	return found, c.whyNone(s.Ref, w.lineage, found)
+	return found, c.explainNoMatch(s.Ref, w.lineage, found)
 }
 
 // explainNoMatch returns an error that says why ref matches none of the stored backups, or nil if there is no special reason.
-func (c *Catalog) whyNone(ref, lineage string, found Found) error {
+func (c *Catalog) explainNoMatch(ref, lineage string, found Found) error {
 	if b := lastSuspicious(onlySuspicious(found.Later())); b != nil {
 		return fail.WithHint(fail.Usagef("all backups that match %q are suspicious (may lack data): backup %s %s", ref, b.ID, b.Suspicious),
 			"to use the backup anyway, specify its id; if its data is correct, run: etcdha snapshot accept %s", b.ID)

@@ -35,7 +35,7 @@ func (c *Catalog) Runbook(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 
-	_, misdated := c.splitMisdated(committed(all), "")
+	_, misdated := c.splitMisdated(listingsOf(all), "")
 	all = slices.DeleteFunc(all, func(e *entry) bool {
 		return slices.ContainsFunc(misdated, func(l Listing) bool { return l.ID == e.id() })
 	})
@@ -43,7 +43,7 @@ func (c *Catalog) Runbook(ctx context.Context) ([]byte, error) {
 
 	for _, e := range all {
 		key := path.Join(e.prefix, runbookName)
-		if !slices.ContainsFunc(e.objects, func(o storage.Object) bool { return o.Key == key }) || c.suspects(ctx, e) {
+		if !slices.ContainsFunc(e.objects, func(o storage.Object) bool { return o.Key == key }) || c.isSuspicious(ctx, e) {
 			continue
 		}
 
@@ -58,9 +58,9 @@ func (c *Catalog) Runbook(ctx context.Context) ([]byte, error) {
 	return nil, fmt.Errorf("runbook of %s: %w", c.Cluster, storage.ErrNotExist)
 }
 
-// suspects reports whether an entry is a suspicious backup.
-func (c *Catalog) suspects(ctx context.Context, e *entry) bool {
-	listed := committed([]*entry{e})
+// isSuspicious reports whether an entry is a suspicious backup.
+func (c *Catalog) isSuspicious(ctx context.Context, e *entry) bool {
+	listed := listingsOf([]*entry{e})
 	if len(listed) == 0 {
 		return false
 	}

@@ -70,7 +70,7 @@ type SaveOptions struct {
 	Installation []byte
 }
 
-func (o *SaveOptions) fill() error {
+func (o *SaveOptions) checkAndSetDefaults() error {
 	if o.File == "" && o.Out == nil && len(o.Catalogs) == 0 {
 		return fail.WithHint(fail.Usagef("nowhere to save to"), "give a FILE, or --store, or both")
 	}
@@ -130,7 +130,7 @@ type Stored struct {
 // On a disk that holds etcd's data, some space is reserved for etcd. Only an emergency backup or a small spool may use
 // this space.
 func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
-	if err := o.fill(); err != nil {
+	if err := o.checkAndSetDefaults(); err != nil {
 		return nil, err
 	}
 	if o.Emergency {
@@ -159,7 +159,7 @@ func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 		defer s.Waiting(s.uploadState)()
 	}
 	uploads.Wait()
-	return s.saved(fileErr)
+	return s.result(fileErr)
 }
 
 type save struct {
@@ -170,7 +170,7 @@ type save struct {
 	id      string
 	targets []*target
 
-	received *streamed
+	received *streamSummary
 	checksum *xxhash.Digest // see startChecksum
 	verified *Verification
 	live     liveResult
@@ -179,7 +179,7 @@ type save struct {
 
 // prepare checks everything that can be checked before the stream begins.
 func (s *save) prepare(ctx context.Context) error {
-	need := roomFor(s.Member.Status.DbSize)
+	need := spaceFor(s.Member.Status.DbSize)
 	if s.File != "" {
 		return s.openFile(ctx, need)
 	}
@@ -190,7 +190,7 @@ func (s *save) prepare(ctx context.Context) error {
 }
 
 // spaceFor returns the disk space that a snapshot needs. It allows the db to grow by a sixteenth while it is streamed.
-func roomFor(dbSize int64) int64 { return dbSize + dbSize/16 + dbfile.DigestSize }
+func spaceFor(dbSize int64) int64 { return dbSize + dbSize/16 + dbfile.DigestSize }
 
 func (s *save) openFile(ctx context.Context, need int64) error {
 	fi, err := os.Lstat(s.File)
@@ -239,7 +239,7 @@ func (s *save) stream(ctx context.Context) error {
 // verify checks the snapshot in the spool, and compares it with the live member.
 func (s *save) verify(ctx context.Context) error {
 	var err error
-	if s.verified, err = inspected(ctx, s.spool, s.received.size, s.Now); err != nil {
+	if s.verified, err = verifyContent(ctx, s.spool, s.received.size, s.Now); err != nil {
 		return err
 	}
 	if err := s.verified.Checks.Err(); err != nil {
@@ -303,7 +303,7 @@ func (s *save) commitFile() error {
 		commit = s.file.CommitNew
 	}
 
-	err := s.spool.flushed()
+	err := s.spool.waitFlushed()
 	if err == nil {
 		err = commit()
 	}
@@ -338,7 +338,7 @@ func (s *save) writeOut(ctx context.Context) error {
 }
 
 // result returns the outcome of the save, and the errors of the destinations that failed.
-func (s *save) saved(fileErr error) (*Saved, error) {
+func (s *save) result(fileErr error) (*Saved, error) {
 	out := &Saved{File: (s.file != nil || s.Out != nil) && fileErr == nil, Size: s.received.size, Checks: s.verified.Checks, Report: s.verified.Report}
 	kept := out.File
 	for _, t := range s.targets {
@@ -346,7 +346,7 @@ func (s *save) saved(fileErr error) (*Saved, error) {
 		kept = kept || t.Backup != nil
 	}
 
-	err := errors.Join(fileErr, s.failed())
+	err := errors.Join(fileErr, s.storeErrors())
 	if !kept {
 		return nil, err
 	}

@@ -31,9 +31,9 @@ func (s *save) readFile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.received = &streamed{size: fi.Size()}
+	s.received = &streamSummary{size: fi.Size()}
 
-	file := s.spool.hashed(ctx, fi.Size())
+	file := s.spool.hashingWriter(ctx, fi.Size())
 	defer file.Stop()
 	file.Tee = s.startChecksum()
 	if err := dbcopy.Copy(ctx, file, f, 0, fi.Size(), nil); err != nil {

@@ -20,11 +20,11 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 
 	s.Log.Info("copying the db file from this host", "member", s.Member.String(), "file", from.DB)
 	uploads, err := s.takeCopy(ctx)
-	if err == nil || from.only || ctx.Err() != nil {
+	if err == nil || from.required || ctx.Err() != nil {
 		return uploads, err
 	}
-	if s.nowhere() {
-		return nil, s.failed()
+	if s.hasNoDestination() {
+		return nil, s.storeErrors()
 	}
 
 	s.Log.Warn("stopped copying the db file, so the snapshot will be requested from the member over the etcd API instead",
@@ -46,7 +46,7 @@ func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 	if err := c.fill(ctx, s.Member, s.spool, min(s.StallTimeout, copyStall), s.Progress); err != nil {
 		return nil, err
 	}
-	s.received = &c.streamed
+	s.received = &c.streamSummary
 
 	// Without a leader, checkOwnsFiles cannot prove that the file belongs to the member, so compare the HashKV instead.
 	// There are no writes for the hashing to block.
@@ -59,7 +59,7 @@ func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 		if err := s.verify(ctx); err != nil { // needs no digest, so it runs while the copy is being hashed
 			return err
 		}
-		if err := c.seal(); err != nil {
+		if err := c.appendTrailer(); err != nil {
 			return s.spool.explain(err)
 		}
 

@@ -16,28 +16,28 @@ import (
 )
 
 // ancestry describes how a new backup relates to the earlier backups in one store.
-type past struct {
-	lineage string   // the lineage of the new backup; "" if it starts a new lineage
-	before  *Backup  // the newest trusted backup, preferably with the same cluster id; may be nil
-	lost    bool     // the cluster continues a suspicious lineage
-	damaged *Problem // an unreadable backup that is newer than all readable backups, or nil
-	unread  error    // the error if the store failed to return a manifest
-	whose   *ownerSearch
-	origin  Origin // the Origin for the new backup's manifest
+type ancestry struct {
+	lineage     string   // the lineage of the new backup; "" if it starts a new lineage
+	lastTrusted *Backup  // the newest trusted backup, preferably with the same cluster id; may be nil
+	hasLostData bool     // the cluster continues a suspicious lineage
+	damaged     *Problem // an unreadable backup that is newer than all readable backups, or nil
+	readErr     error    // the error if the store failed to return a manifest
+	search      *ownerSearch
+	origin      Origin // the Origin for the new backup's manifest
 }
 
 // readAncestry determines which stored backups the cluster with status s continues. An emergency backup joins the
 // cluster's newest lineage, even if the surviving member is behind the last backup.
-func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse, emergency bool) (p past, err error) {
+func (c *Catalog) readAncestry(ctx context.Context, m *Member, s *pb.StatusResponse, emergency bool) (p ancestry, err error) {
 	everything := *c
 	everything.Lineage = ""
 	everything.VerifyKeys = nil // unsigned backups belong to a lineage, too
 
-	p.whose = &ownerSearch{Catalog: everything, member: m, status: s}
-	err = p.whose.decide(ctx)
-	listed := p.whose.listed
-	recent := p.whose.latest
-	problems := p.whose.problems
+	p.search = &ownerSearch{Catalog: everything, member: m, status: s}
+	err = p.search.decide(ctx)
+	listed := p.search.listed
+	recent := p.search.latest
+	problems := p.search.problems
 	if err == nil && len(recent) == 0 && len(problems) > 0 { // find out whether the whole store is failing
 		_, _, err = everything.readAll(ctx, listed)
 	}
@@ -50,17 +50,17 @@ func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse
 		newest = recent[len(recent)-1]
 	}
 	if emergency && newest != nil {
-		return past{lineage: newest.Cluster.Lineage, whose: p.whose}, nil
+		return ancestry{lineage: newest.Cluster.Lineage, search: p.search}, nil
 	}
 
-	p.before, p.unread = everything.findTrusted(ctx, listed, recent)
-	p.unread = cmp.Or(storeFailure(problems), p.unread)
-	if own := p.whose.own; own != nil {
+	p.lastTrusted, p.readErr = everything.findTrusted(ctx, listed, recent)
+	p.readErr = cmp.Or(storeFailure(problems), p.readErr)
+	if own := p.search.own; own != nil {
 		p.lineage = own.name
 	}
-	p.lost = p.before != nil && p.lineage != "" && p.lineage != p.before.Cluster.Lineage
+	p.hasLostData = p.lastTrusted != nil && p.lineage != "" && p.lineage != p.lastTrusted.Cluster.Lineage
 
-	problems = slices.DeleteFunc(problems, func(unread Problem) bool { return unread.fits(p.lineage, s) })
+	problems = slices.DeleteFunc(problems, func(unread Problem) bool { return unread.isIgnorable(p.lineage, s) })
 	p.damaged = newerProblem(problems, newest)
 	if p.damaged != nil {
 		p.lineage = ""
@@ -71,20 +71,20 @@ func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse
 // isIgnorable reports whether a save can continue lineage despite this unreadable backup. A pruned backup is always
 // ignorable. After a store failure, a backup is ignorable if it is in that lineage and the cluster has reached its
 // revision.
-func (p Problem) fits(lineage string, s *pb.StatusResponse) bool {
+func (p Problem) isIgnorable(lineage string, s *pb.StatusResponse) bool {
 	pruned := errors.Is(p.Err, storage.ErrNotExist)
-	passed := p.Lineage == lineage && HighestRevision([]Listing{{ID: p.ID}}) <= s.Header.Revision
-	return pruned || passed && p.ofStore()
+	isReached := p.Lineage == lineage && HighestRevision([]Listing{{ID: p.ID}}) <= s.Header.Revision
+	return pruned || isReached && p.isStoreFailure()
 }
 
 // isStoreFailure reports whether the problem was caused by the store, so that the state of the backup is unknown.
-func (p Problem) ofStore() bool {
+func (p Problem) isStoreFailure() bool {
 	return !errors.Is(p.Err, fail.ErrVerification) && !errors.Is(p.Err, ErrNewerFormat) && !errors.Is(p.Err, storage.ErrNotExist)
 }
 
 // storeFailure returns the first problem that is a failure of the store, or nil.
 func storeFailure(problems []Problem) error {
-	if i := slices.IndexFunc(problems, Problem.ofStore); i >= 0 {
+	if i := slices.IndexFunc(problems, Problem.isStoreFailure); i >= 0 {
 		return fmt.Errorf("cannot read backup %s, which is needed to tell which lineage (history) of backups the cluster belongs to: %w",
 			problems[i].ID, problems[i].Err)
 	}
@@ -93,29 +93,29 @@ func storeFailure(problems []Problem) error {
 
 // findAncestry calls readAncestry for the save's member, and logs why a new lineage starts. If a store failure would
 // start a new lineage, it returns an error instead, except for an emergency backup.
-func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
-	p, err := c.carriedOn(ctx, s.Member, s.Member.Status, s.Emergency)
-	leavesLineage := err == nil && p.lineage == "" && p.before != nil
+func (s *save) findAncestry(ctx context.Context, c *Catalog) (ancestry, error) {
+	p, err := c.readAncestry(ctx, s.Member, s.Member.Status, s.Emergency)
+	leavesLineage := err == nil && p.lineage == "" && p.lastTrusted != nil
 	// Retry with a fresh status, because a concurrent save may have stored a backup since the status was read.
 	if leavesLineage && s.Member.client != nil {
 		if status, statusErr := s.Member.status(ctx); statusErr == nil {
-			p, err = c.carriedOn(ctx, s.Member, status, s.Emergency)
+			p, err = c.readAncestry(ctx, s.Member, status, s.Emergency)
 		}
 	}
 
 	switch {
 	case err != nil || p.lineage != "":
-	case p.unread != nil && !s.Emergency:
-		err = p.unread
+	case p.readErr != nil && !s.Emergency:
+		err = p.readErr
 	case p.damaged != nil:
 		s.Log.Warn("starting a new lineage (cluster history): the newest backup cannot be read, "+
 			"so etcdha cannot tell whether the cluster continues the history in that backup",
 			"id", p.damaged.ID, "lineage", p.damaged.Lineage, "error", p.damaged.Err)
-	case p.before != nil:
+	case p.lastTrusted != nil:
 		s.Log.Warn("starting a new lineage (cluster history): the cluster does not continue the stored backups that have its name. "+
 			"Those backups were taken before a restore, or from another cluster. "+
 			"If several clusters share the name, give each cluster its own name",
-			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.before.ID, "member", p.before.Member.Name)
+			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.lastTrusted.ID, "member", p.lastTrusted.Member.Name)
 	}
 	return p, err
 }
@@ -139,8 +139,8 @@ func (s *save) isBehindLog(ctx context.Context, c *Catalog, lineage string) bool
 	}
 
 	// The status may be older than the change log, so confirm with a linearizable read.
-	now, err := s.Member.client.Get(ctx, "\x00")
-	return err == nil && now.Header.Revision < last
+	resp, err := s.Member.client.Get(ctx, "\x00")
+	return err == nil && resp.Header.Revision < last
 }
 
 // newerProblem returns an unreadable backup that is newer than all readable backups, or nil. Such a backup forces a new
@@ -155,10 +155,10 @@ func newerProblem(problems []Problem, newest *Backup) *Problem {
 }
 
 // originOf returns the Origin of a new backup. The caller sets the Marks field.
-func (s *save) originOf(ctx context.Context, p past) Origin {
-	w := p.whose
+func (s *save) originOf(ctx context.Context, p ancestry) Origin {
+	w := p.search
 	o := Origin{Since: s.started.UTC()}
-	if own := lineNamed(w.all, p.lineage); own != nil {
+	if own := findLineage(w.all, p.lineage); own != nil {
 		o = own.head.origin()
 		o.Since = own.since
 		o.Previous = own.head.Started

@@ -29,15 +29,15 @@ import (
 // target is the state of a save for one store. While the uploads run, only the target's own goroutine writes to it.
 type target struct {
 	Stored
-	past
+	ancestry
 	prefix   string
 	ended    chan struct{} // closed when the upload has ended
 	sent     atomic.Int64  // the number of plain bytes that the upload has read
 	uploaded atomic.Bool
 }
 
-// errNoneLeft ends the stream after every store has failed.
-var errNoneLeft = errors.New("every store has failed")
+// errAllStoresFailed ends the stream after every store has failed.
+var errAllStoresFailed = errors.New("every store has failed")
 
 // openTargets chooses the id of the backup, and its lineage in each store. A store that
 // does not answer is a failed target. It is an error only if all targets fail.
@@ -53,20 +53,20 @@ func (s *save) openTargets(ctx context.Context) error {
 	}
 	marks := s.Member.marks(ctx)
 
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	var isReverted atomic.Bool
 	for _, c := range s.Catalogs {
 		t := &target{Stored: Stored{Catalog: c}}
 		s.targets = append(s.targets, t)
-		asking.Go(func() {
+		wg.Go(func() {
 			defer fail.Recover(s.Log, &t.Err)
-			t.past, t.Err = s.findPast(ctx, c)
+			t.ancestry, t.Err = s.findAncestry(ctx, c)
 			if t.Err == nil && s.isBehindLog(ctx, c, t.lineage) {
 				isReverted.Store(true)
 			}
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 
 	if isReverted.Load() {
 		s.NewLineage = true
@@ -76,15 +76,15 @@ func (s *save) openTargets(ctx context.Context) error {
 		if s.NewLineage {
 			t.lineage = ""
 		}
-		asking.Go(func() {
+		wg.Go(func() {
 			defer fail.Recover(s.Log, &t.Err)
 			if t.Err == nil {
-				t.origin = s.originOf(ctx, t.past)
+				t.origin = s.originOf(ctx, t.ancestry)
 				t.origin.Marks = marks
 			}
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	if err := s.beginLineages(status); err != nil {
 		return err
 	}
@@ -92,14 +92,14 @@ func (s *save) openTargets(ctx context.Context) error {
 	for _, t := range s.targets {
 		t.prefix = backupPrefix(t.Catalog.Cluster, t.lineage, s.id)
 		s.warnOfClock(t)
-		if t.before != nil && t.before.Encryption != nil && s.Seal.Recipients == nil {
+		if t.lastTrusted != nil && t.lastTrusted.Encryption != nil && s.Seal.Recipients == nil {
 			s.Log.Warn("this backup is NOT encrypted, although the one before it is", "store", t.Catalog.Store.String(),
-				"before", t.before.ID, "hint", "give --encrypt-to, or the --config of the other backups")
+				"before", t.lastTrusted.ID, "hint", "give --encrypt-to, or the --config of the other backups")
 		}
 	}
 
-	if s.nowhere() {
-		return s.failed()
+	if s.hasNoDestination() {
+		return s.storeErrors()
 	}
 	return nil
 }
@@ -136,10 +136,12 @@ func (s *save) remaining() []*target {
 }
 
 // hasNoDestination reports whether every store has failed and neither File nor Out is set.
-func (s *save) nowhere() bool { return s.file == nil && s.Out == nil && len(s.remaining()) == 0 }
+func (s *save) hasNoDestination() bool {
+	return s.file == nil && s.Out == nil && len(s.remaining()) == 0
+}
 
-// failed returns the errors of the stores that failed.
-func (s *save) failed() error {
+// storeErrors returns the errors of the stores that failed.
+func (s *save) storeErrors() error {
 	var errs []error
 	for _, t := range s.targets {
 		if t.Err != nil {
@@ -151,10 +153,10 @@ func (s *save) failed() error {
 
 // upload starts the uploads and calls produce, which must leave a verified snapshot in the spool. The uploads can
 // complete only after produce succeeds. If produce fails, nothing is stored, and upload can be called again.
-func (s *save) upload(ctx context.Context, prove func(context.Context) error) (*sync.WaitGroup, error) {
+func (s *save) upload(ctx context.Context, produce func(context.Context) error) (*sync.WaitGroup, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	uploads := s.startUploads(ctx, cancel)
-	err := prove(ctx)
+	err := produce(ctx)
 	if err == nil {
 		s.spool.End(nil) // lets the uploads complete
 		return uploads, nil
@@ -163,8 +165,8 @@ func (s *save) upload(ctx context.Context, prove func(context.Context) error) (*
 	// Cancel before ending the spool, so that the failing uploads are not mistaken for a failure of every store.
 	cancel(err)
 	s.spool.End(err)
-	if errors.Is(context.Cause(ctx), errNoneLeft) {
-		return nil, s.failed()
+	if errors.Is(context.Cause(ctx), errAllStoresFailed) {
+		return nil, s.storeErrors()
 	}
 
 	s.renewTargets()
@@ -178,13 +180,13 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 	var mu sync.Mutex
 	targets := s.remaining()
 	left := len(targets)
-	ctx = s.behindSpool(ctx)
+	ctx = s.reserveSpoolSpace(ctx)
 
 	for _, t := range targets {
 		t.ended = make(chan struct{})
 		uploads.Go(func() {
 			defer close(t.ended)
-			t.Err = s.keep(ctx, t)
+			t.Err = s.storeBackup(ctx, t)
 			if t.Err == nil {
 				return
 			}
@@ -193,7 +195,7 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 			defer mu.Unlock()
 			left--
 			if left == 0 && s.file == nil && s.Out == nil {
-				cancel(errNoneLeft)
+				cancel(errAllStoresFailed)
 			}
 		})
 	}
@@ -203,14 +205,14 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 
 // reserveSpoolSpace returns a context in which uploads leave enough disk space for the spool. A store on the spool's
 // disk must run out of space first, because all other stores depend on the spool.
-func (s *save) behindSpool(ctx context.Context) context.Context {
+func (s *save) reserveSpoolSpace(ctx context.Context) context.Context {
 	dir := cmp.Or(s.SpoolDir, os.TempDir())
 	spool := s.spool
-	size := roomFor(s.Member.Status.DbSize)
+	size := spaceFor(s.Member.Status.DbSize)
 	if s.File != "" {
 		dir = filepath.Dir(s.File)
 	}
-	return diskspace.Behind(ctx, dir, func() int64 { return spool.missing(size) })
+	return diskspace.Behind(ctx, dir, func() int64 { return spool.remaining(size) })
 }
 
 // endTimeout is how long a store may take to end a cancelled upload and remove its parts.
@@ -221,7 +223,7 @@ var errNotEnded = errors.New("timed out waiting for the store to abort a cancell
 // renewTargets waits for the canceled uploads to end, and resets their targets for another attempt. A target fails if
 // its upload does not end in time, for example on a dead mount.
 func (s *save) renewTargets() {
-	waiting, cancel := context.WithTimeout(context.Background(), min(s.StallTimeout, endTimeout))
+	ctx, cancel := context.WithTimeout(context.Background(), min(s.StallTimeout, endTimeout))
 	defer cancel()
 
 	for i, t := range s.targets {
@@ -229,10 +231,10 @@ func (s *save) renewTargets() {
 			continue // the target failed before its upload started
 		}
 
-		s.targets[i] = &target{Stored: Stored{Catalog: t.Catalog}, past: t.past, prefix: t.prefix}
+		s.targets[i] = &target{Stored: Stored{Catalog: t.Catalog}, ancestry: t.ancestry, prefix: t.prefix}
 		select {
 		case <-t.ended:
-		case <-waiting.Done():
+		case <-ctx.Done():
 			select {
 			case <-t.ended: // the upload has ended too, so ignore the timeout
 			default:
@@ -244,11 +246,11 @@ func (s *save) renewTargets() {
 
 // storeBackup uploads the snapshot as the spool grows, reads it back, and writes the manifest. Unverified data is never
 // stored, because the spool reports EOF only after the snapshot has been verified.
-func (s *save) keep(ctx context.Context, t *target) (err error) {
+func (s *save) storeBackup(ctx context.Context, t *target) (err error) {
 	defer fail.Recover(s.Log, &err)
 
 	plain := progress.Reader(ctx, s.spool.Follow(ctx), 0, func(done, _ int64) { t.sent.Store(done) })
-	reader, err := seal.NewReader(ctx, plain, roomFor(s.Member.Status.DbSize), s.Seal)
+	reader, err := seal.NewReader(ctx, plain, spaceFor(s.Member.Status.DbSize), s.Seal)
 	if err != nil {
 		return err
 	}
@@ -272,7 +274,7 @@ func (s *save) keep(ctx context.Context, t *target) (err error) {
 		return fmt.Errorf("read back: %w", err)
 	}
 
-	if err := s.keepFiles(ctx, t.Catalog, b); err != nil {
+	if err := s.uploadFiles(ctx, t.Catalog, b); err != nil {
 		return fmt.Errorf("keep files: %w", err)
 	}
 
@@ -284,7 +286,7 @@ func (s *save) keep(ctx context.Context, t *target) (err error) {
 	}
 
 	t.Backup = b
-	t.Trusted = t.before
+	t.Trusted = t.lastTrusted
 	return nil
 }
 
@@ -356,7 +358,7 @@ func (c *Catalog) commit(ctx context.Context, b *Backup, key ed25519.PrivateKey)
 // Afterward, it checks that no prune has removed the data.
 func (c *Catalog) putManifest(ctx context.Context, b *Backup, manifest, signature []byte) error {
 	if signature != nil {
-		if err := c.putSame(ctx, path.Join(b.prefix, signatureName), signature); err != nil {
+		if err := c.putAndCheck(ctx, path.Join(b.prefix, signatureName), signature); err != nil {
 			return err
 		}
 	}
@@ -367,7 +369,7 @@ func (c *Catalog) putManifest(ctx context.Context, b *Backup, manifest, signatur
 		}
 	}
 
-	if err := c.putSame(ctx, path.Join(b.prefix, manifestName), manifest); err != nil {
+	if err := c.putAndCheck(ctx, path.Join(b.prefix, manifestName), manifest); err != nil {
 		return err
 	}
 	return c.checkNotSwept(ctx, b)
@@ -399,7 +401,7 @@ func (s *save) manifest(t *target) *Manifest {
 	}
 
 	if !s.Emergency {
-		m.Suspicious = suspicion(m, t.before, t.lost)
+		m.Suspicious = suspicion(m, t.lastTrusted, t.hasLostData)
 	}
 	if s.NewLineage {
 		m.Suspicious = cmp.Or(m.Suspicious, "lacks revisions that were captured from its cluster")

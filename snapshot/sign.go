@@ -23,11 +23,11 @@ func ReadSignKey(name string) (ed25519.PrivateKey, error) {
 
 	parsed, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
-		return nil, notAKey(name, "PKCS #8 private key")
+		return nil, invalidKeyError(name, "PKCS #8 private key")
 	}
 	key, ok := parsed.(ed25519.PrivateKey)
 	if !ok {
-		return nil, notAKey(name, "Ed25519 private key")
+		return nil, invalidKeyError(name, "Ed25519 private key")
 	}
 	return key, nil
 }
@@ -41,11 +41,11 @@ func ReadVerifyKey(name string) (ed25519.PublicKey, error) {
 
 	parsed, err := x509.ParsePKIXPublicKey(der)
 	if err != nil {
-		return nil, notAKey(name, "public key")
+		return nil, invalidKeyError(name, "public key")
 	}
 	key, ok := parsed.(ed25519.PublicKey)
 	if !ok {
-		return nil, notAKey(name, "Ed25519 public key")
+		return nil, invalidKeyError(name, "Ed25519 public key")
 	}
 	return key, nil
 }
@@ -68,7 +68,7 @@ const keyHint = "create a key pair with openssl genpkey -algorithm ed25519 -out 
 	"verify.pem"
 
 // invalidKeyError returns the error for an invalid key file. It does not quote the file's content, which may be secret.
-func notAKey(name, want string) error {
+func invalidKeyError(name, want string) error {
 	return fail.WithHint(fail.Usagef("%s is not a valid %s", name, want), "%s", keyHint)
 }
 

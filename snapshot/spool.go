@@ -28,7 +28,7 @@ type Spool struct {
 	meter *diskspace.Meter // may be nil
 	hint  string           // advice for the user if the disk is full
 
-	kept     *atomicfile.File // the output file that backs the spool; nil for a temporary spool
+	output   *atomicfile.File // the output file that backs the spool; nil for a temporary spool
 	flushing sync.WaitGroup   // tracks the goroutines of startFlush
 	flushErr [2]error         // the errors of the flush and drain goroutines
 
@@ -81,7 +81,7 @@ func spoolInto(ctx context.Context, f *atomicfile.File, dir string) (*Spool, err
 	}
 
 	s := newSpool(os.NewFile(uintptr(fd), f.Name()), fileHint)
-	s.kept = f
+	s.output = f
 	s.meter = diskspace.NewMeter(ctx, dir, fileHint)
 	s.startFlush()
 	return s, nil
@@ -99,14 +99,14 @@ func (s *Spool) Write(p []byte) (int, error) {
 }
 
 // hashingWriter returns a writer that fills the empty spool with a snapshot of size bytes, and hashes the snapshot.
-func (s *Spool) hashed(ctx context.Context, size int64) *dbcopy.File {
+func (s *Spool) hashingWriter(ctx context.Context, size int64) *dbcopy.File {
 	file := dbcopy.NewFile(ctx, s.f, size, size-dbfile.DigestSize, func(size int64) { s.update(func() { s.size = size }) })
 	file.Meter = s.meter
 	return file
 }
 
 // remaining returns how many bytes the spool needs to reach size, or 0 if the spool has ended.
-func (s *Spool) missing(size int64) int64 {
+func (s *Spool) remaining(size int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended {
@@ -126,7 +126,7 @@ func (s *Spool) explain(err error) error {
 // reset empties the spool so that it can be filled again. The spool must have no active readers.
 func (s *Spool) reset() error {
 	s.End(errReset)
-	if err := s.flushed(); err != nil {
+	if err := s.waitFlushed(); err != nil {
 		return err
 	}
 
@@ -140,7 +140,7 @@ func (s *Spool) reset() error {
 		s.err = nil
 	})
 
-	if s.kept != nil {
+	if s.output != nil {
 		s.startFlush()
 	}
 	return err

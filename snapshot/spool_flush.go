@@ -47,7 +47,7 @@ func (s *Spool) flush(due chan<- struct{}) error {
 
 func (s *Spool) drain(due <-chan struct{}) error {
 	for range due {
-		if err := s.kept.DrainDisk(); err != nil {
+		if err := s.output.DrainDisk(); err != nil {
 			return err
 		}
 	}
@@ -56,7 +56,7 @@ func (s *Spool) drain(due <-chan struct{}) error {
 
 // waitFlushed waits for the background flush, which stops soon after End. The caller must check the error, because the
 // kernel reports a failed write only once.
-func (s *Spool) flushed() error {
+func (s *Spool) waitFlushed() error {
 	s.flushing.Wait()
 	return errors.Join(s.flushErr[:]...)
 }

@@ -29,26 +29,26 @@ const DefaultStallTimeout = time.Minute
 var ErrStalled = errors.New("the snapshot stream has stalled")
 
 // streamSummary holds the digest and size of a complete snapshot stream.
-type streamed struct {
+type streamSummary struct {
 	digest [sha256.Size]byte // the SHA-256 of the db, equal to the trailer
 	size   int64             // in bytes, including the trailer
 }
 
 // receive writes the member's snapshot stream to w, unchanged, and compares its SHA-256 with the trailer. gRPC receives
 // further messages in the background while w is being written.
-func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, progress func(done, total int64)) (*streamed, error) {
+func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, progress func(done, total int64)) (*streamSummary, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watchdog := time.AfterFunc(stall, func() { cancel(ErrStalled) })
 	defer watchdog.Stop()
 
-	stream, err := m.maintenance().Snapshot(ctx, &pb.SnapshotRequest{}, inPlace)
+	stream, err := m.maintenance().Snapshot(ctx, &pb.SnapshotRequest{}, decodeInPlace)
 	if err != nil {
 		return nil, streamError(ctx, m, err)
 	}
 
-	sum := newTrailed()
-	out := &streamed{}
+	sum := newStreamHasher()
+	out := &streamSummary{}
 	writer := bufio.NewWriterSize(io.MultiWriter(sum, w), writeSize)
 	var announced int64 // the total size according to the first message
 	for {
@@ -99,7 +99,7 @@ func streamError(ctx context.Context, m *Member, err error) error {
 }
 
 // check compares the digest that the member sent with the computed digest.
-func (t *trailed) check(size int64) error {
+func (t *streamHasher) check(size int64) error {
 	computed := t.digest()
 	if size%dbPageMultiple != sha256.Size {
 		return fail.Verificationf("the stream was cut off after %d bytes, without a digest", size)
@@ -115,14 +115,14 @@ func (t *trailed) check(size int64) error {
 const dbPageMultiple = 512
 
 // streamHasher computes the SHA-256 of a snapshot stream, excluding the last 32 bytes, which are the digest trailer.
-type trailed struct {
+type streamHasher struct {
 	sum  hash.Hash
 	last []byte
 }
 
-func newTrailed() *trailed { return &trailed{sum: sha256.New()} }
+func newStreamHasher() *streamHasher { return &streamHasher{sum: sha256.New()} }
 
-func (t *trailed) Write(p []byte) (int, error) {
+func (t *streamHasher) Write(p []byte) (int, error) {
 	before := max(0, len(t.last)+len(p)-sha256.Size) // the number of bytes that cannot be part of the trailer
 	old := min(before, len(t.last))
 	_, _ = t.sum.Write(t.last[:old]) // a hash never fails
@@ -131,4 +131,4 @@ func (t *trailed) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (t *trailed) digest() [sha256.Size]byte { return [sha256.Size]byte(t.sum.Sum(nil)) }
+func (t *streamHasher) digest() [sha256.Size]byte { return [sha256.Size]byte(t.sum.Sum(nil)) }

@@ -18,7 +18,7 @@ const acceptSuffix = "-accept.json"
 
 // minKeysForLoss is the smallest key count at which losing half of the keys is suspicious. Smaller data sets can halve
 // in normal use. Even a new Kubernetes cluster has more keys.
-const fewKeys = 100
+const minKeysForLoss = 100
 
 // Trusted reports whether the backup shows no sign of data loss compared with earlier backups, or a user has accepted it.
 func (b *Backup) Trusted() bool {
@@ -26,12 +26,12 @@ func (b *Backup) Trusted() bool {
 }
 
 // canBeLatest reports whether "latest" may select the backup.
-func (b *Backup) counts() bool { return b.Kind == KindOrdinary && b.Trusted() }
+func (b *Backup) canBeLatest() bool { return b.Kind == KindOrdinary && b.Trusted() }
 
 // lastTrusted returns the newest trusted ordinary backup, or nil. backups is sorted by time.
 func lastTrusted(backups []*Backup) *Backup {
 	for _, b := range slices.Backward(backups) {
-		if b.counts() {
+		if b.canBeLatest() {
 			return b
 		}
 	}
@@ -61,7 +61,7 @@ func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 		return nil, err
 	}
 
-	found, _ := c.newest(ctx, listed, wanted{}) // a backup that cannot be read is not an error here
+	found, _ := c.newest(ctx, listed, searchFilter{}) // a backup that cannot be read is not an error here
 	if found.Backup == nil {
 		return nil, ctx.Err()
 	}
@@ -71,7 +71,7 @@ func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 // minBump is the smallest revision increase since a backup that indicates a restore with a revision bump. It is half of
 // the bump for Kubernetes, because the restore may start from an older revision. No workload writes this many revisions
 // between two backups.
-const raised = 500_000_000
+const minBump = 500_000_000
 
 // suspicion returns why a new backup may lack the data of its cluster, or "". before is the newest trusted backup, or
 // nil. lost is true if the cluster continues a lineage of suspicious backups.
@@ -85,12 +85,12 @@ func suspicion(m *Manifest, before *Backup, lost bool) string {
 	}
 
 	begins := m.Cluster.Lineage != before.Cluster.Lineage
-	if begins && !lost && m.Revision-before.Revision >= raised {
+	if begins && !lost && m.Revision-before.Revision >= minBump {
 		return ""
 	}
 
 	behind := (lost || begins && m.Revision < before.Revision) && before.TotalKeys > 0
-	hasLostKeys := (begins || before.Values.HasKubernetes()) && mostGone(m, before.Manifest)
+	hasLostKeys := (begins || before.Values.HasKubernetes()) && hasLostMostKeys(m, before.Manifest)
 	if !behind && !hasLostKeys {
 		if m.lacksKubeSystemOf(before.Manifest) {
 			return "lacks the namespace kube-system of backup " + before.ID
@@ -127,12 +127,12 @@ func (b *Backup) HasLostKubernetes(earlier *Backup) bool {
 // hasLostMostKeys reports whether more than half of the keys have disappeared. It excludes Kubernetes Events, which
 // expire after an hour and can make up most of the keys. It returns false for backups from earlier etcdha versions,
 // which lack the Event count.
-func mostGone(m, before *Manifest) bool {
+func hasLostMostKeys(m, before *Manifest) bool {
 	if m.Events == nil || before.Events == nil {
 		return false
 	}
 	had := before.TotalKeys - *before.Events
-	return had >= fewKeys && 2*(m.TotalKeys-*m.Events) < had
+	return had >= minKeysForLoss && 2*(m.TotalKeys-*m.Events) < had
 }
 
 // Accept marks a suspicious backup as trusted, along with later backups in its lineage that have about the same data.

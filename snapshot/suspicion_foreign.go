@@ -6,7 +6,7 @@ package snapshot
 // Such a snapshot has no lineage, so it is treated as the first backup of a new lineage. A slightly lower revision is
 // not suspicious, because snapshots from several members arrive in any order.
 func ForeignSuspicion(m, before Manifest) string {
-	if 2*m.Revision >= before.Revision && !mostGone(&m, &before) {
+	if 2*m.Revision >= before.Revision && !hasLostMostKeys(&m, &before) {
 		return ""
 	}
 

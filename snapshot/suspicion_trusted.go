@@ -26,7 +26,7 @@ func (c *Catalog) LastTrusted(ctx context.Context, b *Backup) (*Backup, error) {
 	}
 
 	clusterID, _ := strconv.ParseUint(b.Cluster.ID, 16, 64) // an invalid id matches no lineage
-	recent, _, err := everything.recent(ctx, listed, clusterID)
+	recent, _, err := everything.recentBackups(ctx, listed, clusterID)
 	if err != nil {
 		return nil, err
 	}
@@ -40,14 +40,14 @@ func (c *Catalog) findTrusted(ctx context.Context, listed []Listing, recent []*B
 		return b, nil
 	}
 
-	found, _ := c.newest(ctx, listed, wanted{}) // store failures are also recorded in found.problems
+	found, _ := c.newest(ctx, listed, searchFilter{}) // store failures are also recorded in found.problems
 
 	// If all trusted backups are misdated, ignore the clock. They still show what data the cluster had.
 	isMisdated := func(p Passed) bool { return errors.Is(p.Reason, ErrMisdated) }
 	if found.Backup == nil && slices.ContainsFunc(found.Passed, isMisdated) {
 		withoutClock := *c
 		withoutClock.Now = nil
-		found, _ = withoutClock.newest(ctx, listed, wanted{})
+		found, _ = withoutClock.newest(ctx, listed, searchFilter{})
 	}
 	return found.Backup, storeFailure(found.problems)
 }

@@ -19,7 +19,7 @@ type Verification struct {
 	DB     *dbfile.File
 	Report *dbfile.Report
 
-	sealed error // why a backup cannot be decrypted
+	decryptErr error // why a backup cannot be decrypted
 }
 
 // Readable returns nil if the content of the snapshot could be read. It returns an error
@@ -31,8 +31,8 @@ func (v *Verification) Readable() error {
 	if err := v.Checks.ContentErr(); err != nil {
 		return err
 	}
-	if v.sealed != nil {
-		return v.sealed
+	if v.decryptErr != nil {
+		return v.decryptErr
 	}
 	return fail.WithHint(errors.New("the backup is encrypted"), "give an identity (private key) to decrypt the backup")
 }
@@ -73,9 +73,9 @@ func Verify(ctx context.Context, r io.ReaderAt, size int64, now func() time.Time
 	return v, v.addInspection(inspectErr, took)
 }
 
-// inspected checks the structure and records of a snapshot whose digest was checked while
+// verifyContent checks the structure and records of a snapshot whose digest was checked while
 // it was read.
-func inspected(ctx context.Context, r io.ReaderAt, size int64, now func() time.Time) (*Verification, error) {
+func verifyContent(ctx context.Context, r io.ReaderAt, size int64, now func() time.Time) (*Verification, error) {
 	v := &Verification{Checks: Checks{{Name: RungDigest, Verdict: Match, Detail: "SHA-256 of the stream equals the trailer"}}}
 	db, err := dbfile.Open(r, size)
 	if err != nil {

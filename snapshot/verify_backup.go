@@ -31,11 +31,11 @@ func (c *Catalog) VerifyBackup(ctx context.Context, b *Backup, spoolDir string, 
 
 	if !c.CanOpen(b) {
 		check, err := c.verifySealed(ctx, b, now)
-		sealed := needsIdentity(b, fail.As(seal.ErrNoIdentity, errors.New("the backup is encrypted")))
-		return &Verification{Checks: append(checks, check...), sealed: sealed}, nil, err
+		sealed := withIdentityHint(b, fail.As(seal.ErrNoIdentity, errors.New("the backup is encrypted")))
+		return &Verification{Checks: append(checks, check...), decryptErr: sealed}, nil, err
 	}
 
-	spool, check, err := c.spool(ctx, b, spoolDir, now)
+	spool, check, err := c.spoolAndCheck(ctx, b, spoolDir, now)
 	var sealed error
 	if errors.Is(err, seal.ErrNoIdentity) { // none of the identities can decrypt the backup
 		sealed = err
@@ -43,10 +43,10 @@ func (c *Catalog) VerifyBackup(ctx context.Context, b *Backup, spoolDir string, 
 	}
 	checks = append(checks, check...)
 	if err != nil || spool == nil {
-		return &Verification{Checks: checks, sealed: sealed}, nil, err
+		return &Verification{Checks: checks, decryptErr: sealed}, nil, err
 	}
 
-	v, err := inspected(ctx, spool, spool.Size(), now)
+	v, err := verifyContent(ctx, spool, spool.Size(), now)
 	if err != nil {
 		_ = spool.Close()
 		return nil, nil, err
@@ -142,14 +142,14 @@ func storedCheck(b *Backup, err error, took time.Duration) (Check, error) {
 	return check, err
 }
 
-func (c *Catalog) spool(ctx context.Context, b *Backup, dir string, now func() time.Time) (*Spool, Checks, error) {
+func (c *Catalog) spoolAndCheck(ctx context.Context, b *Backup, dir string, now func() time.Time) (*Spool, Checks, error) {
 	spool, err := NewSpoolFor(ctx, dir, b.DB.Size+dbfile.DigestSize)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	start := now()
-	check, err := storedCheck(b, c.fill(ctx, b, spool), now().Sub(start))
+	check, err := storedCheck(b, c.fetchToSpool(ctx, b, spool), now().Sub(start))
 	if err != nil || check.Verdict != Match {
 		_ = spool.Close()
 		spool = nil
@@ -176,11 +176,11 @@ func (v *Verification) compareManifest(m *Manifest) {
 		return
 	}
 
-	is := newManifest(r)
-	if is.StatusHash != m.StatusHash || is.Revision != m.Revision || is.TotalKeys != m.TotalKeys || is.HashKV.Hash != m.HashKV.Hash {
+	got := newManifest(r)
+	if got.StatusHash != m.StatusHash || got.Revision != m.Revision || got.TotalKeys != m.TotalKeys || got.HashKV.Hash != m.HashKV.Hash {
 		v.Checks = append(v.Checks, Check{Name: RungRecords, Verdict: Mismatch,
 			Detail: fmt.Sprintf("found revision %d, %d keys, hash %08x, but the manifest says revision %d, %d keys, hash %08x",
-				is.Revision, is.TotalKeys, is.StatusHash, m.Revision, m.TotalKeys, m.StatusHash)})
+				got.Revision, got.TotalKeys, got.StatusHash, m.Revision, m.TotalKeys, m.StatusHash)})
 	}
 }
 
@@ -206,12 +206,12 @@ func (c *Catalog) Get(ctx context.Context, b *Backup, file string) error {
 	}
 	defer spool.Close()
 
-	if err := c.fill(ctx, b, spool); err != nil {
+	if err := c.fetchToSpool(ctx, b, spool); err != nil {
 		return err
 	}
 
 	spool.End(nil)
-	if err := spool.flushed(); err != nil {
+	if err := spool.waitFlushed(); err != nil {
 		return err
 	}
 	return f.Commit()

@@ -15,14 +15,14 @@ import (
 // CheckName returns [fail.ErrUsage] if another cluster already uses the catalog's cluster name. The name is available
 // if it has no backups, or if the cluster of m wrote them or has replaced their cluster.
 func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
-	w, err := c.whose(ctx, m, nil)
+	w, err := c.searchByMember(ctx, m, nil)
 	if err != nil {
 		return err
 	}
 
-	mayKeep := func(l *line) bool { // a cluster that was rebuilt in place may keep its name
+	mayKeep := func(l *lineageSummary) bool { // a cluster that was rebuilt in place may keep its name
 		isRebuilt := !w.hasID(l) && m.hasAddressOf(l.head.origin())
-		return isRebuilt || w.succeeds(ctx, l)
+		return isRebuilt || w.isSuccessorOf(ctx, l)
 	}
 	if len(w.all) == 0 || slices.ContainsFunc(w.all, mayKeep) {
 		return nil
@@ -56,14 +56,14 @@ func (m *Member) hasAddressOf(o Origin) bool {
 // describePredecessors records in o how a new lineage relates to the existing lineages. It ignores unreadable change
 // logs, which must not prevent a backup.
 func (w *ownerSearch) describePredecessors(ctx context.Context, o *Origin) {
-	if w.home != nil {
-		o.Replaces = w.home.name
+	if w.presumed != nil {
+		o.Replaces = w.presumed.name
 	}
 
 	current := contenders(w.current(w.all))
 	_ = w.addLogs(ctx, current, nil)
 	for _, l := range current {
-		if !w.succeeds(ctx, l) {
+		if !w.isSuccessorOf(ctx, l) {
 			o.Unrelated = append(o.Unrelated, l.name)
 		}
 	}
@@ -80,24 +80,24 @@ func (w *ownerSearch) describePredecessors(ctx context.Context, o *Origin) {
 
 // isSuccessorOf reports whether the live cluster has replaced the cluster that wrote l. A successor was restored from
 // l, or recreated with the same cluster id.
-func (w *ownerSearch) succeeds(ctx context.Context, l *line) bool {
-	switch like := w.compare(ctx, l.head); {
-	case l == w.own, w.isRaisedAbove(l.head), w.isRestoredFrom(ctx, l):
+func (w *ownerSearch) isSuccessorOf(ctx context.Context, l *lineageSummary) bool {
+	switch comparison := w.compare(ctx, l.head); {
+	case l == w.own, w.isBumpedSince(l.head), w.isRestoredFrom(ctx, l):
 		return true
 	case w.hasLogOf(l.head): // the cluster runs on a copy of the old cluster's disk
-		return !like.differs()
+		return !comparison.differs()
 	case w.hasID(l):
 		return true
 	case len(l.head.origin().Marks) == 0: // there are no keys to compare, so accept any restored cluster
 		return w.status.Header.Revision > int64(w.status.RaftIndex)
 	default:
-		return like.shared > like.foreign
+		return comparison.shared > comparison.foreign
 	}
 }
 
 // isRestoredFrom reports whether the cluster was restored from l without a revision bump. Each revision needs a raft
 // entry, so any revisions in excess of the raft index were inherited from a snapshot.
-func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *line) bool {
+func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *lineageSummary) bool {
 	revision := w.status.Header.Revision
 	inherited := revision - int64(w.status.RaftIndex)
 	// A clone of a restored cluster also has more revisions than raft entries.
@@ -108,9 +108,9 @@ func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *line) bool {
 
 	isReached := func(b *Backup) bool { return b.Revision <= revision }
 	beginsAtHead := inherited <= l.head.Period().Last && isReached(l.head)
-	like := w.compare(ctx, l.head)
-	isCompared := like.ranges > 0 && like.ranges == len(l.head.origin().Marks)
-	if beginsAtHead && isCompared && !like.differs() {
+	comparison := w.compare(ctx, l.head)
+	isCompared := comparison.ranges > 0 && comparison.ranges == len(l.head.origin().Marks)
+	if beginsAtHead && isCompared && !comparison.differs() {
 		return true
 	}
 

@@ -13,7 +13,7 @@ import (
 // This file relates lineages to each other using only the store, without a live cluster.
 
 // A lineageSummary holds the newest backups and the backup times of one lineage.
-type line struct {
+type lineageSummary struct {
 	name        string
 	head        *Backup // the newest ordinary backup
 	trusted     *Backup // the newest trusted backup, or nil
@@ -26,14 +26,14 @@ type line struct {
 // summarizeLineages summarizes each lineage that has a readable ordinary backup, sorted by the date of its newest such
 // backup. For the remaining lineages, it returns the unreadable backups as omitted. It caches the manifests that it
 // reads in listed.
-func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, omitted []Problem, _ error) {
+func (c *Catalog) summarizeLineages(ctx context.Context, listed []Listing) (all []*lineageSummary, omitted []Problem, _ error) {
 	byName := make(map[string][]Listing)
 	for _, l := range slices.DeleteFunc(slices.Clone(listed), c.overtaken(listed)) {
 		byName[l.Lineage] = append(byName[l.Lineage], l)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		l := &line{name: name, since: byName[name][0].began(), listed: byName[name]}
+		l := &lineageSummary{name: name, since: byName[name][0].began(), listed: byName[name]}
 		for _, b := range byName[name] {
 			l.starts = append(l.starts, b.began())
 		}
@@ -61,13 +61,13 @@ func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, omi
 		all = append(all, l)
 	}
 
-	slices.SortFunc(all, func(a, b *line) int { return byStart(a.head, b.head) })
+	slices.SortFunc(all, func(a, b *lineageSummary) int { return byStart(a.head, b.head) })
 	return all, omitted, nil
 }
 
 // add updates the summary with b. Backups must be added newest first.
-func (l *line) add(b *Backup) {
-	if l.trusted == nil && b.counts() {
+func (l *lineageSummary) add(b *Backup) {
+	if l.trusted == nil && b.canBeLatest() {
 		l.trusted = b
 	}
 
@@ -83,7 +83,7 @@ func (l *line) add(b *Backup) {
 
 // addLogs advances each lineage's last write time to the end of its change log. It skips lineages with the same cluster
 // id as own. Their logs may come from this very cluster, written before its capture noticed the new lineage.
-func (c *Catalog) addLogs(ctx context.Context, all []*line, own *line) error {
+func (c *Catalog) addLogs(ctx context.Context, all []*lineageSummary, own *lineageSummary) error {
 	for _, l := range all {
 		if own != nil && l.head.Cluster.ID == own.head.Cluster.ID {
 			continue
@@ -102,13 +102,13 @@ func (c *Catalog) addLogs(ctx context.Context, all []*line, own *line) error {
 }
 
 // wroteDuring reports whether l was written after the other lineage had begun.
-func (l *line) wroteDuring(other *line) bool {
+func (l *lineageSummary) wroteDuring(other *lineageSummary) bool {
 	return !l.isMisdated && l.last.After(other.since) && l.last.After(other.head.origin().Ahead[l.name])
 }
 
 // savedTwiceDuring reports whether l has received at least two backups since the other lineage started. A single backup
 // may be just a recovery drill or a late save.
-func (l *line) savedTwiceDuring(other *line) bool {
+func (l *lineageSummary) savedTwiceDuring(other *lineageSummary) bool {
 	return l.head.origin().Previous.After(other.since) || len(l.starts) > 1 && l.starts[len(l.starts)-2].After(other.since)
 }
 
@@ -121,13 +121,13 @@ const (
 )
 
 // hasEnded reports whether l is retired, or has received no backups for a long time while the active lineage continued.
-func (l *line) hasEnded(beside *line) bool {
-	return l.isRetired() || beside.last.Sub(l.last) > min(max(2*l.interval(), minSilence), maxSilence)
+func (l *lineageSummary) hasEnded(active *lineageSummary) bool {
+	return l.isRetired() || active.last.Sub(l.last) > min(max(2*l.interval(), minSilence), maxSilence)
 }
 
 // interval estimates the time between backups. It uses the median of the last three gaps, so that one extra or late
 // backup has no effect.
-func (l *line) interval() time.Duration {
+func (l *lineageSummary) interval() time.Duration {
 	var gaps []time.Duration
 	for i := max(1, len(l.starts)-3); i < len(l.starts); i++ {
 		gaps = append(gaps, l.starts[i].Sub(l.starts[i-1]))
@@ -141,8 +141,8 @@ func (l *line) interval() time.Duration {
 }
 
 // isRival reports whether the clusters of two lineages have run at the same time.
-func (l *line) isRival(other *line) bool {
-	if l.name == other.name || l.splitByLoss(other) {
+func (l *lineageSummary) isRival(other *lineageSummary) bool {
+	if l.name == other.name || l.isSplitByLoss(other) {
 		return false
 	}
 
@@ -152,16 +152,16 @@ func (l *line) isRival(other *line) bool {
 }
 
 // ranBeside reports whether the cluster of l ran at the same time as the cluster of live, which is known to be running now.
-func (l *line) ranBeside(live *line) bool {
-	ranMeanwhile := l != live && l.wroteDuring(live) && !l.splitByLoss(live)
+func (l *lineageSummary) ranBeside(live *lineageSummary) bool {
+	ranMeanwhile := l != live && l.wroteDuring(live) && !l.isSplitByLoss(live)
 	return ranMeanwhile || l.isRival(live)
 }
 
 // IsRivalOf reports whether b and own are known to come from different clusters with the same name. Each backup must be
 // the newest in its lineage.
 func (b *Backup) IsRivalOf(own *Backup) bool {
-	theirs := &line{name: b.Cluster.Lineage}
-	ours := &line{name: own.Cluster.Lineage}
+	theirs := &lineageSummary{name: b.Cluster.Lineage}
+	ours := &lineageSummary{name: own.Cluster.Lineage}
 	theirs.add(b)
 	ours.add(own)
 
@@ -172,21 +172,21 @@ func (b *Backup) IsRivalOf(own *Backup) bool {
 }
 
 // isUnrelated reports whether one lineage started while the other was in use, without being restored from it.
-func (l *line) isUnrelated(other *line) bool {
+func (l *lineageSummary) isUnrelated(other *lineageSummary) bool {
 	if l.head.Origin == nil && other.head.Origin == nil {
 		distance := l.head.Revision - other.head.Revision
-		return l.head.Cluster.ID != other.head.Cluster.ID && max(distance, -distance) < raised
+		return l.head.Cluster.ID != other.head.Cluster.ID && max(distance, -distance) < minBump
 	}
 	return slices.Contains(l.head.origin().Unrelated, other.name) || slices.Contains(other.head.origin().Unrelated, l.name)
 }
 
 // isSplitByLoss reports whether one of the two lineages was written by a member of the other's cluster that restarted
 // on an empty disk. This is treated as data loss and not as a second cluster, even if the other members keep running.
-func (l *line) splitByLoss(other *line) bool {
+func (l *lineageSummary) isSplitByLoss(other *lineageSummary) bool {
 	return l.isEmptied(other.head) || other.isEmptied(l.head)
 }
 
-func (l *line) isEmptied(full *Backup) bool {
+func (l *lineageSummary) isEmptied(full *Backup) bool {
 	b := l.head
 	wasMember := slices.ContainsFunc(full.Members, func(m StoredMember) bool { return m.ID == b.Member.ID || m.Name == b.Member.Name })
 	isAlone := wasMember && len(b.Members) == 1 && len(full.Members) > 1
@@ -195,22 +195,22 @@ func (l *line) isEmptied(full *Backup) bool {
 }
 
 // current returns the lineages from which "latest" may select a backup.
-func (c *Catalog) current(all []*line) []*line {
-	all = slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return l.trusted == nil })
-	all = dropUnlessAll(all, (*line).isRetired)
-	return dropUnlessAll(all, func(l *line) bool { return c.IsFarFuture(l.trusted.Started) })
+func (c *Catalog) current(all []*lineageSummary) []*lineageSummary {
+	all = slices.DeleteFunc(slices.Clone(all), func(l *lineageSummary) bool { return l.trusted == nil })
+	all = dropUnlessAll(all, (*lineageSummary).isRetired)
+	return dropUnlessAll(all, func(l *lineageSummary) bool { return c.IsFarFuture(l.trusted.Started) })
 }
 
 // contenders returns the newest lineage and the lineages that still compete with it, oldest first.
-func contenders(current []*line) []*line {
-	return slices.DeleteFunc(slices.Clone(current), func(l *line) bool {
+func contenders(current []*lineageSummary) []*lineageSummary {
+	return slices.DeleteFunc(slices.Clone(current), func(l *lineageSummary) bool {
 		newest := current[len(current)-1]
 		competes := (l.isRival(newest) || l.isUnrelated(newest)) && !l.hasEnded(newest)
 		return l != newest && !competes
 	})
 }
 
-func dropUnlessAll(all []*line, drop func(*line) bool) []*line {
+func dropUnlessAll(all []*lineageSummary, drop func(*lineageSummary) bool) []*lineageSummary {
 	if rest := slices.DeleteFunc(slices.Clone(all), drop); len(rest) > 0 {
 		return rest
 	}
@@ -218,7 +218,7 @@ func dropUnlessAll(all []*line, drop func(*line) bool) []*line {
 }
 
 // ambiguityError returns the error that asks the user to choose among the given lineages.
-func (c *Catalog) askWhich(contenders []*line) error {
+func (c *Catalog) ambiguityError(contenders []*lineageSummary) error {
 	several := &LineagesError{Cluster: c.Cluster, InOneStore: true}
 	for _, l := range contenders {
 		several.Newest = append(several.Newest, l.trusted)
@@ -226,8 +226,8 @@ func (c *Catalog) askWhich(contenders []*line) error {
 	return fail.As(fail.ErrUsage, several)
 }
 
-func lineNamed(all []*line, name string) *line {
-	if i := slices.IndexFunc(all, func(l *line) bool { return l.name == name }); i >= 0 {
+func findLineage(all []*lineageSummary, name string) *lineageSummary {
+	if i := slices.IndexFunc(all, func(l *lineageSummary) bool { return l.name == name }); i >= 0 {
 		return all[i]
 	}
 	return nil

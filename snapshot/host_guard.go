@@ -19,7 +19,7 @@ import (
 
 // pauseLimit is how long a file copy may keep a member's snapshot transaction open. The transaction blocks a
 // defragmentation or a growth of the db's memory map, and either of these in turn blocks all writers.
-const holdLimit = 30 * time.Second
+const pauseLimit = 30 * time.Second
 
 // guardedConn is the file descriptor on which the guard process inherits the connection.
 const guardedConn = 3
@@ -39,7 +39,7 @@ func GuardConnection(stdin io.Reader) {
 
 	select {
 	case <-ended:
-	case <-time.After(holdLimit):
+	case <-time.After(pauseLimit):
 		_ = unix.Shutdown(guardedConn, unix.SHUT_RDWR) // fails if the connection is already closed
 	}
 }
@@ -48,12 +48,12 @@ func GuardConnection(stdin io.Reader) {
 // The dialer refuses to connect twice, because a second connection could reach another member.
 func dialGuarded(ctx context.Context, guard []string) func(context.Context, string) (net.Conn, error) {
 	var connected atomic.Bool
-	return func(dialing context.Context, address string) (net.Conn, error) {
+	return func(dialCtx context.Context, address string) (net.Conn, error) {
 		if connected.Load() {
 			return nil, errors.New("the connection to the member was lost")
 		}
 
-		conn, err := new(net.Dialer).DialContext(dialing, "tcp", address)
+		conn, err := new(net.Dialer).DialContext(dialCtx, "tcp", address)
 		if err != nil {
 			return nil, err
 		}

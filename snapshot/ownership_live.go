@@ -12,8 +12,8 @@ import (
 // This file compares a live cluster with the lineages in a store: by ids, raft log and content.
 
 // findOwn returns the lineage that the cluster continues, or nil.
-func (w *ownerSearch) findOwn(ctx context.Context) *line {
-	newest := lineNamed(w.all, continued(w.latest, w.status))
+func (w *ownerSearch) findOwn(ctx context.Context) *lineageSummary {
+	newest := findLineage(w.all, continuedLineage(w.latest, w.status))
 	if newest != nil && !w.compare(ctx, newest.head).differs() {
 		for _, l := range w.all {
 			if l.isRival(newest) && w.hasRunSince(ctx, l.head) && !w.hasRunSince(ctx, newest.head) {
@@ -24,7 +24,7 @@ func (w *ownerSearch) findOwn(ctx context.Context) *line {
 	}
 
 	for i, l := range slices.Backward(w.all) {
-		replaces := func(newer *line) bool { return w.hasID(newer) && !w.hasBypassed(ctx, l, newer) }
+		replaces := func(newer *lineageSummary) bool { return w.hasID(newer) && !w.hasBypassed(ctx, l, newer) }
 		fits := w.hasID(l) && continues(l.head, w.status) && !w.compare(ctx, l.head).differs()
 		if fits && !slices.ContainsFunc(w.all[i+1:], replaces) {
 			return l
@@ -36,7 +36,7 @@ func (w *ownerSearch) findOwn(ctx context.Context) *line {
 
 // hasBypassed reports whether the cluster descends directly from lineage l, and not from the newer lineage with the
 // same id. Raft counters alone cannot show this, because any new cluster eventually exceeds the old counters.
-func (w *ownerSearch) hasBypassed(ctx context.Context, l, newer *line) bool {
+func (w *ownerSearch) hasBypassed(ctx context.Context, l, newer *lineageSummary) bool {
 	isProven := w.hasLogOf(l.head) && (l.isRival(newer) || w.compare(ctx, l.head).matches())
 	isBetween := func(b *Backup) bool { return b.Started.After(l.head.Started) && w.hasLogOf(b) }
 	return isProven && (w.hasRunSince(ctx, l.head) || w.lastShared(ctx, newer, isBetween) == nil)
@@ -44,14 +44,14 @@ func (w *ownerSearch) hasBypassed(ctx context.Context, l, newer *line) bool {
 
 // findPresumed returns the lineage that the cluster has most likely left. This is the newest lineage with matching
 // data, or else the newest with the same cluster id, or nil.
-func (w *ownerSearch) findHome(ctx context.Context) *line {
+func (w *ownerSearch) findPresumed(ctx context.Context) *lineageSummary {
 	for _, l := range slices.Backward(contenders(w.current(w.all))) {
 		if w.hasDataOf(ctx, l) {
 			return l
 		}
 	}
 
-	for _, l := range slices.Backward(dropUnlessAll(w.all, (*line).isRetired)) {
+	for _, l := range slices.Backward(dropUnlessAll(w.all, (*lineageSummary).isRetired)) {
 		if w.hasID(l) {
 			return l
 		}
@@ -60,40 +60,40 @@ func (w *ownerSearch) findHome(ctx context.Context) *line {
 	return nil
 }
 
-func (w *ownerSearch) hasDataOf(ctx context.Context, l *line) bool {
+func (w *ownerSearch) hasDataOf(ctx context.Context, l *lineageSummary) bool {
 	return w.status.Header.Revision >= l.head.Revision && w.compare(ctx, l.head).matches()
 }
 
 // findOthers finds the lineages of other clusters and completes w.Ownership. A cluster that continues no lineage
 // inherits the rivals of its presumed last lineage.
 func (w *ownerSearch) findOthers(ctx context.Context) {
-	w.home = w.own
+	w.presumed = w.own
 	if w.own == nil {
-		w.home = w.findHome(ctx)
+		w.presumed = w.findPresumed(ctx)
 	} else if w.own.trusted == nil {
 		// This cluster seems to have lost its data, but another cluster with that data may still be writing a change
 		// log. An error is harmless, because the other cluster's next backup reveals it too.
 		_ = w.addLogs(ctx, w.all, w.own)
 	}
 
-	if w.home == nil {
+	if w.presumed == nil {
 		w.IsNewcomer = len(w.all) > 0
 		return
 	}
 
-	w.addOthers(func(l *line) bool {
+	w.addOthers(func(l *lineageSummary) bool {
 		switch {
 		case w.own != nil:
 			return l.ranBeside(w.own)
-		case l == w.home:
+		case l == w.presumed:
 			return w.isTakenOver(ctx, l)
 		}
-		mayBeHome := w.hasID(l) && !l.isRetired() && !w.hasDataOf(ctx, w.home)
-		return l.isRival(w.home) && !mayBeHome
+		mayBeOwn := w.hasID(l) && !l.isRetired() && !w.hasDataOf(ctx, w.presumed)
+		return l.isRival(w.presumed) && !mayBeOwn
 	})
 
 	w.NeedsBackup = slices.ContainsFunc(w.Others, func(other OtherCluster) bool {
-		isShown := slices.Contains(w.home.head.origin().Rivals, other.Newest.Cluster.Lineage) && !w.home.isRetired()
+		isShown := slices.Contains(w.presumed.head.origin().Rivals, other.Newest.Cluster.Lineage) && !w.presumed.isRetired()
 		return !isShown && !other.Ended
 	})
 }
@@ -101,8 +101,8 @@ func (w *ownerSearch) findOthers(ctx context.Context) {
 // isTakenOver reports whether a clone has written the newest backups in this cluster's lineage. The clone cannot detect
 // this itself, because cloning looks like a restart. A disk rollback also leaves a cluster behind the newest backups,
 // but such a cluster was not running separately while they were taken.
-func (w *ownerSearch) isTakenOver(ctx context.Context, l *line) bool {
-	if !w.hasID(l) || w.isRaisedAbove(l.head) {
+func (w *ownerSearch) isTakenOver(ctx context.Context, l *lineageSummary) bool {
+	if !w.hasID(l) || w.isBumpedSince(l.head) {
 		return false
 	}
 
@@ -123,9 +123,11 @@ func (w *ownerSearch) isTakenOver(ctx context.Context, l *line) bool {
 
 func (w *ownerSearch) clusterID() string { return fmt.Sprintf("%x", w.status.Header.ClusterId) }
 
-func (w *ownerSearch) hasID(l *line) bool { return strings.HasPrefix(l.name, w.clusterID()+"-") }
+func (w *ownerSearch) hasID(l *lineageSummary) bool {
+	return strings.HasPrefix(l.name, w.clusterID()+"-")
+}
 
-func (w *ownerSearch) compare(ctx context.Context, b *Backup) likeness {
+func (w *ownerSearch) compare(ctx context.Context, b *Backup) markComparison {
 	if _, ok := w.compared[b.prefix]; !ok {
 		w.compared[b.prefix] = w.member.compareMarks(ctx, b)
 	}
@@ -146,16 +148,16 @@ func (w *ownerSearch) hasRunSince(ctx context.Context, b *Backup) bool {
 	return isSameTerm && w.compare(ctx, b).matches()
 }
 
-// isRaisedAbove reports whether the revision of the cluster was bumped since a backup.
-func (w *ownerSearch) isRaisedAbove(b *Backup) bool {
-	return w.status.Header.Revision-b.Revision >= raised
+// isBumpedSince reports whether the revision of the cluster was bumped since a backup.
+func (w *ownerSearch) isBumpedSince(b *Backup) bool {
+	return w.status.Header.Revision-b.Revision >= minBump
 }
 
 // maxSearched limits the backups of a lineage that lastShared reads.
 const maxSearched = 16
 
 // lastShared returns the newest backup in l that satisfies isCandidate and matches the live cluster's history, or nil.
-func (w *ownerSearch) lastShared(ctx context.Context, l *line, isCandidate func(*Backup) bool) *Backup {
+func (w *ownerSearch) lastShared(ctx context.Context, l *lineageSummary, isCandidate func(*Backup) bool) *Backup {
 	if w.member == nil || len(l.head.origin().Marks) == 0 {
 		return nil
 	}
@@ -176,12 +178,12 @@ func (w *ownerSearch) lastShared(ctx context.Context, l *line, isCandidate func(
 const startMargin = 5 * time.Second
 
 // startedBefore reports whether the member's process started before the newest backup in l.
-func (w *ownerSearch) startedBefore(ctx context.Context, l *line) bool {
+func (w *ownerSearch) startedBefore(ctx context.Context, l *lineageSummary) bool {
 	if w.member == nil || w.member.client == nil {
 		return false
 	}
 
-	ctx, cancel := w.member.short(ctx)
+	ctx, cancel := w.member.withTimeout(ctx)
 	defer cancel()
 	started, ok := w.member.config.StartTime(ctx, w.member.Endpoint)
 	return ok && !l.isMisdated && l.head.Started.Sub(started) > startMargin

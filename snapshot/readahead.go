@@ -8,17 +8,17 @@ import (
 
 // The size and number of the buffers that copyAhead uses.
 const (
-	aheadSize    = 256 << 10
-	aheadBuffers = 3
+	readAheadSize    = 256 << 10
+	readAheadBuffers = 3
 )
 
 // copyAhead is like [io.Copy], but reads and writes concurrently. This saves time, because decrypting and decompressing
 // a snapshot takes about as long as hashing and writing it.
 func copyAhead(w io.Writer, r io.Reader) error {
-	free := make(chan []byte, aheadBuffers)
-	full := make(chan []byte, aheadBuffers)
-	for range aheadBuffers {
-		free <- make([]byte, aheadSize)
+	free := make(chan []byte, readAheadBuffers)
+	full := make(chan []byte, readAheadBuffers)
+	for range readAheadBuffers {
+		free <- make([]byte, readAheadSize)
 	}
 
 	var readErr error // set before the channel full is closed
@@ -44,7 +44,7 @@ func copyAhead(w io.Writer, r io.Reader) error {
 				close(free) // stops the reading goroutine
 				continue
 			}
-			free <- buf[:aheadSize]
+			free <- buf[:readAheadSize]
 		}
 	}
 

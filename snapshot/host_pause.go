@@ -15,7 +15,7 @@ import (
 //
 // The transaction ends when the member has sent the last byte. While the stream is paused, the member can only fill the
 // flow-control window and the buffers on both sides.
-type held struct {
+type pausedSnapshot struct {
 	client *clientv3.Client
 	stream grpc.ServerStreamingClient[pb.SnapshotResponse]
 	blob   []byte // data that was received but not yet returned by Read
@@ -33,7 +33,7 @@ const (
 )
 
 // pauseSnapshot starts a snapshot stream on a new connection and does not read from it. The stream ends when ctx is done.
-func (m *Member) hold(ctx context.Context) (*held, error) {
+func (m *Member) pauseSnapshot(ctx context.Context) (*pausedSnapshot, error) {
 	client, err := m.config.Dial(m.Endpoint,
 		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
 		grpc.WithContextDialer(dialGuarded(ctx, m.onHost.guard)))
@@ -41,7 +41,7 @@ func (m *Member) hold(ctx context.Context) (*held, error) {
 		return nil, err
 	}
 
-	if err := m.checkFiles(ctx, client, m.onHost.Files); err != nil {
+	if err := m.checkOwnsFiles(ctx, client, m.onHost.Files); err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
 
@@ -49,11 +49,11 @@ func (m *Member) hold(ctx context.Context) (*held, error) {
 	if err != nil {
 		return nil, errors.Join(streamError(ctx, m, err), client.Close())
 	}
-	return &held{client: client, stream: stream}, nil
+	return &pausedSnapshot{client: client, stream: stream}, nil
 }
 
 // Read implements [io.Reader]. It receives a message only when the previous message is used up.
-func (h *held) Read(p []byte) (int, error) {
+func (h *pausedSnapshot) Read(p []byte) (int, error) {
 	for len(h.blob) == 0 {
 		response, err := h.stream.Recv()
 		if err != nil {
@@ -69,7 +69,7 @@ func (h *held) Read(p []byte) (int, error) {
 }
 
 // unread returns the number of bytes of the db that were not read.
-func (h *held) unread() int64 { return int64(len(h.blob)) + int64(h.left) }
+func (h *pausedSnapshot) unread() int64 { return int64(len(h.blob)) + int64(h.left) }
 
 // release closes the connection, which ends the member's read transaction.
-func (h *held) release() { _ = h.client.Close() }
+func (h *pausedSnapshot) release() { _ = h.client.Close() }

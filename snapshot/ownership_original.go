@@ -10,24 +10,24 @@ import (
 
 // candidates returns the lineages among which the user must choose for a restore. These are the competing lineages,
 // plus inactive lineages that may belong to the original of a cloned cluster.
-func (c *Catalog) candidates(ctx context.Context, current []*line) []*line {
+func (c *Catalog) candidates(ctx context.Context, current []*lineageSummary) []*lineageSummary {
 	newest := current[len(current)-1]
 	competing := contenders(current)
-	return slices.DeleteFunc(slices.Clone(current), func(l *line) bool {
-		return !slices.Contains(competing, l) && !c.isAwaited(ctx, l, newest)
+	return slices.DeleteFunc(slices.Clone(current), func(l *lineageSummary) bool {
+		return !slices.Contains(competing, l) && !c.mayBeOriginal(ctx, l, newest)
 	})
 }
 
 // mayBeOriginal reports whether l may belong to the original cluster, and the active lineage to its clone. It returns
 // false once l has been inactive for longer than originalGracePeriod.
-func (c *Catalog) isAwaited(ctx context.Context, l, beside *line) bool {
-	isRecent := !l.isRetired() && beside.last.Sub(l.last) <= maxDoubt
-	return isRecent && l.tookTurns(beside) && c.original(ctx, l, beside) != beside
+func (c *Catalog) mayBeOriginal(ctx context.Context, l, active *lineageSummary) bool {
+	isRecent := !l.isRetired() && active.last.Sub(l.last) <= originalGracePeriod
+	return isRecent && l.tookTurns(active) && c.original(ctx, l, active) != active
 }
 
 // tookTurns reports whether the clusters of two lineages saved alternately. If the cluster ids differ, as after a
 // restore on new hosts, a single late backup from the old hosts is not enough.
-func (l *line) tookTurns(other *line) bool {
+func (l *lineageSummary) tookTurns(other *lineageSummary) bool {
 	overlaps := l.isRival(other) && l.wroteDuring(other) && other.wroteDuring(l)
 	return overlaps && (l.head.Cluster.ID == other.head.Cluster.ID || l.savedTwiceDuring(other))
 }
@@ -35,28 +35,28 @@ func (l *line) tookTurns(other *line) bool {
 // original returns which of two lineages belongs to the original cluster, or nil if the store fails. It picks the
 // lineage that has kept the addresses from before the split, or else the older lineage. The younger lineage has these
 // addresses if the clone saved first and so took over the original's lineage.
-func (c *Catalog) original(ctx context.Context, elder, younger *line) *line {
-	if younger.since.Before(elder.since) {
-		elder, younger = younger, elder
+func (c *Catalog) original(ctx context.Context, older, younger *lineageSummary) *lineageSummary {
+	if younger.since.Before(older.since) {
+		older, younger = younger, older
 	}
 
 	isAtYounger := func(b *Backup) bool { return b.comparePlace(younger.head.Manifest) == samePlace }
-	if !younger.hasLeft(elder) || isAtYounger(elder.head) {
-		return elder
+	if !younger.hasLeft(older) || isAtYounger(older.head) {
+		return older
 	}
 
-	before := slices.DeleteFunc(slices.Clone(elder.listed), func(l Listing) bool { return l.began().After(younger.since) })
+	before := slices.DeleteFunc(slices.Clone(older.listed), func(l Listing) bool { return l.began().After(younger.since) })
 	backups, isComplete := c.readMoves(ctx, before)
 	switch {
 	case slices.ContainsFunc(backups, isAtYounger):
 		return younger
 	case isComplete:
-		return elder
+		return older
 	}
 	return nil
 }
 
 // hasLeft reports whether the cluster that writes l previously wrote the other lineage.
-func (l *line) hasLeft(other *line) bool {
+func (l *lineageSummary) hasLeft(other *lineageSummary) bool {
 	return l.head.origin().Replaces == other.name && l.head.Cluster.ID == other.head.Cluster.ID
 }

@@ -25,7 +25,7 @@ type History struct {
 	DB   *dbfile.File
 	Read int64 // the number of bytes read from the store
 
-	part *part
+	part *partialCopy
 }
 
 // Close frees the temporary file.
@@ -47,7 +47,7 @@ func (c *Catalog) OpenHistory(ctx context.Context, b *Backup, spoolDir string) (
 	}
 
 	size := b.DB.Size + dbfile.DigestSize
-	p := &part{stored: &remote{ctx: ctx, store: ranger, key: path.Join(b.prefix, b.Stored.Name), size: b.Stored.Size, budget: b.Stored.Size / 4}}
+	p := &partialCopy{stored: &rangeReader{ctx: ctx, store: ranger, key: path.Join(b.prefix, b.Stored.Name), size: b.Stored.Size, budget: b.Stored.Size / 4}}
 
 	var err error
 	if p.sealed, err = seal.OpenAt(p.stored, b.Stored.Size, size, b.format(), c.Identities); err != nil {
@@ -56,7 +56,7 @@ func (c *Catalog) OpenHistory(ctx context.Context, b *Backup, spoolDir string) (
 	if p.plain, err = NewSpoolFor(ctx, spoolDir, 0); err != nil {
 		return nil, errors.Join(err, p.sealed.Close())
 	}
-	p.read = make([]bool, (size+seal.FrameSize-1)/seal.FrameSize)
+	p.fetched = make([]bool, (size+seal.FrameSize-1)/seal.FrameSize)
 
 	h := &History{part: p}
 	err = p.plain.f.Truncate(size)
@@ -77,29 +77,29 @@ func (h *History) open(ctx context.Context, size int64, m *Manifest) (err error)
 		return err
 	}
 
-	wanted := make([]bool, len(h.part.read))
+	wanted := make([]bool, len(h.part.fetched))
 	if err := h.DB.LocateRecords(ctx, m.CompactRevision, func(offset int64) { wanted[offset/seal.FrameSize] = true }); err != nil {
 		return err
 	}
-	runs := h.part.missing(wanted)
-	if !worthwhile(runs, h.part.stored.size) {
+	ranges := h.part.missing(wanted)
+	if !isWorthwhile(ranges, h.part.stored.size) {
 		return ErrWhole
 	}
 
 	// Raise the budget. Only the start of each large value was located, so more reads may follow.
 	h.part.stored.budget = h.part.stored.size
-	for _, r := range runs {
+	for _, r := range ranges {
 		if err := h.part.fetch(r); err != nil {
 			return err
 		}
 	}
 
-	return h.complete(ctx, m)
+	return h.readRemainder(ctx, m)
 }
 
 // readRemainder fetches the data outside the located pages: the rest of large values, and the small buckets. Damage and
 // store failures thus surface now, while the caller can still fall back to a full read to diagnose them.
-func (h *History) complete(ctx context.Context, m *Manifest) error {
+func (h *History) readRemainder(ctx context.Context, m *Manifest) error {
 	content, err := h.DB.Content(ctx)
 	if err != nil {
 		return err
@@ -118,38 +118,38 @@ func (h *History) complete(ctx context.Context, m *Manifest) error {
 }
 
 // frameRange is a range of zstd frames that one request reads.
-type run struct {
+type frameRange struct {
 	first, end int64
 	from, to   int64 // byte offsets in the stored object
 }
 
 const (
 	// maxRangeBytes is the largest size of one range request. It limits memory use.
-	maxRunBytes = 8 << 20
+	maxRangeBytes = 8 << 20
 
 	// requestBytes is the overhead of one request, expressed as the bytes that a store could send in the same time.
 	requestBytes = 512 << 10
 )
 
 // isWorthwhile reports whether reading the ranges takes at most half as long as reading the whole object.
-func worthwhile(runs []run, size int64) bool {
+func isWorthwhile(ranges []frameRange, size int64) bool {
 	cost := int64(0)
-	for _, r := range runs {
+	for _, r := range ranges {
 		cost += r.to - r.from + requestBytes
 	}
 	return cost <= size/2
 }
 
 // partialCopy is a local copy of a snapshot whose frames are fetched on demand.
-type part struct {
-	stored *remote
-	sealed *seal.ReaderAt
-	plain  *Spool // a sparse file with the decoded frames
-	read   []bool // whether each frame has been fetched
+type partialCopy struct {
+	stored  *rangeReader
+	sealed  *seal.ReaderAt
+	plain   *Spool // a sparse file with the decoded frames
+	fetched []bool // whether each frame has been fetched
 }
 
 // explain returns the root cause of err. It returns [ErrWhole] if a full read may succeed or give a better diagnosis.
-func (p *part) explain(err error) error {
+func (p *partialCopy) explain(err error) error {
 	err = cmp.Or(p.stored.err, err)
 	switch {
 	case errors.Is(err, ErrWhole), errors.Is(err, seal.ErrNoIdentity): // a damaged header can cause ErrNoIdentity
@@ -164,30 +164,30 @@ func (p *part) explain(err error) error {
 	return err
 }
 
-func (p *part) close() error { return errors.Join(p.sealed.Close(), p.plain.Close()) }
+func (p *partialCopy) close() error { return errors.Join(p.sealed.Close(), p.plain.Close()) }
 
 // missing returns the wanted frames that were not read yet.
-func (p *part) missing(wanted []bool) []run {
-	var runs []run
+func (p *partialCopy) missing(wanted []bool) []frameRange {
+	var ranges []frameRange
 	for i := range int64(len(wanted)) {
-		if !wanted[i] || p.read[i] {
+		if !wanted[i] || p.fetched[i] {
 			continue
 		}
 
 		from, to := p.sealed.Stored(i)
-		if last := len(runs) - 1; last >= 0 && runs[last].end == i && to-runs[last].from <= maxRunBytes {
-			runs[last].end = i + 1
-			runs[last].to = to
+		if last := len(ranges) - 1; last >= 0 && ranges[last].end == i && to-ranges[last].from <= maxRangeBytes {
+			ranges[last].end = i + 1
+			ranges[last].to = to
 			continue
 		}
-		runs = append(runs, run{i, i + 1, from, to})
+		ranges = append(ranges, frameRange{i, i + 1, from, to})
 	}
 
-	return runs
+	return ranges
 }
 
 // fetch downloads and decodes a range of frames into the spool.
-func (p *part) fetch(r run) error {
+func (p *partialCopy) fetch(r frameRange) error {
 	if err := p.stored.load(r.from, r.to); err != nil {
 		return err
 	}
@@ -202,21 +202,21 @@ func (p *part) fetch(r run) error {
 		if _, err := p.plain.meter.Writer(io.NewOffsetWriter(p.plain.f, i*seal.FrameSize)).Write(frame[:n]); err != nil {
 			return fmt.Errorf("write spool: %w", err)
 		}
-		p.read[i] = true
+		p.fetched[i] = true
 	}
 
 	return nil
 }
 
 // ReadAt implements [io.ReaderAt]. It is not safe for concurrent use.
-func (p *part) ReadAt(b []byte, off int64) (int, error) {
-	for i := off / seal.FrameSize; i < int64(len(p.read)) && i*seal.FrameSize < off+int64(len(b)); i++ {
-		if p.read[i] {
+func (p *partialCopy) ReadAt(b []byte, off int64) (int, error) {
+	for i := off / seal.FrameSize; i < int64(len(p.fetched)) && i*seal.FrameSize < off+int64(len(b)); i++ {
+		if p.fetched[i] {
 			continue
 		}
 
 		from, to := p.sealed.Stored(i)
-		if err := p.fetch(run{i, i + 1, from, to}); err != nil {
+		if err := p.fetch(frameRange{i, i + 1, from, to}); err != nil {
 			return 0, err
 		}
 	}
@@ -225,7 +225,7 @@ func (p *part) ReadAt(b []byte, off int64) (int, error) {
 }
 
 // rangeReader reads a stored object with range requests, and caches the last response.
-type remote struct {
+type rangeReader struct {
 	ctx   context.Context
 	store storage.Ranger
 	key   string
@@ -239,9 +239,9 @@ type remote struct {
 }
 
 // minReadBytes is the minimum amount that ReadAt requests. It covers an object's header, or the seek table of a 5 GiB db.
-const aheadBytes = 64 << 10
+const minReadBytes = 64 << 10
 
-func (r *remote) load(from, to int64) error {
+func (r *rangeReader) load(from, to int64) error {
 	from, to = max(from, 0), min(to, r.size)
 	if from >= r.at && to <= r.at+int64(len(r.window)) {
 		return nil
@@ -266,15 +266,15 @@ func (r *remote) load(from, to int64) error {
 }
 
 // ReadAt implements [io.ReaderAt].
-func (r *remote) ReadAt(p []byte, off int64) (int, error) {
+func (r *rangeReader) ReadAt(p []byte, off int64) (int, error) {
 	if off >= r.size {
 		return 0, io.EOF
 	}
 
 	end := min(off+int64(len(p)), r.size)
 	if off < r.at || end > r.at+int64(len(r.window)) {
-		from := min(off, max(r.size-aheadBytes, 0)) // near the end of the object, also prefetch the preceding bytes
-		if err := r.load(from, max(end, off+aheadBytes)); err != nil {
+		from := min(off, max(r.size-minReadBytes, 0)) // near the end of the object, also prefetch the preceding bytes
+		if err := r.load(from, max(end, off+minReadBytes)); err != nil {
 			return 0, err
 		}
 	}

@@ -61,22 +61,22 @@ func (o *Ownership) IsOther(lineage string) bool {
 // catalog's lineage, or else the newest lineage. A caller that has already read the backups of all lineages can pass
 // them as known, so that no manifest is read again.
 func (c *Catalog) Whose(ctx context.Context, m *Member, known []*Backup) (*Ownership, error) {
-	return ownershipOf(c.whose(ctx, m, known))
+	return ownershipOf(c.searchByMember(ctx, m, known))
 }
 
 // WhoseLive is like [Catalog.Whose], but gets the member from [Catalog.Connect]. An unreachable cluster is not an error.
 func (c *Catalog) WhoseLive(ctx context.Context, known []*Backup) (*Ownership, error) {
-	return ownershipOf(c.whoseLive(ctx, known))
+	return ownershipOf(c.searchLive(ctx, known))
 }
 
 func ownershipOf(w *ownerSearch, err error) (*Ownership, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &w.Ownership, unavailable(w.problems) // damaged backups are ignored
+	return &w.Ownership, unavailableError(w.problems) // damaged backups are ignored
 }
 
-func (c *Catalog) whose(ctx context.Context, m *Member, known []*Backup) (*ownerSearch, error) {
+func (c *Catalog) searchByMember(ctx context.Context, m *Member, known []*Backup) (*ownerSearch, error) {
 	w := &ownerSearch{Catalog: *c, member: m}
 	if m != nil {
 		w.status = m.Status
@@ -87,14 +87,14 @@ func (c *Catalog) whose(ctx context.Context, m *Member, known []*Backup) (*owner
 	return w, w.decide(ctx)
 }
 
-func (c *Catalog) whoseLive(ctx context.Context, known []*Backup) (*ownerSearch, error) {
+func (c *Catalog) searchLive(ctx context.Context, known []*Backup) (*ownerSearch, error) {
 	if c.Connect != nil {
 		if cluster, err := c.Connect(ctx); err == nil {
 			defer cluster.Close()
-			return c.whose(ctx, cluster.Newest(), known)
+			return c.searchByMember(ctx, cluster.Newest(), known)
 		}
 	}
-	return c.whose(ctx, nil, known)
+	return c.searchByMember(ctx, nil, known)
 }
 
 // ownerSearch is the state of one call of [Catalog.Whose].
@@ -105,16 +105,16 @@ type ownerSearch struct {
 	listed []Listing          // nil until the store is listed; decide removes other clusters' backups
 
 	Ownership
-	all      []*line   // all lineages, oldest first
-	own      *line     // the lineage that the cluster continues, or nil
-	home     *line     // the lineage that the cluster continues or most likely left; may be nil
-	latest   []*Backup // the result of [Catalog.recentBackups]
-	problems []Problem // the recent backups that could not be read
-	compared map[string]likeness
+	all      []*lineageSummary // all lineages, oldest first
+	own      *lineageSummary   // the lineage that the cluster continues, or nil
+	presumed *lineageSummary   // the lineage that the cluster continues or most likely left; may be nil
+	latest   []*Backup         // the result of [Catalog.recentBackups]
+	problems []Problem         // the recent backups that could not be read
+	compared map[string]markComparison
 }
 
 // searchByStatus determines the ownership for a caller that has the cluster's status, but no Member. listed may be nil.
-func (c *Catalog) whoseStatus(ctx context.Context, s *pb.StatusResponse, listed []Listing) (*ownerSearch, error) {
+func (c *Catalog) searchByStatus(ctx context.Context, s *pb.StatusResponse, listed []Listing) (*ownerSearch, error) {
 	w := &ownerSearch{Catalog: *c, status: s, listed: slices.Clone(listed)}
 	if c.Connect != nil {
 		if cluster, err := c.Connect(ctx); err == nil { // ignore the error: a slow member is not a store failure
@@ -128,14 +128,14 @@ func (c *Catalog) whoseStatus(ctx context.Context, s *pb.StatusResponse, listed 
 func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	assumed := w.Catalog.Lineage
 	w.Catalog.Lineage = ""
-	w.compared = make(map[string]likeness)
+	w.compared = make(map[string]markComparison)
 
 	if w.listed == nil {
 		if w.listed, err = w.Index(ctx); err != nil {
 			return err
 		}
 	}
-	w.all, _, err = w.lines(ctx, w.listed)
+	w.all, _, err = w.summarizeLineages(ctx, w.listed)
 	if err != nil || len(w.listed) == 0 {
 		return err
 	}
@@ -145,7 +145,7 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 		return nil
 	}
 
-	if w.latest, w.problems, err = w.recent(ctx, w.listed, w.status.Header.ClusterId); err != nil {
+	if w.latest, w.problems, err = w.recentBackups(ctx, w.listed, w.status.Header.ClusterId); err != nil {
 		return err
 	}
 
@@ -157,7 +157,7 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	w.findOthers(ctx)
 	if len(w.Others) > 0 {
 		w.listed = slices.DeleteFunc(w.listed, func(l Listing) bool { return w.IsOther(l.Lineage) })
-		w.latest, w.problems, err = w.recent(ctx, w.listed, w.status.Header.ClusterId)
+		w.latest, w.problems, err = w.recentBackups(ctx, w.listed, w.status.Header.ClusterId)
 	}
 
 	return cmp.Or(err, ctx.Err()) // a canceled comparison would look as if nothing differed
@@ -167,23 +167,23 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 // newest lineage. It leaves w.Newest nil, because this is only a guess.
 func (w *ownerSearch) assume(lineage string) {
 	if all := slices.Concat(w.all, w.current(w.all)); len(all) > 0 {
-		w.home = cmp.Or(lineNamed(w.all, lineage), all[len(all)-1])
-		w.addOthers(w.home.isRival)
+		w.presumed = cmp.Or(findLineage(w.all, lineage), all[len(all)-1])
+		w.addOthers(w.presumed.isRival)
 	}
 }
 
 // addOthers adds the lineages for which isRival is true to w.Others. If a rival is older than this cluster, lineages
 // that ended before the rival started are attributed to the rival and added too.
-func (w *ownerSearch) addOthers(isRival func(*line) bool) {
-	var elderBegan time.Time
+func (w *ownerSearch) addOthers(isRival func(*lineageSummary) bool) {
+	var olderBegan time.Time
 	for _, l := range slices.Backward(w.all) {
 		switch {
 		case isRival(l):
-			w.Others = append(w.Others, OtherCluster{l.head, l.hasEnded(w.home)})
-			if l.trusted != nil && !l.since.After(w.home.since) && l.since.After(elderBegan) {
-				elderBegan = l.since
+			w.Others = append(w.Others, OtherCluster{l.head, l.hasEnded(w.presumed)})
+			if l.trusted != nil && !l.since.After(w.presumed.since) && l.since.After(olderBegan) {
+				olderBegan = l.since
 			}
-		case l.last.Before(elderBegan) && !l.splitByLoss(w.home):
+		case l.last.Before(olderBegan) && !l.isSplitByLoss(w.presumed):
 			w.Others = append(w.Others, OtherCluster{l.head, true})
 		default:
 			continue
@@ -194,10 +194,10 @@ func (w *ownerSearch) addOthers(isRival func(*line) bool) {
 		}
 	}
 
-	if !w.IsOther(w.home.name) {
-		w.Ownership.Lineage = w.home.name
+	if !w.IsOther(w.presumed.name) {
+		w.Ownership.Lineage = w.presumed.name
 	}
-	if len(w.Others) == 0 && len(w.home.head.origin().Rivals) > 0 { // the name was shared, but the other clusters' backups are gone
-		w.SharedSince = w.home.since
+	if len(w.Others) == 0 && len(w.presumed.head.origin().Rivals) > 0 { // the name was shared, but the other clusters' backups are gone
+		w.SharedSince = w.presumed.since
 	}
 }

@@ -13,7 +13,7 @@ import (
 // the holds.
 const retireSuffix = "-retire.json"
 
-func (l *line) isRetired() bool {
+func (l *lineageSummary) isRetired() bool {
 	return slices.ContainsFunc(l.head.holds, func(key string) bool { return strings.HasSuffix(key, retireSuffix) })
 }
 
@@ -42,9 +42,9 @@ func (c *Catalog) RetireOthers(ctx context.Context, b *Backup, h Hold, random io
 }
 
 // competitors returns the unretired lineages that belong to other clusters, according to the store or the live cluster.
-func (c *Catalog) competitors(ctx context.Context, lineage string) ([]*line, error) {
-	w, err := c.whose(ctx, nil, nil)
-	own := lineNamed(w.all, lineage)
+func (c *Catalog) competitors(ctx context.Context, lineage string) ([]*lineageSummary, error) {
+	w, err := c.searchByMember(ctx, nil, nil)
+	own := findLineage(w.all, lineage)
 	if own == nil || len(w.all) == 1 {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (c *Catalog) competitors(ctx context.Context, lineage string) ([]*line, err
 		return nil, err
 	}
 
-	return slices.DeleteFunc(w.all, func(l *line) bool {
+	return slices.DeleteFunc(w.all, func(l *lineageSummary) bool {
 		isSeenLive := live.Lineage == lineage && live.IsOther(l.name)
 		competes := isSeenLive || l.isRival(own) || l.isUnrelated(own)
 		return !competes || l.isRetired()
