@@ -85,7 +85,8 @@ func (c *Catalog) existsIn(ctx context.Context, b *Backup, to *Catalog, o CopyOp
 	}
 
 	err = to.checkPresent(ctx, &Backup{Manifest: existing, prefix: b.prefix})
-	if err == nil && b.Files != nil && existing.Files != nil && *existing.Files == *b.Files {
+	hasSameFiles := b.Files != nil && existing.Files != nil && *existing.Files == *b.Files
+	if err == nil && hasSameFiles {
 		_, err = to.readFiles(ctx, b)
 		if errors.Is(err, fail.ErrVerification) {
 			err = c.copyFiles(ctx, b, to) // older etcdha versions did not copy the host files
@@ -102,7 +103,8 @@ func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, man
 	}
 	out.Data = true
 
-	if out.Added, out.Damaged, err = c.copyRecords(ctx, b, to); err != nil {
+	out.Added, out.Damaged, err = c.copyRecords(ctx, b, to)
+	if err != nil {
 		return out, err
 	}
 	return out, c.copyManifest(ctx, b, to, manifest)

@@ -127,7 +127,8 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}
 	newest := backups[len(backups)-1]
-	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s", liveHistoryHint, newest.ID)
+	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s",
+		liveHistoryHint, newest.ID)
 }
 
 // ResolveSince returns the smallest set of backups that covers the available history since the given time, oldest

@@ -146,7 +146,8 @@ func checkNotOlder(db *os.File, head []byte) error {
 
 // appendTrailer waits until the whole copy is hashed, and appends the digest trailer.
 func (c *hostCopy) appendTrailer() (err error) {
-	if c.digest, err = c.file.Digest(); err != nil {
+	c.digest, err = c.file.Digest()
+	if err != nil {
 		return err
 	}
 	_, err = io.MultiWriter(c.checksum, c.file).Write(c.digest[:])

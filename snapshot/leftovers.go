@@ -42,7 +42,8 @@ func (c *Catalog) leftovers(ctx context.Context, all []*entry, lineage string, n
 	var out []storage.Leftover
 	for _, e := range all {
 		since := e.lastModified()
-		if e.isCommitted() || since.After(before) || e.lineage() != lineage && hasBackups[e.lineage()] {
+		isPrunedSeparately := e.lineage() != lineage && hasBackups[e.lineage()]
+		if e.isCommitted() || since.After(before) || isPrunedSeparately {
 			continue
 		}
 		if locked, err := c.allLocked(ctx, e.objects...); err != nil {

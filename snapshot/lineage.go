@@ -125,7 +125,9 @@ func (c *Catalog) recentBackups(ctx context.Context, listed []Listing, clusterID
 //
 // Emergency backups are ignored, because the surviving member may have been behind.
 func continuedLineage(recent []*Backup, s *pb.StatusResponse) string {
-	trusted, suspicious := lastTrusted(recent), lastSuspicious(recent)
+	trusted := lastTrusted(recent)
+	suspicious := lastSuspicious(recent)
+
 	if trusted != nil && continues(trusted, s) && (suspicious == nil || suspicious.Revision < trusted.Revision/2) {
 		return trusted.Cluster.Lineage
 	}

@@ -57,7 +57,8 @@ func (c *Catalog) overtaken(listed []Listing) func(Listing) bool {
 // backup that is not far in the future.
 func (c *Catalog) splitMisdated(listed []Listing, lineage string) (dated, misdated []Listing) {
 	isFar := func(l Listing) bool { return c.IsFarFuture(l.began()) }
-	if near := slices.DeleteFunc(slices.Clone(listed), isFar); lineage == "" && len(near) > 0 {
+	near := slices.DeleteFunc(slices.Clone(listed), isFar)
+	if lineage == "" && len(near) > 0 {
 		lineage = slices.MaxFunc(near, func(a, b Listing) int { return a.began().Compare(b.began()) }).Lineage
 	}
 

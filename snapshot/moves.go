@@ -172,7 +172,8 @@ func (c *Catalog) readMoves(ctx context.Context, listed []Listing) (_ []*Backup,
 	backups, problems, _ := c.readManifests(ctx, sample) // fails only if ctx is done, which is checked below
 
 	for i := len(backups) - 1; i > 0 && len(between) < maxSampled; i-- {
-		if from, to := backups[i-1], backups[i]; to.hasAddresses() && from.comparePlace(to.Manifest) != samePlace {
+		from, to := backups[i-1], backups[i]
+		if to.hasAddresses() && from.comparePlace(to.Manifest) != samePlace {
 			isOutside := func(l Listing) bool { return l.ID <= from.ID || l.ID >= to.ID }
 			between = append(between, slices.DeleteFunc(slices.Clone(listed), isOutside)...)
 		}

@@ -131,7 +131,8 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	w.compared = make(map[string]markComparison)
 
 	if w.listed == nil {
-		if w.listed, err = w.Index(ctx); err != nil {
+		w.listed, err = w.Index(ctx)
+		if err != nil {
 			return err
 		}
 	}
@@ -145,7 +146,8 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 		return nil
 	}
 
-	if w.latest, w.problems, err = w.recentBackups(ctx, w.listed, w.status.Header.ClusterId); err != nil {
+	w.latest, w.problems, err = w.recentBackups(ctx, w.listed, w.status.Header.ClusterId)
+	if err != nil {
 		return err
 	}
 

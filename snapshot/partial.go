@@ -47,13 +47,16 @@ func (c *Catalog) OpenHistory(ctx context.Context, b *Backup, spoolDir string) (
 	}
 
 	size := b.DB.Size + dbfile.DigestSize
-	p := &partialCopy{stored: &rangeReader{ctx: ctx, store: ranger, key: path.Join(b.prefix, b.Stored.Name), size: b.Stored.Size, budget: b.Stored.Size / 4}}
+	key := path.Join(b.prefix, b.Stored.Name)
+	p := &partialCopy{stored: &rangeReader{ctx: ctx, store: ranger, key: key, size: b.Stored.Size, budget: b.Stored.Size / 4}}
 
 	var err error
-	if p.sealed, err = seal.OpenAt(p.stored, b.Stored.Size, size, b.format(), c.Identities); err != nil {
+	p.sealed, err = seal.OpenAt(p.stored, b.Stored.Size, size, b.format(), c.Identities)
+	if err != nil {
 		return nil, p.explain(err)
 	}
-	if p.plain, err = NewSpoolFor(ctx, spoolDir, 0); err != nil {
+	p.plain, err = NewSpoolFor(ctx, spoolDir, 0)
+	if err != nil {
 		return nil, errors.Join(err, p.sealed.Close())
 	}
 	p.fetched = make([]bool, (size+seal.FrameSize-1)/seal.FrameSize)
@@ -73,7 +76,8 @@ func (c *Catalog) OpenHistory(ctx context.Context, b *Backup, spoolDir string) (
 }
 
 func (h *History) open(ctx context.Context, size int64, m *Manifest) (err error) {
-	if h.DB, err = dbfile.Open(h.part, size); err != nil {
+	h.DB, err = dbfile.Open(h.part, size)
+	if err != nil {
 		return err
 	}
 

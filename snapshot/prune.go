@@ -157,7 +157,8 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	for _, l := range w.all {
 		isRival := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned)
 		isActive := !l.hasEnded(pruned)
-		if competes := isRival && (isActive || c.mayBeOriginal(ctx, l, pruned)); !competes {
+		competes := isRival && (isActive || c.mayBeOriginal(ctx, l, pruned))
+		if !competes {
 			continue
 		}
 
@@ -334,7 +335,8 @@ func reliedOn(plan []retention.Decision, now time.Time) map[string][]string {
 	var removed []string
 	before := make(map[string]string)
 	for _, d := range plan { // newest first
-		isEligible := !d.Emergency && d.Verified != retention.Failed && d.Rehearsed != retention.Failed && !d.Started.After(now)
+		hasFailed := d.Verified == retention.Failed || d.Rehearsed == retention.Failed
+		isEligible := !d.Emergency && !hasFailed && !d.Started.After(now)
 		switch {
 		case !d.Keep:
 			removed = append(removed, d.ID)

@@ -46,13 +46,16 @@ func (c *Catalog) retentionInput(ctx context.Context, b *Backup) (retention.Back
 	}
 
 	var err error
-	if in.Held, err = c.isHeld(ctx, b); err != nil {
+	in.Held, err = c.isHeld(ctx, b)
+	if err != nil {
 		return in, err
 	}
-	if in.Verified, err = c.proof(ctx, b, ReportVerification, ReportRehearsal); err != nil {
+	in.Verified, err = c.proof(ctx, b, ReportVerification, ReportRehearsal)
+	if err != nil {
 		return in, err
 	}
-	if in.Rehearsed, err = c.proof(ctx, b, ReportRehearsal); err != nil {
+	in.Rehearsed, err = c.proof(ctx, b, ReportRehearsal)
+	if err != nil {
 		return in, err
 	}
 	in.Locked, err = c.Locked(ctx, b)

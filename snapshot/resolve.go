@@ -120,7 +120,8 @@ func (c *Catalog) findByKeyword(ctx context.Context, listed []Listing, s Search)
 
 	w := searchFilter{rehearsed: s.Ref == LatestRehearsed}
 	if !s.AnyLineage {
-		if w.lineage, err = c.chooseLineage(ctx, listed, s.Live); err != nil {
+		w.lineage, err = c.chooseLineage(ctx, listed, s.Live)
+		if err != nil {
 			return found, err
 		}
 	}

@@ -208,10 +208,12 @@ func (s *save) openFile(ctx context.Context, need int64) error {
 		return err
 	}
 
-	if s.file, err = atomicfile.Create(s.File); err != nil {
+	s.file, err = atomicfile.Create(s.File)
+	if err != nil {
 		return fmt.Errorf("save %s: %w", s.File, err)
 	}
-	if s.spool, err = spoolInto(ctx, s.file, filepath.Dir(s.File)); err != nil {
+	s.spool, err = spoolInto(ctx, s.file, filepath.Dir(s.File))
+	if err != nil {
 		return fmt.Errorf("save %s: %w", s.File, err)
 	}
 	return nil
@@ -230,7 +232,8 @@ func (s *save) cleanUp() {
 func (s *save) stream(ctx context.Context) error {
 	var err error
 	to := io.MultiWriter(s.startChecksum(), s.spool)
-	if s.received, err = receive(ctx, s.Member, to, s.StallTimeout, s.Progress); err != nil {
+	s.received, err = receive(ctx, s.Member, to, s.StallTimeout, s.Progress)
+	if err != nil {
 		return err
 	}
 	return s.verify(ctx)
@@ -239,7 +242,8 @@ func (s *save) stream(ctx context.Context) error {
 // verify checks the snapshot in the spool, and compares it with the live member.
 func (s *save) verify(ctx context.Context) error {
 	var err error
-	if s.verified, err = verifyContent(ctx, s.spool, s.received.size, s.Now); err != nil {
+	s.verified, err = verifyContent(ctx, s.spool, s.received.size, s.Now)
+	if err != nil {
 		return err
 	}
 	if err := s.verified.Checks.Err(); err != nil {

@@ -40,7 +40,8 @@ func (s *save) readFile(ctx context.Context) error {
 		return s.spool.explain(err)
 	}
 
-	if s.received.digest, err = file.CheckedDigest(); err != nil {
+	s.received.digest, err = file.CheckedDigest()
+	if err != nil {
 		return err
 	}
 	_, _ = file.Tee.Write(s.received.digest[:]) // add the trailer to the checksum; this cannot fail

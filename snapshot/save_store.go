@@ -48,7 +48,8 @@ func (s *save) openTargets(ctx context.Context) error {
 
 	status := s.Member.Status
 	var err error
-	if s.id, err = newID(s.started, status.Header.Revision, s.Random); err != nil {
+	s.id, err = newID(s.started, status.Header.Revision, s.Random)
+	if err != nil {
 		return err
 	}
 	marks := s.Member.marks(ctx)
@@ -270,7 +271,8 @@ func (s *save) storeBackup(ctx context.Context, t *target) (err error) {
 	b := &Backup{Manifest: s.manifest(t), prefix: t.prefix}
 	b.Stored = StoredObject{Name: name, Sum: sealed.Sum()}
 	start := s.Now()
-	if t.Check, err = t.Catalog.readBack(ctx, b, s.newChecksumCheck()); err != nil {
+	t.Check, err = t.Catalog.readBack(ctx, b, s.newChecksumCheck())
+	if err != nil {
 		return fmt.Errorf("read back: %w", err)
 	}
 

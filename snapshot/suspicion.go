@@ -147,7 +147,8 @@ func (c *Catalog) Accept(ctx context.Context, b *Backup, h Hold, random io.Reade
 
 	var accepted []string
 	for _, later := range backups {
-		if later.ID != b.ID && (later.Started.Before(b.Started) || suspicion(later.Manifest, b, false) != "") || later.Trusted() {
+		isExcluded := later.ID != b.ID && (later.Started.Before(b.Started) || suspicion(later.Manifest, b, false) != "")
+		if isExcluded || later.Trusted() {
 			continue
 		}
 

@@ -177,7 +177,8 @@ func (v *Verification) compareManifest(m *Manifest) {
 	}
 
 	got := newManifest(r)
-	if got.StatusHash != m.StatusHash || got.Revision != m.Revision || got.TotalKeys != m.TotalKeys || got.HashKV.Hash != m.HashKV.Hash {
+	hashesDiffer := got.StatusHash != m.StatusHash || got.HashKV.Hash != m.HashKV.Hash
+	if hashesDiffer || got.Revision != m.Revision || got.TotalKeys != m.TotalKeys {
 		v.Checks = append(v.Checks, Check{Name: RungRecords, Verdict: Mismatch,
 			Detail: fmt.Sprintf("found revision %d, %d keys, hash %08x, but the manifest says revision %d, %d keys, hash %08x",
 				got.Revision, got.TotalKeys, got.StatusHash, m.Revision, m.TotalKeys, m.StatusHash)})
