@@ -289,6 +289,7 @@ func (c *Catalog) readManifest(ctx context.Context, prefix string) (*Manifest, [
 	return m, data, checkSignature(c.VerifyKeys, data, signature)
 }
 
+// readSmall reads an object of at most maxSmallObject bytes into memory.
 func (c *Catalog) readSmall(ctx context.Context, key string) ([]byte, error) {
 	r, err := c.Store.Open(ctx, key)
 	if err != nil {

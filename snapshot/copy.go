@@ -240,6 +240,7 @@ func (c *Catalog) putAndCheck(ctx context.Context, key string, data []byte) erro
 	return c.checkContent(ctx, key, data)
 }
 
+// checkContent reads an object and returns an error unless its content equals data.
 func (c *Catalog) checkContent(ctx context.Context, key string, data []byte) error {
 	stored, err := c.readSmall(ctx, key)
 	if err == nil && !bytes.Equal(stored, data) {

@@ -125,6 +125,7 @@ func (c *Catalog) searchByStatus(ctx context.Context, s *pb.StatusResponse, list
 	return w, w.decide(ctx)
 }
 
+// decide reads the lineages in the store and fills in w.Ownership.
 func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	assumed := w.Catalog.Lineage
 	w.Catalog.Lineage = ""

@@ -23,6 +23,7 @@ func (w *ownerSearch) findOwn(ctx context.Context) *lineageSummary {
 		return newest
 	}
 
+	// The newest lineage does not match, so look for an older lineage that the cluster has not left.
 	for i, l := range slices.Backward(w.all) {
 		replaces := func(newer *lineageSummary) bool { return w.hasID(newer) && !w.hasBypassed(ctx, l, newer) }
 		fits := w.hasID(l) && continues(l.head, w.status) && !w.compare(ctx, l.head).differs()
@@ -127,6 +128,7 @@ func (w *ownerSearch) hasID(l *lineageSummary) bool {
 	return strings.HasPrefix(l.name, w.clusterID()+"-")
 }
 
+// compare compares the live member's keys with the [Marks] of b. It caches the result.
 func (w *ownerSearch) compare(ctx context.Context, b *Backup) markComparison {
 	if _, ok := w.compared[b.prefix]; !ok {
 		w.compared[b.prefix] = w.member.compareMarks(ctx, b)

@@ -186,6 +186,7 @@ func (l *lineageSummary) isSplitByLoss(other *lineageSummary) bool {
 	return l.isEmptied(other.head) || other.isEmptied(l.head)
 }
 
+// isEmptied reports whether l seems to come from a member that lost its data. full is a backup of the intact cluster.
 func (l *lineageSummary) isEmptied(full *Backup) bool {
 	b := l.head
 	wasMember := slices.ContainsFunc(full.Members, func(m StoredMember) bool { return m.ID == b.Member.ID || m.Name == b.Member.Name })
@@ -210,6 +211,7 @@ func contenders(current []*lineageSummary) []*lineageSummary {
 	})
 }
 
+// dropUnlessAll filters out the lineages for which drop is true. If none would remain, it returns all of them.
 func dropUnlessAll(all []*lineageSummary, drop func(*lineageSummary) bool) []*lineageSummary {
 	if rest := slices.DeleteFunc(slices.Clone(all), drop); len(rest) > 0 {
 		return rest

@@ -154,6 +154,7 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 		p.forked = now
 	}
 
+	// Protect the backups that another cluster with the same name may have written.
 	for _, l := range w.all {
 		isRival := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned)
 		isActive := !l.hasEnded(pruned)

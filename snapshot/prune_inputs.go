@@ -86,6 +86,7 @@ func (c *Catalog) Locked(ctx context.Context, b *Backup) (string, error) {
 	return firstLock(ctx, locker, path.Join(b.prefix, manifestName), path.Join(b.prefix, b.Stored.Name))
 }
 
+// firstLock describes the lock of the first locked object among keys. It returns "" if no object is locked.
 func firstLock(ctx context.Context, locker storage.Locker, keys ...string) (string, error) {
 	for _, key := range keys {
 		lock, err := locker.Lock(ctx, key)

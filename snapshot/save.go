@@ -162,6 +162,7 @@ func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 	return s.result(fileErr)
 }
 
+// save holds the state of one call of [Save].
 type save struct {
 	SaveOptions
 	started time.Time

@@ -142,6 +142,7 @@ func storedCheck(b *Backup, err error, took time.Duration) (Check, error) {
 	return check, err
 }
 
+// spoolAndCheck fetches b into a new spool and checks its stored objects. The spool is nil if the data is damaged.
 func (c *Catalog) spoolAndCheck(ctx context.Context, b *Backup, dir string, now func() time.Time) (*Spool, Checks, error) {
 	spool, err := NewSpoolFor(ctx, dir, b.DB.Size+dbfile.DigestSize)
 	if err != nil {
