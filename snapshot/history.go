@@ -49,7 +49,7 @@ func Periods(all []Period) []Period {
 
 		last := &joined[len(joined)-1]
 		last.Last = max(last.Last, p.Last)
-		last.Backups = last.Backups + p.Backups
+		last.Backups += p.Backups
 		if p.Since.Before(last.Since) {
 			last.Since = p.Since
 		}
@@ -104,8 +104,8 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 }
 
 // liveHistoryHint is the hint for a requested time or revision that is later than the newest backup.
-const liveHistoryHint = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. Leave the cluster running. " +
-	"Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
+const liveHistoryHint = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. " +
+	"Leave the cluster running. Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
 
 // ResolveTime finds the first backup that started at or after the given time. If this backup's history lacks that
 // moment, so do all other backups. See [Catalog.Resolve] for the live parameter.
@@ -127,8 +127,7 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}
 	newest := backups[len(backups)-1]
-	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s",
-		liveHistoryHint, newest.ID)
+	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s", liveHistoryHint, newest.ID)
 }
 
 // ResolveSince returns the smallest set of backups that covers the available history since the given time, oldest

@@ -91,7 +91,7 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 			p.reliedOn[b.ID] = []*Backup{p.proven}
 			continue
 		}
-		other.Backups = other.Backups + 1
+		other.Backups++
 		other.Newest = cmp.Or(other.Newest, b.Started)
 	}
 
