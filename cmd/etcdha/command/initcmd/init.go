@@ -21,6 +21,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/hostservice"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/payload"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -75,8 +76,8 @@ them and on this host. After you change the configuration, run init with --hosts
 			&cli.StringFlag{
 				Name:        "webhook-template",
 				Destination: &o.template,
-				Action:      cmdline.OneOf("webhook-template", "slack", "teams", "alertmanager"),
-				Usage:       "`FORM` of the webhook's messages: slack, teams or alertmanager (default: plain JSON)",
+				Action:      cmdline.OneOf("webhook-template", payload.Names...),
+				Usage:       "`FORM` of the webhook's messages: " + payload.Choices() + " (default: plain JSON)",
 			},
 			&cli.StringFlag{
 				Name:        "ping-url",
