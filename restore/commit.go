@@ -14,29 +14,37 @@ import (
 	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
-// commit syncs everything and moves it into place: first the WAL, if it has a directory of
-// its own, then the member.
+// commit syncs the staged files and moves them into place. If the WAL has its own directory, it is moved before the
+// member directory.
 func (t *target) commit() error {
 	for _, root := range []string{filepath.Join(t.stage, "member"), t.walStage} {
 		if err := t.finish(root); err != nil {
 			return fmt.Errorf("finish data directory: %w", err)
 		}
 	}
-	if datadir.InUse(datadir.In(t.dataDir).DB) { // an etcd has started meanwhile
+
+	// An etcd may have started in the data directory during the restore.
+	if datadir.InUse(datadir.In(t.dataDir).DB) {
 		return t.holdsMember(0)
 	}
+
 	if t.walDir != "" {
 		if err := t.place(t.walPath(), t.walDir); err != nil {
 			return fmt.Errorf("move the WAL to %s: %w", t.walDir, err)
 		}
 	}
+
 	if err := t.placeMember(); err != nil {
 		t.takeBackWAL()
 		return fmt.Errorf("place member: %w", err)
 	}
+
+	// Remove the staging directories, but keep the parent directories that the restore has created.
 	created := t.created
 	t.created = nil
 	t.abort()
+
+	// Make the new directory entries durable.
 	if t.walDir != "" {
 		created = append(created, t.walDir)
 	}
@@ -45,22 +53,27 @@ func (t *target) commit() error {
 			return err
 		}
 	}
+
 	return nil
 }
 
-// placeMember moves the member into the data directory. The directory gets the owner of the member, because etcd writes a
-// file into it when it starts. Only root can give it away; others restore for themselves.
+// placeMember moves the staged member directory into the data directory.
+//
+// If the process runs as root, the data directory also gets the member's owner, because etcd writes a file there when
+// it starts. Other users cannot change the owner, and restore only for themselves.
 func (t *target) placeMember() error {
 	dir, err := filepath.EvalSymlinks(t.dataDir)
 	if err != nil {
 		return err
 	}
+
 	before := ownerOf(dir)
 	if os.Getuid() == 0 {
 		if err := t.owner.take(dir); err != nil {
 			return err
 		}
 	}
+
 	err = t.place(filepath.Join(t.stage, "member"), filepath.Join(dir, "member"))
 	if err != nil {
 		_ = before.take(dir)
@@ -68,36 +81,45 @@ func (t *target) placeMember() error {
 	return err
 }
 
-// place moves a directory into place. It replaces an empty one, and sets another one aside if that was requested.
+// place renames the directory from to the path to. An empty destination is replaced. A destination with files is set
+// aside if [Options.SetAside] is set, and is an error otherwise.
 func (t *target) place(from, to string) error {
-	err := unix.Rename(from, to) // os.Rename replaces no directory
+	err := unix.Rename(from, to) // os.Rename refuses to replace a directory
 	if t.suffix == "" || !errors.Is(err, fs.ErrExist) {
 		return err
 	}
+
+	// Swap the directories atomically, so that a crash leaves either the old or the new data in place.
 	aside := to + "." + t.suffix
 	if err := os.Rename(from, aside); err != nil {
 		return err
 	}
-	if exchange(aside, to) == nil { // a crash leaves the old data in place, or the new ones
+	if exchange(aside, to) == nil {
 		return nil
 	}
-	for _, move := range [][2]string{{aside, from}, {to, aside}, {from, to}} { // the file system cannot exchange
+
+	// The file system does not support an atomic swap. Fall back to plain renames.
+	for _, move := range [][2]string{{aside, from}, {to, aside}, {from, to}} {
 		if err := os.Rename(move[0], move[1]); err != nil {
 			return err
 		}
 	}
+
 	return nil
 }
 
-// takeBackWAL moves the WAL back, because the member could not be moved into place.
+// rollBackWAL undoes the move of the WAL directory. commit calls it if the member could not be moved into place.
 func (t *target) takeBackWAL() {
 	if t.walDir == "" {
 		return
 	}
-	_ = os.Rename(t.walDir, t.walPath()) // removed with the stage
+
+	_ = os.Rename(t.walDir, t.walPath()) // abort removes the staged WAL later
 	if t.suffix != "" && os.Rename(t.walDir+"."+t.suffix, t.walDir) == nil {
 		return
 	}
+
+	// Re-create the empty directory that the new WAL had replaced.
 	if t.emptyWAL != nil && os.Mkdir(t.walDir, dirMode) == nil {
 		st := t.emptyWAL.Sys().(*syscall.Stat_t)
 		_ = os.Chown(t.walDir, int(st.Uid), int(st.Gid))
@@ -105,24 +127,28 @@ func (t *target) takeBackWAL() {
 	}
 }
 
-// finish sets the owner and the mode of every file below root, and syncs it.
+// finish sets the owner and the mode of every file below root, and syncs the files.
 func (t *target) finish(root string) error {
 	if root == "" {
 		return nil
 	}
+
 	for _, dir := range t.created {
 		if err := t.owner.take(dir); err != nil {
 			return err
 		}
 	}
+
 	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
+
 		if err := t.owner.take(path); err != nil {
 			return err
 		}
-		// Some modes that etcd's own code sets depend on the umask.
+
+		// Set every mode explicitly, because some modes that etcd's code sets depend on the umask.
 		mode := atomicfile.Mode
 		if d.IsDir() {
 			mode = dirMode
@@ -130,6 +156,7 @@ func (t *target) finish(root string) error {
 		if err := os.Chmod(path, mode); err != nil {
 			return err
 		}
+
 		return t.sync(path)
 	})
 }
@@ -139,10 +166,12 @@ func (t *target) sync(path string) error {
 	if t.noSync {
 		return nil
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	return atomicfile.Sync(f)
 }

@@ -15,44 +15,48 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A Moment chooses a revision out of the history of a verified snapshot. The history begins at the newest compaction
-// that was scheduled. Everything after the revision will be gone. Users, alarms and the cluster version have no history,
-// and stay those of the snapshot.
+// A Moment chooses the revision to restore from the history of a verified snapshot. The history begins at the newest
+// scheduled compaction. All changes after the chosen revision are discarded. Users, alarms and the cluster version have
+// no history, so they keep their values from the snapshot.
 type Moment func(ctx context.Context, db *dbfile.File) (revision int64, err error)
 
-// CutSnapshot writes a snapshot as it was at an earlier moment of its history, in the form in which a member streams it.
-// at may be nil for the newest moment. dir is for a temporary file as large as the db.
+// CutSnapshot rolls a snapshot back to an earlier moment, and writes the result to w as a db with a digest trailer. A
+// nil Moment selects the newest revision. dir must have space for a temporary file as large as the db.
 func CutSnapshot(ctx context.Context, in Input, at Moment, dir string, w io.Writer) (*dbfile.Report, error) {
 	return BumpSnapshot(ctx, in, at, 0, dir, w)
 }
 
-// BumpSnapshot is [CutSnapshot] that also adds to the revision, and marks everything before as compacted. Both outlast the restore
-// of another tool. The report is from before the bump.
+// BumpSnapshot is like [CutSnapshot], but also raises the revision and marks all earlier revisions as compacted. Both
+// changes survive a restore with another tool. The report describes the db before the bump.
 func BumpSnapshot(ctx context.Context, in Input, at Moment, by uint64, dir string, w io.Writer) (*dbfile.Report, error) {
 	ctx = diskspace.Temporary(ctx)
-	throwaway.Sweep(dir) // of killed processes
+	throwaway.Sweep(dir) // remove the leftovers of killed processes
 	work, err := throwaway.NewDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer work.Close()
+
 	path := filepath.Join(work.Path, "db")
-	// A db without a digest is a copy of a data directory, which the caller accepts.
+	// A db without a digest was copied from a data directory. The caller accepts such a db, so skip the hash check.
 	p := &plan{Options: Options{Moment: at, NoSync: true, SkipHashCheck: !in.HasDigest()}}
 	report, _, err := p.writeDB(ctx, in, path)
 	if err != nil {
 		return nil, err
 	}
+
 	if at != nil || in.Build == nil {
 		if report, err = p.edit(ctx, path, report); err != nil {
 			return nil, err
 		}
 	}
+
 	if by > 0 {
 		if err := bumpFile(path, report.CurrentRevision(), by); err != nil {
 			return nil, err
 		}
 	}
+
 	return report, stream(path, w)
 }
 
@@ -60,6 +64,7 @@ func bumpFile(path string, revision int64, by uint64) error {
 	if err := checkBump(revision, by); err != nil {
 		return err
 	}
+
 	return recovered(func() error {
 		be := backend.New(backendConfig(path))
 		bump(be, revision+int64(by))
@@ -68,13 +73,14 @@ func bumpFile(path string, revision int64, by uint64) error {
 	})
 }
 
-// stream writes a db with its digest, as a member does.
+// stream writes the db at path to w, followed by its digest. An etcd member sends a snapshot in the same form.
 func stream(path string, w io.Writer) error {
 	db, err := bolt.Open(path, atomicfile.Mode, &bolt.Options{ReadOnly: true})
 	if err != nil {
 		return err
 	}
 	defer db.Close()
+
 	return db.View(func(tx *bolt.Tx) error {
 		digest := sha256.New()
 		if _, err := tx.WriteTo(io.MultiWriter(w, digest)); err != nil {

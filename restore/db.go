@@ -16,17 +16,18 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// writeDB writes the db without its trailer, and verifies it. digest is the SHA-256 of
-// the db.
+// writeDB writes the snapshot's db to path, without the trailer, and verifies it. It returns the db's report and SHA-256 digest.
 func (p *plan) writeDB(ctx context.Context, in Input, path string) (report *dbfile.Report, digest []byte, err error) {
 	if in.Build != nil {
 		return buildDB(ctx, in, path)
 	}
+
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, atomicfile.Mode)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer f.Close()
+
 	dbSize := in.Size
 	if in.HasDigest() {
 		dbSize -= dbfile.DigestSize
@@ -34,48 +35,57 @@ func (p *plan) writeDB(ctx context.Context, in Input, path string) (report *dbfi
 	db := dbcopy.NewFile(ctx, f, in.Size, dbSize, p.flusher(f))
 	db.Meter = diskspace.NewMeter(ctx, filepath.Dir(f.Name()), "choose a directory with more free space")
 	defer db.Stop()
+
 	if err := in.Write(ctx, db); err != nil {
 		return nil, nil, fmt.Errorf("write db: %w", err)
 	}
 	if n := db.Missing(); n > 0 {
 		return nil, nil, fail.Verificationf("the snapshot is truncated: %d bytes are missing", n)
 	}
-	// Sync while the db is hashed and its pages are checked. The error must not be ignored: the system
-	// reports a failed write to only one sync.
+
+	// Sync the file while the db is hashed and its pages are checked. Do not ignore the result: the kernel reports a
+	// failed write only once, so a later sync would succeed.
 	synced := make(chan error, 1)
 	go func() { synced <- p.sync(f) }()
+
 	report, err = p.inspect(ctx, f, dbSize, in.HasDigest())
 	digestOf := db.Digest
 	if in.HasDigest() && !p.SkipHashCheck {
 		digestOf = db.CheckedDigest
 	}
 	sum, digestErr := digestOf()
-	if digestErr != nil { // the cause of whatever is wrong with the pages
+	if digestErr != nil { // a wrong digest is the root cause of any error in the pages
 		err = digestErr
 	}
 	if err := errors.Join(err, <-synced); err != nil {
 		return nil, nil, err
 	}
+
 	if err := f.Truncate(dbSize); err != nil {
 		return nil, nil, err
 	}
-	if in.HasDigest() && runtime.GOOS == "linux" { // elsewhere, etcd stores the list, and would keep this one
+
+	// Add the freelist only on Linux. On other systems, etcd persists the freelist and would keep the empty list.
+	if in.HasDigest() && runtime.GOOS == "linux" {
 		err = addFreelist(f, report)
 	}
+
 	return report, sum[:], err
 }
 
-// buildDB is writeDB for an input that builds its db. bbolt arranges the pages differently each time, so the digest is that
-// of the content, which is the same on each host.
+// buildDB creates the db with in.Build and verifies it. The returned digest is derived from the db's content, which is
+// the same on every host. A hash of the file would differ, because bbolt arranges the pages differently each time.
 func buildDB(ctx context.Context, in Input, path string) (*dbfile.Report, []byte, error) {
 	if err := in.Build(ctx, path); err != nil {
 		return nil, nil, err
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer f.Close()
+
 	db, err := openDB(f)
 	if err != nil {
 		return nil, nil, err
@@ -84,13 +94,15 @@ func buildDB(ctx context.Context, in Input, path string) (*dbfile.Report, []byte
 	if err != nil {
 		return nil, nil, fmt.Errorf("check the db: %w", err)
 	}
+
 	return r, fmt.Appendf(nil, "%d %d %08x", r.CurrentRevision(), r.RaftIndex, r.Hash), nil
 }
 
-// HasDigest reports whether the snapshot ends with a digest trailer. Every page size is a multiple of 512.
+// HasDigest reports whether the snapshot ends with a digest trailer. It judges by the size: without a trailer, the size
+// of a db is a multiple of 512.
 func (in Input) HasDigest() bool { return in.Size%512 == sha256.Size }
 
-// flusher returns a function that lets the disk store f while it grows, so that little is left for the sync.
+// flusher returns a callback that flushes f to disk in the background as f grows, so that the final sync is quick.
 func (p *plan) flusher(f *os.File) func(size int64) {
 	var flushed int64
 	return func(size int64) {
@@ -101,7 +113,7 @@ func (p *plan) flusher(f *os.File) func(size int64) {
 	}
 }
 
-// inspect verifies the written db before bbolt opens it, which does not check its pages.
+// inspect verifies the written db. It must run before bbolt opens the db, because bbolt does not check the pages.
 func (p *plan) inspect(ctx context.Context, db *os.File, size int64, hasDigest bool) (*dbfile.Report, error) {
 	file, err := dbfile.Open(db, size)
 	if err == nil && hasDigest {
@@ -111,6 +123,7 @@ func (p *plan) inspect(ctx context.Context, db *os.File, size int64, hasDigest b
 	if err == nil {
 		report, err = file.Inspect(ctx)
 	}
+
 	if errors.Is(err, dbfile.ErrCorrupt) {
 		err = fail.As(fail.ErrVerification, fmt.Errorf("verify snapshot: %w", err))
 		if file != nil && !hasDigest {
@@ -118,9 +131,11 @@ func (p *plan) inspect(ctx context.Context, db *os.File, size int64, hasDigest b
 				"copying a db while etcd runs can corrupt the copy: take a snapshot, or stop etcd and copy the whole data directory")
 		}
 	}
+
 	if err == nil && !hasDigest && !p.SkipHashCheck {
 		err = fail.WithHint(fail.Verificationf("the snapshot has %w, so its integrity cannot be verified", dbfile.ErrNoDigest),
 			"the file's internal structure is intact; if it was copied from a data directory, restore it with --skip-hash-check")
 	}
+
 	return report, err
 }

@@ -18,44 +18,55 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// edit is what changes in a db before it is restored: it is cut at an earlier revision, and keys are deleted from it.
+// edit describes the changes to a db before it is restored: a rollback to an earlier revision, and the deletion of keys.
 type edit struct {
-	revision int64    // the newest one that stays
-	compact  int64    // the newest scheduled compaction, which stays
-	hash     uint32   // HashKV of the live cluster at revision
-	hashed   bool     // false if members can return different hashes
-	leases   []uint64 // leases that keys had then, and that have ended since
-	leftOut  [][]byte // keys that are deleted in one transaction after revision
+	revision int64  // the newest revision to keep
+	compact  int64  // revision of the newest scheduled compaction; the edit does not change it
+	hash     uint32 // the HashKV that the live cluster had at the revision to keep
+
+	// hasHash reports whether hash is set. It is false if healthy members could return different hashes for the revision.
+	hashed bool
+
+	// leases are the ids of the leases to re-create. Keys used them at the revision to keep, but they ended later.
+	leases []uint64
+
+	// leftOut are the keys to delete. They are deleted in one transaction, directly after the revision to keep.
+	leftOut [][]byte
 }
 
-// edit changes the db at path, of which r is the report, as the options say. It returns the report of the result.
+// edit applies [Options.Moment] and [Options.Without] to the db at path. It takes the db's current report, and returns
+// the report of the edited db.
 func (p *plan) edit(ctx context.Context, path string, r *dbfile.Report) (*dbfile.Report, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	e, err := p.planEdit(ctx, f, r, filepath.Join(filepath.Dir(path), "..", leftOutDir))
 	if err != nil {
 		return nil, err
 	}
 	p.edited = e
+
 	err = recovered(func() error {
-		be := backend.New(backendConfig(path)) // cannot be closed after a panic
+		be := backend.New(backendConfig(path)) // Close is not deferred, because it would hang after a panic
 		return errors.Join(e.apply(ctx, be), be.Close())
 	})
 	if err != nil {
 		return nil, fmt.Errorf("change db: %w", err)
 	}
+
 	return e.check(ctx, f)
 }
 
-// planEdit writes the values that will be left out below dir.
+// planEdit determines the changes to make to the db in f. It also saves the values of the omitted keys below dir.
 func (p *plan) planEdit(ctx context.Context, f *os.File, r *dbfile.Report, dir string) (*edit, error) {
 	db, err := openDB(f)
 	if err != nil {
 		return nil, err
 	}
+
 	oldest, newest := max(r.CompactRevision, 1), r.CurrentRevision()
 	e := &edit{revision: newest, compact: r.CompactRevision}
 	if p.Moment != nil {
@@ -66,13 +77,16 @@ func (p *plan) planEdit(ctx context.Context, f *os.File, r *dbfile.Report, dir s
 	if e.revision < oldest || e.revision > newest {
 		return nil, fail.WithHint(fail.Usagef("the snapshot does not have revision %d", e.revision), "it has every revision from %d to %d", oldest, newest)
 	}
+
 	e.hash, err = db.HashKV(ctx, e.revision, e.compact)
 	if e.hashed = err == nil; !e.hashed && !errors.Is(err, dbfile.ErrNotComparable) {
 		return nil, err
 	}
+
 	if e.leases, err = endedLeases(ctx, db, e.revision); err != nil || p.Without == nil {
 		return e, err
 	}
+
 	if e.leftOut, err = p.Without(ctx, db, e.revision); err != nil {
 		return nil, err
 	}
@@ -87,10 +101,11 @@ func openDB(f *os.File) (*dbfile.File, error) {
 	return dbfile.Open(f, fi.Size())
 }
 
-// endedLeases returns the leases that keys had at revision and that the db no longer has. Without them, these keys would
-// never expire.
+// endedLeases returns the leases that keys used at revision, but that the db no longer contains. The restore must
+// re-create these leases, or their keys would never expire.
 func endedLeases(ctx context.Context, db *dbfile.File, revision int64) ([]uint64, error) {
-	var present, ended []uint64 // sorted, as the bucket is
+	// The lease bucket is sorted by id, so the present ids are collected in sorted order.
+	var present, ended []uint64
 	err := db.ForEachLease(ctx, func(l dbfile.Lease) error {
 		present = append(present, uint64(l.ID))
 		return nil
@@ -98,31 +113,36 @@ func endedLeases(ctx context.Context, db *dbfile.File, revision int64) ([]uint64
 	if err != nil {
 		return nil, err
 	}
+
 	err = db.ForEachLiveAt(ctx, revision, func(r dbfile.Record) error {
 		if _, found := slices.BinarySearch(present, uint64(r.Lease)); r.Lease != 0 && !found {
 			ended = append(ended, uint64(r.Lease))
 		}
 		return nil
 	})
+
 	slices.Sort(ended)
 	return slices.Compact(ended), err
 }
 
-// removeAtOnce is how many records are removed in one transaction, to bound its memory.
+// removeBatchSize is the number of records that one transaction removes. It limits the memory use.
 const removeAtOnce = 10_000
 
-// renewedTTL is for leases that have ended since. A client that still runs extends its lease in this time. It is the
-// default of etcd's own sessions, in seconds.
+// renewedTTL is the TTL, in seconds, of the leases that a restore re-creates. A client that is still running renews its
+// lease within this time. The value is the default TTL of etcd's sessions.
 const renewedTTL = 60
 
+// apply removes the records after e.revision, re-creates the ended leases, and deletes the omitted keys.
 func (e *edit) apply(ctx context.Context, be backend.Backend) error {
 	tx := be.BatchTx()
 	from := mvcc.RevToBytes(mvcc.Revision{Main: e.revision + 1}, mvcc.NewRevBytes())
 	end := mvcc.RevToBytes(mvcc.Revision{Main: math.MaxInt64, Sub: math.MaxInt64}, mvcc.NewRevBytes())
+
 	for removed := removeAtOnce; removed == removeAtOnce; be.ForceCommit() {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+
 		tx.LockOutsideApply()
 		keys, _ := tx.UnsafeRange(schema.Key, from, end, removeAtOnce)
 		for _, key := range keys {
@@ -131,12 +151,15 @@ func (e *edit) apply(ctx context.Context, be backend.Backend) error {
 		tx.Unlock()
 		removed = len(keys)
 	}
+
 	tx.LockOutsideApply()
 	defer tx.Unlock()
+
 	schema.UnsafeCreateLeaseBucket(tx)
 	for _, id := range e.leases {
 		schema.MustUnsafePutLease(tx, &leasepb.Lease{ID: int64(id), TTL: renewedTTL})
 	}
+
 	return deleteKeys(tx, e.revision+1, e.leftOut)
 }
 
@@ -146,10 +169,12 @@ func (e *edit) check(ctx context.Context, f *os.File) (*dbfile.Report, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := db.Inspect(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("verify the db after editing it: %w", err)
 	}
+
 	if !e.hashed {
 		return r, nil
 	}
@@ -163,5 +188,6 @@ func (e *edit) check(ctx context.Context, f *os.File) (*dbfile.Report, error) {
 		return nil, fail.Verificationf("HashKV of the restored db at revision %d is %08x, but the cluster had %08x", e.revision, hash,
 			e.hash)
 	}
+
 	return r, nil
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// The parts of bbolt's meta page that change, as offsets in the file, and the flag of a page that lists free pages
-// (internal/common/meta.go and page.go of bbolt).
+// The offsets of the bbolt page fields that addFreelist writes, and the flag that marks a freelist page. See
+// internal/common/meta.go and page.go in bbolt.
 const (
 	metaStart    = 16
 	metaFreelist = metaStart + 32
@@ -21,15 +21,16 @@ const (
 	freelistFlag = 0x10
 )
 
-// addFreelist adds an empty list of free pages to the db of a snapshot, which has none. Without a list, bbolt reads
-// every page of the db to find the free ones. The restore then adds its few pages at the end of the file. On Linux,
-// etcd stores no list either, so bbolt removes this one with the first change, and etcd finds all free pages when it
-// starts.
+// addFreelist appends an empty freelist to the db of a snapshot, so that bbolt opens the db quickly.
 //
-// Page 0 is the newer meta page of a snapshot: [dbfile.File.CheckSnapshotForm] has checked that.
+// A snapshot has no freelist, so bbolt would read every page to find the free pages. With an empty freelist, the
+// restore simply appends its few pages to the file. On Linux, etcd does not persist the freelist. bbolt therefore drops
+// the empty list with the first change, and etcd finds all free pages when it starts.
+//
+// Only page 0 is updated. [dbfile.File.CheckSnapshotForm] has checked that it is the newer meta page.
 func addFreelist(f *os.File, r *dbfile.Report) error {
 	le := binary.LittleEndian
-	list := uint64(r.TotalSize / r.PageSize) // the number of the page after the last one
+	list := uint64(r.TotalSize / r.PageSize) // page id of the freelist, at the end of the file
 	page := make([]byte, r.PageSize)
 	le.PutUint64(page, list)
 	le.PutUint16(page[pageFlags:], freelistFlag)
@@ -43,9 +44,11 @@ func addFreelist(f *os.File, r *dbfile.Report) error {
 	}
 	le.PutUint64(meta[metaFreelist:], list)
 	le.PutUint64(meta[metaPages:], list+1)
+
 	sum := fnv.New64a()
 	_, _ = sum.Write(meta[metaStart:metaChecksum]) // a hash never fails
 	le.PutUint64(meta[metaChecksum:], sum.Sum64())
+
 	_, err := f.WriteAt(meta, 0)
 	return err
 }

@@ -17,9 +17,8 @@ import (
 const apiserverHint = "stop every kube-apiserver first (on its host: etcdha host stop apiserver); " +
 	"otherwise, its caches and the controllers would act on objects that etcd no longer has. --apiserver-stopped skips this check"
 
-// CheckNoAPIServer returns [fail.ErrUnsafe] if a kube-apiserver runs on this host or
-// answers at url. url may be "". An apiserver that keeps running during a restore serves
-// objects from its cache that etcd no longer has.
+// CheckNoAPIServer returns [fail.ErrUnsafe] if a kube-apiserver runs on this host or answers at url, which may be
+// empty. An apiserver that kept running during a restore would serve cached objects that no longer exist in etcd.
 func CheckNoAPIServer(ctx context.Context, url string) error {
 	if pid := kubeprocess.Find("/proc", kubeprocess.IsAPIServer); pid != "" {
 		return fail.WithHint(fail.Unsafef("a kube-apiserver is running on this host (process %s)", pid), apiserverHint)
@@ -34,10 +33,12 @@ func checkNotAnswering(ctx context.Context, url string) error {
 	if !strings.HasPrefix(url, "https://") && !strings.HasPrefix(url, "http://") {
 		return fail.WithHint(fail.Usagef("--apiserver %q is not a URL", url), "for example https://127.0.0.1:6443")
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	// An apiserver without etcd can be too slow to answer. If a server accepts the
-	// connection and keeps it open, it counts as running.
+
+	// An apiserver that cannot reach etcd may be too slow to answer. Treat a server as running if it accepts the
+	// connection and keeps it open.
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		ConnectDone: func(_, _ string, err error) {
@@ -50,21 +51,23 @@ func checkNotAnswering(ctx context.Context, url string) error {
 	if err != nil {
 		return fail.Usagef("--apiserver: %v", err)
 	}
-	// Any answer shows that it runs, so the certificate does not matter.
+
+	// Any response proves that a server is running, so its certificate need not be verified.
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // see above
 	resp, err := client.Do(req)
 	if err != nil {
 		silent := connected.Load() && errors.Is(err, context.DeadlineExceeded)
 		if !silent && !speaksTLS(err) {
-			return nil // there is no server, or only a load balancer without one
+			return nil // no server is running, or only a load balancer without backends
 		}
 	} else {
 		_ = resp.Body.Close()
 	}
+
 	return fail.WithHint(fail.Unsafef("cannot restore while a kube-apiserver answers at %s", url), apiserverHint)
 }
 
-// speaksTLS reports whether err shows that a server answered.
+// speaksTLS reports whether err is a TLS error that proves that a server answered.
 func speaksTLS(err error) bool {
 	_, alert := errors.AsType[tls.AlertError](err)
 	_, header := errors.AsType[tls.RecordHeaderError](err)

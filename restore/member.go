@@ -29,11 +29,11 @@ import (
 // firstTerm is the raft term of the entries that bootstrap a cluster.
 const firstTerm = 1
 
-// etcdLog makes etcd's code panic where it would exit.
+// etcdLog is the logger for etcd's code. It discards all messages, and panics on a fatal error instead of exiting.
 var etcdLog = zap.NewNop().WithOptions(zap.WithFatalHook(zapcore.WriteThenPanic))
 
-// recovered calls etcd's code, which panics if it cannot continue. The db was verified and the disk space checked, so
-// only a disk error is left.
+// catchPanic calls write and converts a panic into an error. etcd's code panics when it cannot continue. The db and the
+// disk space were checked before, so the only remaining cause is a disk error.
 func recovered(write func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -43,11 +43,12 @@ func recovered(write func() error) (err error) {
 	return write()
 }
 
-// writeMember makes the db that of a member of the new cluster, and writes its log, which
-// begins with one entry for each member. It opens the db once, and syncs nothing.
+// writeMember stores the new cluster's membership in the db, and writes a raft log with one entry for each member. It
+// opens the db only once and does not sync any file.
 func (p *plan) writeMember(t *target, revision int64) error {
 	return recovered(func() error {
-		be := backend.New(backendConfig(t.dbPath())) // cannot be closed after a panic, because its locks are held
+		// Do not defer Close: after a panic, the backend's locks are still held.
+		be := backend.New(backendConfig(t.dbPath()))
 		if err := p.write(be, t, revision); err != nil {
 			return errors.Join(err, be.Close())
 		}
@@ -62,21 +63,25 @@ func (p *plan) write(be backend.Backend, t *target, revision int64) error {
 	if p.BumpRevision > 0 {
 		bump(be, revision)
 	}
+
 	if err := p.writeLog(t); err != nil {
 		return err
 	}
+
 	cindex.UpdateConsistentIndexForce(be.BatchTx(), uint64(len(p.cluster.MemberIDs())), firstTerm)
-	be.ForceCommit() // a commit by the backend's own goroutine could end the process: nobody recovers a panic there
+
+	// Commit explicitly. If the backend's own goroutine committed and panicked, the process would crash.
+	be.ForceCommit()
 	return nil
 }
 
-// backendConfig sets a timeout for the lock of the db. By default etcd waits for ever.
+// backendConfig returns the configuration of etcd's backend for the db at path.
 func backendConfig(path string) backend.BackendConfig {
 	cfg := backend.DefaultBackendConfig(etcdLog)
 	cfg.Path = path
-	cfg.Timeout = 10 * time.Second
-	cfg.BatchInterval = time.Hour // commits nothing by itself
-	cfg.UnsafeNoFsync = true      // target.commit syncs every file
+	cfg.Timeout = 10 * time.Second // by default, etcd waits forever for the file lock
+	cfg.BatchInterval = time.Hour  // in effect, disables periodic commits
+	cfg.UnsafeNoFsync = true       // target.commit syncs every file
 	return cfg
 }
 
@@ -86,6 +91,7 @@ func (p *plan) replaceMembers(be backend.Backend) error {
 	if err := members.TrimMembershipFromBackend(); err != nil {
 		return fmt.Errorf("forget old members: %w", err)
 	}
+
 	p.cluster.SetBackend(members)
 	for _, m := range p.cluster.Members() {
 		p.cluster.AddMember(m, membership.ApplyBoth)
@@ -101,12 +107,13 @@ func checkBump(revision int64, by uint64) error {
 	return nil
 }
 
-// bump adds an empty record at revision, so that the next write gets a higher one. It also
-// marks everything before revision as compacted, so that watchers have to start again.
+// bump adds an empty record at revision, so that the next write gets a higher revision. It also marks all earlier
+// revisions as compacted, which forces watchers to restart.
 func bump(be backend.Backend, revision int64) {
 	tx := be.BatchTx()
 	tx.LockOutsideApply()
 	defer tx.Unlock()
+
 	tx.UnsafePut(schema.Key, mvcc.RevToBytes(mvcc.Revision{Main: revision}, mvcc.NewRevBytes()), []byte{})
 	mvcc.UnsafeSetScheduledCompact(tx, revision)
 }
@@ -118,11 +125,14 @@ func (p *plan) writeLog(t *target) error {
 	if err != nil {
 		return err
 	}
+
 	metadata, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: new(uint64(p.member.ID)), ClusterID: new(uint64(p.cluster.ID()))})
 	if err != nil {
 		return err
 	}
-	// A child process would keep the lock of the WAL between its fork and its exec, and etcd does not wait for that lock.
+
+	// Block forks while the WAL is open. A child process would hold the WAL's file lock between fork and exec, and etcd
+	// fails instead of waiting for that lock.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	w, err := wal.Create(etcdLog, t.walPath(), metadata)
@@ -130,12 +140,14 @@ func (p *plan) writeLog(t *target) error {
 		return fmt.Errorf("create WAL: %w", err)
 	}
 	defer w.Close()
-	w.SetUnsafeNoFsync() // target.commit syncs it
+	w.SetUnsafeNoFsync() // target.commit syncs the WAL
+
 	commit := uint64(len(ids))
 	state := &raftpb.HardState{Term: new(uint64(firstTerm)), Vote: new(uint64(ids[0])), Commit: new(commit)}
 	if err := w.Save(state, entries); err != nil {
 		return fmt.Errorf("write WAL: %w", err)
 	}
+
 	conf := &raftpb.ConfState{Voters: voters}
 	err = snap.New(etcdLog, t.snapPath()).SaveSnap(&raftpb.Snapshot{
 		Data:     etcdserver.GetMembershipInfoInV2Format(etcdLog, p.cluster),
@@ -144,6 +156,7 @@ func (p *plan) writeLog(t *target) error {
 	if err != nil {
 		return fmt.Errorf("write raft snapshot: %w", err)
 	}
+
 	return w.SaveSnapshot(&walpb.Snapshot{Index: new(commit), Term: new(uint64(firstTerm)), ConfState: conf})
 }
 
@@ -154,6 +167,7 @@ func (p *plan) entries() (entries []*raftpb.Entry, voters []uint64, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
+
 		change, err := proto.Marshal(&raftpb.ConfChange{
 			Type:    raftpb.ConfChangeAddNode.Enum(),
 			NodeId:  new(uint64(id)),
@@ -162,6 +176,7 @@ func (p *plan) entries() (entries []*raftpb.Entry, voters []uint64, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
+
 		entries = append(entries, &raftpb.Entry{
 			Type:  raftpb.EntryConfChange.Enum(),
 			Term:  new(uint64(firstTerm)),
@@ -170,5 +185,6 @@ func (p *plan) entries() (entries []*raftpb.Entry, voters []uint64, err error) {
 		})
 		voters = append(voters, uint64(id))
 	}
+
 	return entries, voters, nil
 }

@@ -26,6 +26,7 @@ func ParseOwner(s string) (*Owner, error) {
 		}
 		u = &user.User{Uid: name, Gid: name}
 	}
+
 	gid := u.Gid
 	if hasGroup {
 		gid = group
@@ -33,6 +34,7 @@ func ParseOwner(s string) (*Owner, error) {
 			gid = g.Gid
 		}
 	}
+
 	o := new(Owner)
 	if o.UID, err = parseID(u.Uid); err == nil {
 		o.GID, err = parseID(gid)
@@ -40,6 +42,7 @@ func ParseOwner(s string) (*Owner, error) {
 	if err != nil {
 		return nil, fail.Usagef("--owner: no group %q", group)
 	}
+
 	return o, nil
 }
 
@@ -49,13 +52,14 @@ func parseID(s string) (int, error) {
 	return int(id), err
 }
 
-// ownerOf returns the owner of dir, or of the nearest parent that exists. Directories that
-// a user other than root creates belong to that user, whatever the owner of the parent.
+// ownerOf returns the owner of dir. If dir does not exist, it returns the owner that dir should get: the current user
+// or, when running as root, the owner of the nearest existing parent.
 func ownerOf(dir string) *Owner {
 	self := &Owner{UID: os.Getuid(), GID: os.Getgid()}
 	if _, err := os.Stat(dir); err != nil && self.UID != 0 {
 		return self
 	}
+
 	for {
 		if fi, err := os.Stat(dir); err == nil {
 			st := fi.Sys().(*syscall.Stat_t)
@@ -69,15 +73,18 @@ func ownerOf(dir string) *Owner {
 	}
 }
 
+// chown makes o the owner of path. It does not follow symbolic links.
 func (o *Owner) take(path string) error {
 	fi, err := os.Lstat(path)
 	if err != nil {
 		return err
 	}
+
 	st := fi.Sys().(*syscall.Stat_t)
 	if int(st.Uid) == o.UID && int(st.Gid) == o.GID {
 		return nil
 	}
+
 	if err := os.Lchown(path, o.UID, o.GID); err != nil {
 		return fail.WithHint(fmt.Errorf("change the owner of %s to uid %d: %w", path, o.UID, err),
 			"run as root, or set --owner to your own user")

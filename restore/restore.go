@@ -1,11 +1,9 @@
-// Package restore builds an etcd data directory from a snapshot. A restore is complete,
-// or it leaves nothing.
+// Package restore builds an etcd data directory from a snapshot. A restore either completes or leaves nothing behind.
+// Existing files are never overwritten.
 //
-// It builds the member in a temporary directory inside the data directory, checks and
-// syncs it, and renames it at the end. It writes the db once, and verifies what it
-// has written before bbolt opens it, because bbolt does not check what it reads. etcd's own code writes the
-// membership, the WAL and the raft snapshot, so that they are the same as those of
-// etcdutl. Existing files are never overwritten.
+// The member is built in a temporary directory inside the data directory. It is then checked, synced and renamed into
+// place. The db is written once. It is verified before bbolt opens it, because bbolt does not check its input. etcd's
+// own code writes the membership, the WAL and the raft snapshot, so they match the output of etcdutl.
 package restore
 
 import (
@@ -35,65 +33,78 @@ import (
 // billion revisions between a snapshot and its restore.
 const KubernetesBump = 1_000_000_000
 
-// KubernetesBumpAbove returns the bump for a snapshot at revision, if the cluster has had the revision highest since: it
-// was restored from this snapshot before, and raised then. The bump is a multiple of [KubernetesBump], so that all hosts
-// compute the same one, also if a backup was added meanwhile.
+// KubernetesBumpAbove returns a bump that raises a snapshot's revision above highest, the highest revision that the
+// cluster is known to have had. [KubernetesBump] is not enough if an earlier restore of the same snapshot has already
+// bumped the cluster.
+//
+// The result is a multiple of KubernetesBump, so that all hosts compute the same bump even if a backup is added in the meantime.
 func KubernetesBumpAbove(revision, highest int64) uint64 {
-	const room = KubernetesBump / 2 // for what was written after the last backup
+	const room = KubernetesBump / 2 // allows for writes after the last backup
 	ahead := max(1, highest+room-revision)
 	return uint64((ahead + KubernetesBump - 1) / KubernetesBump * KubernetesBump)
 }
 
-// Input is a snapshot in the form in which a member streams it.
+// Input supplies the snapshot to restore, in the form in which an etcd member streams it.
 type Input struct {
-	Size     int64                                        // bytes, digest trailer included
-	Write    func(ctx context.Context, w io.Writer) error // writes all of it, once
-	Revision int64                                        // of the snapshot; 0: unknown
+	Size     int64                                        // in bytes, including the digest trailer
+	Write    func(ctx context.Context, w io.Writer) error // writes the whole snapshot to w; called once
+	Revision int64                                        // the snapshot's revision, or 0 if unknown
 
-	// Build is used in place of Write if it is not nil. It writes a db without a digest trailer to a new file, and has
-	// proven its content in another way. Size is then an estimate.
+	// Build, if not nil, is used instead of Write. It creates a db without a digest trailer at path, and is responsible
+	// for verifying the content. With Build, Size is only an estimate.
 	Build func(ctx context.Context, path string) error
 }
 
-// FileInput returns the snapshot in the first size bytes of r. If r is a file, the kernel copies it.
+// FileInput returns an Input that reads the first size bytes of r. If r is a file, the kernel copies the data.
 func FileInput(r io.ReaderAt, size int64) Input {
 	return Input{Size: size, Write: func(ctx context.Context, w io.Writer) error { return dbcopy.Copy(ctx, w, r, 0, size, nil) }}
 }
 
-// Options are those of etcdutl, and more that make a restore safe.
+// Options configure a restore. They include the options of etcdutl, plus additional safeguards.
 type Options struct {
 	Name           string
 	DataDir        string
-	WALDir         string // "" is member/wal in DataDir
-	InitialCluster string // "m1=https://10.0.0.1:2380,m2=..."
-	Token          string // of the new cluster; must differ from that of the old one. "" derives it from the snapshot, the bump and the members
-	RestoreID      string // any text; without a Token, another RestoreID makes another cluster
-	PeerURLs       []string
+	WALDir         string // defaults to member/wal in DataDir
+	InitialCluster string // for example "m1=https://10.0.0.1:2380,m2=..."
 
-	// Moment chooses the revision at which the cluster comes back. Nil is the newest one of the snapshot.
+	// Token is the new cluster's token, which must differ from the old cluster's token. If it is empty, it is derived
+	// from the snapshot, the bump and the members.
+	Token string
+
+	// RestoreID is arbitrary text that is mixed into the derived token, so that different ids create different
+	// clusters. It is ignored if Token is set.
+	RestoreID string
+
+	PeerURLs []string
+
+	// Moment chooses the revision to restore. If it is nil, the snapshot's newest revision is restored.
 	Moment Moment
-	// Without chooses keys that the cluster comes back without. Their values are kept in the directory [LeftOut]. Nil is none.
+
+	// Without chooses keys to omit from the restored cluster. Their values are saved in the directory [LeftOut]. It may be nil.
 	Without Selection
 
-	// SetAside lets DataDir have a stopped member, and other files. When the new member is complete, the old one and its WALDir get a dot and this
-	// text appended to their names. With "", such a directory is refused.
+	// SetAside is the suffix for existing data. When the new member is complete, the old member directory and WALDir
+	// are renamed by appending a dot and this suffix.
+	//
+	// If SetAside is set, DataDir may contain a stopped member and other files. Otherwise, such a directory is refused.
 	SetAside string
 
-	// CheckVersion gets the storage version of the verified db, and can refuse it before any old data are moved. It may be nil.
+	// CheckVersion, if not nil, is called with the storage version of the verified db. An error aborts the restore
+	// before any old data is moved.
 	CheckVersion func(storage string) error
 
 	SkipHashCheck bool // accept a db without a digest trailer, such as a copy from a data directory
 	BumpRevision  uint64
 	MarkCompacted bool
-	Owner         *Owner // nil: the owner of the data directory
+	Owner         *Owner // defaults to the owner of the data directory
 	NoSync        bool   // skip every fsync; only for data that this process will remove
 }
 
 // Result describes the restored member.
 type Result struct {
-	Report    *dbfile.Report // of the snapshot; with a Moment or Without, of what is left of it
-	Revision  int64          // of the restored member, after a bump
-	Token     string         // of the new cluster
+	Report    *dbfile.Report // describes the snapshot after Options.Moment and Options.Without were applied
+	Revision  int64          // the restored member's revision, including any bump
+	Token     string         // the new cluster's token
 	ClusterID uint64
 	MemberID  uint64
 }
@@ -102,23 +113,25 @@ type Result struct {
 type plan struct {
 	Options
 	members types.URLsMap
-	cluster *membership.RaftCluster // set when the token is known
+	cluster *membership.RaftCluster // nil until makeCluster is called
 	member  *membership.Member
-	edited  *edit // nil if the data stay as they are
+	edited  *edit // nil if the db was not edited
 }
 
-// Restore builds the data directory of one member from in.
+// Restore builds the data directory of one member from a snapshot.
 func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 	ctx = diskspace.WithDefault(ctx, diskspace.Urgent)
 	p, err := newPlan(o)
 	if err != nil {
 		return nil, err
 	}
+
 	target, err := openTarget(ctx, p.Options, in)
 	if err != nil {
 		return nil, err
 	}
 	defer target.abort()
+
 	report, digest, err := p.writeDB(ctx, in, target.dbPath())
 	if err == nil && p.CheckVersion != nil {
 		err = p.CheckVersion(report.StorageVersion)
@@ -126,11 +139,13 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if p.Moment != nil || p.Without != nil {
 		if report, err = p.edit(ctx, target.dbPath(), report); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := p.makeCluster(digest); err != nil {
 		return nil, err
 	}
@@ -141,12 +156,14 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 	if err := p.writeMember(target, revision); err != nil {
 		return nil, err
 	}
+
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	if err := target.commit(); err != nil {
 		return nil, err
 	}
+
 	return &Result{Report: report, Revision: revision, Token: p.Token, ClusterID: uint64(p.cluster.ID()), MemberID: uint64(p.member.ID)}, nil
 }
 
@@ -158,6 +175,7 @@ func newPlan(o Options) (*plan, error) {
 	if o.Name == "" {
 		return nil, fail.Usagef("a member needs a --name")
 	}
+
 	urls, err := types.NewURLs(o.PeerURLs)
 	if err != nil {
 		return nil, fail.Usagef("--initial-advertise-peer-urls: %v", err)
@@ -166,12 +184,14 @@ func newPlan(o Options) (*plan, error) {
 	if err != nil {
 		return nil, fail.Usagef("--initial-cluster: %v", err)
 	}
+
 	// etcd makes the same checks when it bootstraps.
 	bootstrap := config.ServerConfig{Logger: zap.NewNop(), Name: o.Name, PeerURLs: urls, InitialPeerURLsMap: members, InitialClusterToken: o.Token}
 	if err := bootstrap.VerifyBootstrap(); err != nil {
 		return nil, fail.WithHint(fail.As(fail.ErrUsage, err),
 			"--name and --initial-advertise-peer-urls must match an entry in --initial-cluster")
 	}
+
 	if o.DataDir == "" {
 		o.DataDir = o.Name + ".etcd"
 	}
@@ -181,6 +201,7 @@ func newPlan(o Options) (*plan, error) {
 	if o.WALDir == filepath.Join(o.DataDir, "member", "wal") {
 		o.WALDir = ""
 	}
+
 	return &plan{Options: o, members: members}, nil
 }
 
@@ -189,6 +210,7 @@ func (p *plan) makeCluster(digest []byte) (err error) {
 	if p.Token == "" {
 		p.Token = p.defaultToken(digest)
 	}
+
 	p.cluster, err = membership.NewClusterFromURLsMap(zap.NewNop(), p.Token, p.members)
 	if err != nil {
 		return fail.As(fail.ErrUsage, err)
@@ -204,17 +226,17 @@ func (o Options) sync(f *os.File) error {
 	return atomicfile.Sync(f)
 }
 
-// StartFlags returns the flags with which to start etcd on the restored data, for each
-// member in the order of their names. It assumes the same directories on each host. Other
-// flags, such as those for certificates, stay as they were.
+// StartFlags returns the flags that start etcd on the restored data: one list for each member, sorted by member name.
+// It assumes that all hosts use the same directories. Other flags, such as the certificate flags, need not change.
 //
-// The state is "existing", which etcd ignores where there are data. Without data, "new" would
-// make a member that has the right ids and an empty db.
+// The flags include --initial-cluster-state=existing, which etcd ignores if it finds data. If the data were missing,
+// "new" would create a member with the right ids and an empty db.
 func StartFlags(o Options) ([][]string, error) {
 	members, err := types.NewURLsMap(o.InitialCluster)
 	if err != nil {
 		return nil, err
 	}
+
 	var all [][]string
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		urls := members[name].StringSlice()
@@ -225,6 +247,7 @@ func StartFlags(o Options) ([][]string, error) {
 		if dataDir, err = filepath.Abs(dataDir); err != nil {
 			return nil, err
 		}
+
 		flags := []string{
 			"--name=" + name,
 			"--data-dir=" + dataDir,
@@ -239,6 +262,7 @@ func StartFlags(o Options) ([][]string, error) {
 		}
 		all = append(all, flags)
 	}
+
 	return all, nil
 }
 

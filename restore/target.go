@@ -22,30 +22,31 @@ import (
 
 const dirMode fs.FileMode = 0o700
 
-// stagePrefix begins the name of the temporary directory in which a member is built.
+// stagePrefix is the name prefix of a staging directory, the temporary directory in which a member is built.
 const stagePrefix = ".etcdha-restore-"
 
-// target is the data directory of a restore until it is committed.
+// target manages the destination directories of a restore. Files are staged in temporary directories until commit.
 type target struct {
 	dataDir string
-	walDir  string // "" is within member
+	walDir  string // empty if the WAL is inside the member directory
 	owner   *Owner
 	noSync  bool
 	suffix  string // see [Options.SetAside]
 
 	stage    string      // temporary directory inside dataDir
-	walStage string      // temporary directory beside walDir; "" without walDir
-	locks    []*os.File  // on both, until the restore ends
+	walStage string      // temporary directory next to walDir; empty if walDir is not set
+	locks    []*os.File  // locks on the temporary directories, held until the restore ends
 	created  []string    // parent directories that the restore has created, outermost first
-	emptyWAL fs.FileInfo // of an empty directory at walDir; nil if there is none
+	emptyWAL fs.FileInfo // the directory that existed at walDir before the restore, or nil
 }
 
-// openTarget checks that the directories are empty and creates the temporary ones.
+// openTarget checks that the destination directories are empty, and creates the staging directories.
 func openTarget(ctx context.Context, o Options, in Input) (*target, error) {
 	t := &target{dataDir: o.DataDir, walDir: o.WALDir, owner: o.Owner, noSync: o.NoSync, suffix: o.SetAside}
 	if err := t.check(in.Revision); err != nil {
 		return nil, err
 	}
+
 	if t.owner == nil {
 		t.owner = ownerOf(t.dataDir)
 	}
@@ -54,31 +55,36 @@ func openTarget(ctx context.Context, o Options, in Input) (*target, error) {
 			t.dataDir, t.owner.UID),
 			"run as root, or set --owner to your own user")
 	}
+
 	if err := t.makeDirs(); err != nil {
 		t.abort()
 		return nil, fmt.Errorf("prepare data directory: %w", err)
 	}
+
 	if err := diskspace.Check(ctx, t.dataDir, roomFor(in.Size), "choose a --data-dir with more free space"); err != nil {
 		t.abort()
 		return nil, err
 	}
+
 	return t, nil
 }
 
-// roomFor returns the disk space that a member needs: the db, which grows when it is
-// opened, and the first two segments of the WAL, because etcd creates one in advance.
+// requiredSpace returns the disk space in bytes that a member needs. It allows for the db, which grows when it is
+// opened, and for two WAL segments, because etcd creates the next segment in advance.
 func roomFor(size int64) int64 { return size + size/16 + 2*wal.SegmentSizeBytes }
 
-// check refuses directories that are not empty. revision is that of the snapshot, or 0.
+// check returns an error if the data directory or the WAL directory cannot be used, usually because it is not empty.
+// revision is the snapshot's revision, or 0 if unknown.
 func (t *target) check(revision int64) error {
 	entries, err := os.ReadDir(t.dataDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("data directory: %w", err)
 	}
+
 	for _, e := range entries {
 		switch {
 		case e.Name() == "lost+found", e.Name() == datadir.Standby, strings.HasPrefix(e.Name(), stagePrefix):
-		case strings.HasPrefix(e.Name(), "member."): // set aside earlier
+		case strings.HasPrefix(e.Name(), "member."): // set aside by an earlier restore
 		case t.suffix != "" && (e.Name() != "member" || !datadir.InUse(datadir.In(t.dataDir).DB)):
 		case e.Name() == "member":
 			return fail.As(datadir.ErrHasMember, t.holdsMember(revision))
@@ -87,6 +93,7 @@ func (t *target) check(revision int64) error {
 				"restore into a new or empty directory")
 		}
 	}
+
 	if t.walDir == "" {
 		return nil
 	}
@@ -94,11 +101,13 @@ func (t *target) check(revision int64) error {
 	if inTheWay := len(entries) > 0 && t.suffix == ""; inTheWay || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fail.WithHint(fail.Unsafef("WAL directory %s is not empty", t.walDir), "name a new --wal-dir")
 	}
+
 	t.emptyWAL, _ = os.Stat(t.walDir)
 	if isMountPoint(t.walDir) {
 		return fail.WithHint(fail.Usagef("WAL directory %s is a mount point, which cannot be replaced atomically", t.walDir),
 			"use a subdirectory: --wal-dir %s/wal", t.walDir)
 	}
+
 	return nil
 }
 
@@ -108,25 +117,30 @@ func isMountPoint(dir string) bool {
 	return unix.Stat(dir, &here) == nil && unix.Stat(filepath.Join(dir, ".."), &above) == nil && here.Dev != above.Dev
 }
 
+// existingMemberError returns the error for a data directory that already contains a member. revision is the snapshot's
+// revision, or 0 if unknown.
 func (t *target) holdsMember(revision int64) error {
 	db := datadir.In(t.dataDir).DB
 	if datadir.InUse(db) {
 		return fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", t.dataDir),
 			"stop that etcd, then add --set-aside to move the existing data aside")
 	}
+
 	has := ""
 	if there := revisionOf(db); there > 0 {
 		has = fmt.Sprintf(", at revision %d", there)
-		if revision > 0 && there > revision && there-revision < KubernetesBump/2 { // otherwise it is of an earlier restore
+		// A very large lead comes from the bump of an earlier restore, and does not mean that the data is newer.
+		if revision > 0 && there > revision && there-revision < KubernetesBump/2 {
 			has += fmt.Sprintf(", which is newer than the snapshot (revision %d)", revision)
 		}
 	}
+
 	return fail.WithHint(fail.Unsafef("data directory %s already contains a member's data%s", t.dataDir, has),
 		"first try to start etcd with the existing data. Trying does not discard it. "+
 			"To restore here anyway, add --set-aside to move the data aside")
 }
 
-// revisionOf returns the revision of a db, or 0 if it cannot be read. The log of the member may have later ones.
+// revisionOf returns the revision of a db, or 0 if the db cannot be read. The member's WAL may contain later revisions.
 func revisionOf(db string) (revision int64) {
 	_ = dbfile.View(db, func(f *dbfile.File) (err error) {
 		revision, err = f.LastRevision(context.Background())
@@ -146,6 +160,7 @@ func (t *target) makeDirs() error {
 	if err := os.MkdirAll(t.snapPath(), dirMode); err != nil {
 		return err
 	}
+
 	if t.walDir == "" {
 		return nil
 	}
@@ -161,9 +176,11 @@ func stageIn(dir string) string { return filepath.Join(dir, stagePrefix+rand.Tex
 // makeStage creates and locks a temporary directory.
 func (t *target) makeStage(stage string) error {
 	sweep(filepath.Dir(stage))
+
 	if err := os.Mkdir(stage, dirMode); err != nil {
 		return err
 	}
+
 	lock, err := filelock.Open(stage, os.O_RDONLY)
 	if err == nil {
 		t.locks = append(t.locks, lock)
@@ -171,8 +188,7 @@ func (t *target) makeStage(stage string) error {
 	return err
 }
 
-// mkdirAll remembers the directories that it creates, so that a failed restore can remove
-// them.
+// mkdirAll creates dir and any missing parents. It records the new directories, so that a failed restore can remove them.
 func (t *target) mkdirAll(dir string) error {
 	if fi, err := os.Stat(dir); err == nil {
 		if !fi.IsDir() {
@@ -180,6 +196,7 @@ func (t *target) mkdirAll(dir string) error {
 		}
 		return nil
 	}
+
 	if err := t.mkdirAll(filepath.Dir(dir)); err != nil {
 		return err
 	}
@@ -187,12 +204,13 @@ func (t *target) mkdirAll(dir string) error {
 		return fail.WithHint(fmt.Errorf("directory %s does not exist and cannot be created: %w", dir, err),
 			"create the directory, or specify an existing one")
 	}
+
 	t.created = append(t.created, dir)
 	return nil
 }
 
-// sweep removes the temporary directories of killed restores in parent. A restore that
-// still runs has a lock on its own.
+// sweep removes the staging directories that killed restores have left in parent. It skips the directories of running
+// restores, which are locked.
 func sweep(parent string) {
 	stages, _ := filepath.Glob(filepath.Join(parent, stagePrefix+"*"))
 	for _, dir := range stages {
@@ -221,10 +239,12 @@ func (t *target) abort() {
 			_ = os.RemoveAll(dir)
 		}
 	}
+
 	for i := len(t.created) - 1; i >= 0; i-- {
-		_ = os.Remove(t.created[i]) // fails if it is no longer empty
+		_ = os.Remove(t.created[i]) // fails if the directory is no longer empty
 	}
 	t.created = nil
+
 	for _, lock := range t.locks {
 		_ = lock.Close()
 	}

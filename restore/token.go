@@ -7,12 +7,13 @@ import (
 	"io"
 )
 
-// defaultToken derives a token from everything that determines the restored data. The same
-// restore on each host makes one cluster. The old cluster, and clusters from other
-// snapshots, have other tokens. digest is the SHA-256 of the db.
+// defaultToken derives a cluster token from everything that determines the restored data. digest is the SHA-256 of the db.
+//
+// Hosts that run the same restore get the same token, and so form one cluster. The old cluster and clusters restored
+// from other snapshots have different tokens.
 func (p *plan) defaultToken(digest []byte) string {
 	h := sha256.New()
-	// members prints in a fixed order, not in that of the command line.
+	// p.members is printed in sorted order, so the order on the command line does not matter.
 	fmt.Fprintf(h, "etcdha cluster\x00%x\x00%d\x00%t\x00%s\x00%s", digest, p.BumpRevision, p.MarkCompacted, p.members, p.RestoreID)
 	if e := p.edited; e != nil {
 		fmt.Fprintf(h, "\x00revision %d without %q", e.revision, e.leftOut)
@@ -22,14 +23,14 @@ func (p *plan) defaultToken(digest []byte) string {
 
 func tokenOf(b []byte) string { return "etcdha-" + hex.EncodeToString(b[:8]) }
 
-// NewToken returns a random cluster token. With a restore id, the token depends only on
-// that id and on digest; use [Options.RestoreID] instead, which also includes the members
-// and the bump.
+// NewToken returns a random cluster token. If restoreID is set, the token is instead derived from restoreID and digest.
+// For that purpose, prefer [Options.RestoreID], whose token also depends on the members and the bump.
 func NewToken(digest, restoreID string, random io.Reader) (string, error) {
 	if restoreID != "" {
 		sum := sha256.Sum256([]byte("etcdha restore\x00" + digest + "\x00" + restoreID))
 		return tokenOf(sum[:]), nil
 	}
+
 	b := make([]byte, 8)
 	if _, err := io.ReadFull(random, b); err != nil {
 		return "", fmt.Errorf("read random bytes: %w", err)
@@ -37,8 +38,8 @@ func NewToken(digest, restoreID string, random io.Reader) (string, error) {
 	return tokenOf(b), nil
 }
 
-// Digest returns the SHA-256 of the db in a snapshot file, for [NewToken]. It reads it
-// from the trailer, which a restore verifies, or computes it if there is no trailer.
+// Digest returns the SHA-256 of the db in a snapshot file, for use with [NewToken]. It reads the digest
+// from the trailer, which a restore verifies. If the file has no trailer, it computes the digest.
 //
 // Deprecated: Restore needs no digest to make a token.
 func Digest(f io.ReaderAt, size int64) (string, error) {
@@ -49,6 +50,7 @@ func Digest(f io.ReaderAt, size int64) (string, error) {
 		}
 		return hex.EncodeToString(trailer), nil
 	}
+
 	h := sha256.New()
 	if _, err := io.Copy(h, io.NewSectionReader(f, 0, size)); err != nil {
 		return "", fmt.Errorf("read snapshot: %w", err)

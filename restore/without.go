@@ -20,29 +20,33 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// leftOutDir is in the member directory. The path of a file in it is the key, and its content the value.
+// leftOutDir is the subdirectory of the member directory in which omitted keys are saved. Each key becomes a file that
+// is named after the key and contains the value.
 const leftOutDir = "left-out"
 
 // A Selection chooses keys that exist in a verified snapshot at revision.
 type Selection func(ctx context.Context, db *dbfile.File, revision int64) (keys [][]byte, err error)
 
-// LeftOut returns the directory in which a restore with [Options.Without] has kept the values.
+// LeftOut returns the directory in which a restore saves the values of the keys that [Options.Without] omits.
 func LeftOut(dataDir string) string { return filepath.Join(dataDir, "member", leftOutDir) }
 
-// keep writes the values that keys have at revision to files below dir.
+// saveValues writes the values of the given keys, as of revision, to files below dir.
 func keep(ctx context.Context, db *dbfile.File, revision int64, keys [][]byte, dir string) error {
 	if len(keys) == 0 {
 		return nil
 	}
+
 	return db.ForEachLiveAt(ctx, revision, func(r dbfile.Record) error {
 		if !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, r.Key) }) {
 			return nil
 		}
+
 		name := strings.TrimPrefix(string(r.Key), "/")
 		if !filepath.IsLocal(name) || filepath.Clean(name) != name {
 			return fail.Usagef("key %q cannot be left out of the restore, because it is not a valid file name. etcdha saves the value "+
 				"of each omitted key in a file that is named after the key", r.Key)
 		}
+
 		file := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(file), dirMode); err != nil {
 			return fmt.Errorf("save the omitted keys: %w", err)
@@ -51,15 +55,16 @@ func keep(ctx context.Context, db *dbfile.File, revision int64, keys [][]byte, d
 	})
 }
 
-// deleteKeys deletes keys in one transaction at revision, as a client would, so that watchers see it.
+// deleteKeys deletes keys in one transaction at revision, as a client would, so that watchers see the deletions.
 func deleteKeys(tx backend.UnsafeWriter, revision int64, keys [][]byte) error {
 	for i, key := range keys {
 		value, err := proto.Marshal(&mvccpb.KeyValue{Key: key})
 		if err != nil {
 			return err
 		}
+
 		at := mvcc.RevToBytes(mvcc.Revision{Main: revision, Sub: int64(i)}, mvcc.NewRevBytes())
-		tx.UnsafePut(schema.Key, append(at, 't'), value) // the mark of a deletion
+		tx.UnsafePut(schema.Key, append(at, 't'), value) // the suffix 't' marks a tombstone
 	}
 	return nil
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Cluster is a cluster after a restore.
+// Cluster is the observed state of a cluster after a restore.
 type Cluster struct {
 	Members  *membership.Observation
-	Status   *pb.StatusResponse // nil: no member has caught up
+	Status   *pb.StatusResponse // nil if no member has caught up
 	revision int64
 	keys     int64
 	leases   int
@@ -23,7 +23,8 @@ type Cluster struct {
 	NodesErr error
 }
 
-// loginTimeout is for a member that has just answered. The timeout of a connection includes the login, which is slow on a busy host.
+// loginTimeout is the minimum timeout for connecting to a member that is known to be up. It is generous because
+// connecting includes the login, which is slow on a busy host.
 const loginTimeout = 30 * time.Second
 
 // ReadCluster reads the revision, the keys, the leases and the nodes of a cluster from a member that has caught up.
@@ -31,8 +32,9 @@ func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership
 	is := &Cluster{Members: seen}
 	i := slices.IndexFunc(seen.Members, func(m membership.Member) bool { return m.CaughtUp })
 	if i < 0 {
-		return is, nil // the check of the voters says so
+		return is, nil // compareVoters reports this problem
 	}
+
 	endpoint := seen.Members[i].Endpoint
 	config.DialTimeout = max(config.DialTimeout, loginTimeout)
 	client, err := config.Dial(endpoint)
@@ -40,8 +42,10 @@ func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership
 		return nil, err
 	}
 	defer client.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, config.CommandTimeout)
 	defer cancel()
+
 	all, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly())
 	if err != nil {
 		return nil, etcdclient.Explain(endpoint, err)
@@ -54,6 +58,7 @@ func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership
 	if err != nil {
 		return nil, etcdclient.Explain(endpoint, err)
 	}
+
 	is.Status = (*pb.StatusResponse)(status)
 	is.revision, is.keys, is.leases = all.Header.Revision, all.Count, len(leases.Leases)
 	is.Nodes, is.NodesErr = readNodes(ctx, client)

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// Compare compares a snapshot with the cluster that was restored from it, and may have been written to since.
+// Compare compares the snapshot with the cluster that was restored from it. It allows for writes since the restore.
 func (was *Snapshot) Compare(is *Cluster) snapshot.Checks {
 	checks := snapshot.Checks{was.compareVoters(is.Members)}
 	if is.revision == 0 {
@@ -31,25 +31,29 @@ func (was *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {
 			names = append(names, m.Label())
 		}
 	}
+
 	n := o.State().Count()
 	check.Detail = fmt.Sprintf("%s: %d of %d healthy", strings.Join(names, ", "), n.Able, n.Voters)
 	if n.Able < n.Voters {
 		check.Verdict = snapshot.Mismatch
 		check.Detail += "; etcdha member status shows why"
 	}
+
 	if before := len(was.voters); before > n.Voters {
 		check.Detail += fmt.Sprintf("; before the restore there were %d: %s", before, strings.Join(was.voters, ", "))
 		if n.Able == n.Voters {
 			check.Verdict = snapshot.NotComparable
 		}
 	}
+
 	return check
 }
 
-// raised is more than a cluster writes between its restore and the check, and less than any bump.
+// bumpThreshold is the smallest increase of the revision that is taken as a bump. It is more than a cluster writes
+// between its restore and the check, and less than any bump.
 const raised = 1_000_000
 
-// compareRevision fails if the revision went back. Watchers of Kubernetes miss changes then.
+// compareRevision checks that the revision did not go backward, which would make Kubernetes watchers miss changes.
 func (was *Snapshot) compareRevision(revision int64) snapshot.Check {
 	check := snapshot.Check{Name: "revision", Verdict: snapshot.Match, Detail: fmt.Sprintf("%d now, %d in the snapshot", revision,
 		was.revision)}
@@ -64,14 +68,16 @@ func (was *Snapshot) compareRevision(revision int64) snapshot.Check {
 	return check
 }
 
-// compareKeys compares the number of keys. Since the restore, each write can have added or removed one.
+// compareKeys compares the number of keys. Each write since the restore may have added or removed a key.
 func (was *Snapshot) compareKeys(is *Cluster) snapshot.Check {
 	writes := max(0, is.revision-was.revision) % restore.KubernetesBump
 	check := snapshot.Check{Name: "keys", Verdict: snapshot.Match,
 		Detail: fmt.Sprintf("%d now, %d in the snapshot; %d writes since the restore", is.keys, was.keys, writes)}
-	const marker = 1 // a raised revision has a record without a key, which counts in a snapshot
+
+	// A revision bump leaves a marker record without a key, which a snapshot's key count includes.
+	const marker = 1
 	if missing := was.keys - is.keys; missing > writes+marker {
-		check.Verdict = snapshot.NotComparable // one request can delete many
+		check.Verdict = snapshot.NotComparable // a single request can delete many keys
 		check.Detail += fmt.Sprintf(": %d are missing", missing)
 		switch {
 		case was.leases != nil && is.leases < *was.leases:
@@ -85,10 +91,11 @@ func (was *Snapshot) compareKeys(is *Cluster) snapshot.Check {
 			check.Detail += " (deletions, expired leases)"
 		}
 	}
+
 	return check
 }
 
-// compareLeases only shows both numbers, because leases end by themselves.
+// compareLeases reports the number of leases in the cluster and in the snapshot. It never fails, because leases expire.
 func (was *Snapshot) compareLeases(leases int) snapshot.Check {
 	check := snapshot.Check{Name: "leases", Verdict: snapshot.Match, Detail: fmt.Sprint(leases)}
 	if was.leases != nil {
@@ -102,10 +109,12 @@ func checkAlarms(o *membership.Observation) snapshot.Check {
 	if len(o.Alarms) == 0 {
 		return check
 	}
+
 	var types []string
 	for _, a := range o.Alarms {
 		types = append(types, string(a.Type))
 	}
+
 	check.Verdict = snapshot.Mismatch
 	check.Detail = strings.Join(slices.Compact(types),
 		",") + ", possibly inherited from the snapshot; for next steps, run etcdha member status"

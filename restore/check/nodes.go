@@ -15,19 +15,19 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
-// Keys of kube-apiserver, below its prefix. A kubelet renews the lease of its node every 10 seconds.
+// The key prefixes under which kube-apiserver stores nodes and their leases. A kubelet renews its node's lease every 10 seconds.
 const (
 	nodesPrefix      = apiserver.DefaultEtcdPrefix + "/minions/"
 	nodeLeasesPrefix = apiserver.DefaultEtcdPrefix + "/leases/kube-node-lease/"
 )
 
-// nodeSilence is the time after which Kubernetes evicts the Pods of a node.
+// evictionTimeout is how long a node can be unreachable before Kubernetes evicts its Pods.
 const nodeSilence = 5 * time.Minute
 
-// Node is a node, and when its kubelet was last heard.
+// Node is a Kubernetes node and the time of its kubelet's last heartbeat.
 type Node struct {
 	name  string
-	heard time.Time // zero: never
+	heard time.Time // zero if the node's lease was never renewed
 }
 
 func readNodes(ctx context.Context, client *clientv3.Client) ([]Node, error) {
@@ -39,6 +39,7 @@ func readNodes(ctx context.Context, client *clientv3.Client) ([]Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	heard := make(map[string]time.Time)
 	for _, kv := range leases.Kvs {
 		var lease coordinationv1.Lease
@@ -49,6 +50,7 @@ func readNodes(ctx context.Context, client *clientv3.Client) ([]Node, error) {
 			heard[path.Base(string(kv.Key))] = lease.Spec.RenewTime.Time
 		}
 	}
+
 	all := make([]Node, len(nodes.Kvs))
 	for i, kv := range nodes.Kvs {
 		name := path.Base(string(kv.Key))
@@ -57,8 +59,9 @@ func readNodes(ctx context.Context, client *clientv3.Client) ([]Node, error) {
 	return all, nil
 }
 
-// MissingNodes says what to do about nodes whose kubelets have not come back; "" if all have. Before the first one has, nothing
-// shows which are gone; again is the command that does so later.
+// MissingNodes returns advice about the nodes whose kubelets have not reconnected, or "" if no node is missing. If no
+// kubelet has reconnected yet, it is too early to say which nodes are gone, and the advice is to run checkCommand
+// later.
 func MissingNodes(nodes []Node, now time.Time, again string) string {
 	var names []string
 	for _, n := range nodes {
@@ -66,6 +69,7 @@ func MissingNodes(nodes []Node, now time.Time, again string) string {
 			names = append(names, text.Quote(n.name))
 		}
 	}
+
 	switch len(names) {
 	case 0:
 		return ""
