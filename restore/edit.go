@@ -67,7 +67,8 @@ func (p *plan) planEdit(ctx context.Context, f *os.File, r *dbfile.Report, dir s
 		return nil, err
 	}
 
-	oldest, newest := max(r.CompactRevision, 1), r.CurrentRevision()
+	oldest := max(r.CompactRevision, 1)
+	newest := r.CurrentRevision()
 	e := &edit{revision: newest, compact: r.CompactRevision}
 	if p.Moment != nil {
 		if e.revision, err = p.Moment(ctx, db); err != nil {
@@ -79,11 +80,13 @@ func (p *plan) planEdit(ctx context.Context, f *os.File, r *dbfile.Report, dir s
 	}
 
 	e.hash, err = db.HashKV(ctx, e.revision, e.compact)
-	if e.hashed = err == nil; !e.hashed && !errors.Is(err, dbfile.ErrNotComparable) {
+	e.hashed = err == nil
+	if !e.hashed && !errors.Is(err, dbfile.ErrNotComparable) {
 		return nil, err
 	}
 
-	if e.leases, err = endedLeases(ctx, db, e.revision); err != nil || p.Without == nil {
+	e.leases, err = endedLeases(ctx, db, e.revision)
+	if err != nil || p.Without == nil {
 		return e, err
 	}
 
@@ -138,7 +141,7 @@ func (e *edit) apply(ctx context.Context, be backend.Backend) error {
 	from := mvcc.RevToBytes(mvcc.Revision{Main: e.revision + 1}, mvcc.NewRevBytes())
 	end := mvcc.RevToBytes(mvcc.Revision{Main: math.MaxInt64, Sub: math.MaxInt64}, mvcc.NewRevBytes())
 
-	for removed := removeAtOnce; removed == removeAtOnce; be.ForceCommit() {
+	for removed := removeAtOnce; removed == removeAtOnce; {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -149,6 +152,7 @@ func (e *edit) apply(ctx context.Context, be backend.Backend) error {
 			tx.UnsafeDelete(schema.Key, key)
 		}
 		tx.Unlock()
+		be.ForceCommit()
 		removed = len(keys)
 	}
 

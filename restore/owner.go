@@ -36,7 +36,8 @@ func ParseOwner(s string) (*Owner, error) {
 	}
 
 	o := new(Owner)
-	if o.UID, err = parseID(u.Uid); err == nil {
+	o.UID, err = parseID(u.Uid)
+	if err == nil {
 		o.GID, err = parseID(gid)
 	}
 	if err != nil {

@@ -60,7 +60,9 @@ func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership
 	}
 
 	is.Status = (*pb.StatusResponse)(status)
-	is.revision, is.keys, is.leases = all.Header.Revision, all.Count, len(leases.Leases)
+	is.revision = all.Header.Revision
+	is.keys = all.Count
+	is.leases = len(leases.Leases)
 	is.Nodes, is.NodesErr = readNodes(ctx, client)
 	return is, nil
 }
