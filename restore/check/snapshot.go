@@ -9,19 +9,20 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Snapshot is what a snapshot had.
+// Snapshot holds the properties of a snapshot that are compared with the restored cluster.
 type Snapshot struct {
 	revision int64
-	highest  int64 // revision that the cluster is known to have had; 0: not known
+	highest  int64 // the highest revision that the cluster is known to have had, or 0 if unknown
 	keys     int64
-	leases   *int // nil: not known
+	leases   *int // nil if unknown
 	voters   []string
 
 	Kubernetes bool
-	Storage    string // the storage version of its db
+	Storage    string // the db's storage version
 }
 
-// ReadSnapshot reads what a snapshot had. Unless it is a backup with a manifest, it is verified in spoolDir.
+// ReadSnapshot reads the properties of a snapshot. For a backup, it uses the manifest. Any other source is read and
+// verified in spoolDir.
 func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Snapshot, error) {
 	if !src.IsBackup() {
 		opened, err := src.Verify(ctx, spoolDir)
@@ -32,6 +33,7 @@ func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Sn
 		if err := opened.Readable(); err != nil {
 			return nil, err
 		}
+
 		r := opened.Report
 		var highest int64
 		if src.Backup != nil {
@@ -39,11 +41,13 @@ func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Sn
 				return nil, err
 			}
 		}
+
 		return &Snapshot{
 			revision: r.CurrentRevision(), highest: highest, keys: r.TotalKeys, leases: &r.Leases, voters: votersOf(r),
 			Kubernetes: r.Values.HasKubernetes(), Storage: r.StorageVersion,
 		}, nil
 	}
+
 	b := src.Backup
 	highest, err := src.HighestRevision(ctx)
 	was := &Snapshot{revision: b.Revision, highest: highest, keys: b.TotalKeys, leases: b.Leases, Kubernetes: b.Values.HasKubernetes()}
@@ -51,7 +55,8 @@ func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Sn
 	return was, err
 }
 
-// votersOfBackup reads the db only if the manifest is in doubt. If that fails, such as without a key, a doubtful member counts as a voter.
+// votersOfBackup returns the names of the voters in a backup. It reads the db only if the roles in the manifest may be
+// wrong. If the db cannot be read, for example without a key, members with an uncertain role are listed as voters.
 func votersOfBackup(ctx context.Context, src *source.Source, spoolDir string) (names []string) {
 	inDoubt := src.Backup.MayHaveWrongRoles()
 	if inDoubt {
@@ -62,6 +67,7 @@ func votersOfBackup(ctx context.Context, src *source.Source, spoolDir string) (n
 			}
 		}
 	}
+
 	for _, m := range src.Backup.Members {
 		switch name := cmp.Or(m.Name, m.ID); {
 		case !m.Learner:
