@@ -51,7 +51,8 @@ func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Sn
 	b := src.Backup
 	highest, err := src.HighestRevision(ctx)
 	was := &Snapshot{revision: b.Revision, highest: highest, keys: b.TotalKeys, leases: b.Leases, Kubernetes: b.Values.HasKubernetes()}
-	was.voters, was.Storage = votersOfBackup(ctx, src, spoolDir), b.StorageVersion
+	was.voters = votersOfBackup(ctx, src, spoolDir)
+	was.Storage = b.StorageVersion
 	return was, err
 }
 
