@@ -16,33 +16,38 @@ import (
 )
 
 const (
-	// prefix begins the keys that the client writes. It sorts before all keys of Kubernetes.
+	// prefix is the prefix of all keys that the client writes. It sorts before all Kubernetes keys.
 	prefix = "\x00etcdha-drill/"
+
+	// requestInterval is the pause between two reads, and between two writes.
 	rhythm = 20 * time.Millisecond
-	// requestTimeout is longer than an election, which a client of a healthy cluster notices only as a pause.
+
+	// requestTimeout limits each read and write. It is longer than a leader election, so that the client of a healthy
+	// cluster sees an election as a pause and not as a failure.
 	requestTimeout = 5 * time.Second
-	// patience limits a request without which the drill cannot go on.
+
+	// essentialTimeout limits a request that must succeed for the drill to continue.
 	patience = 10 * requestTimeout
 )
 
-// client reads and writes at the same time, one request after the other. It connects to all members, as a
-// kube-apiserver does. What it saw can be read after stop.
+// client generates load during a drill, with one goroutine that reads and one that writes. It connects to all members,
+// as a kube-apiserver does. Its statistics may be read only after stop has returned.
 type client struct {
 	etcd   *clientv3.Client
-	keys   string // prefix of its own
+	keys   string // unique to this client
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 	wrote  chan struct{} // closed after the first acknowledged write
 
 	reads, writes requests
-	acknowledged  map[string]int64 // revisions, by key
+	acknowledged  map[string]int64 // the revision of each acknowledged write, by key
 }
 
 // requests counts the requests of one kind, reads or writes.
 type requests struct {
 	made, failed int
-	last         time.Time     // the last that succeeded
-	pause        time.Duration // the longest between two that succeeded
+	last         time.Time     // time of the last successful request
+	pause        time.Duration // longest time between two successful requests
 }
 
 func (r *requests) String() string {
@@ -67,16 +72,18 @@ func clientURLs(members []*throwaway.Server) (urls []string) {
 	return urls
 }
 
-// newClient returns after the first write: without one, a drill would prove nothing.
+// newClient starts a client and waits for its first successful write. Without a write, a drill would prove nothing.
 func newClient(ctx context.Context, cluster *throwaway.Cluster, name string, now func() time.Time) (*client, error) {
 	etcd, err := dial(cluster)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	c := &client{etcd: etcd, keys: prefix + name + "/", cancel: cancel, wrote: make(chan struct{}), acknowledged: make(map[string]int64)}
 	c.done.Go(func() { c.writes.repeat(ctx, now, c.write) })
 	c.done.Go(func() { c.reads.repeat(ctx, now, c.read) })
+
 	select {
 	case <-c.wrote:
 		return c, nil
@@ -85,6 +92,7 @@ func newClient(ctx context.Context, cluster *throwaway.Cluster, name string, now
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
+
 	c.stop()
 	return nil, err
 }
@@ -104,11 +112,13 @@ func (r *requests) repeat(ctx context.Context, now func() time.Time, request fun
 		if ctx.Err() != nil {
 			return
 		}
+
 		r.made++
 		if err != nil {
 			r.failed++
 			continue
 		}
+
 		at := now()
 		r.pause = max(r.pause, at.Sub(r.last))
 		r.last = at
@@ -121,6 +131,7 @@ func (c *client) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if len(c.acknowledged) == 0 {
 		close(c.wrote)
 	}
@@ -133,29 +144,33 @@ func (c *client) read(ctx context.Context) error {
 	return err
 }
 
-// missing returns how many acknowledged writes a cluster does not have. It is an error if one of them has a revision up
-// to certain.
+// countLostWrites returns the number of acknowledged writes that are missing from cluster. Writes up to certainRevision
+// must have survived, so their loss is an error.
 func (c *client) missing(ctx context.Context, cluster *throwaway.Cluster, certain int64) (int, error) {
 	etcd, err := dial(cluster)
 	if err != nil {
 		return 0, err
 	}
 	defer etcd.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	there, err := etcd.Get(ctx, c.keys, clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	if err != nil {
 		return 0, etcdclient.Explain("read the cluster after the recovery", err)
 	}
+
 	missing := maps.Clone(c.acknowledged)
 	for _, kv := range there.Kvs {
 		delete(missing, string(kv.Key))
 	}
+
 	for key, revision := range missing {
 		if revision <= certain {
 			return 0, fail.Verificationf("%d of %d acknowledged writes were lost, including %q at revision %d", len(missing),
 				len(c.acknowledged), key, revision)
 		}
 	}
+
 	return len(missing), nil
 }

@@ -1,6 +1,6 @@
-// Package drill plays the loss of members on a throwaway cluster, and recovers from each as an operator does: it replaces
-// a member, starts an etcd again, and salvages what is left after the loss of a majority. Meanwhile a client reads and
-// writes, so that the result says what the users of a cluster see.
+// Package drill simulates the loss of members in a temporary cluster, and recovers as an operator would: it replaces
+// a member, restarts an etcd, and salvages the remaining data after the loss of a majority. A client reads and
+// writes during each failure, so that the result shows the effect on the cluster's users.
 //
 // It is not offered to other programs: see docs/testing.md.
 package drill
@@ -22,14 +22,15 @@ import (
 )
 
 type drill struct {
-	rehearsal.Options // of the cluster, and of the one that takes its place
+	rehearsal.Options // apply to the original cluster and to its replacement
 }
 
-// Add adds the disasters to a rehearsal, as its last stages. They leave a cluster that does not serve.
+// Add appends the drill's simulated failures to the stages of a rehearsal. Afterward, the cluster no longer serves requests.
 func Add(o *rehearsal.Options) error {
 	if o.Members < 3 {
 		return fail.Usagef("--drill needs --members 3 or 5, so that a majority survives the simulated loss of a member")
 	}
+
 	d := &drill{*o}
 	o.Then = append(o.Then,
 		rehearsal.Stage{Name: "lost follower", Run: d.follower},
@@ -39,10 +40,11 @@ func Add(o *rehearsal.Options) error {
 	return nil
 }
 
-// settle is how long the client uses the cluster before and after a loss, so that its requests show the difference.
+// observationTime is how long the client uses the cluster before and after a failure, so that its requests show the difference.
 const settle = 2 * time.Second
 
-// play kills members while a client uses the cluster, and recovers. It returns what the client saw.
+// play kills the victims while a client uses the cluster, and then calls recovery. It returns the stopped client, which
+// holds the request statistics.
 func (d *drill) play(ctx context.Context, c *throwaway.Cluster, name string, victims []*throwaway.Server, recovery func() error) (*client, error) {
 	client, err := newClient(ctx, c, name, d.Now)
 	if err != nil {
@@ -52,19 +54,21 @@ func (d *drill) play(ctx context.Context, c *throwaway.Cluster, name string, vic
 	if err := timer.Sleep(ctx, settle); err != nil {
 		return nil, err
 	}
+
 	for _, m := range victims {
 		c.KillMember(m)
 	}
 	if err := timer.Sleep(ctx, settle); err != nil {
 		return nil, err
 	}
+
 	if err := recovery(); err != nil {
 		return nil, err
 	}
 	return client, timer.Sleep(ctx, settle)
 }
 
-// follower loses a follower with its disk, and replaces it by a new member.
+// loseFollower simulates the loss of a follower and its disk, and replaces the follower with a new member.
 func (d *drill) follower(ctx context.Context, c *throwaway.Cluster) (string, error) {
 	members, err := leaderFirst(ctx, c)
 	if err != nil {
@@ -81,24 +85,28 @@ func (d *drill) follower(ctx context.Context, c *throwaway.Cluster) (string, err
 	if err != nil {
 		return "", err
 	}
+
 	if _, err := client.missing(ctx, c, math.MaxInt64); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%s; %s was replaced by %s in %.1f s", client, lost.Name, added.Name, took.Seconds()), nil
 }
 
-// replace does what etcdha member replace does, and starts the new member.
+// replace replaces the lost member, as "etcdha member replace" does, and starts the new member.
 func (d *drill) replace(ctx context.Context, c *throwaway.Cluster, lost *throwaway.Server) (*throwaway.Server, error) {
 	if err := os.RemoveAll(lost.DataDir); err != nil {
 		return nil, err
 	}
+
 	endpoints := clientURLs(c.Members)
 	added, err := c.NewMember(fmt.Sprintf("m%d", len(c.Members)+1))
 	if err != nil {
 		return nil, err
 	}
+
 	etcd := membership.Connect(c.Config(), d.Now)
 	defer etcd.Close()
+
 	executor := membership.Executor{
 		Client: etcd, Endpoints: endpoints, Who: "etcdha restore rehearse --drill", Now: d.Now,
 		OnStep: func(_ context.Context, e membership.Event) error {
@@ -111,20 +119,23 @@ func (d *drill) replace(ctx context.Context, c *throwaway.Cluster, lost *throwaw
 	if _, err := executor.Run(ctx, membership.Replace(lost.Name, added.Name, []string{added.PeerURL})); err != nil {
 		return nil, fmt.Errorf("replace %s: %w", lost.Name, err)
 	}
+
 	c.Members = slices.DeleteFunc(c.Members, func(m *throwaway.Server) bool { return m == lost })
 	return added, nil
 }
 
-// leader loses the leader, and starts it again with its data.
+// loseLeader kills the leader, and restarts it with its data.
 func (d *drill) leader(ctx context.Context, c *throwaway.Cluster) (string, error) {
 	members, err := leaderFirst(ctx, c)
 	if err != nil {
 		return "", err
 	}
+
 	client, err := d.play(ctx, c, "leader", members[:1], func() error {
 		if err := c.StartMember(members[0]); err != nil {
 			return err
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(d.BootTimeout, rehearsal.DefaultBootTimeout))
 		defer cancel()
 		return c.WaitReady(ctx)
@@ -132,24 +143,27 @@ func (d *drill) leader(ctx context.Context, c *throwaway.Cluster) (string, error
 	if err != nil {
 		return "", err
 	}
+
 	if _, err := client.missing(ctx, c, math.MaxInt64); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%s; %s was started again", client, members[0].Name), nil
 }
 
-// leaderFirst returns the members in the order in which they are lost.
+// leaderFirst returns the cluster's members, with the current leader first.
 func leaderFirst(ctx context.Context, c *throwaway.Cluster) ([]*throwaway.Server, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*requestTimeout)
 	defer cancel()
 	if err := c.WaitReady(ctx); err != nil {
 		return nil, err
 	}
+
 	etcd, err := dial(c)
 	if err != nil {
 		return nil, err
 	}
 	defer etcd.Close()
+
 	for {
 		members := slices.Clone(c.Members)
 		for i, m := range members {
@@ -162,7 +176,9 @@ func leaderFirst(ctx context.Context, c *throwaway.Cluster) ([]*throwaway.Server
 				return members, nil
 			}
 		}
-		if err := timer.Sleep(ctx, 100*time.Millisecond); err != nil { // the leader has just changed
+
+		// No member claims to be the leader, so the leader has just changed. Try again.
+		if err := timer.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return nil, err
 		}
 	}

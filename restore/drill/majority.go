@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// majority loses the leader and as many followers as it takes to lose the quorum, with their disks. It makes a snapshot
-// from what the others have, and restores that into a new cluster.
+// loseMajority simulates the loss of a majority, including the leader, and of their disks. It salvages a snapshot from
+// the surviving members, and restores the snapshot into a new cluster.
 func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, error) {
 	members, err := leaderFirst(ctx, c)
 	if err != nil {
@@ -23,9 +23,10 @@ func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, err
 	}
 	quorum := len(members)/2 + 1
 	lost, left := members[:quorum], members[quorum:]
+
 	client, err := d.play(ctx, c, "majority", lost, func() (err error) {
 		for _, m := range left {
-			c.KillMember(m) // as an operator does before a salvage
+			c.KillMember(m) // an operator also stops the survivors before a salvage
 		}
 		for _, m := range lost {
 			err = errors.Join(err, os.RemoveAll(m.DataDir))
@@ -35,11 +36,13 @@ func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, err
 	if err != nil {
 		return "", err
 	}
+
 	file := filepath.Join(c.Dir, "salvaged.db")
 	result, err := salvaged(ctx, left, file)
 	if err != nil {
 		return "", err
 	}
+
 	var down time.Duration
 	var missing int
 	err = d.restore(ctx, file, result.Report, func(ctx context.Context, next *throwaway.Cluster) (err error) {
@@ -50,6 +53,7 @@ func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, err
 	if err != nil {
 		return "", err
 	}
+
 	return fmt.Sprintf("no writes for %.1f s, until the cluster was rebuilt from the data on %s; acknowledged writes lost: %d of %d",
 		down.Seconds(), names(left), missing, len(client.acknowledged)), nil
 }
@@ -62,27 +66,31 @@ func names(members []*throwaway.Server) string {
 	return all
 }
 
-// salvaged does what etcdha restore salvage does.
+// salvageSnapshot writes a snapshot from the survivors' data directories to file, as "etcdha restore salvage" does.
 func salvaged(ctx context.Context, left []*throwaway.Server, file string) (*salvage.Result, error) {
 	var dirs []string
 	for _, m := range left {
 		dirs = append(dirs, m.DataDir)
 	}
+
 	plan, err := salvage.Open(ctx, dirs...)
 	if err != nil {
 		return nil, err
 	}
 	defer plan.Close()
+
 	return plan.Write(ctx, file)
 }
 
-// restore restores a snapshot into a new cluster, with all checks of a rehearsal, and calls then while that runs.
+// restore restores a snapshot into a new cluster, with all checks of a rehearsal. It runs the callback while the new
+// cluster is up.
 func (d *drill) restore(ctx context.Context, file string, report *dbfile.Report, then func(context.Context, *throwaway.Cluster) error) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	fi, err := f.Stat()
 	if err != nil {
 		return err
@@ -91,6 +99,7 @@ func (d *drill) restore(ctx context.Context, file string, report *dbfile.Report,
 	if err != nil {
 		return err
 	}
+
 	checks, logs, err := rehearsal.Run(ctx, rehearsal.Snapshot{ReaderAt: f, Size: fi.Size(), DB: db, Report: report}, rehearsal.Options{
 		Members: d.Members, Command: d.Command, Dir: d.Dir, Keep: then,
 		BootTimeout: d.BootTimeout, Now: d.Now, Random: d.Random, Log: d.Log,

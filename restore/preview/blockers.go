@@ -13,7 +13,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// Blocker is a part of the API that kube-apiserver asks a Service for. While the Service has no Pod, the requests fail.
+// Blocker is a webhook or an aggregated API for which kube-apiserver calls a Service. The affected requests fail as
+// long as the Service has no Pod.
 type Blocker struct {
 	ID      objects.ID
 	Service string // NAMESPACE/NAME
@@ -22,7 +23,7 @@ type Blocker struct {
 	behind name
 }
 
-// blocking returns the blockers whose Service has no Pod that runs now. running is nil if no Pod is known to run.
+// blocking returns the blockers whose Service has no running Pod. The argument is the set of running Pods, or nil if unknown.
 func (c *contents) blocking(running map[name]bool) []Blocker {
 	var found []Blocker
 	for _, b := range c.webhooks {
@@ -30,18 +31,20 @@ func (c *contents) blocking(running map[name]bool) []Blocker {
 			found = append(found, b)
 		}
 	}
+
 	slices.SortFunc(found, func(a, b Blocker) int {
 		return cmp.Or(cmp.Compare(a.ID.Type.String(), b.ID.Type.String()), cmp.Compare(a.ID.Name, b.ID.Name), cmp.Compare(a.Service, b.Service))
 	})
 	return slices.Compact(found)
 }
 
-// addSlice remembers the Pods that are behind a Service.
+// addEndpointSlice records the Pods that back a Service.
 func (c *contents) addSlice(namespace string, value []byte) {
 	var slice discoveryv1.EndpointSlice
 	if kubeobject.Decode(value, &slice) != nil {
 		return
 	}
+
 	service := name{namespace, slice.Labels[discoveryv1.LabelServiceName]}
 	for _, e := range slice.Endpoints {
 		if e.TargetRef != nil && e.TargetRef.Kind == "Pod" {
@@ -50,8 +53,8 @@ func (c *contents) addSlice(namespace string, value []byte) {
 	}
 }
 
-// addBlocker remembers a webhook, the conversion of a custom resource or an aggregated API, if it is in the cluster and
-// must answer.
+// addBlocker records the in-cluster Services that an object makes kube-apiserver depend on. It handles admission
+// webhooks that must not fail, conversion webhooks of custom resources, and aggregated APIs.
 func (c *contents) addBlocker(id objects.ID, value []byte) {
 	switch id.Type.String() {
 	case "validatingwebhookconfigurations.admissionregistration.k8s.io":
@@ -61,6 +64,7 @@ func (c *contents) addBlocker(id objects.ID, value []byte) {
 				c.addWebhook(id, w.ClientConfig, w.FailurePolicy, w.Rules)
 			}
 		}
+
 	case "mutatingwebhookconfigurations.admissionregistration.k8s.io":
 		var config admissionv1.MutatingWebhookConfiguration
 		if kubeobject.Decode(value, &config) == nil {
@@ -68,12 +72,14 @@ func (c *contents) addBlocker(id objects.ID, value []byte) {
 				c.addWebhook(id, w.ClientConfig, w.FailurePolicy, w.Rules)
 			}
 		}
+
 	case "customresourcedefinitions.apiextensions.k8s.io":
 		var crd customResourceDefinition
 		if kubeobject.Decode(value, &crd) == nil {
 			conversion := crd.Spec.Conversion
 			c.addService(id, cmp.Or(conversion.Client.Service, conversion.Webhook.ClientConfig.Service), "reading and changing "+id.Name)
 		}
+
 	case "apiservices.apiregistration.k8s.io":
 		var api apiService
 		if kubeobject.Decode(value, &api) == nil {
@@ -86,6 +92,7 @@ func (c *contents) addWebhook(id objects.ID, client admissionv1.WebhookClientCon
 	if client.Service == nil || policy != nil && *policy == admissionv1.Ignore {
 		return
 	}
+
 	var resources []string
 	for _, r := range rules {
 		for _, resource := range r.Resources {
@@ -97,10 +104,12 @@ func (c *contents) addWebhook(id objects.ID, client admissionv1.WebhookClientCon
 		}
 	}
 	slices.Sort(resources)
+
 	what := strings.Join(slices.Compact(resources), ", ")
 	if slices.ContainsFunc(resources, func(r string) bool { return r == "*" || r == "*/*" }) {
 		what = "everything"
 	}
+
 	c.addService(id, &service{client.Service.Namespace, client.Service.Name}, "changes of "+what)
 }
 
@@ -110,7 +119,8 @@ func (c *contents) addService(id objects.ID, s *service, blocks string) {
 	}
 }
 
-// The parts that matter of two types that kube-apiserver stores in JSON.
+// The following types decode the relevant fields of CustomResourceDefinitions and APIServices, which kube-apiserver
+// stores as JSON.
 
 type service struct {
 	Namespace string `json:"namespace"`
@@ -123,7 +133,7 @@ type customResourceDefinition struct {
 			Webhook struct {
 				ClientConfig clientConfig `json:"clientConfig"`
 			} `json:"webhook"`
-			Client clientConfig `json:"webhookClientConfig"` // in v1beta1, as which kube-apiserver stores it
+			Client clientConfig `json:"webhookClientConfig"` // the field's name in v1beta1, the version that kube-apiserver stores
 		} `json:"conversion"`
 	} `json:"spec"`
 }

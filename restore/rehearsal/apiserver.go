@@ -17,13 +17,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// kubeAPI are the stages with a kube-apiserver on the restored cluster.
+// kubeAPI runs the stages that use a kube-apiserver on the restored cluster.
 type kubeAPI struct {
 	*stages
 	unserved []string // resources that this kube-apiserver does not serve
 }
 
-// checkEncryption returns an error if values are encrypted and the kube-apiserver would not get the keys.
+// checkEncryption returns an error if the snapshot has encrypted values, but the kube-apiserver has no encryption configuration.
 func (o *Options) checkEncryption(values *dbfile.Values) error {
 	if len(o.KubeAPIServer) == 0 || o.EncryptionConfig != "" || len(values.Encrypted) == 0 {
 		return nil
@@ -44,6 +44,7 @@ func (s *stages) runAPI(ctx context.Context) error {
 	if err := s.stage(ctx, "readyz", func() (string, error) { return api.ready(ctx) }); err != nil {
 		return err
 	}
+
 	if len(api.unserved) == 0 {
 		return nil
 	}
@@ -58,11 +59,13 @@ func (a *kubeAPI) boot(ctx context.Context) (string, error) {
 	if a.EncryptionConfig != "" {
 		command = append(slices.Clone(command), "--encryption-provider-config="+a.EncryptionConfig)
 	}
+
 	bootCtx, cancel := context.WithTimeout(ctx, a.BootTimeout)
 	defer cancel()
 	if err := a.cluster.StartAPIServer(bootCtx, command); err != nil {
 		return "", err
 	}
+
 	var version struct {
 		GitVersion string `json:"gitVersion"`
 	}
@@ -82,8 +85,8 @@ func (a *kubeAPI) get(ctx context.Context, path string, into any) error {
 	return a.cluster.APIServer.Get(ctx, path, into)
 }
 
-// objects lists every type that the snapshot has objects of, and compares their numbers. The lists are of the revision of
-// the restore, because the kube-apiserver writes objects of its own.
+// compareObjects lists each of the snapshot's resource types through the API, and compares the object counts. It lists
+// at the restored revision, because the kube-apiserver adds its own objects when it starts.
 func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 	counts, err := objects.Count(ctx, a.snap.DB, objects.DefaultPrefix, 0)
 	if err != nil {
@@ -92,10 +95,12 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 	if len(counts) == 0 {
 		return "", fmt.Errorf("%w: the snapshot has no objects under the key prefix %s", dbfile.ErrNotComparable, objects.DefaultPrefix)
 	}
+
 	types := make(map[objects.Type]int)
 	for id, n := range counts {
 		types[id.Type] += n
 	}
+
 	total, served := 0, 0
 	groups := make(map[string]paths)
 	for _, t := range slices.SortedFunc(maps.Keys(types), byName) {
@@ -104,6 +109,7 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 				return "", fmt.Errorf("cannot list the resources in API group %q: %w", t.Group, err)
 			}
 		}
+
 		found := groups[t.Group][t.Resource]
 		if len(found) == 0 {
 			if err := a.checkUnserved(ctx, t); err != nil {
@@ -112,6 +118,7 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 			a.unserved = append(a.unserved, fmt.Sprintf("%s (%d)", t, types[t]))
 			continue
 		}
+
 		n, err := a.count(ctx, found)
 		if err != nil {
 			return "", explainList(t, err)
@@ -119,16 +126,18 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 		if n != types[t] {
 			return "", fmt.Errorf("%s: the API serves %d objects, but the snapshot has %d", t, n, types[t])
 		}
+
 		total += n
 		served++
 	}
+
 	return fmt.Sprintf("served by the API: %d, resource types: %d", total, served), nil
 }
 
 func byName(t, u objects.Type) int { return cmp.Compare(t.String(), u.String()) }
 
-// checkUnserved returns an error if a type should be served, because the snapshot has its definition. Others are left from
-// an older Kubernetes, or from a definition that was deleted.
+// checkUnserved checks a type that the API does not serve. It returns an error if the snapshot contains a CRD for the
+// type. Other unserved types are leftovers of an older Kubernetes version or of a deleted CRD.
 func (a *kubeAPI) checkUnserved(ctx context.Context, t objects.Type) error {
 	err := a.get(ctx, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/"+url.PathEscape(t.String()), new(struct{}))
 	if err == nil {
@@ -151,10 +160,10 @@ func hasCode(err error, code int) bool {
 	return ok && status.Code == code
 }
 
-// explainList marks an error as a problem of this host if the kube-apiserver does not have the keys of the values.
+// explainList wraps the error of a list request. A missing decryption key is marked as a problem of this host, not of the backup.
 func explainList(t objects.Type, err error) error {
 	err = fmt.Errorf("list %s: %w", t, err)
-	// The second text is that of Kubernetes 1.37.
+	// Kubernetes 1.37 uses the second of these messages.
 	if !strings.Contains(err.Error(), "unable to transform key") && !strings.Contains(err.Error(), "data from the storage is not transformable") {
 		return err
 	}
@@ -162,7 +171,8 @@ func explainList(t objects.Type, err error) error {
 		"--encryption-config needs the keys from the time of the backup")
 }
 
-// paths are those at which the resources of an API group can be listed: one for each version, the preferred one first.
+// paths maps each resource of an API group to the URL paths that list it. Each version has one path, and the preferred
+// version comes first.
 type paths map[string][]string
 
 func (a *kubeAPI) discover(ctx context.Context, group string) (paths, error) {
@@ -170,6 +180,7 @@ func (a *kubeAPI) discover(ctx context.Context, group string) (paths, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	found := make(paths)
 	for _, version := range versions {
 		var list struct {
@@ -180,25 +191,28 @@ func (a *kubeAPI) discover(ctx context.Context, group string) (paths, error) {
 		}
 		err := a.get(ctx, version, &list)
 		if isUnavailable(err) {
-			continue // an aggregated API, whose server does not run here
+			continue // an aggregated API, whose server does not run in a rehearsal
 		}
 		if err != nil {
 			return nil, err
 		}
+
 		for _, r := range list.Resources {
 			if slices.Contains(r.Verbs, "list") {
 				found[r.Name] = append(found[r.Name], version+"/"+r.Name)
 			}
 		}
 	}
+
 	return found, nil
 }
 
-// versions returns the paths of the versions of a group. There are none if the API does not serve the group.
+// versions returns the URL path of each version of an API group. The result is empty if the group is not served.
 func (a *kubeAPI) versions(ctx context.Context, group string) ([]string, error) {
 	if group == "" {
 		return []string{"/api/v1"}, nil
 	}
+
 	var found struct {
 		Versions []struct {
 			GroupVersion string `json:"groupVersion"`
@@ -208,6 +222,7 @@ func (a *kubeAPI) versions(ctx context.Context, group string) ([]string, error) 
 	if err != nil && !isNotFound(err) {
 		return nil, err
 	}
+
 	var all []string
 	for _, v := range found.Versions {
 		all = append(all, "/apis/"+v.GroupVersion)
@@ -215,8 +230,8 @@ func (a *kubeAPI) versions(ctx context.Context, group string) ([]string, error) 
 	return all, nil
 }
 
-// count lists a resource at the first path that works. Another version of a custom resource may need a webhook that
-// converts it, which does not run here.
+// count returns the number of objects of a resource, using the first path that works. Some versions of a custom
+// resource may fail, because they need a conversion webhook, which does not run in a rehearsal.
 func (a *kubeAPI) count(ctx context.Context, paths []string) (int, error) {
 	var first error
 	for _, path := range paths {
@@ -229,7 +244,7 @@ func (a *kubeAPI) count(ctx context.Context, paths []string) (int, error) {
 	return 0, first
 }
 
-// pageObjects is the number of objects in a request. kubectl asks for as many.
+// pageObjects is the page size of a list request, in objects. kubectl uses the same size.
 const pageObjects = 500
 
 func (a *kubeAPI) countAt(ctx context.Context, path string) (n int, err error) {
@@ -244,6 +259,7 @@ func (a *kubeAPI) countAt(ctx context.Context, path string) (n int, err error) {
 		if err := a.get(ctx, fmt.Sprintf("%s?limit=%d&%s", path, pageObjects, query), &page); err != nil {
 			return 0, err
 		}
+
 		n += len(page.Items)
 		if page.Metadata.Continue == "" {
 			return n, nil

@@ -15,14 +15,15 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// content compares every live key of the bumped members with the snapshot. HashKV cannot
-// do it, because everything before the bump is compacted. Each side adds up one digest for
-// each key, so that the order does not matter.
+// compareContent compares every live key of the bumped members with the snapshot. HashKV cannot be used, because all
+// revisions before the bump are compacted. Instead, the digests of the keys are summed, so that their order does not
+// matter.
 func (s *stages) content(ctx context.Context) (string, error) {
 	want, borders, err := s.snapshotContent(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	for i, client := range s.clients {
 		got, err := memberContent(ctx, client, s.revision, borders)
 		if err != nil {
@@ -33,6 +34,7 @@ func (s *stages) content(ctx context.Context) (string, error) {
 				got.keys, want.keys)
 		}
 	}
+
 	return fmt.Sprintf("%s equal on all %d", text.Count(want.keys, "key"), len(s.clients)), nil
 }
 
@@ -42,36 +44,39 @@ type contentSum struct {
 	sum  [2]uint64
 }
 
-// add returns the last bits of the key-value's own digest, which are not added.
+// add adds the digest of a key-value to the sum. It returns the last 64 bits of that digest, which the sum does not use.
 func (c *contentSum) add(key, value []byte, revisions ...int64) uint64 {
 	h := sha256.New()
 	fmt.Fprintf(h, "%d %d %v ", len(key), len(value), revisions)
 	_, _ = h.Write(key)
 	_, _ = h.Write(value)
 	d := h.Sum(nil)
+
 	for i := range c.sum {
 		c.sum[i] += binary.BigEndian.Uint64(d[i*8:])
 	}
 	c.keys++
+
 	return binary.BigEndian.Uint64(d[len(d)-8:])
 }
 
-// Keys are read in ranges between two borders, one page at a time. For each page etcd
-// counts all keys up to the end of the requested range. With a single range for all keys,
-// the time would grow with the square of the number of pages.
+// The key space is split into ranges, and each range is read one page at a time. For each page, etcd counts all keys up
+// to the end of the requested range. With a single range, the time would be quadratic in the number of pages.
 const (
 	pageKeys  = 64
 	pageBytes = 4 << 20 // the member and this process each hold several copies of a page
-	rangeKeys = 1024    // between two borders, on average
+	rangeKeys = 1024    // average number of keys in a range
 )
 
-// snapshotContent adds up the newest put of every live key. It also returns some of these
-// keys, in order, as borders. Each key with a large value is a border, so that a page has one such value at most.
+// snapshotContent sums the digests of the snapshot's live keys. It also returns a sorted sample of the keys, to be used
+// as the borders between ranges. Every key with a large value becomes a border, so that a page has at most one large
+// value.
 func (s *stages) snapshotContent(ctx context.Context) (c contentSum, borders []string, err error) {
 	err = s.snap.DB.ForEachLive(ctx, func(r dbfile.Record) error {
-		if len(r.Key) == 0 { // a marker
+		if len(r.Key) == 0 { // the marker record of a revision bump
 			return nil
 		}
+
 		chosen := c.add(r.Key, r.Value, r.CreateRevision, r.ModRevision, r.Version, r.Lease)%rangeKeys == 0
 		isLarge := len(r.Value) > pageBytes/pageKeys
 		if key := string(r.Key); (chosen || isLarge) && key != noEnd {
@@ -79,14 +84,15 @@ func (s *stages) snapshotContent(ctx context.Context) (c contentSum, borders []s
 		}
 		return nil
 	})
+
 	slices.Sort(borders)
 	return c, borders, err
 }
 
-// noEnd is the end of a range up to the last key, and also the first of all keys.
+// noEnd is the range end that means "up to the last key" to etcd. It is also the smallest possible key.
 const noEnd = "\x00"
 
-// memberContent adds up all keys of a member, including those that are not in the snapshot.
+// memberContent sums the digests of all keys of a member, including any keys that are not in the snapshot.
 func memberContent(ctx context.Context, client *clientv3.Client, revision int64, borders []string) (c contentSum, err error) {
 	begin := noEnd
 	for _, end := range append(slices.Clone(borders), noEnd) {
@@ -106,9 +112,11 @@ func (c *contentSum) addRange(ctx context.Context, client *clientv3.Client, revi
 		if err != nil {
 			return err
 		}
+
 		for _, kv := range resp.Kvs {
 			c.add(kv.Key, kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease)
 		}
+
 		if !resp.More {
 			return nil
 		}
@@ -116,11 +124,11 @@ func (c *contentSum) addRange(ctx context.Context, client *clientv3.Client, revi
 	}
 }
 
-// history checks that revisions before the bump cannot be read, so that every watcher has
-// to start again.
+// checkCompacted checks that revisions before the bump cannot be read, so that every watcher has to restart.
 func (s *stages) history(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	_, err := s.clients[0].Get(ctx, "\x00", clientv3.WithRev(max(s.snap.Report.Revision, 1)))
 	if err == nil {
 		return "", errors.New("the snapshot's revision can still be read after the restore. The restore should have marked it as " +
@@ -129,5 +137,6 @@ func (s *stages) history(ctx context.Context) (string, error) {
 	if !strings.Contains(err.Error(), "required revision has been compacted") {
 		return "", s.explain(0, err)
 	}
+
 	return fmt.Sprintf("compacted up to revision %d", s.revision), nil
 }

@@ -23,51 +23,55 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Snapshot is a verified plain snapshot.
+// Snapshot is a verified snapshot that is neither compressed nor encrypted.
 type Snapshot struct {
 	io.ReaderAt
-	Size   int64 // bytes, digest trailer included
+	Size   int64 // in bytes, including the digest trailer
 	DB     *dbfile.File
 	Report *dbfile.Report
 }
 
-// Cluster is the temporary cluster of a rehearsal. Its method Config returns the options of a connection to it. The
-// rehearsal closes it.
+// Cluster is the temporary cluster of a rehearsal. Its Config method returns the connection options. The rehearsal
+// closes the cluster.
 type Cluster = throwaway.Cluster
 
 // Options are the options of a rehearsal.
 type Options struct {
 	Members    int                                   // 1, 3 or 5
-	Command    []string                              // runs etcd; flags are appended
-	Dir        string                                // for the data directories; "" is the temporary directory
-	Kubernetes bool                                  // rehearse the bumped restore too
+	Command    []string                              // the command that runs etcd; flags are appended
+	Dir        string                                // parent of the data directories; defaults to os.TempDir
+	Kubernetes bool                                  // also rehearse a restore with a revision bump
 	Keep       func(context.Context, *Cluster) error // called while the cluster runs; may be nil
 
-	KubeAPIServer    []string // runs a kube-apiserver on the restored cluster; flags are appended; nil: none
-	EncryptionConfig string   // file for its flag --encryption-provider-config; may be ""
+	// KubeAPIServer is the command that runs a kube-apiserver on the restored cluster. Flags are appended. If it is
+	// nil, no kube-apiserver is started.
+	KubeAPIServer []string
 
-	Then []Stage // more stages, on the restored cluster
+	// EncryptionConfig is the file for kube-apiserver's --encryption-provider-config flag. It may be empty.
+	EncryptionConfig string
 
-	Keys        int64         // live keys of the snapshot, for [Check]; 0 if not known
-	BootTimeout time.Duration // default DefaultBootTimeout
+	Then []Stage // additional stages to run on the restored cluster
+
+	Keys        int64         // number of live keys in the snapshot, used by [Check]; 0 if unknown
+	BootTimeout time.Duration // defaults to DefaultBootTimeout
 	Now         func() time.Time
 	Random      io.Reader
 	Log         *slog.Logger
 	OnCheck     func(snapshot.Check) // called after each stage
 }
 
-// Stage is a stage that a caller adds to a rehearsal. An error of Run fails the stage if it is a
-// [fail.ErrVerification]; any other means that the stage could not be done.
+// Stage is a stage that a caller adds to a rehearsal. If Run returns a [fail.ErrVerification], the stage fails. Any
+// other error means that the stage could not be run.
 type Stage struct {
 	Name string
 	Run  func(context.Context, *Cluster) (detail string, err error)
 }
 
-// DefaultBootTimeout is long, because a member reads its whole db when it starts, and the
-// disk may be slow.
+// DefaultBootTimeout is the default time limit for starting the cluster. It is long because a member reads its whole db
+// when it starts, and the disk may be slow.
 const DefaultBootTimeout = 10 * time.Minute
 
-// errStageFailed ends a rehearsal after a stage failed. The checks have the reason.
+// errStageFailed ends a rehearsal after a stage has failed. The reason is recorded in the stage's check.
 var errStageFailed = errors.New("stage failed")
 
 type rehearsal struct {
@@ -85,17 +89,20 @@ func Run(ctx context.Context, snap Snapshot, o Options) (checks snapshot.Checks,
 	if o.Members != 1 && o.Members != 3 && o.Members != 5 {
 		return nil, nil, fail.Usagef("--members must be 1, 3 or 5")
 	}
+
 	if o.Dir == "" {
 		o.Dir = os.TempDir()
 	}
 	if o.BootTimeout == 0 {
 		o.BootTimeout = DefaultBootTimeout
 	}
+
 	ctx = diskspace.Temporary(diskspace.WithDefault(ctx, diskspace.Routine))
 	r := &rehearsal{Options: o, snap: snap}
 	for _, dir := range throwaway.Sweep(o.Dir) {
 		o.Log.Info("removed files left by an interrupted rehearsal", "dir", dir)
 	}
+
 	r.Keys = snap.Report.TotalKeys
 	if err := r.CheckHost(ctx, snap.Size, 0); err != nil {
 		return nil, nil, err
@@ -103,6 +110,7 @@ func Run(ctx context.Context, snap Snapshot, o Options) (checks snapshot.Checks,
 	if err := r.checkEncryption(&snap.Report.Values); err != nil {
 		return nil, nil, err
 	}
+
 	err = r.run(ctx)
 	if errors.Is(err, errStageFailed) {
 		err = nil
@@ -110,38 +118,44 @@ func Run(ctx context.Context, snap Snapshot, o Options) (checks snapshot.Checks,
 	return r.checks, r.logs, err
 }
 
-// RunVerified rehearses a snapshot after its verification v. plain has its plain bytes. It
-// returns the checks of v, followed by those of the rehearsal. It does not restore a
-// damaged snapshot. If the snapshot is encrypted and could not be read, it returns an error.
+// RunVerified rehearses a snapshot that has been verified with the result v. plain reads the decrypted, uncompressed
+// snapshot. The returned checks are v's checks, followed by the rehearsal's checks.
+//
+// A damaged snapshot is not restored. An encrypted snapshot that could not be read is an error.
 func RunVerified(ctx context.Context, v *snapshot.Verification, plain io.ReaderAt, size int64, o Options) (snapshot.Checks, []string, error) {
 	if o.OnCheck != nil {
 		for _, check := range v.Checks {
 			o.OnCheck(check)
 		}
 	}
+
 	if v.Checks.ContentErr() != nil {
 		return v.Checks, nil, nil
 	}
 	if err := v.Readable(); err != nil {
 		return nil, nil, err
 	}
+
 	checks, logs, err := Run(ctx, Snapshot{ReaderAt: plain, Size: size, DB: v.DB, Report: v.Report}, o)
 	return append(v.Checks, checks...), logs, err
 }
 
-// walAllowance is the disk space for the WAL of a member: a segment, and the next one.
+// walAllowance is the disk space for a member's WAL: the current segment and the next segment.
 const walAllowance = 2 * diskspace.WALSegment
 
 // Room returns the disk space in bytes that a rehearsal of a snapshot of size bytes needs.
 func (o Options) Room(size int64) int64 {
 	clusters := int64(1)
-	if o.Kubernetes && o.Keep != nil { // both clusters exist at the same time
+	if o.Kubernetes && o.Keep != nil { // the plain and the bumped cluster exist at the same time
 		clusters = 2
 	}
 	members := clusters * int64(o.Members)
-	if len(o.Then) > 0 { // a drill has the survivors' data and their snapshot beside a new cluster
+
+	// A drill keeps the survivors' data and the salvaged snapshot while it restores a new cluster.
+	if len(o.Then) > 0 {
 		members += int64(o.Members/2 + 1)
 	}
+
 	return members * (size + size/8 + walAllowance)
 }
 
@@ -152,8 +166,8 @@ func Check(size, beside int64, o Options) error {
 
 const roomHint = "free up space, or choose a spool directory with more room"
 
-// CheckHost returns an error if this host cannot spare the disk space or the memory to rehearse a snapshot of
-// size bytes. beside is how many bytes others will write to the same directory.
+// CheckHost returns an error if this host lacks the disk space or the memory to rehearse a snapshot of size bytes.
+// extraBytes is the amount of other data that will be written to the same directory.
 func (o Options) CheckHost(ctx context.Context, size, beside int64) error {
 	if o.Dir == "" {
 		o.Dir = os.TempDir()
@@ -161,6 +175,7 @@ func (o Options) CheckHost(ctx context.Context, size, beside int64) error {
 	if err := diskspace.Check(diskspace.Temporary(ctx), o.Dir, o.Room(size)+beside, roomHint); err != nil {
 		return err
 	}
+
 	others := int64(0)
 	if len(o.KubeAPIServer) > 0 {
 		others = footprint.APIServer
@@ -176,8 +191,8 @@ func (r *rehearsal) quota() int64 {
 	return max(etcdflags.DefaultQuota, 2*r.snap.Size)
 }
 
-// run runs all stages. With Keep, the first cluster keeps running while the bumped restore
-// is rehearsed. Keep is called at the end.
+// run runs all stages. If the Keep callback is set, the first cluster stays up while the bumped restore is rehearsed,
+// and is then passed to Keep.
 func (r *rehearsal) run(ctx context.Context) error {
 	bumped := func() error {
 		if !r.Kubernetes {
@@ -185,12 +200,14 @@ func (r *rehearsal) run(ctx context.Context) error {
 		}
 		return r.cluster(ctx, true, nothing)
 	}
+
 	if r.Keep == nil {
 		if err := r.cluster(ctx, false, nothing); err != nil {
 			return err
 		}
 		return bumped()
 	}
+
 	return r.cluster(ctx, false, func(c *throwaway.Cluster) error {
 		if err := bumped(); err != nil {
 			return err
@@ -201,8 +218,8 @@ func (r *rehearsal) run(ctx context.Context) error {
 
 func nothing(*throwaway.Cluster) error { return nil }
 
-// cluster restores, starts and checks one cluster, calls then, and removes the cluster. If
-// a stage fails, it keeps the logs.
+// runCluster restores, starts and checks one cluster, runs the callback, and removes the cluster. If a stage fails, it
+// keeps the members' logs.
 func (r *rehearsal) cluster(ctx context.Context, bumped bool, then func(*throwaway.Cluster) error) (err error) {
 	token, err := restore.NewToken("", "", r.Random)
 	if err != nil {
@@ -216,6 +233,7 @@ func (r *rehearsal) cluster(ctx context.Context, bumped bool, then func(*throwaw
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
+
 	s := &stages{rehearsal: r, cluster: c, token: token, bumped: bumped}
 	defer s.close()
 	if err := s.run(ctx); err != nil {
@@ -226,5 +244,6 @@ func (r *rehearsal) cluster(ctx context.Context, bumped bool, then func(*throwaw
 		r.logs = append(r.logs, logs...)
 		return errors.Join(err, logErr)
 	}
+
 	return then(c)
 }

@@ -14,25 +14,26 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A sample has a few keys of each prefix. The hash of a key decides whether it is chosen,
-// so that either all records of a key are included or none, and each run chooses the same.
+// A sample contains a few keys of each prefix. Keys are chosen by their hash. As a result, every run chooses the same
+// keys, and the sample sees all records of a chosen key.
 const (
 	samplePerPrefix = 3
 	samplePrefixes  = 10_000 // more than the resource types of any cluster
 )
 
-// want is the expected record of a key.
+// sampledKey is the expected state of a key in the sample.
 type want struct {
 	key   string
-	hash  uint32 // of the key; the smallest are chosen
+	hash  uint32 // the key's hash; the keys with the smallest hashes are sampled
 	alive bool
-	kv    dbfile.Record // without its value
-	sum   [sha256.Size]byte
+	kv    dbfile.Record     // the key's newest record, with Key and Value cleared
+	sum   [sha256.Size]byte // the value's digest
 }
 
-type sample map[string][]*want // by prefix
+// sample holds the sampled keys of each prefix, sorted by hash.
+type sample map[string][]*want
 
-// prefixOf is the key up to its third slash: "/registry/pods/" and the like.
+// prefixOf returns the key up to its third slash, for example "/registry/pods/".
 func prefixOf(key []byte) []byte {
 	n := 0
 	for range 3 {
@@ -50,13 +51,14 @@ func (s sample) add(r dbfile.Record) {
 	if w == nil {
 		return
 	}
+
 	w.alive, w.sum = !r.Tombstone, sha256.Sum256(r.Value)
 	r.Key, r.Value = nil, nil
 	w.kv = r
 }
 
-// choose returns the place of a key in the sample, or nil if it is not chosen. It is called for
-// every record, and allocates only for a new key of the sample.
+// choose returns the sample's entry for a key, or nil if the key is not sampled. It is called for every record, so it
+// allocates only when it adds a key to the sample.
 func (s sample) choose(key []byte) *want {
 	prefix := prefixOf(key)
 	keys := s[string(prefix)]
@@ -66,6 +68,7 @@ func (s sample) choose(key []byte) *want {
 	if i := slices.IndexFunc(keys, func(w *want) bool { return w.key == string(key) }); i >= 0 {
 		return keys[i]
 	}
+
 	hash := crc32.ChecksumIEEE(key)
 	if len(keys) == samplePerPrefix {
 		if keys[len(keys)-1].hash <= hash {
@@ -73,6 +76,7 @@ func (s sample) choose(key []byte) *want {
 		}
 		keys = keys[:len(keys)-1]
 	}
+
 	w := &want{key: string(key), hash: hash}
 	keys = append(keys, w)
 	slices.SortFunc(keys, func(a, b *want) int { return cmp.Compare(a.hash, b.hash) })
@@ -80,7 +84,7 @@ func (s sample) choose(key []byte) *want {
 	return w
 }
 
-// keys reads the sample back at the revision of the snapshot.
+// compareSample reads a sample of the keys from the members, at the snapshot's revision, and compares them with the snapshot.
 func (s *stages) keys(ctx context.Context) (string, error) {
 	sampled := make(sample)
 	err := s.snap.DB.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
@@ -90,6 +94,7 @@ func (s *stages) keys(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	n := 0
 	for _, keys := range sampled {
 		for _, w := range keys {
@@ -99,6 +104,7 @@ func (s *stages) keys(ctx context.Context) (string, error) {
 			n++
 		}
 	}
+
 	return fmt.Sprintf("keys that match the snapshot: %d, prefixes: %d", n, len(sampled)), nil
 }
 
@@ -107,12 +113,14 @@ func (s *stages) readBack(ctx context.Context, client *clientv3.Client, w *want)
 	if key == "" {
 		return nil // the marker of an earlier bump has no key that can be read
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	resp, err := client.Get(ctx, key, clientv3.WithRev(s.snap.Report.CurrentRevision()))
 	if err != nil {
 		return fmt.Errorf("read %q: %w", key, err)
 	}
+
 	switch {
 	case !w.alive && len(resp.Kvs) == 0:
 		return nil
@@ -120,6 +128,7 @@ func (s *stages) readBack(ctx context.Context, client *clientv3.Client, w *want)
 		return fmt.Errorf("key %q: etcd and the snapshot disagree (values returned by etcd: %d, key exists in the snapshot: %t)", key,
 			len(resp.Kvs), w.alive)
 	}
+
 	kv := resp.Kvs[0]
 	if sha256.Sum256(kv.Value) != w.sum || kv.ModRevision != w.kv.ModRevision || kv.CreateRevision != w.kv.CreateRevision ||
 		kv.Version != w.kv.Version || kv.Lease != w.kv.Lease {

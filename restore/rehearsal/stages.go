@@ -19,8 +19,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// probeKey is written only to the temporary cluster. It sorts before all keys of
-// Kubernetes.
+// probeKey is the key that the read and write stages use. It is written only to the temporary cluster, and sorts before
+// all Kubernetes keys.
 const probeKey = "\x00etcdha-rehearsal"
 
 // requestTimeout is the timeout of a short request to a member on this machine.
@@ -33,8 +33,8 @@ type stages struct {
 	token   string
 	bumped  bool
 
-	clients  []*clientv3.Client // one a member
-	revision int64              // of the restored members
+	clients  []*clientv3.Client // one client for each member
+	revision int64              // the revision of the restored members
 	booted   time.Time          // when the members were started
 }
 
@@ -45,40 +45,47 @@ func (s *stages) run(ctx context.Context) error {
 		}
 		return stage
 	}
+
 	if err := s.stage(ctx, name("restore"), func() (string, error) { return s.restore(ctx) }); err != nil {
 		return err
 	}
 	if err := s.stage(ctx, name("boot"), func() (string, error) { return s.boot(ctx) }); err != nil {
 		return err
 	}
+
 	rest := []struct {
 		name string
 		fn   func(context.Context) (string, error)
 	}{
-		{"leases", s.leases}, // first, because leases expire
+		{"leases", s.leases}, // must run first, because leases expire
 		{"alarms", s.alarms},
 		{"hash", s.hash},
 		{"read", s.read},
 		{"keys", s.keys},
 		{"write", s.write},
 	}
+	// A bump compacts the snapshot's revision, which the "hash" and "keys" stages need.
 	if s.bumped {
 		rest[2].name, rest[2].fn = "content", s.content
 		rest[4].name, rest[4].fn = "history", s.history
 	}
+
 	for _, stage := range rest {
 		if err := s.stage(ctx, name(stage.name), func() (string, error) { return stage.fn(ctx) }); err != nil {
 			return err
 		}
 	}
+
 	if s.bumped {
 		return nil
 	}
+
 	if len(s.KubeAPIServer) > 0 {
 		if err := s.runAPI(ctx); err != nil {
 			return err
 		}
 	}
+
 	for _, stage := range s.Then {
 		err := s.stage(ctx, stage.Name, func() (string, error) {
 			detail, err := stage.Run(ctx, s.cluster)
@@ -91,6 +98,7 @@ func (s *stages) run(ctx context.Context) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -105,6 +113,7 @@ func (s *stages) stage(ctx context.Context, name string, fn func() (detail strin
 	if err != nil {
 		err = cmp.Or(s.cluster.Killed(), err)
 	}
+
 	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail, Seconds: s.Now().Sub(start).Seconds()}
 	switch {
 	case errors.Is(err, throwaway.ErrHost):
@@ -114,10 +123,12 @@ func (s *stages) stage(ctx context.Context, name string, fn func() (detail strin
 	case err != nil:
 		check.Verdict, check.Detail = snapshot.Mismatch, err.Error()
 	}
+
 	s.checks = append(s.checks, check)
 	if s.OnCheck != nil {
 		s.OnCheck(check)
 	}
+
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, errStageFailed)
 	}
@@ -130,7 +141,7 @@ func (s *stages) close() {
 	}
 }
 
-// restore builds a data directory for each member. The db of the first one is verified, and copied for the others.
+// restore builds a data directory for each member. The first member's db is verified, and then copied to the other members.
 func (s *stages) restore(ctx context.Context) (string, error) {
 	members := s.cluster.Members
 	result, err := restore.Restore(ctx, restore.FileInput(s.snap.ReaderAt, s.snap.Size), s.options(members[0]))
@@ -138,10 +149,12 @@ func (s *stages) restore(ctx context.Context) (string, error) {
 		return "", ofHost(err)
 	}
 	s.revision = result.Revision
+
 	others := members[1:]
 	if err := atOnce(len(others), func(i int) error { return restore.CopyMember(ctx, members[0].DataDir, s.options(others[i])) }); err != nil {
 		return "", ofHost(err)
 	}
+
 	return fmt.Sprintf("members: %d, restored from one verified db", len(members)), nil
 }
 
@@ -156,7 +169,7 @@ func (s *stages) options(m *throwaway.Server) restore.Options {
 	return o
 }
 
-// ofHost marks an error of a restore as a problem of this host, unless the snapshot is damaged.
+// asHostError marks err as a problem of this host, unless it reports a damaged snapshot.
 func ofHost(err error) error {
 	if errors.Is(err, fail.ErrVerification) {
 		return err
@@ -165,15 +178,18 @@ func ofHost(err error) error {
 }
 
 func (s *stages) boot(ctx context.Context) (string, error) {
-	if err := diskspace.Check(ctx, s.Dir, int64(s.Members)*diskspace.WALSegment, roomHint); err != nil { // other jobs may have taken it
+	// Check the disk space again, because other jobs may have used it up.
+	if err := diskspace.Check(ctx, s.Dir, int64(s.Members)*diskspace.WALSegment, roomHint); err != nil {
 		return "", ofHost(err)
 	}
+
 	bootCtx, cancel := context.WithTimeout(ctx, s.BootTimeout)
 	defer cancel()
 	s.booted = s.Now()
 	if err := s.cluster.Start(bootCtx); err != nil {
 		return "", err
 	}
+
 	config := s.cluster.Config()
 	for _, m := range s.cluster.Members {
 		client, err := config.Dial(m.ClientURL)
@@ -182,14 +198,16 @@ func (s *stages) boot(ctx context.Context) (string, error) {
 		}
 		s.clients = append(s.clients, client)
 	}
+
 	return fmt.Sprintf("all %d follow one leader", len(s.clients)), nil
 }
 
-// leases compares the leases with those of the snapshot. A lease may be missing if it can
-// have expired since the members were started.
+// compareLeases checks that the cluster has the snapshot's leases. A missing lease is accepted if it could have expired
+// since the members were started.
 func (s *stages) leases(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	resp, err := s.clients[0].Leases(ctx)
 	if err != nil {
 		return "", s.explain(0, err)
@@ -198,8 +216,9 @@ func (s *stages) leases(ctx context.Context) (string, error) {
 	for _, l := range resp.Leases {
 		have[int64(l.ID)] = true
 	}
-	// After its election a leader extends every lease by its whole time to live. On a busy host,
-	// that can be long before the leader is seen, but it is never before the start.
+
+	// A new leader extends every lease by its full TTL. On a busy host, the election may happen long before we notice
+	// it, so measure the age of the leases from the start of the members.
 	age := s.Now().Sub(s.booted)
 	present, expired := 0, 0
 	err = s.snap.DB.ForEachLease(ctx, func(l dbfile.Lease) error {
@@ -213,6 +232,7 @@ func (s *stages) leases(ctx context.Context) (string, error) {
 		}
 		return nil
 	})
+
 	if expired > 0 {
 		return fmt.Sprintf("%d present, %d expired as expected", present, expired), err
 	}
@@ -223,6 +243,7 @@ func (s *stages) leases(ctx context.Context) (string, error) {
 func (s *stages) alarms(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	resp, err := s.clients[0].AlarmList(ctx)
 	if err != nil {
 		return "", s.explain(0, err)
@@ -230,6 +251,7 @@ func (s *stages) alarms(ctx context.Context) (string, error) {
 	if len(resp.Alarms) == 0 {
 		return "none", nil
 	}
+
 	if _, err := s.clients[0].AlarmDisarm(ctx, &clientv3.AlarmMember{}); err != nil {
 		return "", s.explain(0, err)
 	}
@@ -237,12 +259,13 @@ func (s *stages) alarms(ctx context.Context) (string, error) {
 		"alarm disarm", len(resp.Alarms), resp.Alarms[0].Alarm), nil
 }
 
-// hash compares the HashKV of every member.
+// compareHashes compares the HashKV of every member with the snapshot.
 func (s *stages) hash(ctx context.Context) (string, error) {
 	err := atOnce(len(s.clients), func(i int) error { return s.compareHash(ctx, i, s.clients[i]) })
 	if err != nil {
 		return "", err
 	}
+
 	report := s.snap.Report
 	return fmt.Sprintf("HashKV %08x at revision %d on all %d", report.HashKV, report.CurrentRevision(), len(s.clients)), nil
 }
@@ -250,6 +273,7 @@ func (s *stages) hash(ctx context.Context) (string, error) {
 func (s *stages) compareHash(ctx context.Context, i int, client *clientv3.Client) error {
 	report, name := s.snap.Report, s.cluster.Members[i].Name
 	revision := report.CurrentRevision()
+
 	resp, err := pb.NewMaintenanceClient(client.ActiveConnection()).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 	if err != nil {
 		return s.explain(i, err)
@@ -257,8 +281,9 @@ func (s *stages) compareHash(ctx context.Context, i int, client *clientv3.Client
 	if resp.Header.Revision < revision {
 		return fmt.Errorf("%s is at revision %d, but the snapshot is at %d", name, resp.Header.Revision, revision)
 	}
+
 	want := report.HashKV
-	// A member returns -1 before its first compaction.
+	// A member reports the compact revision -1 before its first compaction.
 	if max(resp.CompactRevision, 0) != report.CompactRevision || revision != report.Revision {
 		if want, err = s.snap.DB.HashKV(ctx, revision, resp.CompactRevision); err != nil {
 			return err
@@ -267,10 +292,11 @@ func (s *stages) compareHash(ctx context.Context, i int, client *clientv3.Client
 	if resp.Hash != want {
 		return fmt.Errorf("HashKV of %s at revision %d is %08x, but the snapshot has %08x", name, revision, resp.Hash, want)
 	}
+
 	return nil
 }
 
-// atOnce calls f for n members at the same time, and returns the first error in their order.
+// inParallel calls f concurrently for the indexes 0 to n-1. It returns the error with the lowest index.
 func atOnce(n int, f func(i int) error) error {
 	errs := make([]error, n)
 	var group fail.Group
@@ -285,7 +311,7 @@ func atOnce(n int, f func(i int) error) error {
 func (s *stages) read(ctx context.Context) (string, error) {
 	for i, client := range s.clients {
 		readCtx, cancel := context.WithTimeout(ctx, requestTimeout)
-		resp, err := client.Get(readCtx, probeKey) // for a range, etcd would count all keys
+		resp, err := client.Get(readCtx, probeKey) // read a single key, because etcd would count all keys of a range
 		cancel()
 		if err != nil {
 			return "", s.explain(i, err)
@@ -298,14 +324,16 @@ func (s *stages) read(ctx context.Context) (string, error) {
 	return "linearizable through every member", nil
 }
 
-// write puts a key through one member and reads it through the last one.
+// write puts a key through the first member and reads it through the last member.
 func (s *stages) write(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	put, err := s.clients[0].Put(ctx, probeKey, s.token)
 	if err != nil {
 		return "", s.explain(0, err)
 	}
+
 	last := len(s.clients) - 1
 	get, err := s.clients[last].Get(ctx, probeKey)
 	if err != nil {
@@ -314,6 +342,7 @@ func (s *stages) write(ctx context.Context) (string, error) {
 	if len(get.Kvs) != 1 || string(get.Kvs[0].Value) != s.token {
 		return "", errors.New("the written value could not be read back")
 	}
+
 	return fmt.Sprintf("committed at revision %d", put.Header.Revision), nil
 }
 
