@@ -57,7 +57,8 @@ func (r *requests) String() string {
 func (c *client) String() string { return fmt.Sprintf("writes: %s; reads: %s", &c.writes, &c.reads) }
 
 func dial(cluster *throwaway.Cluster) (*clientv3.Client, error) {
-	config, endpoints := cluster.Config(), clientURLs(cluster.Members)
+	config := cluster.Config()
+	endpoints := clientURLs(cluster.Members)
 	etcd, err := config.Dial(endpoints[0])
 	if err == nil {
 		etcd.SetEndpoints(endpoints...)

@@ -74,7 +74,9 @@ func (d *drill) follower(ctx context.Context, c *throwaway.Cluster) (string, err
 	if err != nil {
 		return "", err
 	}
-	lost, took := members[len(members)-1], time.Duration(0)
+	lost := members[len(members)-1]
+
+	var took time.Duration
 	var added *throwaway.Server
 	client, err := d.play(ctx, c, "follower", []*throwaway.Server{lost}, func() (err error) {
 		start := d.Now()

@@ -22,7 +22,8 @@ func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, err
 		return "", err
 	}
 	quorum := len(members)/2 + 1
-	lost, left := members[:quorum], members[quorum:]
+	lost := members[:quorum]
+	left := members[quorum:]
 
 	client, err := d.play(ctx, c, "majority", lost, func() (err error) {
 		for _, m := range left {

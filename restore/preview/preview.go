@@ -52,7 +52,9 @@ func New(ctx context.Context, prefix string, snapshot, present *dbfile.File, wit
 		return nil, err
 	}
 
-	p.Gone, p.Changed, p.Missing = now.counts, now.changed, make(map[objects.ID]int)
+	p.Gone = now.counts
+	p.Changed = now.changed
+	p.Missing = make(map[objects.ID]int)
 	for id, n := range back.counts {
 		if missing := n - now.shared[id]; missing > 0 {
 			p.Missing[id] = missing

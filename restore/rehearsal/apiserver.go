@@ -101,7 +101,7 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 		types[id.Type] += n
 	}
 
-	total, served := 0, 0
+	var total, served int
 	groups := make(map[string]paths)
 	for _, t := range slices.SortedFunc(maps.Keys(types), byName) {
 		if _, known := groups[t.Group]; !known {

@@ -77,7 +77,8 @@ func (s *stages) snapshotContent(ctx context.Context) (c contentSum, borders []s
 			return nil
 		}
 
-		chosen := c.add(r.Key, r.Value, r.CreateRevision, r.ModRevision, r.Version, r.Lease)%rangeKeys == 0
+		digest := c.add(r.Key, r.Value, r.CreateRevision, r.ModRevision, r.Version, r.Lease)
+		chosen := digest%rangeKeys == 0
 		isLarge := len(r.Value) > pageBytes/pageKeys
 		if key := string(r.Key); (chosen || isLarge) && key != noEnd {
 			borders = append(borders, key)

@@ -52,8 +52,10 @@ func (s sample) add(r dbfile.Record) {
 		return
 	}
 
-	w.alive, w.sum = !r.Tombstone, sha256.Sum256(r.Value)
-	r.Key, r.Value = nil, nil
+	w.alive = !r.Tombstone
+	w.sum = sha256.Sum256(r.Value)
+	r.Key = nil
+	r.Value = nil
 	w.kv = r
 }
 

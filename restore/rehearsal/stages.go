@@ -66,8 +66,10 @@ func (s *stages) run(ctx context.Context) error {
 	}
 	// A bump compacts the snapshot's revision, which the "hash" and "keys" stages need.
 	if s.bumped {
-		rest[2].name, rest[2].fn = "content", s.content
-		rest[4].name, rest[4].fn = "history", s.history
+		rest[2].name = "content"
+		rest[2].fn = s.content
+		rest[4].name = "history"
+		rest[4].fn = s.history
 	}
 
 	for _, stage := range rest {
@@ -119,9 +121,12 @@ func (s *stages) stage(ctx context.Context, name string, fn func() (detail strin
 	case errors.Is(err, throwaway.ErrHost):
 		return fmt.Errorf("%s: %w", name, err)
 	case errors.Is(err, dbfile.ErrNotComparable):
-		check.Verdict, check.Detail, err = snapshot.NotComparable, err.Error(), nil
+		check.Verdict = snapshot.NotComparable
+		check.Detail = err.Error()
+		err = nil
 	case err != nil:
-		check.Verdict, check.Detail = snapshot.Mismatch, err.Error()
+		check.Verdict = snapshot.Mismatch
+		check.Detail = err.Error()
 	}
 
 	s.checks = append(s.checks, check)
@@ -164,7 +169,8 @@ func (s *stages) options(m *throwaway.Server) restore.Options {
 		Token: s.token, PeerURLs: []string{m.PeerURL}, NoSync: true,
 	}
 	if s.bumped {
-		o.BumpRevision, o.MarkCompacted = restore.KubernetesBump, true
+		o.BumpRevision = restore.KubernetesBump
+		o.MarkCompacted = true
 	}
 	return o
 }
@@ -220,7 +226,7 @@ func (s *stages) leases(ctx context.Context) (string, error) {
 	// A new leader extends every lease by its full TTL. On a busy host, the election may happen long before we notice
 	// it, so measure the age of the leases from the start of the members.
 	age := s.Now().Sub(s.booted)
-	present, expired := 0, 0
+	var present, expired int
 	err = s.snap.DB.ForEachLease(ctx, func(l dbfile.Lease) error {
 		switch {
 		case have[l.ID]:
@@ -271,7 +277,8 @@ func (s *stages) hash(ctx context.Context) (string, error) {
 }
 
 func (s *stages) compareHash(ctx context.Context, i int, client *clientv3.Client) error {
-	report, name := s.snap.Report, s.cluster.Members[i].Name
+	report := s.snap.Report
+	name := s.cluster.Members[i].Name
 	revision := report.CurrentRevision()
 
 	resp, err := pb.NewMaintenanceClient(client.ActiveConnection()).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
