@@ -10,22 +10,25 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// removeAtOnce is how many revisions a compaction changes in one transaction. Each may bring a page into memory.
+// removeBatchSize is the number of revisions that a compaction processes in one transaction. It limits the memory use,
+// because each revision may load a page.
 const removeAtOnce = 2000
 
-// settle commits, and finishes the compaction that is scheduled. Later records then take the place of the removed ones, so that
-// the file stays as small as that of the member, and below its quota.
+// commitAndCompact commits the open transaction and runs the scheduled compaction, if any. Later records reuse the
+// freed space, so the file stays as small as the member's db, and below the quota.
 //
-// Only the first compaction reads the whole db. Later ones take time in proportion to what has changed.
+// Only the first compaction reads the whole db. Later compactions take time in proportion to the changes.
 func (d *db) settle(ctx context.Context) (err error) {
 	if err := d.commit(); err != nil || d.state.finished >= d.state.scheduled {
 		return err
 	}
+
 	defer func() {
 		if err != nil {
-			d.newest = nil // it is ahead of the db
+			d.newest = nil // discard the key index, which is now ahead of the db
 		}
 	}()
+
 	stale, err := d.index(ctx)
 	if err != nil {
 		return err
@@ -35,6 +38,7 @@ func (d *db) settle(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	if err := d.begin(); err != nil {
 		return err
 	}
@@ -48,20 +52,25 @@ func (d *db) settle(ctx context.Context) (err error) {
 // errIndexed ends the scan at the revision of the compaction.
 var errIndexed = errors.New("all compacted revisions are indexed")
 
-// index brings d.newest to the scheduled compaction, and returns the revisions that have a record to remove, in order.
+// updateIndex advances the key index d.newest to the revision of the scheduled compaction. It returns the sorted
+// revisions that contain a record to remove.
 func (d *db) index(ctx context.Context) (stale []int64, _ error) {
 	file, err := d.read()
 	if err != nil {
 		return nil, err
 	}
-	from := d.state.finished // its deletions are still there
+
+	// Include the revision of the last compaction, because that compaction kept the revision's tombstones.
+	from := d.state.finished
 	if d.newest == nil {
 		d.newest, from = dbfile.NewKeyMap(), 0
 	}
+
 	err = file.ForEachRecord(ctx, from, func(r dbfile.Record) error {
 		if r.Main > d.state.scheduled {
 			return errIndexed
 		}
+
 		if before, _ := d.newest.Get(r.Key); before != 0 {
 			stale = append(stale, int64(before))
 		}
@@ -74,15 +83,17 @@ func (d *db) index(ctx context.Context) (stale []int64, _ error) {
 	if err != nil && !errors.Is(err, errIndexed) {
 		return nil, err
 	}
+
 	slices.Sort(stale)
 	return slices.Compact(stale), nil
 }
 
-// remove deletes the records of some revisions that the compaction removes, and commits.
+// remove deletes the obsolete records of the given revisions, and commits.
 func (d *db) remove(revisions []int64) error {
 	if err := d.begin(); err != nil {
 		return err
 	}
+
 	var old [][]byte
 	c := d.tx.Bucket(keyBucket).Cursor()
 	for _, revision := range revisions {
@@ -97,17 +108,20 @@ func (d *db) remove(revisions []int64) error {
 			}
 		}
 	}
+
 	for _, key := range old {
 		c.Seek(key)
 		if err := c.Delete(); err != nil {
 			return err
 		}
 	}
+
 	return d.commit()
 }
 
-// survives reports whether the compaction keeps a record: the newest one of a key that exists, or a deletion of the compacted
-// revision itself, for watchers that begin there (server/storage/mvcc/key_index.go of etcd).
+// survives reports whether the compaction keeps a record. It keeps the newest record of each live key. It also keeps
+// the tombstones at the compacted revision, for watchers that start at that revision. See
+// server/storage/mvcc/key_index.go in etcd.
 func (d *db) survives(r dbfile.Record) bool {
 	if r.Tombstone {
 		return r.Main == d.state.scheduled

@@ -29,21 +29,32 @@ var (
 	finishedKey  = schema.FinishedCompactKeyName
 )
 
-// db is an open db file of etcd. It uses bbolt itself, because etcd's backend keeps a second copy of each record in memory.
+// db is an open etcd db file. It uses bbolt directly, because etcd's backend keeps a second copy of each record in memory.
 type db struct {
 	file  *os.File
 	meter *diskspace.Meter
 	bolt  *bolt.DB
 	tx    *bolt.Tx // nil between transactions
-	size  int      // bytes of the records in it
+	size  int      // size of the records in the open transaction, in bytes
 
+	// state includes the changes of the open transaction. committed is the state that a rollback returns to.
 	state, committed State
-	newest           *dbfile.KeyMap // revision of each key at the finished compaction, or 0; nil before the first one
-	target           time.Time      // HashKVs long before it are skipped; zero: none is
-	hashed           time.Time      // of the last HashKV in the log
-	lenient          bool           // a HashKV that differs is only noted in the state
 
-	// around is called with each commit, to add to its transaction and to run it. It may be nil.
+	// newest maps each key to its newest revision as of the last compaction, or to 0 if the key was deleted. It is nil
+	// before the first compaction.
+	newest *dbfile.KeyMap
+
+	// target is the approximate time of the moment to reach. HashKVs from long before this time are not compared. If it
+	// is zero, all HashKVs are compared.
+	target time.Time
+
+	// lastHashTime is the time of the last HashKV that was read from the log.
+	hashed time.Time
+
+	// lenient makes a HashKV mismatch non-fatal. The mismatch is only recorded in the state.
+	lenient bool
+
+	// wrapCommit, if not nil, is called for each commit. It may add changes to tx, and must call commit.
 	around func(tx *bolt.Tx, commit func() error) error
 }
 
@@ -51,17 +62,21 @@ type db struct {
 func fetch(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup, path string) (State, error) {
 	revision := b.Period().Last
 	state := State{Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage, Backup: b.ID, Version: b.Member.Version, Base: revision, Revision: revision, Proven: revision, Time: b.Started, Complete: b.Started}
-	if b.Encryption != nil { // a Fetch reads all of a backup that it cannot open
+
+	// Check the identity first, because Fetch would download the whole backup even if it cannot decrypt it.
+	if b.Encryption != nil {
 		if opens, err := catalog.Decrypts(ctx, b); err == nil && !opens {
 			return state, fail.WithHint(fmt.Errorf("backup %s is encrypted: %w", b.ID, seal.ErrNoIdentity),
 				"give an identity: the private key of %s", strings.Join(b.Encryption.Recipients, " or "))
 		}
 	}
+
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, atomicfile.Mode)
 	if err != nil {
 		return state, err
 	}
 	defer f.Close()
+
 	if err := catalog.Fetch(ctx, b, meterFor(ctx, path).Writer(f)); err != nil {
 		return state, err
 	}
@@ -73,10 +88,12 @@ func meterFor(ctx context.Context, path string) *diskspace.Meter {
 	return diskspace.NewMeter(ctx, filepath.Dir(path), "choose a directory with more free space")
 }
 
-// mapSize is enough for most dbs, so that bbolt need not map the file again while it grows. It takes no memory.
+// mapSize is the initial size of bbolt's memory map. It is large enough that most dbs can grow without being remapped.
+// It uses only address space, not memory.
 const mapSize = 10 << 30
 
-// open checks the db at path, because bbolt does not, and opens it. Nothing is synced until the caller turns that on.
+// open verifies and opens the db at path. bbolt does not verify a db itself. Commits are not synced until the caller
+// enables syncing.
 func open(ctx context.Context, path string, state State) (_ *db, err error) {
 	d := &db{state: state, meter: meterFor(ctx, path)}
 	if d.file, err = os.Open(path); err != nil {
@@ -87,6 +104,7 @@ func open(ctx context.Context, path string, state State) (_ *db, err error) {
 			_ = d.file.Close()
 		}
 	}()
+
 	file, err := d.read()
 	var report *dbfile.Report
 	if err == nil {
@@ -101,8 +119,10 @@ func open(ctx context.Context, path string, state State) (_ *db, err error) {
 	if is := report.CurrentRevision(); is != state.Revision {
 		return nil, fail.Verificationf("the db in backup %s is at revision %d instead of %d", state.Backup, is, state.Revision)
 	}
+
 	d.state.scheduled, d.state.finished = report.CompactRevision, report.FinishedCompact
 	d.committed = d.state
+
 	d.bolt, err = bolt.Open(path, atomicfile.Mode, &bolt.Options{
 		Timeout: time.Second, InitialMmapSize: mapSize, NoSync: true, NoGrowSync: true, NoFreelistSync: true, FreelistType: bolt.FreelistMapType,
 	})
@@ -111,7 +131,7 @@ func open(ctx context.Context, path string, state State) (_ *db, err error) {
 
 func (d *db) close() error { return errors.Join(d.bolt.Close(), d.file.Close()) }
 
-// read returns what was committed, for our own reader.
+// read returns a read-only view of the committed data.
 func (d *db) read() (*dbfile.File, error) { return readFile(d.file) }
 
 func readFile(f *os.File) (*dbfile.File, error) {
@@ -133,6 +153,7 @@ func (d *db) commit() (err error) {
 	if d.tx == nil {
 		return nil
 	}
+
 	switch err = d.meter.Allow(int64(d.size)); {
 	case err != nil:
 	case d.around == nil:
@@ -144,16 +165,18 @@ func (d *db) commit() (err error) {
 		d.rollback()
 		return fmt.Errorf("write db: %w", err)
 	}
+
 	d.tx, d.size, d.committed = nil, 0, d.state
 	return nil
 }
 
-// rollback undoes what was not committed.
+// rollback discards the open transaction, if any, and returns to the committed state.
 func (d *db) rollback() {
 	if d.tx == nil {
 		return
 	}
-	_ = d.tx.Rollback() // a failed commit has done it
+
+	_ = d.tx.Rollback() // a failed commit has already rolled back
 	d.tx, d.size, d.state = nil, 0, d.committed
 }
 

@@ -22,40 +22,49 @@ import (
 
 // FollowOptions are the options of [Follow].
 type FollowOptions struct {
-	// Choose returns what a restore of now would give without the backups to skip. It is called again and again.
-	Choose  func(ctx context.Context, skip func(c *snapshot.Catalog, id string) bool) (Newest, error)
+	// Choose returns the backup and revision that a restore of "now" would use, ignoring backups for which skip returns
+	// true. It is called repeatedly.
+	Choose func(ctx context.Context, skip func(c *snapshot.Catalog, id string) bool) (Newest, error)
+
 	DataDir string
-	Name    string // of this host, for its [Report] in the store
-	// Report is called after each poll of the store. The error is nil if the standby is up to date and proven.
-	// The State is zero if no standby exists.
+	Name    string // this host's name, used in the [Report] in the store
+
+	// Report is called after each poll of the store. The error is nil if the standby is up to date and verified. The
+	// State is zero if no standby exists.
 	Report func(State, error)
-	Now    func() time.Time
-	Log    *slog.Logger
+
+	Now func() time.Time
+	Log *slog.Logger
 }
 
 const (
-	// pollsPerSegment is how often a follower asks for the next segment in an interval of the capture.
+	// pollsPerSegment is how many times per capture interval a follower polls for the next segment.
 	pollsPerSegment = 3
+
 	// retryEvery is the longest time between two attempts after a failure.
 	retryEvery = 10 * time.Second
-	// staleAfter is two heartbeats of an idle cluster.
+
+	// staleAfter is the age at which a standby is considered out of date. It allows for two heartbeats of an idle
+	// cluster's capture.
 	staleAfter = 2 * changelog.Heartbeat
 )
 
-// ErrRestored means that a member was restored in the data directory, so that there is nothing left to follow.
+// ErrRestored is returned by [Follow] when a member has been restored in the data directory, so the standby is no longer needed.
 var ErrRestored = errors.New("a member was restored")
 
-// Follow keeps a [Standby] in a data directory at the end of the log. It makes the standby anew from each new backup, which
-// brings users and the cluster version up to date, and keeps the old one until the new one is complete.
+// Follow keeps a [Standby] in a data directory up to date with the change log. It rebuilds the standby from each new
+// backup, which also updates the users and the cluster version. The old standby is kept until the new standby is
+// complete.
 //
-// It logs failures and tries again, until ctx is done or the error is [ErrRestored]. It returns errors that a retry cannot
-// cure: wrong usage, a missing identity, or a data directory that is in use.
+// Follow logs failures and retries until ctx is done, or until a member is restored ([ErrRestored]). It also returns on
+// errors that a retry cannot fix: wrong usage, a missing identity, or a data directory that is in use.
 func Follow(ctx context.Context, o FollowOptions) error {
 	f := &follower{FollowOptions: o, dir: standbyIn(o.DataDir), refused: make(map[copyOf]error)}
 	if f.restored() {
 		return fail.WithHint(fail.Unsafef("data directory %s already contains etcd data", o.DataDir),
 			"set --data-dir to a directory without etcd data. A later restore will create the member there")
 	}
+
 	if err := os.MkdirAll(string(f.dir), 0o700); err != nil {
 		return err
 	}
@@ -67,24 +76,26 @@ func Follow(ctx context.Context, o FollowOptions) error {
 		return err
 	}
 	defer lock.Close()
+
 	defer f.close()
 	if err := f.reopen(ctx); err != nil && !errors.Is(err, fs.ErrNotExist) && ctx.Err() == nil {
 		f.Log.Warn("rebuilding the standby", "error", err)
 	}
+
 	return f.run(ctx)
 }
 
 type follower struct {
 	FollowOptions
 	dir         standbyDir
-	catalog     *snapshot.Catalog // nil until it was opened
-	db          *db               // nil until there is a standby
-	hasBackup   bool              // one was found
-	doubt       error             // see [Newest]
-	refused     map[copyOf]error  // why no standby can be made of a backup
-	stuckAt     int64             // segment that a new standby could not pass either
-	reportAfter time.Time         // when the next report is stored
-	warned      string            // the last warning
+	catalog     *snapshot.Catalog // nil until a store has been opened
+	db          *db               // nil until a standby exists
+	hasBackup   bool              // whether a backup has ever been found
+	doubt       error             // the last value of [Newest.Doubt]
+	refused     map[copyOf]error  // backups from which no standby can be built, with the reason
+	stuckAt     int64             // number of the segment at which even a rebuilt standby failed
+	reportAfter time.Time         // when the next report is due
+	warned      string            // the last logged problem, to avoid repeating it
 }
 
 func (f *follower) restored() bool {
@@ -95,11 +106,13 @@ func (f *follower) restored() bool {
 func (f *follower) run(ctx context.Context) error {
 	var listed time.Time
 	var ofLog, ofBackups error
+
 	for !f.restored() {
 		period := changelog.ListingPeriod(f.state().interval)
 		if ofLog != nil || f.db == nil {
 			period = min(period, retryEvery)
 		}
+
 		switch {
 		case f.Now().Sub(listed).Abs() >= period:
 			ofLog, ofBackups = f.refresh(ctx)
@@ -107,6 +120,7 @@ func (f *follower) run(ctx context.Context) error {
 		case ofLog == nil && f.db != nil:
 			ofLog = f.advance(ctx, f.db, true)
 		}
+
 		failure := cmp.Or(ofBackups, ofLog)
 		if ctx.Err() != nil {
 			break
@@ -114,9 +128,11 @@ func (f *follower) run(ctx context.Context) error {
 		if errors.Is(failure, fail.ErrUsage) || errors.Is(failure, seal.ErrNoIdentity) && f.db == nil {
 			return failure
 		}
+
 		f.report(ctx, failure)
 		_ = timer.Sleep(ctx, cmp.Or(f.state().interval, changelog.DefaultInterval)/pollsPerSegment)
 	}
+
 	return cmp.Or(ctx.Err(), ErrRestored)
 }
 
@@ -127,13 +143,15 @@ func (f *follower) state() State {
 	return f.db.state
 }
 
-// refresh applies all that is new in the log. It makes the standby anew if there is a newer backup, or if the log does not
-// continue it. A problem of the backups does not keep the standby from following the log.
+// refresh applies all new changes from the log. It rebuilds the standby if a newer backup exists, or if the log does
+// not continue from the standby's state. The two errors are separate, because a problem with the backups does not stop
+// the standby from following the log.
 func (f *follower) refresh(ctx context.Context) (ofLog, ofBackups error) {
 	before := f.catalog
 	if f.db != nil && before != nil {
 		ofLog = f.advance(ctx, f.db, false)
 	}
+
 	newest, err := f.choose(ctx, ofLog != nil)
 	if f.catalog == nil {
 		return err, nil
@@ -144,11 +162,14 @@ func (f *follower) refresh(ctx context.Context) (ofLog, ofBackups error) {
 	if newest == nil {
 		return ofLog, cmp.Or(err, f.doubt)
 	}
+
+	// Rebuild the standby only for a new backup, or once for each segment that fails verification.
 	stored := copyOf{f.catalog.Store.String(), newest.ID}
 	misfit := errors.Is(ofLog, fail.ErrVerification) && f.state().Next.Number != f.stuckAt
 	if newest.ID == f.state().Backup && !misfit || f.refused[stored] != nil {
 		return ofLog, cmp.Or(f.refused[stored], f.doubt)
 	}
+
 	err = f.rebuild(ctx, newest)
 	isLasting := errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity)
 	if newest.ID != f.state().Backup {
@@ -163,25 +184,32 @@ func (f *follower) refresh(ctx context.Context) (ofLog, ofBackups error) {
 	return err, f.doubt
 }
 
-// advance applies the segments that a db does not have. With poll, it reads only single segments.
+// advance applies the segments that d does not have yet. If poll is set, it uses [changelog.Log.Poll], which reads only
+// single segments.
 func (f *follower) advance(ctx context.Context, d *db, poll bool) error {
-	d.lenient = true // the hash may be of a damaged member, and the next one then proves the db
+	// Tolerate a HashKV mismatch. The hash may come from a corrupt member, in which case the next hash verifies the db.
+	d.lenient = true
+
 	log := logOf(f.catalog, d.state.Lineage)
 	d.state.moveTo(f.catalog)
+
+	// Find the position in the log from which to continue.
 	if d.state.Next.Number == 0 {
 		index, err := log.Index(ctx)
 		if err != nil {
 			return err
 		}
-		d.state.Next = index.End.Next() // if the log has not reached the backup yet
+		d.state.Next = index.End.Next() // the default, in case the log has not reached the backup yet
 		for _, s := range index.Spans {
 			if s.Continues(d.state.Revision) {
 				d.state.Next, d.target = s.Position(d.state.Revision), s.NotBefore(s.Last)
 			}
 		}
 	}
+
 	d.committed = d.state
 	defer func() { d.target = time.Time{} }()
+
 	from, read := d.state.position(), log.Read
 	if poll {
 		read = log.Poll

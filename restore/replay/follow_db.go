@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// reopen goes on with the standby of an earlier follower.
+// reopen opens the standby that an earlier follower has left, and continues with it.
 func (f *follower) reopen(ctx context.Context) error {
 	state, err := readState(ctx, f.dir.db())
 	if err != nil {
@@ -24,17 +24,19 @@ func (f *follower) reopen(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	f.keep(ctx, d)
 	f.Report(d.state, nil)
 	return nil
 }
 
-// rebuild makes a standby from a backup and the log after it, and puts it in place of the old one.
+// rebuild builds a new standby from a backup and the later changes, and replaces the old standby.
 func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) {
 	path := f.dir.db() + ".new"
 	remove := func() { _ = os.Remove(path) }
-	remove() // of a follower that was killed
+	remove() // a killed follower may have left the file behind
 	defer remove()
+
 	if err := diskspace.Check(ctx, string(f.dir), b.DB.Size+b.DB.Size/8, "a standby needs disk space for two copies of the db"); err != nil {
 		return err
 	}
@@ -46,7 +48,8 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	if err != nil {
 		return err
 	}
-	// Whatever stops the log here, the new db is worth keeping unless the old one is better.
+
+	// Even if the log cannot be applied completely, keep the new db unless the old standby is better.
 	logErr, old := f.advance(ctx, d, false), f.state()
 	switch {
 	case f.db == nil || old.Mismatch != "":
@@ -58,6 +61,7 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 		return errors.Join(cmp.Or(logErr, fail.Verificationf("backup %s and the change log reach only revision %d, "+
 			"which is older than the standby's current data", b.ID, d.state.Revision)), d.close())
 	}
+
 	if err := f.place(ctx, d, path); err != nil {
 		return errors.Join(err, d.close())
 	}
@@ -65,7 +69,7 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	return logErr
 }
 
-// place makes the db at path the standby, durably.
+// place syncs the db at path and renames it to become the standby.
 func (f *follower) place(ctx context.Context, d *db, path string) error {
 	if err := d.bolt.Update(func(tx *bolt.Tx) error { return putState(tx, d.state) }); err != nil {
 		return err
@@ -73,9 +77,11 @@ func (f *follower) place(ctx context.Context, d *db, path string) error {
 	if err := d.bolt.Sync(); err != nil {
 		return err
 	}
+
 	if err := f.dir.locked(ctx, func() error { return os.Rename(path, f.dir.db()) }); err != nil {
 		return err
 	}
+
 	dir, err := os.Open(string(f.dir))
 	if err != nil {
 		return err
@@ -84,11 +90,12 @@ func (f *follower) place(ctx context.Context, d *db, path string) error {
 	return atomicfile.Sync(dir)
 }
 
-// keep makes d the db of the follower. From now on, each commit is durable, has the state, and waits for a restore that
-// copies the file.
+// adopt makes d the follower's db. From now on, each commit stores the state and is synced. A commit also waits while a
+// restore copies the file.
 func (f *follower) keep(ctx context.Context, d *db) {
 	f.close()
 	f.db, d.bolt.NoSync, d.bolt.NoGrowSync = d, false, false
+
 	d.around = func(tx *bolt.Tx, commit func() error) error {
 		if err := putState(tx, d.state); err != nil {
 			return err
@@ -99,6 +106,6 @@ func (f *follower) keep(ctx context.Context, d *db) {
 
 func (f *follower) close() {
 	if f.db != nil {
-		_ = f.db.close() // all of it was committed
+		_ = f.db.close() // all changes are already committed
 	}
 }

@@ -13,27 +13,30 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Report is what a follower tells the first site through the store.
+// Report is a follower's status. The follower writes it to the store, where the primary site reads it.
 type Report struct {
 	Format   int       `json:"format"`
-	Name     string    `json:"name"` // of its host
+	Name     string    `json:"name"` // the name of the follower's host
 	Time     time.Time `json:"time"`
 	Revision int64     `json:"revision"`
-	Complete time.Time `json:"complete"` // see [State]
+	Complete time.Time `json:"complete"` // see [State.Complete]
 	Problem  string    `json:"problem,omitempty"`
 }
 
 const (
-	// reportJob is the name under which reports are stored, beside the records of jobs.
-	reportJob   = "follow"
+	// reportJob is the job name under which reports are stored as job records.
+	reportJob = "follow"
+
 	reportEvery = 5 * time.Minute
-	// reportTimeout limits how long a report keeps the follower from the log.
+
+	// reportTimeout limits the time to store a report. The follower applies no changes during that time.
 	reportTimeout = 10 * time.Second
-	// maxReports limits the reports in a store that deletes none.
+
+	// maxReports limits the number of reports in a store that does not allow deletion.
 	maxReports = 16
 )
 
-// Reports returns the newest report of each follower of a cluster. It skips damaged ones.
+// Reports returns the newest report of each follower of a cluster. It skips damaged reports.
 func Reports(ctx context.Context, catalog *snapshot.Catalog) (reports []Report, _ error) {
 	records, err := catalog.JobRecords(ctx, reportJob)
 	for _, record := range slices.Backward(records[max(len(records)-maxReports, 0):]) {
@@ -45,11 +48,12 @@ func Reports(ctx context.Context, catalog *snapshot.Catalog) (reports []Report, 
 			reports = append(reports, r)
 		}
 	}
+
 	slices.SortFunc(reports, func(a, b Report) int { return cmp.Compare(a.Name, b.Name) })
 	return reports, err
 }
 
-// Problem returns why a standby is not up to date and proven, as far as its state shows, or nil.
+// Problem returns an error if the state shows that the standby is missing, is out of date, or failed verification.
 func (s State) Problem(now time.Time) error {
 	switch {
 	case s.Revision == 0:
@@ -61,7 +65,7 @@ func (s State) Problem(now time.Time) error {
 	return s.check()
 }
 
-// report passes the state on to the caller, to the log and to the store. A problem is logged once for as long as it lasts.
+// report sends the standby's state to the Report callback, the logger and the store. A persistent problem is logged only once.
 func (f *follower) report(ctx context.Context, failure error) {
 	s, problem := f.state(), ""
 	if failure == nil {
@@ -71,6 +75,7 @@ func (f *follower) report(ctx context.Context, failure error) {
 		failure = s.Problem(f.Now())
 	}
 	f.Report(s, failure)
+
 	if failure != nil {
 		problem = failure.Error()
 	}
@@ -82,9 +87,11 @@ func (f *follower) report(ctx context.Context, failure error) {
 		f.Log.Warn("the standby is not up to date, or could not be verified", "error", failure, "hint", fail.Hint(failure))
 	}
 	f.warned = problem
+
 	if !f.hasBackup || f.Now().Before(f.reportAfter) || errors.Is(failure, storage.ErrUnavailable) {
 		return
 	}
+
 	isFirst := f.reportAfter.IsZero()
 	f.reportAfter = f.Now().Add(reportEvery)
 	err := f.store(ctx, Report{Format: snapshot.Format, Name: f.Name, Time: f.Now().UTC(), Revision: s.Revision, Complete: s.Complete, Problem: problem})
@@ -93,10 +100,11 @@ func (f *follower) report(ctx context.Context, failure error) {
 	}
 }
 
-// store adds a report, and removes the earlier ones of this follower.
+// store writes a report to the store, and removes this follower's earlier reports.
 func (f *follower) store(ctx context.Context, r Report) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
+
 	earlier, err := f.catalog.JobRecords(ctx, reportJob)
 	if err == nil && len(earlier) < maxReports {
 		err = f.catalog.AddJobRecord(ctx, snapshot.JobRecord{Job: reportJob, Slot: r.Time}, r)
@@ -105,6 +113,7 @@ func (f *follower) store(ctx context.Context, r Report) error {
 		f.reportAfter = f.Now().Add(time.Second)
 		return nil
 	}
+
 	for _, record := range earlier {
 		var old Report
 		if err == nil && f.catalog.ReadJobRecord(ctx, record, &old) == nil && old.Name == r.Name {

@@ -10,20 +10,20 @@ import (
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// Newest is what a restore of now would give.
+// Newest describes the data that a restore of "now" would use.
 type Newest struct {
 	Catalog  *snapshot.Catalog // nil if no store is open
-	Backup   *snapshot.Backup  // nil with an error
-	Revision int64             // with the changes after it
+	Backup   *snapshot.Backup  // nil if FollowOptions.Choose returns an error
+	Revision int64             // the revision that the backup and the later changes reach
 	Until    time.Time
-	Doubt    error // why the cluster may be further
+	Doubt    error // the reason why the cluster may have newer data, or nil
 }
 
-// copyOf names a backup in one store.
+// storedBackup identifies a backup in a specific store.
 type copyOf struct{ store, id string }
 
-// choose returns the newest backup, and sets the store to follow. The backup is nil if the standby stays as it is. While there is no
-// standby, choose skips refused backups.
+// choose selects the store to follow and returns its newest backup. It returns a nil backup if the standby should not
+// be rebuilt. As long as no standby exists, it skips the backups that have turned out to be unusable.
 func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup, error) {
 	n, err := f.Choose(ctx, func(c *snapshot.Catalog, id string) bool {
 		return f.db == nil && f.refused[copyOf{c.Store.String(), id}] != nil
@@ -31,12 +31,14 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 	if n.Catalog == nil {
 		return nil, err
 	}
+
 	s := f.state()
 	if f.db != nil && s.Cluster != n.Catalog.Cluster {
 		err := fail.Usagef("the directory %s already contains a standby copy of cluster %s, so it cannot be used for cluster %s",
 			f.dir, s.Cluster, n.Catalog.Cluster)
 		return nil, fail.WithHint(err, "use a different --data-dir, or remove that directory")
 	}
+
 	f.doubt = n.Doubt
 	switch hasFailed = hasFailed || f.catalog == nil; {
 	case s.isIn(n.Catalog):
@@ -50,6 +52,7 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 	default:
 		f.Log.Info("switching the standby to another store", "store", n.Catalog.Store.String())
 	}
+
 	f.catalog, f.hasBackup = n.Catalog, f.hasBackup || err == nil
 	return n.Backup, err
 }
@@ -61,16 +64,18 @@ func (s State) isAheadOf(n Newest) bool {
 	return s.Time.After(n.Until)
 }
 
-// keepsUpWith reports whether the lag behind another store is normal for two running captures.
+// keepsUpWith reports whether the standby is close enough to n, the newest data in another store. A lag of a few
+// segments is normal between two running captures.
 func (s State) keepsUpWith(n Newest) bool {
 	const segments = 3
 	return n.Backup.ID == s.Backup && (n.Revision == s.Revision || n.Until.Sub(s.Time) <= segments*s.interval)
 }
 
-// isIn reports whether Next can be used with the log in a catalog.
+// isIn reports whether the position s.Next is valid for the change log in c's store.
 func (s State) isIn(c *snapshot.Catalog) bool { return s.Store == "" || s.Store == c.Store.String() }
 
-// moveTo forgets a position in the log of another store: each log numbers its own segments.
+// moveTo switches the state to c's store. It resets a log position from a different store, because each store's log has
+// its own segment numbers.
 func (s *State) moveTo(c *snapshot.Catalog) {
 	if !s.isIn(c) {
 		s.Next = changelog.Position{}
@@ -78,9 +83,9 @@ func (s *State) moveTo(c *snapshot.Catalog) {
 	s.Store = c.Store.String()
 }
 
-// position returns where to go on reading.
+// position returns the log position at which to continue reading.
 func (s State) position() changelog.Position {
-	if s.Next.Previous == "" { // nothing of this log was applied yet
+	if s.Next.Previous == "" { // no segment of this log has been applied yet
 		return s.Next.After(s.Revision)
 	}
 	return s.Next.After(s.Base)

@@ -14,15 +14,15 @@ import (
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// History is the backups and the log of one lineage.
+// History holds the backups and the change log of one lineage.
 type History struct {
 	catalog *snapshot.Catalog
 	log     *changelog.Log
-	backups []*snapshot.Backup // by revision
+	backups []*snapshot.Backup // sorted by revision
 	spans   []changelog.Span
-	damage  error              // the newest in the log
+	damage  error              // the newest damage in the change log, or nil
 	unread  []snapshot.Problem // backups that cannot be read
-	fork    *snapshot.Backup   // see Fork
+	fork    *snapshot.Backup   // see [History.Fork]
 }
 
 // Load reads the history of the lineage that [snapshot.Catalog.Resolve] chooses. It returns nil if the cluster has no log, or
@@ -31,17 +31,22 @@ func Load(ctx context.Context, catalog *snapshot.Catalog, live func(context.Cont
 	if exists, err := changelog.Exists(ctx, catalog.Store, catalog.Cluster); !exists {
 		return nil, err
 	}
+
 	backups, unread, err := catalog.Line(ctx, live)
 	if len(backups) == 0 {
 		return nil, err
 	}
+
 	lineage := backups[len(backups)-1].Cluster.Lineage
 	h, err := Of(ctx, catalog, slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return b.Cluster.Lineage != lineage })...)
 	if err != nil {
 		return nil, err
 	}
+
+	// Check the cluster's newest backup too. It may belong to a lineage that was not chosen, for example because that
+	// lineage's only backup is damaged.
 	listed, err := catalog.Index(ctx)
-	if len(listed) > 0 { // a lineage is not chosen if its only backup is damaged
+	if len(listed) > 0 {
 		newest := catalog.LastListed(listed)
 		switch b, err := catalog.Read(ctx, newest); {
 		case err != nil:
@@ -50,16 +55,18 @@ func Load(ctx context.Context, catalog *snapshot.Catalog, live func(context.Cont
 			h.fork = b
 		}
 	}
+
 	h.unread = unread
 	return h, err
 }
 
-// Of returns the history of some ordinary backups of one lineage, oldest first.
+// Of returns the history of the given backups. They must be ordinary backups of one lineage, oldest first.
 func Of(ctx context.Context, catalog *snapshot.Catalog, backups ...*snapshot.Backup) (*History, error) {
 	h := &History{catalog: catalog, log: logOf(catalog, backups[0].Cluster.Lineage), backups: slices.Clone(backups)}
 	slices.SortStableFunc(h.backups, func(a, b *snapshot.Backup) int {
 		return cmp.Or(cmp.Compare(revisionOf(a), revisionOf(b)), h.dateOf(a).Compare(h.dateOf(b)))
 	})
+
 	index, err := h.log.Index(ctx)
 	if err != nil {
 		return nil, err
@@ -85,13 +92,14 @@ func (h *History) dateOf(b *snapshot.Backup) time.Time {
 // Lineage returns the name of the lineage.
 func (h *History) Lineage() string { return h.log.Lineage }
 
-// Fork returns the newest backup of the cluster if it belongs to another lineage, or nil. Only [Load] looks for it.
+// Fork returns the cluster's newest backup if that backup belongs to another lineage, and nil otherwise. It is always
+// nil for a History that was not created by [Load].
 func (h *History) Fork() *snapshot.Backup { return h.fork }
 
-// Damage returns the newest damage that a listing of the log shows, or nil.
+// Damage returns the newest damage that was found when the change log was listed, or nil.
 func (h *History) Damage() error { return h.damage }
 
-// Periods returns what the log adds to the histories of the backups; see [snapshot.Periods].
+// Periods returns the periods that can be restored by replaying the change log onto a backup. See [snapshot.Periods].
 func (h *History) Periods() (periods []snapshot.Period) {
 	for _, s := range h.spans {
 		if bases := h.bases(s, s.Last); len(bases) > 0 {
@@ -102,7 +110,7 @@ func (h *History) Periods() (periods []snapshot.Period) {
 	return periods
 }
 
-// bases returns the backups that a span leads to a revision, the nearest first.
+// bases returns the backups from which a replay of span s can reach revision, newest first.
 func (h *History) bases(s changelog.Span, revision int64) (bases []*snapshot.Backup) {
 	for _, b := range slices.Backward(h.backups) {
 		if s.Continues(revisionOf(b)) && revisionOf(b) <= revision {
@@ -112,7 +120,7 @@ func (h *History) bases(s changelog.Span, revision int64) (bases []*snapshot.Bac
 	return bases
 }
 
-// At returns the moment of a revision, or nil if the log does not lead there from any backup.
+// At returns the moment for a revision, or nil if the revision cannot be reached by replaying the log onto any backup.
 func (h *History) At(revision int64) *Moment {
 	for _, s := range slices.Backward(h.spans) {
 		if bases := h.bases(s, revision); len(bases) > 0 && revision <= s.Last {
@@ -129,6 +137,8 @@ func (h *History) Now() (*Moment, error) {
 	if unsigned != nil {
 		return nil, fail.WithHint(unsigned, provenHint, revision)
 	}
+
+	// Fail if an unreadable backup is newer than the end of the log.
 	for _, p := range h.unread {
 		listed := snapshot.Listing{ID: p.ID}
 		began, _ := listed.Began()
@@ -138,17 +148,19 @@ func (h *History) Now() (*Moment, error) {
 				provenHint, revision)
 		}
 	}
+
 	if err := h.Lost(revision + 1); err != nil {
 		return nil, err
 	}
 	return h.At(revision), nil
 }
 
-// End returns the newest moment that can be proven, even if [History.Now] fails, and when the cluster was there. The moment is nil
-// if the log does not continue the newest backup.
+// End returns the newest verifiable moment and its time, even if [History.Now] fails. The moment is nil if the log does
+// not continue from the newest backup.
 func (h *History) End() (*Moment, time.Time) {
 	revision, until, unsigned := h.end()
-	if unsigned != nil { // the time is that of a later segment
+	// If the log ends with unsigned segments, its end time is later than the revision. Use the backup's time instead.
+	if unsigned != nil {
 		until = h.backups[len(h.backups)-1].Started
 	}
 	return h.At(revision), until
@@ -166,11 +178,12 @@ func (h *History) end() (revision int64, until time.Time, unsigned error) {
 	return revision, until, unsigned
 }
 
-// Complete returns the time before which [History.Now], or else the newest backup, has all that the cluster wrote.
+// Complete returns the time up to which all of the cluster's writes can be restored, from [History.Now] or else from
+// the newest backup.
 func (h *History) Complete() time.Time {
 	newest := h.backups[len(h.backups)-1]
 	for _, s := range slices.Backward(h.spans) {
-		// Revisions decide first, because a clock can go back.
+		// Compare revisions before times, because a clock can be set back.
 		isFurther := s.Last > revisionOf(newest) && !s.Complete.IsZero() || s.Complete.After(newest.Started)
 		if s.Continues(revisionOf(newest)) && isFurther {
 			return s.Complete
@@ -187,8 +200,8 @@ func (h *History) IsLocked(ctx context.Context) (bool, error) {
 	return h.log.IsLocked(ctx, h.spans[len(h.spans)-1])
 }
 
-// Lost returns a [fail.ErrVerification] if the log does not lead to a revision because a part of it is damaged or missing.
-// It returns nil for a revision in a hole of the capture, or after the end.
+// Lost returns a [fail.ErrVerification] if revision cannot be reached because part of the log is damaged or missing. It
+// returns nil if the revision was never captured: it lies in a hole of the capture, or after the end of the log.
 func (h *History) Lost(revision int64) error {
 	i := slices.IndexFunc(h.backups, func(b *snapshot.Backup) bool { return revisionOf(b) >= revision })
 	if i == 0 {
@@ -198,6 +211,8 @@ func (h *History) Lost(revision int64) error {
 	if isNewest {
 		i = len(h.backups)
 	}
+
+	// Follow the log from the last backup before the revision.
 	reached := revisionOf(h.backups[i-1])
 	var damage error
 	if len(h.spans) == 0 {
@@ -207,11 +222,14 @@ func (h *History) Lost(revision int64) error {
 		switch {
 		case s.Continues(reached):
 			reached, damage = s.Last, s.Damage
-		case s.First-1 > reached && isNewest: // a capture takes a backup before it goes on after a hole
+		case s.First-1 > reached && isNewest:
+			// A capture takes a backup before it resumes after a hole. A gap after the newest backup therefore means
+			// lost segments.
 			missing := hole(reached+1, s.First-1)
 			damage = cmp.Or(damage, h.damage, missing)
 		}
 	}
+
 	if reached >= revision {
 		return nil
 	}

@@ -10,21 +10,23 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// unknownTTL is for a lease that had ended before the capture could look it up, in seconds. It is the default of etcd's own
-// sessions.
+// unknownTTL is the TTL, in seconds, of a lease that ended before the capture could look it up. The value is the
+// default TTL of etcd's sessions.
 const unknownTTL = 60
 
-// putLease adds a lease, or corrects its TTL. A TTL of 0 is not known.
+// putLease adds a lease or updates its TTL. ttl is 0 if unknown.
 func (d *db) putLease(id, ttl int64) error {
 	leases, err := d.tx.CreateBucketIfNotExists(leaseBucket)
 	if err != nil {
 		return err
 	}
+
 	key := binary.BigEndian.AppendUint64(nil, uint64(id))
 	var had leasepb.Lease
 	if value := leases.Get(key); value != nil && proto.Unmarshal(value, &had) == nil && (ttl == 0 || ttl == had.TTL) {
 		return nil
 	}
+
 	value, err := proto.Marshal(&leasepb.Lease{ID: id, TTL: cmp.Or(ttl, unknownTTL)})
 	if err != nil {
 		return err
@@ -32,17 +34,20 @@ func (d *db) putLease(id, ttl int64) error {
 	return leases.Put(key, value)
 }
 
-// setLeases replaces all leases.
+// setLeases replaces all leases in the db. The argument maps lease ids to TTLs.
 func (d *db) setLeases(all map[int64]int64) error {
-	for _, id := range slices.Sorted(maps.Keys(all)) { // bbolt is slow to insert into the middle of a new page
+	// Insert in sorted order, because bbolt is slow to insert into the middle of a new page.
+	for _, id := range slices.Sorted(maps.Keys(all)) {
 		if err := d.putLease(id, all[id]); err != nil {
 			return err
 		}
 	}
+
 	leases := d.tx.Bucket(leaseBucket)
 	if leases == nil {
 		return nil
 	}
+
 	var ended [][]byte
 	err := leases.ForEach(func(key, _ []byte) error {
 		if _, ok := all[int64(binary.BigEndian.Uint64(key))]; !ok {

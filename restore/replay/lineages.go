@@ -7,7 +7,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// Lineages returns the history of each lineage of some backups, which are sorted by time. The one with the newest backup is the last.
+// Lineages groups the ordinary backups by lineage, and returns the history of each lineage. backups must be sorted by
+// time. The lineage with the newest backup comes last.
 func Lineages(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) (all []*History, _ error) {
 	var names []string
 	own := make(map[string][]*snapshot.Backup)
@@ -17,6 +18,7 @@ func Lineages(ctx context.Context, catalog *snapshot.Catalog, backups []*snapsho
 			own[name] = append(own[name], b)
 		}
 	}
+
 	for _, name := range names {
 		h, err := Of(ctx, catalog, own[name]...)
 		if err != nil {
@@ -27,10 +29,11 @@ func Lineages(ctx context.Context, catalog *snapshot.Catalog, backups []*snapsho
 	return all, nil
 }
 
-// Trusted reports whether the lineage has a backup that is not suspicious. Otherwise only a user chooses it.
+// Trusted reports whether the lineage has a trusted backup. A lineage without a trusted backup is used only if the user
+// selects it.
 func (h *History) Trusted() bool { return slices.ContainsFunc(h.backups, (*snapshot.Backup).Trusted) }
 
-// Restorable returns the periods of which the backups and the log have every moment.
+// Restorable returns the periods in which every moment can be restored, from the backups or the change log.
 func (h *History) Restorable() []snapshot.Period {
 	all := h.Periods()
 	for _, b := range h.backups {

@@ -14,32 +14,35 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Moment is a revision that a backup and the log give together.
+// Moment is a revision that can be restored by replaying the change log onto a backup.
 type Moment struct {
 	Revision int64
-	// Backup is the nearest one before it. [Moment.Build] replaces it by an older one if it is damaged.
+
+	// Backup is the newest backup at or before Revision. If it is damaged, [Moment.Build] replaces it with an older backup.
 	Backup *snapshot.Backup
-	// Uncaptured is not zero if the cluster may have been further at the time that was asked for. Its next revisions were
-	// captured only at this time.
+
+	// Uncaptured is set if the capture was behind at the requested time, so the cluster may already have been past
+	// Revision. It is the time at which the following revisions were finally captured.
 	Uncaptured time.Time
-	// Others are the revisions at which the clock of the capture showed that time as well, because it was set back.
+
+	// Others are additional revisions that match the requested time, because the capture's clock was set back.
 	Others []int64
 
-	Lenient  bool                    // a HashKV that differs is not an error; see [State.Mismatch]
-	Standby  *Standby                // is used in place of the backup if it was made from it; may be nil
-	Progress func(done, total int64) // in stored bytes of the log; may be nil
+	Lenient  bool                    // tolerate a HashKV mismatch; see [State.Mismatch]
+	Standby  *Standby                // optional; used as the starting point if it was built from Backup
+	Progress func(done, total int64) // optional; reports progress in stored bytes of the change log
 
 	history   *History
 	span      changelog.Span
-	bases     []*snapshot.Backup // the nearest first
-	everyHash bool               // is compared, and not only the last ones
+	bases     []*snapshot.Backup // the backups from which the replay can start, in order of preference
+	everyHash bool               // compare every HashKV in the log, not only the last few
 }
 
-// Size estimates the size of the db in bytes. Compactions keep it near that of the backup.
+// Size estimates the size of the db in bytes. Compactions keep the db close to the size of the backup.
 func (m *Moment) Size() int64 { return m.Backup.DB.Size }
 
-// Build writes the db of the moment to a new file, without a digest trailer, and does not sync it. Damage is
-// [fail.ErrVerification], with a hint at the newest moment that can be proven.
+// Build writes the moment's db to a new file, without a digest trailer, and does not sync the file. Damaged data causes
+// a [fail.ErrVerification], whose hint names the newest verifiable moment.
 func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 	if s := m.Standby; s != nil && m.fits(s.State) {
 		state, err := m.buildFromStandby(ctx, path)
@@ -48,11 +51,14 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 		}
 		m.warn("the standby cannot be used: falling back to the backup and the change log", err)
 	}
+
 	state, err := m.buildFromBackup(ctx, path)
-	if err != nil && state.Mismatch != "" && !m.everyHash { // to find the last HashKV that matches
+	if err != nil && state.Mismatch != "" && !m.everyHash {
+		// Replay again and compare every HashKV, to find the last revision that matches.
 		m.everyHash = true
 		return m.buildFromBackup(ctx, path)
 	}
+
 	if m.Standby != nil && (errors.Is(err, seal.ErrNoIdentity) || errors.Is(err, fail.ErrVerification)) {
 		err = fail.ReplaceHint(err, "%s\nthe standby db is at revision %d. To use only that db, run the command without a store: "+
 			"add --config /dev/null, omit --store, and unset ETCDHA_STORE",
@@ -61,7 +67,7 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 	return state, err
 }
 
-// fits reports whether a standby is on the way from the backup to the moment.
+// canStartFrom reports whether the replay can start from a standby instead of the backup.
 func (m *Moment) fits(standby State) bool {
 	return standby.Backup == m.Backup.ID && standby.Revision <= m.Revision && standby.Mismatch == ""
 }
@@ -78,7 +84,7 @@ func (m *Moment) buildFromStandby(ctx context.Context, path string) (State, erro
 	return m.replay(ctx, d)
 }
 
-// buildFromBackup begins with the nearest backup that is sound, and that an identity opens.
+// buildFromBackup replays the log onto the first backup in m.bases that is intact and can be decrypted.
 func (m *Moment) buildFromBackup(ctx context.Context, path string) (State, error) {
 	var first error
 	for i, b := range m.bases {
@@ -91,6 +97,7 @@ func (m *Moment) buildFromBackup(ctx context.Context, path string) (State, error
 			m.Backup = b
 			return m.replay(ctx, d)
 		}
+
 		if !errors.Is(err, fail.ErrVerification) && !errors.Is(err, seal.ErrNoIdentity) {
 			return State{}, err
 		}
@@ -98,6 +105,7 @@ func (m *Moment) buildFromBackup(ctx context.Context, path string) (State, error
 			m.warn("a backup is damaged: replaying the change log from the previous backup instead", err)
 		}
 	}
+
 	return State{}, fmt.Errorf("found no usable backup from which to replay the change log: %w", first)
 }
 
@@ -107,11 +115,13 @@ func (m *Moment) replay(ctx context.Context, d *db) (State, error) {
 	if !m.everyHash {
 		d.target = m.span.NotBefore(m.Revision)
 	}
+
 	d.state.moveTo(m.history.catalog)
 	from := d.state.position()
 	if from.Number == 0 {
 		from = m.span.Position(d.state.Revision)
 	}
+
 	done, total := int64(0), m.span.Bytes(d.state.Revision, m.Revision)
 	err := d.apply(ctx, func(ctx context.Context, each func(*changelog.Segment) error) error {
 		return m.history.log.Read(ctx, from, func(s *changelog.Segment) error {
@@ -122,8 +132,9 @@ func (m *Moment) replay(ctx context.Context, d *db) (State, error) {
 		})
 	}, m.Revision)
 	if m.Progress != nil && done < total {
-		m.Progress(total, total) // the moment may come before the end of the counted segments
+		m.Progress(total, total) // the replay may end before it has read all segments that total includes
 	}
+
 	if err == nil && d.state.Revision < m.Revision {
 		err = hole(d.state.Revision+1, m.Revision)
 	}

@@ -1,10 +1,11 @@
-// Package replay applies the log of a lineage to the db of a backup, without a running etcd.
+// Package replay applies the change log of a lineage to the db of a backup, without a running etcd.
 //
-// Records go into the db file as etcd would have written them. A transaction can therefore have any size, and no lease
-// expires meanwhile. Leases and compactions follow the notes of the log, and the db is compared with its last HashKVs,
-// which cover the whole state. Users, alarms and the cluster version stay those of the backup.
+// Records are written to the db file as etcd would have written them. A transaction can therefore have any size, and no
+// lease expires during the replay. Leases and compactions are applied as the log recorded them. The db is then compared
+// with the log's last HashKVs, which cover the whole state. Users, alarms and the cluster version keep their values
+// from the backup.
 //
-// A [History] finds the [Moment] that a user means. [Follow] keeps a [Standby] at the end of the log.
+// A [History] finds the [Moment] that a user asks for. [Follow] keeps a [Standby] up to date with the log.
 //
 // It is not offered to other programs: see docs/testing.md.
 package replay
@@ -30,41 +31,47 @@ type State struct {
 	Cluster  string `json:"cluster"`
 	Lineage  string `json:"lineage"`
 	Backup   string `json:"backup"` // id of the backup that the db was made from
-	Version  string `json:"etcd"`   // of the member that sent it
-	Base     int64  `json:"base"`   // its revision
+	Version  string `json:"etcd"`   // etcd version of the member that the backup was taken from
+	Base     int64  `json:"base"`   // the backup's revision
 	Revision int64  `json:"revision"`
 
-	Time     time.Time `json:"time"`              // at which the cluster was at Revision
-	Complete time.Time `json:"complete,omitzero"` // the db has all that the cluster wrote before it
-	Hashes   int       `json:"hashes"`            // HashKVs of live members that were compared
-	Proven   int64     `json:"proven"`            // revision of the last of them, or Base
+	Time     time.Time `json:"time"`              // when the cluster was at Revision
+	Complete time.Time `json:"complete,omitzero"` // the db contains all of the cluster's writes before this time
+	Hashes   int       `json:"hashes"`            // number of HashKVs from live members that matched the db
+	Proven   int64     `json:"proven"`            // revision of the last matching HashKV; initially equal to Base
 
-	Store    string             `json:"store,omitempty"`    // to whose log Next refers; earlier versions did not record it
-	Next     changelog.Position `json:"next"`               // zero before the first segment
-	Mismatch string             `json:"mismatch,omitempty"` // how the db differed from the last HashKV; "" if it did not
+	// Store names the store that contains the log position Next. Older versions of etcdha left it empty.
+	Store string `json:"store,omitempty"`
 
-	scheduled, finished int64         // compactions
-	interval            time.Duration // of the capture
+	Next     changelog.Position `json:"next"`               // position of the next segment to apply; zero before the first segment
+	Mismatch string             `json:"mismatch,omitempty"` // how the db differed from the last HashKV; empty if it matched
+
+	scheduled, finished int64         // revisions of the last scheduled and the last finished compaction
+	interval            time.Duration // the capture's interval between segments
 }
 
-// reader is [changelog.Log.Read] or [changelog.Log.Poll] with its position.
+// reader passes log segments to a callback. It wraps [changelog.Log.Read] or [changelog.Log.Poll] with a fixed start position.
 type reader func(ctx context.Context, each func(*changelog.Segment) error) error
 
-// errReached ends a replay at its revision.
+// errReached stops a replay that has reached its target revision.
 var errReached = errors.New("the revision is reached")
 
-// commitSize is how many bytes of records are written in one transaction, which keeps them in memory.
+// commitSize is the number of record bytes after which a transaction is committed. An open transaction keeps its
+// records in memory.
 const commitSize = 4 << 20
 
-// apply applies segments up to the revision until, or to their end. After damage in the log, the db is at the revision
-// before it.
+// apply applies segments until the db reaches the given revision or the log ends. If the log is damaged, the db is left
+// at the last revision before the damage.
 func (d *db) apply(ctx context.Context, read reader, until int64) error {
 	defer d.rollback()
+
 	var applyErr error
 	err := read(ctx, func(s *changelog.Segment) error {
 		applyErr = d.applySegment(ctx, s, until)
 		return applyErr
 	})
+
+	// A damaged or unreadable segment does not matter if the target revision has been reached.
 	isLater := d.state.Revision == until && (errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity))
 	switch {
 	case errors.Is(applyErr, errReached), applyErr == nil && isLater:
@@ -72,6 +79,7 @@ func (d *db) apply(ctx context.Context, read reader, until int64) error {
 	case applyErr != nil:
 		return applyErr
 	}
+
 	return cmp.Or(d.settle(ctx), err)
 }
 
@@ -85,6 +93,7 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 		}
 		return hole(d.state.Revision+1, s.First-1)
 	}
+
 	if err := d.begin(); err != nil {
 		return err
 	}
@@ -94,38 +103,43 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 	if err := d.note(s); err != nil {
 		return err
 	}
+
 	d.state.Next = s.Next()
 	if s.Last == d.state.Revision {
 		d.state.Time, d.state.Complete, d.state.interval = s.Until, cmp.Or(s.CompleteAt(), d.state.Complete), s.Interval
 	}
+
 	if s.HashKV != nil && d.isNearTarget(s.Until) {
 		return d.checkHash(ctx, s.HashKV)
 	}
+
 	if d.size += len(s.Records); d.size >= commitSize || s.CompactRevision > 0 {
 		return d.settle(ctx)
 	}
 	return nil
 }
 
-// usualHashGap is the time between two HashKVs of a capture. It is longer for a large db.
+// usualHashGap is the usual time between two HashKVs in the change log. The actual gap is longer for a large db.
 const usualHashGap = 5 * time.Minute
 
-// isNearTarget reports whether a HashKV of this time may be the last one of the replay. Each takes a pass over the db.
+// isNearTarget reports whether a HashKV with the given time may be the last HashKV of the replay. Earlier HashKVs are
+// skipped, because each comparison reads the whole db. It also updates d.lastHashTime.
 func (d *db) isNearTarget(at time.Time) bool {
 	gap := max(at.Sub(cmp.Or(d.hashed, at)), usualHashGap)
 	d.hashed = at
 	return !at.Add(gap + gap/2).Before(d.target)
 }
 
-// hole returns the error of a log that does not continue a db.
+// holeError returns the error for a change log that lacks the revisions from first to last.
 func hole(first, last int64) error {
 	return fail.Verificationf("the change log lacks revisions %d to %d", first, last)
 }
 
-// putRecords writes the records of a segment that the db does not have, and the leases that they name.
+// putRecords writes a segment's new records to the db, together with the leases that they use.
 func (d *db) putRecords(s *changelog.Segment, until int64) error {
 	keys, had := d.tx.Bucket(keyBucket), d.state.Revision
 	keys.FillPercent = 1 // nothing is ever inserted between revisions
+
 	return s.ForEach(func(r changelog.Record) error {
 		switch {
 		case r.Revision > until:
@@ -133,18 +147,21 @@ func (d *db) putRecords(s *changelog.Segment, until int64) error {
 		case r.Revision <= had:
 			return d.compare(keys, r)
 		}
+
 		if ttl, ok := s.TTL[r.Parsed.Lease]; ok {
 			delete(s.TTL, r.Parsed.Lease)
 			if err := d.putLease(r.Parsed.Lease, ttl); err != nil {
 				return err
 			}
 		}
+
 		d.state.Revision, d.state.Time = r.Revision, r.Received
 		return keys.Put(r.Key, r.Value)
 	})
 }
 
-// compare checks a record that the backup should have, too. A cluster that lost revisions has given their numbers to other changes.
+// compare checks that a log record matches the backup's record of the same revision. They can differ if the cluster
+// lost revisions and reused their numbers for other changes.
 func (d *db) compare(keys *bolt.Bucket, r changelog.Record) error {
 	if r.Revision <= d.state.scheduled || bytes.Equal(keys.Get(r.Key), r.Value) {
 		return nil
@@ -154,16 +171,18 @@ func (d *db) compare(keys *bolt.Bucket, r changelog.Record) error {
 		"to use the backup without the change log, specify its id")
 }
 
-// note applies what is true at the end of a segment.
+// applyNotes applies the leases and the compaction that the capture recorded at the end of a segment.
 func (d *db) note(s *changelog.Segment) error {
 	if s.Last < d.state.Revision {
 		return nil
 	}
+
 	if s.Leases != nil {
 		if err := d.setLeases(s.Leases); err != nil {
 			return err
 		}
 	}
+
 	if s.CompactRevision > d.state.scheduled && s.CompactRevision <= s.Last {
 		d.state.scheduled = s.CompactRevision
 		return d.putRevision(scheduledKey, d.state.scheduled)
@@ -180,6 +199,7 @@ func (d *db) checkHash(ctx context.Context, want *changelog.Hash) error {
 	if err != nil {
 		return err
 	}
+
 	hash, err := file.HashKV(ctx, want.Revision, want.CompactRevision)
 	switch {
 	case errors.Is(err, dbfile.ErrNotComparable):
@@ -194,16 +214,18 @@ func (d *db) checkHash(ctx context.Context, want *changelog.Hash) error {
 		d.state.Mismatch = fmt.Sprintf("HashKV at revision %d is %08x, but the cluster had %08x according to change log segment %d",
 			want.Revision, hash, want.Hash, d.state.Next.Number-1)
 	}
+
+	// Commit an empty transaction, so that a standby stores its updated state.
 	if err := d.begin(); err != nil {
 		return err
 	}
-	if err := d.commit(); err != nil || d.lenient { // a standby stores its state
+	if err := d.commit(); err != nil || d.lenient {
 		return err
 	}
 	return d.state.check()
 }
 
-// check returns an error if the db differs from the cluster.
+// check returns an error if the db did not match the cluster's last HashKV.
 func (s *State) check() error {
 	if s.Mismatch == "" {
 		return nil

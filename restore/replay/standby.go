@@ -21,12 +21,12 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Standby is the db that [Follow] keeps in a data directory. Its state is in a bucket of its own, so that both change in one
-// transaction.
+// Standby is the db that [Follow] keeps in a data directory. Its State is stored in a separate bucket of the db, so
+// that the data and the state change in one transaction.
 type Standby struct {
 	State
-	Size    int64 // bytes
-	Lenient bool  // as that of a [Moment]
+	Size    int64 // in bytes
+	Lenient bool  // tolerate a HashKV mismatch; see [State.Mismatch]
 
 	dir standbyDir
 }
@@ -36,14 +36,15 @@ var (
 	stateKey    = []byte("standby")
 )
 
-// standbyDir has the db, and a lock that is held while the db is changed or copied. The follower locks the directory itself.
+// standbyDir is the directory of a standby. It contains the db and a lock file, which is locked while the db is changed
+// or copied. A running follower also locks the directory itself.
 type standbyDir string
 
 func standbyIn(dataDir string) standbyDir { return standbyDir(filepath.Join(dataDir, datadir.Standby)) }
 
 func (d standbyDir) db() string { return filepath.Join(string(d), "db") }
 
-// locked calls do while nobody else changes or copies the db.
+// withLock runs a function under the lock that keeps other processes from changing or copying the db.
 func (d standbyDir) locked(ctx context.Context, do func() error) error {
 	for {
 		lock, err := filelock.Open(filepath.Join(string(d), "lock"), os.O_RDONLY|os.O_CREATE)
@@ -51,6 +52,7 @@ func (d standbyDir) locked(ctx context.Context, do func() error) error {
 			defer lock.Close()
 			return do()
 		}
+
 		if !errors.Is(err, syscall.EWOULDBLOCK) {
 			return err
 		}
@@ -67,6 +69,7 @@ func FindStandby(ctx context.Context, dataDir string) (*Standby, error) {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil
 	}
+
 	if err == nil {
 		s.Size = fi.Size()
 		err = s.dir.locked(ctx, func() (err error) {
@@ -77,6 +80,7 @@ func FindStandby(ctx context.Context, dataDir string) (*Standby, error) {
 	if err != nil {
 		return nil, fmt.Errorf("standby %s: %w", s.dir, err)
 	}
+
 	return s, nil
 }
 
@@ -86,6 +90,7 @@ func readState(ctx context.Context, path string) (state State, _ error) {
 		return state, err
 	}
 	defer f.Close()
+
 	file, err := readFile(f)
 	if err == nil {
 		err = file.ForEach(ctx, string(stateBucket), nil, func(_, value []byte) error {
@@ -103,6 +108,7 @@ func putState(tx *bolt.Tx, state State) error {
 	if err != nil {
 		return err
 	}
+
 	bucket, err := tx.CreateBucketIfNotExists(stateBucket)
 	if err != nil {
 		return err
@@ -110,11 +116,13 @@ func putState(tx *bolt.Tx, state State) error {
 	return bucket.Put(stateKey, value)
 }
 
-// copyTo copies the db, and opens the copy. The standby is not moved: if its store is gone, it is all that is left of the cluster.
+// copyTo copies the standby's db to path, and opens the copy. It does not move the db: if the store is lost, the
+// standby is the last copy of the cluster's data.
 func (s *Standby) copyTo(ctx context.Context, path string) (*db, error) {
 	if err := s.dir.locked(ctx, func() error { return dbcopy.Duplicate(ctx, path, s.dir.db()) }); err != nil {
 		return nil, fmt.Errorf("copy standby: %w", err)
 	}
+
 	state, err := readState(ctx, path)
 	if err != nil {
 		return nil, fmt.Errorf("standby %s: %w", s.dir, err)
@@ -123,22 +131,25 @@ func (s *Standby) copyTo(ctx context.Context, path string) (*db, error) {
 	if err != nil {
 		return nil, fmt.Errorf("standby %s: %w", s.dir, err)
 	}
+
 	if err := d.bolt.Update(func(tx *bolt.Tx) error { return tx.DeleteBucket(stateBucket) }); err != nil {
 		return nil, errors.Join(err, d.close())
 	}
 	return d, nil
 }
 
-// Build is [Moment.Build] for the standby as it is, without a store.
+// Build is like [Moment.Build], but uses only the standby's current data and needs no store.
 func (s *Standby) Build(ctx context.Context, path string) (State, error) {
 	d, err := s.copyTo(ctx, path)
 	if err != nil {
 		return State{}, err
 	}
+
 	err = d.settle(ctx)
 	d.rollback()
 	if err == nil && !s.Lenient {
 		err = d.state.check()
 	}
+
 	return d.state, errors.Join(err, d.close())
 }

@@ -13,15 +13,20 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// AtTime returns the moment of the newest revision that is known to have been written by a time. It returns nil if the log
-// does not have that time, or if it was not captured then and a backup has it in its history. If the clock of the capture has
-// shown the time more than once, the moment is the first one at which it was capturing.
+// AtTime returns the moment of the newest revision that is known to have been written by the given time.
+//
+// It returns nil if the log does not cover the time. It also returns nil if the capture was not running at that time
+// and a backup's own history covers the time.
+//
+// If the capture's clock was set back, the time may occur more than once. AtTime chooses the first occurrence at which
+// the capture was running.
 func (h *History) AtTime(ctx context.Context, at time.Time) (*Moment, error) {
 	inBackup := slices.ContainsFunc(h.backups, func(b *snapshot.Backup) bool { return !at.Before(b.Period().Since) && !at.After(b.Started) })
 	readings, damage, err := h.readingsAt(ctx, at)
 	if err != nil {
 		return nil, err
 	}
+
 	i := slices.IndexFunc(readings, func(r changelog.Reading) bool { return r.Late.IsZero() })
 	switch {
 	case i < 0 && inBackup:
@@ -29,6 +34,7 @@ func (h *History) AtTime(ctx context.Context, at time.Time) (*Moment, error) {
 	case len(readings) == 0:
 		return nil, damage
 	}
+
 	chosen := readings[max(i, 0)]
 	m := h.At(chosen.Revision)
 	m.Uncaptured = chosen.Late
@@ -40,21 +46,25 @@ func (h *History) AtTime(ctx context.Context, at time.Time) (*Moment, error) {
 	return m, nil
 }
 
-// readingsAt returns the readings of a time to which a backup leads. damage has ended the last span before that time.
+// readingsAt looks up the revisions that the log shows for a time, in all spans that can be replayed onto a backup. If
+// damage has cut short the last span before that time, it is returned as the second result.
 func (h *History) readingsAt(ctx context.Context, at time.Time) (all []changelog.Reading, damage, _ error) {
 	for _, s := range h.spans {
 		bases := h.bases(s, s.Last)
 		for len(bases) > 1 && h.dateOf(bases[len(bases)-1]).IsZero() && at.Before(bases[len(bases)-1].Started) {
-			bases = bases[:len(bases)-1] // its date does not say where the span begins
+			bases = bases[:len(bases)-1] // a backup that is dated in the future cannot mark the start of the span
 		}
 		if len(bases) == 0 || at.Before(bases[len(bases)-1].Started) {
 			continue
 		}
+
 		readings, err := h.log.ReadingsAt(ctx, s, at)
 		for _, r := range readings {
 			r.Revision = max(r.Revision, revisionOf(bases[len(bases)-1]))
+
+			// While the capture was stopped, a backup may have recorded a newer revision.
 			i := slices.IndexFunc(bases, func(b *snapshot.Backup) bool { return !b.Finished.After(at) })
-			if i >= 0 && !r.Late.IsZero() && len(readings) == 1 { // a backup knows more than a capture that was stopped
+			if i >= 0 && !r.Late.IsZero() && len(readings) == 1 {
 				r.Revision = max(r.Revision, revisionOf(bases[i]))
 			}
 			all = append(all, r)
@@ -65,26 +75,31 @@ func (h *History) readingsAt(ctx context.Context, at time.Time) (all []changelog
 		if err != nil {
 			return nil, nil, err
 		}
+
 		damage = fail.WithHint(s.Damage, provenHint, s.Last)
 	}
+
 	return all, damage, nil
 }
 
-// Spans returns the parts of the log that have changes since a time, oldest first.
+// Spans returns the parts of the log that have changes since the given time, oldest first.
 func (h *History) Spans(since time.Time) []changelog.Span {
 	return slices.DeleteFunc(slices.Clone(h.spans), func(s changelog.Span) bool { return !s.Reaches(since) })
 }
 
-// ForEachChange calls fn for the records of a span from about a time on, with the times between which each was written. It
-// needs no backup. from is zero if it is not known.
+// ForEachChange calls fn for each record of a span, starting at approximately the given time. It needs no backup. fn
+// also receives the earliest and the latest time at which the record may have been written. The earliest time is zero
+// if unknown.
 func (h *History) ForEachChange(ctx context.Context, s changelog.Span, since time.Time, fn func(r dbfile.Record, from, to time.Time) error) error {
 	before := s.First - 1
-	if readings, _ := h.log.ReadingsAt(ctx, s, since); len(readings) > 0 { // an error that matters comes again
+	// Ignore the error. If it matters, reading the log below fails too.
+	if readings, _ := h.log.ReadingsAt(ctx, s, since); len(readings) > 0 {
 		before = readings[0].Revision
 	}
 	if before >= s.Last {
 		return nil
 	}
+
 	var complete time.Time
 	err := h.log.Read(ctx, s.Position(before), func(segment *changelog.Segment) error {
 		err := segment.ForEach(func(r changelog.Record) error {
@@ -93,6 +108,7 @@ func (h *History) ForEachChange(ctx context.Context, s changelog.Span, since tim
 			}
 			return fn(r.Parsed, r.Received, r.Received)
 		})
+
 		complete, before = cmp.Or(segment.CompleteAt(), complete), segment.Last
 		if err == nil && before >= s.Last {
 			return errReached
@@ -105,5 +121,6 @@ func (h *History) ForEachChange(ctx context.Context, s changelog.Span, since tim
 	if err != nil {
 		return err
 	}
+
 	return hole(before+1, s.Last)
 }

@@ -8,12 +8,12 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// VerifyStored reads the whole log without an identity; see [changelog.Log.Verify].
+// VerifyStored verifies the whole change log as it is stored. It needs no identity. See [changelog.Log.Verify].
 func (h *History) VerifyStored(ctx context.Context) (size int64, _ error) {
 	return h.log.Verify(ctx, revisionOf(h.backups[0]))
 }
 
-// VerifyReachable is VerifyStored without the changes before the oldest backup of the history.
+// VerifyReachable is like [History.VerifyStored], but skips the changes before the oldest backup.
 func (h *History) VerifyReachable(ctx context.Context) (size int64, _ error) {
 	base := revisionOf(h.backups[0])
 	for _, s := range h.spans {
@@ -24,12 +24,15 @@ func (h *History) VerifyReachable(ctx context.Context) (size int64, _ error) {
 	return 0, h.damage
 }
 
-// Proofs returns moments that together apply all of the log, and compare each HashKV in it. Each begins at the oldest backup
-// of a span that an identity opens: the changes before that have keys which were given up.
+// Proofs returns one moment for each span of the log. Building these moments replays the whole log and compares every HashKV.
+//
+// Each moment starts from the span's oldest backup that can be decrypted. Earlier changes are skipped, because their
+// encryption keys have been retired.
 func (h *History) Proofs(ctx context.Context) (moments []*Moment, _ error) {
 	for _, s := range h.spans {
 		bases := h.bases(s, s.Last-1)
 		slices.Reverse(bases)
+
 		for i, b := range bases {
 			opens, err := h.catalog.Decrypts(ctx, b)
 			if errors.Is(err, storage.ErrUnavailable) {
@@ -41,6 +44,7 @@ func (h *History) Proofs(ctx context.Context) (moments []*Moment, _ error) {
 			}
 		}
 	}
+
 	return moments, nil
 }
 
