@@ -63,7 +63,8 @@ func (d *db) index(ctx context.Context) (stale []int64, _ error) {
 	// Include the revision of the last compaction, because that compaction kept the revision's tombstones.
 	from := d.state.finished
 	if d.newest == nil {
-		d.newest, from = dbfile.NewKeyMap(), 0
+		d.newest = dbfile.NewKeyMap()
+		from = 0
 	}
 
 	err = file.ForEachRecord(ctx, from, func(r dbfile.Record) error {
@@ -75,7 +76,8 @@ func (d *db) index(ctx context.Context) (stale []int64, _ error) {
 			stale = append(stale, int64(before))
 		}
 		if r.Tombstone {
-			stale, r.Main = append(stale, r.Main), 0
+			stale = append(stale, r.Main)
+			r.Main = 0
 		}
 		d.newest.Set(r.Key, uint64(r.Main))
 		return nil

@@ -120,7 +120,8 @@ func open(ctx context.Context, path string, state State) (_ *db, err error) {
 		return nil, fail.Verificationf("the db in backup %s is at revision %d instead of %d", state.Backup, is, state.Revision)
 	}
 
-	d.state.scheduled, d.state.finished = report.CompactRevision, report.FinishedCompact
+	d.state.scheduled = report.CompactRevision
+	d.state.finished = report.FinishedCompact
 	d.committed = d.state
 
 	d.bolt, err = bolt.Open(path, atomicfile.Mode, &bolt.Options{
@@ -154,7 +155,8 @@ func (d *db) commit() (err error) {
 		return nil
 	}
 
-	switch err = d.meter.Allow(int64(d.size)); {
+	err = d.meter.Allow(int64(d.size))
+	switch {
 	case err != nil:
 	case d.around == nil:
 		err = d.tx.Commit()
@@ -166,7 +168,9 @@ func (d *db) commit() (err error) {
 		return fmt.Errorf("write db: %w", err)
 	}
 
-	d.tx, d.size, d.committed = nil, 0, d.state
+	d.tx = nil
+	d.size = 0
+	d.committed = d.state
 	return nil
 }
 
@@ -177,7 +181,9 @@ func (d *db) rollback() {
 	}
 
 	_ = d.tx.Rollback() // a failed commit has already rolled back
-	d.tx, d.size, d.state = nil, 0, d.committed
+	d.tx = nil
+	d.size = 0
+	d.state = d.committed
 }
 
 func (d *db) putRevision(name []byte, revision int64) error {

@@ -202,7 +202,8 @@ func (f *follower) advance(ctx context.Context, d *db, poll bool) error {
 		d.state.Next = index.End.Next() // the default, in case the log has not reached the backup yet
 		for _, s := range index.Spans {
 			if s.Continues(d.state.Revision) {
-				d.state.Next, d.target = s.Position(d.state.Revision), s.NotBefore(s.Last)
+				d.state.Next = s.Position(d.state.Revision)
+				d.target = s.NotBefore(s.Last)
 			}
 		}
 	}
@@ -210,7 +211,8 @@ func (f *follower) advance(ctx context.Context, d *db, poll bool) error {
 	d.committed = d.state
 	defer func() { d.target = time.Time{} }()
 
-	from, read := d.state.position(), log.Read
+	from := d.state.position()
+	read := log.Read
 	if poll {
 		read = log.Poll
 	}

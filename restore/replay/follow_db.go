@@ -50,7 +50,8 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	}
 
 	// Even if the log cannot be applied completely, keep the new db unless the old standby is better.
-	logErr, old := f.advance(ctx, d, false), f.state()
+	logErr := f.advance(ctx, d, false)
+	old := f.state()
 	switch {
 	case f.db == nil || old.Mismatch != "":
 	case d.state.Mismatch != "":
@@ -94,7 +95,9 @@ func (f *follower) place(ctx context.Context, d *db, path string) error {
 // restore copies the file.
 func (f *follower) keep(ctx context.Context, d *db) {
 	f.close()
-	f.db, d.bolt.NoSync, d.bolt.NoGrowSync = d, false, false
+	f.db = d
+	d.bolt.NoSync = false
+	d.bolt.NoGrowSync = false
 
 	d.around = func(tx *bolt.Tx, commit func() error) error {
 		if err := putState(tx, d.state); err != nil {

@@ -41,7 +41,8 @@ func Reports(ctx context.Context, catalog *snapshot.Catalog) (reports []Report, 
 	records, err := catalog.JobRecords(ctx, reportJob)
 	for _, record := range slices.Backward(records[max(len(records)-maxReports, 0):]) {
 		var r Report
-		switch err := catalog.ReadJobRecord(ctx, record, &r); {
+		err := catalog.ReadJobRecord(ctx, record, &r)
+		switch {
 		case errors.Is(err, storage.ErrUnavailable):
 			return nil, err
 		case err == nil && !slices.ContainsFunc(reports, func(newer Report) bool { return newer.Name == r.Name }):
@@ -67,7 +68,7 @@ func (s State) Problem(now time.Time) error {
 
 // report sends the standby's state to the Report callback, the logger and the store. A persistent problem is logged only once.
 func (f *follower) report(ctx context.Context, failure error) {
-	s, problem := f.state(), ""
+	s := f.state()
 	if failure == nil {
 		failure = s.check()
 	}
@@ -76,6 +77,7 @@ func (f *follower) report(ctx context.Context, failure error) {
 	}
 	f.Report(s, failure)
 
+	problem := ""
 	if failure != nil {
 		problem = failure.Error()
 	}

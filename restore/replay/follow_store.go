@@ -40,7 +40,8 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 	}
 
 	f.doubt = n.Doubt
-	switch hasFailed = hasFailed || f.catalog == nil; {
+	hasFailed = hasFailed || f.catalog == nil
+	switch {
 	case s.isIn(n.Catalog):
 	case err != nil:
 		return nil, err
@@ -53,7 +54,8 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 		f.Log.Info("switching the standby to another store", "store", n.Catalog.Store.String())
 	}
 
-	f.catalog, f.hasBackup = n.Catalog, f.hasBackup || err == nil
+	f.catalog = n.Catalog
+	f.hasBackup = f.hasBackup || err == nil
 	return n.Backup, err
 }
 

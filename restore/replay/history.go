@@ -38,7 +38,8 @@ func Load(ctx context.Context, catalog *snapshot.Catalog, live func(context.Cont
 	}
 
 	lineage := backups[len(backups)-1].Cluster.Lineage
-	h, err := Of(ctx, catalog, slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return b.Cluster.Lineage != lineage })...)
+	backups = slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return b.Cluster.Lineage != lineage })
+	h, err := Of(ctx, catalog, backups...)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +72,8 @@ func Of(ctx context.Context, catalog *snapshot.Catalog, backups ...*snapshot.Bac
 	if err != nil {
 		return nil, err
 	}
-	h.spans, h.damage = index.Spans, index.Damage
+	h.spans = index.Spans
+	h.damage = index.Damage
 	return h, nil
 }
 
@@ -168,7 +170,8 @@ func (h *History) End() (*Moment, time.Time) {
 
 func (h *History) end() (revision int64, until time.Time, unsigned error) {
 	newest := h.backups[len(h.backups)-1]
-	revision, until = revisionOf(newest), newest.Started
+	revision = revisionOf(newest)
+	until = newest.Started
 	for _, s := range h.spans {
 		if s.Continues(revision) {
 			until = s.Until
@@ -221,7 +224,8 @@ func (h *History) Lost(revision int64) error {
 	for _, s := range h.spans {
 		switch {
 		case s.Continues(reached):
-			reached, damage = s.Last, s.Damage
+			reached = s.Last
+			damage = s.Damage
 		case s.First-1 > reached && isNewest:
 			// A capture takes a backup before it resumes after a hole. A gap after the newest backup therefore means
 			// lost segments.

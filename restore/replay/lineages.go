@@ -13,10 +13,15 @@ func Lineages(ctx context.Context, catalog *snapshot.Catalog, backups []*snapsho
 	var names []string
 	own := make(map[string][]*snapshot.Backup)
 	for _, b := range backups {
-		if name := b.Cluster.Lineage; b.Kind == snapshot.KindOrdinary {
-			names = append(slices.DeleteFunc(names, func(other string) bool { return other == name }), name)
-			own[name] = append(own[name], b)
+		if b.Kind != snapshot.KindOrdinary {
+			continue
 		}
+
+		// Move the lineage to the end of the list.
+		name := b.Cluster.Lineage
+		names = slices.DeleteFunc(names, func(other string) bool { return other == name })
+		names = append(names, name)
+		own[name] = append(own[name], b)
 	}
 
 	for _, name := range names {

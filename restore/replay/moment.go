@@ -101,7 +101,8 @@ func (m *Moment) buildFromBackup(ctx context.Context, path string) (State, error
 		if !errors.Is(err, fail.ErrVerification) && !errors.Is(err, seal.ErrNoIdentity) {
 			return State{}, err
 		}
-		if first = cmp.Or(first, err); i+1 < len(m.bases) && errors.Is(err, fail.ErrVerification) {
+		first = cmp.Or(first, err)
+		if i+1 < len(m.bases) && errors.Is(err, fail.ErrVerification) {
 			m.warn("a backup is damaged: replaying the change log from the previous backup instead", err)
 		}
 	}
@@ -122,10 +123,12 @@ func (m *Moment) replay(ctx context.Context, d *db) (State, error) {
 		from = m.span.Position(d.state.Revision)
 	}
 
-	done, total := int64(0), m.span.Bytes(d.state.Revision, m.Revision)
+	var done int64
+	total := m.span.Bytes(d.state.Revision, m.Revision)
 	err := d.apply(ctx, func(ctx context.Context, each func(*changelog.Segment) error) error {
 		return m.history.log.Read(ctx, from, func(s *changelog.Segment) error {
-			if done += s.Stored.Size; m.Progress != nil && total > 0 {
+			done += s.Stored.Size
+			if m.Progress != nil && total > 0 {
 				m.Progress(done, total)
 			}
 			return each(s)

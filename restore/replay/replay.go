@@ -106,14 +106,17 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 
 	d.state.Next = s.Next()
 	if s.Last == d.state.Revision {
-		d.state.Time, d.state.Complete, d.state.interval = s.Until, cmp.Or(s.CompleteAt(), d.state.Complete), s.Interval
+		d.state.Time = s.Until
+		d.state.Complete = cmp.Or(s.CompleteAt(), d.state.Complete)
+		d.state.interval = s.Interval
 	}
 
 	if s.HashKV != nil && d.isNearTarget(s.Until) {
 		return d.checkHash(ctx, s.HashKV)
 	}
 
-	if d.size += len(s.Records); d.size >= commitSize || s.CompactRevision > 0 {
+	d.size += len(s.Records)
+	if d.size >= commitSize || s.CompactRevision > 0 {
 		return d.settle(ctx)
 	}
 	return nil
@@ -137,7 +140,8 @@ func hole(first, last int64) error {
 
 // putRecords writes a segment's new records to the db, together with the leases that they use.
 func (d *db) putRecords(s *changelog.Segment, until int64) error {
-	keys, had := d.tx.Bucket(keyBucket), d.state.Revision
+	keys := d.tx.Bucket(keyBucket)
+	had := d.state.Revision
 	keys.FillPercent = 1 // nothing is ever inserted between revisions
 
 	return s.ForEach(func(r changelog.Record) error {
@@ -155,7 +159,8 @@ func (d *db) putRecords(s *changelog.Segment, until int64) error {
 			}
 		}
 
-		d.state.Revision, d.state.Time = r.Revision, r.Received
+		d.state.Revision = r.Revision
+		d.state.Time = r.Received
 		return keys.Put(r.Key, r.Value)
 	})
 }
@@ -207,8 +212,10 @@ func (d *db) checkHash(ctx context.Context, want *changelog.Hash) error {
 	case err != nil:
 		return err
 	case hash == want.Hash:
-		if d.state.Mismatch = ""; want.Revision > d.state.Base {
-			d.state.Hashes, d.state.Proven = d.state.Hashes+1, want.Revision
+		d.state.Mismatch = ""
+		if want.Revision > d.state.Base {
+			d.state.Hashes = d.state.Hashes + 1
+			d.state.Proven = want.Revision
 		}
 	default:
 		d.state.Mismatch = fmt.Sprintf("HashKV at revision %d is %08x, but the cluster had %08x according to change log segment %d",

@@ -109,7 +109,8 @@ func (h *History) ForEachChange(ctx context.Context, s changelog.Span, since tim
 			return fn(r.Parsed, r.Received, r.Received)
 		})
 
-		complete, before = cmp.Or(segment.CompleteAt(), complete), segment.Last
+		complete = cmp.Or(segment.CompleteAt(), complete)
+		before = segment.Last
 		if err == nil && before >= s.Last {
 			return errReached
 		}
