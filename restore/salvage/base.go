@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// A base is an exact state of the cluster, with the entries that follow it.
+// A base is the starting point of a salvage: an exact state of the cluster, and the raft entries to apply to that state.
 type base struct {
 	check    *check // nil for the empty db of a new cluster
-	revision int64  // later records are dropped
-	index    uint64 // of the last entry that is in the state
-	detached bool   // the index is not known
+	revision int64  // the state's revision; later records of the db are dropped
+	index    uint64 // raft index of the last entry that the state includes
+	detached bool   // the state's raft index is unknown, so no entries can be applied
 	entries  entries
 }
 
-// newBase returns the newest exact state in the records of a check, or nil. If records are missing after the compaction, that is an earlier
-// revision, and the log writes them again.
+// newBase returns the newest exact state of a checked db, or nil if the db has no such state. If records after the last
+// compaction are missing, the state ends before the first missing record, and the raft log re-creates the rest.
 func newBase(c *check, h *history) *base {
 	b := &base{check: c, revision: c.revision, index: c.RaftIndex, detached: c.wrongIndex}
 	if len(c.missing) > 0 {
@@ -25,6 +25,7 @@ func newBase(c *check, h *history) *base {
 	if b.revision < max(c.CompactRevision, 1) || !c.hasSettings() {
 		return nil
 	}
+
 	if b.detached || c.mayLackEnd {
 		b.rewind(h)
 	}
@@ -34,21 +35,23 @@ func newBase(c *check, h *history) *base {
 	return b
 }
 
-// rewind goes back to the last anchor, if the entries after it have the same effect as the first time.
+// rewind moves the base back to its last anchor, so that the later raft entries are applied again. It does nothing
+// unless these entries are sure to have the same effect as the first time.
 func (b *base) rewind(h *history) {
 	c := b.check
 	a, _ := c.anchorsAround(b.revision)
 	hasState := a.index != 0 && a.index >= h.diverged && a.revision >= c.CompactRevision && !c.wrongIndex
 	sameRules := h.ruleChanges.upTo(c.RaftIndex).lastIndex() <= a.index
+
 	if hasState && sameRules && h.covers(a.index, min(c.RaftIndex, h.last.Index)) && h.covers(a.index, a.index+uint64(b.revision-a.revision)) {
 		b.revision, b.index, b.detached = a.revision, a.index, false
 	}
 }
 
-// end returns the index of the last entry in the result.
+// end returns the raft index that the base reaches once its entries are applied.
 func (b *base) end() uint64 { return b.index + uint64(len(b.entries)) }
 
-// reaches reports whether the result has the entries up to an index.
+// reaches reports whether the base and its entries cover the raft log up to index. b may be nil.
 func (b *base) reaches(index uint64) bool { return b != nil && !b.detached && b.end() >= index }
 
 // isIntact reports whether the base needs no repair.
@@ -57,7 +60,7 @@ func (b *base) isIntact() bool {
 	return c == nil || c.tree.err() == nil && c.err == nil && len(c.donors) == 0 && b.index == c.RaftIndex
 }
 
-// isBetter reports whether a base gives more than another one, which may be nil.
+// isBetter reports whether b recovers more data than other. In a tie, an intact base wins. Either base may be nil.
 func (b *base) isBetter(other *base) bool {
 	switch {
 	case b == nil || other == nil:
@@ -70,7 +73,8 @@ func (b *base) isBetter(other *base) bool {
 	return b.isIntact() && !other.isIntact()
 }
 
-// choose tries each tree as the base, the sound ones first, and then the empty db. It also finds the tree with the most to offer for a partial result.
+// chooseBase sets p.base to the best base. It tries the intact trees, then the damaged trees, and finally an empty db.
+// It also sets p.fullest to the best tree for a partial result.
 func (p *Plan) choose(ctx context.Context) error {
 	p.base, p.fullest = nil, nil
 	all, h := p.trees(), p.history
@@ -80,6 +84,7 @@ func (p *Plan) choose(ctx context.Context) error {
 		if p.base.reaches(max(h.last.Index, t.RaftIndex)) && p.base.isIntact() {
 			continue
 		}
+
 		c, err := t.checkWith(ctx, all, h)
 		if err != nil {
 			return err
@@ -87,6 +92,7 @@ func (p *Plan) choose(ctx context.Context) error {
 		if !p.belongs(c) {
 			continue
 		}
+
 		if p.fullest == nil || c.isFuller(p.fullest) {
 			p.fullest = c
 		}
@@ -94,19 +100,22 @@ func (p *Plan) choose(ctx context.Context) error {
 			p.base = b
 		}
 	}
+
 	if empty := (&base{revision: 1, entries: h.following(0)}); h.bootstrapped && empty.isBetter(p.base) {
 		p.base = empty
 	}
 	return nil
 }
 
-// sharesIndexes reports whether the log continues a snapshot. After a restore, a cluster has the same records, and begins its indexes again.
+// sharesIndexes reports whether the raft log continues from the snapshot that b is based on. Matching records do not
+// prove this: a restored cluster keeps its records, but restarts its raft indexes.
 func (p *Plan) sharesIndexes(b *base) bool {
 	isListed := func(m *Member) bool { return m.Member == 0 || b.check.members.listed[m.Member].ID != 0 }
 	return len(b.check.anchors)+len(b.entries) > 0 && slices.ContainsFunc(p.Members, isListed)
 }
 
-// distrustLog notes from where the log can be applied, if a member has run without a part of it.
+// markDivergence records the index up to which the raft log cannot be trusted. The log and a db diverge if a member has
+// run while a part of its log was missing.
 func (p *Plan) distrustLog() {
 	h := p.history
 	for _, t := range p.trees() {
@@ -117,7 +126,7 @@ func (p *Plan) distrustLog() {
 	}
 }
 
-// belongs reports whether a tree is known to be of this cluster: by the ids in its directory, or by its records.
+// belongs reports whether a tree is known to belong to this cluster, judging by the ids in its data directory or by its records.
 func (p *Plan) belongs(c *check) bool {
 	if p.isOwn(c.file) {
 		return true
@@ -128,13 +137,16 @@ func (p *Plan) belongs(c *check) bool {
 	return c.fitsLog() || slices.ContainsFunc(c.others, func(t *tree) bool { return p.isOwn(t.file) })
 }
 
+// isOwn reports whether f is in the data directory of one of the cluster's members. A directory without a cluster id
+// qualifies only if it has the newest log.
 func (p *Plan) isOwn(f *dbFile) bool {
 	return slices.ContainsFunc(p.Members, func(m *Member) bool {
 		return (m.Cluster != 0 || m == p.Members[0]) && slices.Contains(m.dbs, f)
 	})
 }
 
-// isFuller prefers a tree that has its settings, then that of a member, then the newer compaction, and then more records.
+// isFuller reports whether c is a better source for a partial result than other. In order of priority, it prefers
+// readable settings, a member's db over a snapshot, a newer compaction, and more records.
 func (c *check) isFuller(other *check) bool {
 	if c.hasSettings() != other.hasSettings() {
 		return c.hasSettings()

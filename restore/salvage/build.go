@@ -22,11 +22,14 @@ import (
 )
 
 const (
-	// commitBytes is how much a builder keeps in memory.
+	// commitBytes is the number of pending bytes after which a builder commits. It limits the memory use.
 	commitBytes = 4 << 20
-	// fillPercent is what etcd uses for its key bucket.
+
+	// fillPercent is how full bbolt packs a page. etcd uses the same value for its key bucket.
 	fillPercent = 0.9
-	// lostLeaseTTL is for a lease that keys name and no file has, in seconds. It is that of the events of Kubernetes.
+
+	// lostLeaseTTL is the TTL, in seconds, of a lease that keys refer to but that no file contains. Kubernetes uses the
+	// same TTL for events.
 	lostLeaseTTL = 3600
 )
 
@@ -34,12 +37,12 @@ const (
 type builder struct {
 	db      *bolt.DB
 	tx      *bolt.Tx
-	pending int // bytes
+	pending int // bytes written since the last commit
 	err     error
 
-	revision int64
-	leases   map[int64]int64  // TTL by id
-	orphans  map[string]int64 // keys whose lease is not among them
+	revision int64            // the highest revision added so far
+	leases   map[int64]int64  // TTL in seconds, by lease id
+	orphans  map[string]int64 // the lease id of each key whose lease is missing
 }
 
 // newBuilder creates a db of about size bytes, with all buckets of etcd.
@@ -48,6 +51,7 @@ func newBuilder(file string, size int64) (*builder, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := &builder{db: db, leases: make(map[int64]int64), orphans: make(map[string]int64)}
 	b.tx, b.err = db.Begin(true)
 	for _, bucket := range schema.AllBuckets {
@@ -67,19 +71,21 @@ func (b *builder) put(bucket backend.Bucket, key, value []byte) {
 	if b.err != nil {
 		return
 	}
+
 	into := b.tx.Bucket(bucket.Name())
 	into.FillPercent = fillPercent
 	b.err = into.Put(key, bytes.Clone(value))
 	b.pending += len(key) + len(value)
 }
 
-// copySettings copies the readable buckets of a tree, except for its records.
+// copySettings copies the readable buckets of a tree, except for the key bucket.
 func (b *builder) copySettings(ctx context.Context, t *tree) {
 	maps.Copy(b.leases, t.leases)
 	for _, bucket := range schema.AllBuckets {
 		if bucket.ID() == schema.Key.ID() || bucket.ID() == schema.Lease.ID() || t.damaged[bucket.String()] != nil {
 			continue
 		}
+
 		err := t.db.ForEach(ctx, bucket.String(), nil, func(key, value []byte) error {
 			b.put(bucket, key, value)
 			return nil
@@ -88,20 +94,21 @@ func (b *builder) copySettings(ctx context.Context, t *tree) {
 	}
 }
 
-// add adds a record. Those of one key have to come in order.
+// add adds a record. The records of each key must be added in order of revision.
 func (b *builder) add(r dbfile.RawRecord) {
 	delete(b.orphans, string(r.Key))
 	if _, exists := b.leases[r.Lease]; r.Lease != 0 && !exists {
 		b.orphans[string(r.Key)] = r.Lease
 	}
-	if r.Main < b.revision { // it changes a page that was written
+
+	if r.Main < b.revision { // an out-of-order record modifies a page that was already written
 		b.pending += os.Getpagesize()
 	}
 	b.revision = max(b.revision, r.Main)
 	b.put(schema.Key, r.RawKey, r.RawValue)
 }
 
-// markCompacted notes that the db has no history.
+// markCompacted marks the db as compacted at its newest revision, which declares that it has no history.
 func (b *builder) markCompacted() {
 	b.put(schema.Meta, schema.ScheduledCompactKeyName, revisionKey(b.revision))
 	b.put(schema.Meta, schema.FinishedCompactKeyName, revisionKey(b.revision))
@@ -111,19 +118,21 @@ func revisionKey(main int64) []byte {
 	return mvcc.RevToBytes(mvcc.Revision{Main: main}, mvcc.NewRevBytes())
 }
 
-// close writes the leases. A key without its lease would never expire.
+// close writes the leases, commits, and closes the db. It re-creates missing leases, because their keys would otherwise
+// never expire.
 func (b *builder) close() error {
 	for _, id := range b.orphans {
 		b.leases[id] = lostLeaseTTL
 	}
 	for _, id := range slices.Sorted(maps.Keys(b.leases)) {
-		value, _ := proto.Marshal(&leasepb.Lease{ID: id, TTL: b.leases[id]}) // numbers cannot fail
+		value, _ := proto.Marshal(&leasepb.Lease{ID: id, TTL: b.leases[id]}) // marshaling numbers cannot fail
 		b.put(schema.Lease, binary.BigEndian.AppendUint64(nil, uint64(id)), value)
 	}
+
 	if b.err == nil {
 		b.err = b.tx.Commit()
 	} else if b.tx != nil {
-		_ = b.tx.Rollback() // a failed commit has done so
+		_ = b.tx.Rollback() // a failed commit has already rolled back
 	}
 	return errors.Join(b.err, b.db.Close())
 }
@@ -137,16 +146,19 @@ func (p *Plan) build(ctx context.Context, file string) error {
 			return c.copyTo(ctx, file)
 		}
 	}
+
 	b, err := newBuilder(file, p.size())
 	if err != nil {
 		return err
 	}
+
 	if c != nil && c.hasSettings() {
 		b.copySettings(ctx, c.tree)
 	}
 	if p.partial != nil || !p.base.isIntact() {
 		p.history.correctLeases(b.leases, index)
 	}
+
 	if p.partial != nil {
 		err = p.partial.write(ctx, b)
 	} else if c != nil {
@@ -155,7 +167,7 @@ func (p *Plan) build(ctx context.Context, file string) error {
 	return errors.Join(cmp.Or(context.Cause(ctx), err), b.close())
 }
 
-// write gives the builder the records up to the revision of the base.
+// write adds the records up to the base's revision to a builder.
 func (b *base) write(ctx context.Context, h *history, to *builder) error {
 	count := 0
 	for r := range b.check.patched(ctx, h) {
@@ -163,6 +175,7 @@ func (b *base) write(ctx context.Context, h *history, to *builder) error {
 			to.add(r)
 		}
 	}
+
 	if count != b.check.count {
 		return fail.WithHint(fail.Verificationf("%s has changed since it was checked", b.check.file.name),
 			"copy the directory to a healthy disk, and salvage the copy")
@@ -170,7 +183,7 @@ func (b *base) write(ctx context.Context, h *history, to *builder) error {
 	return nil
 }
 
-// correctLeases makes the leases those at an index, as far as the log tells.
+// correctLeases updates a map of lease TTLs to the state at a raft index, using the grants and revocations in the log.
 func (h *history) correctLeases(leases map[int64]int64, index uint64) {
 	for id, life := range h.leases {
 		if life.granted > index || life.endedBefore(index) {

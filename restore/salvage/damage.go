@@ -13,17 +13,19 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Damage is a fault of one file of a member.
+// Damage describes a problem with one of a member's files.
 type Damage struct {
 	File string
 	Err  error
-	// Etcd is what etcd typically prints for it, or "": etcd does not notice all damage.
+
+	// Etcd is the message that etcd typically prints for this damage. It may be empty, because etcd does not notice all damage.
 	Etcd string
-	// Fatal means that etcd must not be started with the file: it fails, or lacks data.
+
+	// Fatal means that etcd must not be started with the file, because etcd would fail or would lack data.
 	Fatal bool
 }
 
-// Parts of the messages of etcd and bbolt.
+// Excerpts of the messages that etcd and bbolt print for damaged files.
 const (
 	saysBadPages   = `"freepages: failed to get all reachable pages", or "Page expected to be"`
 	saysInvalidDB  = `"invalid database", or "file size too small"`
@@ -42,9 +44,11 @@ func firstFatal(all []Damage) error {
 	return nil
 }
 
-// walDamage describes a WAL file whose first bad record is at an offset. etcd itself cuts off a torn record at the end of the log.
+// walDamage describes a WAL file whose first bad record is at offset. A partly written record at the end of the log is
+// not fatal, because etcd truncates it.
 func walDamage(file *os.File, offset int64, atEnd bool) Damage {
 	d := Damage{File: file.Name(), Err: fmt.Errorf("bad record at byte %d", offset), Fatal: true}
+
 	err := decoderError(file)
 	if err != nil {
 		d.Etcd = `"` + err.Error() + `"`
@@ -52,6 +56,7 @@ func walDamage(file *os.File, offset int64, atEnd bool) Damage {
 	if offset == 0 {
 		d.Etcd = cmp.Or(d.Etcd, saysNoID)
 	}
+
 	if atEnd && errors.Is(err, io.ErrUnexpectedEOF) {
 		d.Err, d.Fatal = errors.New("the last WAL record was only partly written; no acknowledged write is affected unless the disk "+
 			"lost synced data"), false
@@ -59,10 +64,11 @@ func walDamage(file *os.File, offset int64, atEnd bool) Damage {
 	return d
 }
 
-// maxSnapFile limits the *.snap files that are checked. They have a few KiB, unless the cluster uses the store of etcd 2.
+// maxSnapFile is the size of the largest *.snap file that is checked. These files have a few KiB, unless the cluster
+// uses etcd's v2 store.
 const maxSnapFile = 16 << 20
 
-// checkSnapFile returns an error if etcd cannot read a snapshot of raft. A salvage needs none of them.
+// checkSnapFile returns an error if etcd cannot read a raft snapshot file. The salvage itself does not need these files.
 func checkSnapFile(name string) error {
 	info, err := os.Stat(name)
 	if err == nil && info.Mode().IsRegular() && info.Size() <= maxSnapFile {

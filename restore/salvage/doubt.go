@@ -12,21 +12,22 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A doubt is the newest record of a key, whose value looks damaged and has no second copy.
+// A doubt describes a key whose newest value looks damaged and has no second copy.
 type doubt struct {
 	revision, lease int64
-	touched         bool // an entry may have given the key another revision or lease
+	touched         bool // a raft entry may have changed the key's revision or lease
 }
 
-// doubts are by key.
+// doubts holds the keys whose newest value looks damaged.
 type doubts map[string]doubt
 
-// doubtsAt returns the doubts about the state at a revision.
+// doubtsAt returns the keys whose value at revision looks damaged. c may be nil.
 func (c *check) doubtsAt(ctx context.Context, h *history, revision int64) doubts {
 	found := make(doubts)
 	if c == nil || len(c.suspects) == 0 {
 		return found
 	}
+
 	for r := range c.records(ctx, h) {
 		if r.Main > revision {
 			break
@@ -39,7 +40,8 @@ func (c *check) doubtsAt(ctx context.Context, h *history, revision int64) doubts
 	return found
 }
 
-// doubts returns the doubts that are left after the entries. An entry that etcd may have refused ends no doubt.
+// doubts returns the keys whose values still look damaged after the base's entries are applied. It does not rely on
+// entries that etcd may have refused.
 func (b *base) doubts(ctx context.Context, h *history) (doubts, error) {
 	c := b.check
 	found := c.doubtsAt(ctx, h, b.revision)
@@ -49,6 +51,7 @@ func (b *base) doubts(ctx context.Context, h *history) (doubts, error) {
 	if mayRefuse := c.AuthEnabled || len(c.Alarms) > 0; mayRefuse || h.ruleChanges.lastIndex() > b.index {
 		return found, nil
 	}
+
 	err := b.entries.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
 		if id := r.LeaseRevoke.GetID(); id != 0 {
 			maps.DeleteFunc(found, func(_ string, d doubt) bool { return d.lease == id && !d.touched })
@@ -60,7 +63,8 @@ func (b *base) doubts(ctx context.Context, h *history) (doubts, error) {
 	return found, err
 }
 
-// hasLease reports whether the entry at an index can put a key with a lease, which may be 0.
+// hasLease reports whether a lease exists at a raft index, so that a put can use it. It returns true for id 0, which
+// means no lease.
 func (c *check) hasLease(h *history, id int64, index uint64) bool {
 	_, inDB := c.leases[id]
 	life := h.leases[id]
@@ -68,15 +72,17 @@ func (c *check) hasLease(h *history, id int64, index uint64) bool {
 	return id == 0 || exists && !life.endedBefore(index)
 }
 
-// apply ends the doubts about the values that a write certainly replaces or deletes.
+// apply removes the keys that w is certain to overwrite or delete.
 func (all doubts) apply(w write, hasLease bool) {
 	if len(w.end) > 0 && w.expects == unconditional {
 		maps.DeleteFunc(all, func(key string, _ doubt) bool { return w.deletes(key) })
 	}
+
 	d, exists := all[string(w.key)]
 	if !exists || len(w.end) > 0 {
 		return
 	}
+
 	holds := w.expects == unconditional || w.expects == d.revision && !d.touched
 	switch {
 	case w.expects == otherCondition, isPartial(w.put):
@@ -87,30 +93,36 @@ func (all doubts) apply(w write, hasLease bool) {
 	}
 }
 
-// judgeDoubts lowers the verdict if the result would have values that look damaged, and notes the damage of the member that has them.
+// judgeDoubts lowers the verdict to [Partial] if any value in the result looks damaged. It also records the damage for
+// the member whose db contains these values.
 func (p *Plan) judgeDoubts(ctx context.Context) (err error) {
 	if p.partial != nil {
 		p.doubts = p.partial.doubts
 	} else if p.doubts, err = p.base.doubts(ctx, p.history); err != nil {
 		return err
 	}
+
 	if p.OtherKeys = p.Verdict; len(p.doubts) == 0 {
 		return context.Cause(ctx)
 	}
+
 	p.Verdict, p.Complete = Partial, false
 	p.Doubtful = slices.Sorted(maps.Keys(p.doubts))
 	p.Doubtful = p.Doubtful[:min(len(p.Doubtful), maxNamed)]
+
 	missing := ranges(p.Missing)
 	for _, d := range p.doubts {
 		missing.add(d.revision, d.revision)
 	}
 	p.Missing = missing
+
 	file := p.source().file
 	for _, m := range p.Members {
 		if slices.Contains(m.dbs, file) {
 			m.Damage = append(m.Damage, Damage{File: file.name, Err: p.doubtErr(), Fatal: true})
 		}
 	}
+
 	return context.Cause(ctx)
 }
 
@@ -121,7 +133,7 @@ func (p *Plan) doubtErr() error {
 	return fmt.Errorf("the values of %q and %d more look damaged", p.Doubtful[0], len(p.doubts)-1)
 }
 
-// deleteDoubtful deletes the keys whose values still look damaged after the entries. The values stay in the history.
+// deleteDoubtful deletes the keys whose values still look damaged after the replay. The values remain in the db's history.
 func (p *Plan) deleteDoubtful(ctx context.Context, m *machine) error {
 	for _, key := range slices.Sorted(maps.Keys(p.doubts)) {
 		now, err := m.kv.Range(ctx, []byte(key), nil, mvcc.RangeOptions{})

@@ -13,18 +13,18 @@ import (
 // Position is the place of an entry in the raft log.
 type Position struct{ Term, Index uint64 }
 
-// Compare orders positions as raft does. Among a majority of the members, the log with the latest last entry has every
-// committed entry.
+// Compare orders positions as raft does: by term, then by index. In any majority of the members, the log that ends at
+// the highest position contains every committed entry.
 func (p Position) Compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
 }
 
-// An entry of the raft log. Its data stay in the WAL.
+// An entry describes a raft log entry. Its data stays in the WAL file until it is loaded.
 type entry struct {
 	Position
 	frame
-	previous  uint64 // term of the entry before it; 0: not known
-	sum       uint32 // of its data
+	previous  uint64 // term of the preceding entry, or 0 if unknown
+	sum       uint32 // checksum of the entry's data
 	committed bool
 }
 
@@ -43,10 +43,10 @@ func (e entry) load() (*raftpb.Entry, error) {
 	return loaded, nil
 }
 
-// entries are in order of their indexes, some of which can be missing.
+// entries is a list of raft entries, sorted by index. It may have gaps.
 type entries []entry
 
-// after returns the entries with a higher index.
+// after returns the entries whose index is greater than the given index.
 func (s entries) after(index uint64) entries {
 	return s[sort.Search(len(s), func(i int) bool { return s[i].Index > index }):]
 }
@@ -54,18 +54,18 @@ func (s entries) after(index uint64) entries {
 // upTo returns the entries up to and including an index.
 func (s entries) upTo(index uint64) entries { return s[:len(s)-len(s.after(index))] }
 
-// following returns the entries after an index, up to the first missing one.
+// following returns the consecutive entries that start at index+1. It stops at the first gap.
 func (s entries) following(index uint64) entries {
 	s = s.after(index)
 	return s[:sort.Search(len(s), func(i int) bool { return s[i].Index-index != uint64(i)+1 })]
 }
 
-// covers reports whether all entries after one index and up to another one are there.
+// covers reports whether s contains every entry in the index range (after, upTo].
 func (s entries) covers(after, upTo uint64) bool {
 	return after+uint64(len(s.following(after))) >= upTo
 }
 
-// lastIndex returns that of the last entry, or 0.
+// lastIndex returns the index of the last entry, or 0 if s is empty.
 func (s entries) lastIndex() uint64 {
 	if len(s) == 0 {
 		return 0

@@ -11,43 +11,46 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// history is the raft log of the cluster, joined from those of its members.
+// history is the cluster's raft log, merged from the logs of its members.
 type history struct {
 	entries
-	last         Position // of the newest log, even if that entry is lost
+	last         Position // the end of the newest member log, even if the entry itself is lost
 	commit       uint64
-	diverged     uint64 // see [check]
-	bootstrapped bool   // it begins with an empty cluster
+	diverged     uint64 // index up to which the log may differ from what a member applied, or 0
+	bootstrapped bool   // the log goes back to the bootstrap of an empty cluster
 
-	puts        map[uint64]loggedPut // by putDigest
-	expected    map[uint64]bool      // putDigest of each key and revision that a write expects
-	partialPuts map[string]bool      // keys whose records need not equal a put
+	puts        map[uint64]loggedPut // all logged puts, keyed by putDigest
+	expected    map[uint64]bool      // digests of the (key, revision) pairs that conditional writes expect
+	partialPuts map[string]bool      // keys that were put with IgnoreValue or IgnoreLease, so records may not match the log
 	leases      map[int64]leaseLife
 	compactions entries
-	ruleChanges entries // see changesRules
-	empty       entries // without a request, such as changes of the members
+	ruleChanges entries // entries that change users, roles or alarms
+	empty       entries // entries without a request, such as membership changes
 }
 
 type loggedPut struct {
-	index   uint64 // 0 if several entries have the same put
-	expects int64  // see [write]
+	index   uint64 // raft index of the put, or 0 if several entries contain the same put
+	expects int64  // the put's condition; see [write]
 }
 
-// leaseLife has the indexes of the last grant of a lease and of the revocation after it, or 0.
+// leaseSpan holds the raft indexes at which a lease was last granted and then revoked. An index is 0 if the log has no
+// such entry.
 type leaseLife struct {
 	granted, revoked uint64
-	ttl              int64 // seconds
+	ttl              int64 // in seconds
 }
 
 func (l leaseLife) endedBefore(index uint64) bool { return l.revoked != 0 && l.revoked <= index }
 
-// compareLogs reports whether two logs have an entry in common, and whether they have entries that one cluster cannot have written.
+// compareLogs compares the logs of two members. They overlap if they have an entry in common. They fork if they have
+// conflicting entries that a single cluster cannot have written.
 func compareLogs(a, b *log) (overlap, fork bool) {
 	for _, e := range a.entries {
 		others := b.entries.after(e.Index - 1)
 		if len(others) == 0 || others[0].Index != e.Index {
 			continue
 		}
+
 		other := others[0]
 		if e.Term == other.Term && e.sum == other.sum {
 			overlap = true
@@ -55,11 +58,14 @@ func compareLogs(a, b *log) (overlap, fork bool) {
 			return true, true
 		}
 	}
+
 	return overlap, false
 }
 
-// joinLogs fills the holes of the first log from the others. An entry before a hole may have been replaced by a lost record. It is taken if it was
-// committed, or if a later entry implies it by raft's Log Matching Property.
+// joinLogs fills the gaps in the first log with entries from the other logs.
+//
+// An entry before a gap may be obsolete, because a lost WAL record may have replaced it. Such an entry is used only if
+// it was committed, or if a later entry confirms it through raft's Log Matching Property.
 func joinLogs(logs ...*log) *history {
 	h := &history{last: logs[0].last}
 	var all entries
@@ -67,6 +73,8 @@ func joinLogs(logs ...*log) *history {
 		all = append(all, l.entries.upTo(h.last.Index)...)
 		h.bootstrapped = h.bootstrapped || l.bootstrapped
 	}
+
+	// Walk backward from the end of the log, so that each accepted entry can confirm its predecessor.
 	slices.SortFunc(all, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(b.previous, a.previous))
 	})
@@ -81,18 +89,21 @@ func joinLogs(logs ...*log) *history {
 			h.commit = max(h.commit, e.Index)
 		}
 	}
+
 	slices.Reverse(h.entries)
 	return h
 }
 
-// index reads all requests once, for the comparison with a db.
+// buildIndex reads all requests once, and builds the lookup tables that are used to check a db.
 func (h *history) index(ctx context.Context) error {
 	h.puts, h.partialPuts, h.leases = make(map[uint64]loggedPut), make(map[string]bool), make(map[int64]leaseLife)
 	h.expected = make(map[uint64]bool)
+
 	return h.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
 		for _, w := range writesOf(r) {
 			h.addWrite(e.Index, w)
 		}
+
 		switch {
 		case r.LeaseGrant != nil && r.LeaseGrant.TTL <= lease.MaxLeaseTTL:
 			h.leases[r.LeaseGrant.ID] = leaseLife{granted: e.Index, ttl: r.LeaseGrant.TTL}
@@ -111,12 +122,15 @@ func (h *history) index(ctx context.Context) error {
 }
 
 func (h *history) addWrite(index uint64, w write) {
-	if w.expects > int64(index) { // an entry adds at most one revision, so the log was begun beside an old db
+	// Each entry adds at most one revision. A revision above the index proves that the log did not start with an empty db.
+	if w.expects > int64(index) {
 		h.bootstrapped = false
 	}
+
 	if w.expects > 0 {
 		h.expected[putDigest(w.key, nil, w.expects)] = true
 	}
+
 	if isPartial(w.put) {
 		h.partialPuts[string(w.key)] = true
 	} else if w.put != nil {
@@ -128,13 +142,13 @@ func (h *history) addWrite(index uint64, w write) {
 	}
 }
 
-// find reports whether the log has the put of a record.
+// find returns the logged put that matches a record.
 func (h *history) find(r dbfile.Record) (put loggedPut, found bool) {
 	put, found = h.puts[putDigest(r.Key, r.Value, r.Lease)]
 	return put, found && !r.Tombstone
 }
 
-// contradicts reports whether the log has an entry of another term at the index.
+// contradicts reports whether the log's entry at p.Index has a different term than p.
 func (h *history) contradicts(p Position) bool {
 	at := h.following(p.Index - 1)
 	return len(at) > 0 && p.Term != 0 && at[0].Term != p.Term // etcd before 3.5 keeps no term in its db

@@ -25,20 +25,21 @@ type log struct {
 	entries  entries // excludes entries replaced by a later leader
 	last     Position
 	commit   uint64
-	snapshot uint64 // index of the newest snapshot of raft
+	snapshot uint64 // index of the newest raft snapshot
 	owner    datadir.Owner
 	written  time.Time
 	damage   []Damage
 
-	bootstrapped bool // the log begins with an empty cluster
-	restored     bool
-	cutOff       bool // entries after last can be lost
+	bootstrapped bool // the log goes back to the bootstrap of an empty cluster
+	restored     bool // the log was created by a restore
+	cutOff       bool // entries may be missing from the end of the log
 
-	run   int // number of the entries before the last gap
+	run   int // number of entries before the last gap
 	files []*os.File
 }
 
-// readLog reads the WAL in dir, without the files that end before an index. Damage is not an error, since other sources may have the rest.
+// readLog reads the WAL in dir. It skips the files that end before the given raft index. Damage is recorded in the
+// result and is not an error, because other sources may have the missing data.
 func readLog(dir string, from uint64) *log {
 	l := new(log)
 	files, err := listWAL(dir, from)
@@ -48,6 +49,7 @@ func readLog(dir string, from uint64) *log {
 		}
 		l.lose(Damage{File: dir, Err: err, Fatal: true})
 	}
+
 	for i, f := range files {
 		if i > 0 && f.number != files[i-1].number+1 {
 			l.lose(Damage{File: f.name, Err: errors.New("the previous WAL file is missing"), Etcd: saysNoSequence, Fatal: true})
@@ -56,6 +58,7 @@ func readLog(dir string, from uint64) *log {
 			l.lose(Damage{File: f.name, Err: err, Fatal: true})
 		}
 	}
+
 	if l.last.Index < l.commit {
 		l.lose(Damage{File: dir, Err: fmt.Errorf("the log ends at entry %d, but entry %d was committed", l.last.Index, l.commit),
 			Fatal: true})
@@ -67,13 +70,13 @@ var errNoWAL = fail.As(fs.ErrNotExist, errors.New("no WAL files; if etcd runs wi
 
 func (l *log) close() {
 	for _, f := range l.files {
-		_ = f.Close() // it was only read
+		_ = f.Close() // the file was only read
 	}
 }
 
 type walFile struct {
 	name          string
-	number, first uint64 // first is the index of its first entry
+	number, first uint64 // the file's sequence number, and the index of its first entry
 }
 
 func listWAL(dir string, from uint64) (files []walFile, err error) {
@@ -83,6 +86,7 @@ func listWAL(dir string, from uint64) (files []walFile, err error) {
 		if _, err := fmt.Sscanf(name.Name(), "%016x-%016x.wal\n", &f.number, &f.first); err != nil {
 			continue
 		}
+
 		if f.first < from {
 			files = files[:0]
 		}
@@ -91,7 +95,8 @@ func listWAL(dir string, from uint64) (files []walFile, err error) {
 	return files, err
 }
 
-// interrupt notes that records are missing here. They can have replaced or followed the entries so far.
+// markGap records that WAL records are missing at the current read position. The missing records may have replaced or
+// followed the entries that were read so far.
 func (l *log) interrupt() { l.run, l.cutOff = len(l.entries), true }
 
 func (l *log) lose(d Damage) {
@@ -105,6 +110,7 @@ func (l *log) readFile(name string, isLast bool) error {
 		return err
 	}
 	l.files, l.written = append(l.files, file), info.ModTime()
+
 	end, hole := int64(0), int64(-1) // of the last good record, and the first damage before it
 	used, err := scanWAL(file, info.Size(), func(f frame, record *walpb.Record) {
 		if f.offset != end {
@@ -120,11 +126,14 @@ func (l *log) readFile(name string, isLast bool) error {
 	if err != nil {
 		return err
 	}
-	// etcd allocates the last file in its full size, unless it has cut off a torn record and kept a copy.
+
+	// etcd preallocates the last WAL file, so a file without trailing zeros was truncated. The exception is a file that
+	// etcd repaired itself, in which case it kept a ".broken" copy.
 	isCut := end == 0 || isLast && used == info.Size() && !exists(name+".broken")
 	if used > end || isCut {
 		l.interrupt()
 	}
+
 	switch {
 	case hole >= 0:
 		l.damage = append(l.damage, walDamage(file, hole, false))
@@ -136,7 +145,7 @@ func (l *log) readFile(name string, isLast bool) error {
 	return nil
 }
 
-// add takes a record. The types are those of etcd's package wal.
+// add decodes a WAL record and adds it to the log. etcd's wal package defines the record types.
 func (l *log) add(f frame, record *walpb.Record) error {
 	var (
 		ids      etcdserverpb.Metadata
@@ -147,6 +156,7 @@ func (l *log) add(f frame, record *walpb.Record) error {
 	is := func(kind int64, m proto.Message) bool {
 		return record.GetType() == kind && f.offset > 0 && unmarshalStrictly(record.Data, m) == nil
 	}
+
 	switch {
 	case record.GetType() == wal.CrcType && len(record.Data) == 0:
 	case is(wal.MetadataType, &ids) && ids.GetClusterID() != 0:
@@ -163,23 +173,28 @@ func (l *log) add(f frame, record *walpb.Record) error {
 	return nil
 }
 
-// append adds an entry. It replaces all entries from its index on: an earlier leader had written them, and they were never committed.
+// append adds an entry, and drops all entries with the same or a higher index. The dropped entries came from an earlier
+// leader and were never committed.
 func (l *log) append(f frame, loaded *raftpb.Entry) error {
 	e := entry{Position: Position{loaded.GetTerm(), loaded.GetIndex()}, frame: f, sum: crc32.Checksum(loaded.Data, castagnoli)}
 	isOldBlock := l.cutOff && e.Index <= l.commit
 	if e.Index == 0 || isOldBlock || loaded.GetType() > raftpb.EntryConfChange {
 		return errMalformed
 	}
+
 	l.entries = l.entries.upTo(e.Index - 1)
 	if n := len(l.entries); n > l.run && l.entries[n-1].Index == e.Index-1 {
 		e.previous = l.entries[n-1].Term
 	} else {
 		l.run = n
 	}
-	// The first members are added in term 1. A restore writes a snapshot after them.
+
+	// Term 1 holds the entries that add the initial members. A restored cluster also has these entries, but they are
+	// followed by a raft snapshot.
 	if e.previous == 1 && e.Term > 1 {
 		l.bootstrapped = l.entries[l.run].Index == 1 && !l.restored
 	}
+
 	l.entries, l.last, l.cutOff = append(l.entries, e), e.Position, false
 	return nil
 }
@@ -200,7 +215,7 @@ func (l *log) addSnapshot(at Position) {
 	}
 }
 
-// err returns the first damage with which etcd must not be started.
+// err returns the first damage that makes it unsafe to start etcd, or nil.
 func (l *log) err() error {
 	if err := firstFatal(l.damage); err != nil {
 		return fmt.Errorf("the raft log is damaged: %w", err)
@@ -208,8 +223,8 @@ func (l *log) err() error {
 	return nil
 }
 
-// LastEntry returns the position of the last entry in the log of a member that does not run, and when its last file was written. applied is the index up
-// to which its db has the entries. Nothing else is read or checked.
+// LastEntry returns the position of the last entry in a stopped member's raft log, and the modification time of the
+// last WAL file. applied is the raft index that the member's db has reached. Older WAL files and the db are not read.
 func LastEntry(walDir string, applied uint64) (Position, time.Time, error) {
 	l := readLog(walDir, applied)
 	defer l.close()

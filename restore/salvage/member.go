@@ -19,28 +19,28 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Member is what the data directory of a member contains.
+// Member describes the contents of a member's data directory.
 type Member struct {
 	Dir           string
-	datadir.Owner           // zero if the beginning of each WAL file is lost
-	Name          string    // "" if no db of the cluster names it
-	Written       time.Time // when the last file of the log was written, by the file system
+	datadir.Owner           // the member and cluster ids; zero if no WAL file has a readable header
+	Name          string    // empty if no db of the cluster contains the member's name
+	Written       time.Time // modification time of the last WAL file
 
-	Applied  Position // last entry that is in the db
-	Revision int64    // of the db; the log can have later ones
-	DBErr    error    // why the db cannot be used as it is; nil: it was checked
+	Applied  Position // last raft entry that was applied to the db
+	Revision int64    // the db's revision; the log may contain later writes
+	DBErr    error    // why the db cannot be used without repair; nil if it passed all checks
 
 	Last      Position // last entry of the log
 	Committed uint64   // index up to which the member knew entries to be committed
-	LogErr    error    // damage of the log; all other entries were read
+	LogErr    error    // damage in the log, or nil; the undamaged entries were still read
 
-	Damage []Damage // of all its files
+	Damage []Damage // the damage in all of the member's files
 
 	files  datadir.Files
 	lock   *os.File
 	log    *log
 	dbs    []*dbFile // snap/db first, then the *.snap.db files
-	forked bool      // its log contradicts the newest one
+	forked bool      // the member's log contradicts the newest log
 }
 
 // Err returns why etcd must not be started with the directory, or nil.
@@ -55,9 +55,10 @@ func openMember(dir, walDir string) (*Member, error) {
 			"specify the directory that contains member/ (unpack an archive first); if you have only a db file, place it at "+
 				"DIR/member/snap/db")
 	}
+
 	m := &Member{Dir: dir, files: files, dbs: []*dbFile{openDBFile(files.DB)}, log: new(log)}
 	if m.dbs[0].err == nil {
-		// etcd takes this lock when it starts. Other errors are of file systems without locks.
+		// etcd holds this lock while it runs. Ignore errors other than EWOULDBLOCK, which come from file systems without locks.
 		var err error
 		if m.lock, err = filelock.Share(files.DB); errors.Is(err, unix.EWOULDBLOCK) {
 			m.close()
@@ -65,9 +66,11 @@ func openMember(dir, walDir string) (*Member, error) {
 				"stop that etcd first; if it must keep running, save its data with: etcdha snapshot save --emergency FILE")
 		}
 	}
+
 	m.log = readLog(files.WAL, 0)
 	m.Owner, m.Written, m.LogErr = m.log.owner, m.log.written, m.log.err()
 	m.Last, m.Committed, m.Damage = m.log.last, m.log.commit, m.log.damage
+
 	m.openSnapDir(filepath.Dir(files.DB))
 	if err := m.checkAccess(files); err != nil {
 		m.close()
@@ -76,7 +79,7 @@ func openMember(dir, walDir string) (*Member, error) {
 	return m, nil
 }
 
-// checkAccess keeps a wrong path and a wrong user from looking like damage.
+// checkAccess returns an error for a wrong path or missing permissions, so that these mistakes are not reported as damage.
 func (m *Member) checkAccess(files datadir.Files) error {
 	dbErr := m.dbs[0].err
 	for _, err := range []error{dbErr, m.LogErr} {
@@ -85,6 +88,7 @@ func (m *Member) checkAccess(files datadir.Files) error {
 			return fail.WithHint(denied, "run it as root")
 		}
 	}
+
 	if len(m.dbs) == 1 && !exists(files.DB) && len(m.log.files) == 0 {
 		return fail.WithHint(fail.Usagef("%s is not an etcd data directory: it has no db, and there is no raft log in %s", m.Dir,
 			files.WAL),
@@ -94,7 +98,7 @@ func (m *Member) checkAccess(files datadir.Files) error {
 }
 
 func (m *Member) openSnapDir(dir string) {
-	names, _ := os.ReadDir(dir) // the db has the same error
+	names, _ := os.ReadDir(dir) // any error was already recorded when the db was opened
 	for _, entry := range slices.Backward(names) {
 		name := filepath.Join(dir, entry.Name())
 		if strings.HasSuffix(name, ".snap.db") {
@@ -110,7 +114,9 @@ func (m *Member) openSnapDir(dir string) {
 
 func (m *Member) close() {
 	m.log.close()
-	_ = m.lock.Close() // all were only read, and can be nil
+
+	// Ignore the errors: the files were only read, and may be nil.
+	_ = m.lock.Close()
 	for _, db := range m.dbs {
 		_ = db.file.Close()
 	}
@@ -121,7 +127,8 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// filesIn returns the files of a data directory, or of the directory "member" in it, which may have been moved.
+// filesIn returns the paths of the db and the WAL. dir is either a data directory or its "member" subdirectory, which
+// may have been moved elsewhere.
 func filesIn(dir string) datadir.Files {
 	moved := datadir.Files{DB: filepath.Join(dir, "snap", "db"), WAL: filepath.Join(dir, "wal")}
 	if !exists(filepath.Join(dir, "member")) && (exists(moved.WAL) || exists(moved.DB)) {
@@ -130,15 +137,17 @@ func filesIn(dir string) datadir.Files {
 	return datadir.In(dir)
 }
 
-// describeDB notes the state and the damage of the db with which etcd would start.
+// describeDB records in m the state and the damage of the db that etcd would start with.
 func (m *Member) describeDB() {
+	// If etcd was killed before it installed a db that the leader had sent, it would start with the sent db.
 	db := m.dbs[0]
-	for _, sent := range m.dbs[1:] { // etcd was killed before it had replaced its db
+	for _, sent := range m.dbs[1:] {
 		isBehind := len(db.trees) == 0 || db.trees[0].RaftIndex < m.log.snapshot
 		if db.err == nil && isBehind && filepath.Base(sent.name) == fmt.Sprintf("%016x.snap.db", m.log.snapshot) {
 			db = sent
 		}
 	}
+
 	d := Damage{File: db.name, Err: db.err, Fatal: true}
 	if len(db.trees) > 0 {
 		t := db.trees[0]
@@ -150,11 +159,14 @@ func (m *Member) describeDB() {
 			d.Err = t.err()
 		}
 	}
+
 	m.DBErr = d.Err
 	if m.DBErr == nil && m.Applied.Index > m.Last.Index {
 		m.Last = m.Applied
 	}
 	m.Committed = max(m.Committed, min(m.Applied.Index, m.Last.Index))
+
+	// Predict the message with which etcd would fail.
 	corrupt, _ := errors.AsType[*dbfile.CorruptError](db.err)
 	_, openErr := dbfile.Open(db, db.Size())
 	switch isBehind := m.Applied.Index < m.log.snapshot && m.log.snapshot <= m.log.commit; {
@@ -167,6 +179,7 @@ func (m *Member) describeDB() {
 		d.Err = cmp.Or(d.Err, fmt.Errorf("the db is out of date: it has applied the raft log only up to entry %d, "+
 			"but the member has a raft snapshot at entry %d", m.Applied.Index, m.log.snapshot))
 	}
+
 	if d.Err != nil {
 		m.Damage = slices.Insert(m.Damage, 0, d)
 	}

@@ -14,7 +14,7 @@ import (
 // set is a set of member ids.
 type set map[uint64]bool
 
-// members are the members of the cluster by a db.
+// members is the cluster's membership as recorded in a db.
 type members struct {
 	listed           map[uint64]dbfile.Member
 	voters, learners set
@@ -39,8 +39,8 @@ func membersOf(c *dbfile.Content) members {
 	return m
 }
 
-// memberSets returns the members by a db, and then those after each change in the log behind the entry at applied. It
-// leaves out what was replaced by a change that is known to be committed.
+// memberSets returns the memberships that may be in effect: the db's membership, and the membership after each change
+// that the db has not applied yet. It omits the memberships that a committed change has superseded.
 func (h *history) memberSets(now members, applied uint64) ([]members, error) {
 	all := []members{now}
 	for _, e := range h.empty.after(applied) {
@@ -52,12 +52,14 @@ func (h *history) memberSets(now members, applied uint64) ([]members, error) {
 		if entry.GetType() != raftpb.EntryConfChange || proto.Unmarshal(entry.Data, &change) != nil {
 			continue
 		}
+
 		now.voters, now.learners = maps.Clone(now.voters), maps.Clone(now.learners)
 		id := change.GetNodeId()
 		var added dbfile.Member
 		if json.Unmarshal(change.Context, &added) == nil && now.listed[id].ID == 0 {
 			now.listed[id] = added
 		}
+
 		switch change.GetType() {
 		case raftpb.ConfChangeAddNode: // also promotes a learner
 			now.voters[id] = true
@@ -67,11 +69,13 @@ func (h *history) memberSets(now members, applied uint64) ([]members, error) {
 			delete(now.voters, id)
 			delete(now.learners, id)
 		}
+
 		if entry.GetIndex() <= h.commit {
 			all = nil
 		}
 		all = append(all, now)
 	}
+
 	return all, nil
 }
 

@@ -10,15 +10,18 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A merge reads the records of a tree with the help of others. A record has the same bytes in every db of a cluster, so the others replace lost
-// pages, and outvote changed bytes.
+// A merge reads the records of one tree, and repairs them from other trees. A record has the same bytes in every db of
+// a cluster, so the other trees can replace lost pages and outvote corrupted bytes.
 type merge struct {
 	*tree
 	others []*tree
-	helped bool // one of them has a lost or a different record; otherwise their pages are not read
+
+	// needsVote reports whether another tree has a record that is lost or different in this tree. If it is false, the
+	// pages of the other trees are not read.
+	helped bool
 }
 
-// newMerge chooses the trees that have the same history as t.
+// newMerge returns a merge of t with all trees that have the same history.
 func newMerge(t *tree, all []*tree) *merge {
 	m := &merge{tree: t}
 	for _, other := range all {
@@ -27,22 +30,24 @@ func newMerge(t *tree, all []*tree) *merge {
 			m.others, m.helped = append(m.others, other), m.helped || differs
 		}
 	}
+
 	m.helped = m.helped || !slices.Equal(m.missing(), m.lost)
 	return m
 }
 
-// confirms reports whether another file has a record.
+// confirms reports whether another db file also contains the record.
 func (m *merge) confirms(r dbfile.Record) bool {
 	return slices.ContainsFunc(m.others, func(other *tree) bool { return other.file != m.file && other.digests.has(r) })
 }
 
-// addsNothing reports whether a check gives the same as without the other trees.
+// addsNothing reports whether the other trees would make no difference to the check of this tree.
 func (m *merge) addsNothing() bool {
 	canConfirm := m.alone.unverified > 0 && slices.ContainsFunc(m.others, func(other *tree) bool { return other.file != m.file })
 	return !m.helped && !canConfirm && !m.lacksBeginning()
 }
 
-// blindSpots returns the revisions for which another tree does not have exactly the records that this one should have.
+// unusableRevisions returns the revisions that the other tree cannot supply, because its records may differ from what
+// m's tree should contain.
 func (m *merge) blindSpots(other *tree) ranges {
 	blind := slices.Clone(other.alone.missing)
 	blind.add(other.last+1, noEnd)
@@ -64,8 +69,9 @@ func (m *merge) missing() ranges {
 	return missing
 }
 
-// lacksBeginning reports whether another tree has an older record that no compaction of this one can have removed. The root page then is one of
-// a subtree.
+// lacksBeginning reports whether the tree has lost its oldest records. The evidence is an older record in another tree
+// that no compaction can have removed. This happens if the root page of a subtree is mistaken for the root of the whole
+// tree.
 func (m *merge) lacksBeginning() bool {
 	return slices.ContainsFunc(m.others, func(other *tree) bool {
 		isOlder := other.first != 0 && other.first < m.first && !m.lost.has(other.first)
@@ -77,15 +83,16 @@ func (m *merge) lacksBeginning() bool {
 type mergedRecord struct {
 	dbfile.RawRecord
 	from      *tree
-	confirmed bool // by a checksum or by a second file
-	disputed  bool // another copy is as good, and differs
+	confirmed bool // a checksum or a second file confirms the record
+	disputed  bool // a different copy is equally credible
 }
 
-// records iterates over the records in order of revision. A record is valid until the next one.
+// records iterates over the records in order of revision. Each record is valid only until the next iteration.
 func (m *merge) records(ctx context.Context, h *history) iter.Seq[mergedRecord] {
 	if m.helped {
 		return m.votedRecords(ctx, h)
 	}
+
 	return func(yield func(mergedRecord) bool) {
 		for r, lost := range m.db.ReadableRecords(ctx) {
 			if lost == nil && !yield(mergedRecord{RawRecord: r, from: m.tree, confirmed: m.file.hasDigest || m.confirms(r.Record)}) {
@@ -95,6 +102,7 @@ func (m *merge) records(ctx context.Context, h *history) iter.Seq[mergedRecord] 
 	}
 }
 
+// votedRecords reads all trees in step, and yields the best copy of each record.
 func (m *merge) votedRecords(ctx context.Context, h *history) iter.Seq[mergedRecord] {
 	return func(yield func(mergedRecord) bool) {
 		var all, copies []*cursor
@@ -106,6 +114,7 @@ func (m *merge) votedRecords(ctx context.Context, h *history) iter.Seq[mergedRec
 			}
 			all = append(all, c)
 		}
+
 		belongs := func(c *cursor) bool { return c.tree == m.tree || m.lost.has(c.Main) && !c.blind.has(c.Main) }
 		for {
 			if copies = atLowest(copies[:0], all); len(copies) == 0 {
@@ -114,6 +123,7 @@ func (m *merge) votedRecords(ctx context.Context, h *history) iter.Seq[mergedRec
 			if slices.ContainsFunc(copies, belongs) && !yield(vote(copies, h)) {
 				return
 			}
+
 			for _, c := range copies {
 				c.advance()
 			}
@@ -121,7 +131,7 @@ func (m *merge) votedRecords(ctx context.Context, h *history) iter.Seq[mergedRec
 	}
 }
 
-// atLowest appends the cursors that are at the lowest revision.
+// atLowest appends the cursors with the lowest revision to its first argument, and returns the result.
 func atLowest(lowest, all []*cursor) []*cursor {
 	for _, c := range all {
 		switch {
@@ -135,14 +145,15 @@ func atLowest(lowest, all []*cursor) []*cursor {
 	return lowest
 }
 
-// vote chooses among the copies of a record. Each file has one vote, and a checksum outweighs all of them. In a tie, a copy that
-// looks damaged loses.
+// vote chooses among the copies of a record. Each file has one vote. A copy that a checksum protects outweighs all
+// other votes. In a tie, a copy that looks damaged loses.
 func vote(copies []*cursor, h *history) (best mergedRecord) {
 	checksum, most := len(copies), 0
 	for _, c := range copies {
 		if most > 0 && bytes.Equal(c.RawValue, best.RawValue) {
 			continue
 		}
+
 		votes := 0
 		if _, found := h.find(c.Record); found {
 			votes += checksum
@@ -159,6 +170,7 @@ func vote(copies []*cursor, h *history) (best mergedRecord) {
 				votes += checksum
 			}
 		}
+
 		rank := cmp.Compare(votes, most)
 		if rank == 0 {
 			rank = compareLooks(c.Record, best.Record)
@@ -169,15 +181,19 @@ func vote(copies []*cursor, h *history) (best mergedRecord) {
 			best.disputed = true
 		}
 	}
+
 	return best
 }
 
-// compareLooks returns 1 if only b looks damaged, -1 if only a does, and otherwise 0. Damage can also hide that a value is of Kubernetes,
-// so the other copy has to begin alike.
+// compareDamage returns 1 if only b looks damaged, -1 if only a looks damaged, and 0 otherwise.
+//
+// The two values must begin with the same bytes. If they do not, the seemingly intact copy may have lost the prefix
+// that marks a Kubernetes value, which would hide its damage.
 func compareLooks(a, b dbfile.Record) int {
 	beginsAlike := func(sound, damaged dbfile.Record) bool {
 		return bytes.HasPrefix(sound.Value, damaged.Value[:len(protobufMagic)])
 	}
+
 	switch isA, isB := looksDamaged(a), looksDamaged(b); {
 	case isB && !isA && beginsAlike(a, b):
 		return 1
@@ -187,10 +203,10 @@ func compareLooks(a, b dbfile.Record) int {
 	return 0
 }
 
-// A cursor is at one of the readable records of a tree, or at their end.
+// A cursor iterates over the readable records of a tree.
 type cursor struct {
 	dbfile.RawRecord
-	valid bool
+	valid bool // false after the last record
 	tree  *tree
 	blind ranges
 	next  func() (dbfile.RawRecord, error, bool)
