@@ -20,7 +20,8 @@ type base struct {
 func newBase(c *check, h *history) *base {
 	b := &base{check: c, revision: c.revision, index: c.RaftIndex, detached: c.wrongIndex}
 	if len(c.missing) > 0 {
-		b.revision, b.detached = min(b.revision, c.missing[0].First-1), true
+		b.revision = min(b.revision, c.missing[0].First-1)
+		b.detached = true
 	}
 	if b.revision < max(c.CompactRevision, 1) || !c.hasSettings() {
 		return nil
@@ -44,7 +45,9 @@ func (b *base) rewind(h *history) {
 	sameRules := h.ruleChanges.upTo(c.RaftIndex).lastIndex() <= a.index
 
 	if hasState && sameRules && h.covers(a.index, min(c.RaftIndex, h.last.Index)) && h.covers(a.index, a.index+uint64(b.revision-a.revision)) {
-		b.revision, b.index, b.detached = a.revision, a.index, false
+		b.revision = a.revision
+		b.index = a.index
+		b.detached = false
 	}
 }
 
@@ -76,11 +79,21 @@ func (b *base) isBetter(other *base) bool {
 // chooseBase sets p.base to the best base. It tries the intact trees, then the damaged trees, and finally an empty db.
 // It also sets p.fullest to the best tree for a partial result.
 func (p *Plan) choose(ctx context.Context) error {
-	p.base, p.fullest = nil, nil
-	all, h := p.trees(), p.history
-	isSound := func(t *tree) bool { return t.err() == nil }
-	sound := slices.DeleteFunc(slices.Clone(all), func(t *tree) bool { return !isSound(t) })
-	for _, t := range append(sound, slices.DeleteFunc(slices.Clone(all), isSound)...) {
+	p.base = nil
+	p.fullest = nil
+	all := p.trees()
+	h := p.history
+
+	var intact, damaged []*tree
+	for _, t := range all {
+		if t.err() == nil {
+			intact = append(intact, t)
+		} else {
+			damaged = append(damaged, t)
+		}
+	}
+
+	for _, t := range slices.Concat(intact, damaged) {
 		if p.base.reaches(max(h.last.Index, t.RaftIndex)) && p.base.isIntact() {
 			continue
 		}

@@ -64,7 +64,9 @@ func newBuilder(file string, size int64) (*builder, error) {
 
 func (b *builder) put(bucket backend.Bucket, key, value []byte) {
 	if b.err == nil && b.pending > commitBytes {
-		if b.pending, b.err = 0, b.tx.Commit(); b.err == nil {
+		b.pending = 0
+		b.err = b.tx.Commit()
+		if b.err == nil {
 			b.tx, b.err = b.db.Begin(true)
 		}
 	}
@@ -139,7 +141,8 @@ func (b *builder) close() error {
 
 // build writes the db to which the entries of the plan are applied.
 func (p *Plan) build(ctx context.Context, file string) error {
-	c, index := p.source(), p.history.last.Index
+	c := p.source()
+	index := p.history.last.Index
 	if p.partial == nil {
 		index = p.base.index
 		if c != nil && p.base.isIntact() && c.isWhatBoltOpens() {
@@ -171,7 +174,8 @@ func (p *Plan) build(ctx context.Context, file string) error {
 func (b *base) write(ctx context.Context, h *history, to *builder) error {
 	count := 0
 	for r := range b.check.patched(ctx, h) {
-		if count++; r.Main <= b.revision {
+		count++
+		if r.Main <= b.revision {
 			to.add(r)
 		}
 	}

@@ -140,9 +140,11 @@ func (c *checker) checkVersion(r dbfile.Record) {
 	fits := true
 	switch {
 	case r.Version == 1 && r.CreateRevision != r.Main:
-		before, fits = r.Main, false
+		before = r.Main
+		fits = false
 	case r.Main < c.FinishedCompact: // a compaction leaves one put for each key
-		before, fits = 0, before == 0 && !r.Tombstone
+		fits = before == 0 && !r.Tombstone
+		before = 0
 	case r.Main <= c.CompactRevision, len(gaps) > 0 && gaps[0].First <= r.Main: // the key's previous record may be compacted or lost
 	case r.Tombstone:
 		fits = exists

@@ -90,7 +90,8 @@ func (c *check) fitsLog() bool {
 func (c *checker) compareWithLog(ctx context.Context) error {
 	last, end := c.anchorsAround(noEnd)
 	isAhead := len(c.anchors) > 1 && last.index > end.index && last.revision == c.logged && !c.unlogged.has(last.revision+1)
-	if c.wrongIndex = isAhead || c.history.contradicts(c.applied()); c.wrongIndex {
+	c.wrongIndex = isAhead || c.history.contradicts(c.applied())
+	if c.wrongIndex {
 		c.note("the db does not match entry %d of the raft log", c.RaftIndex)
 	}
 	if isAhead {
@@ -143,7 +144,8 @@ func (c *checker) checkValues(ctx context.Context) error {
 		}
 
 		c.note("revision %d differs from the raft log", r.Main)
-		if searches++; searches > maxPatches {
+		searches++
+		if searches > maxPatches {
 			among = nil
 		}
 		similar, err := similarPuts(ctx, among, r.Record)
@@ -178,7 +180,9 @@ func similarPuts(ctx context.Context, among entries, r dbfile.Record) (similar [
 }
 
 func (p patch) apply(r dbfile.RawRecord) dbfile.RawRecord {
-	r.Key, r.Value, r.Lease = p.Key, p.Value, p.Lease
+	r.Key = p.Key
+	r.Value = p.Value
+	r.Lease = p.Lease
 	r.RawValue, _ = proto.Marshal(&mvccpb.KeyValue{ // marshaling bytes and numbers cannot fail
 		Key: r.Key, Value: r.Value, Lease: r.Lease, CreateRevision: r.CreateRevision, ModRevision: r.Main, Version: r.Version,
 	})
@@ -217,7 +221,8 @@ func (c *checker) checkEnd(ctx context.Context) error {
 	// Check only the entries after the last gap in the log. A missing entry could be the reason why a write was
 	// compacted or refused.
 	applied := h.after(since.index).upTo(c.RaftIndex)
-	applied = applied[sort.Search(len(applied), func(i int) bool { return h.covers(applied[i].Index, applied.lastIndex()) }):]
+	afterGap := sort.Search(len(applied), func(i int) bool { return h.covers(applied[i].Index, applied.lastIndex()) })
+	applied = applied[afterGap:]
 	if since.revision == c.CompactRevision && since.revision > 0 && applied.lastIndex() < c.RaftIndex {
 		return nil
 	}

@@ -58,8 +58,9 @@ func walDamage(file *os.File, offset int64, atEnd bool) Damage {
 	}
 
 	if atEnd && errors.Is(err, io.ErrUnexpectedEOF) {
-		d.Err, d.Fatal = errors.New("the last WAL record was only partly written; no acknowledged write is affected unless the disk "+
-			"lost synced data"), false
+		d.Err = errors.New("the last WAL record was only partly written; no acknowledged write is affected unless the disk " +
+			"lost synced data")
+		d.Fatal = false
 	}
 	return d
 }

@@ -102,11 +102,13 @@ func (p *Plan) judgeDoubts(ctx context.Context) (err error) {
 		return err
 	}
 
-	if p.OtherKeys = p.Verdict; len(p.doubts) == 0 {
+	p.OtherKeys = p.Verdict
+	if len(p.doubts) == 0 {
 		return context.Cause(ctx)
 	}
 
-	p.Verdict, p.Complete = Partial, false
+	p.Verdict = Partial
+	p.Complete = false
 	p.Doubtful = slices.Sorted(maps.Keys(p.doubts))
 	p.Doubtful = p.Doubtful[:min(len(p.Doubtful), maxNamed)]
 

@@ -54,7 +54,13 @@ func compareLogs(a, b *log) (overlap, fork bool) {
 		other := others[0]
 		if e.Term == other.Term && e.sum == other.sum {
 			overlap = true
-		} else if e.Term == other.Term && e.Term > 1 || e.Term != other.Term && e.committed && other.committed { // members write term 1 themselves
+			continue
+		}
+
+		// Entries of term 1 may differ, because each member writes them itself.
+		dataConflicts := e.Term == other.Term && e.Term > 1
+		commitsConflict := e.Term != other.Term && e.committed && other.committed
+		if dataConflicts || commitsConflict {
 			return true, true
 		}
 	}
@@ -83,7 +89,8 @@ func joinLogs(logs ...*log) *history {
 	for _, e := range all {
 		implied := e.Term == next.Term || e.Position == Position{next.previous, next.Index - 1}
 		if e.Index < next.Index && (implied || e.committed) {
-			h.entries, next = append(h.entries, e), e
+			h.entries = append(h.entries, e)
+			next = e
 		}
 		if e.committed && e.Position == next.Position {
 			h.commit = max(h.commit, e.Index)
@@ -96,7 +103,9 @@ func joinLogs(logs ...*log) *history {
 
 // buildIndex reads all requests once, and builds the lookup tables that are used to check a db.
 func (h *history) index(ctx context.Context) error {
-	h.puts, h.partialPuts, h.leases = make(map[uint64]loggedPut), make(map[string]bool), make(map[int64]leaseLife)
+	h.puts = make(map[uint64]loggedPut)
+	h.partialPuts = make(map[string]bool)
+	h.leases = make(map[int64]leaseLife)
 	h.expected = make(map[uint64]bool)
 
 	return h.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {

@@ -97,7 +97,10 @@ func listWAL(dir string, from uint64) (files []walFile, err error) {
 
 // markGap records that WAL records are missing at the current read position. The missing records may have replaced or
 // followed the entries that were read so far.
-func (l *log) interrupt() { l.run, l.cutOff = len(l.entries), true }
+func (l *log) interrupt() {
+	l.run = len(l.entries)
+	l.cutOff = true
+}
 
 func (l *log) lose(d Damage) {
 	l.damage = append(l.damage, d)
@@ -109,9 +112,11 @@ func (l *log) readFile(name string, isLast bool) error {
 	if err != nil {
 		return err
 	}
-	l.files, l.written = append(l.files, file), info.ModTime()
+	l.files = append(l.files, file)
+	l.written = info.ModTime()
 
-	end, hole := int64(0), int64(-1) // of the last good record, and the first damage before it
+	end := int64(0)   // offset after the last good record
+	hole := int64(-1) // offset of the first damage that is followed by a good record, or -1
 	used, err := scanWAL(file, info.Size(), func(f frame, record *walpb.Record) {
 		if f.offset != end {
 			l.interrupt()
@@ -195,7 +200,9 @@ func (l *log) append(f frame, loaded *raftpb.Entry) error {
 		l.bootstrapped = l.entries[l.run].Index == 1 && !l.restored
 	}
 
-	l.entries, l.last, l.cutOff = append(l.entries, e), e.Position, false
+	l.entries = append(l.entries, e)
+	l.last = e.Position
+	l.cutOff = false
 	return nil
 }
 
@@ -211,7 +218,8 @@ func (l *log) addSnapshot(at Position) {
 	l.snapshot = max(l.snapshot, at.Index)
 	if at.Compare(l.last) > 0 { // the leader has sent its db in place of entries
 		l.entries = l.entries.upTo(at.Index)
-		l.last, l.run = at, len(l.entries)
+		l.last = at
+		l.run = len(l.entries)
 	}
 }
 

@@ -60,7 +60,8 @@ func openMember(dir, walDir string) (*Member, error) {
 	if m.dbs[0].err == nil {
 		// etcd holds this lock while it runs. Ignore errors other than EWOULDBLOCK, which come from file systems without locks.
 		var err error
-		if m.lock, err = filelock.Share(files.DB); errors.Is(err, unix.EWOULDBLOCK) {
+		m.lock, err = filelock.Share(files.DB)
+		if errors.Is(err, unix.EWOULDBLOCK) {
 			m.close()
 			return nil, fail.WithHint(fail.Unsafef("%s is in use by a running etcd", dir),
 				"stop that etcd first; if it must keep running, save its data with: etcdha snapshot save --emergency FILE")
@@ -68,8 +69,12 @@ func openMember(dir, walDir string) (*Member, error) {
 	}
 
 	m.log = readLog(files.WAL, 0)
-	m.Owner, m.Written, m.LogErr = m.log.owner, m.log.written, m.log.err()
-	m.Last, m.Committed, m.Damage = m.log.last, m.log.commit, m.log.damage
+	m.Owner = m.log.owner
+	m.Written = m.log.written
+	m.LogErr = m.log.err()
+	m.Last = m.log.last
+	m.Committed = m.log.commit
+	m.Damage = m.log.damage
 
 	m.openSnapDir(filepath.Dir(files.DB))
 	if err := m.checkAccess(files); err != nil {
@@ -154,7 +159,8 @@ func (m *Member) describeDB() {
 		if t.alone.diverged > 0 || t.RaftIndex > m.Last.Index && m.LogErr == nil {
 			m.Damage = append(m.Damage, Damage{File: db.name, Err: errors.New("the db contains writes that are missing from the WAL")})
 		}
-		m.Applied, m.Revision = t.applied(), t.alone.revision
+		m.Applied = t.applied()
+		m.Revision = t.alone.revision
 		if d.Err == nil {
 			d.Err = t.err()
 		}

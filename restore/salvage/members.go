@@ -53,7 +53,8 @@ func (h *history) memberSets(now members, applied uint64) ([]members, error) {
 			continue
 		}
 
-		now.voters, now.learners = maps.Clone(now.voters), maps.Clone(now.learners)
+		now.voters = maps.Clone(now.voters)
+		now.learners = maps.Clone(now.learners)
 		id := change.GetNodeId()
 		var added dbfile.Member
 		if json.Unmarshal(change.Context, &added) == nil && now.listed[id].ID == 0 {

@@ -27,7 +27,8 @@ func newMerge(t *tree, all []*tree) *merge {
 	for _, other := range all {
 		if other != t && t.file.isRelated(other.file) {
 			_, differs := t.digests.compare(other.digests)
-			m.others, m.helped = append(m.others, other), m.helped || differs
+			m.others = append(m.others, other)
+			m.helped = m.helped || differs
 		}
 	}
 
@@ -117,7 +118,8 @@ func (m *merge) votedRecords(ctx context.Context, h *history) iter.Seq[mergedRec
 
 		belongs := func(c *cursor) bool { return c.tree == m.tree || m.lost.has(c.Main) && !c.blind.has(c.Main) }
 		for {
-			if copies = atLowest(copies[:0], all); len(copies) == 0 {
+			copies = atLowest(copies[:0], all)
+			if len(copies) == 0 {
 				return
 			}
 			if slices.ContainsFunc(copies, belongs) && !yield(vote(copies, h)) {
@@ -148,7 +150,8 @@ func atLowest(lowest, all []*cursor) []*cursor {
 // vote chooses among the copies of a record. Each file has one vote. A copy that a checksum protects outweighs all
 // other votes. In a tie, a copy that looks damaged loses.
 func vote(copies []*cursor, h *history) (best mergedRecord) {
-	checksum, most := len(copies), 0
+	checksum := len(copies)
+	most := 0
 	for _, c := range copies {
 		if most > 0 && bytes.Equal(c.RawValue, best.RawValue) {
 			continue
@@ -176,7 +179,8 @@ func vote(copies []*cursor, h *history) (best mergedRecord) {
 			rank = compareLooks(c.Record, best.Record)
 		}
 		if rank > 0 {
-			most, best = votes, mergedRecord{RawRecord: c.RawRecord, from: c.tree, confirmed: votes > 1}
+			most = votes
+			best = mergedRecord{RawRecord: c.RawRecord, from: c.tree, confirmed: votes > 1}
 		} else if rank == 0 {
 			best.disputed = true
 		}
@@ -194,7 +198,9 @@ func compareLooks(a, b dbfile.Record) int {
 		return bytes.HasPrefix(sound.Value, damaged.Value[:len(protobufMagic)])
 	}
 
-	switch isA, isB := looksDamaged(a), looksDamaged(b); {
+	isA := looksDamaged(a)
+	isB := looksDamaged(b)
+	switch {
 	case isB && !isA && beginsAlike(a, b):
 		return 1
 	case isA && !isB && beginsAlike(b, a):
@@ -223,7 +229,8 @@ func newCursor(ctx context.Context, t *tree) *cursor {
 func (c *cursor) advance() {
 	for {
 		var lost error
-		if c.RawRecord, lost, c.valid = c.next(); lost == nil {
+		c.RawRecord, lost, c.valid = c.next()
+		if lost == nil {
 			return
 		}
 	}
