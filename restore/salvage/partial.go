@@ -12,27 +12,27 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// maxNamed limits the keys that a plan names.
+// maxNamed is the maximum number of keys in [Plan.Guessed] and in [Plan.Doubtful].
 const maxNamed = 10_000
 
-// partial is the best guess at the newest value of each key, if revisions are missing. It has no history. The sources are a tree, loose pages of
-// all dbs for the revisions that the tree lacks, and the log.
+// partial is a best guess at the newest value of each key, without history. It is used if revisions are missing. Its
+// sources are a tree and the raft log. For the revisions that the tree lacks, it also scans the raw pages of all dbs.
 type partial struct {
-	check   *check // nil if no tree is left
+	check   *check // nil if no tree is readable
 	history *history
 	files   []*dbFile
 
 	missing  ranges
-	revision int64  // of the newest record
-	index    uint64 // of the last entry that the tree has applied
+	revision int64  // revision of the newest record
+	index    uint64 // raft index of the last entry that was applied to the tree
 	newest   newestRecords
 	edits    map[string]edit
-	deleted  []write         // ranges that were deleted after index
-	guessed  map[string]bool // keys
-	doubts   doubts          // these keys are left out
+	deleted  []write         // range deletions in the log that the tree does not include yet
+	guessed  map[string]bool // keys whose recovered state is uncertain
+	doubts   doubts          // keys that are omitted because their values look damaged
 }
 
-// An edit is the last write to a key in the log, if that is newer than its records.
+// An edit is the last logged write to a key. It is kept only if it is newer than all of the key's records.
 type edit struct {
 	index   uint64
 	expects int64
@@ -45,6 +45,7 @@ func newPartial(ctx context.Context, c *check, h *history, files []*dbFile) (*pa
 		check: c, history: h, files: files, missing: ranges{{1, noEnd}},
 		newest: newestRecords{dbfile.NewKeyMap()}, edits: make(map[string]edit), guessed: make(map[string]bool),
 	}
+
 	if c != nil {
 		p.missing, p.index = slices.Clone(c.missing), c.RaftIndex
 		p.missing.add(c.revision+1, noEnd)
@@ -53,9 +54,12 @@ func newPartial(ctx context.Context, c *check, h *history, files []*dbFile) (*pa
 			p.revision = r.Main
 		}
 	}
+
 	for r := range p.loose(ctx) {
 		p.addLoose(r.Record)
 	}
+
+	// Add the logged writes that are newer than the records.
 	err := h.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
 		for _, w := range writesOf(r) {
 			p.addWrite(e.Index, w)
@@ -67,16 +71,19 @@ func newPartial(ctx context.Context, c *check, h *history, files []*dbFile) (*pa
 			p.name(key)
 		}
 	}
+
+	// A damaged value matters only if nothing has replaced or deleted it.
 	p.doubts = c.doubtsAt(ctx, h, noEnd)
 	maps.DeleteFunc(p.doubts, func(key string, d doubt) bool {
 		revision, _ := p.newest.get([]byte(key))
 		_, edited := p.edits[key]
 		return edited || revision != d.revision || p.isDeleted(key, d.lease)
 	})
+
 	return p, cmp.Or(err, context.Cause(ctx))
 }
 
-// loose iterates over the records in all pages, whether or not a tree leads to them.
+// scanPages iterates over the records in all pages of the files, including pages that no tree references.
 func (p *partial) loose(ctx context.Context) iter.Seq[dbfile.RawRecord] {
 	return func(yield func(dbfile.RawRecord) bool) {
 		for _, f := range p.files {
@@ -94,17 +101,22 @@ func (p *partial) addLoose(r dbfile.Record) {
 	if r.Main <= known {
 		return
 	}
-	if p.missing.has(r.Main) && looksDamaged(r) { // another page can have a sound copy
+	if p.missing.has(r.Main) && looksDamaged(r) { // skip this copy; another page may have an intact copy
 		p.name(string(r.Key))
 		return
 	}
-	if !p.missing.has(r.Main) { // the tree would have it, so the key was deleted or written again
+
+	// The tree is intact at this revision but lacks the record, so the key was later deleted or overwritten.
+	if !p.missing.has(r.Main) {
 		r.Tombstone = true
 	}
 	p.newest.set(r)
-	if !r.Tombstone { // only a put repeats its revision, which proves it
+
+	// Trust only the revision of a put, which is stored in both the key and the value of the record.
+	if !r.Tombstone {
 		p.revision = max(p.revision, r.Main)
 	}
+
 	if existed || !r.Tombstone && !p.hasExpired(r.Lease) {
 		p.name(string(r.Key))
 	}
@@ -116,7 +128,8 @@ func (p *partial) name(key string) {
 	}
 }
 
-// addWrite decides whether a write is newer than what is known of its key. Of the writes that expect the same revision, only the first can succeed.
+// addWrite applies a logged write if it is newer than the known state of its key. If several writes expect the same
+// revision, only the first can have succeeded.
 func (p *partial) addWrite(index uint64, w write) {
 	key := string(w.key)
 	revision, exists := p.newest.get(w.key)
@@ -125,6 +138,7 @@ func (p *partial) addWrite(index uint64, w write) {
 	if edited {
 		revision, exists = last.expects+1, !last.deletes && !p.history.leases[last.lease].endedBefore(index)
 	}
+
 	mayBeRefused := p.check != nil && p.check.AuthEnabled
 	switch {
 	case w.expects > 0 && w.expects < revision, w.expects == 0 && exists:
@@ -146,17 +160,18 @@ func (p *partial) deleteRange(index uint64, w write) {
 			p.edits[key] = edit{index: index, expects: e.expects, deletes: true}
 		}
 	}
+
 	if index > p.index {
 		p.deleted = append(p.deleted, w)
 	}
 }
 
-// hasExpired reports whether the log has the end of a lease.
+// hasExpired reports whether the log contains the revocation of a lease.
 func (p *partial) hasExpired(lease int64) bool {
 	return lease != 0 && p.history.leases[lease].revoked != 0
 }
 
-// isDeleted reports whether the log deletes a key with its lease, or in a range.
+// isDeleted reports whether the log deletes a key by revoking its lease or by deleting a range.
 func (p *partial) isDeleted(key string, lease int64) bool {
 	return p.hasExpired(lease) || slices.ContainsFunc(p.deleted, func(w write) bool { return w.deletes(key) })
 }
@@ -164,7 +179,7 @@ func (p *partial) isDeleted(key string, lease int64) bool {
 // isEmpty reports whether nothing was found.
 func (p *partial) isEmpty() bool { return p.revision == 0 && len(p.edits) == 0 }
 
-// write gives the builder the newest record of each key. Edits get new revisions.
+// write adds the newest record of each key to b. Writes from the raft log get new revisions.
 func (p *partial) write(ctx context.Context, b *builder) error {
 	written := dbfile.NewKeyMap()
 	keep := func(r dbfile.RawRecord) bool {
@@ -180,10 +195,13 @@ func (p *partial) write(ctx context.Context, b *builder) error {
 		}
 		return b.err == nil
 	}
+
 	if p.check != nil {
 		p.check.patched(ctx, p.history)(keep)
 	}
 	p.loose(ctx)(func(r dbfile.RawRecord) bool { return looksDamaged(r.Record) || keep(r) })
+
+	// Append the puts that exist only in the raft log.
 	revision := max(p.revision, 1)
 	err := p.history.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
 		for _, w := range writesOf(r) {
@@ -194,6 +212,7 @@ func (p *partial) write(ctx context.Context, b *builder) error {
 			}
 		}
 	})
+
 	b.markCompacted()
 	return err
 }

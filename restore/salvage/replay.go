@@ -22,13 +22,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// minLeaseTTL is that of a member with the default election timeout, in seconds.
+// minLeaseTTL is the minimum lease TTL, in seconds, of an etcd member with the default election timeout.
 const minLeaseTTL = 2
 
-// etcdLog makes etcd's code panic where it would exit.
+// etcdLog is the logger for etcd's code. It discards all messages, and panics on a fatal error instead of exiting.
 var etcdLog = zap.NewNop().WithOptions(zap.WithFatalHook(zapcore.WriteThenPanic))
 
-// machine is the part of an etcd server that applies entries to its db. Nobody is the leader, so no lease expires.
+// machine is the part of an etcd server that applies raft entries to the db. It is never the leader, so no lease expires.
 type machine struct {
 	be      backend.Backend
 	kv      mvcc.WatchableKV
@@ -36,20 +36,23 @@ type machine struct {
 	auth    auth.AuthStore
 	alarms  *v3alarm.AlarmStore
 	applier apply.UberApplier
-	anyway  apply.UberApplier // ignores the alarms
+	anyway  apply.UberApplier // applies requests even while an alarm is active
 
-	compaction         int64 // the newest revision that an entry has compacted
-	refused, overQuota int   // see Result
+	compaction         int64 // the highest revision that a logged compaction has requested
+	refused, overQuota int   // see [Result.Refused] and [Result.OverQuota]
 }
 
-// openBackend opens a db that was checked.
+// openBackend opens a db with etcd's backend. The db must already have been checked.
 func openBackend(db string) backend.Backend {
 	cfg := backend.DefaultBackendConfig(etcdLog)
 	cfg.Path = db
-	cfg.Timeout = 10 * time.Second // for the lock of the file
-	cfg.BatchInterval = time.Hour  // of commits in another goroutine, where a panic because of a torn db would end the process
-	cfg.BatchLimit = 100           // writes in memory
-	cfg.UnsafeNoFsync = true       // it is a temporary copy
+	cfg.Timeout = 10 * time.Second // time to wait for the file lock
+
+	// Avoid periodic commits. They run in another goroutine, where a panic over an inconsistent db would crash the process.
+	cfg.BatchInterval = time.Hour
+
+	cfg.BatchLimit = 100     // maximum number of writes to keep in memory
+	cfg.UnsafeNoFsync = true // the db is a temporary copy
 	return backend.New(cfg)
 }
 
@@ -58,36 +61,40 @@ func openMachine(db string) (*machine, error) {
 	cluster := membership.NewCluster(etcdLog)
 	m.lessor = lease.NewLessor(etcdLog, m.be, cluster, lease.LessorConfig{MinLeaseTTL: minLeaseTTL})
 	m.kv = mvcc.New(etcdLog, m.be, m.lessor, mvcc.StoreConfig{})
+
 	tokens, err := auth.NewTokenProvider(etcdLog, "", nil, 0)
 	if err != nil {
 		return nil, errors.Join(err, m.close())
 	}
 	m.auth = auth.NewAuthStore(etcdLog, schema.NewAuthBackend(etcdLog, m.be), tokens, 0)
+
 	m.alarms, err = v3alarm.NewAlarmStore(etcdLog, schema.NewAlarmBackend(etcdLog, m.be))
 	if err != nil {
 		return nil, errors.Join(err, m.close())
 	}
+
 	options := apply.ApplierOptions{
 		Logger: etcdLog, KV: m.kv, AlarmStore: m.alarms, AuthStore: m.auth, Lessor: m.lessor, Cluster: cluster, RaftStatus: offline{},
 		ConsistentIndex: cindex.NewConsistentIndex(m.be), TxnModeWriteWithSharedBuffer: true, Backend: m.be,
-		QuotaBackendBytesCfg: -1, // what was over the quota is in the log as an alarm
+		QuotaBackendBytesCfg: -1, // no quota: if the cluster exceeded its quota, the log contains the alarm
 	}
 	m.applier = apply.NewUberApplier(options)
 	options.AlarmStore = new(v3alarm.AlarmStore)
 	m.anyway = apply.NewUberApplier(options)
+
 	return m, nil
 }
 
 func (m *machine) close() error {
 	if m.auth != nil {
-		_ = m.auth.Close() // closes its tokens only
+		_ = m.auth.Close() // only stops the token provider
 	}
 	err := m.kv.Close()
 	m.lessor.Stop()
 	return errors.Join(err, m.be.Close())
 }
 
-// offline is the state of raft that the headers of responses have. Nobody reads them.
+// offline is a stub for the raft status. etcd needs it only for response headers, which a salvage ignores.
 type offline struct{}
 
 func (offline) MemberID() types.ID     { return 0 }
@@ -104,6 +111,7 @@ func (m *machine) apply(request *etcdserverpb.InternalRaftRequest) {
 	if proto.Size(request) == 0 || !changesData(request) {
 		return
 	}
+
 	wrapped := &apply.InternalRaftRequestWrapper{InternalRaftRequest: request, SkipRangeExecution: true}
 	result := m.applier.Apply(wrapped, membership.ApplyBoth)
 	if result != nil && errors.Is(result.Err, servererrors.ErrNoSpace) && putsOnlyNested(request.Txn) {
@@ -111,23 +119,28 @@ func (m *machine) apply(request *etcdserverpb.InternalRaftRequest) {
 			m.overQuota++
 		}
 	}
-	alarmed := len(m.alarms.Get(etcdserverpb.AlarmType_NONE)) > 0 // before 3.5.36, etcd then asked for no permission
+
+	// Count the denied requests that an older etcd may have accepted. Before 3.5.36, etcd did not check permissions
+	// during an alarm.
+	alarmed := len(m.alarms.Get(etcdserverpb.AlarmType_NONE)) > 0
 	if result != nil && errors.Is(result.Err, auth.ErrPermissionDenied) && (alarmed || lessChecked(request.Txn)) {
 		m.refused++
 	}
 }
 
-// putsOnlyNested reports whether a transaction has puts only in nested transactions. Before 3.5.33, 3.6.14 and 3.7.1, etcd
-// accepted it although a NOSPACE alarm was on. A log does not tell the version. Later ones rarely log such a transaction under the
-// alarm, and a client that gets their error cannot know whether something was written.
+// putsOnlyNested reports whether all puts of a transaction are in nested transactions.
+//
+// Before 3.5.33, 3.6.14 and 3.7.1, etcd accepted such a transaction despite a NOSPACE alarm. The log does not record
+// the etcd version, so a salvage always accepts it. Newer versions rarely log such a transaction during the alarm, and
+// their error does not promise the client that nothing was written.
 func putsOnlyNested(txn *etcdserverpb.TxnRequest) bool {
 	return txn != nil && !slices.ContainsFunc(slices.Concat(txn.GetSuccess(), txn.GetFailure()), func(op *etcdserverpb.RequestOp) bool {
 		return op.GetRequestPut() != nil
 	})
 }
 
-// lessChecked reports whether a transaction has requests for which etcd before 3.5.30 and 3.6.11 did not ask for every
-// permission: nested transactions, and puts with a lease or the previous value.
+// hadLaxAuth reports whether etcd before 3.5.30 and 3.6.11 skipped some permission checks for a transaction. This
+// affected nested transactions, and puts that use a lease or return the previous value.
 func lessChecked(txn *etcdserverpb.TxnRequest) bool {
 	return slices.ContainsFunc(slices.Concat(txn.GetSuccess(), txn.GetFailure()), func(op *etcdserverpb.RequestOp) bool {
 		put := op.GetRequestPut()
@@ -135,19 +148,21 @@ func lessChecked(txn *etcdserverpb.TxnRequest) bool {
 	})
 }
 
-// changesData reports whether a request changes something that a snapshot keeps. The cluster version, the attributes of
-// members and a downgrade belong to the old cluster. A compaction is left to the member that starts with the result.
+// changesData reports whether a request changes data that the salvaged snapshot keeps. The cluster version, member
+// attributes and downgrades are excluded, because they concern only the old cluster. Compactions are excluded, because
+// the restored member runs them when it starts.
 func changesData(r *etcdserverpb.InternalRaftRequest) bool {
 	return r.Compaction == nil && r.ClusterVersionSet == nil && r.ClusterMemberAttrSet == nil && r.DowngradeInfoSet == nil && r.DowngradeVersionTest == nil &&
 		r.Range == nil && r.Authenticate == nil && r.AuthStatus == nil && r.AuthUserGet == nil && r.AuthRoleGet == nil && r.AuthUserList == nil && r.AuthRoleList == nil
 }
 
-// finish makes a db that of a member that has applied everything up to last.
+// finish sets the db's consistent index to last, and schedules the compaction if it is new.
 func finish(tx backend.BatchTx, last Position, compaction int64) {
 	tx.LockOutsideApply()
 	if scheduled, _ := mvcc.UnsafeReadScheduledCompact(tx); compaction > scheduled {
 		mvcc.UnsafeSetScheduledCompact(tx, compaction)
 	}
 	tx.Unlock()
+
 	cindex.UpdateConsistentIndexForce(tx, last.Index, last.Term)
 }

@@ -14,13 +14,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// request returns the request in an entry. It is empty for entries of raft itself, and for those of the store of etcd 2.
+// request returns the client request in an entry. The request is empty for raft's own entries and for entries of etcd's v2 store.
 func (e entry) request() (*etcdserverpb.InternalRaftRequest, error) {
 	request := new(etcdserverpb.InternalRaftRequest)
 	loaded, err := e.load()
 	if err != nil || loaded.GetType() != raftpb.EntryNormal || isOldStore(loaded.Data) {
 		return request, err
 	}
+
 	if err := proto.Unmarshal(loaded.Data, request); err != nil {
 		return nil, fmt.Errorf("read entry %d: %w", e.Index, err)
 	}
@@ -39,16 +40,17 @@ func (s entries) forEachRequest(ctx context.Context, fn func(entry, *etcdserverp
 	return nil
 }
 
-// A write is a put or a deletion that a request asks for. A log does not say whether it was carried out.
+// A write is a put or a deletion in a logged request. The log does not record whether the write succeeded.
 type write struct {
-	key, end []byte                   // end is that of a deleted range
+	key, end []byte                   // end is set only for the deletion of a range
 	put      *etcdserverpb.PutRequest // nil for a deletion
 
-	// expects is the modification revision that the key must have, which is how Kubernetes writes; 0 if it must not exist.
+	// expects is the write's condition: the modification revision that the key must have, or 0 if the key must not
+	// exist. Kubernetes uses this kind of condition. The constants below represent all other cases.
 	expects int64
 }
 
-// Other values of write.expects.
+// Special values of write.expects.
 const (
 	unconditional  = -1
 	otherCondition = -2
@@ -65,6 +67,7 @@ func appendWrites(all []write, put *etcdserverpb.PutRequest, deletion *etcdserve
 	if deletion != nil {
 		all = append(all, write{key: deletion.Key, end: deletion.RangeEnd, expects: unconditional})
 	}
+
 	ops := slices.Concat(txn.GetSuccess(), txn.GetFailure())
 	for i, op := range ops {
 		for _, w := range appendWrites(nil, op.GetRequestPut(), op.GetRequestDeleteRange(), op.GetRequestTxn()) {
@@ -78,7 +81,8 @@ func appendWrites(all []write, put *etcdserverpb.PutRequest, deletion *etcdserve
 	return all
 }
 
-// canFail returns a function that reports whether an operation can fail the transaction of own, for a reason that own does not show.
+// canFail returns a predicate that reports whether an operation could make the whole transaction fail. If so, the
+// outcome of the target operation cannot be predicted from the target alone.
 func canFail(own *etcdserverpb.RequestOp) func(*etcdserverpb.RequestOp) bool {
 	return func(op *etcdserverpb.RequestOp) bool {
 		put := op.GetRequestPut()
@@ -91,6 +95,7 @@ func expectation(compares []*etcdserverpb.Compare, key []byte) int64 {
 	if len(compares) == 0 {
 		return unconditional
 	}
+
 	c := compares[0]
 	onlyOwnKey := len(compares) == 1 && bytes.Equal(c.GetKey(), key) && len(c.GetRangeEnd()) == 0
 	if onlyOwnKey && c.GetTarget() == etcdserverpb.Compare_MOD && c.GetResult() == etcdserverpb.Compare_EQUAL && c.GetModRevision() >= 0 {
@@ -99,7 +104,7 @@ func expectation(compares []*etcdserverpb.Compare, key []byte) int64 {
 	return otherCondition
 }
 
-// isPartial reports whether a put keeps the value or the lease of its key.
+// isPartial reports whether a put keeps the key's existing value or lease.
 func isPartial(put *etcdserverpb.PutRequest) bool {
 	return put.GetIgnoreValue() || put.GetIgnoreLease()
 }
@@ -107,10 +112,10 @@ func isPartial(put *etcdserverpb.PutRequest) bool {
 // deletes reports whether a key is in the range of a deletion.
 func (w write) deletes(key string) bool { return inRange(key, string(w.key), string(w.end)) }
 
-// inRange reports whether a key is in a range of etcd's API, where a zero byte means that it has no end.
+// inRange reports whether key is in the range [first, end). As in etcd's API, an end of "\x00" means no upper bound.
 func inRange(key, first, end string) bool { return key >= first && (key < end || end == "\x00") }
 
-// changesRules reports whether a request can change which later ones are refused: it changes users, roles or alarms.
+// changesRules reports whether a request changes users, roles or alarms, which determine whether etcd refuses later requests.
 func changesRules(r *etcdserverpb.InternalRaftRequest) bool {
 	return slices.Contains([]bool{
 		r.Alarm.GetAction() != etcdserverpb.AlarmRequest_GET, r.AuthEnable != nil, r.AuthDisable != nil,
@@ -121,13 +126,15 @@ func changesRules(r *etcdserverpb.InternalRaftRequest) bool {
 
 var digestSeed = maphash.MakeSeed()
 
-// putDigest is equal for a put and its record.
+// putDigest hashes the fields that a put request and its db record have in common.
 func putDigest(key, value []byte, lease int64) uint64 {
 	return maphash.Comparable(digestSeed, [...]uint64{maphash.Bytes(digestSeed, key), maphash.Bytes(digestSeed, value), uint64(lease)})
 }
 
-// isOldStore reports whether a request is for the store of etcd 2, in which members before 3.6 also keep their
-// attributes. Such a request has field 2: by itself it is the method, and inside of a newer request it is the old one.
+// isV2Request reports whether an encoded request is for etcd's v2 store, where members before 3.6 also keep their attributes.
+//
+// Only such requests have protobuf field 2. In a plain v2 request, the field is the method. In an InternalRaftRequest,
+// it is the wrapped v2 request.
 func isOldStore(data []byte) bool {
 	for len(data) > 0 {
 		number, kind, n := protowire.ConsumeTag(data)
@@ -137,6 +144,7 @@ func isOldStore(data []byte) bool {
 		if number == 2 {
 			return true
 		}
+
 		value := protowire.ConsumeFieldValue(number, kind, data[n:])
 		if value < 0 {
 			return false

@@ -13,10 +13,10 @@ import (
 // Revisions is a range of main revisions, including both ends.
 type Revisions struct{ First, Last int64 }
 
-// noEnd is the last revision of a range whose end is not known.
+// noEnd is the upper bound of a revision range whose end is unknown.
 const noEnd = math.MaxInt64
 
-// ranges is a set of revisions. Its ranges are in order, and do not touch.
+// ranges is a set of revisions. The ranges are sorted, and neither overlap nor touch.
 type ranges []Revisions
 
 // from returns the ranges that end at a revision or later.
@@ -33,6 +33,7 @@ func (s *ranges) add(first, last int64) {
 	if first > last {
 		return
 	}
+
 	all := *s
 	begin := len(all) - len(all.from(first-1))
 	end := begin
@@ -54,7 +55,7 @@ func (s ranges) intersect(other ranges) (both ranges) {
 	return both
 }
 
-// newestRecords has the revision of the newest record of each key, and whether that is a deletion.
+// newestRecords stores the revision of each key's newest record, and whether that record is a deletion.
 type newestRecords struct{ keys *dbfile.KeyMap }
 
 func (n newestRecords) set(r dbfile.Record) {
@@ -65,13 +66,13 @@ func (n newestRecords) set(r dbfile.Record) {
 	n.keys.Set(r.Key, packed)
 }
 
-// get returns revision 0 for a key without a record.
+// get returns the revision of a key's newest record, or 0 if the key has no record. exists is false for a deleted or unknown key.
 func (n newestRecords) get(key []byte) (revision int64, exists bool) {
 	packed, _ := n.keys.Get(key)
 	return int64(packed >> 1), packed&1 != 0
 }
 
-// digests has a digest of each record, in order.
+// digests holds a digest of each record of a db, sorted by revision.
 type digests []recordDigest
 
 type recordDigest struct {
@@ -83,7 +84,7 @@ func digestOf(r dbfile.RawRecord) recordDigest {
 	return recordDigest{r.Main, uint32(r.Sub), crc32.Checksum(r.RawValue, castagnoli)}
 }
 
-// compare orders by revision.
+// compare orders digests by revision.
 func (a recordDigest) compare(b recordDigest) int {
 	return cmp.Or(cmp.Compare(a.revision, b.revision), cmp.Compare(a.sub, b.sub))
 }
@@ -93,10 +94,12 @@ func (d digests) has(r dbfile.Record) bool {
 	return found
 }
 
-// compare reports whether two dbs agree on most of the newest records that both have, and whether they differ in any. Ids prove nothing: a
-// restored cluster can have the old ones.
+// compare compares the revisions that two dbs have in common. related reports whether most of the newest common records
+// match. differs reports whether any common record does not match.
+//
+// Cluster ids cannot prove that dbs are related, because a restored cluster may reuse the old ids.
 func (d digests) compare(other digests) (related, differs bool) {
-	const memory = 2 // outweighs one damaged record
+	const memory = 2 // large enough to outweigh a single damaged record
 	score := 0
 	for _, own := range d {
 		for len(other) > 0 && other[0].compare(own) < 0 {
@@ -110,5 +113,6 @@ func (d digests) compare(other digests) (related, differs bool) {
 			score, differs = max(score-1, -memory), true
 		}
 	}
+
 	return score > 0, differs
 }

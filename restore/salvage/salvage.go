@@ -1,12 +1,16 @@
-// Package salvage recovers the data of an etcd cluster from the data directories of its members, after a power cut or when the quorum is lost
-// for good. It writes an ordinary snapshot, and a [Verdict] says how complete it is.
+// Package salvage recovers the data of an etcd cluster from the data directories of its members, after a power cut or
+// the permanent loss of quorum. It writes an ordinary snapshot, and a [Verdict] says how complete the snapshot is.
 //
-// The logs of all members are joined into one. Each state of each db is checked against it, and repaired from the other dbs. The state from which
-// the log leads furthest is the base, and etcd's own code applies the entries after it. That includes entries which no member knew to be committed:
-// clients may have been told that they were written, and --force-new-cluster drops them. Without any base, the newest value of each key is collected
-// from the pages that are left.
+// The raft logs of all members are merged into one log. Each committed state of each db is checked against that log,
+// and repaired from the other dbs. The state from which the log can be replayed furthest becomes the base. etcd's own
+// code then applies the later entries.
 //
-// It never writes to the directories, and it does not trust them: bbolt opens only a copy of a db that was checked, or a new one.
+// The replay includes entries that no member knew to be committed. Such writes may have been acknowledged to clients,
+// yet --force-new-cluster drops them. If no base exists, the newest value of each key is collected from the remaining
+// pages.
+//
+// The package never writes to the data directories, and does not trust their content. bbolt opens only a new db or the
+// copy of a checked db.
 package salvage
 
 import (
@@ -23,67 +27,76 @@ import (
 
 // Options are the options of [OpenWith].
 type Options struct {
-	Dirs   []string // data directories of members, or their directories "member"
-	WALDir string   // etcd's --wal-dir, for a single directory
+	Dirs   []string // the members' data directories, or their "member" subdirectories
+	WALDir string   // etcd's --wal-dir; use it only with a single data directory
 
-	// Snapshots are more sources, the most promising first. The sequence is read only as far as it can help, and a snapshot of another history
-	// is ignored. It gets the id of the cluster, or 0 if that is lost. It may be nil.
+	// Snapshots, if not nil, supplies snapshots as additional sources, the most promising first. Its argument is the
+	// cluster id, or 0 if the id is lost. The sequence is read only as long as more snapshots can help. Snapshots from
+	// a different history are ignored.
 	Snapshots func(cluster uint64) iter.Seq[Snapshot]
 
-	// AcceptPartial lets [Plan.Write] make a [Partial] result, and prefers it to an older exact result.
+	// AcceptPartial allows [Plan.Write] to write a [Partial] result. A partial result is then preferred over an older
+	// exact result.
 	AcceptPartial bool
 }
 
-// A Snapshot is a plain db, with or without its digest. It has to stay readable until the plan is closed.
+// A Snapshot is an uncompressed, unencrypted db, with or without its digest. It must stay readable until the plan is closed.
 type Snapshot struct {
 	Name string
 	Data io.ReaderAt
-	Size int64 // bytes
+	Size int64 // in bytes
 }
 
-// Plan is the best that can be recovered from some members. Close it after use.
+// Plan describes the best result that can be recovered from the given data directories. Close it after use.
 type Plan struct {
-	Members []*Member       // the latest logs first
-	Cluster []dbfile.Member // all members at the end of the log, with or without a directory here
-	// Voters is the number of voters of the cluster, and Survivors how many of them have a log here whose end is intact.
+	Members []*Member       // sorted by the end of their logs, newest first
+	Cluster []dbfile.Member // the membership at the end of the log, including members whose directory was not given
+
+	// Voters is the number of voters in the cluster. Survivors is the number of voters whose log was given and has an intact end.
 	Voters, Survivors int
-	// Strangers are members that the log does not know. They were removed, or the log is of a member that was started
-	// with --force-new-cluster.
+
+	// Strangers are the given members that are not part of the cluster according to the newest log. Either they were
+	// removed, or that log comes from a member that was started with --force-new-cluster.
 	Strangers []*Member
 
 	Verdict  Verdict
 	Complete bool     // the verdict is [Complete]
-	Sources  []string // what is used, for people
-	Ignored  []string // names of the snapshots that were read, and are not known to be of this history
+	Sources  []string // human-readable descriptions of the data that is used
+	Ignored  []string // names of the snapshots that were read, but could not be matched to this cluster's history
 
-	Revision int64    // of the result before the log is applied
-	Entries  int      // of the log that are applied; each adds at most one revision
-	Last     Position // last entry in the result; zero: not known
-	// LaterData means that a [Partial] result would have later writes than this exact one.
+	Revision int64    // the result's revision before the log is applied
+	Entries  int      // number of log entries to apply; each adds at most one revision
+	Last     Position // last raft entry in the result, or zero if unknown
+
+	// LaterData reports whether a [Partial] result would contain later writes than the planned exact result.
 	LaterData bool
 
-	// Unverified is the number of values of which only one db has a copy. A db has no checksums, so changed bytes in them can go unnoticed.
-	// Doubtful are the keys among them whose newest value is of Kubernetes, and is malformed or has lost a sector; at most 10,000.
-	// They make the verdict [Partial], and the snapshot does not have them. OtherKeys is the verdict apart from them.
+	// Unverified is the number of values that exist in only one db. A db has no checksums, so corruption of these
+	// values can go unnoticed.
 	Unverified int
-	Doubtful   []string
-	OtherKeys  Verdict
 
-	// These describe a [Partial] result, which can also lack writes after Revision.
+	// Doubtful lists up to 10,000 keys whose newest value is an unverified Kubernetes object that is malformed or has
+	// lost a sector. The snapshot omits these keys, and the verdict becomes [Partial].
+	Doubtful []string
+
+	// OtherKeys is the verdict for all keys that are not in Doubtful.
+	OtherKeys Verdict
+
+	// The next three fields describe a [Partial] result. Such a result may also lack writes after Revision.
 	Missing      []Revisions
-	Guessed      []string // keys that are known to be affected; at most 10,000
+	Guessed      []string // up to 10,000 keys that are known to be affected by the missing revisions
 	SettingsLost bool     // users, roles and alarms are lost, and authentication is off
 
 	acceptsPartial bool
 	history        *history
 	snapshots      []*dbFile
-	base           *base  // nil without an exact state
-	fullest        *check // see [Plan.choose]
+	base           *base  // nil if no exact state was found
+	fullest        *check // the best tree for a partial result, or nil
 	partial        *partial
 	doubts         doubts
 }
 
-// Open is [OpenWith] for some directories. It returns [Plan.Err] if they have no exact state.
+// Open calls [OpenWith] with default options. It returns [Plan.Err] if no exact state can be recovered from the directories.
 func Open(ctx context.Context, dirs ...string) (*Plan, error) {
 	p, err := OpenWith(ctx, Options{Dirs: dirs})
 	if err == nil && p.Err() != nil {
@@ -92,13 +105,16 @@ func Open(ctx context.Context, dirs ...string) (*Plan, error) {
 	return p, err
 }
 
-// OpenWith reads the data directories, and decides what can be recovered. It writes nothing. Damage is not an error, but a directory that is in use
-// or belongs to another cluster is. Until the plan is closed, no etcd can start with one of the dbs.
+// OpenWith reads the data directories and decides what can be recovered. It writes nothing.
+//
+// It returns an error if a directory is in use or belongs to another cluster, but not if files are damaged. The dbs
+// stay locked until the plan is closed, so etcd cannot start with them.
 func OpenWith(ctx context.Context, o Options) (*Plan, error) {
 	if len(o.Dirs) == 0 {
 		return nil, fail.WithHint(fail.Usagef("no data directory given"),
 			"specify the data directories of all remaining members, such as /var/lib/etcd")
 	}
+
 	p := &Plan{acceptsPartial: o.AcceptPartial}
 	err := p.readLogs(ctx, o)
 	if err == nil {
@@ -113,6 +129,7 @@ func OpenWith(ctx context.Context, o Options) (*Plan, error) {
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
+
 	return p, nil
 }
 
@@ -135,9 +152,12 @@ func (p *Plan) readLogs(ctx context.Context, o Options) error {
 			return err
 		}
 	}
+
 	slices.SortStableFunc(p.Members, func(a, b *Member) int {
 		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(b.dbs[0].Size(), a.dbs[0].Size()))
 	})
+
+	// Merge the newest log with all logs that agree with it.
 	logs := []*log{p.Members[0].log}
 	for _, m := range p.Members[1:] {
 		var overlap bool
@@ -146,10 +166,11 @@ func (p *Plan) readLogs(ctx context.Context, o Options) error {
 		}
 	}
 	p.history = joinLogs(logs...)
+
 	return p.history.index(ctx)
 }
 
-// checkOwner compares the ids of a member with those of the members so far.
+// checkOwner checks that m belongs to the same cluster as the members that were already read, and is not a duplicate.
 func (p *Plan) checkOwner(m *Member) error {
 	for _, other := range p.Members {
 		switch {
@@ -170,12 +191,15 @@ func (p *Plan) readDBs(ctx context.Context, o Options) error {
 			return err
 		}
 	}
+
 	p.distrustLog()
 	if err := p.choose(ctx); err != nil || o.Snapshots == nil {
 		return err
 	}
+
+	// Add snapshots until the result reaches the end of the log and has no damaged values.
 	isWhole := func() bool { return p.base.reaches(p.history.last.Index) }
-	if isWhole() && p.base.check == nil { // all of it has checksums
+	if isWhole() && p.base.check == nil { // all data comes from the WAL, which has checksums
 		return nil
 	}
 	for s := range o.Snapshots(p.Members[0].Cluster) {
@@ -189,6 +213,7 @@ func (p *Plan) readDBs(ctx context.Context, o Options) error {
 			return err
 		}
 	}
+
 	return nil
 }
 
@@ -197,11 +222,13 @@ func (p *Plan) addSnapshot(ctx context.Context, s Snapshot) error {
 	if err := f.read(ctx, p.history); err != nil {
 		return err
 	}
+
 	fitsLog := slices.ContainsFunc(f.trees, func(t *tree) bool { return t.alone.err == nil && t.alone.fitsLog() })
 	if !fitsLog && !slices.ContainsFunc(p.files(), func(db *dbFile) bool { return p.isOwn(db) && db.isRelated(f) }) {
 		p.Ignored = append(p.Ignored, s.Name)
 		return nil
 	}
+
 	p.snapshots = append(p.snapshots, f)
 	return p.choose(ctx)
 }

@@ -13,15 +13,18 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A subset has the keys on which some entries depend. etcd's code needs 500 bytes of memory for each key of a db, so the entries are applied to
-// a db with only these, and the changes are copied back.
+// A subset is the set of keys that a list of raft entries depends on. etcd's code needs 500 bytes of memory for each
+// key in a db. To save memory, the entries are applied to a db with only these keys, and the changes are copied back.
 type subset struct {
 	keys   map[string]bool
 	ranges map[[2]string]bool
-	leases map[int64]bool // a revocation deletes their keys, and a put needs permission for them
+
+	// leases are the leases that the entries use. All keys of these leases are needed: a revocation deletes the keys,
+	// and a put with a lease requires permission for the keys.
+	leases map[int64]bool
 }
 
-// maxRanges limits the comparisons for each record. With more ranges, all keys are taken.
+// maxRanges limits the number of key ranges that each record is compared with. A subset with more ranges includes all keys.
 const maxRanges = 64
 
 func subsetOf(ctx context.Context, entries entries) (*subset, error) {
@@ -34,6 +37,7 @@ func subsetOf(ctx context.Context, entries entries) (*subset, error) {
 			s.leases[w.put.GetLease()] = true
 		}
 	})
+
 	delete(s.leases, 0)
 	return s, err
 }
@@ -54,11 +58,13 @@ func (s *subset) addCompared(txn *etcdserverpb.TxnRequest) {
 	}
 }
 
-// takes reports whether a record belongs to the subset. Records have to come in order.
+// includes reports whether a record belongs to the subset. Records must be passed in order of revision.
 func (s *subset) takes(r dbfile.Record) bool {
-	if s.leases[r.Lease] { // a later record can take the key from the lease
+	// Include the key's later records too, because they may detach the key from the lease.
+	if s.leases[r.Lease] {
 		s.keys[string(r.Key)] = true
 	}
+
 	if s.keys[string(r.Key)] || len(s.ranges) > maxRanges {
 		return true
 	}
@@ -70,16 +76,18 @@ func (s *subset) takes(r dbfile.Record) bool {
 	return false
 }
 
-// extract writes a new db with the subset of another one, at the same revision.
+// extract writes a new db that contains only the subset of a source db, and has the same revision.
 func (s *subset) extract(ctx context.Context, from *dbfile.File, file string) error {
 	last, err := from.LastRevision(ctx)
 	if err != nil {
 		return err
 	}
+
 	b, err := newBuilder(file, 0)
 	if err != nil {
 		return err
 	}
+
 	for _, bucket := range schema.AllBuckets {
 		err = from.ForEach(ctx, bucket.String(), nil, func(key, value []byte) error {
 			if bucket.ID() == schema.Key.ID() {
@@ -94,10 +102,12 @@ func (s *subset) extract(ctx context.Context, from *dbfile.File, file string) er
 			break
 		}
 	}
+
 	return errors.Join(err, b.close())
 }
 
-// copyChanges copies the records after a revision, and replaces the other buckets that entries change.
+// copyChanges copies the result of a replay into the full db. It adds the records after the given revision, and
+// replaces the lease, alarm and auth buckets.
 func copyChanges(ctx context.Context, to backend.BatchTx, from *dbfile.File, after int64) error {
 	copyBucket := func(bucket backend.Bucket, first []byte) error {
 		return from.ForEach(ctx, bucket.String(), first, func(key, value []byte) error {
@@ -107,14 +117,17 @@ func copyChanges(ctx context.Context, to backend.BatchTx, from *dbfile.File, aft
 			return nil
 		})
 	}
+
 	for _, bucket := range []backend.Bucket{schema.Lease, schema.Alarm, schema.Auth, schema.AuthUsers, schema.AuthRoles} {
 		to.LockOutsideApply()
 		to.UnsafeDeleteBucket(bucket)
 		to.UnsafeCreateBucket(bucket)
 		to.Unlock()
+
 		if err := copyBucket(bucket, nil); err != nil {
 			return err
 		}
 	}
+
 	return copyBucket(schema.Key, revisionKey(after+1))
 }

@@ -21,34 +21,34 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A dbFile is the db of a member, a db that a leader has sent to it, or a snapshot.
+// A dbFile is a member's db, a db that the member received from the leader, or a snapshot.
 type dbFile struct {
 	name string
 	*io.SectionReader
 	file       *os.File // nil for a snapshot
 	isSnapshot bool
-	hasDigest  bool  // and it is right
-	err        error // why bbolt must not open it
+	hasDigest  bool  // the file ends with a correct digest
+	err        error // why bbolt must not open the file, or nil
 	trees      []*tree
 }
 
-// A tree is the state of a db after one commit. bbolt keeps the last two.
+// A tree is the state of a db after one commit. A bbolt file keeps the trees of its last two commits.
 type tree struct {
 	*dbfile.Content
 	file    *dbFile
 	db      *dbfile.File
 	members members
-	leases  map[int64]int64  // TTL in seconds, by id
-	damaged map[string]error // by the name of a bucket, except for the key bucket
+	leases  map[int64]int64  // TTL in seconds, by lease id
+	damaged map[string]error // read errors by bucket name, excluding the key bucket
 
-	first, last int64 // revisions of the readable records; 0: none
+	first, last int64 // revisions of the first and last readable record; 0 if no record is readable
 	digests     digests
-	lost        ranges // the revisions that unreadable pages can have had
-	lostErr     error  // of the first such page
-	alone       *check // without the help of other trees
+	lost        ranges // the revisions that unreadable pages may have contained
+	lostErr     error  // the error of the first unreadable page
+	alone       *check // the result of checking this tree without the other trees
 }
 
-// openRegular refuses a pipe or a device, which could block for ever.
+// openRegular opens a regular file. It refuses a pipe or a device, which could block forever.
 func openRegular(name string) (*os.File, fs.FileInfo, error) {
 	info, err := os.Stat(name)
 	if err != nil {
@@ -57,6 +57,7 @@ func openRegular(name string) (*os.File, fs.FileInfo, error) {
 	if !info.Mode().IsRegular() {
 		return nil, nil, errors.New("not a regular file")
 	}
+
 	f, err := os.Open(name)
 	return f, info, err
 }
@@ -74,12 +75,16 @@ func (f *dbFile) read(ctx context.Context, h *history) error {
 	if f.err != nil {
 		return nil
 	}
+
 	db, report, err := inspect(ctx, f, f.Size())
 	f.err, f.hasDigest = err, err == nil && db.Digest(ctx) == nil
+
 	for _, state := range dbfile.OpenDamaged(ctx, f, f.Size()) {
+		// The tree of the previous commit is not needed if the newest tree is intact.
 		if len(f.trees) > 0 && f.err == nil && f.trees[0].err() == nil && f.trees[0].beginsLike(ctx, state) {
 			break
 		}
+
 		t := &tree{file: f, db: state}
 		t.readBuckets(ctx)
 		t.findLostPages(ctx)
@@ -88,6 +93,7 @@ func (f *dbFile) read(ctx context.Context, h *history) error {
 		}
 		f.trees = append(f.trees, t)
 	}
+
 	if f.err == nil && report.RaftIndex == 0 && (report.Records > 0 || len(f.trees) > 0) {
 		f.err = errors.New("the db does not record its last applied raft entry")
 	}
@@ -116,7 +122,7 @@ func inspect(ctx context.Context, r io.ReaderAt, size int64) (*dbfile.File, *dbf
 	return db, report, err
 }
 
-// etcdVersion matches the versions in a db. etcd does not start with a malformed one.
+// etcdVersion matches a valid storage version or cluster version in a db. etcd does not start if a version is malformed.
 var etcdVersion = regexp.MustCompile(`^(3\.\d+\.0)?$`)
 
 func (t *tree) readBuckets(ctx context.Context) {
@@ -126,28 +132,34 @@ func (t *tree) readBuckets(ctx context.Context) {
 			t.damaged[bucket.String()] = err
 		}
 	}
+
 	for _, bucket := range []backend.Bucket{schema.AuthUsers, schema.AuthRoles} {
 		note(bucket, t.db.ForEach(ctx, bucket.String(), nil, func(_, _ []byte) error { return nil }))
 	}
-	for _, bucket := range []backend.Bucket{schema.Members, schema.MembersRemoved} { // etcd panics at a key that is not an id
+
+	// etcd panics if a key in these buckets is not a member id.
+	for _, bucket := range []backend.Bucket{schema.Members, schema.MembersRemoved} {
 		note(bucket, t.db.ForEach(ctx, bucket.String(), nil, func(key, _ []byte) error {
 			_, err := strconv.ParseUint(string(key), 16, 64)
 			return err
 		}))
 	}
+
 	t.leases = make(map[int64]int64)
 	note(schema.Lease, t.db.ForEachLease(ctx, func(l dbfile.Lease) error {
 		t.leases[l.ID] = l.TTL
 		return nil
 	}))
 	t.members = membersOf(t.Content)
+
 	if !etcdVersion.MatchString(t.StorageVersion) || !etcdVersion.MatchString(t.ClusterVersion) {
 		note(schema.Meta, errors.New("malformed version"))
 	}
 }
 
-// findLostPages notes the revisions between the readable neighbours of each lost page. The keys of its parent would give a smaller range, but can
-// be the very damage.
+// findLostPages records which revisions may have been on unreadable pages. It uses the range between the readable
+// records before and after each page. The keys in the parent page would give a smaller range, but may themselves be
+// damaged.
 func (t *tree) findLostPages(ctx context.Context) {
 	losing := false
 	for r, err := range t.db.ReadableRecords(ctx) {
@@ -155,18 +167,22 @@ func (t *tree) findLostPages(ctx context.Context) {
 			losing, t.lostErr = true, cmp.Or(t.lostErr, err)
 			continue
 		}
-		if losing { // a revision can continue on the next page
+
+		// Include the last readable revision, because its records may continue on the lost page.
+		if losing {
 			t.lost.add(max(t.last, 1), r.Main-1+min(r.Sub, 1))
 		}
+
 		t.digests = append(t.digests, digestOf(r))
 		losing, t.first, t.last = false, cmp.Or(t.first, r.Main), r.Main
 	}
+
 	if losing {
 		t.lost.add(max(t.last, 1), noEnd)
 	}
 }
 
-// checkWith checks the tree again with the help of others, and notes the damage that only they reveal.
+// checkWith checks the tree again, together with the other trees. It records any damage that only this comparison reveals.
 func (t *tree) checkWith(ctx context.Context, all []*tree, h *history) (*check, error) {
 	m := newMerge(t, all)
 	if m.addsNothing() {
@@ -174,6 +190,7 @@ func (t *tree) checkWith(ctx context.Context, all []*tree, h *history) (*check, 
 		same.merge = m
 		return &same, nil
 	}
+
 	c, err := checkRecords(ctx, m, h)
 	if t.lostErr == nil && len(c.donors) > 0 {
 		c.note("some revisions in the db differ from other copies of the data")
@@ -182,7 +199,7 @@ func (t *tree) checkWith(ctx context.Context, all []*tree, h *history) (*check, 
 	return c, err
 }
 
-// beginsLike reports whether another state has the same first record. See [merge.lacksBeginning].
+// beginsLike reports whether t and other begin at the same revision. See [merge.lacksBeginning].
 func (t *tree) beginsLike(ctx context.Context, other *dbfile.File) bool {
 	for r, lost := range other.ReadableRecords(ctx) {
 		return lost == nil && r.Main == t.first
@@ -192,7 +209,8 @@ func (t *tree) beginsLike(ctx context.Context, other *dbfile.File) bool {
 
 func (t *tree) applied() Position { return Position{t.RaftTerm, t.RaftIndex} }
 
-// hasSettings reports whether all buckets that cannot be rebuilt are readable. Keys name their leases, and a restore replaces the members.
+// hasSettings reports whether all buckets that cannot be rebuilt are readable. The lease bucket can be rebuilt from the
+// keys, and a restore replaces the member buckets.
 func (t *tree) hasSettings() bool {
 	for name := range t.damaged {
 		if name != schema.Lease.String() && name != schema.Members.String() && name != schema.MembersRemoved.String() {
@@ -217,15 +235,16 @@ func (t *tree) String() string {
 	return t.file.name
 }
 
-// isWhatBoltOpens reports whether bbolt can open the file, and then has this tree.
+// isOpenedByBolt reports whether bbolt can safely open the file and would use this tree.
 func (t *tree) isWhatBoltOpens() bool { return t.file.err == nil && t == t.file.trees[0] }
 
-// copyTo copies the pages to a new file.
+// copyTo copies the db's pages to a new file.
 func (t *tree) copyTo(ctx context.Context, name string) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	from, _, _ := t.file.Outer() // the kernel copies between files
+
+	from, _, _ := t.file.Outer() // use the underlying file, so that the kernel can do the copy
 	return errors.Join(dbcopy.Copy(ctx, f, from, 0, t.db.Extent(), nil), f.Close())
 }

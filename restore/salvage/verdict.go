@@ -18,29 +18,34 @@ type Verdict string
 
 // The verdicts, from the best to the worst.
 const (
-	// Complete means that every acknowledged write is there.
+	// Complete means that every acknowledged write was recovered.
 	Complete Verdict = "complete"
-	// Prefix means that everything up to [Result.Certain] is there. Later writes can be missing.
+
+	// Prefix means that all writes up to [Result.Certain] were recovered. Later writes may be missing.
 	Prefix Verdict = "prefix"
-	// Partial means that the revisions in [Plan.Missing] are lost, so that keys can be old, missing, or back from deletion.
-	// The revisions of [Plan.Doubtful] count as lost.
+
+	// Partial means that the revisions in [Plan.Missing] are lost. Keys may be outdated or missing, and deleted keys
+	// may reappear. The revisions of the keys in [Plan.Doubtful] are treated as lost.
 	Partial Verdict = "partial"
-	// Lost means that no data were found.
+
+	// Lost means that no data was found.
 	Lost Verdict = "lost"
 )
 
 // IsExact reports whether the result is a state that the cluster had.
 func (v Verdict) IsExact() bool { return v == Complete || v == Prefix }
 
-// judge sets the verdict, and what explains it.
+// judge sets the plan's verdict and the fields that explain the verdict.
 func (p *Plan) judge(ctx context.Context) error {
 	for _, m := range p.Members {
 		m.describeDB()
 	}
+
 	p.LaterData = p.base != nil && p.hasLaterData()
 	if p.base == nil || p.LaterData && p.acceptsPartial {
 		return p.judgePartial(ctx)
 	}
+
 	b := p.base
 	p.Verdict, p.Revision, p.Entries = Prefix, b.revision, len(b.entries)
 	if b.check != nil && !b.detached {
@@ -49,12 +54,14 @@ func (p *Plan) judge(ctx context.Context) error {
 	if len(b.entries) > 0 {
 		p.Last = b.entries[len(b.entries)-1].Position
 	}
+
 	hasMajority, err := p.countVoters()
-	// A db with later entries than all logs proves that these have lost their end.
+	// The result must end exactly where the log ends. If a db is ahead of all logs, the logs have lost their last entries.
 	endsWithLog := !b.detached && b.end() == p.history.last.Index && !p.LaterData
 	if hasMajority && endsWithLog && p.history.diverged == 0 {
 		p.Verdict, p.Complete = Complete, true
 	}
+
 	p.describeSources()
 	if len(b.entries) > 0 {
 		p.Sources = append(p.Sources, fmt.Sprintf("the WAL: entries %d to %d", b.index+1, b.end()))
@@ -62,12 +69,13 @@ func (p *Plan) judge(ctx context.Context) error {
 	return err
 }
 
-// hasLaterData reports whether a log or a damaged db goes on after the exact result.
+// hasLaterData reports whether a log or a damaged db contains writes that are newer than the exact result.
 func (p *Plan) hasLaterData() bool {
 	b := p.base
 	if len(p.history.entries) > 0 && !b.reaches(p.history.lastIndex()) {
 		return true
 	}
+
 	return slices.ContainsFunc(p.trees(), func(t *tree) bool {
 		return p.isOwn(t.file) && t.last > b.revision && !b.reaches(t.RaftIndex)
 	})
@@ -75,17 +83,21 @@ func (p *Plan) hasLaterData() bool {
 
 func (p *Plan) judgePartial(ctx context.Context) (err error) {
 	files := slices.DeleteFunc(p.files(), func(f *dbFile) bool { return !p.canDonate(f) })
-	slices.Reverse(files) // the first copy of a record is taken, and snapshots have a checksum
+	// Put the snapshots first. They have a checksum, and the first copy of a record wins.
+	slices.Reverse(files)
 	if p.partial, err = newPartial(ctx, p.fullest, p.history, files); err != nil {
 		return err
 	}
+
 	if p.Verdict, p.LaterData = Lost, false; p.partial.isEmpty() {
 		return nil
 	}
+
 	p.Verdict, p.Revision, p.Last = Partial, p.partial.revision, p.history.last
 	p.Missing = p.partial.missing.intersect(ranges{{1, p.Revision}})
 	p.Guessed = slices.Sorted(maps.Keys(p.partial.guessed))
 	p.SettingsLost = p.fullest == nil || !p.fullest.hasSettings()
+
 	p.describeSources()
 	for _, f := range files {
 		p.Sources = append(p.Sources, f.name+": all readable pages")
@@ -93,18 +105,19 @@ func (p *Plan) judgePartial(ctx context.Context) (err error) {
 	if len(p.partial.edits) > 0 {
 		p.Sources = append(p.Sources, "the WAL: the last write to each key")
 	}
+
 	_, err = p.countVoters()
 	return err
 }
 
-// canDonate reports whether the loose pages of a file are of this cluster.
+// canDonate reports whether f belongs to this cluster, so that a partial result may use its raw pages.
 func (p *Plan) canDonate(f *dbFile) bool {
 	isOfFile := func(t *tree) bool { return t.file == f }
 	isMerged := p.fullest != nil && (isOfFile(p.fullest.tree) || slices.ContainsFunc(p.fullest.others, isOfFile))
 	return f.Size() > 0 && (isMerged || f.isSnapshot || p.isOwn(f))
 }
 
-// source returns the tree that the result is made of, or nil.
+// source returns the checked tree that the result is built from, or nil.
 func (p *Plan) source() *check {
 	if p.partial != nil {
 		return p.partial.check
@@ -117,6 +130,7 @@ func (p *Plan) describeSources() {
 	if c == nil {
 		return
 	}
+
 	p.Unverified = max(c.unverified-len(c.patches), 0)
 	p.Sources = append(p.Sources, fmt.Sprintf("%s: up to revision %d", c.tree, min(p.Revision, c.revision)))
 	for _, t := range c.others {
@@ -129,7 +143,8 @@ func (p *Plan) describeSources() {
 	}
 }
 
-// countVoters reports whether the end of the log is intact on a majority of the voters. While their set changes, a majority of each set is needed.
+// countVoters fills in the plan's membership fields, and reports whether a majority of the voters have a log with an
+// intact end. During a membership change, a majority of each possible membership is required.
 func (p *Plan) countVoters() (hasMajority bool, err error) {
 	now, applied := newMembers(), uint64(0)
 	if c := p.source(); c != nil {
@@ -138,6 +153,7 @@ func (p *Plan) countVoters() (hasMajority bool, err error) {
 		}
 		now, applied = c.members, c.RaftIndex
 	}
+
 	sets, err := p.history.memberSets(now, applied)
 	hasMajority = true
 	for _, now = range sets {
@@ -150,6 +166,7 @@ func (p *Plan) countVoters() (hasMajority bool, err error) {
 		}
 		hasMajority = hasMajority && p.Survivors > p.Voters/2
 	}
+
 	p.Cluster = now.list()
 	for _, m := range p.Members {
 		m.Name = now.listed[m.Member].Name
@@ -158,22 +175,25 @@ func (p *Plan) countVoters() (hasMajority bool, err error) {
 			p.Strangers = append(p.Strangers, m)
 		}
 	}
+
 	return hasMajority && len(p.Strangers) == 0, err
 }
 
-// HasV2Keys reports whether a member has keys of etcd's v2 API, or recent requests to it. No snapshot has such keys. Each call reads
-// the logs again. It does not find keys behind damage.
+// HasV2Keys reports whether a member has keys in etcd's v2 store, or recent v2 requests. Snapshots never contain v2
+// keys. Each call reads the logs again, and may miss keys in damaged files.
 func (p *Plan) HasV2Keys() bool {
-	if c := p.source(); c != nil && c.StorageVersion != "" { // etcd 3.6 does not start with them
+	// Only etcd 3.6 and later set a storage version, and they refuse to start with v2 keys.
+	if c := p.source(); c != nil && c.StorageVersion != "" {
 		return false
 	}
+
 	return slices.ContainsFunc(p.Members, func(m *Member) bool {
-		found, _ := m.files.HasV2Keys() // the member has the damage
+		found, _ := m.files.HasV2Keys() // Member.Damage already reports damaged files
 		return found
 	})
 }
 
-// Err returns nil if [Plan.Write] makes a snapshot, and otherwise an error of verification that says why not.
+// Err returns a verification error that explains why [Plan.Write] will refuse to write a snapshot, or nil.
 func (p *Plan) Err() error {
 	switch {
 	case p.Verdict == Lost:

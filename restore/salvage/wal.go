@@ -15,8 +15,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A WAL file is a sequence of frames (server/storage/wal/encoder.go of etcd): a word with the length in its lower 56 bits, a record, and padding
-// up to the next word. The checksum of a record continues that of the one before it. etcd's decoder cannot continue after damage.
+// A WAL file is a sequence of frames; see server/storage/wal/encoder.go in etcd. A frame consists of a word whose lower
+// 56 bits hold the length, a record, and padding up to the next word. Each record's checksum continues from the
+// previous record's checksum.
+//
+// This package decodes frames itself, because etcd's decoder cannot continue after damage.
 const (
 	wordSize   = 8
 	sectorSize = 512
@@ -32,7 +35,7 @@ var (
 type frame struct {
 	file   *os.File
 	offset int64
-	size   uint32 // of the record
+	size   uint32 // length of the record in bytes
 }
 
 func (f frame) end() int64 { return f.offset + wordSize + (int64(f.size)+wordSize-1)/wordSize*wordSize }
@@ -48,7 +51,8 @@ func (f frame) read() (*walpb.Record, error) {
 
 var errMalformed = errors.New("malformed record")
 
-// unmarshalStrictly refuses unknown fields. No checksum covers the length and the type of a record.
+// unmarshalStrictly decodes a message and rejects unknown fields. This helps to detect damage in the length or type of
+// a WAL record, which no checksum covers.
 func unmarshalStrictly(data []byte, m proto.Message) error {
 	if proto.Unmarshal(data, m) != nil || len(m.ProtoReflect().GetUnknown()) > 0 {
 		return errMalformed
@@ -56,23 +60,28 @@ func unmarshalStrictly(data []byte, m proto.Message) error {
 	return nil
 }
 
-// scanWAL calls found for each record of a file whose checksum is right. After damage, it searches word by word for the next frame, whose
-// checksum then proves the record after it. It returns the offset from which the file has only zeros.
+// scanWAL calls found for each record with a correct checksum. It returns the offset after which the file contains only zeros.
+//
+// After damage, it searches word by word for the next frame. That frame cannot be verified, but its checksum is used to
+// verify the following record.
 func scanWAL(file *os.File, size int64, found func(frame, *walpb.Record)) (used int64, err error) {
 	r := bufio.NewReaderSize(io.NewSectionReader(file, 0, size), 64<<10)
 	var sum uint32
-	budget := 4 * size // for a file in which many words look like the start of a long frame
+	budget := 4 * size // limits the bytes to read if many words look like the start of a long frame
+
 	for offset := int64(0); offset < size && budget > 0; {
 		head, err := r.Peek(int(min(sectorSize, size-offset)))
 		if err != nil {
 			return size, err
 		}
+
 		step := int64(min(wordSize, len(head)))
 		if bytes.Equal(head, zeroSector) {
 			step = sectorSize
 		} else if !bytes.HasPrefix(zeroSector, head[:step]) {
 			used = offset + step
 		}
+
 		if f := (frame{file, offset, recordSize(head)}); f.size > 0 && f.end() <= size {
 			budget -= int64(f.size)
 			if record, err := f.read(); err == nil {
@@ -82,20 +91,23 @@ func scanWAL(file *os.File, size int64, found func(frame, *walpb.Record)) (used 
 				sum, used, step = record.GetCrc(), f.end(), f.end()-offset
 			}
 		}
+
 		if _, err := r.Discard(int(step)); err != nil {
 			return size, err
 		}
 		offset += step
 	}
+
 	return used, nil
 }
 
-// recordSize returns the length in the frame that begins with head, or 0 if no frame begins so.
+// recordSize returns the record length from a frame header, or 0 if head is not the start of a valid frame.
 func recordSize(head []byte) uint32 {
 	const typeTag, crcTag, padded = 0x08, 0x10, 0x80
 	if len(head) < 2*wordSize || head[wordSize] != typeTag || head[wordSize+2] != crcTag {
 		return 0
 	}
+
 	size := binary.LittleEndian.Uint64(head) << 8 >> 8
 	padding := byte(-size % wordSize)
 	if padding > 0 {

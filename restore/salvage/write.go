@@ -22,22 +22,26 @@ import (
 // Result describes the snapshot that [Plan.Write] has written.
 type Result struct {
 	Report *dbfile.Report
-	// Certain is the revision up to which every acknowledged write is in the snapshot. If the plan is not complete, later
-	// ones may be missing. It is 0 for a partial result.
+
+	// Certain is the revision up to which the snapshot contains every acknowledged write. Unless the plan is complete,
+	// later writes may be missing. Certain is 0 for a partial result.
 	Certain int64
-	// Applied is the number of entries that were applied to the db, and Unconfirmed how many of them the member did not
-	// know to be committed: they may never have been acknowledged to a client.
+
+	// Applied is the number of raft entries that were applied to the db. Unconfirmed is the number of these entries
+	// that were not known to be committed, and so may never have been acknowledged to a client.
 	Applied, Unconfirmed int
-	// Refused is the number of requests that are not in the snapshot, because their user lacks a permission. Members
-	// before etcd 3.5.36 and 3.6.11 did not always ask for it, and may have acknowledged them.
+
+	// Refused is the number of requests that the snapshot omits because their user lacked a permission. etcd before
+	// 3.5.36 and 3.6.11 did not always check permissions, and may have acknowledged these requests.
 	Refused int
-	// OverQuota is the number of transactions that are in the snapshot although the quota of the db was exceeded. Members
-	// before etcd 3.5.33, 3.6.14 and 3.7.1 acknowledged them, and later ones refuse them.
+
+	// OverQuota is the number of transactions that the snapshot includes although the db's quota was exceeded. etcd
+	// before 3.5.33, 3.6.14 and 3.7.1 acknowledged such transactions. Later versions refuse them.
 	OverQuota int
 }
 
-// Write writes the snapshot to a file, which is replaced only when the snapshot is complete and was checked. It needs
-// room for the db twice. It refuses with [Plan.Err].
+// Write writes the salvaged snapshot to file. An existing file is replaced only after the snapshot is complete and has
+// been checked. Write needs disk space for two copies of the db. If [Plan.Err] is not nil, Write returns that error.
 func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	ctx = diskspace.WithDefault(ctx, diskspace.Urgent)
 	dir := filepath.Dir(file)
@@ -50,17 +54,20 @@ func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	if err := diskspace.Check(ctx, dir, 2*p.size()+p.size()/4, "set --out or --spool-dir to a disk with more room"); err != nil {
 		return nil, err
 	}
+
 	out, err := atomicfile.Create(file)
 	if err != nil {
 		return nil, fmt.Errorf("salvage %s: %w", file, err)
 	}
 	defer out.Abort()
-	throwaway.Sweep(dir) // of killed processes
+
+	throwaway.Sweep(dir) // remove the leftovers of killed processes
 	work, err := throwaway.NewDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer work.Close()
+
 	db := filepath.Join(work.Path, "db")
 	if err := p.build(ctx, db); err != nil {
 		return nil, fmt.Errorf("copy db: %w", err)
@@ -69,6 +76,7 @@ func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("salvage %s: %w", p.Members[0].Dir, err)
 	}
+
 	info, err := out.Stat()
 	if err != nil {
 		return nil, err
@@ -79,10 +87,11 @@ func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the check of the salvaged snapshot failed: %w", err)
 	}
+
 	return result, out.Commit()
 }
 
-// size returns about how many bytes the result has.
+// size estimates the size of the result in bytes.
 func (p *Plan) size() (size int64) {
 	for _, f := range p.files() {
 		size = max(size, f.Size())
@@ -93,18 +102,19 @@ func (p *Plan) size() (size int64) {
 	return size
 }
 
-// torn explains an error of a db that has passed all checks before the log was applied to it.
+// inconsistentDB wraps an error that occurred during or after the replay of the log, although the db had passed all checks.
 func (p *Plan) torn(err error) error {
 	return fail.WithHint(fail.Verificationf("the db in %s is inconsistent: %w", p.Members[0].Dir, err),
 		"if etcd was running while the directory was copied, stop it, and copy the whole directory again")
 }
 
-// checkOutside refuses to write into the directories that are salvaged.
+// checkOutside returns an error if dir is inside one of the data directories that are being salvaged.
 func (p *Plan) checkOutside(dir string) error {
 	target, err := realPath(dir)
 	if err != nil {
 		return err
 	}
+
 	for _, m := range p.Members {
 		source, err := realPath(m.Dir)
 		if err != nil {
@@ -126,13 +136,15 @@ func realPath(dir string) (string, error) {
 	return filepath.EvalSymlinks(dir)
 }
 
-// replay applies the log to db, and writes the snapshot of that to w.
+// replay applies the raft log to db, and writes the resulting snapshot to w.
 func (p *Plan) replay(ctx context.Context, db string, w io.Writer) (r *Result, err error) {
 	defer func() {
-		if v := recover(); v != nil { // etcd's code panics if it cannot continue, and then cannot be closed
+		// etcd's code panics if it cannot continue. The backend cannot be closed after a panic.
+		if v := recover(); v != nil {
 			err = p.torn(fmt.Errorf("%v", v))
 		}
 	}()
+
 	r, be := new(Result), openBackend(db)
 	if p.partial == nil {
 		r, err = p.update(ctx, db, be)
@@ -143,7 +155,7 @@ func (p *Plan) replay(ctx context.Context, db string, w io.Writer) (r *Result, e
 	return r, errors.Join(err, be.Close())
 }
 
-// update applies the entries to a subset of db, and gives the changes to be, which has db open.
+// update applies the raft entries to a temporary subset of db, and copies the changes back through db's open backend.
 func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Result, error) {
 	small := db + ".subset"
 	keys, err := subsetOf(ctx, p.base.entries)
@@ -156,6 +168,7 @@ func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Resu
 	if err != nil {
 		return nil, err
 	}
+
 	m, err := openMachine(small)
 	if err != nil {
 		return nil, err
@@ -168,6 +181,7 @@ func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Resu
 	if err := errors.Join(err, m.close()); err != nil {
 		return nil, err
 	}
+
 	err = dbfile.View(small, func(changed *dbfile.File) error { return copyChanges(ctx, be.BatchTx(), changed, before) })
 	finish(be.BatchTx(), p.Last, m.compaction)
 	return r, errors.Join(err, os.Remove(small))
@@ -184,18 +198,21 @@ func (p *Plan) applyLog(ctx context.Context, m *machine) (*Result, error) {
 			r.Unconfirmed++
 		}
 	})
+
 	if c := p.base.check; err == nil && c != nil && p.base.reaches(c.RaftIndex) && m.kv.Rev() < c.newestPut {
 		err = p.torn(fmt.Errorf("the db is ahead of the raft log: the db contains revision %d, but a replay of the log ends at revision %d",
 			c.newestPut, m.kv.Rev()))
 	}
+
 	r.Refused, r.OverQuota = m.refused, m.overQuota
 	return r, err
 }
 
-// writeSnapshot writes a db in the form in which a member streams it.
+// writeSnapshot writes a db to w, followed by its digest. An etcd member sends a snapshot in the same form.
 func writeSnapshot(w io.Writer, be backend.Backend) error {
 	snapshot := be.Snapshot()
 	defer snapshot.Close()
+
 	digest := sha256.New()
 	if _, err := snapshot.WriteTo(io.MultiWriter(w, digest)); err != nil {
 		return err
