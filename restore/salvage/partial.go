@@ -47,7 +47,8 @@ func newPartial(ctx context.Context, c *check, h *history, files []*dbFile) (*pa
 	}
 
 	if c != nil {
-		p.missing, p.index = slices.Clone(c.missing), c.RaftIndex
+		p.missing = slices.Clone(c.missing)
+		p.index = c.RaftIndex
 		p.missing.add(c.revision+1, noEnd)
 		for r := range c.patched(ctx, h) {
 			p.newest.set(r.Record)
@@ -136,7 +137,8 @@ func (p *partial) addWrite(index uint64, w write) {
 	last, edited := p.edits[key]
 	isNew := edited || revision == 0 || index > p.index
 	if edited {
-		revision, exists = last.expects+1, !last.deletes && !p.history.leases[last.lease].endedBefore(index)
+		revision = last.expects + 1
+		exists = !last.deletes && !p.history.leases[last.lease].endedBefore(index)
 	}
 
 	mayBeRefused := p.check != nil && p.check.AuthEnabled

@@ -115,7 +115,8 @@ func (m *machine) apply(request *etcdserverpb.InternalRaftRequest) {
 	wrapped := &apply.InternalRaftRequestWrapper{InternalRaftRequest: request, SkipRangeExecution: true}
 	result := m.applier.Apply(wrapped, membership.ApplyBoth)
 	if result != nil && errors.Is(result.Err, servererrors.ErrNoSpace) && putsOnlyNested(request.Txn) {
-		if result = m.anyway.Apply(wrapped, membership.ApplyBoth); result.Err == nil {
+		result = m.anyway.Apply(wrapped, membership.ApplyBoth)
+		if result.Err == nil {
 			m.overQuota++
 		}
 	}

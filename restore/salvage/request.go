@@ -117,11 +117,16 @@ func inRange(key, first, end string) bool { return key >= first && (key < end ||
 
 // changesRules reports whether a request changes users, roles or alarms, which determine whether etcd refuses later requests.
 func changesRules(r *etcdserverpb.InternalRaftRequest) bool {
-	return slices.Contains([]bool{
-		r.Alarm.GetAction() != etcdserverpb.AlarmRequest_GET, r.AuthEnable != nil, r.AuthDisable != nil,
-		r.AuthUserAdd != nil, r.AuthUserDelete != nil, r.AuthUserChangePassword != nil, r.AuthUserGrantRole != nil, r.AuthUserRevokeRole != nil,
-		r.AuthRoleAdd != nil, r.AuthRoleDelete != nil, r.AuthRoleGrantPermission != nil, r.AuthRoleRevokePermission != nil,
-	}, true)
+	switch {
+	case r.Alarm.GetAction() != etcdserverpb.AlarmRequest_GET,
+		r.AuthEnable != nil, r.AuthDisable != nil,
+		r.AuthUserAdd != nil, r.AuthUserDelete != nil, r.AuthUserChangePassword != nil,
+		r.AuthUserGrantRole != nil, r.AuthUserRevokeRole != nil,
+		r.AuthRoleAdd != nil, r.AuthRoleDelete != nil,
+		r.AuthRoleGrantPermission != nil, r.AuthRoleRevokePermission != nil:
+		return true
+	}
+	return false
 }
 
 var digestSeed = maphash.MakeSeed()

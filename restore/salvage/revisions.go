@@ -38,7 +38,8 @@ func (s *ranges) add(first, last int64) {
 	begin := len(all) - len(all.from(first-1))
 	end := begin
 	for ; end < len(all) && all[end].First-1 <= last; end++ {
-		first, last = min(first, all[end].First), max(last, all[end].Last)
+		first = min(first, all[end].First)
+		last = max(last, all[end].Last)
 	}
 	*s = slices.Replace(all, begin, end, Revisions{first, last})
 }
@@ -110,7 +111,8 @@ func (d digests) compare(other digests) (related, differs bool) {
 		case other[0] == own:
 			score = min(score+1, memory)
 		default:
-			score, differs = max(score-1, -memory), true
+			score = max(score-1, -memory)
+			differs = true
 		}
 	}
 

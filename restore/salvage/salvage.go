@@ -148,7 +148,8 @@ func (p *Plan) readLogs(ctx context.Context, o Options) error {
 			return err
 		}
 		err = cmp.Or(p.checkOwner(m), context.Cause(ctx))
-		if p.Members = append(p.Members, m); err != nil {
+		p.Members = append(p.Members, m)
+		if err != nil {
 			return err
 		}
 	}
@@ -161,7 +162,8 @@ func (p *Plan) readLogs(ctx context.Context, o Options) error {
 	logs := []*log{p.Members[0].log}
 	for _, m := range p.Members[1:] {
 		var overlap bool
-		if overlap, m.forked = compareLogs(logs[0], m.log); overlap && !m.forked {
+		overlap, m.forked = compareLogs(logs[0], m.log)
+		if overlap && !m.forked {
 			logs = append(logs, m.log)
 		}
 	}

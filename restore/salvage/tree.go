@@ -77,7 +77,8 @@ func (f *dbFile) read(ctx context.Context, h *history) error {
 	}
 
 	db, report, err := inspect(ctx, f, f.Size())
-	f.err, f.hasDigest = err, err == nil && db.Digest(ctx) == nil
+	f.err = err
+	f.hasDigest = err == nil && db.Digest(ctx) == nil
 
 	for _, state := range dbfile.OpenDamaged(ctx, f, f.Size()) {
 		// The tree of the previous commit is not needed if the newest tree is intact.
@@ -164,7 +165,8 @@ func (t *tree) findLostPages(ctx context.Context) {
 	losing := false
 	for r, err := range t.db.ReadableRecords(ctx) {
 		if err != nil {
-			losing, t.lostErr = true, cmp.Or(t.lostErr, err)
+			losing = true
+			t.lostErr = cmp.Or(t.lostErr, err)
 			continue
 		}
 
@@ -174,7 +176,9 @@ func (t *tree) findLostPages(ctx context.Context) {
 		}
 
 		t.digests = append(t.digests, digestOf(r))
-		losing, t.first, t.last = false, cmp.Or(t.first, r.Main), r.Main
+		losing = false
+		t.first = cmp.Or(t.first, r.Main)
+		t.last = r.Main
 	}
 
 	if losing {

@@ -96,7 +96,8 @@ func hasHoleInText(data []byte) bool {
 		}
 
 		data = bytes.TrimLeft(rest, "\x00")
-		isWholeSectors, isInside := (len(rest)-len(data))%sectorSize == 0, min(len(before), len(data)) >= textAround
+		isWholeSectors := (len(rest)-len(data))%sectorSize == 0
+		isInside := min(len(before), len(data)) >= textAround
 		if isWholeSectors && isInside && isText(slices.Concat(before[len(before)-textAround:], data[:textAround])) {
 			return true
 		}

@@ -47,7 +47,9 @@ func (p *Plan) judge(ctx context.Context) error {
 	}
 
 	b := p.base
-	p.Verdict, p.Revision, p.Entries = Prefix, b.revision, len(b.entries)
+	p.Verdict = Prefix
+	p.Revision = b.revision
+	p.Entries = len(b.entries)
 	if b.check != nil && !b.detached {
 		p.Last = Position{b.check.RaftTerm, b.index}
 	}
@@ -59,7 +61,8 @@ func (p *Plan) judge(ctx context.Context) error {
 	// The result must end exactly where the log ends. If a db is ahead of all logs, the logs have lost their last entries.
 	endsWithLog := !b.detached && b.end() == p.history.last.Index && !p.LaterData
 	if hasMajority && endsWithLog && p.history.diverged == 0 {
-		p.Verdict, p.Complete = Complete, true
+		p.Verdict = Complete
+		p.Complete = true
 	}
 
 	p.describeSources()
@@ -89,11 +92,15 @@ func (p *Plan) judgePartial(ctx context.Context) (err error) {
 		return err
 	}
 
-	if p.Verdict, p.LaterData = Lost, false; p.partial.isEmpty() {
+	p.Verdict = Lost
+	p.LaterData = false
+	if p.partial.isEmpty() {
 		return nil
 	}
 
-	p.Verdict, p.Revision, p.Last = Partial, p.partial.revision, p.history.last
+	p.Verdict = Partial
+	p.Revision = p.partial.revision
+	p.Last = p.history.last
 	p.Missing = p.partial.missing.intersect(ranges{{1, p.Revision}})
 	p.Guessed = slices.Sorted(maps.Keys(p.partial.guessed))
 	p.SettingsLost = p.fullest == nil || !p.fullest.hasSettings()
@@ -146,18 +153,21 @@ func (p *Plan) describeSources() {
 // countVoters fills in the plan's membership fields, and reports whether a majority of the voters have a log with an
 // intact end. During a membership change, a majority of each possible membership is required.
 func (p *Plan) countVoters() (hasMajority bool, err error) {
-	now, applied := newMembers(), uint64(0)
+	now := newMembers()
+	applied := uint64(0)
 	if c := p.source(); c != nil {
 		if c.damaged[schema.Members.String()] != nil {
 			return false, nil
 		}
-		now, applied = c.members, c.RaftIndex
+		now = c.members
+		applied = c.RaftIndex
 	}
 
 	sets, err := p.history.memberSets(now, applied)
 	hasMajority = true
 	for _, now = range sets {
-		p.Voters, p.Survivors = len(now.voters), 0
+		p.Voters = len(now.voters)
+		p.Survivors = 0
 		for _, m := range p.Members {
 			isOnlyMember := m.Member == 0 && m == p.Members[0] && len(now.listed) == 1
 			if (now.voters[m.Member] || isOnlyMember) && !m.log.cutOff && !m.forked {

@@ -88,7 +88,9 @@ func scanWAL(file *os.File, size int64, found func(frame, *walpb.Record)) (used 
 				if offset == 0 || crc32.Update(sum, castagnoli, record.Data) == record.GetCrc() {
 					found(f, record)
 				}
-				sum, used, step = record.GetCrc(), f.end(), f.end()-offset
+				sum = record.GetCrc()
+				used = f.end()
+				step = f.end() - offset
 			}
 		}
 
@@ -124,7 +126,8 @@ func decoderError(file *os.File) error {
 	decoder := wal.NewDecoder(fileutil.NewFileReader(file))
 	for {
 		var record walpb.Record
-		switch err := decoder.Decode(&record); {
+		err := decoder.Decode(&record)
+		switch {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:

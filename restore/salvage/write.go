@@ -81,7 +81,8 @@ func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, result.Report, err = inspect(ctx, out.File, info.Size()); errors.Is(err, dbfile.ErrCorrupt) {
+	_, result.Report, err = inspect(ctx, out.File, info.Size())
+	if errors.Is(err, dbfile.ErrCorrupt) {
 		err = p.torn(err)
 	}
 	if err != nil {
@@ -145,7 +146,8 @@ func (p *Plan) replay(ctx context.Context, db string, w io.Writer) (r *Result, e
 		}
 	}()
 
-	r, be := new(Result), openBackend(db)
+	be := openBackend(db)
+	r = new(Result)
 	if p.partial == nil {
 		r, err = p.update(ctx, db, be)
 	}
@@ -176,7 +178,8 @@ func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Resu
 	before := m.kv.Rev()
 	r, err := p.applyLog(ctx, m)
 	if err == nil && len(p.doubts) > 0 {
-		r.Certain, err = 0, p.deleteDoubtful(ctx, m)
+		r.Certain = 0
+		err = p.deleteDoubtful(ctx, m)
 	}
 	if err := errors.Join(err, m.close()); err != nil {
 		return nil, err
@@ -204,7 +207,8 @@ func (p *Plan) applyLog(ctx context.Context, m *machine) (*Result, error) {
 			c.newestPut, m.kv.Rev()))
 	}
 
-	r.Refused, r.OverQuota = m.refused, m.overQuota
+	r.Refused = m.refused
+	r.OverQuota = m.overQuota
 	return r, err
 }
 
