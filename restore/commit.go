@@ -25,7 +25,7 @@ func (t *target) commit() error {
 
 	// An etcd may have started in the data directory during the restore.
 	if datadir.InUse(datadir.In(t.dataDir).DB) {
-		return t.holdsMember(0)
+		return t.existingMemberError(0)
 	}
 
 	if t.walDir != "" {
@@ -35,7 +35,7 @@ func (t *target) commit() error {
 	}
 
 	if err := t.placeMember(); err != nil {
-		t.takeBackWAL()
+		t.rollBackWAL()
 		return fmt.Errorf("place member: %w", err)
 	}
 
@@ -69,14 +69,14 @@ func (t *target) placeMember() error {
 
 	before := ownerOf(dir)
 	if os.Getuid() == 0 {
-		if err := t.owner.take(dir); err != nil {
+		if err := t.owner.chown(dir); err != nil {
 			return err
 		}
 	}
 
 	err = t.place(filepath.Join(t.stage, "member"), filepath.Join(dir, "member"))
 	if err != nil {
-		_ = before.take(dir)
+		_ = before.chown(dir)
 	}
 	return err
 }
@@ -109,7 +109,7 @@ func (t *target) place(from, to string) error {
 }
 
 // rollBackWAL undoes the move of the WAL directory. commit calls it if the member could not be moved into place.
-func (t *target) takeBackWAL() {
+func (t *target) rollBackWAL() {
 	if t.walDir == "" {
 		return
 	}
@@ -134,7 +134,7 @@ func (t *target) finish(root string) error {
 	}
 
 	for _, dir := range t.created {
-		if err := t.owner.take(dir); err != nil {
+		if err := t.owner.chown(dir); err != nil {
 			return err
 		}
 	}
@@ -144,7 +144,7 @@ func (t *target) finish(root string) error {
 			return err
 		}
 
-		if err := t.owner.take(path); err != nil {
+		if err := t.owner.chown(path); err != nil {
 			return err
 		}
 

@@ -47,7 +47,7 @@ func CopyMember(ctx context.Context, dataDir string, o Options) error {
 	if err := dbcopy.Duplicate(ctx, target.dbPath(), db); err != nil {
 		return fmt.Errorf("copy db: %w", err)
 	}
-	if err := recovered(func() error { return p.writeLog(target) }); err != nil {
+	if err := catchPanic(func() error { return p.writeLog(target) }); err != nil {
 		return err
 	}
 

@@ -65,7 +65,7 @@ func bumpFile(path string, revision int64, by uint64) error {
 		return err
 	}
 
-	return recovered(func() error {
+	return catchPanic(func() error {
 		be := backend.New(backendConfig(path))
 		bump(be, revision+int64(by))
 		be.ForceCommit()

@@ -25,7 +25,7 @@ type edit struct {
 	hash     uint32 // the HashKV that the live cluster had at the revision to keep
 
 	// hasHash reports whether hash is set. It is false if healthy members could return different hashes for the revision.
-	hashed bool
+	hasHash bool
 
 	// leases are the ids of the leases to re-create. Keys used them at the revision to keep, but they ended later.
 	leases []uint64
@@ -49,7 +49,7 @@ func (p *plan) edit(ctx context.Context, path string, r *dbfile.Report) (*dbfile
 	}
 	p.edited = e
 
-	err = recovered(func() error {
+	err = catchPanic(func() error {
 		be := backend.New(backendConfig(path)) // Close is not deferred, because it would hang after a panic
 		return errors.Join(e.apply(ctx, be), be.Close())
 	})
@@ -80,8 +80,8 @@ func (p *plan) planEdit(ctx context.Context, f *os.File, r *dbfile.Report, dir s
 	}
 
 	e.hash, err = db.HashKV(ctx, e.revision, e.compact)
-	e.hashed = err == nil
-	if !e.hashed && !errors.Is(err, dbfile.ErrNotComparable) {
+	e.hasHash = err == nil
+	if !e.hasHash && !errors.Is(err, dbfile.ErrNotComparable) {
 		return nil, err
 	}
 
@@ -93,7 +93,7 @@ func (p *plan) planEdit(ctx context.Context, f *os.File, r *dbfile.Report, dir s
 	if e.leftOut, err = p.Without(ctx, db, e.revision); err != nil {
 		return nil, err
 	}
-	return e, keep(ctx, db, e.revision, e.leftOut, dir)
+	return e, saveValues(ctx, db, e.revision, e.leftOut, dir)
 }
 
 func openDB(f *os.File) (*dbfile.File, error) {
@@ -129,7 +129,7 @@ func endedLeases(ctx context.Context, db *dbfile.File, revision int64) ([]uint64
 }
 
 // removeBatchSize is the number of records that one transaction removes. It limits the memory use.
-const removeAtOnce = 10_000
+const removeBatchSize = 10_000
 
 // renewedTTL is the TTL, in seconds, of the leases that a restore re-creates. A client that is still running renews its
 // lease within this time. The value is the default TTL of etcd's sessions.
@@ -141,13 +141,13 @@ func (e *edit) apply(ctx context.Context, be backend.Backend) error {
 	from := mvcc.RevToBytes(mvcc.Revision{Main: e.revision + 1}, mvcc.NewRevBytes())
 	end := mvcc.RevToBytes(mvcc.Revision{Main: math.MaxInt64, Sub: math.MaxInt64}, mvcc.NewRevBytes())
 
-	for removed := removeAtOnce; removed == removeAtOnce; {
+	for removed := removeBatchSize; removed == removeBatchSize; {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 
 		tx.LockOutsideApply()
-		keys, _ := tx.UnsafeRange(schema.Key, from, end, removeAtOnce)
+		keys, _ := tx.UnsafeRange(schema.Key, from, end, removeBatchSize)
 		for _, key := range keys {
 			tx.UnsafeDelete(schema.Key, key)
 		}
@@ -179,7 +179,7 @@ func (e *edit) check(ctx context.Context, f *os.File) (*dbfile.Report, error) {
 		return nil, fmt.Errorf("verify the db after editing it: %w", err)
 	}
 
-	if !e.hashed {
+	if !e.hasHash {
 		return r, nil
 	}
 	hash, known := r.HashKVAt(e.revision, e.compact)

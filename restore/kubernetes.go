@@ -56,8 +56,8 @@ func checkNotAnswering(ctx context.Context, url string) error {
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // see above
 	resp, err := client.Do(req)
 	if err != nil {
-		silent := connected.Load() && errors.Is(err, context.DeadlineExceeded)
-		if !silent && !speaksTLS(err) {
+		hangs := connected.Load() && errors.Is(err, context.DeadlineExceeded)
+		if !hangs && !speaksTLS(err) {
 			return nil // no server is running, or only a load balancer without backends
 		}
 	} else {

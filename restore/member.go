@@ -34,7 +34,7 @@ var etcdLog = zap.NewNop().WithOptions(zap.WithFatalHook(zapcore.WriteThenPanic)
 
 // catchPanic calls write and converts a panic into an error. etcd's code panics when it cannot continue. The db and the
 // disk space were checked before, so the only remaining cause is a disk error.
-func recovered(write func() error) (err error) {
+func catchPanic(write func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("write member: %v", r)
@@ -46,7 +46,7 @@ func recovered(write func() error) (err error) {
 // writeMember stores the new cluster's membership in the db, and writes a raft log with one entry for each member. It
 // opens the db only once and does not sync any file.
 func (p *plan) writeMember(t *target, revision int64) error {
-	return recovered(func() error {
+	return catchPanic(func() error {
 		// Do not defer Close: after a panic, the backend's locks are still held.
 		be := backend.New(backendConfig(t.dbPath()))
 		if err := p.write(be, t, revision); err != nil {

@@ -75,7 +75,7 @@ func ownerOf(dir string) *Owner {
 }
 
 // chown makes o the owner of path. It does not follow symbolic links.
-func (o *Owner) take(path string) error {
+func (o *Owner) chown(path string) error {
 	fi, err := os.Lstat(path)
 	if err != nil {
 		return err

@@ -39,8 +39,8 @@ const KubernetesBump = 1_000_000_000
 //
 // The result is a multiple of KubernetesBump, so that all hosts compute the same bump even if a backup is added in the meantime.
 func KubernetesBumpAbove(revision, highest int64) uint64 {
-	const room = KubernetesBump / 2 // allows for writes after the last backup
-	ahead := max(1, highest+room-revision)
+	const margin = KubernetesBump / 2 // allows for writes after the last backup
+	ahead := max(1, highest+margin-revision)
 	return uint64((ahead + KubernetesBump - 1) / KubernetesBump * KubernetesBump)
 }
 

@@ -61,7 +61,7 @@ func openTarget(ctx context.Context, o Options, in Input) (*target, error) {
 		return nil, fmt.Errorf("prepare data directory: %w", err)
 	}
 
-	if err := diskspace.Check(ctx, t.dataDir, roomFor(in.Size), "choose a --data-dir with more free space"); err != nil {
+	if err := diskspace.Check(ctx, t.dataDir, requiredSpace(in.Size), "choose a --data-dir with more free space"); err != nil {
 		t.abort()
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func openTarget(ctx context.Context, o Options, in Input) (*target, error) {
 
 // requiredSpace returns the disk space in bytes that a member needs. It allows for the db, which grows when it is
 // opened, and for two WAL segments, because etcd creates the next segment in advance.
-func roomFor(size int64) int64 { return size + size/16 + 2*wal.SegmentSizeBytes }
+func requiredSpace(size int64) int64 { return size + size/16 + 2*wal.SegmentSizeBytes }
 
 // check returns an error if the data directory or the WAL directory cannot be used, usually because it is not empty.
 // revision is the snapshot's revision, or 0 if unknown.
@@ -87,7 +87,7 @@ func (t *target) check(revision int64) error {
 		case strings.HasPrefix(e.Name(), "member."): // set aside by an earlier restore
 		case t.suffix != "" && (e.Name() != "member" || !datadir.InUse(datadir.In(t.dataDir).DB)):
 		case e.Name() == "member":
-			return fail.As(datadir.ErrHasMember, t.holdsMember(revision))
+			return fail.As(datadir.ErrHasMember, t.existingMemberError(revision))
 		default:
 			return fail.WithHint(fail.Unsafef("data directory %s is not empty: it holds %s", t.dataDir, e.Name()),
 				"restore into a new or empty directory")
@@ -113,13 +113,13 @@ func (t *target) check(revision int64) error {
 
 // isMountPoint reports whether dir exists and is on another device than its parent.
 func isMountPoint(dir string) bool {
-	var here, above unix.Stat_t
-	return unix.Stat(dir, &here) == nil && unix.Stat(filepath.Join(dir, ".."), &above) == nil && here.Dev != above.Dev
+	var self, parent unix.Stat_t
+	return unix.Stat(dir, &self) == nil && unix.Stat(filepath.Join(dir, ".."), &parent) == nil && self.Dev != parent.Dev
 }
 
 // existingMemberError returns the error for a data directory that already contains a member. revision is the snapshot's
 // revision, or 0 if unknown.
-func (t *target) holdsMember(revision int64) error {
+func (t *target) existingMemberError(revision int64) error {
 	db := datadir.In(t.dataDir).DB
 	if datadir.InUse(db) {
 		return fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", t.dataDir),
@@ -127,10 +127,10 @@ func (t *target) holdsMember(revision int64) error {
 	}
 
 	has := ""
-	if there := revisionOf(db); there > 0 {
-		has = fmt.Sprintf(", at revision %d", there)
+	if existing := revisionOf(db); existing > 0 {
+		has = fmt.Sprintf(", at revision %d", existing)
 		// A very large lead comes from the bump of an earlier restore, and does not mean that the data is newer.
-		if revision > 0 && there > revision && there-revision < KubernetesBump/2 {
+		if revision > 0 && existing > revision && existing-revision < KubernetesBump/2 {
 			has += fmt.Sprintf(", which is newer than the snapshot (revision %d)", revision)
 		}
 	}

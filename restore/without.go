@@ -31,7 +31,7 @@ type Selection func(ctx context.Context, db *dbfile.File, revision int64) (keys 
 func LeftOut(dataDir string) string { return filepath.Join(dataDir, "member", leftOutDir) }
 
 // saveValues writes the values of the given keys, as of revision, to files below dir.
-func keep(ctx context.Context, db *dbfile.File, revision int64, keys [][]byte, dir string) error {
+func saveValues(ctx context.Context, db *dbfile.File, revision int64, keys [][]byte, dir string) error {
 	if len(keys) == 0 {
 		return nil
 	}

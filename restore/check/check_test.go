@@ -24,11 +24,11 @@ func observed(t *testing.T, cluster string) *membership.Observation {
 // A snapshot at revision 1000 with 500 keys was restored as three members. The store has backups up to revision 1900.
 func TestCompareRestored(t *testing.T) {
 	const bump = restore.KubernetesBump
-	was := Snapshot{revision: 1000, highest: 1900, keys: 500, leases: new(7), voters: []string{"m1", "m2", "m3"}, Kubernetes: true}
+	s := Snapshot{revision: 1000, highest: 1900, keys: 500, leases: new(7), voters: []string{"m1", "m2", "m3"}, Kubernetes: true}
 	three := observed(t, "m1 leader\nm2\nm3")
 	for name, test := range map[string]struct {
-		is   Cluster
-		want []string // verdict, name and a part of the detail of every check that does not match
+		cluster Cluster
+		want    []string // verdict, name and a part of the detail of every check that does not match
 	}{
 		"untouched":        {Cluster{Members: three, revision: bump + 1000, keys: 500, leases: 7}, nil},
 		"in use":           {Cluster{Members: three, revision: bump + 1040, keys: 461}, nil},
@@ -44,7 +44,7 @@ func TestCompareRestored(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []string
-			for _, check := range was.Compare(&test.is) {
+			for _, check := range s.Compare(&test.cluster) {
 				if check.Verdict != "match" {
 					got = append(got, string(check.Verdict)+" "+check.Name+" "+check.Detail)
 				}
@@ -63,14 +63,14 @@ func TestCompareRestored(t *testing.T) {
 }
 
 func TestAnotherNumberOfKeysIsExplained(t *testing.T) {
-	was := Snapshot{revision: 70, keys: 9}
-	for is, want := range map[*Cluster]string{
+	s := Snapshot{revision: 70, keys: 9}
+	for cluster, want := range map[*Cluster]string{
 		{revision: 87, keys: 7}:  "17 writes since the restore can explain the difference (deletions, expired leases)",
 		{revision: 87, keys: 9}:  "17 writes since the restore",
 		{revision: 87, keys: 12}: "17 writes since the restore can explain the difference",
 		{revision: 70, keys: 12}: "0 writes since the restore",
 	} {
-		if got := was.compareKeys(is).Detail; !strings.HasSuffix(got, want) {
+		if got := s.compareKeys(cluster).Detail; !strings.HasSuffix(got, want) {
 			t.Errorf("%q does not end with %q", got, want)
 		}
 	}

@@ -29,10 +29,10 @@ const loginTimeout = 30 * time.Second
 
 // ReadCluster reads the revision, the keys, the leases and the nodes of a cluster from a member that has caught up.
 func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership.Observation) (*Cluster, error) {
-	is := &Cluster{Members: seen}
+	cluster := &Cluster{Members: seen}
 	i := slices.IndexFunc(seen.Members, func(m membership.Member) bool { return m.CaughtUp })
 	if i < 0 {
-		return is, nil // compareVoters reports this problem
+		return cluster, nil // compareVoters reports this problem
 	}
 
 	endpoint := seen.Members[i].Endpoint
@@ -59,10 +59,10 @@ func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership
 		return nil, etcdclient.Explain(endpoint, err)
 	}
 
-	is.Status = (*pb.StatusResponse)(status)
-	is.revision = all.Header.Revision
-	is.keys = all.Count
-	is.leases = len(leases.Leases)
-	is.Nodes, is.NodesErr = readNodes(ctx, client)
-	return is, nil
+	cluster.Status = (*pb.StatusResponse)(status)
+	cluster.revision = all.Header.Revision
+	cluster.keys = all.Count
+	cluster.leases = len(leases.Leases)
+	cluster.Nodes, cluster.NodesErr = readNodes(ctx, client)
+	return cluster, nil
 }

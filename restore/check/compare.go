@@ -15,15 +15,15 @@ import (
 )
 
 // Compare compares the snapshot with the cluster that was restored from it. It allows for writes since the restore.
-func (was *Snapshot) Compare(is *Cluster) snapshot.Checks {
-	checks := snapshot.Checks{was.compareVoters(is.Members)}
-	if is.revision == 0 {
+func (s *Snapshot) Compare(cluster *Cluster) snapshot.Checks {
+	checks := snapshot.Checks{s.compareVoters(cluster.Members)}
+	if cluster.revision == 0 {
 		return checks
 	}
-	return append(checks, was.compareRevision(is.revision), was.compareKeys(is), was.compareLeases(is.leases), checkAlarms(is.Members))
+	return append(checks, s.compareRevision(cluster.revision), s.compareKeys(cluster), s.compareLeases(cluster.leases), checkAlarms(cluster.Members))
 }
 
-func (was *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {
+func (s *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {
 	check := snapshot.Check{Name: "voters", Verdict: snapshot.Match}
 	var names []string
 	for _, m := range o.Listed() {
@@ -39,8 +39,8 @@ func (was *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {
 		check.Detail += "; etcdha member status shows why"
 	}
 
-	if before := len(was.voters); before > n.Voters {
-		check.Detail += fmt.Sprintf("; before the restore there were %d: %s", before, strings.Join(was.voters, ", "))
+	if before := len(s.voters); before > n.Voters {
+		check.Detail += fmt.Sprintf("; before the restore there were %d: %s", before, strings.Join(s.voters, ", "))
 		if n.Able == n.Voters {
 			check.Verdict = snapshot.NotComparable
 		}
@@ -51,17 +51,17 @@ func (was *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {
 
 // bumpThreshold is the smallest increase of the revision that is taken as a bump. It is more than a cluster writes
 // between its restore and the check, and less than any bump.
-const raised = 1_000_000
+const bumpThreshold = 1_000_000
 
 // compareRevision checks that the revision did not go backward, which would make Kubernetes watchers miss changes.
-func (was *Snapshot) compareRevision(revision int64) snapshot.Check {
+func (s *Snapshot) compareRevision(revision int64) snapshot.Check {
 	check := snapshot.Check{Name: "revision", Verdict: snapshot.Match, Detail: fmt.Sprintf("%d now, %d in the snapshot", revision,
-		was.revision)}
+		s.revision)}
 	switch {
-	case revision < was.revision:
+	case revision < s.revision:
 		check.Verdict = snapshot.Mismatch
 		check.Detail += ": this cluster was not restored from the snapshot"
-	case was.Kubernetes && revision < max(was.highest, was.revision+raised):
+	case s.Kubernetes && revision < max(s.highest, s.revision+bumpThreshold):
 		check.Verdict = snapshot.Mismatch
 		check.Detail += ": the revision was not bumped, so controllers and kubelets will miss changes; restore again with --kubernetes"
 	}
@@ -69,20 +69,20 @@ func (was *Snapshot) compareRevision(revision int64) snapshot.Check {
 }
 
 // compareKeys compares the number of keys. Each write since the restore may have added or removed a key.
-func (was *Snapshot) compareKeys(is *Cluster) snapshot.Check {
-	writes := max(0, is.revision-was.revision) % restore.KubernetesBump
+func (s *Snapshot) compareKeys(cluster *Cluster) snapshot.Check {
+	writes := max(0, cluster.revision-s.revision) % restore.KubernetesBump
 	check := snapshot.Check{Name: "keys", Verdict: snapshot.Match,
-		Detail: fmt.Sprintf("%d now, %d in the snapshot; %d writes since the restore", is.keys, was.keys, writes)}
+		Detail: fmt.Sprintf("%d now, %d in the snapshot; %d writes since the restore", cluster.keys, s.keys, writes)}
 
 	// A revision bump leaves a marker record without a key, which a snapshot's key count includes.
 	const marker = 1
-	if missing := was.keys - is.keys; missing > writes+marker {
+	if missing := s.keys - cluster.keys; missing > writes+marker {
 		check.Verdict = snapshot.NotComparable // a single request can delete many keys
 		check.Detail += fmt.Sprintf(": %d are missing", missing)
 		switch {
-		case was.leases != nil && is.leases < *was.leases:
+		case s.leases != nil && cluster.leases < *s.leases:
 			check.Detail += ", because leases have expired and their keys were deleted"
-		case was.Kubernetes:
+		case s.Kubernetes:
 			check.Verdict = snapshot.Mismatch
 		}
 	} else if missing != 0 && writes > 0 {
@@ -96,10 +96,10 @@ func (was *Snapshot) compareKeys(is *Cluster) snapshot.Check {
 }
 
 // compareLeases reports the number of leases in the cluster and in the snapshot. It never fails, because leases expire.
-func (was *Snapshot) compareLeases(leases int) snapshot.Check {
+func (s *Snapshot) compareLeases(leases int) snapshot.Check {
 	check := snapshot.Check{Name: "leases", Verdict: snapshot.Match, Detail: fmt.Sprint(leases)}
-	if was.leases != nil {
-		check.Detail += fmt.Sprintf(" now, %d in the snapshot", *was.leases)
+	if s.leases != nil {
+		check.Detail += fmt.Sprintf(" now, %d in the snapshot", *s.leases)
 	}
 	return check
 }

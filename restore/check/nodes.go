@@ -22,12 +22,12 @@ const (
 )
 
 // evictionTimeout is how long a node can be unreachable before Kubernetes evicts its Pods.
-const nodeSilence = 5 * time.Minute
+const evictionTimeout = 5 * time.Minute
 
 // Node is a Kubernetes node and the time of its kubelet's last heartbeat.
 type Node struct {
-	name  string
-	heard time.Time // zero if the node's lease was never renewed
+	name          string
+	lastHeartbeat time.Time // zero if the node's lease was never renewed
 }
 
 func readNodes(ctx context.Context, client *clientv3.Client) ([]Node, error) {
@@ -40,21 +40,21 @@ func readNodes(ctx context.Context, client *clientv3.Client) ([]Node, error) {
 		return nil, err
 	}
 
-	heard := make(map[string]time.Time)
+	lastHeartbeat := make(map[string]time.Time)
 	for _, kv := range leases.Kvs {
 		var lease coordinationv1.Lease
 		if err := kubeobject.Decode(kv.Value, &lease); err != nil {
 			return nil, fmt.Errorf("read %s: %w", kv.Key, err)
 		}
 		if lease.Spec.RenewTime != nil {
-			heard[path.Base(string(kv.Key))] = lease.Spec.RenewTime.Time
+			lastHeartbeat[path.Base(string(kv.Key))] = lease.Spec.RenewTime.Time
 		}
 	}
 
 	all := make([]Node, len(nodes.Kvs))
 	for i, kv := range nodes.Kvs {
 		name := path.Base(string(kv.Key))
-		all[i] = Node{name, heard[name]}
+		all[i] = Node{name, lastHeartbeat[name]}
 	}
 	return all, nil
 }
@@ -62,10 +62,10 @@ func readNodes(ctx context.Context, client *clientv3.Client) ([]Node, error) {
 // MissingNodes returns advice about the nodes whose kubelets have not reconnected, or "" if no node is missing. If no
 // kubelet has reconnected yet, it is too early to say which nodes are gone, and the advice is to run checkCommand
 // later.
-func MissingNodes(nodes []Node, now time.Time, again string) string {
+func MissingNodes(nodes []Node, now time.Time, checkCommand string) string {
 	var names []string
 	for _, n := range nodes {
-		if now.Sub(n.heard) > nodeSilence {
+		if now.Sub(n.lastHeartbeat) > evictionTimeout {
 			names = append(names, text.Quote(n.name))
 		}
 	}
@@ -74,7 +74,7 @@ func MissingNodes(nodes []Node, now time.Time, again string) string {
 	case 0:
 		return ""
 	case len(nodes):
-		return "no node has come back yet. After the kube-apiservers have run for 5 minutes, check which nodes are missing:\n    " + again
+		return "no node has come back yet. After the kube-apiservers have run for 5 minutes, check which nodes are missing:\n    " + checkCommand
 	}
 	return fmt.Sprintf("%d of %d nodes have not come back. Start their kubelets, or, if they are gone for good:\n    kubectl delete node %s", len(names), len(nodes), strings.Join(names, " "))
 }

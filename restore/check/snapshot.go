@@ -50,10 +50,10 @@ func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Sn
 
 	b := src.Backup
 	highest, err := src.HighestRevision(ctx)
-	was := &Snapshot{revision: b.Revision, highest: highest, keys: b.TotalKeys, leases: b.Leases, Kubernetes: b.Values.HasKubernetes()}
-	was.voters = votersOfBackup(ctx, src, spoolDir)
-	was.Storage = b.StorageVersion
-	return was, err
+	s := &Snapshot{revision: b.Revision, highest: highest, keys: b.TotalKeys, leases: b.Leases, Kubernetes: b.Values.HasKubernetes()}
+	s.voters = votersOfBackup(ctx, src, spoolDir)
+	s.Storage = b.StorageVersion
+	return s, err
 }
 
 // votersOfBackup returns the names of the voters in a backup. It reads the db only if the roles in the manifest may be

@@ -20,24 +20,24 @@ const (
 	prefix = "\x00etcdha-drill/"
 
 	// requestInterval is the pause between two reads, and between two writes.
-	rhythm = 20 * time.Millisecond
+	requestInterval = 20 * time.Millisecond
 
 	// requestTimeout limits each read and write. It is longer than a leader election, so that the client of a healthy
 	// cluster sees an election as a pause and not as a failure.
 	requestTimeout = 5 * time.Second
 
 	// essentialTimeout limits a request that must succeed for the drill to continue.
-	patience = 10 * requestTimeout
+	essentialTimeout = 10 * requestTimeout
 )
 
 // client generates load during a drill, with one goroutine that reads and one that writes. It connects to all members,
 // as a kube-apiserver does. Its statistics may be read only after stop has returned.
 type client struct {
-	etcd   *clientv3.Client
-	keys   string // unique to this client
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-	wrote  chan struct{} // closed after the first acknowledged write
+	etcd      *clientv3.Client
+	keyPrefix string // unique to this client
+	cancel    context.CancelFunc
+	done      sync.WaitGroup
+	wrote     chan struct{} // closed after the first acknowledged write
 
 	reads, writes requests
 	acknowledged  map[string]int64 // the revision of each acknowledged write, by key
@@ -81,15 +81,15 @@ func newClient(ctx context.Context, cluster *throwaway.Cluster, name string, now
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
-	c := &client{etcd: etcd, keys: prefix + name + "/", cancel: cancel, wrote: make(chan struct{}), acknowledged: make(map[string]int64)}
+	c := &client{etcd: etcd, keyPrefix: prefix + name + "/", cancel: cancel, wrote: make(chan struct{}), acknowledged: make(map[string]int64)}
 	c.done.Go(func() { c.writes.repeat(ctx, now, c.write) })
 	c.done.Go(func() { c.reads.repeat(ctx, now, c.read) })
 
 	select {
 	case <-c.wrote:
 		return c, nil
-	case <-time.After(patience):
-		err = fmt.Errorf("the cluster did not accept any writes within %s", patience)
+	case <-time.After(essentialTimeout):
+		err = fmt.Errorf("the cluster did not accept any writes within %s", essentialTimeout)
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
@@ -106,7 +106,7 @@ func (c *client) stop() {
 
 func (r *requests) repeat(ctx context.Context, now func() time.Time, request func(context.Context) error) {
 	r.last = now()
-	for timer.Sleep(ctx, rhythm) == nil {
+	for timer.Sleep(ctx, requestInterval) == nil {
 		requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 		err := request(requestCtx)
 		cancel()
@@ -127,7 +127,7 @@ func (r *requests) repeat(ctx context.Context, now func() time.Time, request fun
 }
 
 func (c *client) write(ctx context.Context) error {
-	key := fmt.Sprintf("%s%d", c.keys, c.writes.made)
+	key := fmt.Sprintf("%s%d", c.keyPrefix, c.writes.made)
 	put, err := c.etcd.Put(ctx, key, "")
 	if err != nil {
 		return err
@@ -147,27 +147,27 @@ func (c *client) read(ctx context.Context) error {
 
 // countLostWrites returns the number of acknowledged writes that are missing from cluster. Writes up to certainRevision
 // must have survived, so their loss is an error.
-func (c *client) missing(ctx context.Context, cluster *throwaway.Cluster, certain int64) (int, error) {
+func (c *client) countLostWrites(ctx context.Context, cluster *throwaway.Cluster, certainRevision int64) (int, error) {
 	etcd, err := dial(cluster)
 	if err != nil {
 		return 0, err
 	}
 	defer etcd.Close()
 
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, essentialTimeout)
 	defer cancel()
-	there, err := etcd.Get(ctx, c.keys, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	resp, err := etcd.Get(ctx, c.keyPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	if err != nil {
 		return 0, etcdclient.Explain("read the cluster after the recovery", err)
 	}
 
 	missing := maps.Clone(c.acknowledged)
-	for _, kv := range there.Kvs {
+	for _, kv := range resp.Kvs {
 		delete(missing, string(kv.Key))
 	}
 
 	for key, revision := range missing {
-		if revision <= certain {
+		if revision <= certainRevision {
 			return 0, fail.Verificationf("%d of %d acknowledged writes were lost, including %q at revision %d", len(missing),
 				len(c.acknowledged), key, revision)
 		}

@@ -33,15 +33,15 @@ func Add(o *rehearsal.Options) error {
 
 	d := &drill{*o}
 	o.Then = append(o.Then,
-		rehearsal.Stage{Name: "lost follower", Run: d.follower},
-		rehearsal.Stage{Name: "lost leader", Run: d.leader},
-		rehearsal.Stage{Name: "lost majority", Run: d.majority},
+		rehearsal.Stage{Name: "lost follower", Run: d.loseFollower},
+		rehearsal.Stage{Name: "lost leader", Run: d.loseLeader},
+		rehearsal.Stage{Name: "lost majority", Run: d.loseMajority},
 	)
 	return nil
 }
 
 // observationTime is how long the client uses the cluster before and after a failure, so that its requests show the difference.
-const settle = 2 * time.Second
+const observationTime = 2 * time.Second
 
 // play kills the victims while a client uses the cluster, and then calls recovery. It returns the stopped client, which
 // holds the request statistics.
@@ -51,25 +51,25 @@ func (d *drill) play(ctx context.Context, c *throwaway.Cluster, name string, vic
 		return nil, err
 	}
 	defer client.stop()
-	if err := timer.Sleep(ctx, settle); err != nil {
+	if err := timer.Sleep(ctx, observationTime); err != nil {
 		return nil, err
 	}
 
 	for _, m := range victims {
 		c.KillMember(m)
 	}
-	if err := timer.Sleep(ctx, settle); err != nil {
+	if err := timer.Sleep(ctx, observationTime); err != nil {
 		return nil, err
 	}
 
 	if err := recovery(); err != nil {
 		return nil, err
 	}
-	return client, timer.Sleep(ctx, settle)
+	return client, timer.Sleep(ctx, observationTime)
 }
 
 // loseFollower simulates the loss of a follower and its disk, and replaces the follower with a new member.
-func (d *drill) follower(ctx context.Context, c *throwaway.Cluster) (string, error) {
+func (d *drill) loseFollower(ctx context.Context, c *throwaway.Cluster) (string, error) {
 	members, err := leaderFirst(ctx, c)
 	if err != nil {
 		return "", err
@@ -88,7 +88,7 @@ func (d *drill) follower(ctx context.Context, c *throwaway.Cluster) (string, err
 		return "", err
 	}
 
-	if _, err := client.missing(ctx, c, math.MaxInt64); err != nil {
+	if _, err := client.countLostWrites(ctx, c, math.MaxInt64); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%s; %s was replaced by %s in %.1f s", client, lost.Name, added.Name, took.Seconds()), nil
@@ -127,7 +127,7 @@ func (d *drill) replace(ctx context.Context, c *throwaway.Cluster, lost *throwaw
 }
 
 // loseLeader kills the leader, and restarts it with its data.
-func (d *drill) leader(ctx context.Context, c *throwaway.Cluster) (string, error) {
+func (d *drill) loseLeader(ctx context.Context, c *throwaway.Cluster) (string, error) {
 	members, err := leaderFirst(ctx, c)
 	if err != nil {
 		return "", err
@@ -146,7 +146,7 @@ func (d *drill) leader(ctx context.Context, c *throwaway.Cluster) (string, error
 		return "", err
 	}
 
-	if _, err := client.missing(ctx, c, math.MaxInt64); err != nil {
+	if _, err := client.countLostWrites(ctx, c, math.MaxInt64); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%s; %s was started again", client, members[0].Name), nil

@@ -16,17 +16,17 @@ import (
 
 // loseMajority simulates the loss of a majority, including the leader, and of their disks. It salvages a snapshot from
 // the surviving members, and restores the snapshot into a new cluster.
-func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, error) {
+func (d *drill) loseMajority(ctx context.Context, c *throwaway.Cluster) (string, error) {
 	members, err := leaderFirst(ctx, c)
 	if err != nil {
 		return "", err
 	}
 	quorum := len(members)/2 + 1
 	lost := members[:quorum]
-	left := members[quorum:]
+	survivors := members[quorum:]
 
 	client, err := d.play(ctx, c, "majority", lost, func() (err error) {
-		for _, m := range left {
+		for _, m := range survivors {
 			c.KillMember(m) // an operator also stops the survivors before a salvage
 		}
 		for _, m := range lost {
@@ -39,7 +39,7 @@ func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, err
 	}
 
 	file := filepath.Join(c.Dir, "salvaged.db")
-	result, err := salvaged(ctx, left, file)
+	result, err := salvageSnapshot(ctx, survivors, file)
 	if err != nil {
 		return "", err
 	}
@@ -48,7 +48,7 @@ func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, err
 	var missing int
 	err = d.restore(ctx, file, result.Report, func(ctx context.Context, next *throwaway.Cluster) (err error) {
 		down = d.Now().Sub(client.writes.last)
-		missing, err = client.missing(ctx, next, result.Certain)
+		missing, err = client.countLostWrites(ctx, next, result.Certain)
 		return err
 	})
 	if err != nil {
@@ -56,7 +56,7 @@ func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, err
 	}
 
 	return fmt.Sprintf("no writes for %.1f s, until the cluster was rebuilt from the data on %s; acknowledged writes lost: %d of %d",
-		down.Seconds(), names(left), missing, len(client.acknowledged)), nil
+		down.Seconds(), names(survivors), missing, len(client.acknowledged)), nil
 }
 
 func names(members []*throwaway.Server) string {
@@ -68,9 +68,9 @@ func names(members []*throwaway.Server) string {
 }
 
 // salvageSnapshot writes a snapshot from the survivors' data directories to file, as "etcdha restore salvage" does.
-func salvaged(ctx context.Context, left []*throwaway.Server, file string) (*salvage.Result, error) {
+func salvageSnapshot(ctx context.Context, survivors []*throwaway.Server, file string) (*salvage.Result, error) {
 	var dirs []string
-	for _, m := range left {
+	for _, m := range survivors {
 		dirs = append(dirs, m.DataDir)
 	}
 
@@ -85,7 +85,7 @@ func salvaged(ctx context.Context, left []*throwaway.Server, file string) (*salv
 
 // restore restores a snapshot into a new cluster, with all checks of a rehearsal. It runs the callback while the new
 // cluster is up.
-func (d *drill) restore(ctx context.Context, file string, report *dbfile.Report, then func(context.Context, *throwaway.Cluster) error) error {
+func (d *drill) restore(ctx context.Context, file string, report *dbfile.Report, callback func(context.Context, *throwaway.Cluster) error) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func (d *drill) restore(ctx context.Context, file string, report *dbfile.Report,
 	}
 
 	checks, logs, err := rehearsal.Run(ctx, rehearsal.Snapshot{ReaderAt: f, Size: fi.Size(), DB: db, Report: report}, rehearsal.Options{
-		Members: d.Members, Command: d.Command, Dir: d.Dir, Keep: then,
+		Members: d.Members, Command: d.Command, Dir: d.Dir, Keep: callback,
 		BootTimeout: d.BootTimeout, Now: d.Now, Random: d.Random, Log: d.Log,
 	})
 	for _, name := range logs {

@@ -20,14 +20,14 @@ type Blocker struct {
 	Service string // NAMESPACE/NAME
 	Blocks  string // which requests fail, such as "changes of pods, deployments.apps"
 
-	behind name
+	serviceName objectName
 }
 
 // blocking returns the blockers whose Service has no running Pod. The argument is the set of running Pods, or nil if unknown.
-func (c *contents) blocking(running map[name]bool) []Blocker {
+func (c *contents) blocking(running map[objectName]bool) []Blocker {
 	var found []Blocker
 	for _, b := range c.webhooks {
-		if !slices.ContainsFunc(c.behind[b.behind], func(pod name) bool { return running[pod] }) {
+		if !slices.ContainsFunc(c.servicePods[b.serviceName], func(pod objectName) bool { return running[pod] }) {
 			found = append(found, b)
 		}
 	}
@@ -39,16 +39,16 @@ func (c *contents) blocking(running map[name]bool) []Blocker {
 }
 
 // addEndpointSlice records the Pods that back a Service.
-func (c *contents) addSlice(namespace string, value []byte) {
+func (c *contents) addEndpointSlice(namespace string, value []byte) {
 	var slice discoveryv1.EndpointSlice
 	if kubeobject.Decode(value, &slice) != nil {
 		return
 	}
 
-	service := name{namespace, slice.Labels[discoveryv1.LabelServiceName]}
+	service := objectName{namespace, slice.Labels[discoveryv1.LabelServiceName]}
 	for _, e := range slice.Endpoints {
 		if e.TargetRef != nil && e.TargetRef.Kind == "Pod" {
-			c.behind[service] = append(c.behind[service], name{namespace, e.TargetRef.Name})
+			c.servicePods[service] = append(c.servicePods[service], objectName{namespace, e.TargetRef.Name})
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (c *contents) addWebhook(id objects.ID, client admissionv1.WebhookClientCon
 
 func (c *contents) addService(id objects.ID, s *service, blocks string) {
 	if s != nil {
-		c.webhooks = append(c.webhooks, Blocker{ID: id, Service: s.Namespace + "/" + s.Name, Blocks: blocks, behind: name{s.Namespace, s.Name}})
+		c.webhooks = append(c.webhooks, Blocker{ID: id, Service: s.Namespace + "/" + s.Name, Blocks: blocks, serviceName: objectName{s.Namespace, s.Name}})
 	}
 }
 

@@ -77,34 +77,34 @@ func New(ctx context.Context, prefix string, snapshot, present *dbfile.File, wit
 // contents summarizes the Kubernetes objects in a db.
 type contents struct {
 	seed    maphash.Seed
-	keys    []hashed // sorted by the hash of the key
+	keys    []recordHash // sorted by the hash of the key
 	counts  map[objects.ID]int
 	nodes   map[string]bool
-	pods    map[name]bool
+	pods    map[objectName]bool
 	volumes map[string]Volume
 
 	// shared counts the objects that are in both the snapshot and the present cluster. changed counts the shared
 	// objects whose values differ.
 	shared, changed map[objects.ID]int
 
-	webhooks []Blocker       // all possible blockers, including conversion webhooks and aggregated APIs
-	behind   map[name][]name // the Pods that back each Service
+	webhooks    []Blocker                   // all possible blockers, including conversion webhooks and aggregated APIs
+	servicePods map[objectName][]objectName // the Pods that back each Service
 }
 
 // recordHash holds the hashes of a record's key and value.
-type hashed struct{ key, value uint64 }
+type recordHash struct{ key, value uint64 }
 
-func byKey(a, b hashed) int { return cmp.Compare(a.key, b.key) }
+func byKey(a, b recordHash) int { return cmp.Compare(a.key, b.key) }
 
 // objectName identifies a Kubernetes object.
-type name struct{ namespace, name string }
+type objectName struct{ namespace, name string }
 
 // read summarizes the objects in db, except for the omitted keys. If baseline is not nil, the counts field of the
 // result includes only objects that baseline lacks.
-func read(ctx context.Context, prefix string, db *dbfile.File, before *contents, without ...[]byte) (*contents, error) {
+func read(ctx context.Context, prefix string, db *dbfile.File, baseline *contents, without ...[]byte) (*contents, error) {
 	c := &contents{
 		seed: maphash.MakeSeed(), counts: make(map[objects.ID]int), nodes: make(map[string]bool),
-		pods: make(map[name]bool), volumes: make(map[string]Volume), behind: make(map[name][]name),
+		pods: make(map[objectName]bool), volumes: make(map[string]Volume), servicePods: make(map[objectName][]objectName),
 		shared: make(map[objects.ID]int), changed: make(map[objects.ID]int),
 	}
 
@@ -113,7 +113,7 @@ func read(ctx context.Context, prefix string, db *dbfile.File, before *contents,
 		if !ok || slices.ContainsFunc(without, func(key []byte) bool { return bytes.Equal(key, r.Key) }) {
 			return nil
 		}
-		c.count(objects.ID{Type: id.Type, Namespace: id.Namespace}, r, before)
+		c.count(objects.ID{Type: id.Type, Namespace: id.Namespace}, r, baseline)
 		c.add(id, r.Value)
 		return nil
 	})
@@ -122,27 +122,27 @@ func read(ctx context.Context, prefix string, db *dbfile.File, before *contents,
 	return c, err
 }
 
-func (c *contents) hash(r dbfile.Record) hashed {
-	return hashed{maphash.Bytes(c.seed, r.Key), maphash.Bytes(c.seed, r.Value)}
+func (c *contents) hash(r dbfile.Record) recordHash {
+	return recordHash{maphash.Bytes(c.seed, r.Key), maphash.Bytes(c.seed, r.Value)}
 }
 
 // count adds a record to the counters of its group. If baseline is not nil, it classifies the record as new, shared or changed.
-func (c *contents) count(group objects.ID, r dbfile.Record, before *contents) {
-	if before == nil {
+func (c *contents) count(group objects.ID, r dbfile.Record, baseline *contents) {
+	if baseline == nil {
 		c.keys = append(c.keys, c.hash(r))
 		c.counts[group]++
 		return
 	}
 
-	own := before.hash(r)
-	i, found := slices.BinarySearchFunc(before.keys, own, byKey)
+	own := baseline.hash(r)
+	i, found := slices.BinarySearchFunc(baseline.keys, own, byKey)
 	if !found {
 		c.counts[group]++
 		return
 	}
 
 	c.shared[group]++
-	if before.keys[i] != own {
+	if baseline.keys[i] != own {
 		c.changed[group]++
 	}
 }
@@ -153,11 +153,11 @@ func (c *contents) add(id objects.ID, value []byte) {
 	case objects.Type{Resource: "nodes"}:
 		c.nodes[id.Name] = true
 	case objects.Type{Resource: "pods"}:
-		c.pods[name{id.Namespace, id.Name}] = true
+		c.pods[objectName{id.Namespace, id.Name}] = true
 	case objects.Type{Resource: "persistentvolumes"}:
 		c.addVolume(value)
 	case objects.Type{Group: "discovery.k8s.io", Resource: "endpointslices"}:
-		c.addSlice(id.Namespace, value)
+		c.addEndpointSlice(id.Namespace, value)
 	default:
 		c.addBlocker(id, value)
 	}

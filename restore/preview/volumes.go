@@ -23,20 +23,20 @@ type Volume struct {
 // they can have several claims.
 func (c *contents) addVolume(value []byte) {
 	var v corev1.PersistentVolume
-	if kubeobject.Decode(value, &v) != nil || v.Spec.ClaimRef == nil || slices.ContainsFunc(v.Spec.AccessModes, shared) {
+	if kubeobject.Decode(value, &v) != nil || v.Spec.ClaimRef == nil || slices.ContainsFunc(v.Spec.AccessModes, isShared) {
 		return
 	}
 
 	claim := v.Spec.ClaimRef
-	c.volumes[identity(&v)] = Volume{Name: v.Name, Claim: claim.Namespace + "/" + claim.Name, uid: string(claim.UID)}
+	c.volumes[storageID(&v)] = Volume{Name: v.Name, Claim: claim.Namespace + "/" + claim.Name, uid: string(claim.UID)}
 }
 
-func shared(mode corev1.PersistentVolumeAccessMode) bool {
+func isShared(mode corev1.PersistentVolumeAccessMode) bool {
 	return mode == corev1.ReadWriteMany || mode == corev1.ReadOnlyMany
 }
 
 // storageID identifies the underlying storage of a PersistentVolume.
-func identity(v *corev1.PersistentVolume) string {
+func storageID(v *corev1.PersistentVolume) string {
 	if csi := v.Spec.CSI; csi != nil {
 		return csi.Driver + "\x00" + csi.VolumeHandle
 	}
@@ -45,9 +45,9 @@ func identity(v *corev1.PersistentVolume) string {
 }
 
 // claimedTwice returns the volumes whose claim has changed since the snapshot, sorted by name.
-func claimedTwice(before, now map[string]Volume) []Volume {
+func claimedTwice(baseline, now map[string]Volume) []Volume {
 	var twice []Volume
-	for id, v := range before {
+	for id, v := range baseline {
 		if other, ok := now[id]; ok && other.uid != v.uid {
 			v.Now = other.Claim
 			twice = append(twice, v)

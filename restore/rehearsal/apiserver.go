@@ -38,7 +38,7 @@ func (s *stages) runAPI(ctx context.Context) error {
 	if err := s.stage(ctx, "kube-apiserver", func() (string, error) { return api.boot(ctx) }); err != nil {
 		return err
 	}
-	if err := s.stage(ctx, "objects", func() (string, error) { return api.objects(ctx) }); err != nil {
+	if err := s.stage(ctx, "objects", func() (string, error) { return api.compareObjects(ctx) }); err != nil {
 		return err
 	}
 	if err := s.stage(ctx, "readyz", func() (string, error) { return api.ready(ctx) }); err != nil {
@@ -87,7 +87,7 @@ func (a *kubeAPI) get(ctx context.Context, path string, into any) error {
 
 // compareObjects lists each of the snapshot's resource types through the API, and compares the object counts. It lists
 // at the restored revision, because the kube-apiserver adds its own objects when it starts.
-func (a *kubeAPI) objects(ctx context.Context) (string, error) {
+func (a *kubeAPI) compareObjects(ctx context.Context) (string, error) {
 	counts, err := objects.Count(ctx, a.snap.DB, objects.DefaultPrefix, 0)
 	if err != nil {
 		return "", err

@@ -18,7 +18,7 @@ import (
 // compareContent compares every live key of the bumped members with the snapshot. HashKV cannot be used, because all
 // revisions before the bump are compacted. Instead, the digests of the keys are summed, so that their order does not
 // matter.
-func (s *stages) content(ctx context.Context) (string, error) {
+func (s *stages) compareContent(ctx context.Context) (string, error) {
 	want, borders, err := s.snapshotContent(ctx)
 	if err != nil {
 		return "", err
@@ -126,7 +126,7 @@ func (c *contentSum) addRange(ctx context.Context, client *clientv3.Client, revi
 }
 
 // checkCompacted checks that revisions before the bump cannot be read, so that every watcher has to restart.
-func (s *stages) history(ctx context.Context) (string, error) {
+func (s *stages) checkCompacted(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 

@@ -160,19 +160,19 @@ func (o Options) Room(size int64) int64 {
 }
 
 // Check is [Options.CheckHost] without a context.
-func Check(size, beside int64, o Options) error {
-	return o.CheckHost(context.Background(), size, beside)
+func Check(size, extraBytes int64, o Options) error {
+	return o.CheckHost(context.Background(), size, extraBytes)
 }
 
-const roomHint = "free up space, or choose a spool directory with more room"
+const diskSpaceHint = "free up space, or choose a spool directory with more room"
 
 // CheckHost returns an error if this host lacks the disk space or the memory to rehearse a snapshot of size bytes.
 // extraBytes is the amount of other data that will be written to the same directory.
-func (o Options) CheckHost(ctx context.Context, size, beside int64) error {
+func (o Options) CheckHost(ctx context.Context, size, extraBytes int64) error {
 	if o.Dir == "" {
 		o.Dir = os.TempDir()
 	}
-	if err := diskspace.Check(diskspace.Temporary(ctx), o.Dir, o.Room(size)+beside, roomHint); err != nil {
+	if err := diskspace.Check(diskspace.Temporary(ctx), o.Dir, o.Room(size)+extraBytes, diskSpaceHint); err != nil {
 		return err
 	}
 
@@ -198,17 +198,17 @@ func (r *rehearsal) run(ctx context.Context) error {
 		if !r.Kubernetes {
 			return nil
 		}
-		return r.cluster(ctx, true, nothing)
+		return r.runCluster(ctx, true, doNothing)
 	}
 
 	if r.Keep == nil {
-		if err := r.cluster(ctx, false, nothing); err != nil {
+		if err := r.runCluster(ctx, false, doNothing); err != nil {
 			return err
 		}
 		return bumped()
 	}
 
-	return r.cluster(ctx, false, func(c *throwaway.Cluster) error {
+	return r.runCluster(ctx, false, func(c *throwaway.Cluster) error {
 		if err := bumped(); err != nil {
 			return err
 		}
@@ -216,11 +216,11 @@ func (r *rehearsal) run(ctx context.Context) error {
 	})
 }
 
-func nothing(*throwaway.Cluster) error { return nil }
+func doNothing(*throwaway.Cluster) error { return nil }
 
 // runCluster restores, starts and checks one cluster, runs the callback, and removes the cluster. If a stage fails, it
 // keeps the members' logs.
-func (r *rehearsal) cluster(ctx context.Context, bumped bool, then func(*throwaway.Cluster) error) (err error) {
+func (r *rehearsal) runCluster(ctx context.Context, bumped bool, callback func(*throwaway.Cluster) error) (err error) {
 	token, err := restore.NewToken("", "", r.Random)
 	if err != nil {
 		return err
@@ -245,5 +245,5 @@ func (r *rehearsal) cluster(ctx context.Context, bumped bool, then func(*throwaw
 		return errors.Join(err, logErr)
 	}
 
-	return then(c)
+	return callback(c)
 }

@@ -22,7 +22,7 @@ const (
 )
 
 // sampledKey is the expected state of a key in the sample.
-type want struct {
+type sampledKey struct {
 	key   string
 	hash  uint32 // the key's hash; the keys with the smallest hashes are sampled
 	alive bool
@@ -31,7 +31,7 @@ type want struct {
 }
 
 // sample holds the sampled keys of each prefix, sorted by hash.
-type sample map[string][]*want
+type sample map[string][]*sampledKey
 
 // prefixOf returns the key up to its third slash, for example "/registry/pods/".
 func prefixOf(key []byte) []byte {
@@ -61,13 +61,13 @@ func (s sample) add(r dbfile.Record) {
 
 // choose returns the sample's entry for a key, or nil if the key is not sampled. It is called for every record, so it
 // allocates only when it adds a key to the sample.
-func (s sample) choose(key []byte) *want {
+func (s sample) choose(key []byte) *sampledKey {
 	prefix := prefixOf(key)
 	keys := s[string(prefix)]
 	if keys == nil && len(s) >= samplePrefixes {
 		return nil
 	}
-	if i := slices.IndexFunc(keys, func(w *want) bool { return w.key == string(key) }); i >= 0 {
+	if i := slices.IndexFunc(keys, func(w *sampledKey) bool { return w.key == string(key) }); i >= 0 {
 		return keys[i]
 	}
 
@@ -79,15 +79,15 @@ func (s sample) choose(key []byte) *want {
 		keys = keys[:len(keys)-1]
 	}
 
-	w := &want{key: string(key), hash: hash}
+	w := &sampledKey{key: string(key), hash: hash}
 	keys = append(keys, w)
-	slices.SortFunc(keys, func(a, b *want) int { return cmp.Compare(a.hash, b.hash) })
+	slices.SortFunc(keys, func(a, b *sampledKey) int { return cmp.Compare(a.hash, b.hash) })
 	s[string(prefix)] = keys
 	return w
 }
 
 // compareSample reads a sample of the keys from the members, at the snapshot's revision, and compares them with the snapshot.
-func (s *stages) keys(ctx context.Context) (string, error) {
+func (s *stages) compareSample(ctx context.Context) (string, error) {
 	sampled := make(sample)
 	err := s.snap.DB.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		sampled.add(r)
@@ -110,7 +110,7 @@ func (s *stages) keys(ctx context.Context) (string, error) {
 	return fmt.Sprintf("keys that match the snapshot: %d, prefixes: %d", n, len(sampled)), nil
 }
 
-func (s *stages) readBack(ctx context.Context, client *clientv3.Client, w *want) error {
+func (s *stages) readBack(ctx context.Context, client *clientv3.Client, w *sampledKey) error {
 	key := w.key
 	if key == "" {
 		return nil // the marker of an earlier bump has no key that can be read

@@ -57,19 +57,19 @@ func (s *stages) run(ctx context.Context) error {
 		name string
 		fn   func(context.Context) (string, error)
 	}{
-		{"leases", s.leases}, // must run first, because leases expire
-		{"alarms", s.alarms},
-		{"hash", s.hash},
+		{"leases", s.compareLeases}, // must run first, because leases expire
+		{"alarms", s.disarmAlarms},
+		{"hash", s.compareHashes},
 		{"read", s.read},
-		{"keys", s.keys},
+		{"keys", s.compareSample},
 		{"write", s.write},
 	}
 	// A bump compacts the snapshot's revision, which the "hash" and "keys" stages need.
 	if s.bumped {
 		rest[2].name = "content"
-		rest[2].fn = s.content
+		rest[2].fn = s.compareContent
 		rest[4].name = "history"
-		rest[4].fn = s.history
+		rest[4].fn = s.checkCompacted
 	}
 
 	for _, stage := range rest {
@@ -92,7 +92,7 @@ func (s *stages) run(ctx context.Context) error {
 		err := s.stage(ctx, stage.Name, func() (string, error) {
 			detail, err := stage.Run(ctx, s.cluster)
 			if err != nil {
-				return "", ofHost(err)
+				return "", asHostError(err)
 			}
 			return detail, nil
 		})
@@ -151,13 +151,13 @@ func (s *stages) restore(ctx context.Context) (string, error) {
 	members := s.cluster.Members
 	result, err := restore.Restore(ctx, restore.FileInput(s.snap.ReaderAt, s.snap.Size), s.options(members[0]))
 	if err != nil {
-		return "", ofHost(err)
+		return "", asHostError(err)
 	}
 	s.revision = result.Revision
 
 	others := members[1:]
-	if err := atOnce(len(others), func(i int) error { return restore.CopyMember(ctx, members[0].DataDir, s.options(others[i])) }); err != nil {
-		return "", ofHost(err)
+	if err := inParallel(len(others), func(i int) error { return restore.CopyMember(ctx, members[0].DataDir, s.options(others[i])) }); err != nil {
+		return "", asHostError(err)
 	}
 
 	return fmt.Sprintf("members: %d, restored from one verified db", len(members)), nil
@@ -176,7 +176,7 @@ func (s *stages) options(m *throwaway.Server) restore.Options {
 }
 
 // asHostError marks err as a problem of this host, unless it reports a damaged snapshot.
-func ofHost(err error) error {
+func asHostError(err error) error {
 	if errors.Is(err, fail.ErrVerification) {
 		return err
 	}
@@ -185,8 +185,8 @@ func ofHost(err error) error {
 
 func (s *stages) boot(ctx context.Context) (string, error) {
 	// Check the disk space again, because other jobs may have used it up.
-	if err := diskspace.Check(ctx, s.Dir, int64(s.Members)*diskspace.WALSegment, roomHint); err != nil {
-		return "", ofHost(err)
+	if err := diskspace.Check(ctx, s.Dir, int64(s.Members)*diskspace.WALSegment, diskSpaceHint); err != nil {
+		return "", asHostError(err)
 	}
 
 	bootCtx, cancel := context.WithTimeout(ctx, s.BootTimeout)
@@ -210,7 +210,7 @@ func (s *stages) boot(ctx context.Context) (string, error) {
 
 // compareLeases checks that the cluster has the snapshot's leases. A missing lease is accepted if it could have expired
 // since the members were started.
-func (s *stages) leases(ctx context.Context) (string, error) {
+func (s *stages) compareLeases(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
@@ -245,8 +245,8 @@ func (s *stages) leases(ctx context.Context) (string, error) {
 	return fmt.Sprintf("present: %d of %[1]d", present), err
 }
 
-// alarms reports the alarms in the snapshot, and disarms them in the temporary cluster.
-func (s *stages) alarms(ctx context.Context) (string, error) {
+// disarmAlarms reports the alarms in the snapshot, and disarms them in the temporary cluster.
+func (s *stages) disarmAlarms(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
@@ -266,8 +266,8 @@ func (s *stages) alarms(ctx context.Context) (string, error) {
 }
 
 // compareHashes compares the HashKV of every member with the snapshot.
-func (s *stages) hash(ctx context.Context) (string, error) {
-	err := atOnce(len(s.clients), func(i int) error { return s.compareHash(ctx, i, s.clients[i]) })
+func (s *stages) compareHashes(ctx context.Context) (string, error) {
+	err := inParallel(len(s.clients), func(i int) error { return s.compareHash(ctx, i, s.clients[i]) })
 	if err != nil {
 		return "", err
 	}
@@ -304,7 +304,7 @@ func (s *stages) compareHash(ctx context.Context, i int, client *clientv3.Client
 }
 
 // inParallel calls f concurrently for the indexes 0 to n-1. It returns the error with the lowest index.
-func atOnce(n int, f func(i int) error) error {
+func inParallel(n int, f func(i int) error) error {
 	errs := make([]error, n)
 	var group fail.Group
 	for i := range n {

@@ -12,13 +12,13 @@ import (
 
 // removeBatchSize is the number of revisions that a compaction processes in one transaction. It limits the memory use,
 // because each revision may load a page.
-const removeAtOnce = 2000
+const removeBatchSize = 2000
 
 // commitAndCompact commits the open transaction and runs the scheduled compaction, if any. Later records reuse the
 // freed space, so the file stays as small as the member's db, and below the quota.
 //
 // Only the first compaction reads the whole db. Later compactions take time in proportion to the changes.
-func (d *db) settle(ctx context.Context) (err error) {
+func (d *db) commitAndCompact(ctx context.Context) (err error) {
 	if err := d.commit(); err != nil || d.state.finished >= d.state.scheduled {
 		return err
 	}
@@ -29,12 +29,12 @@ func (d *db) settle(ctx context.Context) (err error) {
 		}
 	}()
 
-	stale, err := d.index(ctx)
+	stale, err := d.updateIndex(ctx)
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(stale, removeAtOnce) {
-		if err := cmp.Or(d.remove(some), context.Cause(ctx)); err != nil {
+	for batch := range slices.Chunk(stale, removeBatchSize) {
+		if err := cmp.Or(d.remove(batch), context.Cause(ctx)); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ var errIndexed = errors.New("all compacted revisions are indexed")
 
 // updateIndex advances the key index d.newest to the revision of the scheduled compaction. It returns the sorted
 // revisions that contain a record to remove.
-func (d *db) index(ctx context.Context) (stale []int64, _ error) {
+func (d *db) updateIndex(ctx context.Context) (stale []int64, _ error) {
 	file, err := d.read()
 	if err != nil {
 		return nil, err

@@ -49,13 +49,13 @@ type db struct {
 	target time.Time
 
 	// lastHashTime is the time of the last HashKV that was read from the log.
-	hashed time.Time
+	lastHashTime time.Time
 
 	// lenient makes a HashKV mismatch non-fatal. The mismatch is only recorded in the state.
 	lenient bool
 
 	// wrapCommit, if not nil, is called for each commit. It may add changes to tx, and must call commit.
-	around func(tx *bolt.Tx, commit func() error) error
+	wrapCommit func(tx *bolt.Tx, commit func() error) error
 }
 
 // fetch writes the db of a backup to a new file, and returns its state.
@@ -116,8 +116,8 @@ func open(ctx context.Context, path string, state State) (_ *db, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("db of backup %s: %w", state.Backup, err)
 	}
-	if is := report.CurrentRevision(); is != state.Revision {
-		return nil, fail.Verificationf("the db in backup %s is at revision %d instead of %d", state.Backup, is, state.Revision)
+	if revision := report.CurrentRevision(); revision != state.Revision {
+		return nil, fail.Verificationf("the db in backup %s is at revision %d instead of %d", state.Backup, revision, state.Revision)
 	}
 
 	d.state.scheduled = report.CompactRevision
@@ -158,10 +158,10 @@ func (d *db) commit() (err error) {
 	err = d.meter.Allow(int64(d.size))
 	switch {
 	case err != nil:
-	case d.around == nil:
+	case d.wrapCommit == nil:
 		err = d.tx.Commit()
 	default:
-		err = d.around(d.tx, d.tx.Commit)
+		err = d.wrapCommit(d.tx, d.tx.Commit)
 	}
 	if err != nil {
 		d.rollback()

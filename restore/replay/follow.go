@@ -59,8 +59,8 @@ var ErrRestored = errors.New("a member was restored")
 // Follow logs failures and retries until ctx is done, or until a member is restored ([ErrRestored]). It also returns on
 // errors that a retry cannot fix: wrong usage, a missing identity, or a data directory that is in use.
 func Follow(ctx context.Context, o FollowOptions) error {
-	f := &follower{FollowOptions: o, dir: standbyIn(o.DataDir), refused: make(map[copyOf]error)}
-	if f.restored() {
+	f := &follower{FollowOptions: o, dir: standbyIn(o.DataDir), refused: make(map[storedBackup]error)}
+	if f.isRestored() {
 		return fail.WithHint(fail.Unsafef("data directory %s already contains etcd data", o.DataDir),
 			"set --data-dir to a directory without etcd data. A later restore will create the member there")
 	}
@@ -88,40 +88,40 @@ func Follow(ctx context.Context, o FollowOptions) error {
 type follower struct {
 	FollowOptions
 	dir         standbyDir
-	catalog     *snapshot.Catalog // nil until a store has been opened
-	db          *db               // nil until a standby exists
-	hasBackup   bool              // whether a backup has ever been found
-	doubt       error             // the last value of [Newest.Doubt]
-	refused     map[copyOf]error  // backups from which no standby can be built, with the reason
-	stuckAt     int64             // number of the segment at which even a rebuilt standby failed
-	reportAfter time.Time         // when the next report is due
-	warned      string            // the last logged problem, to avoid repeating it
+	catalog     *snapshot.Catalog      // nil until a store has been opened
+	db          *db                    // nil until a standby exists
+	hasBackup   bool                   // whether a backup has ever been found
+	doubt       error                  // the last value of [Newest.Doubt]
+	refused     map[storedBackup]error // backups from which no standby can be built, with the reason
+	stuckAt     int64                  // number of the segment at which even a rebuilt standby failed
+	reportAfter time.Time              // when the next report is due
+	lastWarning string                 // the last logged problem, to avoid repeating it
 }
 
-func (f *follower) restored() bool {
+func (f *follower) isRestored() bool {
 	_, err := os.Lstat(filepath.Join(f.DataDir, "member"))
 	return err == nil
 }
 
 func (f *follower) run(ctx context.Context) error {
 	var listed time.Time
-	var ofLog, ofBackups error
+	var logErr, backupErr error
 
-	for !f.restored() {
+	for !f.isRestored() {
 		period := changelog.ListingPeriod(f.state().interval)
-		if ofLog != nil || f.db == nil {
+		if logErr != nil || f.db == nil {
 			period = min(period, retryEvery)
 		}
 
 		switch {
 		case f.Now().Sub(listed).Abs() >= period:
-			ofLog, ofBackups = f.refresh(ctx)
+			logErr, backupErr = f.refresh(ctx)
 			listed = f.Now()
-		case ofLog == nil && f.db != nil:
-			ofLog = f.advance(ctx, f.db, true)
+		case logErr == nil && f.db != nil:
+			logErr = f.advance(ctx, f.db, true)
 		}
 
-		failure := cmp.Or(ofBackups, ofLog)
+		failure := cmp.Or(backupErr, logErr)
 		if ctx.Err() != nil {
 			break
 		}
@@ -146,39 +146,39 @@ func (f *follower) state() State {
 // refresh applies all new changes from the log. It rebuilds the standby if a newer backup exists, or if the log does
 // not continue from the standby's state. The two errors are separate, because a problem with the backups does not stop
 // the standby from following the log.
-func (f *follower) refresh(ctx context.Context) (ofLog, ofBackups error) {
+func (f *follower) refresh(ctx context.Context) (logErr, backupErr error) {
 	before := f.catalog
 	if f.db != nil && before != nil {
-		ofLog = f.advance(ctx, f.db, false)
+		logErr = f.advance(ctx, f.db, false)
 	}
 
-	newest, err := f.choose(ctx, ofLog != nil)
+	newest, err := f.choose(ctx, logErr != nil)
 	if f.catalog == nil {
 		return err, nil
 	}
 	if isOther := before == nil || !f.state().isIn(f.catalog); isOther && f.db != nil {
-		ofLog = f.advance(ctx, f.db, false)
+		logErr = f.advance(ctx, f.db, false)
 	}
 	if newest == nil {
-		return ofLog, cmp.Or(err, f.doubt)
+		return logErr, cmp.Or(err, f.doubt)
 	}
 
 	// Rebuild the standby only for a new backup, or once for each segment that fails verification.
-	stored := copyOf{f.catalog.Store.String(), newest.ID}
-	misfit := errors.Is(ofLog, fail.ErrVerification) && f.state().Next.Number != f.stuckAt
-	if newest.ID == f.state().Backup && !misfit || f.refused[stored] != nil {
-		return ofLog, cmp.Or(f.refused[stored], f.doubt)
+	stored := storedBackup{f.catalog.Store.String(), newest.ID}
+	logFailed := errors.Is(logErr, fail.ErrVerification) && f.state().Next.Number != f.stuckAt
+	if newest.ID == f.state().Backup && !logFailed || f.refused[stored] != nil {
+		return logErr, cmp.Or(f.refused[stored], f.doubt)
 	}
 
 	err = f.rebuild(ctx, newest)
-	isLasting := errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity)
+	isPermanent := errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity)
 	if newest.ID != f.state().Backup {
-		if isLasting {
+		if isPermanent {
 			f.refused[stored] = err
 		}
-		return ofLog, err
+		return logErr, err
 	}
-	if isLasting {
+	if isPermanent {
 		f.stuckAt = f.state().Next.Number
 	}
 	return err, f.doubt

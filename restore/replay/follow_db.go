@@ -25,7 +25,7 @@ func (f *follower) reopen(ctx context.Context) error {
 		return err
 	}
 
-	f.keep(ctx, d)
+	f.adopt(ctx, d)
 	f.Report(d.state, nil)
 	return nil
 }
@@ -66,7 +66,7 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	if err := f.place(ctx, d, path); err != nil {
 		return errors.Join(err, d.close())
 	}
-	f.keep(ctx, d)
+	f.adopt(ctx, d)
 	return logErr
 }
 
@@ -79,7 +79,7 @@ func (f *follower) place(ctx context.Context, d *db, path string) error {
 		return err
 	}
 
-	if err := f.dir.locked(ctx, func() error { return os.Rename(path, f.dir.db()) }); err != nil {
+	if err := f.dir.withLock(ctx, func() error { return os.Rename(path, f.dir.db()) }); err != nil {
 		return err
 	}
 
@@ -93,17 +93,17 @@ func (f *follower) place(ctx context.Context, d *db, path string) error {
 
 // adopt makes d the follower's db. From now on, each commit stores the state and is synced. A commit also waits while a
 // restore copies the file.
-func (f *follower) keep(ctx context.Context, d *db) {
+func (f *follower) adopt(ctx context.Context, d *db) {
 	f.close()
 	f.db = d
 	d.bolt.NoSync = false
 	d.bolt.NoGrowSync = false
 
-	d.around = func(tx *bolt.Tx, commit func() error) error {
+	d.wrapCommit = func(tx *bolt.Tx, commit func() error) error {
 		if err := putState(tx, d.state); err != nil {
 			return err
 		}
-		return f.dir.locked(ctx, commit)
+		return f.dir.withLock(ctx, commit)
 	}
 }
 

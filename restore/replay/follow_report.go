@@ -82,13 +82,13 @@ func (f *follower) report(ctx context.Context, failure error) {
 		problem = failure.Error()
 	}
 	switch {
-	case problem == f.warned:
+	case problem == f.lastWarning:
 	case failure == nil:
 		f.Log.Info("the standby follows again", "revision", s.Revision)
 	default:
 		f.Log.Warn("the standby is not up to date, or could not be verified", "error", failure, "hint", fail.Hint(failure))
 	}
-	f.warned = problem
+	f.lastWarning = problem
 
 	if !f.hasBackup || f.Now().Before(f.reportAfter) || errors.Is(failure, storage.ErrUnavailable) {
 		return

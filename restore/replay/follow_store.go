@@ -20,13 +20,13 @@ type Newest struct {
 }
 
 // storedBackup identifies a backup in a specific store.
-type copyOf struct{ store, id string }
+type storedBackup struct{ store, id string }
 
 // choose selects the store to follow and returns its newest backup. It returns a nil backup if the standby should not
 // be rebuilt. As long as no standby exists, it skips the backups that have turned out to be unusable.
 func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup, error) {
 	n, err := f.Choose(ctx, func(c *snapshot.Catalog, id string) bool {
-		return f.db == nil && f.refused[copyOf{c.Store.String(), id}] != nil
+		return f.db == nil && f.refused[storedBackup{c.Store.String(), id}] != nil
 	})
 	if n.Catalog == nil {
 		return nil, err

@@ -229,7 +229,7 @@ func (h *History) Lost(revision int64) error {
 		case s.First-1 > reached && isNewest:
 			// A capture takes a backup before it resumes after a hole. A gap after the newest backup therefore means
 			// lost segments.
-			missing := hole(reached+1, s.First-1)
+			missing := holeError(reached+1, s.First-1)
 			damage = cmp.Or(damage, h.damage, missing)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // time. The lineage with the newest backup comes last.
 func Lineages(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) (all []*History, _ error) {
 	var names []string
-	own := make(map[string][]*snapshot.Backup)
+	byLineage := make(map[string][]*snapshot.Backup)
 	for _, b := range backups {
 		if b.Kind != snapshot.KindOrdinary {
 			continue
@@ -21,11 +21,11 @@ func Lineages(ctx context.Context, catalog *snapshot.Catalog, backups []*snapsho
 		name := b.Cluster.Lineage
 		names = slices.DeleteFunc(names, func(other string) bool { return other == name })
 		names = append(names, name)
-		own[name] = append(own[name], b)
+		byLineage[name] = append(byLineage[name], b)
 	}
 
 	for _, name := range names {
-		h, err := Of(ctx, catalog, own[name]...)
+		h, err := Of(ctx, catalog, byLineage[name]...)
 		if err != nil {
 			return nil, err
 		}

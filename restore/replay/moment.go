@@ -44,7 +44,7 @@ func (m *Moment) Size() int64 { return m.Backup.DB.Size }
 // Build writes the moment's db to a new file, without a digest trailer, and does not sync the file. Damaged data causes
 // a [fail.ErrVerification], whose hint names the newest verifiable moment.
 func (m *Moment) Build(ctx context.Context, path string) (State, error) {
-	if s := m.Standby; s != nil && m.fits(s.State) {
+	if s := m.Standby; s != nil && m.canStartFrom(s.State) {
 		state, err := m.buildFromStandby(ctx, path)
 		if err == nil || errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil {
 			return state, err
@@ -68,7 +68,7 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 }
 
 // canStartFrom reports whether the replay can start from a standby instead of the backup.
-func (m *Moment) fits(standby State) bool {
+func (m *Moment) canStartFrom(standby State) bool {
 	return standby.Backup == m.Backup.ID && standby.Revision <= m.Revision && standby.Mismatch == ""
 }
 
@@ -77,7 +77,7 @@ func (m *Moment) buildFromStandby(ctx context.Context, path string) (State, erro
 	if err != nil {
 		return State{}, err
 	}
-	if !m.fits(d.state) {
+	if !m.canStartFrom(d.state) {
 		return State{}, errors.Join(fmt.Errorf("the standby has changed since this command started: it is now at revision %d, "+
 			"and can no longer be used to reach revision %d", d.state.Revision, m.Revision), d.close())
 	}
@@ -139,7 +139,7 @@ func (m *Moment) replay(ctx context.Context, d *db) (State, error) {
 	}
 
 	if err == nil && d.state.Revision < m.Revision {
-		err = hole(d.state.Revision+1, m.Revision)
+		err = holeError(d.state.Revision+1, m.Revision)
 	}
 	if errors.Is(err, fail.ErrVerification) {
 		err = fail.WithHint(err, provenHint, d.state.Revision)

@@ -80,7 +80,7 @@ func (d *db) apply(ctx context.Context, read reader, until int64) error {
 		return applyErr
 	}
 
-	return cmp.Or(d.settle(ctx), err)
+	return cmp.Or(d.commitAndCompact(ctx), err)
 }
 
 func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64) error {
@@ -91,7 +91,7 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 		if err := d.commit(); err != nil {
 			return err
 		}
-		return hole(d.state.Revision+1, s.First-1)
+		return holeError(d.state.Revision+1, s.First-1)
 	}
 
 	if err := d.begin(); err != nil {
@@ -100,7 +100,7 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 	if err := d.putRecords(s, until); err != nil {
 		return err
 	}
-	if err := d.note(s); err != nil {
+	if err := d.applyNotes(s); err != nil {
 		return err
 	}
 
@@ -117,7 +117,7 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 
 	d.size += len(s.Records)
 	if d.size >= commitSize || s.CompactRevision > 0 {
-		return d.settle(ctx)
+		return d.commitAndCompact(ctx)
 	}
 	return nil
 }
@@ -128,13 +128,13 @@ const usualHashGap = 5 * time.Minute
 // isNearTarget reports whether a HashKV with the given time may be the last HashKV of the replay. Earlier HashKVs are
 // skipped, because each comparison reads the whole db. It also updates d.lastHashTime.
 func (d *db) isNearTarget(at time.Time) bool {
-	gap := max(at.Sub(cmp.Or(d.hashed, at)), usualHashGap)
-	d.hashed = at
+	gap := max(at.Sub(cmp.Or(d.lastHashTime, at)), usualHashGap)
+	d.lastHashTime = at
 	return !at.Add(gap + gap/2).Before(d.target)
 }
 
 // holeError returns the error for a change log that lacks the revisions from first to last.
-func hole(first, last int64) error {
+func holeError(first, last int64) error {
 	return fail.Verificationf("the change log lacks revisions %d to %d", first, last)
 }
 
@@ -177,7 +177,7 @@ func (d *db) compare(keys *bolt.Bucket, r changelog.Record) error {
 }
 
 // applyNotes applies the leases and the compaction that the capture recorded at the end of a segment.
-func (d *db) note(s *changelog.Segment) error {
+func (d *db) applyNotes(s *changelog.Segment) error {
 	if s.Last < d.state.Revision {
 		return nil
 	}
@@ -197,7 +197,7 @@ func (d *db) note(s *changelog.Segment) error {
 
 // checkHash compares the db with the HashKV of a live member.
 func (d *db) checkHash(ctx context.Context, want *changelog.Hash) error {
-	if err := d.settle(ctx); err != nil {
+	if err := d.commitAndCompact(ctx); err != nil {
 		return err
 	}
 	file, err := d.read()

@@ -45,7 +45,7 @@ func standbyIn(dataDir string) standbyDir { return standbyDir(filepath.Join(data
 func (d standbyDir) db() string { return filepath.Join(string(d), "db") }
 
 // withLock runs a function under the lock that keeps other processes from changing or copying the db.
-func (d standbyDir) locked(ctx context.Context, do func() error) error {
+func (d standbyDir) withLock(ctx context.Context, do func() error) error {
 	for {
 		lock, err := filelock.Open(filepath.Join(string(d), "lock"), os.O_RDONLY|os.O_CREATE)
 		if err == nil {
@@ -72,7 +72,7 @@ func FindStandby(ctx context.Context, dataDir string) (*Standby, error) {
 
 	if err == nil {
 		s.Size = fi.Size()
-		err = s.dir.locked(ctx, func() (err error) {
+		err = s.dir.withLock(ctx, func() (err error) {
 			s.State, err = readState(ctx, s.dir.db())
 			return err
 		})
@@ -119,7 +119,7 @@ func putState(tx *bolt.Tx, state State) error {
 // copyTo copies the standby's db to path, and opens the copy. It does not move the db: if the store is lost, the
 // standby is the last copy of the cluster's data.
 func (s *Standby) copyTo(ctx context.Context, path string) (*db, error) {
-	if err := s.dir.locked(ctx, func() error { return dbcopy.Duplicate(ctx, path, s.dir.db()) }); err != nil {
+	if err := s.dir.withLock(ctx, func() error { return dbcopy.Duplicate(ctx, path, s.dir.db()) }); err != nil {
 		return nil, fmt.Errorf("copy standby: %w", err)
 	}
 
@@ -145,7 +145,7 @@ func (s *Standby) Build(ctx context.Context, path string) (State, error) {
 		return State{}, err
 	}
 
-	err = d.settle(ctx)
+	err = d.commitAndCompact(ctx)
 	d.rollback()
 	if err == nil && !s.Lenient {
 		err = d.state.check()

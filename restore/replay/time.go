@@ -123,5 +123,5 @@ func (h *History) ForEachChange(ctx context.Context, s changelog.Span, since tim
 		return err
 	}
 
-	return hole(before+1, s.Last)
+	return holeError(before+1, s.Last)
 }

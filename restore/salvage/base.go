@@ -78,7 +78,7 @@ func (b *base) isBetter(other *base) bool {
 
 // chooseBase sets p.base to the best base. It tries the intact trees, then the damaged trees, and finally an empty db.
 // It also sets p.fullest to the best tree for a partial result.
-func (p *Plan) choose(ctx context.Context) error {
+func (p *Plan) chooseBase(ctx context.Context) error {
 	p.base = nil
 	p.fullest = nil
 	all := p.trees()
@@ -129,10 +129,10 @@ func (p *Plan) sharesIndexes(b *base) bool {
 
 // markDivergence records the index up to which the raft log cannot be trusted. The log and a db diverge if a member has
 // run while a part of its log was missing.
-func (p *Plan) distrustLog() {
+func (p *Plan) markDivergence() {
 	h := p.history
 	for _, t := range p.trees() {
-		if c := t.alone; p.isOwn(t.file) {
+		if c := t.ownCheck; p.isOwn(t.file) {
 			h.diverged = max(h.diverged, c.diverged)
 			h.bootstrapped = h.bootstrapped && c.diverged == 0 && (c.newestPut == 0 || c.logged > 0)
 		}

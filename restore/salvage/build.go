@@ -145,7 +145,7 @@ func (p *Plan) build(ctx context.Context, file string) error {
 	index := p.history.last.Index
 	if p.partial == nil {
 		index = p.base.index
-		if c != nil && p.base.isIntact() && c.isWhatBoltOpens() {
+		if c != nil && p.base.isIntact() && c.isOpenedByBolt() {
 			return c.copyTo(ctx, file)
 		}
 	}
@@ -189,11 +189,11 @@ func (b *base) write(ctx context.Context, h *history, to *builder) error {
 
 // correctLeases updates a map of lease TTLs to the state at a raft index, using the grants and revocations in the log.
 func (h *history) correctLeases(leases map[int64]int64, index uint64) {
-	for id, life := range h.leases {
-		if life.granted > index || life.endedBefore(index) {
+	for id, span := range h.leases {
+		if span.granted > index || span.endedBefore(index) {
 			delete(leases, id)
 		} else if id != 0 {
-			leases[id] = max(cmp.Or(leases[id], life.ttl, lostLeaseTTL), minLeaseTTL)
+			leases[id] = max(cmp.Or(leases[id], span.ttl, lostLeaseTTL), minLeaseTTL)
 		}
 	}
 }

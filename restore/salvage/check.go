@@ -60,7 +60,7 @@ func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 		orphans: make(map[string]int64),
 	}
 	if m.lacksBeginning() {
-		c.contradiction(1, noEnd, "the db's oldest revisions are missing")
+		c.contradict(1, noEnd, "the db's oldest revisions are missing")
 	}
 
 	for r := range m.records(ctx, h) {
@@ -71,7 +71,7 @@ func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 	// A db should not end before its compact revision. The exception is etcd before 3.5.16, where a compaction could
 	// remove the newest record. Kubernetes never compacts that far.
 	if c.previous.Main < m.CompactRevision && m.CompactRevision > 1 && (m.StorageVersion != "" || c.kubernetes) && !c.missing.has(noEnd) {
-		c.contradiction(1, noEnd, "the db is incomplete: it ends at revision %d, before the revision of its last compaction",
+		c.contradict(1, noEnd, "the db is incomplete: it ends at revision %d, before the revision of its last compaction",
 			c.previous.Main)
 	}
 
@@ -80,12 +80,12 @@ func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 }
 
 // contradict records an inconsistency, and marks the revisions from first to last as unusable.
-func (c *check) contradiction(first, last int64, format string, args ...any) {
+func (c *check) contradict(first, last int64, format string, args ...any) {
 	c.missing.add(first, last)
-	c.note(format, args...)
+	c.recordError(format, args...)
 }
 
-func (c *check) note(format string, args ...any) {
+func (c *check) recordError(format string, args ...any) {
 	if c.err == nil {
 		c.err = fmt.Errorf(format, args...)
 	}
@@ -96,7 +96,7 @@ func (c *checker) add(r mergedRecord) {
 		c.donors[r.from]++
 	}
 	if r.disputed {
-		c.contradiction(r.Main, r.Main, "revision %d differs between the copies of the data", r.Main)
+		c.contradict(r.Main, r.Main, "revision %d differs between the copies of the data", r.Main)
 	}
 
 	// Skip the marker of a revision bump, which has no key.
@@ -122,7 +122,7 @@ func (c *checker) checkSequence(r dbfile.Record) {
 		return
 	}
 
-	c.contradiction(max(c.previous.Main, 1), r.Main, "revisions %d to %d are missing", min(before+1, r.Main), r.Main-1+min(r.Sub, 1))
+	c.contradict(max(c.previous.Main, 1), r.Main, "revisions %d to %d are missing", min(before+1, r.Main), r.Main-1+min(r.Sub, 1))
 }
 
 // checkVersion checks that a record's version is consistent with the previous record of the same key.
@@ -155,7 +155,7 @@ func (c *checker) checkVersion(r dbfile.Record) {
 	}
 
 	if !fits {
-		c.contradiction(max(before, 1), max(r.Main, c.CompactRevision),
+		c.contradict(max(before, 1), max(r.Main, c.CompactRevision),
 			"revision %d is inconsistent with earlier revisions of the same key", r.Main)
 	}
 }

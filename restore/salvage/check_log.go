@@ -51,7 +51,7 @@ func (c *check) anchorsAround(revision int64) (before, after anchor) {
 
 // findInLog reports whether the raft log contains the put that wrote r. It adds an anchor if the entry is unambiguous.
 // previousRevision is the revision of the key's previous record, or 0.
-func (c *checker) findInLog(r dbfile.Record, before int64) bool {
+func (c *checker) findInLog(r dbfile.Record, previousRevision int64) bool {
 	if c.history.expected[putDigest(r.Key, nil, r.Main)] {
 		c.updated++
 	}
@@ -65,8 +65,8 @@ func (c *checker) findInLog(r dbfile.Record, before int64) bool {
 
 	a := anchor{r.Main, put.index}
 	last, _ := c.anchorsAround(noEnd)
-	isOwnUpdate := put.expects > 0 && put.expects == before
-	isOwnCreation := put.expects == 0 && r.Version == 1 && before == 0
+	isOwnUpdate := put.expects > 0 && put.expects == previousRevision
+	isOwnCreation := put.expects == 0 && r.Version == 1 && previousRevision == 0
 	switch {
 	case put.index == 0, put.expects >= r.Main, put.expects == 0 && r.Version > 1:
 	case isOwnUpdate, c.history.covers(a.index, c.RaftIndex): // a gap in the log could hide an identical put
@@ -92,7 +92,7 @@ func (c *checker) compareWithLog(ctx context.Context) error {
 	isAhead := len(c.anchors) > 1 && last.index > end.index && last.revision == c.logged && !c.unlogged.has(last.revision+1)
 	c.wrongIndex = isAhead || c.history.contradicts(c.applied())
 	if c.wrongIndex {
-		c.note("the db does not match entry %d of the raft log", c.RaftIndex)
+		c.recordError("the db does not match entry %d of the raft log", c.RaftIndex)
 	}
 	if isAhead {
 		return nil
@@ -143,7 +143,7 @@ func (c *checker) checkValues(ctx context.Context) error {
 			continue
 		}
 
-		c.note("revision %d differs from the raft log", r.Main)
+		c.recordError("revision %d differs from the raft log", r.Main)
 		searches++
 		if searches > maxPatches {
 			among = nil
@@ -243,7 +243,7 @@ func (c *checker) checkEnd(ctx context.Context) error {
 		if c.AuthEnabled || len(c.Alarms) > 0 {
 			c.mayLackEnd = true
 		} else if !c.missing.has(noEnd) {
-			c.contradiction(c.revision+1, noEnd, "the db ends at revision %d and lacks the write of raft entry %d, although that entry "+
+			c.contradict(c.revision+1, noEnd, "the db ends at revision %d and lacks the write of raft entry %d, although that entry "+
 				"is marked as applied", c.revision, e.Index)
 		}
 	})

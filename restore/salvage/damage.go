@@ -27,12 +27,12 @@ type Damage struct {
 
 // Excerpts of the messages that etcd and bbolt print for damaged files.
 const (
-	saysBadPages   = `"freepages: failed to get all reachable pages", or "Page expected to be"`
-	saysInvalidDB  = `"invalid database", or "file size too small"`
-	saysNoSnapshot = `"failed to find database snapshot file"`
-	saysNoSequence = `"wal: file not found", or "walpb: crc mismatch"`
-	saysNoID       = `"cannot use none as id"`
-	saysBadSnap    = `"failed to read a snap file"`
+	msgBadPages   = `"freepages: failed to get all reachable pages", or "Page expected to be"`
+	msgInvalidDB  = `"invalid database", or "file size too small"`
+	msgNoSnapshot = `"failed to find database snapshot file"`
+	msgNoSequence = `"wal: file not found", or "walpb: crc mismatch"`
+	msgNoID       = `"cannot use none as id"`
+	msgBadSnap    = `"failed to read a snap file"`
 )
 
 func firstFatal(all []Damage) error {
@@ -54,7 +54,7 @@ func walDamage(file *os.File, offset int64, atEnd bool) Damage {
 		d.Etcd = `"` + err.Error() + `"`
 	}
 	if offset == 0 {
-		d.Etcd = cmp.Or(d.Etcd, saysNoID)
+		d.Etcd = cmp.Or(d.Etcd, msgNoID)
 	}
 
 	if atEnd && errors.Is(err, io.ErrUnexpectedEOF) {

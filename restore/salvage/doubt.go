@@ -67,9 +67,9 @@ func (b *base) doubts(ctx context.Context, h *history) (doubts, error) {
 // means no lease.
 func (c *check) hasLease(h *history, id int64, index uint64) bool {
 	_, inDB := c.leases[id]
-	life := h.leases[id]
-	exists := inDB || life.granted != 0 && life.granted < index
-	return id == 0 || exists && !life.endedBefore(index)
+	span := h.leases[id]
+	exists := inDB || span.granted != 0 && span.granted < index
+	return id == 0 || exists && !span.endedBefore(index)
 }
 
 // apply removes the keys that w is certain to overwrite or delete.

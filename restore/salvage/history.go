@@ -22,7 +22,7 @@ type history struct {
 	puts        map[uint64]loggedPut // all logged puts, keyed by putDigest
 	expected    map[uint64]bool      // digests of the (key, revision) pairs that conditional writes expect
 	partialPuts map[string]bool      // keys that were put with IgnoreValue or IgnoreLease, so records may not match the log
-	leases      map[int64]leaseLife
+	leases      map[int64]leaseSpan
 	compactions entries
 	ruleChanges entries // entries that change users, roles or alarms
 	empty       entries // entries without a request, such as membership changes
@@ -35,12 +35,12 @@ type loggedPut struct {
 
 // leaseSpan holds the raft indexes at which a lease was last granted and then revoked. An index is 0 if the log has no
 // such entry.
-type leaseLife struct {
+type leaseSpan struct {
 	granted, revoked uint64
 	ttl              int64 // in seconds
 }
 
-func (l leaseLife) endedBefore(index uint64) bool { return l.revoked != 0 && l.revoked <= index }
+func (l leaseSpan) endedBefore(index uint64) bool { return l.revoked != 0 && l.revoked <= index }
 
 // compareLogs compares the logs of two members. They overlap if they have an entry in common. They fork if they have
 // conflicting entries that a single cluster cannot have written.
@@ -102,10 +102,10 @@ func joinLogs(logs ...*log) *history {
 }
 
 // buildIndex reads all requests once, and builds the lookup tables that are used to check a db.
-func (h *history) index(ctx context.Context) error {
+func (h *history) buildIndex(ctx context.Context) error {
 	h.puts = make(map[uint64]loggedPut)
 	h.partialPuts = make(map[string]bool)
-	h.leases = make(map[int64]leaseLife)
+	h.leases = make(map[int64]leaseSpan)
 	h.expected = make(map[uint64]bool)
 
 	return h.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
@@ -115,11 +115,11 @@ func (h *history) index(ctx context.Context) error {
 
 		switch {
 		case r.LeaseGrant != nil && r.LeaseGrant.TTL <= lease.MaxLeaseTTL:
-			h.leases[r.LeaseGrant.ID] = leaseLife{granted: e.Index, ttl: r.LeaseGrant.TTL}
+			h.leases[r.LeaseGrant.ID] = leaseSpan{granted: e.Index, ttl: r.LeaseGrant.TTL}
 		case r.LeaseRevoke != nil:
-			life := h.leases[r.LeaseRevoke.ID]
-			life.revoked = cmp.Or(life.revoked, e.Index)
-			h.leases[r.LeaseRevoke.ID] = life
+			span := h.leases[r.LeaseRevoke.ID]
+			span.revoked = cmp.Or(span.revoked, e.Index)
+			h.leases[r.LeaseRevoke.ID] = span
 		case r.Compaction != nil:
 			h.compactions = append(h.compactions, e)
 		case changesRules(r):

@@ -34,8 +34,8 @@ type log struct {
 	restored     bool // the log was created by a restore
 	cutOff       bool // entries may be missing from the end of the log
 
-	run   int // number of entries before the last gap
-	files []*os.File
+	runStart int // number of entries before the last gap
+	files    []*os.File
 }
 
 // readLog reads the WAL in dir. It skips the files that end before the given raft index. Damage is recorded in the
@@ -47,20 +47,20 @@ func readLog(dir string, from uint64) *log {
 		if err == nil || errors.Is(err, fs.ErrNotExist) {
 			err = errNoWAL
 		}
-		l.lose(Damage{File: dir, Err: err, Fatal: true})
+		l.addDamage(Damage{File: dir, Err: err, Fatal: true})
 	}
 
 	for i, f := range files {
 		if i > 0 && f.number != files[i-1].number+1 {
-			l.lose(Damage{File: f.name, Err: errors.New("the previous WAL file is missing"), Etcd: saysNoSequence, Fatal: true})
+			l.addDamage(Damage{File: f.name, Err: errors.New("the previous WAL file is missing"), Etcd: msgNoSequence, Fatal: true})
 		}
 		if err := l.readFile(f.name, i == len(files)-1); err != nil {
-			l.lose(Damage{File: f.name, Err: err, Fatal: true})
+			l.addDamage(Damage{File: f.name, Err: err, Fatal: true})
 		}
 	}
 
 	if l.last.Index < l.commit {
-		l.lose(Damage{File: dir, Err: fmt.Errorf("the log ends at entry %d, but entry %d was committed", l.last.Index, l.commit),
+		l.addDamage(Damage{File: dir, Err: fmt.Errorf("the log ends at entry %d, but entry %d was committed", l.last.Index, l.commit),
 			Fatal: true})
 	}
 	return l
@@ -97,14 +97,14 @@ func listWAL(dir string, from uint64) (files []walFile, err error) {
 
 // markGap records that WAL records are missing at the current read position. The missing records may have replaced or
 // followed the entries that were read so far.
-func (l *log) interrupt() {
-	l.run = len(l.entries)
+func (l *log) markGap() {
+	l.runStart = len(l.entries)
 	l.cutOff = true
 }
 
-func (l *log) lose(d Damage) {
+func (l *log) addDamage(d Damage) {
 	l.damage = append(l.damage, d)
-	l.interrupt()
+	l.markGap()
 }
 
 func (l *log) readFile(name string, isLast bool) error {
@@ -119,7 +119,7 @@ func (l *log) readFile(name string, isLast bool) error {
 	hole := int64(-1) // offset of the first damage that is followed by a good record, or -1
 	used, err := scanWAL(file, info.Size(), func(f frame, record *walpb.Record) {
 		if f.offset != end {
-			l.interrupt()
+			l.markGap()
 			if hole < 0 {
 				hole = end
 			}
@@ -136,7 +136,7 @@ func (l *log) readFile(name string, isLast bool) error {
 	// etcd repaired itself, in which case it kept a ".broken" copy.
 	isCut := end == 0 || isLast && used == info.Size() && !exists(name+".broken")
 	if used > end || isCut {
-		l.interrupt()
+		l.markGap()
 	}
 
 	switch {
@@ -158,19 +158,19 @@ func (l *log) add(f frame, record *walpb.Record) error {
 		state    raftpb.HardState
 		snapshot walpb.Snapshot
 	)
-	is := func(kind int64, m proto.Message) bool {
+	decodesAs := func(kind int64, m proto.Message) bool {
 		return record.GetType() == kind && f.offset > 0 && unmarshalStrictly(record.Data, m) == nil
 	}
 
 	switch {
 	case record.GetType() == wal.CrcType && len(record.Data) == 0:
-	case is(wal.MetadataType, &ids) && ids.GetClusterID() != 0:
+	case decodesAs(wal.MetadataType, &ids) && ids.GetClusterID() != 0:
 		l.owner = cmp.Or(l.owner, datadir.Owner{Member: ids.GetNodeID(), Cluster: ids.GetClusterID()})
-	case is(wal.EntryType, &loaded):
+	case decodesAs(wal.EntryType, &loaded):
 		return l.append(f, &loaded)
-	case is(wal.StateType, &state):
+	case decodesAs(wal.StateType, &state):
 		l.commitUpTo(state.GetCommit())
-	case is(wal.SnapshotType, &snapshot):
+	case decodesAs(wal.SnapshotType, &snapshot):
 		l.addSnapshot(Position{snapshot.GetTerm(), snapshot.GetIndex()})
 	default:
 		return errMalformed
@@ -188,16 +188,16 @@ func (l *log) append(f frame, loaded *raftpb.Entry) error {
 	}
 
 	l.entries = l.entries.upTo(e.Index - 1)
-	if n := len(l.entries); n > l.run && l.entries[n-1].Index == e.Index-1 {
+	if n := len(l.entries); n > l.runStart && l.entries[n-1].Index == e.Index-1 {
 		e.previous = l.entries[n-1].Term
 	} else {
-		l.run = n
+		l.runStart = n
 	}
 
 	// Term 1 holds the entries that add the initial members. A restored cluster also has these entries, but they are
 	// followed by a raft snapshot.
 	if e.previous == 1 && e.Term > 1 {
-		l.bootstrapped = l.entries[l.run].Index == 1 && !l.restored
+		l.bootstrapped = l.entries[l.runStart].Index == 1 && !l.restored
 	}
 
 	l.entries = append(l.entries, e)
@@ -208,7 +208,7 @@ func (l *log) append(f frame, loaded *raftpb.Entry) error {
 
 func (l *log) commitUpTo(index uint64) {
 	l.commit = max(l.commit, index)
-	for i := len(l.entries.upTo(index)) - 1; i >= l.run && !l.entries[i].committed; i-- {
+	for i := len(l.entries.upTo(index)) - 1; i >= l.runStart && !l.entries[i].committed; i-- {
 		l.entries[i].committed = true
 	}
 }
@@ -219,7 +219,7 @@ func (l *log) addSnapshot(at Position) {
 	if at.Compare(l.last) > 0 { // the leader has sent its db in place of entries
 		l.entries = l.entries.upTo(at.Index)
 		l.last = at
-		l.run = len(l.entries)
+		l.runStart = len(l.entries)
 	}
 }
 

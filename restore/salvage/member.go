@@ -111,7 +111,7 @@ func (m *Member) openSnapDir(dir string) {
 		}
 		if strings.HasSuffix(name, ".snap") {
 			if err := checkSnapFile(name); err != nil {
-				m.Damage = append(m.Damage, Damage{File: name, Err: err, Etcd: saysBadSnap})
+				m.Damage = append(m.Damage, Damage{File: name, Err: err, Etcd: msgBadSnap})
 			}
 		}
 	}
@@ -156,11 +156,11 @@ func (m *Member) describeDB() {
 	d := Damage{File: db.name, Err: db.err, Fatal: true}
 	if len(db.trees) > 0 {
 		t := db.trees[0]
-		if t.alone.diverged > 0 || t.RaftIndex > m.Last.Index && m.LogErr == nil {
+		if t.ownCheck.diverged > 0 || t.RaftIndex > m.Last.Index && m.LogErr == nil {
 			m.Damage = append(m.Damage, Damage{File: db.name, Err: errors.New("the db contains writes that are missing from the WAL")})
 		}
 		m.Applied = t.applied()
-		m.Revision = t.alone.revision
+		m.Revision = t.ownCheck.revision
 		if d.Err == nil {
 			d.Err = t.err()
 		}
@@ -177,11 +177,11 @@ func (m *Member) describeDB() {
 	_, openErr := dbfile.Open(db, db.Size())
 	switch isBehind := m.Applied.Index < m.log.snapshot && m.log.snapshot <= m.log.commit; {
 	case openErr != nil && db.Size() > 0:
-		d.Etcd = saysInvalidDB
+		d.Etcd = msgInvalidDB
 	case openErr == nil && corrupt != nil && !corrupt.Record:
-		d.Etcd = saysBadPages
+		d.Etcd = msgBadPages
 	case isBehind:
-		d.Etcd = saysNoSnapshot
+		d.Etcd = msgNoSnapshot
 		d.Err = cmp.Or(d.Err, fmt.Errorf("the db is out of date: it has applied the raft log only up to entry %d, "+
 			"but the member has a raft snapshot at entry %d", m.Applied.Index, m.log.snapshot))
 	}

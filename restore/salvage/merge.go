@@ -18,7 +18,7 @@ type merge struct {
 
 	// needsVote reports whether another tree has a record that is lost or different in this tree. If it is false, the
 	// pages of the other trees are not read.
-	helped bool
+	needsVote bool
 }
 
 // newMerge returns a merge of t with all trees that have the same history.
@@ -28,11 +28,11 @@ func newMerge(t *tree, all []*tree) *merge {
 		if other != t && t.file.isRelated(other.file) {
 			_, differs := t.digests.compare(other.digests)
 			m.others = append(m.others, other)
-			m.helped = m.helped || differs
+			m.needsVote = m.needsVote || differs
 		}
 	}
 
-	m.helped = m.helped || !slices.Equal(m.missing(), m.lost)
+	m.needsVote = m.needsVote || !slices.Equal(m.missing(), m.lost)
 	return m
 }
 
@@ -43,29 +43,29 @@ func (m *merge) confirms(r dbfile.Record) bool {
 
 // addsNothing reports whether the other trees would make no difference to the check of this tree.
 func (m *merge) addsNothing() bool {
-	canConfirm := m.alone.unverified > 0 && slices.ContainsFunc(m.others, func(other *tree) bool { return other.file != m.file })
-	return !m.helped && !canConfirm && !m.lacksBeginning()
+	canConfirm := m.ownCheck.unverified > 0 && slices.ContainsFunc(m.others, func(other *tree) bool { return other.file != m.file })
+	return !m.needsVote && !canConfirm && !m.lacksBeginning()
 }
 
 // unusableRevisions returns the revisions that the other tree cannot supply, because its records may differ from what
 // m's tree should contain.
-func (m *merge) blindSpots(other *tree) ranges {
-	blind := slices.Clone(other.alone.missing)
-	blind.add(other.last+1, noEnd)
+func (m *merge) unusableRevisions(other *tree) ranges {
+	unusable := slices.Clone(other.ownCheck.missing)
+	unusable.add(other.last+1, noEnd)
 	if compacted := max(m.CompactRevision, other.CompactRevision); min(m.FinishedCompact, other.FinishedCompact) < compacted {
-		blind.add(1, compacted)
+		unusable.add(1, compacted)
 	}
 	if other.RaftIndex > m.RaftIndex {
-		blind.add(m.last+1, noEnd)
+		unusable.add(m.last+1, noEnd)
 	}
-	return blind
+	return unusable
 }
 
 // missing returns the revisions that are lost in all trees.
 func (m *merge) missing() ranges {
 	missing := slices.Clone(m.lost)
 	for _, other := range m.others {
-		missing = missing.intersect(m.blindSpots(other))
+		missing = missing.intersect(m.unusableRevisions(other))
 	}
 	return missing
 }
@@ -76,7 +76,7 @@ func (m *merge) missing() ranges {
 func (m *merge) lacksBeginning() bool {
 	return slices.ContainsFunc(m.others, func(other *tree) bool {
 		isOlder := other.first != 0 && other.first < m.first && !m.lost.has(other.first)
-		return isOlder && other.FinishedCompact >= m.CompactRevision && !other.alone.missing.has(other.first)
+		return isOlder && other.FinishedCompact >= m.CompactRevision && !other.ownCheck.missing.has(other.first)
 	})
 }
 
@@ -90,7 +90,7 @@ type mergedRecord struct {
 
 // records iterates over the records in order of revision. Each record is valid only until the next iteration.
 func (m *merge) records(ctx context.Context, h *history) iter.Seq[mergedRecord] {
-	if m.helped {
+	if m.needsVote {
 		return m.votedRecords(ctx, h)
 	}
 
@@ -111,12 +111,12 @@ func (m *merge) votedRecords(ctx context.Context, h *history) iter.Seq[mergedRec
 			c := newCursor(ctx, t)
 			defer c.stop()
 			if t != m.tree {
-				c.blind = m.blindSpots(t)
+				c.unusable = m.unusableRevisions(t)
 			}
 			all = append(all, c)
 		}
 
-		belongs := func(c *cursor) bool { return c.tree == m.tree || m.lost.has(c.Main) && !c.blind.has(c.Main) }
+		belongs := func(c *cursor) bool { return c.tree == m.tree || m.lost.has(c.Main) && !c.unusable.has(c.Main) }
 		for {
 			copies = atLowest(copies[:0], all)
 			if len(copies) == 0 {
@@ -150,7 +150,7 @@ func atLowest(lowest, all []*cursor) []*cursor {
 // vote chooses among the copies of a record. Each file has one vote. A copy that a checksum protects outweighs all
 // other votes. In a tie, a copy that looks damaged loses.
 func vote(copies []*cursor, h *history) (best mergedRecord) {
-	checksum := len(copies)
+	checksumVotes := len(copies)
 	most := 0
 	for _, c := range copies {
 		if most > 0 && bytes.Equal(c.RawValue, best.RawValue) {
@@ -159,7 +159,7 @@ func vote(copies []*cursor, h *history) (best mergedRecord) {
 
 		votes := 0
 		if _, found := h.find(c.Record); found {
-			votes += checksum
+			votes += checksumVotes
 		}
 		for i, other := range copies {
 			hasVoted := slices.ContainsFunc(copies[:i], func(before *cursor) bool {
@@ -170,13 +170,13 @@ func vote(copies []*cursor, h *history) (best mergedRecord) {
 			}
 			votes++
 			if other.tree.file.hasDigest {
-				votes += checksum
+				votes += checksumVotes
 			}
 		}
 
 		rank := cmp.Compare(votes, most)
 		if rank == 0 {
-			rank = compareLooks(c.Record, best.Record)
+			rank = compareDamage(c.Record, best.Record)
 		}
 		if rank > 0 {
 			most = votes
@@ -193,17 +193,17 @@ func vote(copies []*cursor, h *history) (best mergedRecord) {
 //
 // The two values must begin with the same bytes. If they do not, the seemingly intact copy may have lost the prefix
 // that marks a Kubernetes value, which would hide its damage.
-func compareLooks(a, b dbfile.Record) int {
+func compareDamage(a, b dbfile.Record) int {
 	beginsAlike := func(sound, damaged dbfile.Record) bool {
 		return bytes.HasPrefix(sound.Value, damaged.Value[:len(protobufMagic)])
 	}
 
-	isA := looksDamaged(a)
-	isB := looksDamaged(b)
+	aDamaged := looksDamaged(a)
+	bDamaged := looksDamaged(b)
 	switch {
-	case isB && !isA && beginsAlike(a, b):
+	case bDamaged && !aDamaged && beginsAlike(a, b):
 		return 1
-	case isA && !isB && beginsAlike(b, a):
+	case aDamaged && !bDamaged && beginsAlike(b, a):
 		return -1
 	}
 	return 0
@@ -212,11 +212,11 @@ func compareLooks(a, b dbfile.Record) int {
 // A cursor iterates over the readable records of a tree.
 type cursor struct {
 	dbfile.RawRecord
-	valid bool // false after the last record
-	tree  *tree
-	blind ranges
-	next  func() (dbfile.RawRecord, error, bool)
-	stop  func()
+	valid    bool // false after the last record
+	tree     *tree
+	unusable ranges
+	next     func() (dbfile.RawRecord, error, bool)
+	stop     func()
 }
 
 func newCursor(ctx context.Context, t *tree) *cursor {

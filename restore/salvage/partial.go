@@ -56,8 +56,8 @@ func newPartial(ctx context.Context, c *check, h *history, files []*dbFile) (*pa
 		}
 	}
 
-	for r := range p.loose(ctx) {
-		p.addLoose(r.Record)
+	for r := range p.scanPages(ctx) {
+		p.addScanned(r.Record)
 	}
 
 	// Add the logged writes that are newer than the records.
@@ -69,7 +69,7 @@ func newPartial(ctx context.Context, c *check, h *history, files []*dbFile) (*pa
 	for _, key := range slices.Sorted(maps.Keys(p.edits)) {
 		_, existed := p.newest.get([]byte(key))
 		if e := p.edits[key]; existed || !e.deletes && !p.hasExpired(e.lease) {
-			p.name(key)
+			p.markGuessed(key)
 		}
 	}
 
@@ -85,7 +85,7 @@ func newPartial(ctx context.Context, c *check, h *history, files []*dbFile) (*pa
 }
 
 // scanPages iterates over the records in all pages of the files, including pages that no tree references.
-func (p *partial) loose(ctx context.Context) iter.Seq[dbfile.RawRecord] {
+func (p *partial) scanPages(ctx context.Context) iter.Seq[dbfile.RawRecord] {
 	return func(yield func(dbfile.RawRecord) bool) {
 		for _, f := range p.files {
 			for r := range dbfile.ScanRecords(ctx, f, f.Size()) {
@@ -97,13 +97,13 @@ func (p *partial) loose(ctx context.Context) iter.Seq[dbfile.RawRecord] {
 	}
 }
 
-func (p *partial) addLoose(r dbfile.Record) {
+func (p *partial) addScanned(r dbfile.Record) {
 	known, existed := p.newest.get(r.Key)
 	if r.Main <= known {
 		return
 	}
 	if p.missing.has(r.Main) && looksDamaged(r) { // skip this copy; another page may have an intact copy
-		p.name(string(r.Key))
+		p.markGuessed(string(r.Key))
 		return
 	}
 
@@ -119,11 +119,11 @@ func (p *partial) addLoose(r dbfile.Record) {
 	}
 
 	if existed || !r.Tombstone && !p.hasExpired(r.Lease) {
-		p.name(string(r.Key))
+		p.markGuessed(string(r.Key))
 	}
 }
 
-func (p *partial) name(key string) {
+func (p *partial) markGuessed(key string) {
 	if len(p.guessed) < maxNamed {
 		p.guessed[key] = true
 	}
@@ -147,7 +147,7 @@ func (p *partial) addWrite(index uint64, w write) {
 	case w.expects < 0 && !isNew && len(w.end) == 0:
 	case w.expects == otherCondition, isPartial(w.put), mayBeRefused:
 		if w.put != nil || exists {
-			p.name(key)
+			p.markGuessed(key)
 		}
 	case len(w.end) > 0:
 		p.deleteRange(index, w)
@@ -201,7 +201,7 @@ func (p *partial) write(ctx context.Context, b *builder) error {
 	if p.check != nil {
 		p.check.patched(ctx, p.history)(keep)
 	}
-	p.loose(ctx)(func(r dbfile.RawRecord) bool { return looksDamaged(r.Record) || keep(r) })
+	p.scanPages(ctx)(func(r dbfile.RawRecord) bool { return looksDamaged(r.Record) || keep(r) })
 
 	// Append the puts that exist only in the raft log.
 	revision := max(p.revision, 1)

@@ -30,13 +30,13 @@ var etcdLog = zap.NewNop().WithOptions(zap.WithFatalHook(zapcore.WriteThenPanic)
 
 // machine is the part of an etcd server that applies raft entries to the db. It is never the leader, so no lease expires.
 type machine struct {
-	be      backend.Backend
-	kv      mvcc.WatchableKV
-	lessor  lease.Lessor
-	auth    auth.AuthStore
-	alarms  *v3alarm.AlarmStore
-	applier apply.UberApplier
-	anyway  apply.UberApplier // applies requests even while an alarm is active
+	be             backend.Backend
+	kv             mvcc.WatchableKV
+	lessor         lease.Lessor
+	auth           auth.AuthStore
+	alarms         *v3alarm.AlarmStore
+	applier        apply.UberApplier
+	noAlarmApplier apply.UberApplier // applies requests even while an alarm is active
 
 	compaction         int64 // the highest revision that a logged compaction has requested
 	refused, overQuota int   // see [Result.Refused] and [Result.OverQuota]
@@ -80,7 +80,7 @@ func openMachine(db string) (*machine, error) {
 	}
 	m.applier = apply.NewUberApplier(options)
 	options.AlarmStore = new(v3alarm.AlarmStore)
-	m.anyway = apply.NewUberApplier(options)
+	m.noAlarmApplier = apply.NewUberApplier(options)
 
 	return m, nil
 }
@@ -115,7 +115,7 @@ func (m *machine) apply(request *etcdserverpb.InternalRaftRequest) {
 	wrapped := &apply.InternalRaftRequestWrapper{InternalRaftRequest: request, SkipRangeExecution: true}
 	result := m.applier.Apply(wrapped, membership.ApplyBoth)
 	if result != nil && errors.Is(result.Err, servererrors.ErrNoSpace) && putsOnlyNested(request.Txn) {
-		result = m.anyway.Apply(wrapped, membership.ApplyBoth)
+		result = m.noAlarmApplier.Apply(wrapped, membership.ApplyBoth)
 		if result.Err == nil {
 			m.overQuota++
 		}
@@ -124,7 +124,7 @@ func (m *machine) apply(request *etcdserverpb.InternalRaftRequest) {
 	// Count the denied requests that an older etcd may have accepted. Before 3.5.36, etcd did not check permissions
 	// during an alarm.
 	alarmed := len(m.alarms.Get(etcdserverpb.AlarmType_NONE)) > 0
-	if result != nil && errors.Is(result.Err, auth.ErrPermissionDenied) && (alarmed || lessChecked(request.Txn)) {
+	if result != nil && errors.Is(result.Err, auth.ErrPermissionDenied) && (alarmed || hadLaxAuth(request.Txn)) {
 		m.refused++
 	}
 }
@@ -142,7 +142,7 @@ func putsOnlyNested(txn *etcdserverpb.TxnRequest) bool {
 
 // hadLaxAuth reports whether etcd before 3.5.30 and 3.6.11 skipped some permission checks for a transaction. This
 // affected nested transactions, and puts that use a lease or return the previous value.
-func lessChecked(txn *etcdserverpb.TxnRequest) bool {
+func hadLaxAuth(txn *etcdserverpb.TxnRequest) bool {
 	return slices.ContainsFunc(slices.Concat(txn.GetSuccess(), txn.GetFailure()), func(op *etcdserverpb.RequestOp) bool {
 		put := op.GetRequestPut()
 		return op.GetRequestTxn() != nil || put.GetLease() != 0 || put.GetPrevKv()

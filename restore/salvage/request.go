@@ -18,7 +18,7 @@ import (
 func (e entry) request() (*etcdserverpb.InternalRaftRequest, error) {
 	request := new(etcdserverpb.InternalRaftRequest)
 	loaded, err := e.load()
-	if err != nil || loaded.GetType() != raftpb.EntryNormal || isOldStore(loaded.Data) {
+	if err != nil || loaded.GetType() != raftpb.EntryNormal || isV2Request(loaded.Data) {
 		return request, err
 	}
 
@@ -83,11 +83,11 @@ func appendWrites(all []write, put *etcdserverpb.PutRequest, deletion *etcdserve
 
 // canFail returns a predicate that reports whether an operation could make the whole transaction fail. If so, the
 // outcome of the target operation cannot be predicted from the target alone.
-func canFail(own *etcdserverpb.RequestOp) func(*etcdserverpb.RequestOp) bool {
+func canFail(target *etcdserverpb.RequestOp) func(*etcdserverpb.RequestOp) bool {
 	return func(op *etcdserverpb.RequestOp) bool {
 		put := op.GetRequestPut()
 		needsOthers := put.GetLease() != 0 || isPartial(put) || op.GetRequestRange().GetRevision() != 0
-		return op.GetRequestTxn() != nil || op != own && needsOthers
+		return op.GetRequestTxn() != nil || op != target && needsOthers
 	}
 }
 
@@ -140,7 +140,7 @@ func putDigest(key, value []byte, lease int64) uint64 {
 //
 // Only such requests have protobuf field 2. In a plain v2 request, the field is the method. In an InternalRaftRequest,
 // it is the wrapped v2 request.
-func isOldStore(data []byte) bool {
+func isV2Request(data []byte) bool {
 	for len(data) > 0 {
 		number, kind, n := protowire.ConsumeTag(data)
 		if n < 0 {

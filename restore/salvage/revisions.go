@@ -100,7 +100,7 @@ func (d digests) has(r dbfile.Record) bool {
 //
 // Cluster ids cannot prove that dbs are related, because a restored cluster may reuse the old ids.
 func (d digests) compare(other digests) (related, differs bool) {
-	const memory = 2 // large enough to outweigh a single damaged record
+	const maxScore = 2 // large enough to outweigh a single damaged record
 	score := 0
 	for _, own := range d {
 		for len(other) > 0 && other[0].compare(own) < 0 {
@@ -109,9 +109,9 @@ func (d digests) compare(other digests) (related, differs bool) {
 		switch {
 		case len(other) == 0 || other[0].compare(own) > 0:
 		case other[0] == own:
-			score = min(score+1, memory)
+			score = min(score+1, maxScore)
 		default:
-			score = max(score-1, -memory)
+			score = max(score-1, -maxScore)
 			differs = true
 		}
 	}

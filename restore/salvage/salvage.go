@@ -169,7 +169,7 @@ func (p *Plan) readLogs(ctx context.Context, o Options) error {
 	}
 	p.history = joinLogs(logs...)
 
-	return p.history.index(ctx)
+	return p.history.buildIndex(ctx)
 }
 
 // checkOwner checks that m belongs to the same cluster as the members that were already read, and is not a duplicate.
@@ -194,8 +194,8 @@ func (p *Plan) readDBs(ctx context.Context, o Options) error {
 		}
 	}
 
-	p.distrustLog()
-	if err := p.choose(ctx); err != nil || o.Snapshots == nil {
+	p.markDivergence()
+	if err := p.chooseBase(ctx); err != nil || o.Snapshots == nil {
 		return err
 	}
 
@@ -225,12 +225,12 @@ func (p *Plan) addSnapshot(ctx context.Context, s Snapshot) error {
 		return err
 	}
 
-	fitsLog := slices.ContainsFunc(f.trees, func(t *tree) bool { return t.alone.err == nil && t.alone.fitsLog() })
+	fitsLog := slices.ContainsFunc(f.trees, func(t *tree) bool { return t.ownCheck.err == nil && t.ownCheck.fitsLog() })
 	if !fitsLog && !slices.ContainsFunc(p.files(), func(db *dbFile) bool { return p.isOwn(db) && db.isRelated(f) }) {
 		p.Ignored = append(p.Ignored, s.Name)
 		return nil
 	}
 
 	p.snapshots = append(p.snapshots, f)
-	return p.choose(ctx)
+	return p.chooseBase(ctx)
 }

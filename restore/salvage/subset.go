@@ -59,7 +59,7 @@ func (s *subset) addCompared(txn *etcdserverpb.TxnRequest) {
 }
 
 // includes reports whether a record belongs to the subset. Records must be passed in order of revision.
-func (s *subset) takes(r dbfile.Record) bool {
+func (s *subset) includes(r dbfile.Record) bool {
 	// Include the key's later records too, because they may detach the key from the lease.
 	if s.leases[r.Lease] {
 		s.keys[string(r.Key)] = true
@@ -91,7 +91,7 @@ func (s *subset) extract(ctx context.Context, from *dbfile.File, file string) er
 	for _, bucket := range schema.AllBuckets {
 		err = from.ForEach(ctx, bucket.String(), nil, func(key, value []byte) error {
 			if bucket.ID() == schema.Key.ID() {
-				if r, err := dbfile.ParseRecord(key, value); err != nil || !s.takes(r) && r.Main != last {
+				if r, err := dbfile.ParseRecord(key, value); err != nil || !s.includes(r) && r.Main != last {
 					return err
 				}
 			}

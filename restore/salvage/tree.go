@@ -45,7 +45,7 @@ type tree struct {
 	digests     digests
 	lost        ranges // the revisions that unreadable pages may have contained
 	lostErr     error  // the error of the first unreadable page
-	alone       *check // the result of checking this tree without the other trees
+	ownCheck    *check // the result of checking this tree without the other trees
 }
 
 // openRegular opens a regular file. It refuses a pipe or a device, which could block forever.
@@ -89,7 +89,7 @@ func (f *dbFile) read(ctx context.Context, h *history) error {
 		t := &tree{file: f, db: state}
 		t.readBuckets(ctx)
 		t.findLostPages(ctx)
-		if t.alone, err = checkRecords(ctx, &merge{tree: t}, h); err != nil {
+		if t.ownCheck, err = checkRecords(ctx, &merge{tree: t}, h); err != nil {
 			return err
 		}
 		f.trees = append(f.trees, t)
@@ -128,33 +128,33 @@ var etcdVersion = regexp.MustCompile(`^(3\.\d+\.0)?$`)
 
 func (t *tree) readBuckets(ctx context.Context) {
 	t.Content, t.damaged = t.db.ReadableContent(ctx)
-	note := func(bucket backend.Bucket, err error) {
+	markDamaged := func(bucket backend.Bucket, err error) {
 		if err != nil {
 			t.damaged[bucket.String()] = err
 		}
 	}
 
 	for _, bucket := range []backend.Bucket{schema.AuthUsers, schema.AuthRoles} {
-		note(bucket, t.db.ForEach(ctx, bucket.String(), nil, func(_, _ []byte) error { return nil }))
+		markDamaged(bucket, t.db.ForEach(ctx, bucket.String(), nil, func(_, _ []byte) error { return nil }))
 	}
 
 	// etcd panics if a key in these buckets is not a member id.
 	for _, bucket := range []backend.Bucket{schema.Members, schema.MembersRemoved} {
-		note(bucket, t.db.ForEach(ctx, bucket.String(), nil, func(key, _ []byte) error {
+		markDamaged(bucket, t.db.ForEach(ctx, bucket.String(), nil, func(key, _ []byte) error {
 			_, err := strconv.ParseUint(string(key), 16, 64)
 			return err
 		}))
 	}
 
 	t.leases = make(map[int64]int64)
-	note(schema.Lease, t.db.ForEachLease(ctx, func(l dbfile.Lease) error {
+	markDamaged(schema.Lease, t.db.ForEachLease(ctx, func(l dbfile.Lease) error {
 		t.leases[l.ID] = l.TTL
 		return nil
 	}))
 	t.members = membersOf(t.Content)
 
 	if !etcdVersion.MatchString(t.StorageVersion) || !etcdVersion.MatchString(t.ClusterVersion) {
-		note(schema.Meta, errors.New("malformed version"))
+		markDamaged(schema.Meta, errors.New("malformed version"))
 	}
 }
 
@@ -162,26 +162,26 @@ func (t *tree) readBuckets(ctx context.Context) {
 // records before and after each page. The keys in the parent page would give a smaller range, but may themselves be
 // damaged.
 func (t *tree) findLostPages(ctx context.Context) {
-	losing := false
+	inGap := false
 	for r, err := range t.db.ReadableRecords(ctx) {
 		if err != nil {
-			losing = true
+			inGap = true
 			t.lostErr = cmp.Or(t.lostErr, err)
 			continue
 		}
 
 		// Include the last readable revision, because its records may continue on the lost page.
-		if losing {
+		if inGap {
 			t.lost.add(max(t.last, 1), r.Main-1+min(r.Sub, 1))
 		}
 
 		t.digests = append(t.digests, digestOf(r))
-		losing = false
+		inGap = false
 		t.first = cmp.Or(t.first, r.Main)
 		t.last = r.Main
 	}
 
-	if losing {
+	if inGap {
 		t.lost.add(max(t.last, 1), noEnd)
 	}
 }
@@ -190,16 +190,16 @@ func (t *tree) findLostPages(ctx context.Context) {
 func (t *tree) checkWith(ctx context.Context, all []*tree, h *history) (*check, error) {
 	m := newMerge(t, all)
 	if m.addsNothing() {
-		same := *t.alone
+		same := *t.ownCheck
 		same.merge = m
 		return &same, nil
 	}
 
 	c, err := checkRecords(ctx, m, h)
 	if t.lostErr == nil && len(c.donors) > 0 {
-		c.note("some revisions in the db differ from other copies of the data")
+		c.recordError("some revisions in the db differ from other copies of the data")
 	}
-	t.alone.err = cmp.Or(t.alone.err, c.err)
+	t.ownCheck.err = cmp.Or(t.ownCheck.err, c.err)
 	return c, err
 }
 
@@ -229,7 +229,7 @@ func (t *tree) err() error {
 	if names := slices.Sorted(maps.Keys(t.damaged)); len(names) > 0 {
 		return fmt.Errorf("bucket %q: %w", names[0], t.damaged[names[0]])
 	}
-	return cmp.Or(t.lostErr, t.alone.err)
+	return cmp.Or(t.lostErr, t.ownCheck.err)
 }
 
 func (t *tree) String() string {
@@ -240,7 +240,7 @@ func (t *tree) String() string {
 }
 
 // isOpenedByBolt reports whether bbolt can safely open the file and would use this tree.
-func (t *tree) isWhatBoltOpens() bool { return t.file.err == nil && t == t.file.trees[0] }
+func (t *tree) isOpenedByBolt() bool { return t.file.err == nil && t == t.file.trees[0] }
 
 // copyTo copies the db's pages to a new file.
 func (t *tree) copyTo(ctx context.Context, name string) error {

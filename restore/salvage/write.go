@@ -83,7 +83,7 @@ func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	}
 	_, result.Report, err = inspect(ctx, out.File, info.Size())
 	if errors.Is(err, dbfile.ErrCorrupt) {
-		err = p.torn(err)
+		err = p.inconsistentDB(err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the check of the salvaged snapshot failed: %w", err)
@@ -104,7 +104,7 @@ func (p *Plan) size() (size int64) {
 }
 
 // inconsistentDB wraps an error that occurred during or after the replay of the log, although the db had passed all checks.
-func (p *Plan) torn(err error) error {
+func (p *Plan) inconsistentDB(err error) error {
 	return fail.WithHint(fail.Verificationf("the db in %s is inconsistent: %w", p.Members[0].Dir, err),
 		"if etcd was running while the directory was copied, stop it, and copy the whole directory again")
 }
@@ -142,7 +142,7 @@ func (p *Plan) replay(ctx context.Context, db string, w io.Writer) (r *Result, e
 	defer func() {
 		// etcd's code panics if it cannot continue. The backend cannot be closed after a panic.
 		if v := recover(); v != nil {
-			err = p.torn(fmt.Errorf("%v", v))
+			err = p.inconsistentDB(fmt.Errorf("%v", v))
 		}
 	}()
 
@@ -203,7 +203,7 @@ func (p *Plan) applyLog(ctx context.Context, m *machine) (*Result, error) {
 	})
 
 	if c := p.base.check; err == nil && c != nil && p.base.reaches(c.RaftIndex) && m.kv.Rev() < c.newestPut {
-		err = p.torn(fmt.Errorf("the db is ahead of the raft log: the db contains revision %d, but a replay of the log ends at revision %d",
+		err = p.inconsistentDB(fmt.Errorf("the db is ahead of the raft log: the db contains revision %d, but a replay of the log ends at revision %d",
 			c.newestPut, m.kv.Rev()))
 	}
 
