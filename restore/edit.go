@@ -71,7 +71,8 @@ func (p *plan) planEdit(ctx context.Context, f *os.File, r *dbfile.Report, dir s
 	newest := r.CurrentRevision()
 	e := &edit{revision: newest, compact: r.CompactRevision}
 	if p.Moment != nil {
-		if e.revision, err = p.Moment(ctx, db); err != nil {
+		e.revision, err = p.Moment(ctx, db)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -90,7 +91,8 @@ func (p *plan) planEdit(ctx context.Context, f *os.File, r *dbfile.Report, dir s
 		return e, err
 	}
 
-	if e.leftOut, err = p.Without(ctx, db, e.revision); err != nil {
+	e.leftOut, err = p.Without(ctx, db, e.revision)
+	if err != nil {
 		return nil, err
 	}
 	return e, saveValues(ctx, db, e.revision, e.leftOut, dir)

@@ -20,7 +20,12 @@ func (s *Snapshot) Compare(cluster *Cluster) snapshot.Checks {
 	if cluster.revision == 0 {
 		return checks
 	}
-	return append(checks, s.compareRevision(cluster.revision), s.compareKeys(cluster), s.compareLeases(cluster.leases), checkAlarms(cluster.Members))
+	return append(checks,
+		s.compareRevision(cluster.revision),
+		s.compareKeys(cluster),
+		s.compareLeases(cluster.leases),
+		checkAlarms(cluster.Members),
+	)
 }
 
 func (s *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {

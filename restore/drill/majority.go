@@ -85,7 +85,9 @@ func salvageSnapshot(ctx context.Context, survivors []*throwaway.Server, file st
 
 // restore restores a snapshot into a new cluster, with all checks of a rehearsal. It runs the callback while the new
 // cluster is up.
-func (d *drill) restore(ctx context.Context, file string, report *dbfile.Report, callback func(context.Context, *throwaway.Cluster) error) error {
+func (d *drill) restore(ctx context.Context, file string, report *dbfile.Report,
+	callback func(context.Context, *throwaway.Cluster) error,
+) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err

@@ -115,7 +115,9 @@ func (c *contents) addWebhook(id objects.ID, client admissionv1.WebhookClientCon
 
 func (c *contents) addService(id objects.ID, s *service, blocks string) {
 	if s != nil {
-		c.webhooks = append(c.webhooks, Blocker{ID: id, Service: s.Namespace + "/" + s.Name, Blocks: blocks, serviceName: objectName{s.Namespace, s.Name}})
+		c.webhooks = append(c.webhooks, Blocker{
+			ID: id, Service: s.Namespace + "/" + s.Name, Blocks: blocks, serviceName: objectName{s.Namespace, s.Name},
+		})
 	}
 }
 

@@ -105,7 +105,8 @@ func (a *kubeAPI) compareObjects(ctx context.Context) (string, error) {
 	groups := make(map[string]paths)
 	for _, t := range slices.SortedFunc(maps.Keys(types), byName) {
 		if _, known := groups[t.Group]; !known {
-			if groups[t.Group], err = a.discover(ctx, t.Group); err != nil {
+			groups[t.Group], err = a.discover(ctx, t.Group)
+			if err != nil {
 				return "", fmt.Errorf("cannot list the resources in API group %q: %w", t.Group, err)
 			}
 		}

@@ -156,7 +156,8 @@ func (s *stages) restore(ctx context.Context) (string, error) {
 	s.revision = result.Revision
 
 	others := members[1:]
-	if err := inParallel(len(others), func(i int) error { return restore.CopyMember(ctx, members[0].DataDir, s.options(others[i])) }); err != nil {
+	err = inParallel(len(others), func(i int) error { return restore.CopyMember(ctx, members[0].DataDir, s.options(others[i])) })
+	if err != nil {
 		return "", asHostError(err)
 	}
 

@@ -96,7 +96,8 @@ const mapSize = 10 << 30
 // enables syncing.
 func open(ctx context.Context, path string, state State) (_ *db, err error) {
 	d := &db{state: state, meter: meterFor(ctx, path)}
-	if d.file, err = os.Open(path); err != nil {
+	d.file, err = os.Open(path)
+	if err != nil {
 		return nil, err
 	}
 	defer func() {

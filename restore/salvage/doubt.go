@@ -98,8 +98,11 @@ func (all doubts) apply(w write, hasLease bool) {
 func (p *Plan) judgeDoubts(ctx context.Context) (err error) {
 	if p.partial != nil {
 		p.doubts = p.partial.doubts
-	} else if p.doubts, err = p.base.doubts(ctx, p.history); err != nil {
-		return err
+	} else {
+		p.doubts, err = p.base.doubts(ctx, p.history)
+		if err != nil {
+			return err
+		}
 	}
 
 	p.OtherKeys = p.Verdict

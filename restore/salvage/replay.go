@@ -124,7 +124,8 @@ func (m *machine) apply(request *etcdserverpb.InternalRaftRequest) {
 	// Count the denied requests that an older etcd may have accepted. Before 3.5.36, etcd did not check permissions
 	// during an alarm.
 	alarmed := len(m.alarms.Get(etcdserverpb.AlarmType_NONE)) > 0
-	if result != nil && errors.Is(result.Err, auth.ErrPermissionDenied) && (alarmed || hadLaxAuth(request.Txn)) {
+	denied := result != nil && errors.Is(result.Err, auth.ErrPermissionDenied)
+	if denied && (alarmed || hadLaxAuth(request.Txn)) {
 		m.refused++
 	}
 }

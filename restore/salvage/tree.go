@@ -89,7 +89,8 @@ func (f *dbFile) read(ctx context.Context, h *history) error {
 		t := &tree{file: f, db: state}
 		t.readBuckets(ctx)
 		t.findLostPages(ctx)
-		if t.ownCheck, err = checkRecords(ctx, &merge{tree: t}, h); err != nil {
+		t.ownCheck, err = checkRecords(ctx, &merge{tree: t}, h)
+		if err != nil {
 			return err
 		}
 		f.trees = append(f.trees, t)

@@ -88,7 +88,8 @@ func (p *Plan) judgePartial(ctx context.Context) (err error) {
 	files := slices.DeleteFunc(p.files(), func(f *dbFile) bool { return !p.canDonate(f) })
 	// Put the snapshots first. They have a checksum, and the first copy of a record wins.
 	slices.Reverse(files)
-	if p.partial, err = newPartial(ctx, p.fullest, p.history, files); err != nil {
+	p.partial, err = newPartial(ctx, p.fullest, p.history, files)
+	if err != nil {
 		return err
 	}
 
