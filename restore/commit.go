@@ -81,7 +81,7 @@ func (t *target) placeMember() error {
 	return err
 }
 
-// place renames the directory from to the path to. An empty destination is replaced. A destination with files is set
+// place moves a directory to its destination. An empty destination is replaced. A destination with files is set
 // aside if [Options.SetAside] is set, and is an error otherwise.
 func (t *target) place(from, to string) error {
 	err := unix.Rename(from, to) // os.Rename refuses to replace a directory

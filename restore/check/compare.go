@@ -100,7 +100,8 @@ func (s *Snapshot) compareKeys(cluster *Cluster) snapshot.Check {
 	return check
 }
 
-// compareLeases reports the number of leases in the cluster and in the snapshot. It never fails, because leases expire.
+// compareLeases reports the number of leases in the cluster and in the snapshot.
+// A difference is not a failure, because leases expire.
 func (s *Snapshot) compareLeases(leases int) snapshot.Check {
 	check := snapshot.Check{Name: "leases", Verdict: snapshot.Match, Detail: fmt.Sprint(leases)}
 	if s.leases != nil {

@@ -22,7 +22,7 @@ import (
 )
 
 type drill struct {
-	rehearsal.Options // apply to the original cluster and to its replacement
+	rehearsal.Options // used for both the original and the rebuilt cluster
 }
 
 // Add appends the drill's simulated failures to the stages of a rehearsal. Afterward, the cluster no longer serves requests.

@@ -64,7 +64,7 @@ func (c *contentSum) add(key, value []byte, revisions ...int64) uint64 {
 // to the end of the requested range. With a single range, the time would be quadratic in the number of pages.
 const (
 	pageKeys  = 64
-	pageBytes = 4 << 20 // the member and this process each hold several copies of a page
+	pageBytes = 4 << 20 // kept small, because etcd and this process each hold several copies of a page
 	rangeKeys = 1024    // average number of keys in a range
 )
 

@@ -18,7 +18,7 @@ import (
 // keys, and the sample sees all records of a chosen key.
 const (
 	samplePerPrefix = 3
-	samplePrefixes  = 10_000 // more than the resource types of any cluster
+	samplePrefixes  = 10_000 // maximum number of prefixes; no cluster has that many resource types
 )
 
 // sampledKey is the expected state of a key in the sample.

@@ -80,7 +80,7 @@ func fetch(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup, p
 	if err := catalog.Fetch(ctx, b, meterFor(ctx, path).Writer(f)); err != nil {
 		return state, err
 	}
-	atomicfile.StartFlush(f, 0, 0) // so that little is left for the caller's sync
+	atomicfile.StartFlush(f, 0, 0) // start writing to disk now, to shorten the caller's sync
 	return state, f.Truncate(b.DB.Size)
 }
 

@@ -91,7 +91,7 @@ type follower struct {
 	catalog     *snapshot.Catalog      // nil until a store has been opened
 	db          *db                    // nil until a standby exists
 	hasBackup   bool                   // whether a backup has ever been found
-	doubt       error                  // the last value of [Newest.Doubt]
+	doubt       error                  // the last value of Newest.Doubt
 	refused     map[storedBackup]error // backups from which no standby can be built, with the reason
 	stuckAt     int64                  // number of the segment at which even a rebuilt standby failed
 	reportAfter time.Time              // when the next report is due

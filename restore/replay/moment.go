@@ -135,7 +135,7 @@ func (m *Moment) replay(ctx context.Context, d *db) (State, error) {
 		})
 	}, m.Revision)
 	if m.Progress != nil && done < total {
-		m.Progress(total, total) // the replay may end before it has read all segments that total includes
+		m.Progress(total, total) // report completion, even if the last segments were not needed
 	}
 
 	if err == nil && d.state.Revision < m.Revision {

@@ -142,7 +142,7 @@ func holeError(first, last int64) error {
 func (d *db) putRecords(s *changelog.Segment, until int64) error {
 	keys := d.tx.Bucket(keyBucket)
 	had := d.state.Revision
-	keys.FillPercent = 1 // nothing is ever inserted between revisions
+	keys.FillPercent = 1 // fill the pages completely, because records are only appended
 
 	return s.ForEach(func(r changelog.Record) error {
 		switch {

@@ -47,7 +47,7 @@ func (h *History) AtTime(ctx context.Context, at time.Time) (*Moment, error) {
 }
 
 // readingsAt looks up the revisions that the log shows for a time, in all spans that can be replayed onto a backup. If
-// damage has cut short the last span before that time, it is returned as the second result.
+// the last of these spans ends early because the log is damaged, the second result describes the damage.
 func (h *History) readingsAt(ctx context.Context, at time.Time) (all []changelog.Reading, damage, _ error) {
 	for _, s := range h.spans {
 		bases := h.bases(s, s.Last)

@@ -113,7 +113,7 @@ func (p *partial) addScanned(r dbfile.Record) {
 	}
 	p.newest.set(r)
 
-	// Trust only the revision of a put, which is stored in both the key and the value of the record.
+	// A put stores its revision twice, so damage would be noticed. A deletion does not, so its revision is not trusted.
 	if !r.Tombstone {
 		p.revision = max(p.revision, r.Main)
 	}

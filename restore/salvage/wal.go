@@ -23,7 +23,7 @@ import (
 const (
 	wordSize   = 8
 	sectorSize = 512
-	maxRecord  = 128 << 20 // etcd recommends requests of at most 10 MiB
+	maxRecord  = 128 << 20 // largest accepted record; etcd recommends requests of at most 10 MiB
 )
 
 var (
