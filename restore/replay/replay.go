@@ -214,7 +214,7 @@ func (d *db) checkHash(ctx context.Context, want *changelog.Hash) error {
 	case hash == want.Hash:
 		d.state.Mismatch = ""
 		if want.Revision > d.state.Base {
-			d.state.Hashes = d.state.Hashes + 1
+			d.state.Hashes++
 			d.state.Proven = want.Revision
 		}
 	default:
