@@ -15,18 +15,21 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// markFresh is how old a mark may be when a run begins that takes it over: the same
-// command was killed a moment ago. Since an older one, apiservers may have started to use
-// the member again, by hand or with another disk.
+// maxMarkAge is the maximum age of a removal mark that a new command reuses. A recent mark comes from the same command,
+// which was killed a moment ago. An older mark is written again, because an apiserver may have resumed using the
+// member, after a manual edit or with another disk.
 const markFresh = 5 * time.Minute
 
-// Options are for [NewApiservers].
+// Options are the options of [NewApiservers].
 type Options struct {
 	Registry apiserver.Registry
-	Excused  []string // hosts, by name or address, whose apiservers need not confirm
-	Who      string   // changes the members
-	Now      func() time.Time
-	Tell     func(line string) // gets what the user should know
+
+	// Excused lists hosts by name or address. A removal does not wait for the apiservers of these hosts.
+	Excused []string
+
+	Who  string // the operator who changes the members
+	Now  func() time.Time
+	Tell func(line string) // shows a message to the user
 }
 
 // Apiservers are the kube-apiservers that use the members of an etcd. They implement [membership.Apiservers].
@@ -34,29 +37,33 @@ type Apiservers struct {
 	Options
 
 	began  time.Time
-	marked map[quorum.ID]bool
-	lost   []quorum.ID          // members that do not answer
-	absent map[string]time.Time // since when the apiservers of these hosts and files do not run
+	marked map[quorum.ID]bool // members that have a removal mark
+	lost   []quorum.ID        // members that do not answer
+
+	// absent records since when each apiserver has been down. The key is the apiserver's host name followed by its file name.
+	absent map[string]time.Time
 
 	excusedKnown, noneTold bool
 }
 
-// NewApiservers returns the apiservers of a registry, for one change of the members.
+// NewApiservers returns the apiservers that a registry lists. Use the result for only one membership change.
 func NewApiservers(o Options) *Apiservers {
 	return &Apiservers{Options: o, began: o.Now(), marked: make(map[quorum.ID]bool), absent: make(map[string]time.Time)}
 }
 
-// Withdraw implements [membership.Apiservers]. It keeps the mark of a run that was just
-// killed, so that an apiserver that has followed it need not do so again.
+// Withdraw implements [membership.Apiservers]. It reuses the removal marks of a recently killed command, so that the
+// apiservers need not confirm them again.
 func (a *Apiservers) Withdraw(ctx context.Context, clusterID uint64, members []membership.Listed) error {
 	endpoints, err := a.endpoints(ctx)
 	if err != nil || len(endpoints) == 0 {
 		return asAlarm(err)
 	}
+
 	marks, err := a.mark(ctx, members)
 	if err != nil {
 		return asAlarm(err)
 	}
+
 	if used := a.stillUsed(endpoints, clusterID, marks); used != nil {
 		return used
 	}
@@ -71,11 +78,12 @@ func (a *Apiservers) Readmit(ctx context.Context, ids []quorum.ID) error {
 			marked = append(marked, uint64(id))
 		}
 	}
+
 	return a.Registry.Readmit(ctx, marked...)
 }
 
-// endpoints returns the known apiservers. There are none in an etcd for events, for example. If the etcd
-// stores Kubernetes objects, the user is told once that no apiserver is known.
+// endpoints returns the known apiservers. The list can be empty, for example in an etcd that stores only events. If the
+// list is empty although etcd stores Kubernetes objects, endpoints warns the user once.
 func (a *Apiservers) endpoints(ctx context.Context) ([]apiserver.Endpoint, error) {
 	endpoints, err := a.Registry.Endpoints(ctx)
 	switch {
@@ -85,6 +93,7 @@ func (a *Apiservers) endpoints(ctx context.Context) ([]apiserver.Endpoint, error
 	case err != nil, len(endpoints) > 0, a.noneTold:
 		return endpoints, err
 	}
+
 	a.noneTold = true
 	if kept, err := a.Registry.Kubernetes(ctx); err == nil && kept {
 		a.Tell("this etcd stores Kubernetes objects, but no kube-apiserver was found: continuing without waiting for apiservers")
@@ -92,23 +101,26 @@ func (a *Apiservers) endpoints(ctx context.Context) ([]apiserver.Endpoint, error
 	return nil, nil
 }
 
-// mark marks the members that have no fresh mark, and returns the marks of all.
+// mark writes a removal mark for each member that lacks a recent mark. It returns the marks of all given members.
 func (a *Apiservers) mark(ctx context.Context, members []membership.Listed) ([]apiserver.Withdrawal, error) {
 	marks, err := a.marks(ctx, members)
 	if err != nil || len(marks) == len(members) {
 		return marks, err
 	}
+
 	missing := a.unmarked(members, marks)
 	for _, m := range missing {
-		a.marked[quorum.ID(m.ID)] = true // also if the answer is lost
+		// Record the mark before the write, which may succeed even if its response is lost.
+		a.marked[quorum.ID(m.ID)] = true
 	}
+
 	if err := a.Registry.Withdraw(ctx, missing...); err != nil {
 		return nil, fmt.Errorf("cannot mark members for removal: %w", err)
 	}
 	return a.marks(ctx, members)
 }
 
-// unmarked returns new marks for the members that have none.
+// unmarked returns a new removal mark for each member that does not appear in marks.
 func (a *Apiservers) unmarked(members []membership.Listed, marks []apiserver.Withdrawal) []apiserver.Withdrawal {
 	var missing []apiserver.Withdrawal
 	for _, m := range members {
@@ -119,18 +131,20 @@ func (a *Apiservers) unmarked(members []membership.Listed, marks []apiserver.Wit
 	return missing
 }
 
-// marks returns the fresh marks that the members have.
+// marks reads the removal marks of the given members. It omits marks that were older than maxMarkAge when the command began.
 func (a *Apiservers) marks(ctx context.Context, members []membership.Listed) ([]apiserver.Withdrawal, error) {
 	all, _, err := a.Registry.Withdrawals(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read which members are marked for removal: %w", err)
 	}
+
 	var marks []apiserver.Withdrawal
 	for _, m := range members {
 		for _, w := range all {
 			if w.ID != uint64(m.ID) {
 				continue
 			}
+
 			a.marked[m.ID] = true
 			if w.Name = m.Label(); !w.Since.Before(a.began.Add(-markFresh)) {
 				marks = append(marks, w)
@@ -140,7 +154,7 @@ func (a *Apiservers) marks(ctx context.Context, members []membership.Listed) ([]
 	return marks, nil
 }
 
-// asAlarm tells the executor that an alarm prevents all writes.
+// asAlarm wraps an alarm error in [membership.ErrAlarmed], so that the executor knows that etcd refuses all writes.
 func asAlarm(err error) error {
 	if errors.Is(err, apiserver.ErrAlarmed) {
 		return fmt.Errorf("%w: %w", membership.ErrAlarmed, err)
@@ -148,24 +162,27 @@ func asAlarm(err error) error {
 	return err
 }
 
-// CheckExcused refuses an excused host that no apiserver has, once. The name may be mistyped, and
-// the removal would wait for the host that was meant.
+// CheckExcused returns an error if a host in [Options.Excused] matches no apiserver. Such a name is probably mistyped,
+// and the removal would still wait for the intended host. Only the first call performs the check.
 func (a *Apiservers) CheckExcused(ctx context.Context) error {
 	isKnown := a.excusedKnown || len(a.Excused) == 0
 	a.excusedKnown = true
 	if isKnown {
 		return nil
 	}
+
 	endpoints, err := a.Registry.Endpoints(ctx)
 	if err != nil || len(endpoints) == 0 {
-		return nil // Withdraw reports that
+		return nil // Withdraw reports an error or an empty list
 	}
+
 	var known []string
 	for _, e := range endpoints {
 		if label := e.Label(); !slices.Contains(known, label) {
 			known = append(known, label)
 		}
 	}
+
 	for _, host := range a.Excused {
 		if !slices.ContainsFunc(endpoints, func(e apiserver.Endpoint) bool { return e.Called(host) }) {
 			return fail.WithHint(fail.Usagef("--unconfirmed %s: no kube-apiserver has this name or address", text.Quote(host)),
@@ -175,12 +192,13 @@ func (a *Apiservers) CheckExcused(ctx context.Context) error {
 	return nil
 }
 
-// Forget deletes the reports of excused hosts, unless default/kubernetes still names them. Such a host has left
-// for good, and every other removal would wait for it.
+// Forget deletes the apiserver reports of the hosts in [Options.Excused], except for hosts that the default/kubernetes
+// Service still lists. An unlisted host has left permanently, and its report would block every later removal.
 func (a *Apiservers) Forget(ctx context.Context) {
 	if len(a.Excused) == 0 {
 		return
 	}
+
 	endpoints, err := a.Registry.Endpoints(ctx)
 	for _, e := range endpoints {
 		if err == nil && e.Address == "" && slices.ContainsFunc(a.Excused, e.Called) {

@@ -1,5 +1,5 @@
-// Package controlplane joins the two halves of a control plane. It shows package apiserver the members of an etcd
-// ([Etcd]), and package membership the kube-apiservers that use them ([Apiservers]). Neither knows the other.
+// Package controlplane connects the packages apiserver and membership, which do not import each other. [Etcd] gives
+// package apiserver access to the etcd members. [Apiservers] gives package membership access to the kube-apiservers.
 //
 // It is not offered to other programs: see docs/testing.md.
 package controlplane
@@ -18,11 +18,11 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
-// lockKey is the key of the lock that lets one apiserver restart at a time. Membership
-// changes have another lock, because a removal holds that while it waits for the apiservers.
+// lockKey is the key of the lock that lets only one apiserver restart at a time. It differs from the membership lock,
+// because a removal holds the membership lock while it waits for the apiservers.
 const lockKey = apiserver.Prefix + "apiserver"
 
-// Etcd is the etcd of an apiserver. It implements [apiserver.Cluster].
+// Etcd is the etcd cluster that an apiserver uses. It implements [apiserver.Cluster].
 type Etcd struct {
 	Registry *apiserver.EtcdRegistry
 
@@ -30,8 +30,8 @@ type Etcd struct {
 	observe membership.ObserveOptions
 }
 
-// Open returns the etcd of a connection. prefix is the --etcd-prefix of the apiserver, or "" for the default.
-// The endpoints of the connection replace those of the options. The caller closes it.
+// Open returns an Etcd that connects with config. prefix is the --etcd-prefix of the apiserver, or "" for the default.
+// config.Endpoints overrides o.Endpoints. The caller must close the result.
 func Open(config etcdclient.Config, prefix string, o membership.ObserveOptions) *Etcd {
 	client := membership.Connect(config, o.Now)
 	o.Endpoints = config.Endpoints
@@ -41,7 +41,7 @@ func Open(config etcdclient.Config, prefix string, o membership.ObserveOptions) 
 // Close ends all connections.
 func (e *Etcd) Close() { e.client.Close() }
 
-// errNoQuorum means that only an outdated list of members may be available.
+// errNoQuorum means that etcd has no quorum, so the member list may be outdated.
 var errNoQuorum = errors.New("etcd has no quorum, so the member list may be out of date")
 
 // Observe implements [apiserver.Cluster].
@@ -50,22 +50,25 @@ func (e *Etcd) Observe(ctx context.Context) (*apiserver.Membership, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := e.oneHistory(o); err != nil {
 		return nil, err
 	}
 	if !o.HasQuorum {
 		return nil, errNoQuorum
 	}
+
 	marks, revision, err := e.Registry.Withdrawals(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read which members are marked for removal: %w", err)
 	}
+
 	m := membersFor(o, marks, revision)
 	m.IsChanging = o.IsRollingOut
 	return m, nil
 }
 
-// SharedFlags returns the flags that a new member needs, to have the settings of the others.
+// SharedFlags returns the flags that give a new member the same settings as the existing members.
 func (e *Etcd) SharedFlags(ctx context.Context) ([]string, error) {
 	o, err := membership.Observe(ctx, e.client, e.observe)
 	if err != nil {
@@ -77,11 +80,13 @@ func (e *Etcd) SharedFlags(ctx context.Context) ([]string, error) {
 	return membership.NewMember(o, 0, "").Flags, nil
 }
 
-// oneHistory returns an error if the servers of the apiserver have different data. Then nobody knows which members are
-// the right ones.
+// checkSameHistory returns an error if the etcd servers of the apiserver belong to different clusters or histories. The
+// correct member list is unknown in that case.
 func (e *Etcd) oneHistory(o *membership.Observation) error {
-	// At the client URL of a member, which may be on loopback, the apiserver's host may have another etcd.
+	// Ignore other clusters that were not found at the configured endpoints. A member's client URL may be a loopback
+	// address, where the apiserver's host runs an unrelated etcd.
 	o.Foreign = slices.DeleteFunc(o.Foreign, func(f membership.Foreign) bool { return !slices.Contains(e.observe.Endpoints, f.Endpoint) })
+
 	for _, f := range membership.Findings(o) {
 		switch f.Code {
 		case finding.TwoClusters, finding.OtherCluster, finding.HistoriesDiffer:
@@ -91,12 +96,13 @@ func (e *Etcd) oneHistory(o *membership.Observation) error {
 	return nil
 }
 
-// membersFor converts an observation for package apiserver.
+// membersFor converts an observation and the removal marks to an [apiserver.Membership].
 func membersFor(o *membership.Observation, marks []apiserver.Withdrawal, revision int64) *apiserver.Membership {
 	withdrawn := make(map[uint64]bool)
 	for _, mark := range marks {
 		withdrawn[mark.ID] = true
 	}
+
 	out := &apiserver.Membership{ClusterID: o.ClusterID, Revision: revision}
 	for _, m := range o.Listed() {
 		member := apiserver.Member{
@@ -108,6 +114,7 @@ func membersFor(o *membership.Observation, marks []apiserver.Withdrawal, revisio
 		}
 		out.Members = append(out.Members, member)
 	}
+
 	return out
 }
 

@@ -21,15 +21,19 @@ import (
 )
 
 const (
-	ownFiles = "/etc/kubernetes" // of the control plane of a host
+	// kubernetesDir holds the control-plane files of a host.
+	ownFiles = "/etc/kubernetes"
 
-	askTimeout = 2 * time.Second // for each etcd server
+	// queryTimeout limits the request to each etcd server.
+	askTimeout = 2 * time.Second
 )
 
-// CheckKeptFiles returns an error if the files to keep in a backup of an etcd are those of this host's control plane, and that uses another
-// etcd. A restore would bring the keys of the wrong cluster. The etcd can run on other hosts, so its own id decides.
+// CheckKeptFiles returns an error if a backup would include this host's control-plane files, although this control
+// plane uses a different etcd cluster. A restore would then install the keys of the wrong cluster. The check compares
+// cluster ids, because etcd may run on other hosts.
 //
-// clusterID is the id of the etcd in the backup. endpoints are its client URLs, which decide while no server of the kube-apiserver answers.
+// names lists the files to include. clusterID and endpoints identify the etcd that is backed up. The endpoints are
+// compared only if none of the kube-apiserver's etcd servers responds.
 func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpoints []string) error {
 	if slices.ContainsFunc(names, installer.IsWord) {
 		setup := etcdflags.OfHost("/")
@@ -38,9 +42,11 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 				"%x", own, clusterID), keptHint)
 		}
 	}
+
 	if !slices.ContainsFunc(names, func(name string) bool { return name == kubeadm.Word || strings.HasPrefix(name, ownFiles+"/") }) {
 		return nil
 	}
+
 	root := os.DirFS("/")
 	f, err := etcdservers.Read(root, staticpod.Find(root, "kube-apiserver"))
 	if err != nil {
@@ -49,12 +55,14 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 	return CheckUses(ctx, f, clusterID, endpoints)
 }
 
-// CheckUses is [CheckKeptFiles] for the files of one kube-apiserver.
+// CheckUses returns an error unless the kube-apiserver that f configures uses the given etcd cluster. See
+// [CheckKeptFiles] for the arguments.
 func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpoints []string) error {
 	servers, err := reachable(f)
 	if err != nil {
 		return err
 	}
+
 	dialer := apiserver.NewDialer(f, askTimeout)
 	var silent []error
 	for _, server := range servers {
@@ -66,18 +74,22 @@ func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpo
 			silent = append(silent, err)
 			continue
 		}
+
 		return fail.WithHint(fail.Usagef("this host's files belong to another cluster: its kube-apiserver uses the etcd cluster "+
 			"%x at %s, but the backup is from cluster %x",
 			answer.ClusterID, server, clusterID), keptHint)
 	}
+
+	// No server has responded. Compare the local data directory and the URLs instead.
 	if apiserver.TopologyOf(f.Servers, nil) == apiserver.Stacked && clusterID != 0 && etcdflags.OfHost("/").Owner().Cluster == clusterID {
-		return nil // as in a salvage of this host's data
+		return nil // for example, during a salvage of this host's data
 	}
 	for _, endpoint := range endpoints {
 		if slices.ContainsFunc(servers, func(server string) bool { return apiserver.SameServers([]string{server}, []string{endpoint}) }) {
 			return nil
 		}
 	}
+
 	return fail.WithHint(fmt.Errorf("cannot check that this host's files belong to the cluster being backed up. "+
 		"The check needs the cluster id of the etcd that the local kube-apiserver uses, "+
 		"but that etcd could not be queried: %w", errors.Join(silent...)), keptHint)
@@ -85,15 +97,18 @@ func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpo
 
 const keptHint = "to include these files, take the backup on a control-plane node of the same cluster"
 
-// reachable returns the etcd servers of an apiserver. A loopback address is followed by those of the host, because a pod has its own loopback.
+// candidateServers returns the URLs at which to try the etcd servers of an apiserver. For each loopback URL, it adds
+// URLs with the host's addresses, because a pod has its own loopback interface.
 func reachable(f *etcdservers.File) ([]string, error) {
 	announced, err := apiserver.Announced(f, apiserver.NewHost())
 	if err != nil {
 		return nil, err
 	}
+
 	var all []string
 	for _, server := range f.Servers {
 		all = append(all, server)
+
 		u, err := url.Parse(server)
 		if err != nil || apiserver.TopologyOf([]string{server}, nil) != apiserver.Stacked {
 			continue

@@ -13,16 +13,20 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// usedMembers returns the members that the running apiservers list. It returns nil unless all their lists are known: from their reports
-// or pods, or from own, the file of the apiserver on this host, which may be nil.
+// usedMembers returns the voters that the running apiservers use, or nil if the server list of any apiserver is
+// unknown. The lists come from the apiservers' reports and pods, and from the file own. own configures the apiserver on
+// this host, and may be nil.
 func usedMembers(ctx context.Context, registry apiserver.Registry, o *membership.Observation, own *etcdservers.File) (used []quorum.ID) {
 	if !o.HasQuorum {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
 	defer cancel()
-	endpoints, _ := registry.Endpoints(ctx) // the user may lack the right to read them
+
+	endpoints, _ := registry.Endpoints(ctx) // the user may lack read permission
 	local := reportOfFile(own, o)
+
 	for _, e := range endpoints {
 		report := e.Report
 		switch {
@@ -33,20 +37,23 @@ func usedMembers(ctx context.Context, registry apiserver.Registry, o *membership
 		case report == nil, report.ClusterID != o.ClusterID:
 			return nil
 		}
+
 		for _, m := range o.Listed() {
 			if !m.Learner && uses(report, m) && !slices.Contains(used, m.ID) {
 				used = append(used, m.ID)
 			}
 		}
 	}
+
 	return used
 }
 
-// reportOfFile returns an empty report unless each server of the file is a member.
+// reportOfFile builds an apiserver report from f. The report is empty if f is nil or lists a server that is not a member.
 func reportOfFile(f *etcdservers.File, o *membership.Observation) (r apiserver.Report) {
 	if f == nil {
 		return r
 	}
+
 	if own, announced, err := Addresses(f); err == nil {
 		m := membersFor(o, nil, 0)
 		r, _ = apiserver.NewReport(f, m, apiserver.Wish{Current: f.Servers, Members: m.Members, Addresses: own}, announced)
@@ -54,12 +61,14 @@ func reportOfFile(f *etcdservers.File, o *membership.Observation) (r apiserver.R
 	return r
 }
 
-// FindUnused returns a finding if the API survives the loss of fewer members than etcd does. See usedMembers for the arguments.
+// FindUnused returns a finding if the apiservers use so few members that the API tolerates fewer failures than etcd
+// does. own is the file of the apiserver on this host, and may be nil.
 func FindUnused(ctx context.Context, registry apiserver.Registry, o *membership.Observation, own *etcdservers.File) []membership.Finding {
 	margin := o.Reported().Count().Tolerates()
 	if margin < 1 {
 		return nil
 	}
+
 	var names []string
 	for _, id := range usedMembers(ctx, registry, o, own) {
 		names = append(names, o.Label(id))
@@ -67,6 +76,7 @@ func FindUnused(ctx context.Context, registry apiserver.Registry, o *membership.
 	if len(names) == 0 || len(names) > margin {
 		return nil
 	}
+
 	return []membership.Finding{{
 		Severity: membership.Warning, Code: finding.ApiserversUseFew,
 		Text: fmt.Sprintf("the running kube-apiservers use only %s: without %[1]s, the API stops although etcd has quorum",

@@ -11,13 +11,15 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
-// TellOutdated names the running apiservers whose lists lack a voter, with the command for each. If a voter has a new address, it also
-// names the apiservers whose lists are not known. A stacked apiserver needs no change, and an agent makes the change itself.
+// TellOutdated shows the user each running apiserver whose server list lacks a voter, and the command that fixes the
+// list. If hasNewAddress is set, it also shows the apiservers whose lists are unknown. It skips stacked apiservers,
+// which need no change, and apiservers that an agent keeps up to date.
 func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation, hasNewAddress bool) {
 	endpoints, err := a.Registry.Endpoints(ctx)
 	if err != nil && hasNewAddress {
 		a.Tell("The kube-apiservers' server lists were not checked: " + err.Error())
 	}
+
 	for _, e := range endpoints {
 		var fault string
 		switch r := e.Report; {
@@ -30,6 +32,7 @@ func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation
 		case hasNewAddress:
 			fault = "has not reported its server list, which may be outdated"
 		}
+
 		if fault != "" {
 			a.Tell(fmt.Sprintf("The kube-apiserver of %s %s:", e.Label(), fault))
 			a.Tell("  " + a.toDo(&e, endpoints, nil))
@@ -46,12 +49,14 @@ func missingVoters(r *apiserver.Report, o *membership.Observation) (names []stri
 	return names
 }
 
-// uses compares URLs as well as ids, because a member that was replaced at its address has a new id.
+// uses reports whether the apiserver of report r uses member m. It compares URLs as well as ids, because a replacement
+// at the same address has a new id.
 func uses(r *apiserver.Report, m *membership.Member) bool {
 	isListed := func(url string) bool { return apiserver.SameServers(r.Servers, append([]string{url}, r.Servers...)) }
 	isBeside := func(address string) bool {
 		return r.Topology == apiserver.Stacked && slices.Contains(r.Addresses, address)
 	}
+
 	return slices.Contains(r.Members, uint64(m.ID)) || slices.ContainsFunc(m.ClientURLs, isListed) ||
 		slices.ContainsFunc(etcdclient.Hosts(m.ClientURLs...), isBeside)
 }

@@ -15,23 +15,23 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// Rewiring decides on the new etcd servers of an apiserver on this host, and reports them. A [apiserver.Site]
-// changes the file.
+// Rewiring chooses the new etcd servers of an apiserver on this host, and records them in etcd. An [apiserver.Site]
+// edits the apiserver's file.
 type Rewiring struct {
 	File     *etcdservers.File
 	Etcd     *Etcd
 	Dialer   apiserver.Dialer
-	Topology apiserver.Topology // that the user wants; "" keeps the present one
+	Topology apiserver.Topology // the requested topology; "" keeps the current topology
 	Now      func() time.Time
 
-	// Choice is the new list, after [Rewiring.Choose].
+	// Choice is the new server list. [Rewiring.Choose] sets it.
 	Choice apiserver.Choice
 
-	observed       *apiserver.Membership // nil if the user gave the list
-	own, announced []string              // see Addresses
+	observed       *apiserver.Membership // nil if the user specified the server list
+	own, announced []string              // the results of [Addresses]
 }
 
-// Addresses returns the addresses of this host's etcd member, and those under which the apiserver may be registered.
+// Addresses returns the addresses of this host's etcd member, and the addresses under which the apiserver may be registered.
 func Addresses(f *etcdservers.File) (own, announced []string, err error) {
 	host := apiserver.NewHost()
 	if own, err = apiserver.OwnAddresses(f, host); err == nil {
@@ -40,9 +40,9 @@ func Addresses(f *etcdservers.File) (own, announced []string, err error) {
 	return own, announced, err
 }
 
-// Servers returns the servers at which the etcd of the file can be reached: those in the file,
-// and then those from before an interrupted change, whose record is in copies. It ignores an unreadable
-// record, because resuming the change reports that.
+// Servers returns the etcd servers in f, followed by the servers that f listed before an interrupted change. The
+// directory copies holds the record of such a change. An unreadable record is ignored, because resuming the change
+// reports the error.
 func Servers(f *etcdservers.File, copies string) []string {
 	servers := slices.Clone(f.Servers)
 	before, _, _ := (&apiserver.Site{Copies: copies}).Interrupted(f)
@@ -54,7 +54,7 @@ func Servers(f *etcdservers.File, copies string) []string {
 	return servers
 }
 
-// Others returns the addresses of the apiservers on other hosts. own is that of the apiserver here.
+// Others returns the addresses of the apiservers on other hosts. own is the HOST:PORT of the local apiserver.
 func Others(ctx context.Context, f *etcdservers.File, own string, registry apiserver.Registry) ([]string, error) {
 	announced, err := apiserver.Announced(f, apiserver.NewHost())
 	if err != nil {
@@ -68,11 +68,12 @@ func Others(ctx context.Context, f *etcdservers.File, own string, registry apise
 	if err != nil {
 		return nil, err
 	}
+
 	var others []string
 	for _, e := range endpoints {
 		switch {
 		case e.Address == "" || slices.Contains(announced, e.Address):
-		case e.Port == 0: // assume the same port as here
+		case e.Port == 0: // assume the same port as the local apiserver
 			others = append(others, net.JoinHostPort(e.Address, ownPort))
 		default:
 			others = append(others, e.HostPort())
@@ -81,15 +82,17 @@ func Others(ctx context.Context, f *etcdservers.File, own string, registry apise
 	return others, nil
 }
 
-// Choose sets the new list: the given one or, if it is empty, the client URLs of the members.
+// Choose sets [Rewiring.Choice] to the given servers. If no servers are given, it chooses among the client URLs of the members.
 func (r *Rewiring) Choose(ctx context.Context, given []string) (err error) {
 	if r.own, r.announced, err = Addresses(r.File); err != nil {
 		return err
 	}
+
 	if len(given) > 0 {
 		r.Choice = apiserver.Choice{Topology: apiserver.TopologyOf(given, r.own), Servers: given}
 		return nil
 	}
+
 	if r.observed, err = r.Etcd.Observe(ctx); err != nil {
 		return fmt.Errorf("read the members: %w", err)
 	}
@@ -97,31 +100,33 @@ func (r *Rewiring) Choose(ctx context.Context, given []string) (err error) {
 	return err
 }
 
-// wish returns the input of [apiserver.Choose] for a present list.
+// newWish builds the input of [apiserver.Choose] from the current server list and the members.
 func (r *Rewiring) wish(ctx context.Context, present []string, m *apiserver.Membership) apiserver.Wish {
 	w := apiserver.Wish{Current: present, Members: m.Members, Addresses: r.own, Secure: apiserver.Secure(r.File)}
 	w.Answers = apiserver.Answers(ctx, r.Dialer, w, m.ClusterID)
 	return w
 }
 
-// wanted is [Rewiring.wish] for the list of the file and the wanted topology.
+// requestedWish builds the input of [apiserver.Choose] from the servers in the file and the requested topology.
 func (r *Rewiring) wanted(ctx context.Context, m *apiserver.Membership) apiserver.Wish {
 	w := r.wish(ctx, r.File.Servers, m)
 	w.Topology = r.Topology
 	return w
 }
 
-// Recheck returns the function for [apiserver.Site] that refuses the list if the members have changed
-// meanwhile. It returns nil for a list that the user gave.
+// Recheck returns a callback for [apiserver.Site]. The callback fails if a membership change has made the chosen server
+// list outdated. Recheck returns nil if the user specified the list.
 func (r *Rewiring) Recheck(ctx context.Context) func(*apiserver.Membership) error {
 	if r.observed == nil {
 		return nil
 	}
+
 	return func(m *apiserver.Membership) error {
 		choice, err := apiserver.Choose(r.wanted(ctx, m))
 		if err != nil {
 			return err
 		}
+
 		if !apiserver.SameServers(choice.Servers, r.Choice.Servers) {
 			return fail.WithHint(errors.New("the etcd members have changed, so the server list is out of date"), "repeat the command")
 		}
@@ -129,15 +134,17 @@ func (r *Rewiring) Recheck(ctx context.Context) func(*apiserver.Membership) erro
 	}
 }
 
-// CheckAgent refuses a list of the user that the agent of this host would change again.
+// CheckAgent returns an error if the agent on this host would overwrite the server list that the user specified.
 func (r *Rewiring) CheckAgent(ctx context.Context) error {
 	if r.observed != nil {
 		return nil // the list comes from the members
 	}
+
 	last, err := r.lastReport(ctx)
 	if err != nil || last == nil || !last.Followed(r.Now()) {
 		return err
 	}
+
 	observed, err := r.Etcd.Observe(ctx)
 	if err != nil {
 		return fmt.Errorf("read the members: %w", err)
@@ -146,38 +153,44 @@ func (r *Rewiring) CheckAgent(ctx context.Context) error {
 	if err != nil || apiserver.SameServers(kept.Servers, r.Choice.Servers) {
 		return nil // the agent does not change this list
 	}
+
 	return fail.WithHint(fail.Unsafef("the agent on this host (etcdha apiserver follow) would change the server list back to %s",
 		strings.Join(kept.Servers, ",")),
 		"stop the agent first: systemctl stop etcdha-follow, or move the agent's static pod manifest out of the manifests directory")
 }
 
-// ErrAwaited means that a removal waits for a report that could not be written.
+// ErrAwaited means that the apiserver's report could not be written, and a member removal is waiting for it.
 var ErrAwaited = errors.New("a member removal is waiting for this apiserver to report its etcd servers")
 
-// Report writes to etcd which members the apiserver uses. f is its file as it is now. Report reads the members
-// first, because the report confirms the withdrawals up to that moment.
+// Report records in etcd which members the apiserver uses. f is the apiserver's current file. The members are read
+// first, because the report confirms all removal marks that exist at the time of that read.
 func (r *Rewiring) Report(ctx context.Context, site *apiserver.Site, f *etcdservers.File) error {
 	observed, err := r.Etcd.Observe(ctx)
 	if err != nil {
 		return err
 	}
+
 	if err = r.confirm(ctx, site, f, observed); err == nil {
 		return nil
 	}
+
 	if slices.ContainsFunc(observed.Members, func(m apiserver.Member) bool { return m.Withdrawn }) {
 		return fmt.Errorf("%w, but the report could not be saved: %w", ErrAwaited, err)
 	}
 	return err
 }
 
+// writeReport checks that the apiserver is serving, and writes its report to etcd.
 func (r *Rewiring) confirm(ctx context.Context, site *apiserver.Site, f *etcdservers.File, observed *apiserver.Membership) error {
 	if err := site.Serving(ctx, f); err != nil {
 		return err
 	}
+
 	report, err := apiserver.NewReport(f, observed, r.wish(ctx, f.Servers, observed), r.announced)
 	if err != nil {
 		return err
 	}
+
 	last, err := r.lastReport(ctx)
 	if err != nil {
 		return err
@@ -187,15 +200,17 @@ func (r *Rewiring) confirm(ctx context.Context, site *apiserver.Site, f *etcdser
 	}
 	report.At = r.Now().UTC()
 	report.Agent = last != nil && last.Followed(report.At) // a running agent stays registered
+
 	return r.Etcd.Registry.Report(ctx, report)
 }
 
-// lastReport returns the last report on this apiserver, or nil.
+// lastReport returns this apiserver's most recent report, or nil.
 func (r *Rewiring) lastReport(ctx context.Context) (*apiserver.Report, error) {
 	host, err := os.Hostname()
 	if err != nil {
 		return nil, err
 	}
+
 	endpoints, err := r.Etcd.Registry.Endpoints(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the server list that this apiserver last reported: %w", err)

@@ -15,15 +15,17 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Foresee returns what a removal of members would wait for, or nil. It changes nothing.
+// Foresee returns the apiservers that a removal of members would wait for, or nil. It writes nothing.
 func (a *Apiservers) Foresee(ctx context.Context, clusterID uint64, members []membership.Listed) (*membership.StillUsed, error) {
 	if len(members) == 0 {
 		return nil, nil
 	}
+
 	endpoints, err := a.endpoints(ctx)
 	if err != nil || len(endpoints) == 0 {
 		return nil, err
 	}
+
 	marks, err := a.marks(ctx, members)
 	if err != nil {
 		return nil, err
@@ -32,14 +34,16 @@ func (a *Apiservers) Foresee(ctx context.Context, clusterID uint64, members []me
 		m.Revision = math.MaxInt64 // no apiserver has confirmed a mark that does not exist yet
 		marks = append(marks, m)
 	}
+
 	return a.stillUsed(endpoints, clusterID, marks), nil
 }
 
-// stillUsed returns the apiservers that have not confirmed, since the marks, that they do not use
-// the members. It returns nil if all have.
+// stillUsed returns the apiservers that have not yet confirmed that they stopped using the marked members. It returns
+// nil if all apiservers have confirmed.
 func (a *Apiservers) stillUsed(endpoints []apiserver.Endpoint, clusterID uint64, marks []apiserver.Withdrawal) *membership.StillUsed {
 	used := &membership.StillUsed{}
 	waiting := make(map[*apiserver.Endpoint]bool)
+
 	for _, mark := range marks {
 		isUsed := false
 		for i := range endpoints {
@@ -51,11 +55,13 @@ func (a *Apiservers) stillUsed(endpoints []apiserver.Endpoint, clusterID uint64,
 			used.Members = append(used.Members, mark.Name)
 		}
 	}
+
 	for i := range endpoints {
 		e := &endpoints[i]
 		if !waiting[e] {
 			continue
 		}
+
 		if label := e.Label(); !slices.Contains(used.Hosts, label) {
 			used.Hosts = append(used.Hosts, label)
 		}
@@ -63,53 +69,60 @@ func (a *Apiservers) stillUsed(endpoints []apiserver.Endpoint, clusterID uint64,
 			used.Type = append(used.Type, line)
 		}
 	}
+
 	if len(used.Hosts) == 0 {
 		return nil
 	}
 	return used
 }
 
-// Lost tells which of the members that are to be removed do not answer. Package membership calls it before
-// [Apiservers.Withdraw].
+// Lost records which of the members to be removed are down. Package membership calls it before [Apiservers.Withdraw].
 func (a *Apiservers) Lost(members []quorum.ID) { a.lost = members }
 
-// mayUse reports whether an apiserver that has not confirmed could miss a member, now or later.
+// mayUse reports whether an apiserver that has not confirmed a removal may still depend on the member.
 //
-// If the member is lost, no list gets it any more. So the last report counts, however old it is, and an apiserver that does
-// not run has nothing to lose. If the member serves, an apiserver that does not run may only be restarting. When it had the
-// time for that, it is not waited for, provided that its list has other members.
+// A member that is down is never added to a server list. The apiserver's last report is therefore reliable at any age,
+// and a stopped apiserver cannot be affected.
+//
+// If the member is up, a stopped apiserver may only be restarting. The apiserver is ignored after it has been down for
+// [apiserver.LockTTL], provided that its list has other members.
 func (a *Apiservers) mayUse(e *apiserver.Endpoint, clusterID, member uint64) bool {
 	r, runs := e.Report, e.Address != ""
 	known := r != nil && r.ClusterID == clusterID && len(r.Members) > 0
+
 	if slices.Contains(a.lost, quorum.ID(member)) {
 		return runs && (!known || slices.Contains(r.Members, member))
 	}
 	if !known {
 		return true
 	}
+
 	key := r.Host + r.File
 	since, seen := a.absent[key]
 	if runs || !seen {
 		since = a.Now()
-		a.absent[key] = since // as long as it runs, that is now
+		a.absent[key] = since // refreshed on each call while the apiserver runs
 	}
+
 	others := slices.ContainsFunc(r.Members, func(id uint64) bool { return !a.marked[quorum.ID(id)] })
 	return !others || a.Now().Sub(since) < apiserver.LockTTL
 }
 
-// toDo returns the command for an apiserver that uses one of the members, or "" if its agent does it. The host where it has
-// to be typed is in a comment, so that the whole line can be copied.
+// rewireCommand returns the command that updates the server list of an apiserver, or "" if an agent does the update. A
+// shell comment names the host to run it on, so that the user can copy the whole line.
 func (a *Apiservers) toDo(e *apiserver.Endpoint, all []apiserver.Endpoint, marks []apiserver.Withdrawal) string {
 	r := e.Report
 	if r == nil {
 		return "etcdha apiserver rewire --from-members  # on " + e.Label()
 	}
+
 	rewire := "etcdha apiserver rewire"
 	if slices.ContainsFunc(all, func(o apiserver.Endpoint) bool {
 		return r.File != "" && o.Report != nil && o.Report.Host == r.Host && o.Report.File != r.File
 	}) {
 		rewire += " --file " + text.Quote(r.File) // the host has several apiservers
 	}
+
 	stacked := r.Topology == apiserver.Stacked &&
 		slices.ContainsFunc(marks, func(w apiserver.Withdrawal) bool { return slices.Contains(r.Members, w.ID) })
 	switch {
@@ -124,22 +137,25 @@ func (a *Apiservers) toDo(e *apiserver.Endpoint, all []apiserver.Endpoint, marks
 	return fmt.Sprintf("%s --from-members  # on %s", rewire, e.Label())
 }
 
-// FindWithdrawn returns a finding for each member that is withdrawn from the apiservers, by a command
-// that waits or by one that was killed.
+// FindWithdrawn returns a finding for each member that is marked for removal. The command that set the mark is either
+// still waiting or was killed.
 func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membership.Observation) []membership.Finding {
 	if !o.HasQuorum {
 		return nil
 	}
+
 	marks, _, err := registry.Withdrawals(ctx)
 	if err != nil {
-		return nil // the user may lack the right to read them, and has asked for something else
+		return nil // this check is optional, and the user may lack read permission
 	}
+
 	var found []membership.Finding
 	for _, mark := range marks {
 		m := o.Member(quorum.ID(mark.ID))
 		if m == nil || m.Ghost {
 			continue
 		}
+
 		found = append(found, membership.Finding{
 			Severity: membership.Notice, Code: finding.Withdrawn, Member: m.Label(),
 			Text: fmt.Sprintf("%s was marked for removal by %s at %s. The mark tells kube-apiservers to stop using the member",
