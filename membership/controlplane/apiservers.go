@@ -146,7 +146,8 @@ func (a *Apiservers) marks(ctx context.Context, members []membership.Listed) ([]
 			}
 
 			a.marked[m.ID] = true
-			if w.Name = m.Label(); !w.Since.Before(a.began.Add(-markFresh)) {
+			w.Name = m.Label()
+			if !w.Since.Before(a.began.Add(-markFresh)) {
 				marks = append(marks, w)
 			}
 		}

@@ -34,7 +34,8 @@ type Rewiring struct {
 // Addresses returns the addresses of this host's etcd member, and the addresses under which the apiserver may be registered.
 func Addresses(f *etcdservers.File) (own, announced []string, err error) {
 	host := apiserver.NewHost()
-	if own, err = apiserver.OwnAddresses(f, host); err == nil {
+	own, err = apiserver.OwnAddresses(f, host)
+	if err == nil {
 		announced, err = apiserver.Announced(f, host)
 	}
 	return own, announced, err
@@ -84,7 +85,8 @@ func Others(ctx context.Context, f *etcdservers.File, own string, registry apise
 
 // Choose sets [Rewiring.Choice] to the given servers. If no servers are given, it chooses among the client URLs of the members.
 func (r *Rewiring) Choose(ctx context.Context, given []string) (err error) {
-	if r.own, r.announced, err = Addresses(r.File); err != nil {
+	r.own, r.announced, err = Addresses(r.File)
+	if err != nil {
 		return err
 	}
 
@@ -93,7 +95,8 @@ func (r *Rewiring) Choose(ctx context.Context, given []string) (err error) {
 		return nil
 	}
 
-	if r.observed, err = r.Etcd.Observe(ctx); err != nil {
+	r.observed, err = r.Etcd.Observe(ctx)
+	if err != nil {
 		return fmt.Errorf("read the members: %w", err)
 	}
 	r.Choice, err = apiserver.Choose(r.wanted(ctx, r.observed))
@@ -170,7 +173,8 @@ func (r *Rewiring) Report(ctx context.Context, site *apiserver.Site, f *etcdserv
 		return err
 	}
 
-	if err = r.confirm(ctx, site, f, observed); err == nil {
+	err = r.confirm(ctx, site, f, observed)
+	if err == nil {
 		return nil
 	}
 
@@ -195,7 +199,8 @@ func (r *Rewiring) confirm(ctx context.Context, site *apiserver.Site, f *etcdser
 	if err != nil {
 		return err
 	}
-	if report.Host, err = os.Hostname(); err != nil {
+	report.Host, err = os.Hostname()
+	if err != nil {
 		return err
 	}
 	report.At = r.Now().UTC()

@@ -48,7 +48,8 @@ func (a *Apiservers) stillUsed(endpoints []apiserver.Endpoint, clusterID uint64,
 		isUsed := false
 		for i := range endpoints {
 			if len(apiserver.Unconfirmed(endpoints[i:i+1], clusterID, mark, a.Excused)) > 0 && a.mayUse(&endpoints[i], clusterID, mark.ID) {
-				waiting[&endpoints[i]], isUsed = true, true
+				waiting[&endpoints[i]] = true
+				isUsed = true
 			}
 		}
 		if isUsed {
@@ -87,7 +88,8 @@ func (a *Apiservers) Lost(members []quorum.ID) { a.lost = members }
 // If the member is up, a stopped apiserver may only be restarting. The apiserver is ignored after it has been down for
 // [apiserver.LockTTL], provided that its list has other members.
 func (a *Apiservers) mayUse(e *apiserver.Endpoint, clusterID, member uint64) bool {
-	r, runs := e.Report, e.Address != ""
+	r := e.Report
+	runs := e.Address != ""
 	known := r != nil && r.ClusterID == clusterID && len(r.Members) > 0
 
 	if slices.Contains(a.lost, quorum.ID(member)) {
@@ -117,9 +119,10 @@ func (a *Apiservers) toDo(e *apiserver.Endpoint, all []apiserver.Endpoint, marks
 	}
 
 	rewire := "etcdha apiserver rewire"
-	if slices.ContainsFunc(all, func(o apiserver.Endpoint) bool {
-		return r.File != "" && o.Report != nil && o.Report.Host == r.Host && o.Report.File != r.File
-	}) {
+	isOtherOnSameHost := func(o apiserver.Endpoint) bool {
+		return o.Report != nil && o.Report.Host == r.Host && o.Report.File != r.File
+	}
+	if r.File != "" && slices.ContainsFunc(all, isOtherOnSameHost) {
 		rewire += " --file " + text.Quote(r.File) // the host has several apiservers
 	}
 
