@@ -16,13 +16,14 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// Moves has the new IP address for each old one. No address is both.
+// Moves maps old IP addresses to new addresses. An address is never both old and new.
 type Moves map[string]string
 
-// The patterns match whole words, so that 10.0.0.1 is not found in 10.0.0.12, in a DNS name or in a subnet.
+// addressWords matches candidates for IPv4 and IPv6 addresses. The patterns match whole words, so that 10.0.0.1 is not
+// found inside 10.0.0.12, a DNS name or a subnet.
 var addressWords = []*regexp.Regexp{regexp.MustCompile(`[\w.-]+(/\d+)?`), regexp.MustCompile(`[\w:]+(/\d+)?`)}
 
-// Apply returns a text with the new addresses.
+// Apply replaces the old addresses in text with the new addresses.
 func (m Moves) Apply(text string) string {
 	for _, words := range addressWords {
 		text = words.ReplaceAllStringFunc(text, func(word string) string { return cmp.Or(m[word], word) })
@@ -30,7 +31,7 @@ func (m Moves) Apply(text string) string {
 	return text
 }
 
-// ApplyAll returns URLs with the new addresses.
+// ApplyAll calls [Moves.Apply] on each URL and returns the results.
 func (m Moves) ApplyAll(urls []string) (moved []string) {
 	for _, url := range urls {
 		moved = append(moved, m.Apply(url))
@@ -41,24 +42,26 @@ func (m Moves) ApplyAll(urls []string) (moved []string) {
 // A Move is the request for [Readdress].
 type Move struct {
 	Moves        Moves
-	Certificates []Certificate // from [FindOutdated], each with the result of [Sign]
+	Certificates []Certificate // found by [FindOutdated] and signed by [Sign]
 }
 
-// findOutdated returns the certificates of etcd and kube-apiserver that have the old address of this host, and lack the new one.
-// They keep their keys and names.
+// findOutdated returns the etcd and kube-apiserver certificates that contain an old address of this host but lack the
+// new address. The replacement certificates keep the existing keys and names.
 func (*Local) findOutdated(_ context.Context, moves Moves) (all []Certificate, _ error) {
 	own, err := host.Addresses()
 	if err != nil {
 		return nil, err
 	}
+
 	for file, caFile := range servingCertificates() {
 		c := Certificate{CertFile: file, CAFile: caFile}
-		c.Like, _ = publicPart(file) // a program without TLS has none
+		c.Like, _ = publicPart(file) // the file is missing if TLS is off
 		c.CAs, _ = publicPart(caFile)
 		chain := textfile.Certificates(c.Like)
 		if len(chain) == 0 {
 			continue
 		}
+
 		var added []string
 		for _, ip := range chain[0].IPAddresses {
 			c.Own = append(c.Own, ip.String())
@@ -66,15 +69,17 @@ func (*Local) findOutdated(_ context.Context, moves Moves) (all []Certificate, _
 				added = append(added, to)
 			}
 		}
+
 		if len(added) > 0 {
 			c.Own, c.PublicKey = append(added, c.Own...), chain[0].RawSubjectPublicKeyInfo
 			all = append(all, c)
 		}
 	}
+
 	return all, nil
 }
 
-// servingCertificates returns the file of the CA for each certificate in which others look for this host's address.
+// servingCertificates returns the certificate files that must contain this host's address, each mapped to its CA file.
 func servingCertificates() map[string]string {
 	setup := etcdflags.OfHost("/")
 	file := func(flag string) string { return setup.OnHost(setup.Value(flag)) }
@@ -83,6 +88,7 @@ func servingCertificates() map[string]string {
 		file("peer-cert-file"):        file("peer-trusted-ca-file"),
 		file("peer-client-cert-file"): file("peer-trusted-ca-file"),
 	}
+
 	if f := host.FindAPIServer(); f != nil {
 		cert, _ := f.Value("--tls-cert-file")
 		ca, _ := f.Value("--client-ca-file")
@@ -91,28 +97,32 @@ func servingCertificates() map[string]string {
 	return all
 }
 
-// readdress writes the new addresses into the certificates and settings of this host. Its etcd and kube-apiserver must be stopped.
+// readdress writes the new addresses into the certificates and settings of this host. etcd and kube-apiserver must
+// already be stopped.
 func (l *Local) readdress(ctx context.Context, m Move) (None, error) {
 	for _, c := range m.Certificates {
 		if err := rewrite(c.CertFile, c.replaceLeaf); err != nil {
 			return None{}, err
 		}
 	}
+
 	for _, name := range append(filesWithAddresses(), l.Service.Config) {
 		if err := rewrite(name, m.Moves.Apply); err != nil {
 			return None{}, err
 		}
 	}
+
 	return None{}, host.RestartRunning(ctx, "kubelet", "etcdha")
 }
 
-// replaceLeaf puts the issued certificate into the text of its file, which may also have the key and a chain.
+// replaceLeaf replaces the first certificate in a PEM text with the newly issued certificate. It keeps any private key
+// and intermediate certificates in the text.
 func (c Certificate) replaceLeaf(text string) string {
 	first := regexp.MustCompile(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----`).FindString
 	return strings.Replace(text, first(text), first(string(c.Issued)), 1)
 }
 
-// filesWithAddresses returns the settings of the control plane and of kubelet, where kubeadm and Kubespray put them.
+// filesWithAddresses lists the control-plane and kubelet configuration files, at the paths that kubeadm and Kubespray use.
 func filesWithAddresses() []string {
 	names := []string{
 		host.KubeletSettings, "/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet",
@@ -125,7 +135,7 @@ func filesWithAddresses() []string {
 	return slices.Concat(names, kubeadm.Kubeconfigs(), etcdflags.OfHost("/").Files())
 }
 
-// rewrite changes a file if it exists. Its owner and mode stay.
+// rewrite applies change to the content of a file, and preserves the owner and mode. It ignores a missing file.
 func rewrite(name string, change func(string) string) error {
 	data, err := textfile.Read(name)
 	switch text := string(data); {

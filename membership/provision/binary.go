@@ -21,13 +21,14 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// StagedProgram returns where a host gets a new etcd before [StageEtcd], in a directory of its own. It is on the file system
-// of the installed one, so that a rename installs it.
+// StagedProgram returns the path to which a new etcd binary is copied before [StageEtcd]. The path is in a dedicated
+// directory on the same file system as the installed binary, so that a rename can install it.
 func (e Etcd) StagedProgram() string {
 	return filepath.Join(filepath.Dir(cmp.Or(e.Program, Program)), ".etcdha-upgrade", "etcd")
 }
 
-// stageEtcd returns the version of the staged program. With an image, it first takes the program from that.
+// stageEtcd makes the staged etcd binary executable and returns its version. If image is set, it first extracts the
+// binary from the image.
 func (*Local) stageEtcd(ctx context.Context, image string) (version string, _ error) {
 	staged := lookAtEtcd().StagedProgram()
 	if image != "" {
@@ -35,6 +36,7 @@ func (*Local) stageEtcd(ctx context.Context, image string) (version string, _ er
 			return "", fail.WithHint(err, "the host needs containerd and its ctr; pull or import the image there, under its full name")
 		}
 	}
+
 	f, err := os.Open(staged)
 	if err != nil {
 		return "", err
@@ -42,13 +44,14 @@ func (*Local) stageEtcd(ctx context.Context, image string) (version string, _ er
 	if err := errors.Join(f.Chmod(0o755), f.Sync(), f.Close()); err != nil {
 		return "", err
 	}
+
 	if version, err = askVersion(ctx, staged); err != nil {
 		return "", fail.WithHint(fail.Usagef("the new etcd does not run: %v", err), "pass the unpacked etcd for linux/%s", runtime.GOARCH)
 	}
 	return version, nil
 }
 
-// extract copies etcd out of an image. The CRI can only run an image.
+// extract copies the etcd binary out of a container image. It uses ctr, because the CRI cannot read files from an image.
 func extract(ctx context.Context, image, target string) error {
 	socket := cri.Socket(host.Root)
 	containers, err := cri.Open(socket)
@@ -56,12 +59,14 @@ func extract(ctx context.Context, image, target string) error {
 		return err
 	}
 	defer containers.Close()
+
 	const dir = "/run/etcdha-image"
 	ctr := func(ctx context.Context, args ...string) error {
 		return run(ctx, "ctr", append([]string{"--address=" + socket, "--namespace=k8s.io", "images"}, args...)...)
 	}
 	unmount := func() { _ = ctr(context.WithoutCancel(ctx), "unmount", "--rm", dir) }
-	unmount() // after a kill
+	unmount() // a killed command may have left the image mounted
+
 	if err := containers.EnsureImage(ctx, image); err != nil {
 		return err
 	}
@@ -72,11 +77,14 @@ func extract(ctx context.Context, image, target string) error {
 		return err
 	}
 	defer unmount()
-	root, err := os.OpenRoot(dir) // a link must not lead to the host's own etcd
+
+	// OpenRoot keeps a symbolic link in the image from resolving to the host's etcd.
+	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
+
 	data, err := root.ReadFile(Program[1:])
 	if err != nil {
 		return fmt.Errorf("%s: %w", image, err)
@@ -84,29 +92,34 @@ func extract(ctx context.Context, image, target string) error {
 	return writeFile(target, data, 0o755)
 }
 
-// askVersion runs an etcd with flags. It parses them, prints its version, and exits before it reads a file (server/etcdmain).
+// queryVersion runs etcd --version with the given flags and returns the version. This also validates the flags: etcd
+// parses them and exits before it reads any file (see server/etcdmain).
 func askVersion(ctx context.Context, program string, flags ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, program, append([]string{"--version"}, flags...)...)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()
 	if found := versionLine.FindSubmatch(out); found != nil {
 		return string(found[1]), nil
 	}
+
 	said, _, _ := strings.Cut(string(out), "\n")
 	return "", errors.New(cmp.Or(said, cmp.Or(err, errors.New("it prints no version")).Error()))
 }
 
 var versionLine = regexp.MustCompile(`(?m)^etcd Version: (\d+\.\d+\.\d+\S*)`)
 
-// checkSettings names the settings that the running etcd knows, and a new one does not. As a flag, such a setting keeps etcd from
-// starting. In a variable or a configuration file, it is ignored.
+// checkSettings returns an error that lists the settings that the running etcd accepts but the next version does not.
+// As a flag, such a setting prevents the new etcd from starting. In an environment variable or a configuration file,
+// the setting is ignored.
 func checkSettings(ctx context.Context, running, next string, flags []string) error {
 	var all, unknown []string
 	for name, value := range etcdflags.Each(flags) {
 		all = append(all, "--"+name+"="+value)
 	}
+
 	takes := func(program string, flags ...string) bool {
 		_, err := askVersion(ctx, program, flags...)
 		return err == nil
@@ -114,12 +127,14 @@ func checkSettings(ctx context.Context, running, next string, flags []string) er
 	if takes(next, all...) {
 		return nil
 	}
+
 	hint := installer.Restart
 	for _, flag := range all {
 		if name, _, _ := strings.Cut(flag, "="); !takes(next, flag) && takes(running, flag) {
 			unknown, hint = append(unknown, name), hint+" --set "+name[2:]+"="
 		}
 	}
+
 	if len(unknown) == 0 {
 		return ctx.Err()
 	}
@@ -127,10 +142,10 @@ func checkSettings(ctx context.Context, running, next string, flags []string) er
 		"docs/external-etcd.md#upgrade has the settings that replace them. Set those, and remove these: %s", hint)
 }
 
-// oldProgram returns the name that keeps a replaced binary.
+// oldProgram returns the path at which the previous binary is kept after an upgrade.
 func oldProgram(program string) string { return program + ".previous" }
 
-// keepProgram keeps the binary that runs. A package may have replaced the installed one already.
+// keepProgram saves the running etcd binary for a rollback. The installed binary may differ from it after a package update.
 func keepProgram(installed, running string) error {
 	data, err := os.ReadFile(running) //nolint:forbidigo // a running binary
 	if err != nil || sameContent(installed, running) {
@@ -139,17 +154,19 @@ func keepProgram(installed, running string) error {
 	return writeFile(oldProgram(installed), data, 0o755)
 }
 
-// linkAs gives a file a further name, atomically. It replaces a symbolic link itself, and does not follow one.
+// linkAs atomically makes target a hard link to source. If target is a symbolic link, the link itself is replaced.
 func linkAs(source, target string) error {
 	temporary := target + pendingSuffix
-	_ = os.Remove(temporary)                    // after a kill
-	defer func() { _ = os.Remove(temporary) }() // a rename leaves both names of one file
+	_ = os.Remove(temporary)                    // a killed command may have left it behind
+	defer func() { _ = os.Remove(temporary) }() // rename does nothing if both names link to the same file
+
 	if err := os.Link(source, temporary); err != nil {
 		return err
 	}
 	if err := os.Rename(temporary, target); err != nil {
 		return err
 	}
+
 	return atomicfile.SyncDir(filepath.Dir(target))
 }
 
@@ -159,16 +176,19 @@ func sameContent(a, b string) bool {
 	return err == nil && first == second
 }
 
-// checkValues asks the running etcd about the new settings, and about edits by hand. Among those, it ignores unknown variables.
+// checkValues has the running etcd binary validate the requested settings and any manually edited settings. It skips
+// manually edited settings that etcd --help does not list.
 func (c Change) checkValues(ctx context.Context, next []string) error {
 	pid := c.process()
 	help, _ := output(ctx, programOf(pid), "--help")
 	before := etcdflags.Map(etcdflags.OfProcess(pid))
+
 	for name, value := range etcdflags.Each(next) {
 		isEdited := before[name] != value && !strings.ContainsAny(value, "$%") && strings.Contains(help, "--"+name+" ")
 		if !isEdited && c.Settings[name] == "" {
 			continue
 		}
+
 		if _, err := askVersion(ctx, programOf(pid), "--"+name+"="+value); err != nil {
 			return fail.WithHint(fail.Usagef("etcd refuses a setting: %v", err), "etcd --help lists the settings; sizes are in bytes")
 		}

@@ -28,26 +28,36 @@ import (
 
 const (
 	certificateBlock = "CERTIFICATE"
-	// pendingSuffix is for a key that has no certificate yet.
+
+	// pendingSuffix marks a file that is not in place yet, such as a key that waits for its certificate.
 	pendingSuffix = ".new"
-	// backdating allows for the clocks of other hosts.
+
+	// backdating is how long before its creation a certificate becomes valid. It allows for clock skew between hosts.
 	backdating = 5 * time.Minute
 )
 
 // Certificate describes a certificate for a new member.
 type Certificate struct {
 	CertFile, KeyFile string
-	URLs              []string // at which it serves
+	URLs              []string // the URLs at which etcd presents the certificate
 	ServesClients     bool
-	IsOptional        bool // etcd runs without it
+	IsOptional        bool // etcd can run without this certificate
 
-	Like, CAs []byte // the chain of the model, and the CAs that it trusts, in PEM
-	CAFile    string // of the model
-	// OperatorCAFile is the CA of the user's own connection.
+	// Like is the certificate chain of the model member, and CAs are the CAs that this member trusts. Both are in PEM.
+	Like, CAs []byte
+
+	// CAFile is the path of the CA certificate on the model member's host.
+	CAFile string
+
+	// OperatorCAFile is the CA file with which the user connects to etcd.
 	OperatorCAFile string
-	// A new certificate has the subject, the names and the addresses of Like. Own takes the place of those among Others.
+
+	// Own lists the names and addresses of the new member. Others lists the names and addresses of the existing
+	// members. The new certificate copies the subject, names and addresses from Like, but replaces Others with Own.
 	Own, Others []string
-	KeepsName   bool // the members demand a certain common name
+
+	// KeepsName means that the common name must not change, because the members accept only this name.
+	KeepsName bool
 
 	PublicKey []byte // from [MakeKey], in DER
 	Issued    []byte // from [Sign], in PEM
@@ -55,7 +65,7 @@ type Certificate struct {
 
 func poolOf(data []byte) *x509.CertPool {
 	if len(data) == 0 {
-		return nil // etcd then uses the CAs of the system
+		return nil // with a nil pool, the system CAs are used, as in etcd
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(data)
@@ -68,7 +78,7 @@ func verify(chain, cas []byte, usage x509.ExtKeyUsage) error {
 	return err
 }
 
-// checkHere returns why the files on this host would not work.
+// checkInstalled returns an error if the certificate and key on this host would not work for the new member.
 func (c Certificate) checkHere() error {
 	pair, err := textfile.KeyPair(c.CertFile, c.KeyFile)
 	if err != nil {
@@ -77,7 +87,8 @@ func (c Certificate) checkHere() error {
 	if fault, _ := host.CertificateFault(pair.Leaf, c.URLs); fault != "" {
 		return errors.New("it " + fault)
 	}
-	chain, _ := publicPart(c.CertFile) // it was just read
+
+	chain, _ := publicPart(c.CertFile) // the file was just read successfully
 	for _, usage := range append(textfile.Certificates(c.Like)[0].ExtKeyUsage, x509.ExtKeyUsageAny) {
 		if err := verify(chain, c.CAs, usage); err != nil {
 			return err
@@ -86,7 +97,8 @@ func (c Certificate) checkHere() error {
 	return nil
 }
 
-// makeKey returns the public key. The key is of the model's kind, because --cipher-suites may allow no other.
+// makeKey generates a private key on this host and returns the public key. It uses the same key type as the model
+// member, because --cipher-suites may allow only that type.
 func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	var key crypto.Signer
 	if like, isRSA := textfile.Certificates(c.Like)[0].PublicKey.(*rsa.PublicKey); isRSA {
@@ -97,6 +109,7 @@ func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	private, err := keyutil.MarshalPrivateKeyToPEM(key)
 	if err == nil {
 		err = writeFile(c.KeyFile+pendingSuffix, private, 0o600)
@@ -104,18 +117,20 @@ func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return x509.MarshalPKIXPublicKey(key.Public())
 }
 
-// keysOfCA returns the files of this host that have the name of a CA's key, as kubeadm or cfssl write it. It looks beside these
-// certificates, those of the host's own connection, and the files that they link to.
+// keysOfCA returns the files on this host that are named like a CA key of kubeadm or cfssl. It searches next to
+// caFiles, kubeadm's etcd CA and the CA of the host's etcd connection. It also follows symbolic links.
 func keysOfCA(caFiles ...string) (keys []string) {
 	own, _ := host.OwnConnection()
 	for _, name := range append(caFiles, filepath.Join(host.CertificatesDir(), "etcd/ca.crt"), own.CACert) {
 		if !filepath.IsAbs(name) {
 			continue
 		}
-		target, _ := filepath.EvalSymlinks(name) // a host may have only the key
+
+		target, _ := filepath.EvalSymlinks(name) // the host may have the key without the certificate
 		for _, cert := range []string{name, cmp.Or(target, name)} {
 			keys = slices.Concat(keys, host.KeysOfCA(cert), host.KeysOfCA(filepath.Join(filepath.Dir(cert), "ca")))
 		}
@@ -123,7 +138,7 @@ func keysOfCA(caFiles ...string) (keys []string) {
 	return keys
 }
 
-// issuer returns the CA that has signed the model's certificate, if this host has its key.
+// issuer returns the certificate and key of the CA that signed [Certificate.Like]. It returns nil if this host lacks the key.
 func (c Certificate) issuer() (*x509.Certificate, crypto.Signer) {
 	for _, name := range keysOfCA(c.CAFile, c.OperatorCAFile) {
 		data, _ := textfile.Read(name)
@@ -132,9 +147,11 @@ func (c Certificate) issuer() (*x509.Certificate, crypto.Signer) {
 		if !isKey {
 			continue
 		}
+
 		public, _ := x509.MarshalPKIXPublicKey(key.Public())
 		cas := textfile.Certificates(slices.Concat(c.Like, c.CAs))
-		slices.SortStableFunc(cas, func(a, b *x509.Certificate) int { return b.NotAfter.Compare(a.NotAfter) }) // a CA may be renewed, too
+		// A renewed CA has several certificates. Prefer the certificate that expires last.
+		slices.SortStableFunc(cas, func(a, b *x509.Certificate) int { return b.NotAfter.Compare(a.NotAfter) })
 		for _, ca := range cas {
 			if bytes.Equal(ca.RawSubjectPublicKeyInfo, public) && textfile.Certificates(c.Like)[0].CheckSignatureFrom(ca) == nil {
 				return ca, key
@@ -149,7 +166,8 @@ func (*Local) canSign(_ context.Context, c Certificate) (bool, error) {
 	return ca != nil, nil
 }
 
-// sign returns the chain for [Certificate.PublicKey]. It lasts as long as that of the model, but not longer than the CA.
+// sign issues a certificate for [Certificate.PublicKey] and returns its chain. The certificate has the same lifetime as
+// [Certificate.Like], but expires no later than the CA.
 func (l *Local) sign(_ context.Context, c Certificate) ([]byte, error) {
 	public, err := x509.ParsePKIXPublicKey(c.PublicKey)
 	if err != nil {
@@ -163,9 +181,11 @@ func (c Certificate) issue(template *x509.Certificate, public any) ([]byte, erro
 	if ca == nil {
 		return nil, errors.New("the key of the CA is gone")
 	}
+
 	if template.NotAfter.After(ca.NotAfter) {
 		template.NotAfter = ca.NotAfter
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, ca, public, key)
 	_, intermediates := pem.Decode(c.Like)
 	return append(pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: der}), intermediates...), err
@@ -176,7 +196,7 @@ func (c Certificate) isOfOther(name string) bool {
 	return slices.Contains(c.Others, name) || slices.Contains(c.Others, label)
 }
 
-// sharedNames returns the names and addresses in the model's certificate that are not those of a member, as that of a load balancer.
+// sharedNames returns the names and addresses in [Certificate.Like] that belong to no member, such as a load balancer's name.
 func (c Certificate) sharedNames() []string {
 	like := textfile.Certificates(c.Like)[0]
 	names := like.DNSNames
@@ -186,9 +206,10 @@ func (c Certificate) sharedNames() []string {
 	return slices.DeleteFunc(names, func(name string) bool { return c.isOfOther(name) || etcdclient.IsLoopback(name) })
 }
 
-// lackedNames returns the shared names that the sound certificate of this host does not have, if it serves clients.
+// missingNames returns the shared names, such as a load balancer's name, that the installed certificate lacks. The
+// result is empty unless the certificate serves clients. The certificate must have passed checkInstalled.
 func (c Certificate) lackedNames() []string {
-	chain, _ := publicPart(c.CertFile) // it was just read
+	chain, _ := publicPart(c.CertFile) // the file was just read successfully
 	own := textfile.Certificates(chain)[0]
 	return slices.DeleteFunc(c.sharedNames(), func(name string) bool { return !c.ServesClients || own.VerifyHostname(name) == nil })
 }
@@ -202,9 +223,11 @@ func (c Certificate) template(now time.Time) *x509.Certificate {
 	if c.isOfOther(t.Subject.CommonName) && !c.KeepsName {
 		t.Subject.CommonName = c.Own[0]
 	}
-	if len(like.DNSNames)+len(like.IPAddresses) == 0 { // of a client
+
+	if len(like.DNSNames)+len(like.IPAddresses) == 0 { // a client certificate has no names
 		return t
 	}
+
 	names := slices.Concat(c.sharedNames(), c.Own, etcdclient.Hosts(c.URLs...))
 	names = append(names, "localhost", "127.0.0.1", "::1")
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
@@ -217,15 +240,17 @@ func (c Certificate) template(now time.Time) *x509.Certificate {
 	return t
 }
 
-// install puts an issued certificate and its key in place, and renames the files that were there.
+// install writes the issued certificate and its key. Existing files are first renamed with suffix.
 func (c Certificate) install(suffix string) error {
 	key, err := textfile.Read(c.KeyFile + pendingSuffix)
 	if err != nil {
 		return err
 	}
+
 	if err := setAside(suffix, c.CertFile, c.KeyFile); err != nil {
 		return err
 	}
+
 	if c.CertFile == c.KeyFile {
 		key = append(key, c.Issued...)
 	}
@@ -235,5 +260,6 @@ func (c Certificate) install(suffix string) error {
 	if err := writeFile(c.KeyFile, key, 0o600); err != nil {
 		return err
 	}
+
 	return os.Remove(c.KeyFile + pendingSuffix)
 }

@@ -26,30 +26,35 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A Change is what a restart changes on one host. Without settings, certificates or an etcd, the member only restarts.
+// A Change describes what a restart changes on one host. If it has no settings, certificates or upgrade, the member is
+// only restarted.
 type Change struct {
-	Member       datadir.Owner     // zero on a host that has only clients
-	Settings     map[string]string // "" removes one
-	Certificates []*Renewable      // each with the result of [Reissue]
-	Upgrades     bool              // to the program of [StageEtcd]
-	Image        string            // which has that program, for a static pod
+	Member       datadir.Owner     // zero if the host runs only etcd clients
+	Settings     map[string]string // an empty value removes the setting
+	Certificates []*Renewable      // already signed by [Reissue]
+	Upgrades     bool              // install the binary that [StageEtcd] has staged
+	Image        string            // the new etcd image, for a static pod
 
-	Endpoint string // a client URL, to prove certificates
-	IsFull   bool   // etcd takes no writes, so that no apiserver becomes ready
+	Endpoint string // the client URL at which renewed certificates are tested
+	IsFull   bool   // etcd refuses writes, so no apiserver can become ready
 	Wait     time.Duration
-	// Line followed by Flags resumes the restart, formatted as in [unfinished.Work]. Flags has the options that define the change.
+
+	// Line and Flags together form the command that resumes the restart, in the format of [unfinished.Work]. Flags
+	// holds the options that define the change.
 	Line, Flags string
-	IsUneven    bool // the members had different values, so that each needs its own line to get them back
+
+	// IsUneven means that the members had different values before the change. Each member then needs its own revert command.
+	IsUneven bool
 }
 
 // ChangePlan is the state of a change on one host.
 type ChangePlan struct {
-	Files      []string // that have to be edited
-	Flags      []string // with which etcd will start
-	IsApplied  bool     // etcd runs with the change
+	Files      []string // the files that must be edited
+	Flags      []string // the flags with which etcd will start
+	IsApplied  bool     // etcd is already running with the change
 	IsOpen     bool     // an interrupted change was neither confirmed nor undone
-	HasProcess bool     // etcd has opened its data
-	OldVersion string   // of the etcd that [UndoChange] would start
+	HasProcess bool     // etcd is running and has opened its data
+	OldVersion string   // the etcd version that [UndoChange] would start
 
 	ServesAPI bool // the host has a kube-apiserver that is ready
 }
@@ -60,10 +65,12 @@ func (c Change) process() int   { return host.Process(c.Member.Cluster, quorum.I
 func programOf(pid int) string { return fmt.Sprintf("/proc/%d/exe", pid) }
 func apiserverProcess() string { return kubeprocess.Find("/proc", kubeprocess.IsAPIServer) }
 
-// edit returns the setup with the change, and the files that have to change for it.
+// edit applies the change to this host's etcd setup in memory. It returns the new setup, and the new content of each
+// changed file.
 func (c Change) edit() (next *etcdflags.Setup, edits map[string]string, err error) {
 	setup := etcdflags.OfHost("/")
 	next = setup
+
 	for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
 		if next, err = next.Set(name, c.Settings[name]); err != nil {
 			return nil, nil, err
@@ -72,21 +79,24 @@ func (c Change) edit() (next *etcdflags.Setup, edits map[string]string, err erro
 	if c.Image != "" {
 		next = next.SetImage(c.Image)
 	}
+
 	return next, next.EditsSince(setup), nil
 }
 
-// isApplied reports whether the files have the change, and etcd runs with it. Only the note shows a restart or a renewal.
+// isApplied reports whether the files contain the change and etcd is running with it. For a plain restart or a
+// certificate renewal, it relies on the record n.
 func (c Change) isApplied(n note, now time.Time) bool {
 	next, edits, err := c.edit()
 	pid := c.process()
 	isOld := pid == 0 || n.IsOpen && pid == n.Etcd
+
 	switch {
 	case err != nil, len(edits) > 0, c.isMember() && isOld:
 		return false
 	case c.Upgrades:
 		staged := lookAtEtcd().StagedProgram()
 		return sameContent(staged, programOf(pid)) && (c.Image != "" || sameContent(staged, next.Program()))
-	case len(c.Settings) > 0:
+	case len(c.Settings) > 0: // the settings are compared below
 	case n.IsOpen:
 		return c.isMember()
 	default:
@@ -96,9 +106,11 @@ func (c Change) isApplied(n note, now time.Time) bool {
 				files = append(files, value)
 			}
 		}
+
 		isUnread := func(file string) bool { return c.isMember() && !hasRead(pid, file) }
 		return now.Sub(n.At).Abs() < noteLife && !slices.ContainsFunc(files, isUnread)
 	}
+
 	running, want := etcdflags.Map(etcdflags.OfProcess(pid)), etcdflags.Map(next.Flags)
 	for name := range c.Settings {
 		if running[name] != want[name] {
@@ -108,7 +120,8 @@ func (c Change) isApplied(n note, now time.Time) bool {
 	return next.ConfigFile == "" || hasRead(pid, next.ConfigFile)
 }
 
-// hasRead reports whether a process has started after the last change of a file. Its start time is rounded down by up to a second.
+// hasRead reports whether a process started after a file was last modified. It allows one extra second, because the
+// start time is rounded down.
 func hasRead(pid int, file string) bool {
 	process, _ := procfs.NewProc(pid)
 	stat, statErr := process.Stat()
@@ -126,6 +139,7 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 	if err != nil {
 		return p, err
 	}
+
 	n, running := c.readNote(), programOf(c.process())
 	p = ChangePlan{Files: slices.Sorted(maps.Keys(edits)), Flags: next.Flags, IsApplied: c.isApplied(n, l.Control.Now()), IsOpen: n.IsOpen}
 	version, _ := askVersion(ctx, running)
@@ -133,10 +147,12 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 	if n.IsOpen {
 		p.OldVersion = n.Version
 	}
+
 	if f := host.FindAPIServer(); f != nil {
 		p.ServesAPI = host.APIServerReady(ctx, f) == nil
 	}
-	if version == "" || p.IsApplied { // without a running etcd, its start is the only check
+
+	if version == "" || p.IsApplied { // only a running etcd can validate the settings in advance
 		return p, nil
 	}
 	if err := c.checkValues(ctx, next.Flags); err != nil {
@@ -145,7 +161,8 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 	return p, c.checkAndPrepare(ctx, running, lookAtEtcd().StagedProgram(), next.Flags, host.ProgramOf(next).Prepare)
 }
 
-// checkAndPrepare calls prepare, which may pull an image, unless the staged etcd of an upgrade refuses the flags.
+// checkAndPrepare checks that the staged etcd accepts the flags, if the change is an upgrade. It then calls prepare,
+// which may pull an image.
 func (c Change) checkAndPrepare(ctx context.Context, running, staged string, flags []string, prepare func(context.Context) error) error {
 	if c.Upgrades {
 		if err := checkSettings(ctx, running, staged, flags); err != nil {
@@ -155,22 +172,25 @@ func (c Change) checkAndPrepare(ctx context.Context, running, staged string, fla
 	return prepare(ctx)
 }
 
-// applyChange notes the old files, writes the new ones, and restarts etcd.
+// applyChange records the old files, writes the new files, and restarts etcd.
 func (l *Local) applyChange(ctx context.Context, c Change) (None, error) {
 	n := c.readNote()
 	next, edits, err := c.edit()
 	if err != nil || c.isApplied(n, l.Control.Now()) {
 		return None{}, err
 	}
+
 	if !n.IsOpen {
 		n = note{Old: make(map[string][]byte), New: make(map[string][]byte)}
 		n.Member, n.IsOpen, n.GiveUp = c.Member, true, c.takingBack()
 		n.Version, _ = askVersion(ctx, programOf(c.process()))
 	}
+
 	f := host.FindAPIServer()
 	usesOnlyThis := f != nil && c.isMember() && host.IsStacked(f)
 	servesFromIt := usesOnlyThis && host.APIServerReady(ctx, f) == nil
 	n.NeedsReady = n.NeedsReady || c.renewsApiserver() || servesFromIt
+
 	n.Continue = c.Line + c.Flags
 	n.At, n.Change, n.Etcd, n.Apiserver = l.Control.Now(), c.id(), c.process(), apiserverProcess()
 	return None{}, l.restartWith(ctx, c, func() error { return c.install(n, edits, next.Program()) })
@@ -188,6 +208,7 @@ func (l *Local) restartWith(ctx context.Context, c Change, change func() error) 
 	return l.Control.RestartWith(ctx, host.Etcd(), change)
 }
 
+// install saves the old files in the change record, and then writes the new settings, certificates and binary.
 func (c Change) install(n note, edits map[string]string, program string) (err error) {
 	files := make(map[string]string)
 	maps.Copy(files, edits)
@@ -198,20 +219,24 @@ func (c Change) install(n note, edits map[string]string, program string) (err er
 		}
 		files[r.CertFile] = r.replaceLeaf(string(old))
 	}
+
 	for name, text := range files {
-		old, _ := textfile.Read(name) // a drop-in can be new
+		old, _ := textfile.Read(name) // a systemd drop-in may not exist yet
 		if written, isNoted := n.New[name]; !isNoted || !bytes.Equal(old, written) {
 			n.Old[name] = old
 		}
 		n.New[name] = []byte(text)
 	}
+
 	replaces := c.Upgrades && c.Image == ""
 	if replaces && n.Program == "" {
 		n.Program = program
-		if !sameContent(lookAtEtcd().StagedProgram(), oldProgram(program)) { // the line that gives an upgrade up may be repeated
+		// A rollback stages the saved binary. Do not overwrite that binary, so that the rollback command can be repeated.
+		if !sameContent(lookAtEtcd().StagedProgram(), oldProgram(program)) {
 			err = keepProgram(program, programOf(n.Etcd))
 		}
 	}
+
 	if err == nil {
 		err = n.write()
 	}
@@ -220,24 +245,28 @@ func (c Change) install(n note, edits map[string]string, program string) (err er
 			err = host.WriteFile(name, text)
 		}
 	}
+
 	if replaces && err == nil {
 		return linkAs(lookAtEtcd().StagedProgram(), program)
 	}
 	return err
 }
 
-// confirmChange proves the change after the member has caught up, and waits for the apiserver that depends on it.
+// confirmChange verifies that the change is in effect, and waits for the local apiserver if the change affects it. It
+// runs after the member has caught up.
 func (l *Local) confirmChange(ctx context.Context, c Change) (hasApiserver bool, err error) {
 	n := c.readNote()
 	l.Control.Wait = c.Wait
 	if c.isMember() && !c.isApplied(n, n.At) {
 		return false, errors.New("etcd does not run with the change")
 	}
+
 	for _, r := range c.Certificates {
 		if err := r.prove(ctx, c.Endpoint); err != nil {
 			return false, err
 		}
 	}
+
 	f := host.FindAPIServer()
 	if f != nil && n.NeedsReady && !c.IsFull {
 		hasApiserver, err = true, l.renewApiserver(ctx, c, n)
@@ -245,6 +274,7 @@ func (l *Local) confirmChange(ctx context.Context, c Change) (hasApiserver bool,
 			err = l.Control.AwaitAPIServer(ctx, f)
 		}
 	}
+
 	if err == nil {
 		n.IsOpen = false
 		err = n.write()
@@ -252,7 +282,7 @@ func (l *Local) confirmChange(ctx context.Context, c Change) (hasApiserver bool,
 	return hasApiserver, err
 }
 
-// renewApiserver restarts an apiserver with a new certificate, unless it has restarted with its etcd.
+// renewApiserver restarts the apiserver if its certificate was renewed, unless it has already restarted together with etcd.
 func (l *Local) renewApiserver(ctx context.Context, c Change, n note) error {
 	if !c.renewsApiserver() || apiserverProcess() != n.Apiserver {
 		return nil
@@ -264,7 +294,7 @@ func (l *Local) renewApiserver(ctx context.Context, c Change, n note) error {
 var ErrPastReturn = fail.WithHint(errors.New("the new etcd stays, because the cluster has raised its version"),
 	"to see the cause, run on its host: %s", installer.ReadLog)
 
-// undoChange puts the old files back, and restarts etcd. It leaves a file that somebody has edited since.
+// undoChange restores the old files and restarts etcd. It skips files that were edited after the change.
 func (l *Local) undoChange(ctx context.Context, c Change) (None, error) {
 	n := c.readNote()
 	if !n.IsOpen {
@@ -274,10 +304,12 @@ func (l *Local) undoChange(ctx context.Context, c Change) (None, error) {
 		return None{}, fail.WithHint(errors.New("the restart has changed nothing, so it has no file to put back, and etcd may be down"),
 			"correct the settings of etcd, and repeat the command")
 	}
+
 	db := host.ReadDB(ctx, slog.Default(), datadir.In(etcdflags.OfHost("/").DataDir()).DB)
 	if etcdversion.Older(n.Version, db.ClusterVersion) {
 		return None{}, ErrPastReturn
 	}
+
 	err := l.restartWith(ctx, c, func() (err error) {
 		for name, old := range n.Old {
 			switch now, _ := textfile.Read(name); {
@@ -288,6 +320,7 @@ func (l *Local) undoChange(ctx context.Context, c Change) (None, error) {
 				err = errors.Join(err, host.WriteFile(name, string(old)))
 			}
 		}
+
 		if n.Program != "" {
 			err = errors.Join(err, linkAs(oldProgram(n.Program), n.Program))
 		}
@@ -296,6 +329,7 @@ func (l *Local) undoChange(ctx context.Context, c Change) (None, error) {
 	if err != nil {
 		return None{}, err
 	}
+
 	return l.forgetChange(ctx, None{})
 }
 

@@ -15,24 +15,25 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
-var noteFile = unfinished.RestartFile // tests change it
+var noteFile = unfinished.RestartFile // tests override this path
 
-// A note records a change from before its first edit until the whole command has ended.
+// A changeRecord tracks a [Change] on its host. It is written before the first edit, and deleted when the whole command ends.
 type note struct {
 	unfinished.Restart
 	Change     string            // see [Change.id]
-	Old, New   map[string][]byte // the edited files; nil in Old: it did not exist
+	Old, New   map[string][]byte // file contents by path; nil in Old if the file did not exist
 	Program    string            // the binary that was replaced, or ""
-	Version    string            // of etcd before the change
-	Etcd       int               // the process from before
-	Apiserver  string            // likewise
-	NeedsReady bool              // the apiserver depends on the change
+	Version    string            // the etcd version before the change
+	Etcd       int               // the pid of etcd before the change
+	Apiserver  string            // the kube-apiserver process before the change
+	NeedsReady bool              // the apiserver must become ready after the change
 }
 
-// noteLife is how long a finished step counts for a repeated command. A later one may have another reason.
+// recordTTL is how long a repeated command skips a restart that has already finished. After this time, the command is
+// treated as a new request.
 const noteLife = time.Hour
 
-// id is the same for a repeated command.
+// id identifies the change. A repeated command yields the same id.
 func (c Change) id() string {
 	sum := ""
 	if c.Upgrades {
@@ -41,12 +42,14 @@ func (c Change) id() string {
 	return fmt.Sprint(c.Settings, len(c.Certificates) > 0, sum)
 }
 
-// readNote ignores the note of another member. That of another change counts only if it has left etcd down.
+// readRecord returns the stored record of this change, or a zero record. It ignores a record that belongs to another
+// member. It accepts the record of a different change only if that change has left etcd down.
 func (c Change) readNote() (n note) {
-	data, _ := textfile.Read(noteFile) // most hosts have none
+	data, _ := textfile.Read(noteFile) // the file is usually missing
 	if json.Unmarshal(data, &n) != nil || n.Member != c.Member {
 		return note{}
 	}
+
 	if isDown := n.IsOpen && c.process() == 0; n.Change != c.id() && !isDown {
 		return note{}
 	}
@@ -61,22 +64,24 @@ func (n note) write() error {
 	return writeFile(noteFile, data, 0o600)
 }
 
-// takingBack returns the line that takes a change back, or "" if it need not be. It is called before the first edit.
+// revertCommand returns the command that reverts the change, or "" if nothing needs reverting. Call it before the first edit.
 func (c Change) takingBack() string {
 	setup := etcdflags.OfHost("/")
 	hostname, _ := os.Hostname()
 	if c.IsUneven {
 		c.Line = "run on " + hostname + ": etcdha member restart"
 	}
+
 	switch {
 	case c.Image != "":
 		return c.Line + " --etcd " + text.Quote(setup.Image)
 	case c.Upgrades:
-		_, line, _ := strings.Cut(c.Line, ": ") // only this host is known to have the file
+		_, line, _ := strings.Cut(c.Line, ": ") // only this host is known to have the old binary
 		return "run on " + hostname + ": " + line + " --etcd " + text.Quote(oldProgram(setup.Program()))
 	case len(c.Settings) == 0:
 		return ""
 	}
+
 	line := c.Line
 	for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
 		line += " --set " + text.Quote(name+"="+setup.Value(name))

@@ -12,13 +12,14 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Ports is the request for [Connect]. It has lists of URLs, of which one each has to be reachable.
+// Ports is the request for [Connect]. In each inner list, at least one URL must be reachable.
 type Ports struct {
-	Open [][]string // at which etcd listens
-	New  [][]string // at which it will listen
+	Open [][]string // URLs at which etcd already listens
+	New  [][]string // URLs at which etcd will listen
 }
 
-// connect finds a firewall between this host and some ports. One that answers as a closed port does is not found at a new one.
+// connect checks that no firewall blocks this host from the given ports. A refused connection is expected for
+// [Ports.New], so a firewall that imitates a closed port goes undetected there.
 func (*Local) connect(ctx context.Context, p Ports) (_ None, err error) {
 	for i, urls := range append(p.Open, p.New...) {
 		for _, text := range urls {
@@ -39,6 +40,7 @@ func dial(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
+
 	conn, err := (&net.Dialer{Timeout: membership.AnswerTimeout}).DialContext(ctx, "tcp", u.Host)
 	if err != nil {
 		return fail.WithHint(fail.As(fail.ErrUnsafe, fmt.Errorf("cannot connect to %s: %w", text, err)),

@@ -17,23 +17,25 @@ import (
 )
 
 const (
-	// writtenList has a line for each file of a new member that was not on the host, so that it can be taken back.
+	// writtenList is a file that lists the files written for a new member, one path per line. A rollback sets those files aside.
 	writtenList = "/var/lib/etcdha-new-member"
-	// originalSuffix is for a file of the host that one of those has replaced.
+
+	// originalSuffix is appended to the name of an existing file that a new member's file replaces.
 	originalSuffix = ".before-etcdha"
 )
 
 func written() []string {
-	list, _ := textfile.Read(writtenList) // most hosts have none
+	list, _ := textfile.Read(writtenList) // the file is usually missing
 	return strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
 }
 
-// create creates the entries, and sets their owners and modes. suffix is as for [Entry.replace].
+// create creates the entries, and sets their owners and modes. It passes suffix to [Entry.replace].
 func (m Member) create(ctx context.Context, entries []Entry, suffix string) error {
 	for _, e := range entries {
 		if err := e.create(suffix); err != nil {
 			return err
 		}
+
 		owner := ""
 		if e.IsOfUser {
 			owner = m.User
@@ -44,6 +46,7 @@ func (m Member) create(ctx context.Context, entries []Entry, suffix string) erro
 		if owner == "" {
 			continue
 		}
+
 		if err := run(ctx, "chown", owner, e.Path); err != nil {
 			return err
 		}
@@ -62,6 +65,7 @@ func (e Entry) create(suffix string) error {
 	case !e.Mode.IsDir():
 		return writeFile(e.Path, nil, e.Mode)
 	}
+
 	if err := atomicfile.MakeParents(e.Path); err != nil {
 		return err
 	}
@@ -71,7 +75,8 @@ func (e Entry) create(suffix string) error {
 	return os.Chmod(e.Path, e.Mode)
 }
 
-// correct edits a file of the host, which keeps its owner and its mode. The old text stays in a copy that only root can read.
+// editInPlace replaces the content of a file, and preserves its owner and mode. It saves the old content in a copy that
+// only root can read.
 func (e Entry) correct(suffix string) error {
 	old, err := textfile.Read(e.Path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -82,7 +87,7 @@ func (e Entry) correct(suffix string) error {
 	}
 
 	original := e.Path + originalSuffix
-	if dir := path.Dir(e.Path); dir == staticpod.Dir { // kubelet would run the copy
+	if dir := path.Dir(e.Path); dir == staticpod.Dir { // kubelet would run a copy in this directory as a pod
 		original = path.Join(path.Dir(dir), path.Base(original))
 	}
 
@@ -95,16 +100,17 @@ func (e Entry) correct(suffix string) error {
 	return host.WriteFile(e.Path, string(e.Content))
 }
 
-// replace writes a file, and keeps that of the host for [Local.takeBack]. A file that an earlier command has left in the way gets suffix.
+// replace writes a file, and saves the host's original for [Local.restoreOriginals]. A conflicting file from an earlier
+// command is renamed with suffix.
 func (e Entry) replace(suffix string) error {
 	list := written()
-	there, _ := textfile.Read(e.Path) // it may be missing
+	there, _ := textfile.Read(e.Path) // the file may be missing
 
 	var err error
 	switch {
 	case !slices.Contains(list, e.Path):
 		err = keepOriginal(e.Path, list, suffix)
-	case !bytes.Equal(there, e.Content): // a person may have edited it since
+	case !bytes.Equal(there, e.Content): // someone may have edited the file since etcdha wrote it
 		err = setAside(suffix, e.Path)
 	}
 	if err != nil {
@@ -113,7 +119,7 @@ func (e Entry) replace(suffix string) error {
 	return writeFile(e.Path, e.Content, e.Mode)
 }
 
-// keepOriginal renames the file of the host, if it has one, and adds the name to the list of written files.
+// keepOriginal renames an existing file with originalSuffix, and adds name to the list of written files.
 func keepOriginal(name string, list []string, suffix string) error {
 	if exists(name) {
 		if err := setAside(suffix, name+originalSuffix); err != nil {

@@ -9,12 +9,12 @@ import (
 	"github.com/etcdha/etcdha/internal/atomicfile"
 )
 
-// suffix is appended to the name of a file that is set aside now.
+// suffix returns a timestamped suffix for the name of a file that is set aside.
 func (l *Local) suffix() string {
 	return ".removed-" + l.Control.Now().UTC().Format("20060102T150405Z")
 }
 
-// setAside renames the files that exist.
+// setAside renames files by appending suffix. It skips missing files.
 func setAside(suffix string, names ...string) error {
 	for _, name := range names {
 		err := os.Rename(name, name+suffix)
@@ -28,21 +28,24 @@ func setAside(suffix string, names ...string) error {
 	return nil
 }
 
-// writeFile writes a file whole or not at all.
+// writeFile writes a file atomically, and creates missing parent directories.
 func writeFile(name string, data []byte, mode fs.FileMode) error {
 	if err := atomicfile.MakeParents(name); err != nil {
 		return err
 	}
+
 	f, err := atomicfile.Create(name)
 	if err != nil {
 		return err
 	}
 	defer f.Abort()
+
 	if _, err := f.Write(data); err != nil {
 		return err
 	}
 	if err := f.Chmod(mode); err != nil {
 		return err
 	}
+
 	return f.Commit()
 }

@@ -29,55 +29,57 @@ type Report struct {
 	Arch, Kernel   string
 	Time           time.Time
 	Addresses      []string
-	PeerURLs       []string // that a new member would get; nil if the host has no route to the cluster
+	PeerURLs       []string // the peer URLs for a new member; nil if the host has no route to the cluster
 
 	HasSystemd     bool
 	RunsStaticPods bool
-	Kubeadm        string // its version; "" if it is not installed
-	IsNode         bool   // kubeadm has made it a node
-	JoinFailed     bool   // in [JoinNode]
+	Kubeadm        string // the kubeadm version; "" if kubeadm is not installed
+	IsNode         bool   // kubeadm has set up the host as a Kubernetes node
+	JoinFailed     bool   // the kubeadm join that [JoinNode] started has failed
 
 	Etcd   Etcd
-	CAKeys []string // files that may have the key of its CA
+	CAKeys []string // files that may hold the key of etcd's CA
 
-	Servers   []string // of its kube-apiserver; nil without one
-	IsStacked bool     // that uses only the static pod of this host
+	Servers   []string // the etcd servers of the host's kube-apiserver; nil if there is no apiserver
+	IsStacked bool     // the apiserver uses only the etcd static pod on this host
 
-	Etcdha     string   // what the installed etcdha prints as its version; "" without one
-	Clusters   int      // in the configuration of the service
-	Secrets    []string // the SHA-256 of its other files
-	HasService bool     // it is enabled
-	StoreDirs  []string // as in [Service]
-	KeptCAKey  string   // the file among CAKeys that its backups include, or ""
+	Etcdha     string   // the output of "etcdha version"; "" if etcdha is not installed
+	Clusters   int      // the number of clusters in the etcdha service's configuration
+	Secrets    []string // the SHA-256 of each secret file of the etcdha service
+	HasService bool     // the etcdha service is enabled
+	StoreDirs  []string // see [Service.StoreDirs]
+	KeptCAKey  string   // the file in CAKeys that the host's backups include, or ""
 
 	Unfinished []unfinished.Work
 }
 
-// Has reports whether a name or an address leads to the host.
+// Has reports whether a name or an address resolves to the host.
 func (r Report) Has(ctx context.Context, address string) bool {
 	return host.IsAt(ctx, "ssh://"+net.JoinHostPort(address, "22"), r.Addresses)
 }
 
-// Etcd is the main etcd of a host.
+// Etcd describes the main etcd instance of a host.
 type Etcd struct {
-	File       string // its unit or manifest; "" without one
+	File       string // the path of the systemd unit or static pod manifest, or ""
 	Flags      []string
-	Version    string        // with which it will start; "": not known
-	Owner      datadir.Owner // of its data; zero without any
+	Version    string        // the etcd version at the next start; "" if unknown
+	Owner      datadir.Owner // the cluster and member that own the data; zero if there is no data
 	NeedsGuard bool
 	IsPod      bool
 	Program    string // see [etcdflags.Setup.Program]
 
-	Refusal   *remote.Failure // why etcdha may not change it
-	Warning   string          // about an installer whose next run can undo a change
-	Configure string          // how that installer changes settings
+	Refusal   *remote.Failure // why etcdha must not change this etcd, or nil
+	Warning   string          // set if the next run of an installer can undo a membership change
+	Configure string          // how to change settings through the installer
 }
 
-// look takes the peer URL of a member. It first waits for a kubeadm join that an interrupted command has started.
+// inspect returns the state of this host. near is the peer URL of an existing member, from which the host's peer URLs
+// are derived. inspect first waits for any kubeadm join that an interrupted command has started.
 func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	if r.JoinFailed, err = l.awaitJoin(ctx, nil); err != nil {
 		return r, err
 	}
+
 	r.Arch, r.Etcd = runtime.GOARCH, lookAtEtcd()
 	r.Kernel, _ = output(ctx, "uname", "-r")
 	r.Etcdha, _ = output(ctx, "etcdha", "version")
@@ -85,17 +87,20 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	r.PeerURLs, _ = host.PeerURLLike(near)
 	r.Name, _ = os.Hostname()
 	r.NodeName, _ = host.NodeName()
+
 	r.HasSystemd, r.IsNode = exists("/run/systemd/system"), exists(host.KubeletKubeconfig)
 	r.RunsStaticPods = staticpod.IsWatched(os.DirFS("/")) && !host.IsStopped(ctx, "kubelet")
 	if f := host.FindAPIServer(); f != nil {
 		r.Servers, r.IsStacked = f.Servers, host.IsStacked(f) && !strings.HasSuffix(r.Etcd.File, ".service")
 	}
+
 	r.Clusters, r.Secrets = l.Service.Clusters, slices.Collect(maps.Values(l.Service.secrets()))
 	r.HasService = r.Clusters > 0 && host.IsEnabled(ctx, serviceUnit)
 	ca, _ := etcdflags.Value(r.Etcd.Flags, "trusted-ca-file")
 	r.CAKeys, r.StoreDirs = keysOfCA(ca), l.Service.StoreDirs
 	r.KeptCAKey = l.Service.firstKept(r.CAKeys)
-	r.Unfinished = unfinished.OnHost(l.Control.Now(), false) // the caller has the lock
+
+	r.Unfinished = unfinished.OnHost(l.Control.Now(), false) // the calling command holds the host's lock
 	r.Addresses, err = host.Addresses()
 	r.Time = l.Control.Now()
 	return r, err
@@ -113,7 +118,7 @@ func lookAtEtcd() Etcd {
 	return e
 }
 
-// onHost returns each setting once, with the paths that its files have outside of a container.
+// onHost returns flags without duplicates, and with container paths translated to host paths.
 func onHost(setup *etcdflags.Setup, flags []string) (settings []string) {
 	for name, value := range etcdflags.Each(flags) {
 		if strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "-dir") {
@@ -128,7 +133,7 @@ func (*Local) recordMembers(_ context.Context, r host.MemberRecord) (None, error
 	return None{}, host.WriteMemberRecord(host.MemberRecordFile, r)
 }
 
-// listMembers reads the members from the db, for a cluster that does not answer.
+// listMembers reads the member list from the local db file. It is used when the cluster does not respond.
 func (*Local) listMembers(ctx context.Context, _ None) (all []membership.Listed, _ error) {
 	for _, m := range host.ReadDB(ctx, slog.Default(), datadir.In(etcdflags.OfHost("/").DataDir()).DB).Members {
 		all = append(all, membership.Listed{ID: quorum.ID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})

@@ -23,23 +23,24 @@ import (
 
 // Tests change these paths.
 var (
-	// Program is the etcd of a unit that etcdha writes.
+	// Program is the path of the etcd binary in a systemd unit that etcdha generates.
 	Program = "/usr/local/bin/etcd"
-	// PendingProgram is where [Install] expects a binary that the host lacks.
+
+	// PendingProgram is the path at which [Install] expects the copied etcd binary, if the host needs a copy.
 	PendingProgram = "/var/lib/etcdha-new-etcd"
 )
 
-// Needs are what a host lacks for a member.
+// Needs lists what a host still lacks to run a new member.
 type Needs struct {
 	Program      bool
-	Certificates map[string]string // why each file cannot be used
-	HasOldData   bool              // of a member in [Member.Replaces]
+	Certificates map[string]string // maps each unusable certificate file to the reason
+	HasOldData   bool              // the host has the data of a member in [Member.Replaces]
 	Warnings     []string
 
-	User, Group string   // to create; "" if the host has it
+	User, Group string   // the accounts to create; "" if the account exists
 	Shared      []string // the missing files of [Member.Shared]
-	Keys        []string // that the host has, and that etcd's user gets
-	Occupied    []string // the existing files in the places of the needed program, certificates and keys
+	Keys        []string // existing key files that the etcd user must own
+	Occupied    []string // existing files that the new binary, certificates and keys will replace
 }
 
 func (m Member) directories() (data, wal string) {
@@ -48,9 +49,10 @@ func (m Member) directories() (data, wal string) {
 	return cmp.Or(data, etcdflags.OfHost("/").DataDir(), datadir.Default), wal
 }
 
-// check refuses a host on which the member could not start.
+// check returns what this host still needs for the member. It returns an error if the member could not start here.
 func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	needs := Needs{Program: m.lacksProgram(), Certificates: make(map[string]string)}
+
 	data, wal := m.directories()
 	files := datadir.In(data)
 	files.WAL = cmp.Or(wal, files.WAL)
@@ -60,6 +62,7 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	if needs.HasOldData && !isUnfinished && !slices.Contains(m.Replaces, owner) {
 		return needs, errOtherData(data)
 	}
+
 	if err := host.CheckDisk(data); err != nil {
 		return needs, err
 	}
@@ -69,10 +72,12 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	if err := checkRoom(ctx, data, m.DBSize); err != nil {
 		return needs, err
 	}
+
 	err := m.checkFiles()
 	if err == nil && !host.Etcd().HasProcess(ctx) {
 		err = host.CheckPorts(m.Flags)
 	}
+
 	for _, c := range m.Certificates {
 		if err := c.checkHere(); err != nil {
 			needs.Certificates[c.CertFile] = err.Error()
@@ -85,7 +90,7 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	return needs, err
 }
 
-// nameChanges adds what [Install] does to the accounts, the program and the certificates of this host.
+// listChanges adds to needs the changes that [Install] will make to this host's accounts, etcd binary and certificates.
 func (m Member) nameChanges(ctx context.Context, needs *Needs) {
 	needs.User, needs.Group = m.missingAccounts(ctx)
 	needs.Shared = m.missingShared()
@@ -119,20 +124,22 @@ func errOtherData(dir string) error {
 }
 
 func (m Member) lacksProgram() bool {
-	sum, _ := sumOf(m.Binary) // it may be missing
+	sum, _ := sumOf(m.Binary) // the binary may be missing
 	return m.Binary != "" && sum != m.ProgramSum
 }
 
-// checkRoom takes a directory that may not exist yet.
+// checkDiskSpace returns an error if dir lacks the space for a db of dbSize bytes and its WAL. dir need not exist yet.
 func checkRoom(ctx context.Context, dir string, dbSize int64) error {
 	for !exists(dir) && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 	}
+
 	need := dbSize + 2*diskspace.WALSegment + diskspace.EtcdReserve
 	return diskspace.Check(diskspace.With(ctx, diskspace.Urgent), dir, need, "free up space on that host")
 }
 
-// checkFiles refuses the CA of another cluster, and the lack of a secret that etcdha does not copy.
+// checkFiles returns an error if this host has the CA of another cluster, or lacks a key file for --auth-token. etcdha
+// does not copy that key.
 func (m Member) checkFiles() error {
 	for name, wanted := range m.Shared {
 		there, _ := publicPart(name) // a missing file is written later
@@ -144,6 +151,7 @@ func (m Member) checkFiles() error {
 			return fail.WithHint(fail.Unsafef("%s is the CA of another cluster", name), "if it is no longer needed, remove it from that host")
 		}
 	}
+
 	for _, option := range etcdflags.Values(m.Flags, "auth-token") {
 		if _, file, isKey := strings.Cut(option, "-key="); isKey && !exists(file) {
 			return fail.WithHint(fmt.Errorf("%s is missing, which --auth-token needs", file), "copy it from the host of another member")
@@ -152,7 +160,8 @@ func (m Member) checkFiles() error {
 	return nil
 }
 
-// install starts nothing. It writes the unit or the manifest last, so that a host which has one is complete.
+// install creates the accounts and files of a new member, but does not start etcd. It writes the unit or manifest last,
+// so that this file marks a complete installation.
 func (l *Local) install(ctx context.Context, m Member) (None, error) {
 	m = m.withOwnUser(ctx)
 	suffix, restricted := l.suffix(), m.restrictedNewFiles()
@@ -169,13 +178,14 @@ func (l *Local) install(ctx context.Context, m Member) (None, error) {
 			return None{}, err
 		}
 	}
+
 	if etcdflags.OfHost("/").Image == "" {
 		return None{}, host.ReloadUnits(ctx)
 	}
 	return None{}, host.Etcd().Prepare(ctx)
 }
 
-// restrictedNewFiles returns [Setup.Restricted] without the files that the host keeps.
+// restrictedNewFiles returns the entries of [Setup.Restricted] that [Install] writes. Files that the host keeps are omitted.
 func (m Member) restrictedNewFiles() []Entry {
 	names := m.missingShared()
 	if m.lacksProgram() {
@@ -227,18 +237,21 @@ func (m Member) installProgram(ctx context.Context, suffix string) error {
 	if sum, err := sumOf(PendingProgram); sum != m.ProgramSum {
 		return cmp.Or(err, errors.New("the copy of etcd differs from the original"))
 	}
+
 	data, err := os.ReadFile(PendingProgram) //nolint:forbidigo // a binary of a known sum
 	old, statErr := os.Stat(m.Binary)
 	switch {
 	case err != nil:
 	case statErr == nil:
 		program := Entry{Path: m.Binary, Content: data, Mode: withinMode(0o755, old.Mode())}
-		program.IsOfGroup = program.Mode&othersRead == 0 && !m.isRoot() // so that etcd's user can run it
+		program.IsOfGroup = program.Mode&othersRead == 0 && !m.isRoot() // the etcd user must be able to run the binary
 		err = m.create(ctx, []Entry{program}, suffix)
-	default: // it stays if the member is taken back, and the next attempt needs no copy
+	default: // a new binary stays after a rollback, so the next attempt needs no copy
 		err = writeFile(m.Binary, data, 0o755)
 	}
-	removeErr := os.Remove(PendingProgram) // also after a failure: the next attempt brings a new copy
+
+	// Remove the copy even after a failure. The next attempt sends the binary again.
+	removeErr := os.Remove(PendingProgram)
 	return cmp.Or(err, removeErr)
 }
 
@@ -248,7 +261,8 @@ type Launch struct {
 	Wait    time.Duration
 }
 
-// start starts the etcd of a member that was added, as etcdha member join does. It returns when that has its data and its guard.
+// start starts etcd for a newly added member, like etcdha member join. It returns once the member has received its data
+// and is guarded against bootstrapping a new cluster.
 func (l *Local) start(ctx context.Context, launch Launch) (None, error) {
 	l.Control.Wait = launch.Wait
 	setup := etcdflags.OfHost("/")
@@ -256,12 +270,14 @@ func (l *Local) start(ctx context.Context, launch Launch) (None, error) {
 	if err != nil {
 		return None{}, err
 	}
+
 	s := host.Service{Control: *l.Control, Setup: setup, IsUnit: setup.Image == "", Guards: true, DataDir: data, WALDir: wal}
 	return None{}, s.StartNew(ctx, launch.Cluster)
 }
 
-// retire renames the unit or the manifest of a stopped etcd, so that nothing starts it again. The unit of a package is guarded.
-// With undoes, the host gets back the files that it had before [Install].
+// retire keeps a stopped etcd from starting again by renaming its unit or manifest. A unit that belongs to a package is
+// guarded against bootstrapping instead. If isRollback is set, retire restores the files that the host had before
+// [Install].
 func (l *Local) retire(ctx context.Context, undoes bool) (_ None, err error) {
 	setup := etcdflags.OfHost("/")
 	switch {
@@ -272,20 +288,24 @@ func (l *Local) retire(ctx context.Context, undoes bool) (_ None, err error) {
 	default:
 		err = guard(ctx, setup)
 	}
+
 	if err == nil {
 		err = os.RemoveAll(writtenList)
 	}
+
 	if err != nil || setup.Image != "" || setup.Path == "" {
 		return None{}, err
 	}
 	return None{}, host.ReloadUnits(ctx)
 }
 
-// guard keeps a start of an etcd without data from bootstrapping a cluster at the address that its clients know.
+// guard configures etcd so that it cannot bootstrap a new cluster if it starts without data. Clients that still use the
+// address would otherwise reach an empty cluster.
 func guard(ctx context.Context, setup *etcdflags.Setup) error {
 	if !host.NeedsGuard(setup) {
 		return nil
 	}
+
 	own := membership.Listed{
 		Name:     cmp.Or(setup.Value("name"), host.DefaultName),
 		PeerURLs: strings.Split(cmp.Or(setup.Value("initial-advertise-peer-urls"), host.DefaultPeerURL), ","),
@@ -294,6 +314,7 @@ func guard(ctx context.Context, setup *etcdflags.Setup) error {
 	if err != nil || name == "" {
 		return err
 	}
+
 	if err := host.WriteFile(name, text); err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// withOwnUser returns the member with the user of the host's own unit, if it keeps that.
+// withOwnUser returns m with the user from the host's existing unit, if the host keeps that unit.
 func (m Member) withOwnUser(ctx context.Context) Member {
 	if m.IsOwn {
 		m.User, m.Group = host.Etcd().User(ctx), ""
@@ -20,7 +20,7 @@ func (m Member) withOwnUser(ctx context.Context) Member {
 
 func (m Member) isRoot() bool { return m.User == "" || m.User == "root" }
 
-// missingAccounts returns the user and the group of etcd. Each is "" if it exists or is a number.
+// missingAccounts returns the etcd user and group that must be created. A result is "" if the account exists or is a numeric id.
 func (m Member) missingAccounts(ctx context.Context) (user, group string) {
 	if m.isRoot() {
 		return "", ""
@@ -53,7 +53,7 @@ func (m Member) createUser(ctx context.Context) error {
 	return run(ctx, "useradd", "--system", "--no-create-home", "--shell=/sbin/nologin", "--gid="+cmp.Or(m.Group, user), user)
 }
 
-// keysForUser returns the keys that etcd's user has to get. A key that another program may share keeps its owner.
+// keysForUser returns the key files that must be given to the etcd user. It omits keys that another program may also use.
 func (m Member) keysForUser(ctx context.Context) (keys []string) {
 	for _, c := range m.Certificates {
 		if m.isRoot() || c.IsOptional || slices.Contains(keys, c.KeyFile) {
