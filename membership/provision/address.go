@@ -71,7 +71,8 @@ func (*Local) findOutdated(_ context.Context, moves Moves) (all []Certificate, _
 		}
 
 		if len(added) > 0 {
-			c.Own, c.PublicKey = append(added, c.Own...), chain[0].RawSubjectPublicKeyInfo
+			c.Own = append(added, c.Own...)
+			c.PublicKey = chain[0].RawSubjectPublicKeyInfo
 			all = append(all, c)
 		}
 	}

@@ -45,7 +45,8 @@ func (*Local) stageEtcd(ctx context.Context, image string) (version string, _ er
 		return "", err
 	}
 
-	if version, err = askVersion(ctx, staged); err != nil {
+	version, err = askVersion(ctx, staged)
+	if err != nil {
 		return "", fail.WithHint(fail.Usagef("the new etcd does not run: %v", err), "pass the unpacked etcd for linux/%s", runtime.GOARCH)
 	}
 	return version, nil
@@ -131,7 +132,8 @@ func checkSettings(ctx context.Context, running, next string, flags []string) er
 	hint := installer.Restart
 	for _, flag := range all {
 		if name, _, _ := strings.Cut(flag, "="); !takes(next, flag) && takes(running, flag) {
-			unknown, hint = append(unknown, name), hint+" --set "+name[2:]+"="
+			unknown = append(unknown, name)
+			hint = hint + " --set " + name[2:] + "="
 		}
 	}
 

@@ -111,7 +111,8 @@ func (c Change) isApplied(n note, now time.Time) bool {
 		return now.Sub(n.At).Abs() < noteLife && !slices.ContainsFunc(files, isUnread)
 	}
 
-	running, want := etcdflags.Map(etcdflags.OfProcess(pid)), etcdflags.Map(next.Flags)
+	running := etcdflags.Map(etcdflags.OfProcess(pid))
+	want := etcdflags.Map(next.Flags)
 	for name := range c.Settings {
 		if running[name] != want[name] {
 			return false
@@ -140,10 +141,12 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 		return p, err
 	}
 
-	n, running := c.readNote(), programOf(c.process())
+	n := c.readNote()
+	running := programOf(c.process())
 	p = ChangePlan{Files: slices.Sorted(maps.Keys(edits)), Flags: next.Flags, IsApplied: c.isApplied(n, l.Control.Now()), IsOpen: n.IsOpen}
 	version, _ := askVersion(ctx, running)
-	p.OldVersion, p.HasProcess = version, c.process() != 0
+	p.OldVersion = version
+	p.HasProcess = c.process() != 0
 	if n.IsOpen {
 		p.OldVersion = n.Version
 	}
@@ -182,7 +185,9 @@ func (l *Local) applyChange(ctx context.Context, c Change) (None, error) {
 
 	if !n.IsOpen {
 		n = note{Old: make(map[string][]byte), New: make(map[string][]byte)}
-		n.Member, n.IsOpen, n.GiveUp = c.Member, true, c.takingBack()
+		n.Member = c.Member
+		n.IsOpen = true
+		n.GiveUp = c.takingBack()
 		n.Version, _ = askVersion(ctx, programOf(c.process()))
 	}
 
@@ -192,7 +197,10 @@ func (l *Local) applyChange(ctx context.Context, c Change) (None, error) {
 	n.NeedsReady = n.NeedsReady || c.renewsApiserver() || servesFromIt
 
 	n.Continue = c.Line + c.Flags
-	n.At, n.Change, n.Etcd, n.Apiserver = l.Control.Now(), c.id(), c.process(), apiserverProcess()
+	n.At = l.Control.Now()
+	n.Change = c.id()
+	n.Etcd = c.process()
+	n.Apiserver = apiserverProcess()
 	return None{}, l.restartWith(ctx, c, func() error { return c.install(n, edits, next.Program()) })
 }
 
@@ -269,7 +277,8 @@ func (l *Local) confirmChange(ctx context.Context, c Change) (hasApiserver bool,
 
 	f := host.FindAPIServer()
 	if f != nil && n.NeedsReady && !c.IsFull {
-		hasApiserver, err = true, l.renewApiserver(ctx, c, n)
+		hasApiserver = true
+		err = l.renewApiserver(ctx, c, n)
 		if err == nil {
 			err = l.Control.AwaitAPIServer(ctx, f)
 		}

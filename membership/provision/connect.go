@@ -22,8 +22,10 @@ type Ports struct {
 // [Ports.New], so a firewall that imitates a closed port goes undetected there.
 func (*Local) connect(ctx context.Context, p Ports) (_ None, err error) {
 	for i, urls := range append(p.Open, p.New...) {
+		isNew := i >= len(p.Open)
 		for _, text := range urls {
-			if err = dial(ctx, text); err == nil || i >= len(p.Open) && errors.Is(err, syscall.ECONNREFUSED) {
+			err = dial(ctx, text)
+			if err == nil || isNew && errors.Is(err, syscall.ECONNREFUSED) {
 				err = nil
 				break
 			}

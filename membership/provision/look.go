@@ -76,11 +76,13 @@ type Etcd struct {
 // inspect returns the state of this host. near is the peer URL of an existing member, from which the host's peer URLs
 // are derived. inspect first waits for any kubeadm join that an interrupted command has started.
 func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
-	if r.JoinFailed, err = l.awaitJoin(ctx, nil); err != nil {
+	r.JoinFailed, err = l.awaitJoin(ctx, nil)
+	if err != nil {
 		return r, err
 	}
 
-	r.Arch, r.Etcd = runtime.GOARCH, lookAtEtcd()
+	r.Arch = runtime.GOARCH
+	r.Etcd = lookAtEtcd()
 	r.Kernel, _ = output(ctx, "uname", "-r")
 	r.Etcdha, _ = output(ctx, "etcdha", "version")
 	r.Kubeadm, _ = kubeadm.Version(ctx)
@@ -88,16 +90,20 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	r.Name, _ = os.Hostname()
 	r.NodeName, _ = host.NodeName()
 
-	r.HasSystemd, r.IsNode = exists("/run/systemd/system"), exists(host.KubeletKubeconfig)
+	r.HasSystemd = exists("/run/systemd/system")
+	r.IsNode = exists(host.KubeletKubeconfig)
 	r.RunsStaticPods = staticpod.IsWatched(os.DirFS("/")) && !host.IsStopped(ctx, "kubelet")
 	if f := host.FindAPIServer(); f != nil {
-		r.Servers, r.IsStacked = f.Servers, host.IsStacked(f) && !strings.HasSuffix(r.Etcd.File, ".service")
+		r.Servers = f.Servers
+		r.IsStacked = host.IsStacked(f) && !strings.HasSuffix(r.Etcd.File, ".service")
 	}
 
-	r.Clusters, r.Secrets = l.Service.Clusters, slices.Collect(maps.Values(l.Service.secrets()))
+	r.Clusters = l.Service.Clusters
+	r.Secrets = slices.Collect(maps.Values(l.Service.secrets()))
 	r.HasService = r.Clusters > 0 && host.IsEnabled(ctx, serviceUnit)
 	ca, _ := etcdflags.Value(r.Etcd.Flags, "trusted-ca-file")
-	r.CAKeys, r.StoreDirs = keysOfCA(ca), l.Service.StoreDirs
+	r.CAKeys = keysOfCA(ca)
+	r.StoreDirs = l.Service.StoreDirs
 	r.KeptCAKey = l.Service.firstKept(r.CAKeys)
 
 	r.Unfinished = unfinished.OnHost(l.Control.Now(), false) // the calling command holds the host's lock

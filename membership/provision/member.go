@@ -164,7 +164,8 @@ func (m Member) checkFiles() error {
 // so that this file marks a complete installation.
 func (l *Local) install(ctx context.Context, m Member) (None, error) {
 	m = m.withOwnUser(ctx)
-	suffix, restricted := l.suffix(), m.restrictedNewFiles()
+	suffix := l.suffix()
+	restricted := m.restrictedNewFiles()
 
 	for _, step := range []func() error{
 		func() error { return m.createUser(ctx) },
