@@ -25,29 +25,34 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Model is a running member, from which new ones are made.
+// Model describes the model member: the running member whose setup is copied to new members.
 type Model struct {
 	Name, Hostname string
-	Addresses      []string // of its host
-	// The caller adds these from the list of members. SharedHosts are in the client URLs of several members.
+	Addresses      []string // the IP addresses of the member's host
+
+	// PeerURLs and SharedHosts are set by the caller from the member list. SharedHosts lists the hosts that appear in
+	// the client URLs of several members.
 	PeerURLs, SharedHosts []string
 
-	Running     []string // all settings of its process
-	Flags       []string // the same, with the paths of the host
+	Running     []string // all settings of the running etcd process
+	Flags       []string // the running settings, with container paths translated to host paths
 	CommandLine []string
-	Setup       Setup // zero if its files cannot be copied, as with a script or a container
+	Setup       Setup // zero if the files cannot be copied, as when a script or a container starts etcd
 
-	Image       string // "" unless it is a static pod
-	Program     string // a path on its host that leads to the running binary
+	Image       string // "" unless etcd runs as a static pod
+	Program     string // a path to the running binary on the member's host
 	ProgramSum  string
 	User, Group string // "" for root
-	// Public has the certificates and revocation lists in PEM, by the flag that names their file.
+
+	// Public maps the name of a flag to the certificates or revocation lists in its file, in PEM.
 	Public map[string][]byte
 }
 
-// healthcheck stands for a flag in [Model.Public]. kubeadm puts this certificate beside the CA, and etcdha connects with it.
+// healthcheck is the key of kubeadm's healthcheck client certificate in [Model.Public]. No etcd flag names this
+// certificate. kubeadm stores it next to the CA, and etcdha uses it to connect.
 const healthcheck = "healthcheck-client"
 
+// describe returns the [Model] of a member that runs on this host.
 func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err error) {
 	setup, pid := etcdflags.OfHost("/"), host.Process(member.Cluster, quorum.ID(member.Member))
 	flags := etcdflags.OfProcess(pid)
@@ -57,31 +62,35 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 	if own := setup.Owner(); own != member && own != (datadir.Owner{}) {
 		return m, fail.Unsafef("%s runs another member: --ssh supports only the main etcd of a host", setup.Path)
 	}
+
 	process, err := procfs.NewProc(pid)
 	if err != nil {
 		return m, err
 	}
-	m.CommandLine, _ = process.CmdLine() // it was just read
+	m.CommandLine, _ = process.CmdLine() // the command line was just read successfully
 	m.Running, m.Flags, m.Image, m.Program = flags, onHost(setup, flags), setup.Image, programOf(pid)
 	m.Hostname, _ = os.Hostname()
 	m.Name, _ = etcdflags.Value(flags, "name")
+
 	status, statusErr := process.NewStatus()
 	addresses, addressErr := host.Addresses()
 	m.ProgramSum, err = sumOf(m.Program)
 	if err := cmp.Or(statusErr, addressErr, err); err != nil {
 		return m, err
 	}
-	uid, gid := status.UIDs[1], status.GIDs[1] // the effective ones
+
+	uid, gid := status.UIDs[1], status.GIDs[1] // the effective ids
 	m.Addresses, m.User, m.Group = addresses, nameOf(ctx, "passwd", uid), nameOf(ctx, "group", gid)
 	m.readFiles(setup, accountOf(pid, uid, gid))
 	return m, m.readPublic()
 }
 
-// nameOf returns the name of a user or a group, its number if it has none, or "" for root.
+// nameOf returns the name of a user or group. It returns "" for root, and the numeric id if the account has no name.
 func nameOf(ctx context.Context, database string, id uint64) string {
 	if id == 0 {
 		return ""
 	}
+
 	entry, _ := output(ctx, "getent", database, fmt.Sprint(id))
 	name, _, _ := strings.Cut(entry, ":")
 	return cmp.Or(name, fmt.Sprint(id))
@@ -96,7 +105,8 @@ func (m *Model) readPublic() (err error) {
 			}
 		}
 	}
-	m.Public[healthcheck], _ = publicPart(healthcheckFile(m.Flags) + ".crt") // most hosts have none
+
+	m.Public[healthcheck], _ = publicPart(healthcheckFile(m.Flags) + ".crt") // the file is usually missing
 	return nil
 }
 
@@ -110,12 +120,13 @@ func healthcheckFile(flags []string) string {
 	return filepath.Join(filepath.Dir(ca), healthcheck)
 }
 
-// publicPart returns a file without its private keys.
+// publicPart returns the certificates and revocation lists in a file, without any private keys.
 func publicPart(name string) (public []byte, _ error) {
 	data, err := textfile.Read(name)
-	if _, notList := x509.ParseRevocationList(data); notList == nil { // in DER
+	if _, notList := x509.ParseRevocationList(data); notList == nil { // a revocation list in DER format
 		return data, nil
 	}
+
 	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == certificateBlock || block.Type == "X509 CRL" {
 			public = append(public, pem.EncodeToMemory(block)...)
@@ -130,38 +141,45 @@ func sumOf(name string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
+
 	sum := sha256.New()
 	_, err = io.Copy(sum, f)
 	return hex.EncodeToString(sum.Sum(nil)), err
 }
 
-// Member is all that the host of a new member needs.
+// Member describes everything that a host needs to run a new member.
 type Member struct {
 	Setup
 	IsOwn      bool   // the host has its own unit or manifest
-	ProgramSum string // of [Setup.Binary]
+	ProgramSum string // the SHA-256 of [Setup.Binary]
 
 	User, Group  string
 	Certificates []Certificate
 	Shared       map[string][]byte // CAs and revocation lists, by path
-	DBSize       int64             // bytes
-	// Replaces has the members of the cluster whose data may be on the host, the new one included.
+	DBSize       int64             // in bytes
+
+	// Replaces lists the members whose data is allowed to be on the host, including the new member itself.
 	Replaces []datadir.Owner
 }
 
-// MemberWith returns a member with this setup, and with the user and the kinds of certificate of the model. own has the names
-// of the member and its host, and others the names and addresses of the existing members and their hosts.
+// MemberWith returns a new member with the given setup. The member has the same user and the same kinds of certificates as m.
+//
+// own lists the names of the new member and its host. others lists the names and addresses of the existing members and
+// their hosts.
 func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 	flags := setup.Flags
 	n := Member{Setup: setup, ProgramSum: m.ProgramSum, User: m.User, Group: m.Group, Shared: make(map[string][]byte)}
+
 	add := func(kind, certFile, keyFile string) {
 		ca, urls := "trusted-ca-file", "advertise-client-urls"
 		if strings.HasPrefix(kind, "peer-") {
 			ca, urls = "peer-trusted-ca-file", "initial-advertise-peer-urls"
 		}
 		if len(m.Public[ca]) == 0 && verify(m.Public[kind], m.Public["peer-trusted-ca-file"], x509.ExtKeyUsageAny) == nil {
-			ca = "peer-trusted-ca-file" // etcd needs no CA for clients that have no certificate
+			// Without client certificates, etcd may have no client CA. Use the peer CA, which has signed this certificate.
+			ca = "peer-trusted-ca-file"
 		}
+
 		i := slices.IndexFunc(n.Certificates, func(c Certificate) bool { return c.CertFile == certFile })
 		if i < 0 {
 			c := Certificate{CertFile: certFile, KeyFile: keyFile, Like: m.Public[kind], CAs: m.Public[ca], Own: own, Others: others}
@@ -170,11 +188,13 @@ func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 			_, c.KeepsName = etcdflags.Value(flags, "peer-cert-allowed-cn")
 			i, n.Certificates = len(n.Certificates), append(n.Certificates, c)
 		}
+
 		if !strings.Contains(kind, "client") {
 			n.Certificates[i].ServesClients = n.Certificates[i].ServesClients || kind == "cert-file"
 			n.Certificates[i].URLs = append(n.Certificates[i].URLs, etcdflags.Values(flags, urls)...)
 		}
 	}
+
 	for name, file := range etcdflags.Each(flags) {
 		switch {
 		case len(m.Public[name]) == 0:
@@ -185,6 +205,7 @@ func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 			add(name, file, key)
 		}
 	}
+
 	if file := healthcheckFile(flags); len(m.Public[healthcheck]) > 0 && filepath.IsAbs(file) {
 		add(healthcheck, file+".crt", file+".key")
 	}

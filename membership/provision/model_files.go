@@ -18,10 +18,10 @@ import (
 type Entry struct {
 	Path                string
 	Content             []byte      // nil for a directory or a log
-	Mode                fs.FileMode // 0: the host has its own file, which is edited in place
-	IsParent            bool        // etcd only passes through it
-	IsHidden            bool        // a directory above it keeps other users out
-	IsOfUser, IsOfGroup bool        // of etcd. Other users and groups become root.
+	Mode                fs.FileMode // 0 means that the host's existing file is edited in place
+	IsParent            bool        // a parent directory that etcd only traverses
+	IsHidden            bool        // a parent directory denies access to other users
+	IsOfUser, IsOfGroup bool        // owned by etcd's user or group; otherwise the copy is owned by root
 }
 
 // An account is the user of a running etcd, with all its groups.
@@ -30,15 +30,15 @@ type account struct {
 	gids []string
 }
 
-// accountOf adds the supplementary groups of a process to its effective ids.
+// accountOf returns the account of a process: the given effective ids, plus the process's supplementary groups.
 func accountOf(pid int, uid, gid uint64) account {
-	status, _ := textfile.Read(fmt.Sprintf("/proc/%d/status", pid)) // it was just read
+	status, _ := textfile.Read(fmt.Sprintf("/proc/%d/status", pid)) // the file was just read successfully
 	_, rest, _ := strings.Cut(string(status), "\nGroups:")
 	groups, _, _ := strings.Cut(rest, "\n")
 	return account{uid: uid, gids: append(strings.Fields(groups), fmt.Sprint(gid))}
 }
 
-// entriesOf returns what exists of some paths and of the directories above them, parents first.
+// entriesOf returns entries for paths and their parent directories, with parents first. It skips paths that do not exist.
 func (a account) entriesOf(paths []string) (all []Entry) {
 	for _, named := range paths {
 		for name := filepath.Clean(named); name != "/"; name = filepath.Dir(name) {
@@ -46,6 +46,7 @@ func (a account) entriesOf(paths []string) (all []Entry) {
 			if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
 				continue
 			}
+
 			owner := info.Sys().(*syscall.Stat_t)
 			all = append(all, Entry{
 				Path: name, Mode: info.Mode(), IsParent: !slices.Contains(paths, name),
@@ -58,19 +59,21 @@ func (a account) entriesOf(paths []string) (all []Entry) {
 	return sortedOnce(all)
 }
 
-// sortedOnce sorts entries, and keeps the first one of each path.
+// sortUnique sorts entries by path, and keeps only the first entry for each path.
 func sortedOnce(all []Entry) []Entry {
 	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(a.Path, b.Path) })
 	return slices.CompactFunc(all, func(a, b Entry) bool { return a.Path == b.Path })
 }
 
-// readFiles takes the files of a setup, unless a new host could not start etcd from them alone.
+// readFiles fills m.Setup with the files that start etcd. It leaves m.Setup empty if these files would not be enough on
+// a new host.
 func (m *Model) readFiles(setup *etcdflags.Setup, etcd account) {
 	binary := setup.Binary()
 	isScript := !sameContent(binary, m.Program) && etcdflags.ProgramVersion(binary) == ""
 	if setup.DataDir() == "" || setup.Image == "" && isScript {
 		return
 	}
+
 	isOfOneBoot := func(name string) bool { return strings.HasPrefix(name, "/run/systemd/") }
 	m.Setup = Setup{Name: setup.Name, Path: setup.Path, Flags: setup.Flags, Binary: binary}
 
@@ -92,13 +95,13 @@ func (m *Model) readFiles(setup *etcdflags.Setup, etcd account) {
 
 	for _, e := range etcd.entriesOf(slices.Concat(certificates, programs)) {
 		if isFile(e) && e.Mode&othersRead == 0 && !slices.Contains(keys, e.Path) {
-			e.IsOfUser = e.IsOfUser || !e.IsOfGroup // etcd may read it through an ACL, which is not copied
+			e.IsOfUser = e.IsOfUser || !e.IsOfGroup // etcd may have access through an ACL, and ACLs are not copied
 			m.Setup.Restricted = append(m.Setup.Restricted, e)
 		}
 	}
 }
 
-// filesOfFlags returns the files in the flags whose names have one of some suffixes.
+// filesOfFlags returns the absolute paths in all flags whose names end in one of the suffixes.
 func (m *Model) filesOfFlags(suffixes ...string) (files []string) {
 	for name, file := range etcdflags.Each(m.Flags) {
 		hasSuffix := slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })

@@ -16,10 +16,11 @@ const (
 	othersRead  fs.FileMode = 0o004
 )
 
-// withinMode returns a mode without the permissions that limit denies to the group and to others.
+// withinMode clears the group and other permission bits of mode that are not set in limit.
 func withinMode(mode, limit fs.FileMode) fs.FileMode { return mode &^ (0o077 &^ limit) }
 
-// narrow applies [withinMode]. If etcd itself opens the entry, its user becomes the owner, and so keeps its access.
+// narrow restricts the entry's mode to limit. If the mode changes and etcd opens the entry, the etcd user becomes the
+// owner, so that etcd keeps its access.
 func (e *Entry) narrow(limit fs.FileMode, isOpenedByEtcd bool) {
 	mode := withinMode(e.Mode, limit)
 	if mode != e.Mode && isOpenedByEtcd {
@@ -28,9 +29,9 @@ func (e *Entry) narrow(limit fs.FileMode, isOpenedByEtcd bool) {
 	e.Mode = mode
 }
 
-// isHidden reports whether a directory keeps other users from a file, or from the target of its links.
+// isHidden reports whether a parent directory denies other users access to a file, or to the target of a symbolic link.
 func isHidden(name string) bool {
-	target, _ := filepath.EvalSymlinks(name) // the caller has just seen it
+	target, _ := filepath.EvalSymlinks(name) // the caller has just checked that the file exists
 
 	for _, start := range []string{name, target} {
 		for dir := filepath.Dir(start); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -42,7 +43,7 @@ func isHidden(name string) bool {
 	return false
 }
 
-// ownersOf returns the user and the group of a file, as [nameOf] does.
+// ownersOf returns the names of the user and group that own a file. A name is "" for root.
 func ownersOf(ctx context.Context, info fs.FileInfo) (user, group string) {
 	owner := info.Sys().(*syscall.Stat_t)
 	return nameOf(ctx, "passwd", uint64(owner.Uid)), nameOf(ctx, "group", uint64(owner.Gid))

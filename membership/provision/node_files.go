@@ -15,14 +15,16 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// A NodeFile is a file that a new control-plane node gets from an existing one. Only root can read the copy.
+// A NodeFile is a file that is copied from an existing control-plane node to a new node. Only root can read the copy.
 type NodeFile struct {
 	Path    string
 	Content []byte
 	Sum     string // SHA-256 of the content
 	Mode    fs.FileMode
-	// Parents has the mode of each directory above the file, for a host that lacks it.
+
+	// Parents maps each parent directory to its mode. The mode is used if the directory must be created.
 	Parents map[string]fs.FileMode
+
 	// IsPerHost means that a host keeps its own version of the file.
 	IsPerHost bool
 }
@@ -67,10 +69,11 @@ func readNodeFile(name string) (NodeFile, error) {
 	return f, err
 }
 
-// NodeFilePlan names the files that [PrepareNode] will write, and the files of the host that it will set aside for them.
+// NodeFilePlan lists the files that [PrepareNode] will write, and the existing files that it will set aside.
 type NodeFilePlan struct{ Written, Replaced []string }
 
-// planNodeFiles does not need the content of the files, so a host gets no secret before the approval.
+// planNodeFiles returns the files that this host needs. It compares only checksums, so the host receives no secrets
+// before the user approves the plan.
 func (*Local) planNodeFiles(_ context.Context, files []NodeFile) (plan NodeFilePlan, _ error) {
 	for _, f := range files {
 		isNeeded, err := f.isNeeded()
@@ -101,7 +104,7 @@ func (f NodeFile) isNeeded() (bool, error) {
 	return sum != f.Sum && !f.IsPerHost, nil
 }
 
-// install writes the file if it is needed. It renames the host's own file with a suffix.
+// install writes the file if it is needed. An existing file is first renamed with suffix.
 func (f NodeFile) install(suffix string) error {
 	isNeeded, err := f.isNeeded()
 	if err != nil || !isNeeded {
@@ -117,7 +120,7 @@ func (f NodeFile) install(suffix string) error {
 	return writeFile(f.Path, f.Content, f.Mode)
 }
 
-// makeParents creates the missing directories above the file, and leaves the others as they are.
+// makeParents creates the missing parent directories of the file. It does not change existing directories.
 func (f NodeFile) makeParents() error {
 	for _, dir := range slices.Sorted(maps.Keys(f.Parents)) {
 		if exists(dir) {

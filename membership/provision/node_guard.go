@@ -14,13 +14,16 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// guardPatch has the first name of all patches for etcd, so that kubeadm applies it while the pod has one container.
+// guardPatch is the file name of the kubeadm patch that guards etcd. The name sorts before all other etcd patches, so
+// kubeadm applies the patch while the pod still has only one container.
 const guardPatch = "etcd!guard+json.json"
 
 func joinPatches() string { return joinConfig + ".d" }
 
-// guardFirstStart lets kubeadm write a guarded manifest, which saves a restart of etcd and its apiserver. It returns the directory with
-// the patches for kubeadm. A guarded etcd starts only with a WAL, so the guard has to come later if the place of the WAL is uncertain.
+// guardFirstStart adds a patch that makes kubeadm write a guarded etcd manifest, and returns the patch directory for
+// kubeadm. Guarding etcd from the start avoids a later restart of etcd and the apiserver.
+//
+// A guarded etcd needs an existing WAL. If the WAL's location is uncertain, no patch is added, and etcd must be guarded later.
 func (j Join) guardFirstStart() (patches string, _ error) {
 	names, _ := filepath.Glob(kubeadm.Patches + "/*")
 	files := make(map[string][]byte)
@@ -34,9 +37,11 @@ func (j Join) guardFirstStart() (patches string, _ error) {
 	if !isCertain {
 		return kubeadm.Patches, nil
 	}
-	// Of two equal flags, etcd takes the last.
+
+	// If a flag is repeated, etcd uses the last value.
 	flag := "--initial-cluster=" + j.Name + "=https://" + net.JoinHostPort(j.Address, "2380")
 	files[guardPatch] = fmt.Appendf(nil, `[{"op": "add", "path": "/spec/containers/0/command/-", "value": %q}]`, flag)
+
 	if err := os.RemoveAll(joinPatches()); err != nil {
 		return "", err
 	}
@@ -45,15 +50,18 @@ func (j Join) guardFirstStart() (patches string, _ error) {
 			return "", err
 		}
 	}
+
 	return joinPatches(), j.createWAL()
 }
 
-// createWAL replaces the WAL of an earlier attempt whose etcd never ran.
+// createWAL creates the initial WAL of the learner, unless a db exists. It replaces a WAL from an earlier attempt in
+// which etcd never ran.
 func (j Join) createWAL() error {
 	files := datadir.In(j.EtcdDir)
 	if exists(files.DB) {
 		return nil
 	}
+
 	if err := os.RemoveAll(files.WAL); err != nil {
 		return err
 	}

@@ -1,8 +1,10 @@
-// Package provision has the steps that prepare a host for a new member or address, restart its member with a change, and clean up
-// after a removed member.
-// Each [Step] runs as root on its host, takes a request, and returns a result. It can be repeated after an interruption.
+// Package provision implements the steps that etcdha runs on a host. The steps prepare the host for a new member or
+// address, restart its member with a change, and clean up after a removed member.
 //
-// The private keys of etcd never leave their hosts: a new member's key is made there, and signed where the CA's key is.
+// Each [Step] runs as root, takes a request, and returns a result. It can be repeated after an interruption.
+//
+// The private keys of etcd never leave their hosts. A new member's key is generated on the member's host. Its
+// certificate is signed on a host that has the CA's key.
 //
 // It is not offered to other programs: see docs/testing.md.
 package provision
@@ -24,13 +26,13 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// A Step runs on a host, through the hidden command etcdha member step.
+// A Step is an operation that runs on a host through the hidden command "etcdha member step".
 type Step[Request, Result any] struct{ name string }
 
 // None is the result of a step that only succeeds or fails.
 type None struct{}
 
-// The steps that change nothing.
+// These steps are read-only.
 var (
 	Look          = declare("look", (*Local).look)
 	Describe      = declare("describe", (*Local).describe)
@@ -50,7 +52,7 @@ var (
 	ProbeAPI      = declare("probe-api", (*Local).probeAPI)
 )
 
-// The steps that change their host.
+// These steps modify the host.
 var (
 	MakeKey       = declare("make-key", (*Local).makeKey)
 	Install       = declare("install", (*Local).install)
@@ -75,7 +77,7 @@ var (
 	ResetNode     = declare("reset-node", (*Local).resetNode)
 )
 
-// requestVariable names the file with the request, in JSON.
+// requestVariable is the environment variable that holds the path of the JSON request file.
 const requestVariable = "ETCDHA_STEP_REQUEST"
 
 // A Runner runs a request on a host, and returns its standard output.
@@ -94,6 +96,7 @@ func (s Step[Request, Result]) On(ctx context.Context, h Runner, request Request
 	if err != nil {
 		return result, err
 	}
+
 	out, err := h.Run(ctx, remote.Request{
 		Commands:    []remote.Command{s.Command()},
 		Environment: remote.Environment{Files: map[string][]byte{requestVariable: data}},
@@ -104,20 +107,21 @@ func (s Step[Request, Result]) On(ctx context.Context, h Runner, request Request
 	return result, err
 }
 
-// Local is this host.
+// Local runs the steps on this host.
 type Local struct {
 	Control *host.Control
 	Service Service
 }
 
-// Service is the service of etcdha on this host.
+// Service describes the etcdha service on this host.
 type Service struct {
-	Config    string              // its secrets are below the directory of this file
-	Clusters  int                 // in the configuration; 0 without one
-	StoreDirs []string            // its stores that are directories
-	Files     []string            // the paths and presets that its backups include
-	Clients   []etcdclient.Config // its connections
-	// SetEndpoints changes the configuration, and reports whether that was necessary.
+	Config    string              // the configuration file; its directory also holds the secrets
+	Clusters  int                 // the number of configured clusters; 0 if there is no configuration
+	StoreDirs []string            // the backup stores that are directories
+	Files     []string            // the paths and presets of the host files that backups include
+	Clients   []etcdclient.Config // the service's connections to etcd
+
+	// SetEndpoints updates the etcd endpoints in the configuration, and reports whether they changed.
 	SetEndpoints func(removed, current []string) (bool, error)
 }
 
@@ -140,6 +144,7 @@ func (l *Local) Serve(ctx context.Context, name string, w io.Writer) error {
 	if err != nil || steps[name] == nil {
 		return fail.Usagef("this command is only for etcdha itself: use --ssh with member add, replace, remove or apply")
 	}
+
 	result, err := steps[name](l, ctx, data)
 	if err != nil {
 		return err
@@ -147,7 +152,8 @@ func (l *Local) Serve(ctx context.Context, name string, w io.Writer) error {
 	return json.NewEncoder(w).Encode(result)
 }
 
-// output runs a program. Its error has the end of what the program has printed.
+// output runs a program and returns its standard output. If the program fails, the error includes the last lines of its
+// standard error.
 func output(ctx context.Context, program string, args ...string) (string, error) {
 	out, err := exec.CommandContext(ctx, program, args...).Output()
 	if exit, is := errors.AsType[*exec.ExitError](err); is {

@@ -19,32 +19,36 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// Renewable is a certificate of a host. [Certificate.Like] is its own chain, and [Certificate.URLs] are set if etcd shows it there.
+// Renewable is an installed certificate that can be renewed. [Certificate.Like] holds its current chain.
+// [Certificate.URLs] lists the URLs at which etcd presents it, if any.
 type Renewable struct {
 	Certificate
 	Expires               time.Time
 	OfMember, OfApiserver bool
 }
 
-// Holders says whose certificates [FindRenewable] returns.
+// Holders selects the programs whose certificates [FindRenewable] returns.
 type Holders struct {
 	IsMember          bool   // the etcd of the host belongs to the cluster
-	CAs               []byte // that its members trust, in PEM
-	Cert, Key, CAFile string // of the user's own connection, if they are on this host
+	CAs               []byte // the CAs that the members trust, in PEM
+	Cert, Key, CAFile string // the files with which the user connects to etcd, if they are on this host
 }
 
-// findRenewable omits the client certificates of other CAs, because a host can have clients of several clusters.
+// findRenewable returns the certificates of this host's member and etcd clients. It omits client certificates from
+// other CAs, because a host can have clients of several clusters.
 func (l *Local) findRenewable(_ context.Context, h Holders) (all []*Renewable, _ error) {
 	add := func(cert, key, ca string, isClient bool) *Renewable {
 		c := &Renewable{Certificate: Certificate{CertFile: cert, KeyFile: key, CAFile: ca}}
-		c.Like, _ = publicPart(cert) // most settings are optional
+		c.Like, _ = publicPart(cert) // most of the certificates are optional
 		chain := textfile.Certificates(c.Like)
 		if own, _ := publicPart(ca); !isClient {
 			h.CAs = append(h.CAs, own...)
 		}
+
 		if i := slices.IndexFunc(all, func(other *Renewable) bool { return other.CertFile == cert }); i >= 0 {
 			return all[i]
 		}
+
 		hasSigned := func(ca *x509.Certificate) bool { return chain[len(chain)-1].CheckSignatureFrom(ca) == nil }
 		if len(chain) > 0 && (!isClient || slices.ContainsFunc(textfile.Certificates(h.CAs), hasSigned)) {
 			c.CAs, c.Expires, c.OfMember = h.CAs, chain[0].NotAfter, !isClient
@@ -52,6 +56,7 @@ func (l *Local) findRenewable(_ context.Context, h Holders) (all []*Renewable, _
 		}
 		return c
 	}
+
 	if flags := lookAtEtcd().Flags; h.IsMember {
 		s := etcdflags.Map(flags)
 		for _, p := range [][2]string{{"", "advertise-client-urls"}, {"peer-", "initial-advertise-peer-urls"}} {
@@ -62,22 +67,25 @@ func (l *Local) findRenewable(_ context.Context, h Holders) (all []*Renewable, _
 		}
 		add(healthcheckFile(flags)+".crt", healthcheckFile(flags)+".key", s["trusted-ca-file"], true)
 	}
+
 	if f := host.FindAPIServer(); f != nil {
 		ca, cert, key := apiserver.Certificates(f)
 		add(cert, key, ca, true).OfApiserver = true
 	}
+
 	own, _ := host.OwnConnection()
 	for _, c := range append(l.Service.Clients, own, etcdclient.Config{Cert: h.Cert, Key: h.Key, CACert: h.CAFile}) {
 		add(c.Cert, c.Key, c.CACert, true)
 	}
+
 	return all, nil
 }
 
-// minValidity is what kubeadm gives a certificate.
+// minValidity is the minimum lifetime of a renewed certificate. It matches kubeadm's default.
 const minValidity = 365 * 24 * time.Hour
 
-// reissue signs a certificate again, with its key, subject and extensions. Two files cannot be replaced at once, so a new key
-// would fail connections for a moment.
+// reissue signs a new certificate with the same key, subject and extensions. A new key would briefly break connections,
+// because the key file and the certificate file cannot be replaced atomically together.
 func (l *Local) reissue(_ context.Context, c Certificate) ([]byte, error) {
 	old, now := textfile.Certificates(c.Like)[0], l.Control.Now()
 	return c.issue(&x509.Certificate{
@@ -96,20 +104,24 @@ func (*Local) renew(_ context.Context, all []*Renewable) (None, error) {
 	return None{}, nil
 }
 
-// prove makes new connections: etcd has to show the certificate in the file, or to accept it at an endpoint.
+// checkConnections tests the installed certificate on new connections. etcd must present a member certificate at its
+// URLs, and must accept a client certificate at endpoint.
 func (c *Renewable) prove(ctx context.Context, endpoint string) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
 	defer cancel()
+
 	if !c.OfMember {
 		err := etcdclient.Config{CACert: c.CAFile, Cert: c.CertFile, Key: c.KeyFile}.Answers(ctx, endpoint)
 		if err != nil {
 			return fmt.Errorf("connect with %s: %w", c.CertFile, err)
 		}
 	}
+
 	installed, err := etcdclient.CertificatesIn(c.CertFile)
 	if err != nil {
 		return err
 	}
+
 	for _, url := range slices.DeleteFunc(c.URLs, func(url string) bool { return !host.IsLocal(url) }) {
 		conn, shown, err := anonymous.Dial(ctx, strings.TrimPrefix(url, "https://"), "")
 		if err == nil {

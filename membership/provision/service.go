@@ -13,16 +13,16 @@ import (
 
 const serviceUnit = "etcdha"
 
-// Endpoints are the client URLs of the members that have left, and of the voters.
+// Endpoints lists the client URLs of the removed members and of the current voters.
 type Endpoints struct{ Removed, Current []string }
 
 func (l *Local) setEndpoints(_ context.Context, e Endpoints) (hasChanged bool, _ error) {
 	return l.Service.SetEndpoints(e.Removed, e.Current)
 }
 
-// firstKept returns the first of some files that the backups of this host include, or "".
+// firstBackedUp returns the first of the named files that this host's backups include, or "".
 func (s Service) firstKept(names []string) string {
-	kept, _, _ := host.KeptFiles(s.Files) // the service reports an error
+	kept, _, _ := host.KeptFiles(s.Files) // the running service reports this error
 	for _, name := range names {
 		if slices.Contains(kept, name) {
 			return name
@@ -31,10 +31,10 @@ func (s Service) firstKept(names []string) string {
 	return ""
 }
 
-// secrets returns the SHA-256 of each file of the service but its configuration, by path.
+// secrets returns the SHA-256 of each file in the service's directory, by path. It omits the configuration file.
 func (s Service) secrets() map[string]string {
 	sums := make(map[string]string)
-	_ = filepath.WalkDir(filepath.Dir(s.Config), func(name string, entry fs.DirEntry, err error) error { // it may not exist
+	_ = filepath.WalkDir(filepath.Dir(s.Config), func(name string, entry fs.DirEntry, err error) error { // the directory may be missing
 		if err == nil && entry.Type().IsRegular() && name != s.Config {
 			sums[name], _ = sumOf(name)
 		}
@@ -50,16 +50,18 @@ func (*Local) stopService(ctx context.Context, _ None) (None, error) {
 	return None{}, run(ctx, "systemctl", "disable", "--now", serviceUnit)
 }
 
-// deleteSecrets takes [Report.Secrets] of the hosts that stay. It keeps and returns the files that they lack: one may be the only key.
+// deleteSecrets deletes the service's secrets that another host also has. elsewhere holds [Report.Secrets] of the
+// remaining hosts. All other files are kept and returned, because they may include the only copy of a key.
 func (l *Local) deleteSecrets(_ context.Context, elsewhere []string) (kept []string, err error) {
 	for name, sum := range l.Service.secrets() {
 		if sum != "" && slices.Contains(elsewhere, sum) {
-			removeErr := os.Remove(name) // also after a failure, so that the host keeps as few secrets as possible
+			removeErr := os.Remove(name) // continue after a failure, to leave as few secrets as possible
 			err = cmp.Or(err, removeErr)
 		} else {
 			kept = append(kept, name)
 		}
 	}
+
 	if slices.Sort(kept); len(kept) > 0 || err != nil {
 		return kept, err
 	}

@@ -8,8 +8,9 @@ import (
 
 // These hidden steps of etcdha init copy the service from one host to another.
 const (
-	// PackStep prints the installation of its host, with the secrets.
+	// PackStep prints the service's configuration and secrets.
 	PackStep = "pack"
+
 	// JoinStep sets up the service from the file that InstallationVariable names.
 	JoinStep             = "join"
 	InstallationVariable = "ETCDHA_SENT_INSTALLATION"

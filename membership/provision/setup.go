@@ -17,15 +17,15 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// A Setup is the files with which a host starts etcd.
+// A Setup describes the files with which a host starts etcd.
 type Setup struct {
-	Name, Path  string   // of the unit or the manifest
-	Flags       []string // in the files
-	Files       []Entry  // with the directories above them
-	Directories []Entry  // that the files name, and their logs
-	Binary      string   // where the unit expects the program of the model; "" if it needs none
+	Name, Path  string   // the name and path of the unit or manifest
+	Flags       []string // the etcd flags that the files set
+	Files       []Entry  // includes the parent directories
+	Directories []Entry  // the directories and log files that etcd needs
+	Binary      string   // where to copy the model member's etcd binary; "" if no copy is needed
 
-	// Restricted has the owners and modes of the binary and the certificates, unless every user can read them.
+	// Restricted holds the owner and mode of each binary or certificate that is not world-readable.
 	Restricted []Entry
 }
 
@@ -34,17 +34,18 @@ type Newcomer struct {
 	Name       string
 	PeerURLs   []string
 	Model      Model
-	KeepsOwn   bool // the host has a setup for this member
-	IsOnlyHeir bool // no old member stays
+	KeepsOwn   bool // the host keeps its existing unit or manifest
+	IsOnlyHeir bool // all existing members will be removed
 }
 
-// A SetupPlan has the files that a host gets. Its flags have the paths of the host, also for a container.
+// A SetupPlan lists the files that a new member's host will receive. Its flags use host paths, even if etcd runs in a container.
 type SetupPlan struct {
 	Setup
-	Version   string   // of the etcd that the host has; "" if it gets that of the model
-	Corrected []string // the flags that change in its own setup
+	Version   string   // the etcd version on the host; "" if the binary is copied from the model member
+	Corrected []string // the flags that must change in the host's existing setup
 	Warnings  []string
-	// HasIdleEtcd means that the host has an etcd without keys at localhost, as a package starts it.
+
+	// HasIdleEtcd means that the host has an empty etcd on localhost, such as a newly installed package starts.
 	HasIdleEtcd bool
 
 	Created   []string // directories and logs that the host lacks
@@ -53,13 +54,14 @@ type SetupPlan struct {
 	NotAtBoot string   // why the host may not start etcd at boot, or ""
 }
 
-// IsForCluster reports whether etcd is set up for a cluster, unlike that of a new package.
+// IsForCluster reports whether etcd advertises a non-loopback peer URL. A newly installed etcd package does not.
 func (e Etcd) IsForCluster() bool {
 	urls := etcdflags.Values(e.Flags, "initial-advertise-peer-urls")
 	return len(urls) > 0 && !etcdclient.OnLoopback(urls[0])
 }
 
-// planSetup edits the files of the model, or those of the host, in memory.
+// planSetup computes the files for a new member without writing them. It starts from the host's existing setup, or from
+// the files of the model member.
 func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error) {
 	own := etcdflags.OfHost("/")
 	setup, want := own, n.Model.sharedSettings()
@@ -72,10 +74,12 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 	if err != nil {
 		return p, err
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		if isSameSetting(name, etcdflags.Map(setup.Flags)[name], want[name]) {
 			continue
 		}
+
 		if setup, err = setup.Set(name, want[name]); err != nil {
 			return p, fail.ReplaceHint(err, "write the unit or manifest of that host yourself, with --%s=%s", name, want[name])
 		}
@@ -103,9 +107,10 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 	return p, checkUnit(ctx, setup.Unit)
 }
 
-// isIdle refuses an etcd that has keys, and would be stopped for the new one.
+// isIdle reports whether this host has an empty standalone etcd, which can be stopped for the new member. It returns an
+// error if the standalone etcd has keys.
 func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
-	if own.Path == "" || lookAtEtcd().IsForCluster() { // an earlier attempt has written it
+	if own.Path == "" || lookAtEtcd().IsForCluster() { // an earlier attempt may have written a cluster setup
 		return false, nil
 	}
 	if _, _, err := host.Directories(own); err != nil {
@@ -134,7 +139,8 @@ func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
 	return true, nil
 }
 
-// overlay returns the setup of this host with the files of the model. It uses the unit of a package if that reads them.
+// overlay returns this host's setup as it would be with the model member's files added. It keeps a unit from a package
+// if that unit reads the added files.
 func (n Newcomer) overlay() *etcdflags.Setup {
 	m, texts := n.Model.Setup, make(map[string]string)
 	for _, e := range m.Files {
@@ -142,6 +148,7 @@ func (n Newcomer) overlay() *etcdflags.Setup {
 			texts[n.pathOf(e)] = n.withOwnNames(string(e.Content))
 		}
 	}
+
 	if etcdflags.IsPackaged(m.Path) && etcdflags.With("/", m.Name, texts).Value("listen-peer-urls") == "" {
 		unit := m.Files[slices.IndexFunc(m.Files, func(e Entry) bool { return e.Path == m.Path })]
 		texts[n.pathOf(unit)] = n.withOwnNames(string(unit.Content))
@@ -151,16 +158,17 @@ func (n Newcomer) overlay() *etcdflags.Setup {
 
 var unitPaths = regexp.MustCompile(`(?m)^(WorkingDirectory|ReadWritePaths|StandardOutput|StandardError)=.*`)
 
-// helperLines matches the commands that a unit runs around etcd, such as a chown of its data.
+// helperLines matches the commands that a unit runs before or after etcd, such as a chown of the data directory.
 var helperLines = regexp.MustCompile(`(?m)^Exec(StartPre|StartPost|StopPost)=.*`)
 
-// withOwnNames changes what is not a flag: the paths of a unit, and the variables from which it builds several flags, such as THIS_IP.
+// withOwnNames replaces the model member's names in text with the new member's names. It handles only places other than
+// flags: the paths in a unit, and variables such as THIS_IP from which flags are built.
 func (n Newcomer) withOwnNames(text string) string {
 	text = unitPaths.ReplaceAllStringFunc(text, func(line string) string {
 		return regexp.MustCompile(`/\S+`).ReplaceAllStringFunc(line, n.ownPath)
 	})
 	text = helperLines.ReplaceAllStringFunc(text, func(line string) string {
-		return regexp.MustCompile(`[ "']/\S+`).ReplaceAllStringFunc(line, n.ownPath) // the program keeps its path
+		return regexp.MustCompile(`[ "']/\S+`).ReplaceAllStringFunc(line, n.ownPath) // rename only the arguments, not the program
 	})
 
 	for _, pair := range n.renaming().Pairs() {

@@ -12,10 +12,11 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// planDirectories adds the directories and logs that this host lacks, and those of etcd whose owner or mode has to change.
-// All others stay as they are.
+// planDirectories adds to p the directories and log files that must be created, and etcd's existing directories that
+// need another owner or mode.
 //
-// On the model, the mode of a directory may be all that hides a password. If that directory is open here, the files get closer modes.
+// On the model member's host, a directory's mode may be the only protection of a password. If the same directory is
+// open to other users on this host, the files in it get stricter modes.
 func (n Newcomer) planDirectories(ctx context.Context, setup *etcdflags.Setup, p *SetupPlan) {
 	var closed []string
 	isExposed := func(e Entry) bool {
@@ -57,7 +58,7 @@ func (n Newcomer) planDirectories(ctx context.Context, setup *etcdflags.Setup, p
 // directoriesOfModel returns the directories and logs that the new member needs, with the paths of this host. Parents come first.
 func (n Newcomer) directoriesOfModel(setup *etcdflags.Setup, p *SetupPlan) (all []Entry) {
 	for _, e := range n.Model.Setup.Directories {
-		if setup.Image == "" { // the volumes of a pod stay
+		if setup.Image == "" { // a pod's volume paths are not renamed
 			e.Path = n.ownPath(e.Path)
 		}
 		all = append(all, e)
@@ -72,10 +73,11 @@ func (n Newcomer) directoriesOfModel(setup *etcdflags.Setup, p *SetupPlan) (all 
 	return sortedOnce(all)
 }
 
-// planOwnDirectory gives an existing directory of etcd the owners of the model. Its mode can only lose permissions.
+// planOwnDirectory plans to give an existing etcd directory the same owners as on the model member's host. It never
+// adds permissions to the mode.
 func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, there fs.FileInfo, p *SetupPlan) {
 	isClosedHere := there.IsDir() && withinMode(e.Mode, there.Mode()) != e.Mode
-	if isClosedHere && n.mayLackAccess(ctx, e, there) { // etcd's user gets in as the owner instead
+	if isClosedHere && n.mayLackAccess(ctx, e, there) { // give the etcd user access by making it the owner
 		e.IsOfUser = true
 	}
 	e.Mode = withinMode(there.Mode(), e.Mode)
@@ -88,7 +90,7 @@ func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, there fs.FileIn
 	}
 }
 
-// mayLackAccess reports whether etcd's user may be unable to use a directory of this host as it does on the model.
+// mayLackAccess reports whether the etcd user may have less access to an existing directory than on the model member's host.
 func (n Newcomer) mayLackAccess(ctx context.Context, e Entry, there fs.FileInfo) bool {
 	user, group := ownersOf(ctx, there)
 	if n.Model.User == "" || user == n.Model.User {
@@ -101,7 +103,7 @@ func (n Newcomer) mayLackAccess(ctx context.Context, e Entry, there fs.FileInfo)
 	return writes || isLockedOut
 }
 
-// nameLaterChanges adds what [Start] does to the directories.
+// listStartChanges adds to p the directories that [Start] will create or give to the etcd user.
 func (p *SetupPlan) nameLaterChanges(setup *etcdflags.Setup) {
 	p.Created = append(p.Created, slices.DeleteFunc(setup.Directories(), exists)...)
 

@@ -13,28 +13,29 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// isOfHost reports whether this host has a file, and may use it for other programs too, such as /etc/environment.
+// isSharedHostFile reports whether a file exists on this host and may also be used by other programs, like /etc/environment.
 func isOfHost(name string) bool {
 	return exists(name) && (!host.IsNamedAfterEtcd(name) || systemdunit.IsSharedDropIn(name))
 }
 
-// pathOf returns the place of a file of the model on the new host.
+// pathOf returns the path on the new host for one of the model member's files.
 func (n Newcomer) pathOf(e Entry) string {
 	m := n.Model.Setup
-	unit := path.Join(path.Dir(host.UnitFile), path.Base(m.Path)) // only a package may write to its directories
+	unit := path.Join(path.Dir(host.UnitFile), path.Base(m.Path)) // never write to a directory that packages own
 
 	switch {
-	case systemdunit.IsSharedDropIn(e.Path): // etcd may need its settings, but no other service may get them
+	case systemdunit.IsSharedDropIn(e.Path): // apply the drop-in only to etcd, not to other services
 		return path.Join(unit+".d", path.Base(e.Path))
 	case e.Path != m.Path:
 		return e.Path
-	case path.Ext(m.Path) != ".service": // kubelet must not see it before the member is added
+	case path.Ext(m.Path) != ".service": // kubelet must not see the manifest before the member is added
 		return staticpod.Aside(m.Name)
 	}
 	return unit
 }
 
-// planFiles adds the files of a setup that are not on this host yet. The unit or manifest is last, so that a host with one is complete.
+// planFiles adds to p the files of setup that are missing or different on this host. The unit or manifest comes last,
+// so that this file marks a complete installation.
 func (n Newcomer) planFiles(setup *etcdflags.Setup, p *SetupPlan) error {
 	names := slices.DeleteFunc(setup.Files(), func(name string) bool { return name == setup.Path })
 
@@ -48,7 +49,7 @@ func (n Newcomer) planFiles(setup *etcdflags.Setup, p *SetupPlan) error {
 		}
 
 		var e Entry
-		isEditedInPlace := n.KeepsOwn || path.Dir(name) == staticpod.Dir // kubelet would also run a file that is set aside there
+		isEditedInPlace := n.KeepsOwn || path.Dir(name) == staticpod.Dir // kubelet would also run a renamed manifest
 		if !isEditedInPlace {
 			e = n.originalOf(name)
 		}
@@ -63,7 +64,8 @@ func (n Newcomer) planFiles(setup *etcdflags.Setup, p *SetupPlan) error {
 	return nil
 }
 
-// originalOf returns the file of the model that belongs at a path of this host, or else an entry with the usual mode.
+// originalOf returns the model member's file that is copied to the given path. If there is no such file, it returns an
+// entry with mode 0644.
 func (n Newcomer) originalOf(name string) Entry {
 	for _, e := range n.Model.Setup.Files {
 		if n.pathOf(e) == name {
