@@ -54,7 +54,8 @@ const healthcheck = "healthcheck-client"
 
 // describe returns the [Model] of a member that runs on this host.
 func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err error) {
-	setup, pid := etcdflags.OfHost("/"), host.Process(member.Cluster, quorum.ID(member.Member))
+	setup := etcdflags.OfHost("/")
+	pid := host.Process(member.Cluster, quorum.ID(member.Member))
 	flags := etcdflags.OfProcess(pid)
 	if flags == nil {
 		return m, errors.New("the process of its member cannot be read")
@@ -68,7 +69,10 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 		return m, err
 	}
 	m.CommandLine, _ = process.CmdLine() // the command line was just read successfully
-	m.Running, m.Flags, m.Image, m.Program = flags, onHost(setup, flags), setup.Image, programOf(pid)
+	m.Running = flags
+	m.Flags = onHost(setup, flags)
+	m.Image = setup.Image
+	m.Program = programOf(pid)
 	m.Hostname, _ = os.Hostname()
 	m.Name, _ = etcdflags.Value(flags, "name")
 
@@ -80,7 +84,9 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 	}
 
 	uid, gid := status.UIDs[1], status.GIDs[1] // the effective ids
-	m.Addresses, m.User, m.Group = addresses, nameOf(ctx, "passwd", uid), nameOf(ctx, "group", gid)
+	m.Addresses = addresses
+	m.User = nameOf(ctx, "passwd", uid)
+	m.Group = nameOf(ctx, "group", gid)
 	m.readFiles(setup, accountOf(pid, uid, gid))
 	return m, m.readPublic()
 }
@@ -171,9 +177,11 @@ func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 	n := Member{Setup: setup, ProgramSum: m.ProgramSum, User: m.User, Group: m.Group, Shared: make(map[string][]byte)}
 
 	add := func(kind, certFile, keyFile string) {
-		ca, urls := "trusted-ca-file", "advertise-client-urls"
+		ca := "trusted-ca-file"
+		urls := "advertise-client-urls"
 		if strings.HasPrefix(kind, "peer-") {
-			ca, urls = "peer-trusted-ca-file", "initial-advertise-peer-urls"
+			ca = "peer-trusted-ca-file"
+			urls = "initial-advertise-peer-urls"
 		}
 		if len(m.Public[ca]) == 0 && verify(m.Public[kind], m.Public["peer-trusted-ca-file"], x509.ExtKeyUsageAny) == nil {
 			// Without client certificates, etcd may have no client CA. Use the peer CA, which has signed this certificate.
@@ -186,7 +194,8 @@ func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 			c.CAFile, _ = etcdflags.Value(m.Flags, ca)
 			c.IsOptional = kind == healthcheck
 			_, c.KeepsName = etcdflags.Value(flags, "peer-cert-allowed-cn")
-			i, n.Certificates = len(n.Certificates), append(n.Certificates, c)
+			i = len(n.Certificates)
+			n.Certificates = append(n.Certificates, c)
 		}
 
 		if !strings.Contains(kind, "client") {

@@ -79,7 +79,8 @@ func (m *Model) readFiles(setup *etcdflags.Setup, etcd account) {
 
 	isFile := func(e Entry) bool { return !e.IsParent }
 	parentsOf := func(files []string) []Entry { return slices.DeleteFunc(etcd.entriesOf(files), isFile) }
-	keys, certificates := m.filesOfFlags("key-file"), m.filesOfFlags("cert-file", "ca-file", "crl-file")
+	keys := m.filesOfFlags("key-file")
+	certificates := m.filesOfFlags("cert-file", "ca-file", "crl-file")
 	m.Setup.Directories = sortedOnce(slices.Concat(etcd.entriesOf(setup.Paths()), parentsOf(keys), parentsOf(certificates)))
 
 	var programs []string

@@ -32,7 +32,8 @@ func (j Join) guardFirstStart() (patches string, _ error) {
 		content, err := textfile.Read(name)
 		isSame := func(f NodeFile) bool { return f.Path == name && bytes.Equal(content, f.Content) }
 		isCopied := slices.ContainsFunc(j.Files, isSame) || !strings.HasPrefix(filepath.Base(name), "etcd")
-		files[filepath.Base(name)], isCertain = content, isCertain && err == nil && isCopied
+		files[filepath.Base(name)] = content
+		isCertain = isCertain && err == nil && isCopied
 	}
 	if !isCertain {
 		return kubeadm.Patches, nil

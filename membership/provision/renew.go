@@ -51,7 +51,9 @@ func (l *Local) findRenewable(_ context.Context, h Holders) (all []*Renewable, _
 
 		hasSigned := func(ca *x509.Certificate) bool { return chain[len(chain)-1].CheckSignatureFrom(ca) == nil }
 		if len(chain) > 0 && (!isClient || slices.ContainsFunc(textfile.Certificates(h.CAs), hasSigned)) {
-			c.CAs, c.Expires, c.OfMember = h.CAs, chain[0].NotAfter, !isClient
+			c.CAs = h.CAs
+			c.Expires = chain[0].NotAfter
+			c.OfMember = !isClient
 			all = append(all, c)
 		}
 		return c
@@ -59,11 +61,11 @@ func (l *Local) findRenewable(_ context.Context, h Holders) (all []*Renewable, _
 
 	if flags := lookAtEtcd().Flags; h.IsMember {
 		s := etcdflags.Map(flags)
-		for _, p := range [][2]string{{"", "advertise-client-urls"}, {"peer-", "initial-advertise-peer-urls"}} {
-			ca := cmp.Or(s[p[0]+"trusted-ca-file"], s["peer-trusted-ca-file"], h.CAFile)
-			c := add(s[p[0]+"cert-file"], s[p[0]+"key-file"], ca, false)
-			c.URLs = append(c.URLs, slices.DeleteFunc(etcdflags.Values(flags, p[1]), host.IsNotHTTPS)...)
-			add(s[p[0]+"client-cert-file"], s[p[0]+"client-key-file"], ca, false)
+		for _, kind := range []struct{ prefix, urlsFlag string }{{"", "advertise-client-urls"}, {"peer-", "initial-advertise-peer-urls"}} {
+			ca := cmp.Or(s[kind.prefix+"trusted-ca-file"], s["peer-trusted-ca-file"], h.CAFile)
+			c := add(s[kind.prefix+"cert-file"], s[kind.prefix+"key-file"], ca, false)
+			c.URLs = append(c.URLs, slices.DeleteFunc(etcdflags.Values(flags, kind.urlsFlag), host.IsNotHTTPS)...)
+			add(s[kind.prefix+"client-cert-file"], s[kind.prefix+"client-key-file"], ca, false)
 		}
 		add(healthcheckFile(flags)+".crt", healthcheckFile(flags)+".key", s["trusted-ca-file"], true)
 	}
@@ -87,7 +89,8 @@ const minValidity = 365 * 24 * time.Hour
 // reissue signs a new certificate with the same key, subject and extensions. A new key would briefly break connections,
 // because the key file and the certificate file cannot be replaced atomically together.
 func (l *Local) reissue(_ context.Context, c Certificate) ([]byte, error) {
-	old, now := textfile.Certificates(c.Like)[0], l.Control.Now()
+	old := textfile.Certificates(c.Like)[0]
+	now := l.Control.Now()
 	return c.issue(&x509.Certificate{
 		RawSubject: old.RawSubject, ExtraExtensions: old.Extensions,
 		NotBefore: now.Add(-backdating), NotAfter: now.Add(max(old.NotAfter.Sub(old.NotBefore), minValidity)),

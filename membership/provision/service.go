@@ -62,7 +62,8 @@ func (l *Local) deleteSecrets(_ context.Context, elsewhere []string) (kept []str
 		}
 	}
 
-	if slices.Sort(kept); len(kept) > 0 || err != nil {
+	slices.Sort(kept)
+	if len(kept) > 0 || err != nil {
 		return kept, err
 	}
 	return nil, os.RemoveAll(filepath.Dir(l.Service.Config))

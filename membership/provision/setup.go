@@ -64,12 +64,16 @@ func (e Etcd) IsForCluster() bool {
 // the files of the model member.
 func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error) {
 	own := etcdflags.OfHost("/")
-	setup, want := own, n.Model.sharedSettings()
+	setup := own
+	want := n.Model.sharedSettings()
 	if n.KeepsOwn {
 		err = n.checkListeners(ctx, own)
-	} else if p.HasIdleEtcd, err = isIdle(ctx, own); err == nil {
-		setup = n.overlay()
-		want, p.Warnings, err = n.settings(ctx, setup)
+	} else {
+		p.HasIdleEtcd, err = isIdle(ctx, own)
+		if err == nil {
+			setup = n.overlay()
+			want, p.Warnings, err = n.settings(ctx, setup)
+		}
 	}
 	if err != nil {
 		return p, err
@@ -91,7 +95,8 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 		p.Flags = append(p.Flags, "--data-dir="+setup.DataDir())
 	}
 	if isOfPackage := path.Dir(p.Binary) == "/usr/bin" && exists(p.Binary); n.KeepsOwn || isOfPackage {
-		p.Version, p.Binary = cmp.Or(setup.Server().Version, etcdflags.ProgramVersion(p.Binary)), ""
+		p.Version = cmp.Or(setup.Server().Version, etcdflags.ProgramVersion(p.Binary))
+		p.Binary = ""
 	}
 
 	if err := n.planFiles(setup, &p); err != nil {
@@ -142,7 +147,8 @@ func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
 // overlay returns this host's setup as it would be with the model member's files added. It keeps a unit from a package
 // if that unit reads the added files.
 func (n Newcomer) overlay() *etcdflags.Setup {
-	m, texts := n.Model.Setup, make(map[string]string)
+	m := n.Model.Setup
+	texts := make(map[string]string)
 	for _, e := range m.Files {
 		if e.Content != nil && !isOfHost(e.Path) && !etcdflags.IsPackaged(e.Path) {
 			texts[n.pathOf(e)] = n.withOwnNames(string(e.Content))

@@ -32,7 +32,8 @@ func (n Newcomer) planDirectories(ctx context.Context, setup *etcdflags.Setup, p
 		there, err := os.Stat(e.Path)
 		switch {
 		case err != nil:
-			p.Directories, p.Created = append(p.Directories, e), append(p.Created, e.Path)
+			p.Directories = append(p.Directories, e)
+			p.Created = append(p.Created, e.Path)
 		case host.IsOfEtcd(setup, e.Path):
 			n.planOwnDirectory(ctx, e, there, p)
 		default:
@@ -86,7 +87,8 @@ func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, there fs.FileIn
 	getsUser := e.IsOfUser && user != n.Model.User
 	getsGroup := e.IsOfGroup && group != n.Model.Group
 	if getsUser || getsGroup || e.Mode != there.Mode() {
-		p.Directories, p.Changed = append(p.Directories, e), append(p.Changed, e.Path)
+		p.Directories = append(p.Directories, e)
+		p.Changed = append(p.Changed, e.Path)
 	}
 }
 

@@ -53,7 +53,8 @@ func (n Newcomer) planFiles(setup *etcdflags.Setup, p *SetupPlan) error {
 		if !isEditedInPlace {
 			e = n.originalOf(name)
 		}
-		e.Path, e.Content = name, []byte(setup.Text(name))
+		e.Path = name
+		e.Content = []byte(setup.Text(name))
 
 		if old, err := os.Stat(name); err == nil && !isEditedInPlace {
 			e.narrow(old.Mode(), name == setup.ConfigFile)
