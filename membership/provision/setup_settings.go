@@ -22,11 +22,13 @@ const advertised = "advertise-client-urls"
 var (
 	// ofFirstStart matches the settings that bootstrap a cluster.
 	ofFirstStart = regexp.MustCompile(`^(discovery|force-new-cluster)`)
-	// mayNameMember matches the settings whose paths can have the name or the address of a member.
+
+	// mayNameMember matches the settings whose values are paths that may contain a member's name or address.
 	mayNameMember = regexp.MustCompile(`-file$|-dir$|^log-outputs$`)
 )
 
-// sharedSettings returns what all members must have in common, as the model runs with it. Its files may have changed since.
+// sharedSettings returns the settings that must be equal on all members. The values come from the running process,
+// because the files may have changed since it started.
 func (m Model) sharedSettings() map[string]string {
 	want := make(map[string]string)
 	for _, f := range etcdflags.Shared {
@@ -47,48 +49,56 @@ func isSameSetting(name, a, b string) bool {
 // settings returns the settings to change in setup for the new member. An empty value removes the setting.
 func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want map[string]string, warnings []string, _ error) {
 	want, have := etcdflags.Map(n.Model.Setup.Flags), etcdflags.Map(setup.Flags)
-	if len(want) == 0 { // the files were rendered for this member
+	if len(want) == 0 { // the files were generated for the new member, not copied
 		want = maps.Clone(have)
 	}
 	for name := range have {
-		want[name] += ""
+		want[name] += "" // add a missing name with an empty value, which removes the setting
 	}
+
 	for name, value := range want {
 		switch {
 		case ofFirstStart.MatchString(name) && value != "false":
 			want[name] = ""
-		case mayNameMember.MatchString(name) && (setup.Image == "" || !strings.HasSuffix(name, "-dir")): // the volumes of a pod stay
+		case mayNameMember.MatchString(name) && (setup.Image == "" || !strings.HasSuffix(name, "-dir")): // a pod's volume paths are not renamed
 			want[name] = n.ownPath(value)
 		}
 	}
+
+	// Translate the listen and advertise URLs to the addresses of this host.
 	for name, urls := range etcdflags.Each(n.Model.Running) {
 		if name != advertised && !strings.HasPrefix(name, "listen-") {
 			continue
 		}
+
 		own, lost := n.ownURLs(ctx, name, strings.Split(urls, ","))
 		for _, url := range lost {
-			isOfHost := n.Model.addressOf(ctx, hostOf([]string{url})) != "" // otherwise a load balancer or NAT has it
+			isOfHost := n.Model.addressOf(ctx, hostOf([]string{url})) != "" // false for a load balancer or NAT address
 			if name == advertised && (isOfHost || n.IsOnlyHeir) {
 				return nil, nil, fail.WithHint(fail.Unsafef("clients reach %s at %s, but this host has no address of that kind", n.Model.Name, url),
 					"connect the host to that network, or write its unit or manifest yourself")
 			}
 			warnings = append(warnings, n.Model.Name+" has "+url+" in --"+name+", but "+n.Name+" has no matching address")
 		}
+
 		if len(own) == 0 {
 			own = []string{URLAt(lost[0], hostOf(n.PeerURLs))}
 		}
 		want[name] = strings.Join(own, ",")
 	}
+
 	maps.Copy(want, n.Model.sharedSettings())
 	maps.Copy(want, map[string]string{
 		"name": n.Name, "initial-advertise-peer-urls": strings.Join(n.PeerURLs, ","), "initial-cluster-state": "existing",
-		"initial-cluster": n.Name + "=" + strings.Join(n.PeerURLs, ","+n.Name+"="), // so that it cannot start before it is given the others
+		// List only the new member, so that etcd cannot start before it is given the full member list.
+		"initial-cluster": n.Name + "=" + strings.Join(n.PeerURLs, ","+n.Name+"="),
 	})
+
 	maps.DeleteFunc(want, func(name, value string) bool { return have[name] == value })
 	return want, warnings, nil
 }
 
-// renaming has the names of the model and those of the new member.
+// renaming returns the mapping from the model member's names to the new member's names.
 func (n Newcomer) renaming() etcdflags.Renaming {
 	hostname, _ := os.Hostname()
 	return etcdflags.Renaming{
@@ -97,7 +107,7 @@ func (n Newcomer) renaming() etcdflags.Renaming {
 	}
 }
 
-// URLAt returns a URL with another host.
+// URLAt returns rawURL with its host replaced by address. The port is unchanged.
 func URLAt(rawURL, address string) string {
 	u, err := url.Parse(rawURL)
 	if err != nil {
@@ -111,19 +121,22 @@ func hostOf(urls []string) string { return append(etcdclient.Hosts(urls...), "")
 
 func (n Newcomer) ownPath(name string) string { return n.renaming().Path(name) }
 
-// ownURLs returns the URLs of this host for those of the model. lost has those whose network this host does not have.
+// ownURLs translates the model member's URLs to URLs on this host. unmatched lists the URLs in networks to which this
+// host is not connected.
 func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own, lost []string) {
-	peer, _ := url.Parse(n.PeerURLs[0]) // the plan has checked it
+	peer, _ := url.Parse(n.PeerURLs[0]) // the URL was validated during planning
 	for _, text := range urls {
 		u, err := url.Parse(strings.TrimSpace(text))
-		if err != nil || u.Port() == "" { // a socket
+		if err != nil || u.Port() == "" { // a Unix socket
 			own = append(own, text)
 			continue
 		}
+
 		name, port := n.ownHost(ctx, u.Hostname(), flag == advertised), u.Port()
 		if flag == "listen-peer-urls" && len(urls) == 1 {
 			port = peer.Port()
 		}
+
 		if u.Host = net.JoinHostPort(name, port); name == "" {
 			lost = append(lost, text)
 		} else if !slices.Contains(own, u.String()) {
@@ -133,7 +146,8 @@ func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own,
 	return own, lost
 }
 
-// ownHost returns what this host has in place of a name or an address of the model, or "". etcd listens only at addresses.
+// ownHost returns this host's equivalent of a name or address of the model member, or "" if there is none. A
+// host-specific name is translated to an IP address unless isAdvertised is set, because etcd cannot listen on a name.
 func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) string {
 	peer, isAny := hostOf(n.PeerURLs), net.ParseIP(old).IsUnspecified()
 	switch isOfPeers := old == hostOf(n.Model.PeerURLs); {
@@ -142,11 +156,13 @@ func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) st
 	case isAny, etcdclient.IsLoopback(old), slices.Contains(n.Model.SharedHosts, old):
 		return old
 	}
+
 	address, ofPeers := n.Model.addressOf(ctx, old), n.Model.addressOf(ctx, hostOf(n.Model.PeerURLs))
 	own := routeTo(address)
 	if address == "" || address != ofPeers && own == routeTo(ofPeers) {
 		return ""
 	}
+
 	if address == ofPeers && net.ParseIP(peer) != nil {
 		own = peer
 	}
@@ -156,7 +172,7 @@ func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) st
 	return own
 }
 
-// addressOf returns the address of the model's host to which a name leads, or "".
+// addressOf resolves name to one of the model member's addresses. It returns "" if name refers to another host.
 func (m Model) addressOf(ctx context.Context, name string) string {
 	for _, address := range m.Addresses {
 		if host.IsAt(ctx, "//"+net.JoinHostPort(name, "0"), []string{address}) {
@@ -166,18 +182,20 @@ func (m Model) addressOf(ctx context.Context, name string) string {
 	return ""
 }
 
-// routeTo returns the address from which this host reaches another one, or "".
+// routeTo returns the source address that this host uses to reach address, or "".
 func routeTo(address string) string {
-	urls, _ := host.PeerURLLike("http://" + net.JoinHostPort(address, "2380")) // it may have no route
+	urls, _ := host.PeerURLLike("http://" + net.JoinHostPort(address, "2380")) // there may be no route
 	return hostOf(urls)
 }
 
-// checkListeners refuses a setup of this host that would not serve a network on which clients reach the model.
+// checkListeners returns an error if this host's existing setup does not listen on every network in which clients reach
+// the model member.
 func (n Newcomer) checkListeners(ctx context.Context, own *etcdflags.Setup) error {
 	listens := etcdclient.Hosts(etcdflags.Values(own.Flags, "listen-client-urls")...)
 	if slices.ContainsFunc(listens, func(address string) bool { return net.ParseIP(address).IsUnspecified() }) {
 		return nil
 	}
+
 	for _, old := range etcdclient.Hosts(etcdflags.Values(n.Model.Running, advertised)...) {
 		address := net.ParseIP(n.ownHost(ctx, old, false))
 		if address.IsGlobalUnicast() && address.String() != old && !slices.Contains(listens, address.String()) {

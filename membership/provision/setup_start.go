@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// checkUnit refuses a unit that needs a program or another unit that this host lacks. unit is nil for a static pod.
+// checkUnit returns an error if the systemd unit depends on a program or unit that this host lacks. unit is nil for a static pod.
 func checkUnit(ctx context.Context, unit *systemdunit.Service) error {
 	if unit == nil {
 		return nil
@@ -37,12 +37,13 @@ func checkUnit(ctx context.Context, unit *systemdunit.Service) error {
 	return nil
 }
 
-// whyUnmet returns the state of a unit if that keeps etcd from starting, or "".
+// whyUnmet returns why a required unit would keep etcd from starting, or "" if the dependency is met.
 func whyUnmet(ctx context.Context, setting, unit string) string {
-	mustBeActive := setting == "Requisite" || path.Ext(unit) == ".device" // systemd does not start these
+	mustBeActive := setting == "Requisite" || path.Ext(unit) == ".device" // systemd does not start such dependencies
 
 	switch {
-	case strings.HasPrefix(unit, "-"), strings.Contains(unit, "%"): // the root mount or slice, or a name that only systemd knows
+	// The root mount and root slice always exist. Only systemd can expand a name that contains a % specifier.
+	case strings.HasPrefix(unit, "-"), strings.Contains(unit, "%"):
 		return ""
 	case host.IsUnavailable(ctx, unit):
 		return "missing, masked or invalid"
@@ -52,7 +53,8 @@ func whyUnmet(ctx context.Context, setting, unit string) string {
 	return ""
 }
 
-// whyNotAtBoot returns why this host may not start an etcd at boot, or "". A unit without [Install] gets its link when it is started.
+// whyNotAtBoot returns why this host may not start etcd at boot, or "". A unit without an Install section is accepted,
+// because etcdha links it to the boot target when it starts the member.
 func whyNotAtBoot(ctx context.Context, setup *etcdflags.Setup, written []Entry) string {
 	if setup.Unit == nil {
 		if host.IsEnabled(ctx, "kubelet") {
