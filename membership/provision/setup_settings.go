@@ -48,7 +48,8 @@ func isSameSetting(name, a, b string) bool {
 
 // settings returns the settings to change in setup for the new member. An empty value removes the setting.
 func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want map[string]string, warnings []string, _ error) {
-	want, have := etcdflags.Map(n.Model.Setup.Flags), etcdflags.Map(setup.Flags)
+	want = etcdflags.Map(n.Model.Setup.Flags)
+	have := etcdflags.Map(setup.Flags)
 	if len(want) == 0 { // the files were generated for the new member, not copied
 		want = maps.Clone(have)
 	}
@@ -132,12 +133,14 @@ func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own,
 			continue
 		}
 
-		name, port := n.ownHost(ctx, u.Hostname(), flag == advertised), u.Port()
+		name := n.ownHost(ctx, u.Hostname(), flag == advertised)
+		port := u.Port()
 		if flag == "listen-peer-urls" && len(urls) == 1 {
 			port = peer.Port()
 		}
 
-		if u.Host = net.JoinHostPort(name, port); name == "" {
+		u.Host = net.JoinHostPort(name, port)
+		if name == "" {
 			lost = append(lost, text)
 		} else if !slices.Contains(own, u.String()) {
 			own = append(own, u.String())
@@ -149,7 +152,8 @@ func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own,
 // ownHost returns this host's equivalent of a name or address of the model member, or "" if there is none. A
 // host-specific name is translated to an IP address unless isAdvertised is set, because etcd cannot listen on a name.
 func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) string {
-	peer, isAny := hostOf(n.PeerURLs), net.ParseIP(old).IsUnspecified()
+	peer := hostOf(n.PeerURLs)
+	isAny := net.ParseIP(old).IsUnspecified()
 	switch isOfPeers := old == hostOf(n.Model.PeerURLs); {
 	case isAdvertised && (isAny || isOfPeers), isOfPeers && net.ParseIP(peer) != nil:
 		return peer
@@ -157,7 +161,8 @@ func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) st
 		return old
 	}
 
-	address, ofPeers := n.Model.addressOf(ctx, old), n.Model.addressOf(ctx, hostOf(n.Model.PeerURLs))
+	address := n.Model.addressOf(ctx, old)
+	ofPeers := n.Model.addressOf(ctx, hostOf(n.Model.PeerURLs))
 	own := routeTo(address)
 	if address == "" || address != ofPeers && own == routeTo(ofPeers) {
 		return ""
