@@ -17,21 +17,25 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Prepare gives the new hosts all that they need, and starts nothing. It follows the approval of what [Rollout.Check] has returned.
+// Prepare installs everything that the new hosts need, but starts nothing. Call it after the user has approved the
+// result of [Rollout.Check].
 func (r *Rollout) Prepare(ctx context.Context) error {
 	if len(r.kept) > 0 && r.Apiservers != nil && len(r.seen.Alarms) == 0 {
 		if err := r.Apiservers.Registry.Readmit(ctx, r.kept...); err != nil {
 			return err
 		}
 	}
+
 	if err := r.writeJournal(ctx); err != nil {
 		return err
 	}
 	r.excuseLeavers()
+
 	for _, a := range r.journal.Arrivals {
 		if !a.isPending {
 			continue
 		}
+
 		r.Progress.Doing(stagePrepare.of(a.host))
 		prepare := r.prepareMember
 		if a.IsNode {
@@ -50,17 +54,20 @@ func (r *Rollout) prepareMember(ctx context.Context, a *arrival) (err error) {
 			return err
 		}
 	}
+
 	if a.needs.Program {
 		if err := remote.Copy(ctx, a.host, provision.PendingProgram, r.model.host, r.model.Program); err != nil {
 			return fmt.Errorf("copy etcd from %s to %s: %w", r.model.host, a.host, err)
 		}
 	}
+
 	for i := range a.member.Certificates {
 		c := &a.member.Certificates[i]
 		signer := a.signers[c.CertFile]
 		if signer == nil {
 			continue
 		}
+
 		if c.PublicKey, err = provision.MakeKey.On(ctx, a.host, *c); err != nil {
 			return err
 		}
@@ -68,28 +75,32 @@ func (r *Rollout) prepareMember(ctx context.Context, a *arrival) (err error) {
 			return err
 		}
 	}
+
 	_, err = provision.Install.On(ctx, a.host, a.member)
 	return err
 }
 
-// Start starts the etcd of a [membership.EventStart].
+// Start starts etcd on the host of the member that a [membership.EventStart] names.
 func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
 	i := slices.IndexFunc(r.journal.Arrivals, func(a *arrival) bool { return slices.Contains(event.Member.PeerURLs, a.PeerURLs[0]) })
 	if i < 0 || !r.journal.Arrivals[i].isPending {
-		return nil // it has run a moment ago
+		return nil // the member was running a moment ago
 	}
 	a := r.journal.Arrivals[i]
 	a.isPending = false
+
 	if a.IsNode {
 		join := r.joinOf(a)
 		id, err := strconv.ParseUint(event.Member.ID, 16, 64)
 		if err != nil {
 			return err
 		}
+
 		join.Learner = r.owner(quorum.ID(id))
 		_, err = provision.JoinNode.On(ctx, a.host, join)
 		return failedJoin(a, err)
 	}
+
 	if err := a.host.look(ctx); err != nil {
 		return err
 	}
@@ -99,6 +110,7 @@ func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
 			return err
 		}
 	}
+
 	_, err := provision.Start.On(ctx, a.host, provision.Launch{Cluster: event.Start.InitialCluster, Wait: r.Wait})
 	if _, isOfHost := errors.AsType[*remote.Failure](err); isOfHost {
 		r.failed = a
@@ -106,10 +118,12 @@ func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
 	return err
 }
 
-// Lost is called by the executor with the members that are down. Nothing misses them, so the hosts follow only at the end.
+// Lost records which of the members to be removed are down. The executor calls it. No client depends on these members,
+// so the hosts are updated only at the end of the change.
 func (r *Rollout) Lost(members []quorum.ID) { r.lost = members }
 
-// Withdraw implements [membership.Apiservers]. A plan removes its healthy members last, so the hosts get their final settings now.
+// Withdraw implements [membership.Apiservers]. It also gives the hosts their final settings, because removing healthy
+// members is the last part of a plan.
 func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []membership.Listed) error {
 	confirmed := func() error {
 		if r.Apiservers == nil {
@@ -118,16 +132,19 @@ func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []memb
 		r.Apiservers.Lost(r.lost)
 		return r.Apiservers.Withdraw(ctx, clusterID, members)
 	}
+
 	isLive := func(m membership.Listed) bool { return !slices.Contains(r.lost, m.ID) }
 	if !slices.ContainsFunc(members, isLive) {
 		return nil
 	}
+
 	err := confirmed()
 	_, isUsed := errors.AsType[*membership.StillUsed](err)
 	isNew := func(m membership.Listed) bool { return !slices.Contains(r.withdrawn, m.ID) }
 	if err != nil && !isUsed || !slices.ContainsFunc(members, isNew) {
 		return err
 	}
+
 	endpoints := r.voters()
 	for _, m := range members {
 		endpoints = append(endpoints, m.ClientURLs...)
@@ -137,12 +154,14 @@ func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []memb
 		return err
 	}
 	r.seen = seen
+
 	for _, m := range members {
 		r.withdrawn = append(r.withdrawn, m.ID)
 	}
 	if err := r.follow(ctx, isUsed); err != nil {
-		return fail.As(fail.ErrUnsafe, err) // so that the executor does not try again
+		return fail.As(fail.ErrUnsafe, err) // the executor does not retry after ErrUnsafe
 	}
+
 	return confirmed()
 }
 
@@ -154,7 +173,8 @@ func (r *Rollout) Readmit(ctx context.Context, ids []quorum.ID) error {
 	return r.Apiservers.Readmit(ctx, ids)
 }
 
-// follow lets the apiservers and the service use the voters that stay. With all, stacked apiservers confirm their lists, too.
+// updateHosts points the apiservers and the etcdha service at the remaining voters. It also drains the leaving nodes
+// and stops their services. If includeStacked is set, stacked apiservers confirm their server lists too.
 func (r *Rollout) follow(ctx context.Context, all bool) error {
 	if err := r.awaitNodes(ctx); err != nil {
 		return err
@@ -162,6 +182,7 @@ func (r *Rollout) follow(ctx context.Context, all bool) error {
 	if err := r.rewire(ctx, all); err != nil {
 		return err
 	}
+
 	for _, step := range []func(context.Context) error{r.setEndpoints, r.installService, r.drainNodes, r.stopServices} {
 		if err := step(ctx); err != nil {
 			return err
@@ -170,12 +191,12 @@ func (r *Rollout) follow(ctx context.Context, all bool) error {
 	return nil
 }
 
-// isDue reports whether a member is removed, or is about to be.
+// isDue reports whether a leaving member has been removed or is about to be removed.
 func (r *Rollout) isDue(d *departure) bool {
 	return slices.Contains(r.withdrawn, d.ID) || r.seen.Member(d.ID) == nil
 }
 
-// voters returns a client URL of each voter that stays.
+// voters returns one client URL for each voter that stays in the cluster.
 func (r *Rollout) voters() (urls []string) {
 	for _, m := range r.seen.Listed() {
 		i := slices.IndexFunc(m.ClientURLs, func(url string) bool { return !etcdclient.OnLoopback(url) })
@@ -183,11 +204,12 @@ func (r *Rollout) voters() (urls []string) {
 			urls = append(urls, m.ClientURLs[i])
 		}
 	}
+
 	slices.Sort(urls)
 	return urls
 }
 
-// Finish does the rest after the last step, and returns what is left for the user to do.
+// Finish completes the work on the hosts after the last membership step. It returns the tasks that are left for the user.
 func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (left []string, _ error) {
 	r.seen = seen
 	r.RecordMembers(ctx, seen) // kubeadm or an interrupted command may have taken the last step
@@ -195,17 +217,20 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	if err := r.follow(ctx, false); err != nil {
 		return nil, err
 	}
+
 	for _, a := range r.journal.Arrivals {
 		if err := r.settle(ctx, a); err != nil {
 			return nil, err
 		}
 	}
+
 	hasNewNode := slices.ContainsFunc(r.journal.Arrivals, func(a *arrival) bool { return a.IsNode && !a.IsKept })
 	for _, h := range r.staying {
-		if hasNewNode && h.Etcd.NeedsGuard && r.arrivalAt(h) == nil { // it can restart now
+		if hasNewNode && h.Etcd.NeedsGuard && r.arrivalAt(h) == nil { // with the new node, the cluster tolerates a restart
 			r.leaveToUser("on %s: etcdha member guard", h)
 		}
 	}
+
 	r.revokeInvitation(ctx)
 	for _, d := range r.departuresHereLast() {
 		if err := r.retire(ctx, d); err != nil {
@@ -215,32 +240,39 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	if err := r.deleteSecrets(ctx); err != nil {
 		return nil, err
 	}
+
 	isGone := func(d *departure) bool { return !d.isUndone() && r.memberAt(d.PeerURLs) == nil }
 	if slices.ContainsFunc(r.journal.Departures, isGone) {
 		r.leaveToUser("point other clients of etcd, such as cron jobs, at %s", strings.Join(r.voters(), ","))
 	}
+
 	r.journal = journal{}
 	return r.left, r.writeJournal(ctx)
 }
 
-// settle guards a new member, unless its start has done so. For a node, kubeadm's configuration needs the guard, too.
+// guardArrival runs "etcdha member guard" for a new member that is not guarded yet. It always runs the command on a new
+// node, because kubeadm's configuration also needs the guard.
 func (r *Rollout) settle(ctx context.Context, a *arrival) error {
 	isNewNode := a.IsNode && !a.IsKept
 	if isNewNode {
 		r.leaveToUser("add %s (%s) to the load balancer", a.host, a.Address())
 	}
+
 	if err := a.host.look(ctx); err != nil || !a.host.Etcd.NeedsGuard && !isNewNode {
 		return err
 	}
+
 	r.Progress.Doing(stageGuard.of(a.Name))
-	if _, err := a.host.command(ctx, "etcdha", "member", "guard", "--yes"); err != nil { // for example, two voters cannot spare one
+	// The guard needs a restart, which may be refused, for example in a cluster of two voters.
+	if _, err := a.host.command(ctx, "etcdha", "member", "guard", "--yes"); err != nil {
 		r.Progress.Done(err.Error())
 		r.leaveToUser("on %s: etcdha member guard", a.host)
 	}
 	return ctx.Err()
 }
 
-// departuresHereLast returns the departures with that of this host last. Without its data, this host would no longer find the cluster.
+// departuresLocalLast returns the leaving members, with the member of the local host last. Once its data is set aside,
+// the local host can no longer find the cluster.
 func (r *Rollout) departuresHereLast() []*departure {
 	var others, own []*departure
 	for _, d := range r.journal.Departures {
@@ -253,17 +285,18 @@ func (r *Rollout) departuresHereLast() []*departure {
 	return append(others, own...)
 }
 
-// keepsHost reports whether the host of a departure still runs a member: the old one, or its successor.
+// keepsHost reports whether the host of a leaving member still runs either that member or its replacement.
 func (r *Rollout) keepsHost(d *departure) bool {
 	return r.seen.Member(d.ID) != nil || d.host != nil && r.arrivalAt(d.host) != nil
 }
 
+// retire permanently stops etcd on the host of a removed member, and deletes its Node if the whole node is removed.
 func (r *Rollout) retire(ctx context.Context, d *departure) error {
 	switch h := d.host; {
 	case r.keepsHost(d):
 		return nil
 	case h == nil:
-		// No command is printed: by then, the name and the address may belong to another member.
+		// Do not suggest a command. When the host returns, its name and address may belong to another member.
 		r.leaveToUser("if the host of %s returns, %s; if it had the service, see docs/keys.md", d.Name, advice.CleanUp)
 	case !r.isStillOf(d):
 		r.leaveToUser("make sure that nothing starts %s on %s again", d.Name, h)
@@ -272,7 +305,7 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 			return err
 		}
 
-		if !h.isRetiring { // a member and its unfinished successor can leave the same host
+		if !h.isRetiring { // a member and its unfinished replacement may both leave this host
 			r.Progress.Doing(stageRetire.of(h))
 		}
 		h.isRetiring = true
@@ -283,6 +316,7 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 		}
 		r.Progress.Done(strings.TrimSpace(out))
 		r.hasRetiredHere = r.hasRetiredHere || h == r.here
+
 		if err := r.uninstall(ctx, d); err != nil {
 			return err
 		}
@@ -290,18 +324,19 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 			r.leaveToUser("the data that were set aside on %s hold every Secret: delete them when you no longer need them", h)
 		}
 	}
+
 	if d.IsNode {
 		return r.deleteNode(ctx, d)
 	}
 	return nil
 }
 
-// LeavesHere reports whether the change removes the member of this host, and adds no other one here.
+// LeavesHere reports whether the change removes the member of the local host without adding a replacement on the same host.
 func (r *Rollout) LeavesHere() bool {
 	return r.here != nil && r.departureFrom(r.here) != nil && r.arrivalAt(r.here) == nil
 }
 
-// HasRetiredHere reports whether [Rollout.Finish] has stopped the etcd of this host for good.
+// HasRetiredHere reports whether [Rollout.Finish] has permanently stopped etcd on the local host.
 func (r *Rollout) HasRetiredHere() bool { return r.hasRetiredHere }
 
 // uninstall keeps the stopped etcd of a host from starting again.
@@ -310,20 +345,22 @@ func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
 		_, err := provision.ResetNode.On(ctx, d.host, provision.None{})
 		return err
 	}
+
 	if d.isUndone() && !d.IsSetUp {
 		r.nameKeptSetup(d.host)
 		return nil
 	}
+
 	_, err := provision.Retire.On(ctx, d.host, d.isUndone())
-	if errors.Is(err, fail.ErrUnsafe) { // its settings are in a file that etcdha does not edit
+	if errors.Is(err, fail.ErrUnsafe) { // etcd's settings are in a file that etcdha does not edit
 		r.leaveToUser("remove the package of etcd from %s, or mask its unit: a start would make an empty cluster", d.host)
 		return nil
 	}
 	return err
 }
 
-// nameKeptSetup names the unit or manifest that stays on a host whose change is given up. The host may have had it before: the journal
-// of release 7ea32ac5 does not show who wrote it.
+// reportKeptSetup informs the user about a unit or manifest that remains on a host after a canceled change. The file is
+// kept because it may predate the change: journals from release 7ea32ac5 do not record who wrote it.
 func (r *Rollout) nameKeptSetup(h *machine) {
 	if h.Etcd.File != "" {
 		r.leaveToUser("%s keeps %s and its certificates: delete them unless you need them", h, h.Etcd.File)

@@ -15,7 +15,8 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
-// balancerPause is a few health checks of a load balancer. It has to use an apiserver again before the next one restarts.
+// balancerPause is the pause between two apiserver restarts. It covers a few health checks, so that the load balancer
+// uses the restarted apiserver again before the next restart.
 const balancerPause = 10 * time.Second
 
 func (r *Rollout) awaitBalancer(ctx context.Context) error {
@@ -23,21 +24,24 @@ func (r *Rollout) awaitBalancer(ctx context.Context) error {
 	return r.Sleep(ctx, balancerPause)
 }
 
-// reachApiservers logs in to the hosts of the apiservers that stay.
+// reachApiservers logs in to the hosts of the apiservers that remain after the change.
 func (r *Rollout) reachApiservers(ctx context.Context, w *Work) error {
 	r.apiservers = nil
 	if r.Apiservers == nil {
 		return nil
 	}
+
 	endpoints, err := r.Apiservers.Registry.Endpoints(ctx)
 	if err != nil {
 		return fail.WithHint(err, "to leave the apiservers alone, pass --apiservers none")
 	}
+
 	for _, address := range r.journal.Apiservers {
 		if !slices.ContainsFunc(endpoints, func(e apiserver.Endpoint) bool { return e.Called(address) }) {
 			endpoints = append(endpoints, apiserver.Endpoint{Address: address})
 		}
 	}
+
 	r.journal.Apiservers = nil
 	for _, e := range endpoints {
 		if slices.ContainsFunc(slices.Concat(r.Apiservers.Excused, r.leavingHosts()), e.Called) {
@@ -47,6 +51,7 @@ func (r *Rollout) reachApiservers(ctx context.Context, w *Work) error {
 			return err
 		}
 	}
+
 	slices.SortFunc(r.apiservers, func(a, b *machine) int { return strings.Compare(a.Name, b.Name) })
 	r.apiservers = slices.Compact(r.apiservers)
 	return nil
@@ -57,6 +62,7 @@ func (r *Rollout) planRewiring(_ context.Context, w *Work) error {
 	for _, h := range restarts {
 		w.add(h, "give kube-apiserver the new list of servers, which restarts it once")
 	}
+
 	if len(restarts) == 1 && len(r.apiservers) == 1 {
 		w.warn("the API is down while its only apiserver restarts")
 	}
@@ -68,12 +74,14 @@ func (r *Rollout) reachApiserver(ctx context.Context, e apiserver.Endpoint, w *W
 	if e.Report != nil {
 		address, name = cmp.Or(address, append(e.Report.Addresses, e.Report.Host)[0]), e.Report.Host
 	}
+
 	h, err := r.reach(ctx, remote.Target{Address: address, Name: name})
 	if err != nil && !remote.IsLockedOut(err) && slices.ContainsFunc(r.Gone, e.Called) {
 		w.add(name, "give up its apiserver (%v)", err)
 		r.Apiservers.Excused = append(r.Apiservers.Excused, name)
 		return nil
 	}
+
 	if err == nil && h.Servers == nil {
 		err = fmt.Errorf("%s has no manifest or unit of kube-apiserver that etcdha can change", h)
 	}
@@ -81,11 +89,12 @@ func (r *Rollout) reachApiserver(ctx context.Context, e apiserver.Endpoint, w *W
 		hint := strings.TrimSpace(fail.Hint(err) + "\nto leave that apiserver alone, add --unconfirmed " + text.Quote(name))
 		return fail.ReplaceHint(fmt.Errorf("the apiserver on %s: %w", e.Label(), err), "%s", hint)
 	}
+
 	r.apiservers, r.journal.Apiservers = append(r.apiservers, h), append(r.journal.Apiservers, address)
 	return nil
 }
 
-// leavingHosts returns the names and the addresses of the hosts whose apiservers end with this change, or have ended.
+// leavingHosts returns the names and addresses of the hosts whose apiservers are removed by this change or are already gone.
 func (r *Rollout) leavingHosts() (hosts []string) {
 	for _, d := range r.journal.Departures {
 		if d.IsNode || d.host == nil {
@@ -101,10 +110,11 @@ func (r *Rollout) excuseLeavers() {
 	}
 }
 
-// keepsOwnMember reports whether the apiserver uses only the member on its host, as each upgrade by kubeadm would restore it.
+// isStackedNode reports whether the host is a kubeadm node whose apiserver uses only the local member. Such an
+// apiserver keeps its server list, because each kubeadm upgrade would reset the list.
 func (h *machine) keepsOwnMember() bool { return h.IsStacked && h.IsNode }
 
-// rewire runs etcdha apiserver rewire on one host after the other. That changes nothing where the list is right.
+// rewire runs "etcdha apiserver rewire" on one host at a time. The command leaves a correct server list unchanged.
 func (r *Rollout) rewire(ctx context.Context, all bool) error {
 	voters, hasRestarted := r.voters(), false
 	for _, h := range r.apiservers {
@@ -118,14 +128,16 @@ func (r *Rollout) rewire(ctx context.Context, all bool) error {
 		if slices.Equal(h.rewiredTo, voters) && !all {
 			continue
 		}
+
 		if h.keepsOwnMember() {
 			r.Progress.Waiting("kube-apiserver on " + h.String() + " has to confirm its list of servers")
 		} else {
 			r.Progress.Doing(stageRewire.of(h))
 		}
 		if hasRestarted {
-			_ = r.awaitBalancer(ctx) // the command reports an interrupt
+			_ = r.awaitBalancer(ctx) // the next command reports a canceled context
 		}
+
 		var result struct {
 			Changed bool     `json:"changed"`
 			Servers []string `json:"servers"`
@@ -137,6 +149,7 @@ func (r *Rollout) rewire(ctx context.Context, all bool) error {
 		if err := json.Unmarshal([]byte(out), &result); err != nil {
 			return err
 		}
+
 		r.Progress.Done("it uses " + strings.Join(result.Servers, ","))
 		h.rewiredTo, hasRestarted = voters, result.Changed
 		if !h.keepsOwnMember() && len(result.Servers) < len(voters) {

@@ -17,15 +17,15 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// maxSkew is the difference of two clocks at which etcd warns (rafthttp/probing_status.go).
+// maxSkew is the largest allowed clock difference between two hosts. etcd warns above this value (rafthttp/probing_status.go).
 const maxSkew = time.Second
 
-// A model is the member from which the new ones are made.
+// A model is the running member whose setup is copied to new members.
 type model struct {
 	provision.Model
 	host   *machine
 	member *membership.Member
-	node   *provision.Node // nil until a control-plane node needs it
+	node   *provision.Node // nil until [Rollout.describeNode] loads it
 }
 
 func (m *model) hasAutoTLS() bool {
@@ -33,7 +33,8 @@ func (m *model) hasAutoTLS() bool {
 		slices.ContainsFunc(m.member.ClientURLs, func(url string) bool { return strings.HasPrefix(url, "https:") })
 }
 
-// findModel prefers the highest quota, then a voter that stays, and then the leader.
+// findModel chooses the voter whose setup is copied to new members. It prefers the highest quota, then a voter that
+// stays in the cluster, and then the leader.
 func (r *Rollout) findModel(ctx context.Context) (err error) {
 	var candidates []*model
 	for _, m := range r.seen.Listed() {
@@ -46,6 +47,7 @@ func (r *Rollout) findModel(ctx context.Context) (err error) {
 		return fail.WithHint(errors.New("cannot log in to the host of any member, whose settings a new one needs"),
 			"check that ssh reaches the members without a prompt")
 	}
+
 	rank := func(m *model) (n int) {
 		if !r.leaves(m.member.ID) {
 			n += 2
@@ -58,10 +60,11 @@ func (r *Rollout) findModel(ctx context.Context) (err error) {
 	r.model = slices.MaxFunc(candidates, func(a, b *model) int {
 		return cmp.Or(cmp.Compare(a.member.Status.DBSizeQuota, b.member.Status.DBSizeQuota), rank(a)-rank(b))
 	})
+
 	m := r.model
 	m.Model, err = provision.Describe.On(ctx, m.host, r.owner(m.member.ID))
 	m.PeerURLs, m.SharedHosts = m.member.PeerURLs, r.sharedHosts()
-	if quota := m.member.Status.DBSizeQuota; quota > 0 { // its configuration file may have changed since its start
+	if quota := m.member.Status.DBSizeQuota; quota > 0 { // the configuration file may have changed since etcd started
 		m.Running = append(m.Running, fmt.Sprintf("--%s=%d", etcdflags.Quota, quota))
 	}
 	return err
@@ -71,7 +74,7 @@ func (r *Rollout) owner(id quorum.ID) datadir.Owner {
 	return datadir.Owner{Cluster: r.seen.ClusterID, Member: uint64(id)}
 }
 
-// checkArrivals reports the faults of all new hosts at once.
+// checkArrivals checks the hosts of all new members, and returns their errors together.
 func (r *Rollout) checkArrivals(ctx context.Context, w *Work) (failed error) {
 	for _, a := range r.journal.Arrivals {
 		if a.host.JoinFailed {
@@ -83,6 +86,7 @@ func (r *Rollout) checkArrivals(ctx context.Context, w *Work) (failed error) {
 		if !a.isPending {
 			continue
 		}
+
 		if r.model == nil {
 			if err := r.findModel(ctx); err != nil {
 				return err
@@ -99,6 +103,7 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	if err := r.checkNotLocal(h); err != nil {
 		return err
 	}
+
 	switch {
 	case slices.Contains(r.staying, h), r.arrivalAt(h) != a:
 		return fail.Usagef("%s would have two members: --ssh supports one on each host", h)
@@ -116,6 +121,7 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	if err != nil {
 		return err
 	}
+
 	a.member.DBSize = r.model.member.Status.DBSize
 	if m := r.memberAt(a.PeerURLs); m != nil {
 		a.member.Replaces = append(a.member.Replaces, r.owner(m.ID))
@@ -131,6 +137,7 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	if err := a.planClone(ctx, w); err != nil {
 		return err
 	}
+
 	if a.needs, err = provision.Check.On(ctx, h, a.member); err != nil {
 		return err
 	}
@@ -146,8 +153,8 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	return nil
 }
 
-// planClone plans to stop an etcd that is set up for an address which its host does not have. With data, that etcd may be in use
-// behind NAT.
+// planClone plans to stop an etcd that is configured for another host's address, as on a cloned machine. It returns an
+// error if that etcd has unrelated data, because it may be in use behind NAT.
 func (a *arrival) planClone(ctx context.Context, w *Work) error {
 	h := a.host
 	a.isClone = h.Etcd.IsForCluster() && !h.hasOwnSetup(ctx)
@@ -180,6 +187,7 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 			if !isNeeded {
 				continue
 			}
+
 			switch signer, err := r.findSigner(ctx, c); {
 			case err != nil:
 				return err
@@ -192,6 +200,7 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 			}
 		}
 	}
+
 	if len(missing) == 0 {
 		return nil
 	}
@@ -200,7 +209,8 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 		r.model.host)
 }
 
-// findSigner returns a host with the key of a certificate's CA, or nil. It adds a place in which the hosts look for that key.
+// findSigner returns a host that has the key of the certificate's CA, or nil. It sets c.OperatorCAFile, so that the
+// hosts also search next to the user's CA file.
 func (r *Rollout) findSigner(ctx context.Context, c *provision.Certificate) (*machine, error) {
 	c.OperatorCAFile = absolute(r.Etcd.CACert)
 	for _, h := range r.hosts {

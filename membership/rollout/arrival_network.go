@@ -20,21 +20,26 @@ func elsewhere(urls []string) []string {
 	return slices.DeleteFunc(slices.Clone(urls), etcdclient.OnLoopback)
 }
 
-// checkNotLocal refuses a member that only its own host can reach, with the lines that give it an address. h is a new host.
+// checkNotLocal returns an error if the new host h could not reach a member that has only loopback URLs. The hint lists
+// the commands that give the member a routable address.
 func (r *Rollout) checkNotLocal(h *machine) error {
 	for _, m := range r.seen.Listed() {
 		hasPeers, hasClients := len(elsewhere(m.PeerURLs)) > 0, len(elsewhere(m.ClientURLs)) > 0
 		if isReal := hasPeers && hasClients; isReal || len(m.ClientURLs) == 0 || m.Status == nil {
 			continue
 		}
+
+		// Find an address to suggest. If all URLs of the member are on loopback, this process runs on the member's
+		// host, so use the local address that routes to h.
 		known := elsewhere(slices.Concat(m.PeerURLs, m.ClientURLs))
-		for _, address := range h.Addresses { // otherwise this process runs on the host of the member
+		for _, address := range h.Addresses {
 			if len(known) == 0 && net.ParseIP(address).IsGlobalUnicast() {
 				known, _ = host.PeerURLLike("http://" + net.JoinHostPort(address, "2380"))
 			}
 		}
 		address := addressOf(append(known, "http://ADDRESS:2380"))
 		peer, client := provision.URLAt(m.PeerURLs[0], address), provision.URLAt(m.ClientURLs[0], address)
+
 		var lines, settings []string
 		if !hasPeers {
 			lines = append(lines, advice.Update(m.Name, peer))
@@ -43,6 +48,7 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 		if !hasClients {
 			settings = append(settings, "listen-client-urls="+client+","+provision.URLAt(client, "127.0.0.1"), "advertise-client-urls="+client)
 		}
+
 		risk := "without TLS, every host of that network can then read and write etcd"
 		if strings.HasPrefix(client, "https:") {
 			risk = "its certificates must be valid for " + address
@@ -53,7 +59,7 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 	return nil
 }
 
-// checkPorts lets each host connect to the ports that it will need, so that a firewall is found before a learner waits for it.
+// checkPorts has each host connect to the ports that it will need. This detects a blocking firewall before a learner is added.
 func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
 	var voters, peers, clients [][]string
 	isNeeded := func(id quorum.ID) bool { return !r.leaves(id) || id == r.seen.Leader }
@@ -62,12 +68,14 @@ func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
 			voters = append(voters, elsewhere(m.PeerURLs))
 		}
 	}
+
 	for _, a := range r.journal.Arrivals {
 		if a.isPending {
 			peers = append(peers, a.PeerURLs)
 			clients = append(clients, elsewhere(etcdflags.Values(a.member.Flags, "advertise-client-urls")))
 		}
 	}
+
 	for _, h := range r.hosts {
 		var ports provision.Ports
 		a, owner := r.arrivalAt(h), h.Etcd.Owner
@@ -83,6 +91,7 @@ func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
 		if len(ports.New) == 0 {
 			continue
 		}
+
 		if _, err := provision.Connect.On(ctx, h, ports); err != nil {
 			return err
 		}
@@ -90,7 +99,7 @@ func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
 	return nil
 }
 
-// sharedHosts returns the names and addresses that several members advertise to clients, as that of a load balancer.
+// sharedHosts returns the names and addresses that several members advertise to clients, such as a load balancer's name.
 func (r *Rollout) sharedHosts() (shared []string) {
 	var seen []string
 	for _, m := range r.seen.Listed() {

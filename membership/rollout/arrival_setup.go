@@ -18,12 +18,14 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// planSetup gives the host the files of the model. A host that has its own unit or manifest keeps it, as with etcdha member join.
+// planSetup plans to copy the model member's files to a new host. A host that has its own unit or manifest keeps it, as
+// with "etcdha member join".
 func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 	h, m := a.host, r.model
 	n := provision.Newcomer{Name: a.Name, PeerURLs: a.PeerURLs, Model: m.Model, KeepsOwn: !a.IsSetUp, IsOnlyHeir: len(r.staying) == 0}
 	hint := fmt.Sprintf("correct that file, or remove it from %s, so that etcdha writes one", h)
 	isOwn := h.setting("name") == a.Name && slices.Equal(h.peerURLs(), a.PeerURLs)
+
 	switch isPod := m.Image != "" && h.RunsStaticPods; {
 	case n.KeepsOwn && !isOwn:
 		return fail.WithHint(fail.Usagef("%s: %s does not run etcd as %s at %s", h, h.Etcd.File, a.Name, a.PeerURLs[0]), "%s", hint)
@@ -37,6 +39,7 @@ func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 		w.warn(fmt.Sprintf("%s cannot use the files of %s, so it gets only the settings of etcd, in a new %s",
 			h, m.host, path.Base(n.Model.Setup.Path)))
 	}
+
 	plan, err := provision.PlanSetup.On(ctx, h, n)
 	if err != nil {
 		return err
@@ -44,6 +47,7 @@ func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 	if err := r.seen.CheckNewVersion(plan.Version); err != nil {
 		return fail.ReplaceHint(fmt.Errorf("%s: %s: %w", h, plan.Path, err), "install etcd %s there", m.member.Status.Version)
 	}
+
 	a.member, a.hasIdleEtcd = r.memberWith(ctx, a, n.Model, plan.Setup), plan.HasIdleEtcd
 	a.member.IsOwn = n.KeepsOwn
 	r.describeSetup(a, plan, w)
@@ -54,9 +58,10 @@ func (r *Rollout) describeSetup(a *arrival, plan provision.SetupPlan, w *Work) {
 	for _, warning := range plan.Warnings {
 		w.warn(warning)
 	}
+
 	var files []string
 	for _, e := range plan.Files {
-		if e.Path == staticpod.Aside(plan.Name) { // the start moves it
+		if e.Path == staticpod.Aside(plan.Name) { // the manifest moves into place when etcd starts
 			e.Path = staticpod.InPlace(plan.Name)
 		}
 		files = append(files, e.Path)
@@ -90,7 +95,7 @@ func (r *Rollout) describeSetup(a *arrival, plan provision.SetupPlan, w *Work) {
 
 const setAsideLine = "set aside its own %s"
 
-// describeNeeds names the accounts and the files that a host gets besides its setup and its certificates.
+// describeNeeds adds to w the accounts and files that a new host receives in addition to its setup and certificates.
 func (r *Rollout) describeNeeds(a *arrival, w *Work) {
 	if a.needs.User != "" {
 		w.add(a.host, "create the user %s", a.needs.User)
@@ -108,30 +113,32 @@ func (r *Rollout) describeNeeds(a *arrival, w *Work) {
 	w.add(a.host, "keep a lock file, and records in /var/lib/etcdha-*")
 }
 
-// occupied returns the needed files in whose places the host has others.
+// occupied returns the paths in needed at which the host already has a different file.
 func (a *arrival) occupied(needed ...string) []string {
 	return slices.DeleteFunc(slices.Clone(needed), func(name string) bool { return !slices.Contains(a.needs.Occupied, name) })
 }
 
-// addPaths adds a line with a list of paths, unless that is empty.
+// addPaths adds a line that lists paths, sorted and without duplicates. It does nothing if paths is empty.
 func (w *Work) addPaths(h *machine, format string, paths []string) {
 	if len(paths) > 0 {
 		w.add(h, format, strings.Join(slices.Compact(slices.Sorted(slices.Values(paths))), ", "))
 	}
 }
 
-// render replaces the files of a model with a unit or a manifest that has its settings.
+// render generates a unit or manifest from the settings of m, and uses it in place of m's files.
 func (r *Rollout) render(a *arrival, m *provision.Model, isPod bool) error {
 	t := membership.Template{Flags: m.Flags, CommandLine: m.CommandLine, IsUnit: !isPod, Hostname: m.Hostname, NewHostname: a.host.Name}
 	form, setup := membership.RenderSystemd, provision.Setup{Name: "etcd", Path: host.UnitFile, Binary: provision.Program}
 	if isPod {
 		form, setup.Path, setup.Binary = membership.RenderStaticPod, etcdflags.Manifest, ""
 	}
+
 	if m.Image != "" {
 		m.User, m.Group = "", ""
 	} else if m.User != "" {
 		t.Directives = []string{"User=" + m.User}
 	}
+
 	n := t.NewMember(r.seen, r.model.member.ID, a.Name, a.PeerURLs)
 	n.Image = m.Image
 	text, err := n.Render(form)
@@ -146,9 +153,10 @@ func (r *Rollout) memberWith(ctx context.Context, a *arrival, model provision.Mo
 	}
 	others := append(slices.DeleteFunc(etcdclient.Hosts(r.model.member.ClientURLs...), isElsewhere), r.model.host.Name)
 	for _, m := range r.seen.Listed() {
-		resolved, _ := host.LookupHost(ctx, addressOf(m.PeerURLs)) // a name that only the members know stays a name
+		resolved, _ := host.LookupHost(ctx, addressOf(m.PeerURLs)) // the name may resolve only on the members' hosts
 		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...), resolved)
 	}
+
 	own := append([]string{a.Name, a.host.Name, a.Address()}, etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-client-urls")...)...)
 	return model.MemberWith(setup, slices.DeleteFunc(own, func(name string) bool { return net.ParseIP(name).IsUnspecified() }), others)
 }

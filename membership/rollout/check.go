@@ -15,16 +15,18 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
-// Work is what a change does on the hosts.
+// Work describes what a change will do on the hosts.
 type Work struct {
-	Steps    Steps // only for a change of members
+	Steps    Steps // set only for a membership change, not for a restart
 	Lines    []Line
 	Warnings []string
-	// Unreachable has the hosts of dead members that the change would give up. Unlike [Options.Gone], they still need consent.
+
+	// Unreachable lists the hosts of dead members that the change would abandon. The user must still confirm this,
+	// because the hosts are not in [Options.Gone].
 	Unreachable []string
 }
 
-// A Line says what happens on one host.
+// A Line describes one action on one host.
 type Line struct {
 	Host string `json:"host"`
 	What string `json:"what"`
@@ -40,10 +42,12 @@ func (w *Work) warn(warning string) {
 	}
 }
 
-// Check logs in to all hosts of a plan, and refuses it if one of them is not fit. It changes nothing.
+// Check logs in to all hosts that a plan affects, and returns the work to be done on them. It returns an error if a
+// host is unsuitable. It changes nothing.
 func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan []membership.Planned) (*Work, error) {
 	r.seen = seen
 	r.merge(plan)
+
 	w := new(Work)
 	for _, check := range []func(context.Context, *Work) error{
 		r.reachMembers, r.checkPrepared, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.checkPorts, r.planRewiring,
@@ -53,6 +57,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 			return nil, err
 		}
 	}
+
 	r.checkCAKey()
 	r.planService(w)
 	w.Steps = r.foresee(plan)
@@ -62,7 +67,8 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	return w, nil
 }
 
-// Unfinished returns the work of earlier commands in etcd, and on the hosts that were reached. Call it after the check.
+// Unfinished returns findings for the unfinished work of earlier commands, as recorded in etcd and on the hosts. Call
+// it after [Rollout.Check].
 func (r *Rollout) Unfinished() []membership.Finding { return r.unfinishedFor(r.ownLine()) }
 
 func (r *Rollout) unfinishedFor(running string) []membership.Finding {
@@ -84,25 +90,30 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 	if err := r.reachHere(ctx); err != nil {
 		return err
 	}
+
 	for _, a := range r.journal.Arrivals {
 		if a.host, err = r.reach(ctx, r.target(&a.place)); err != nil {
 			return err
 		}
 	}
+
 	r.staying = nil
 	for _, m := range r.seen.Listed() {
 		if m.Learner || m.Status == nil || r.leaves(m.ID) {
 			continue
 		}
+
 		h, err := r.reach(ctx, remote.Target{Typed: r.typed[m.Name], Address: addressOf(m.PeerURLs), Name: m.Name})
 		if err != nil {
 			return err
 		}
 		r.staying = append(r.staying, h)
 	}
+
 	if err := r.reachDepartures(ctx); err != nil {
 		return err
 	}
+
 	for _, h := range r.hosts {
 		isConcerned := h.Etcd.Owner.Cluster == r.seen.ClusterID || r.arrivalAt(h) != nil || slices.Contains(r.staying, h)
 		if err := h.Etcd.Refusal.Err(); isConcerned && err != nil {
@@ -111,10 +122,14 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 			w.warn(h.Etcd.Warning)
 		}
 	}
+
 	return ctx.Err()
 }
 
-// reachDepartures takes the hosts without a member last. A host is believed about its addresses, and the first one with an address counts.
+// reachDepartures logs in to the hosts that leave the cluster.
+//
+// Each host reports its own addresses. If two hosts claim the same address, the first login wins. Hosts that still have
+// a member therefore go first.
 func (r *Rollout) reachDepartures(ctx context.Context) error {
 	for _, isMember := range []bool{true, false} {
 		for _, d := range r.journal.Departures {
@@ -132,7 +147,8 @@ func (r *Rollout) reachDepartures(ctx context.Context) error {
 	return nil
 }
 
-// checkPrepared forgets the hosts that an earlier change has not prepared after all. One that is down holds up nothing.
+// checkPrepared examines the hosts that an earlier change meant to add but never added. It drops a host from the
+// journal if there is nothing to undo. It also drops unreachable hosts, so that they do not block this change.
 func (r *Rollout) checkPrepared(_ context.Context, _ *Work) error {
 	r.journal.Departures = slices.DeleteFunc(r.journal.Departures, func(d *departure) bool {
 		if d.ID == 0 && d.host == nil {
@@ -150,12 +166,13 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 		m := r.seen.Member(d.ID)
 		switch h := d.host; {
 		case h == nil && m != nil && m.Status != nil:
-			return d.err // its member answers, so the host is not gone
+			return d.err // the member responds, so its host still exists
 		case h == nil:
 			if !r.isGivenUp(d) {
 				w.Unreachable = append(w.Unreachable, d.Name)
 			}
 			d.IsGone = true
+
 			isReused := slices.ContainsFunc(r.journal.Arrivals, func(a *arrival) bool { return a.Name == d.Name })
 			if w.add(d.Name, "give up the host (%v)", d.err); d.IsNode {
 				w.add(d.Name, "delete the Node")
@@ -175,6 +192,7 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 		default:
 			w.add(h, "stop etcd for good, and set its data aside")
 		}
+
 		if isOwn := d.host != nil && d.host == r.here; isOwn && r.arrivalAt(d.host) == nil {
 			w.warn("if the command is interrupted after it has removed this host, install etcdha on a host that stays, and repeat it there")
 		}
@@ -187,16 +205,16 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 	return nil
 }
 
-// checkCAKey names the key of the CA, if only hosts that leave have it.
+// checkCAKey reminds the user to save the CA's key if it exists only on hosts that leave the cluster.
 func (r *Rollout) checkCAKey() {
 	holders := slices.DeleteFunc(slices.Clone(r.hosts), func(h *machine) bool { return len(h.CAKeys) == 0 })
 	stays := func(h *machine) bool { return r.departureFrom(h) == nil || r.arrivalAt(h) != nil }
-	if len(holders) > 0 && !r.WholeNodes && !slices.ContainsFunc(holders, stays) { // kubeadm copies it to each node
+	if len(holders) > 0 && !r.WholeNodes && !slices.ContainsFunc(holders, stays) { // kubeadm copies the key to every node
 		r.leaveToUser("keep %s of %s: no other member has the key of the CA", holders[0].CAKeys[0], holders[0])
 	}
 }
 
-// isGivenUp reports whether the user has declared the host of a member lost, and the member does not prove the opposite.
+// isDeclaredGone reports whether the user has declared the host of a member lost. It returns false if the member still responds.
 func (r *Rollout) isGivenUp(d *departure) bool {
 	if m := r.seen.Member(d.ID); m != nil && m.Status != nil {
 		return false
@@ -204,11 +222,13 @@ func (r *Rollout) isGivenUp(d *departure) bool {
 	return d.IsGone || slices.ContainsFunc(r.Gone, d.isCalled)
 }
 
-// isStillOf reports whether the etcd of a host is that of the member which leaves it. The host may have been set up anew.
+// ownsHostEtcd reports whether the etcd on d's host still belongs to the leaving member. The host may have been reinstalled.
 func (r *Rollout) isStillOf(d *departure) bool {
 	e := d.host.Etcd
 	hasData := e.Owner != (datadir.Owner{})
-	if d.ID == 0 { // it may have had a learner, which was removed when it did not start in time
+
+	// The host was only prepared. It may still have the data of a learner that was removed because it did not start in time.
+	if d.ID == 0 {
 		isOfLearner := e.Owner.Cluster == r.seen.ClusterID && r.seen.Member(quorum.ID(e.Owner.Member)) == nil
 		if !d.IsSetUp || hasData && !isOfLearner {
 			return false
@@ -216,5 +236,6 @@ func (r *Rollout) isStillOf(d *departure) bool {
 	} else if hasData {
 		return e.Owner == r.owner(d.ID)
 	}
+
 	return d.host.JoinFailed || e.File != "" && slices.Equal(d.host.peerURLs(), d.PeerURLs)
 }

@@ -20,26 +20,34 @@ import (
 const (
 	// extraLimit is the time that a command on a host gets beyond [Options.Wait], so that it can undo what has failed.
 	extraLimit = 10 * time.Minute
-	// attempts and retryPause outlast the restart of an apiserver behind a load balancer.
+
+	// attempts and retryPause control the retries of a command. Together they outlast an apiserver restart behind a
+	// load balancer.
 	attempts   = 4
 	retryPause = 10 * time.Second
 )
 
-// A machine is a host that this process has locked.
+// A machine is a host that this process has logged in to and locked.
 type machine struct {
 	provision.Report
 	*remote.Machine
-	rollout   *Rollout
-	ahead     time.Duration // the least by which its clock is ahead of ours; negative if it is behind
-	rewiredTo []string      // the voters when its apiserver was last rewired
+	rollout *Rollout
 
-	isRetiring bool // the step that stops its etcd for good has begun
+	// clockOffset is the minimum time by which the host's clock is ahead of the local clock. It is negative if the host
+	// is behind.
+	ahead time.Duration
+
+	// rewiredTo holds the client URLs of the voters at the time when the host's apiserver was last rewired.
+	rewiredTo []string
+
+	isRetiring bool // the step that permanently stops the host's etcd has begun
 }
 
 // Run implements [provision.Runner]. Its error names the host.
 func (h *machine) Run(ctx context.Context, request remote.Request) (string, error) {
 	r := h.rollout
 	request.Limit = cmp.Or(request.Limit, r.Wait+extraLimit)
+
 	out, err := h.Host.Run(ctx, request, func(line string) {
 		if why, isWaiting := strings.CutPrefix(line, "waiting: "); isWaiting {
 			r.Progress.Waiting(why)
@@ -51,7 +59,8 @@ func (h *machine) Run(ctx context.Context, request remote.Request) (string, erro
 	return out, err
 }
 
-// String returns the host name, unless that is ambiguous. A message about a clone must not name the original.
+// String returns the host name, or the ssh destination if another host has the same name. This keeps a message about a
+// cloned machine from naming the original.
 func (h *machine) String() string {
 	if h.sharesName() && !h.IsHere {
 		return h.Destination.Host
@@ -64,7 +73,8 @@ func (h *machine) sharesName() bool {
 	return slices.ContainsFunc(h.rollout.hosts, func(other *machine) bool { return other != h && other.Name == h.Name })
 }
 
-// command runs a program. Only a command that connects to etcd gets the login, so a host that leaves never does.
+// command runs a program on the host. The etcd login is sent only with commands that connect to etcd, so a leaving host
+// never receives it.
 func (h *machine) command(ctx context.Context, args ...string) (string, error) {
 	request := remote.Request{Commands: []remote.Command{{Args: args}}}
 	if args[0] == "etcdha" && args[1] != "host" {
@@ -73,15 +83,17 @@ func (h *machine) command(ctx context.Context, args ...string) (string, error) {
 	return h.Run(ctx, request)
 }
 
-// insist repeats a command that depends on other apiservers.
+// commandWithRetry runs a command and retries it after a failure. Use it for commands that fail while an apiserver restarts.
 func (h *machine) insist(ctx context.Context, args ...string) (string, error) {
 	for attempt, first := 1, h.rollout.Now(); ; attempt++ {
 		began := h.rollout.Now()
 		out, err := h.command(ctx, args...)
-		isFinal := errors.Is(err, remote.ErrDisconnected) || h.rollout.Now().Sub(began) > time.Minute // it has waited by itself
+		// A command that ran for over a minute has already waited long enough.
+		isFinal := errors.Is(err, remote.ErrDisconnected) || h.rollout.Now().Sub(began) > time.Minute
 		if err == nil || attempt == attempts || isFinal {
 			return out, err
 		}
+
 		h.rollout.Progress.Waiting(timer.Reason(args[0]+" will be tried again on "+h.String(), err, h.rollout.Now().Sub(first)))
 		if h.rollout.Sleep(ctx, retryPause) != nil {
 			return out, err
@@ -94,7 +106,7 @@ func (h *machine) setting(name string) string {
 	return value
 }
 
-// has reports whether a name or an address leads to the host.
+// has reports whether a name or an address resolves to the host.
 func (h *machine) has(ctx context.Context, address string) bool {
 	// Debian's /etc/hosts maps the host's own name to 127.0.1.1.
 	if resolved, _ := host.LookupHost(ctx, address); !etcdclient.IsLoopback(address) && slices.ContainsFunc(resolved, etcdclient.IsLoopback) {
@@ -108,18 +120,20 @@ func (h *machine) peerURLs() []string {
 	return etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls")
 }
 
-// hasOwnSetup reports whether the unit or manifest of the host runs a member at an address of that host. The clone of a virtual
-// machine has the unit of the original.
+// hasOwnSetup reports whether the host's unit or manifest configures a member at one of the host's own addresses. This
+// is false for a cloned virtual machine, which has the unit of the original.
 func (h *machine) hasOwnSetup(ctx context.Context) bool {
 	return h.Etcd.IsForCluster() && h.has(ctx, addressOf(h.peerURLs()))
 }
 
+// inspect refreshes the host's report and clock offset.
 func (h *machine) look(ctx context.Context) error {
 	r, before := h.rollout, h.rollout.Now()
 	near := ""
 	if members := r.seen.Listed(); len(members) > 0 {
 		near = members[0].PeerURLs[0]
 	}
+
 	report, err := provision.Look.On(ctx, h, near)
 	if err == nil {
 		h.Report, h.ahead = report, max(report.Time.Sub(r.Now()), 0)+min(report.Time.Sub(before), 0)
@@ -127,7 +141,7 @@ func (h *machine) look(ctx context.Context) error {
 	return err
 }
 
-// hostAt returns the host with an address, if this process has logged in to it.
+// hostAt returns the host that has the given address, or nil if this process has not logged in to such a host.
 func (r *Rollout) hostAt(ctx context.Context, address string) *machine {
 	for _, h := range r.hosts {
 		if address != "" && !etcdclient.IsLoopback(address) && h.has(ctx, address) {
@@ -137,11 +151,12 @@ func (r *Rollout) hostAt(ctx context.Context, address string) *machine {
 	return nil
 }
 
-// reach logs in to a host, unless this process is there already. The host must have the address of the target.
+// reach logs in to a host, or reuses an existing login. It returns an error if the host does not have the target's address.
 func (r *Rollout) reach(ctx context.Context, t remote.Target) (h *machine, _ error) {
 	if h := r.hostAt(ctx, t.Address); h != nil {
 		return h, nil
 	}
+
 	t.Check = func(m *remote.Machine, way remote.Destination) (err error) {
 		if i := slices.IndexFunc(r.hosts, func(h *machine) bool { return h.Machine == m }); i >= 0 {
 			h = r.hosts[i]
@@ -149,13 +164,16 @@ func (r *Rollout) reach(ctx context.Context, t remote.Target) (h *machine, _ err
 			h = &machine{Machine: m, rollout: r}
 			err = h.look(ctx)
 		}
+
 		if err == nil && t.Address != "" && !h.has(ctx, t.Address) {
 			return fmt.Errorf("ssh %s leads to %s, which does not have the address %s", way, h, t.Address)
 		}
 		return err
 	}
+
 	name := cmp.Or(t.Name, t.Typed.Host, t.Address)
 	defer time.AfterFunc(3*time.Second, func() { r.Progress.Waiting("log in to " + name) }).Stop()
+
 	switch _, err := r.Session.Reach(ctx, t); {
 	case remote.IsLockedOut(err):
 		return nil, err
