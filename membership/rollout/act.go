@@ -68,10 +68,12 @@ func (r *Rollout) prepareMember(ctx context.Context, a *arrival) (err error) {
 			continue
 		}
 
-		if c.PublicKey, err = provision.MakeKey.On(ctx, a.host, *c); err != nil {
+		c.PublicKey, err = provision.MakeKey.On(ctx, a.host, *c)
+		if err != nil {
 			return err
 		}
-		if c.Issued, err = provision.Sign.On(ctx, signer, *c); err != nil {
+		c.Issued, err = provision.Sign.On(ctx, signer, *c)
+		if err != nil {
 			return err
 		}
 	}

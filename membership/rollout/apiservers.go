@@ -70,9 +70,11 @@ func (r *Rollout) planRewiring(_ context.Context, w *Work) error {
 }
 
 func (r *Rollout) reachApiserver(ctx context.Context, e apiserver.Endpoint, w *Work) error {
-	address, name := e.Address, e.Address
+	address := e.Address
+	name := e.Address
 	if e.Report != nil {
-		address, name = cmp.Or(address, append(e.Report.Addresses, e.Report.Host)[0]), e.Report.Host
+		address = cmp.Or(address, append(e.Report.Addresses, e.Report.Host)[0])
+		name = e.Report.Host
 	}
 
 	h, err := r.reach(ctx, remote.Target{Address: address, Name: name})
@@ -90,7 +92,8 @@ func (r *Rollout) reachApiserver(ctx context.Context, e apiserver.Endpoint, w *W
 		return fail.ReplaceHint(fmt.Errorf("the apiserver on %s: %w", e.Label(), err), "%s", hint)
 	}
 
-	r.apiservers, r.journal.Apiservers = append(r.apiservers, h), append(r.journal.Apiservers, address)
+	r.apiservers = append(r.apiservers, h)
+	r.journal.Apiservers = append(r.journal.Apiservers, address)
 	return nil
 }
 
@@ -116,7 +119,8 @@ func (h *machine) keepsOwnMember() bool { return h.IsStacked && h.IsNode }
 
 // rewire runs "etcdha apiserver rewire" on one host at a time. The command leaves a correct server list unchanged.
 func (r *Rollout) rewire(ctx context.Context, all bool) error {
-	voters, hasRestarted := r.voters(), false
+	voters := r.voters()
+	hasRestarted := false
 	for _, h := range r.apiservers {
 		line := []string{"etcdha", "apiserver", "rewire", "--from-members", "--yes", "--write-out=json"}
 		switch {
@@ -151,7 +155,8 @@ func (r *Rollout) rewire(ctx context.Context, all bool) error {
 		}
 
 		r.Progress.Done("it uses " + strings.Join(result.Servers, ","))
-		h.rewiredTo, hasRestarted = voters, result.Changed
+		h.rewiredTo = voters
+		hasRestarted = result.Changed
 		if !h.keepsOwnMember() && len(result.Servers) < len(voters) {
 			r.leaveToUser("the apiserver on %s does not use every voter; to see why, run there: etcdha apiserver show", h)
 		}

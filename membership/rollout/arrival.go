@@ -63,7 +63,8 @@ func (r *Rollout) findModel(ctx context.Context) (err error) {
 
 	m := r.model
 	m.Model, err = provision.Describe.On(ctx, m.host, r.owner(m.member.ID))
-	m.PeerURLs, m.SharedHosts = m.member.PeerURLs, r.sharedHosts()
+	m.PeerURLs = m.member.PeerURLs
+	m.SharedHosts = r.sharedHosts()
 	if quota := m.member.Status.DBSizeQuota; quota > 0 { // the configuration file may have changed since etcd started
 		m.Running = append(m.Running, fmt.Sprintf("--%s=%d", etcdflags.Quota, quota))
 	}
@@ -138,7 +139,8 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 		return err
 	}
 
-	if a.needs, err = provision.Check.On(ctx, h, a.member); err != nil {
+	a.needs, err = provision.Check.On(ctx, h, a.member)
+	if err != nil {
 		return err
 	}
 	for _, warning := range a.needs.Warnings {
@@ -188,7 +190,8 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 				continue
 			}
 
-			switch signer, err := r.findSigner(ctx, c); {
+			signer, err := r.findSigner(ctx, c)
+			switch {
 			case err != nil:
 				return err
 			case signer != nil:

@@ -24,7 +24,8 @@ func elsewhere(urls []string) []string {
 // the commands that give the member a routable address.
 func (r *Rollout) checkNotLocal(h *machine) error {
 	for _, m := range r.seen.Listed() {
-		hasPeers, hasClients := len(elsewhere(m.PeerURLs)) > 0, len(elsewhere(m.ClientURLs)) > 0
+		hasPeers := len(elsewhere(m.PeerURLs)) > 0
+		hasClients := len(elsewhere(m.ClientURLs)) > 0
 		if isReal := hasPeers && hasClients; isReal || len(m.ClientURLs) == 0 || m.Status == nil {
 			continue
 		}
@@ -38,7 +39,8 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 			}
 		}
 		address := addressOf(append(known, "http://ADDRESS:2380"))
-		peer, client := provision.URLAt(m.PeerURLs[0], address), provision.URLAt(m.ClientURLs[0], address)
+		peer := provision.URLAt(m.PeerURLs[0], address)
+		client := provision.URLAt(m.ClientURLs[0], address)
 
 		var lines, settings []string
 		if !hasPeers {
@@ -78,7 +80,8 @@ func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
 
 	for _, h := range r.hosts {
 		var ports provision.Ports
-		a, owner := r.arrivalAt(h), h.Etcd.Owner
+		a := r.arrivalAt(h)
+		owner := h.Etcd.Owner
 		if a != nil && a.isPending {
 			ports.Open = voters
 		}
@@ -104,7 +107,11 @@ func (r *Rollout) sharedHosts() (shared []string) {
 	var seen []string
 	for _, m := range r.seen.Listed() {
 		own := etcdclient.Hosts(m.ClientURLs...)
-		shared = append(shared, slices.DeleteFunc(slices.Clone(own), func(name string) bool { return !slices.Contains(seen, name) })...)
+		for _, name := range own {
+			if slices.Contains(seen, name) {
+				shared = append(shared, name)
+			}
+		}
 		seen = append(seen, own...)
 	}
 	return shared

@@ -21,7 +21,8 @@ import (
 // planSetup plans to copy the model member's files to a new host. A host that has its own unit or manifest keeps it, as
 // with "etcdha member join".
 func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
-	h, m := a.host, r.model
+	h := a.host
+	m := r.model
 	n := provision.Newcomer{Name: a.Name, PeerURLs: a.PeerURLs, Model: m.Model, KeepsOwn: !a.IsSetUp, IsOnlyHeir: len(r.staying) == 0}
 	hint := fmt.Sprintf("correct that file, or remove it from %s, so that etcdha writes one", h)
 	isOwn := h.setting("name") == a.Name && slices.Equal(h.peerURLs(), a.PeerURLs)
@@ -48,7 +49,8 @@ func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 		return fail.ReplaceHint(fmt.Errorf("%s: %s: %w", h, plan.Path, err), "install etcd %s there", m.member.Status.Version)
 	}
 
-	a.member, a.hasIdleEtcd = r.memberWith(ctx, a, n.Model, plan.Setup), plan.HasIdleEtcd
+	a.member = r.memberWith(ctx, a, n.Model, plan.Setup)
+	a.hasIdleEtcd = plan.HasIdleEtcd
 	a.member.IsOwn = n.KeepsOwn
 	r.describeSetup(a, plan, w)
 	return nil
@@ -128,13 +130,17 @@ func (w *Work) addPaths(h *machine, format string, paths []string) {
 // render generates a unit or manifest from the settings of m, and uses it in place of m's files.
 func (r *Rollout) render(a *arrival, m *provision.Model, isPod bool) error {
 	t := membership.Template{Flags: m.Flags, CommandLine: m.CommandLine, IsUnit: !isPod, Hostname: m.Hostname, NewHostname: a.host.Name}
-	form, setup := membership.RenderSystemd, provision.Setup{Name: "etcd", Path: host.UnitFile, Binary: provision.Program}
+	form := membership.RenderSystemd
+	setup := provision.Setup{Name: "etcd", Path: host.UnitFile, Binary: provision.Program}
 	if isPod {
-		form, setup.Path, setup.Binary = membership.RenderStaticPod, etcdflags.Manifest, ""
+		form = membership.RenderStaticPod
+		setup.Path = etcdflags.Manifest
+		setup.Binary = ""
 	}
 
 	if m.Image != "" {
-		m.User, m.Group = "", ""
+		m.User = ""
+		m.Group = ""
 	} else if m.User != "" {
 		t.Directives = []string{"User=" + m.User}
 	}
@@ -151,12 +157,16 @@ func (r *Rollout) memberWith(ctx context.Context, a *arrival, model provision.Mo
 	isElsewhere := func(name string) bool {
 		return !slices.Contains(model.Addresses, name) || slices.Contains(model.SharedHosts, name)
 	}
-	others := append(slices.DeleteFunc(etcdclient.Hosts(r.model.member.ClientURLs...), isElsewhere), r.model.host.Name)
+	modelHosts := slices.DeleteFunc(etcdclient.Hosts(r.model.member.ClientURLs...), isElsewhere)
+	others := append(modelHosts, r.model.host.Name)
 	for _, m := range r.seen.Listed() {
 		resolved, _ := host.LookupHost(ctx, addressOf(m.PeerURLs)) // the name may resolve only on the members' hosts
 		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...), resolved)
 	}
 
-	own := append([]string{a.Name, a.host.Name, a.Address()}, etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-client-urls")...)...)
-	return model.MemberWith(setup, slices.DeleteFunc(own, func(name string) bool { return net.ParseIP(name).IsUnspecified() }), others)
+	listenHosts := etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-client-urls")...)
+	own := append([]string{a.Name, a.host.Name, a.Address()}, listenHosts...)
+	own = slices.DeleteFunc(own, func(name string) bool { return net.ParseIP(name).IsUnspecified() })
+
+	return model.MemberWith(setup, own, others)
 }

@@ -92,7 +92,8 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 	}
 
 	for _, a := range r.journal.Arrivals {
-		if a.host, err = r.reach(ctx, r.target(&a.place)); err != nil {
+		a.host, err = r.reach(ctx, r.target(&a.place))
+		if err != nil {
 			return err
 		}
 	}
@@ -116,11 +117,14 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 
 	for _, h := range r.hosts {
 		isConcerned := h.Etcd.Owner.Cluster == r.seen.ClusterID || r.arrivalAt(h) != nil || slices.Contains(r.staying, h)
-		if err := h.Etcd.Refusal.Err(); isConcerned && err != nil {
-			return fail.As(fail.ErrUnsafe, fmt.Errorf("%s: %w", h, err))
-		} else if isConcerned {
-			w.warn(h.Etcd.Warning)
+		if !isConcerned {
+			continue
 		}
+
+		if err := h.Etcd.Refusal.Err(); err != nil {
+			return fail.As(fail.ErrUnsafe, fmt.Errorf("%s: %w", h, err))
+		}
+		w.warn(h.Etcd.Warning)
 	}
 
 	return ctx.Err()
@@ -131,17 +135,24 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 // Each host reports its own addresses. If two hosts claim the same address, the first login wins. Hosts that still have
 // a member therefore go first.
 func (r *Rollout) reachDepartures(ctx context.Context) error {
-	for _, isMember := range []bool{true, false} {
-		for _, d := range r.journal.Departures {
-			switch {
-			case isMember != (r.seen.Member(d.ID) != nil):
-			case r.isGivenUp(d) && r.hostAt(ctx, d.Address()) == nil:
-				d.err = errors.New("you have declared it gone")
-			default:
-				if d.host, d.err = r.reach(ctx, r.target(&d.place)); remote.IsLockedOut(d.err) {
-					return d.err
-				}
-			}
+	var members, others []*departure
+	for _, d := range r.journal.Departures {
+		if r.seen.Member(d.ID) != nil {
+			members = append(members, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+
+	for _, d := range slices.Concat(members, others) {
+		if r.isGivenUp(d) && r.hostAt(ctx, d.Address()) == nil {
+			d.err = errors.New("you have declared it gone")
+			continue
+		}
+
+		d.host, d.err = r.reach(ctx, r.target(&d.place))
+		if remote.IsLockedOut(d.err) {
+			return d.err
 		}
 	}
 	return nil
@@ -174,7 +185,8 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 			d.IsGone = true
 
 			isReused := slices.ContainsFunc(r.journal.Arrivals, func(a *arrival) bool { return a.Name == d.Name })
-			if w.add(d.Name, "give up the host (%v)", d.err); d.IsNode {
+			w.add(d.Name, "give up the host (%v)", d.err)
+			if d.IsNode {
 				w.add(d.Name, "delete the Node")
 			} else if r.seen.HasStackedPod(d.Name) && !isReused {
 				r.leaveToUser("kubeadm upgrade refuses while the Node %s exists; to delete it: %s", d.Name, advice.Nodes.RemoveLost(d.Name))

@@ -43,8 +43,13 @@ func (r *Rollout) Remove(ctx context.Context, arguments []string) membership.Goa
 	var goals []membership.Goal
 	for _, argument := range arguments {
 		name, isRemoved := r.leaver(argument)
-		switch m, err := r.seen.Named(name); {
-		case isRemoved, err != nil && r.findLeftover(ctx, argument):
+		m, err := r.seen.Named(name)
+		if !isRemoved && err != nil {
+			isRemoved = r.findLeftover(ctx, argument)
+		}
+
+		switch {
+		case isRemoved:
 		case err == nil && m.Status == nil:
 			goals = slices.Insert(goals, 0, membership.Remove(name))
 		default:
@@ -128,7 +133,8 @@ func (r *Rollout) newcomer(ctx context.Context, d remote.Destination, peerURLs [
 		return "", nil, err
 	}
 
-	name, peerURLs = d.Host, h.PeerURLs
+	name = d.Host
+	peerURLs = h.PeerURLs
 	if net.ParseIP(name) != nil || r.WholeNodes {
 		name = h.NodeName
 	}
@@ -153,7 +159,8 @@ func (r *Rollout) leaver(argument string) (name string, isRemoved bool) {
 	m, err := r.seen.Named(name)
 	for _, other := range r.seen.Listed() {
 		if err != nil && slices.Contains(etcdclient.Hosts(other.PeerURLs...), d.Host) {
-			m, name = other, other.Label()
+			m = other
+			name = other.Label()
 		}
 	}
 
@@ -166,7 +173,8 @@ func (r *Rollout) leaver(argument string) (name string, isRemoved bool) {
 
 	for _, other := range r.journal.Departures {
 		if m == nil && other.isCalled(d.Host) {
-			if name = other.ID.String(); name == d.Host {
+			name = other.ID.String()
+			if name == d.Host {
 				d.Host = ""
 			}
 			r.typed[other.Name] = d

@@ -85,7 +85,8 @@ func (h *machine) command(ctx context.Context, args ...string) (string, error) {
 
 // commandWithRetry runs a command and retries it after a failure. Use it for commands that fail while an apiserver restarts.
 func (h *machine) insist(ctx context.Context, args ...string) (string, error) {
-	for attempt, first := 1, h.rollout.Now(); ; attempt++ {
+	first := h.rollout.Now()
+	for attempt := 1; ; attempt++ {
 		began := h.rollout.Now()
 		out, err := h.command(ctx, args...)
 		// A command that ran for over a minute has already waited long enough.
@@ -128,7 +129,8 @@ func (h *machine) hasOwnSetup(ctx context.Context) bool {
 
 // inspect refreshes the host's report and clock offset.
 func (h *machine) look(ctx context.Context) error {
-	r, before := h.rollout, h.rollout.Now()
+	r := h.rollout
+	before := h.rollout.Now()
 	near := ""
 	if members := r.seen.Listed(); len(members) > 0 {
 		near = members[0].PeerURLs[0]
@@ -136,7 +138,8 @@ func (h *machine) look(ctx context.Context) error {
 
 	report, err := provision.Look.On(ctx, h, near)
 	if err == nil {
-		h.Report, h.ahead = report, max(report.Time.Sub(r.Now()), 0)+min(report.Time.Sub(before), 0)
+		h.Report = report
+		h.ahead = max(report.Time.Sub(r.Now()), 0) + min(report.Time.Sub(before), 0)
 	}
 	return err
 }
@@ -174,7 +177,8 @@ func (r *Rollout) reach(ctx context.Context, t remote.Target) (h *machine, _ err
 	name := cmp.Or(t.Name, t.Typed.Host, t.Address)
 	defer time.AfterFunc(3*time.Second, func() { r.Progress.Waiting("log in to " + name) }).Stop()
 
-	switch _, err := r.Session.Reach(ctx, t); {
+	_, err := r.Session.Reach(ctx, t)
+	switch {
 	case remote.IsLockedOut(err):
 		return nil, err
 	case err != nil:
