@@ -18,23 +18,27 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
-// A journal has what the cluster forgets, such as the host of a removed member.
+// A journal records a membership change in progress. It holds facts that etcd does not keep, such as the host of a
+// removed member.
 type journal = unfinished.Change[*arrival, *departure]
 
+// A place identifies the host of a member that is added or removed.
 type place struct {
 	unfinished.Place
-	IsSetUp bool `json:"setUp,omitempty"` // etcdha writes its unit or manifest: the host had none
+	IsSetUp bool `json:"setUp,omitempty"` // the host had no unit or manifest, so etcdha writes it
 
-	host *machine // nil: it cannot be reached
-	err  error    // why not
+	host *machine // nil if the host is unreachable
+	err  error    // why the host is unreachable
 }
 
 func (p *place) isCalled(name string) bool {
 	return slices.Contains([]string{p.Name, p.ID.String(), p.Address(), p.Destination.Host}, name)
 }
 
-// target does not take the destination from the journal, which could name a user who imitates etcdha on the host of a member. Nor does it
-// take a name for such a host from there.
+// target returns the ssh target for a host in the journal.
+//
+// The journal is not trusted. Its ssh destination is ignored, because it could name a user who imitates etcdha on a
+// member's host. For the same reason, a member's name is taken from the cluster.
 func (r *Rollout) target(p *place) remote.Target {
 	t := remote.Target{Typed: r.typed[p.Name], Address: p.Address(), Name: p.Name}
 	if m := r.memberAt(p.PeerURLs); m != nil {
@@ -46,31 +50,33 @@ func (r *Rollout) target(p *place) remote.Target {
 // An arrival is a new member.
 type arrival struct {
 	place
-	isPending   bool // its etcd does not run yet
-	isNodeUp    bool // [Rollout.awaitNodes] is done with it
-	hasIdleEtcd bool // as in [provision.SetupPlan]
+	isPending   bool // the member's etcd is not running yet
+	isNodeUp    bool // [Rollout.awaitNodes] has finished waiting for the node
+	hasIdleEtcd bool // see [provision.SetupPlan.HasIdleEtcd]
 	isClone     bool // the host has the unit or manifest of another host
 	member      provision.Member
 	needs       provision.Needs
-	signers     map[string]*machine // by the file of the certificate
+	signers     map[string]*machine // the host that signs each certificate, by certificate file
 
-	mayLackService   bool // see [Rollout.isLeftOver]
-	hasFailedService bool // this command does not try it again
+	mayLackService   bool // a failed service setup does not end the command; see [Rollout.isLeftOver]
+	hasFailedService bool // the service setup has failed, and this command does not retry it
 }
 
-// A departure is a member that is removed, or a host that was prepared for a member which has not come.
+// A departure is a member that is being removed, or a host that was prepared for a member that never joined.
 type departure struct {
 	place
 	ClientURLs []string `json:"clientURLs"`
-	IsNew      bool     `json:"new,omitempty"` // it is the learner of a change that is given up
+	IsNew      bool     `json:"new,omitempty"` // the member is a learner from a canceled change
 }
 
-// isUndone reports whether the host goes back to how it was before a change. It keeps its own unit, and its service.
+// isUndone reports whether the departure rolls back an unfinished addition. The host then keeps its original unit and
+// its etcdha service.
 func (d *departure) isUndone() bool { return d.ID == 0 || d.IsNew }
 
 var errNoLeader = errors.New("etcd has no leader")
 
-// readJournal also notes its work for the plan. Under a CORRUPT alarm, etcd refuses reads.
+// readJournal returns the encoded journal, and stores the unfinished work that it describes in r.earlier. It returns
+// nil during a CORRUPT alarm, because etcd then refuses reads.
 func (r *Rollout) readJournal(ctx context.Context) (data []byte, err error) {
 	leader := r.seen.Member(r.seen.Leader)
 	switch {
@@ -79,9 +85,11 @@ func (r *Rollout) readJournal(ctx context.Context) (data []byte, err error) {
 	case leader == nil:
 		return nil, errNoLeader
 	}
+
 	if data, err = r.Store.Read(ctx, leader.Endpoint); err != nil {
 		return nil, err
 	}
+
 	r.earlier = r.workIn(data)
 	return data, nil
 }
@@ -95,7 +103,7 @@ func (r *Rollout) workIn(data []byte) []unfinished.Work {
 	return unfinished.OfChange(data, r.seen.ClusterID, members)
 }
 
-// ownLine returns the line that would continue the change of this command, or "" if it changes nothing.
+// resumeCommand returns the command line that would resume the current change, or "" if nothing changes.
 func (r *Rollout) ownLine() string {
 	data, _ := json.Marshal(r.journal) // writeJournal reports the error
 	work := r.workIn(data)
@@ -105,8 +113,11 @@ func (r *Rollout) ownLine() string {
 	return work[0].Continue
 }
 
-// resume takes over the journal of an interrupted change. Any client of etcd can write it, and the host of an arrival gets the
-// secrets of the service. So only members arrive, at their own addresses. The other hosts are cleaned up, unless the plan adds them.
+// resume loads the journal of an interrupted change.
+//
+// The journal is not trusted: any etcd client can write it, and a new host receives the service's secrets. resume
+// therefore accepts a new host only if a member has exactly its peer URLs. Hosts without a member are cleaned up,
+// unless the plan adds them again.
 func (r *Rollout) resume(data []byte) error {
 	j := &r.journal
 	if err := json.Unmarshal(data, j); err != nil && data != nil {
@@ -115,27 +126,33 @@ func (r *Rollout) resume(data []byte) error {
 	if j.ClusterID != r.seen.ClusterID {
 		*j = journal{ClusterID: r.seen.ClusterID}
 	}
+
 	j.IsTarget, j.Unconfirmed, j.SkipsApiservers = false, nil, r.Apiservers == nil
 	if r.Apiservers != nil {
 		j.Unconfirmed = slices.Clone(r.Apiservers.Excused)
 	}
+
 	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool { return d == nil })
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
 		if a == nil {
 			return true
 		}
+
 		m := r.memberAt(a.PeerURLs)
 		if a.ID = 0; m == nil {
 			j.Departures = append(j.Departures, &departure{place: a.place})
 			return true
 		}
+
 		a.Name = cmp.Or(m.Name, a.Name)
 		return !slices.Equal(slices.Sorted(slices.Values(a.PeerURLs)), slices.Sorted(slices.Values(m.PeerURLs)))
 	})
+
 	return nil
 }
 
-// writeJournal deletes an empty journal. During an alarm, etcd takes no writes, and the change may be what ends the alarm.
+// writeJournal saves the journal in etcd, or deletes the key if the journal is empty. During an alarm it does nothing
+// and succeeds, because etcd refuses writes and the change may be needed to end the alarm.
 func (r *Rollout) writeJournal(ctx context.Context) (err error) {
 	leader := r.seen.Member(r.seen.Leader)
 	switch {
@@ -154,6 +171,7 @@ func (r *Rollout) writeJournal(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	r.journal.Since = r.Session.Holder.Since
 	data, err := json.Marshal(r.journal)
 	if err != nil {
@@ -162,17 +180,20 @@ func (r *Rollout) writeJournal(ctx context.Context) (err error) {
 	return r.Store.Write(ctx, leader.Endpoint, data)
 }
 
-// merge keeps the entries whose steps were taken, and adds the members of a plan.
+// merge updates the journal for a new plan. It keeps the entries whose membership steps are already done, and adds the
+// members that the plan adds or removes.
 func (r *Rollout) merge(plan []membership.Planned) {
 	j := &r.journal
-	isSetUp := make(map[string]bool) // by address
-	isNew := make(map[string]bool)   // likewise
+	isSetUp := make(map[string]bool) // keyed by address
+	isNew := make(map[string]bool)   // keyed by address
 	r.keepMembers(plan)
+
 	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool {
 		isSetUp[d.Address()], isNew[d.Address()] = d.IsSetUp, d.IsNew
 		comes := func(p membership.Planned) bool { return d.Address() == addressOf(p.Step.PeerURLs) }
 		return r.seen.Member(d.ID) != nil || d.ID == 0 && slices.ContainsFunc(plan, comes)
 	})
+
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
 		isSetUp[a.Address()], isNew[a.Address()] = a.IsSetUp, true
 		m := r.memberAt(a.PeerURLs)
@@ -182,11 +203,13 @@ func (r *Rollout) merge(plan []membership.Planned) {
 		}
 		return m == nil || isIdle
 	})
+
 	for _, p := range plan {
 		s := p.Step
 		at := place{Place: unfinished.Place{Name: s.Name, PeerURLs: s.PeerURLs, Destination: r.typed[s.Name], IsNode: r.WholeNodes}}
 		isThere := func(a *arrival) bool { return slices.Equal(a.PeerURLs, s.PeerURLs) }
 		isArrival := slices.Contains([]quorum.Kind{quorum.AddLearner, quorum.Heal, quorum.Promote}, s.Kind)
+
 		switch m := r.seen.Member(s.ID); {
 		case s.Kind == quorum.Remove && m != nil:
 			at.ID, at.IsSetUp = s.ID, isSetUp[at.Address()]
@@ -201,8 +224,8 @@ func (r *Rollout) merge(plan []membership.Planned) {
 	}
 }
 
-// keepMembers gives up the removals that a plan does not continue. Such a member arrives, so that it gets its service and its
-// apiservers back.
+// keepMembers cancels the interrupted removals that the new plan does not continue. Such a member is treated as a new
+// member, so that its service is restored and the apiservers use it again.
 func (r *Rollout) keepMembers(plan []membership.Planned) {
 	j := &r.journal
 	for _, d := range j.Departures {
@@ -211,6 +234,7 @@ func (r *Rollout) keepMembers(plan []membership.Planned) {
 		if m == nil || m.Ghost || slices.ContainsFunc(plan, isRemoved) {
 			continue
 		}
+
 		r.kept = append(r.kept, uint64(d.ID))
 		j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool { return r.memberAt(a.PeerURLs) == m })
 		if m.Status != nil {
@@ -241,7 +265,7 @@ func (r *Rollout) departureFrom(h *machine) *departure {
 	return nil
 }
 
-// arrivalAt returns the member that comes to a host, or nil.
+// arrivalAt returns the member that is added on a host, or nil.
 func (r *Rollout) arrivalAt(h *machine) *arrival {
 	for _, a := range r.journal.Arrivals {
 		if a.host == h {

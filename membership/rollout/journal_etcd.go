@@ -11,18 +11,20 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// A Store keeps the journal in the cluster. endpoint is that of the leader.
+// A Store keeps the journal of a membership change in etcd. The endpoint argument of Read and Write is the leader's client URL.
 type Store interface {
 	// Read returns the journal, or nil if it does not exist.
 	Read(ctx context.Context, endpoint string) ([]byte, error)
-	// Write deletes the journal if data is nil.
+
+	// Write saves the journal, or deletes it if data is nil.
 	Write(ctx context.Context, endpoint string, data []byte) error
-	// Mark shows others that the command runs, until release is called or ctx ends. It replaces the mark of a killed command.
-	// After until, the mark no longer keeps alerts back.
+
+	// Mark records in etcd that a command is running, until release is called or ctx ends. It replaces the mark of a
+	// killed command. The mark suppresses alerts, but only up to the given time.
 	Mark(ctx context.Context, endpoints []string, who string, until time.Time) (release func(), _ error)
 }
 
-// NewStore returns the store of a real cluster.
+// NewStore returns a [Store] that connects to etcd with config.
 func NewStore(config etcdclient.Config, now func() time.Time) Store { return etcdStore{config, now} }
 
 type etcdStore struct {
@@ -36,8 +38,10 @@ func (s etcdStore) do(ctx context.Context, endpoint string, op clientv3.Op) (ans
 		return answer, err
 	}
 	defer client.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
 	defer cancel()
+
 	if answer, err = client.Do(ctx, op); err != nil {
 		return answer, fmt.Errorf("key %s: %w", membership.RolloutKey, etcdclient.Explain(endpoint, err))
 	}
@@ -61,7 +65,8 @@ func (s etcdStore) Write(ctx context.Context, endpoint string, data []byte) erro
 	return err
 }
 
-// Mark gives all commands one owner, because the locks of the hosts keep them apart.
+// Mark implements [Store]. All commands use the same lock owner, because the host locks already keep them from running
+// concurrently.
 func (s etcdStore) Mark(ctx context.Context, endpoints []string, who string, until time.Time) (release func(), _ error) {
 	o := membership.LockOptions{Key: membership.RunningKey, Endpoints: endpoints, Who: who, Owner: "ssh", TTL: membership.LockTTL}
 	o.PlannedUntil = until
@@ -72,8 +77,9 @@ func (s etcdStore) Mark(ctx context.Context, endpoints []string, who string, unt
 		client.Close()
 		return nil, err
 	}
+
 	return func() {
-		_ = lock.Release(context.WithoutCancel(ctx)) // otherwise it expires
+		_ = lock.Release(context.WithoutCancel(ctx)) // if this fails, the lock expires
 		client.Close()
 	}, nil
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// RecordMembers writes a [host.MemberRecord] on the hosts that stay, arrive or leave. Call it after each step, because a disaster
-// need not wait for the end of a change. A failure is only reported: the record of one host is enough.
+// RecordMembers writes a [host.MemberRecord] on all hosts of current, new and leaving members. Call it after each step,
+// because a disaster can happen in the middle of a change. A failure is printed but not returned, because the record on
+// a single host is enough.
 func (r *Rollout) RecordMembers(ctx context.Context, seen *membership.Observation) {
 	var leaving []membership.Listed
 	for _, d := range r.journal.Departures {

@@ -17,17 +17,19 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// describeNode reads the settings of the control plane on the host of the model.
+// describeNode returns the control-plane settings of the model member's host. It reads them only once.
 func (r *Rollout) describeNode(ctx context.Context) (*provision.Node, error) {
 	if r.model == nil {
 		if err := r.findModel(ctx); err != nil {
 			return nil, err
 		}
 	}
+
 	m := r.model
 	if !m.host.IsNode || m.host.Servers == nil || m.Image == "" {
 		return nil, fail.WithHint(fail.Usagef("%s is not a control-plane node of kubeadm with a stacked etcd", m.host), "omit --control-plane")
 	}
+
 	if m.node == nil {
 		node, err := provision.DescribeNode.On(ctx, m.host, provision.None{})
 		if err != nil {
@@ -53,7 +55,8 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	case r.departureFrom(h) != nil:
 		return fail.WithHint(fail.Usagef("a node cannot be replaced on its own host in one step"), "remove %s first, and then add it", a.Name)
 	case h.IsNode, h.Etcd.File != "":
-		return fail.WithHint(fail.Unsafef("%s is already a node, or has an etcd", h), // on a clone, the phase removes the original
+		// On a cloned machine, the remove-etcd-member phase would remove the member of the original machine.
+		return fail.WithHint(fail.Unsafef("%s is already a node, or has an etcd", h),
 			"if it is no longer in use, run there: kubeadm reset --skip-phases=remove-etcd-member")
 	case own == "", etcdversion.Older(own, wanted), etcdversion.Older(wanted, own):
 		return fail.WithHint(fmt.Errorf("%s does not have kubeadm %s", h, m.host.Kubeadm),
@@ -64,8 +67,10 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	case net.ParseIP(a.Address()) == nil, !slices.Equal(a.PeerURLs, []string{"https://" + net.JoinHostPort(a.Address(), "2380")}):
 		return fail.Usagef("kubeadm gives a member the peer URL https://ADDRESS:2380, not %s", strings.Join(a.PeerURLs, ","))
 	}
+
 	template := membership.Template{Flags: m.Flags, CommandLine: m.CommandLine}
 	a.member.Flags = template.NewMember(r.seen, m.member.ID, a.Name, a.PeerURLs).Settings()
+
 	if err := r.planNodeFiles(ctx, h, w); err != nil {
 		return err
 	}
@@ -73,7 +78,7 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	return nil
 }
 
-// planNodeFiles names the files that a new node gets from the model.
+// planNodeFiles adds to w the files that a new node copies from the model member's host.
 func (r *Rollout) planNodeFiles(ctx context.Context, h *machine, w *Work) error {
 	m := r.model
 	files := slices.Clone(m.node.Files)
@@ -108,28 +113,31 @@ func (r *Rollout) prepareNode(ctx context.Context, a *arrival) (err error) {
 			return err
 		}
 	}
+
 	_, err = provision.PrepareNode.On(ctx, a.host, r.joinOf(a))
 	return err
 }
 
 func (r *Rollout) revokeInvitation(ctx context.Context) {
 	if id, _, _ := strings.Cut(r.invitation.Token, "."); id != "" {
-		_ = r.kubectl(ctx, "delete", "--namespace=kube-system", "--ignore-not-found", "secret/bootstrap-token-"+id) // otherwise it expires
+		// If the deletion fails, the token expires by itself.
+		_ = r.kubectl(ctx, "delete", "--namespace=kube-system", "--ignore-not-found", "secret/bootstrap-token-"+id)
 	}
 }
 
-// failedJoin adds the way back to an error, which may be nil.
+// withJoinHint adds a hint on how to diagnose and undo a failed kubeadm join. It returns nil if err is nil.
 func failedJoin(a *arrival, err error) error {
 	return fail.WithHint(err, "to see the cause, run on %s: journalctl -u %s\n"+
 		"to take the node out, so that it can be added again: %s", a.host, provision.JoinUnit, advice.Nodes.Remove(a.Address()))
 }
 
-// checkLeavingNode refuses to remove the node through which all others reach the API.
+// checkLeavingNode returns an error if the controlPlaneEndpoint resolves only to the leaving node.
 func (r *Rollout) checkLeavingNode(ctx context.Context, d *departure) error {
 	node, err := r.describeNode(ctx)
 	if err != nil {
 		return err
 	}
+
 	addresses, _ := host.LookupHost(ctx, append(etcdclient.Hosts("https://"+node.Endpoint), "")[0])
 	if slices.Equal(addresses, []string{d.Address()}) {
 		return fail.WithHint(fail.Unsafef("the controlPlaneEndpoint %s leads only to %s", node.Endpoint, d.Name),
@@ -138,19 +146,21 @@ func (r *Rollout) checkLeavingNode(ctx context.Context, d *departure) error {
 	return nil
 }
 
-// drainNodes empties the nodes whose members are about to be removed, and stops their apiservers.
+// drainNodes drains the nodes whose members are about to be removed, and stops their apiservers.
 func (r *Rollout) drainNodes(ctx context.Context) error {
 	for _, d := range r.journal.Departures {
 		if !r.needsDrain(d) {
 			continue
 		}
+
 		r.Progress.Doing(stageDrain.of(d.Name))
-		if d.host.IsNode && r.seen.Member(d.ID) != nil { // the kubelet beside a dead member may not end its pods
+		if d.host.IsNode && r.seen.Member(d.ID) != nil { // if the member is dead, the node's kubelet may never terminate its pods
 			if err := r.kubectl(ctx, "drain", d.Name, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout="+r.Wait.String()); err != nil {
 				return err
 			}
 		}
-		if err := r.awaitOtherAPI(ctx, d); err != nil { // a drain can take minutes
+
+		if err := r.awaitOtherAPI(ctx, d); err != nil { // check again, because a drain can take minutes
 			return err
 		}
 		if _, err := d.host.command(ctx, "etcdha", "host", "stop", "apiserver"); err != nil {
@@ -169,7 +179,7 @@ func (r *Rollout) needsDrain(d *departure) bool {
 	return d.host.Servers != nil && !d.host.JoinFailed && r.isStillOf(d)
 }
 
-// reviveNode takes back [Rollout.drainNodes].
+// reviveNode undoes [Rollout.drainNodes]: it starts the node's apiserver and uncordons the node.
 func (r *Rollout) reviveNode(ctx context.Context, a *arrival) error {
 	r.Progress.Doing(stageRevive.of(a.Name))
 	if _, err := a.host.command(ctx, "etcdha", "host", "start", "apiserver"); err != nil {
@@ -184,22 +194,27 @@ func (r *Rollout) hasRejoined(d *departure) bool {
 	return r.memberAt(d.PeerURLs) != nil || isNewNode
 }
 
-// deleteNode also deletes the report of its apiserver, for which each later removal would wait.
+// deleteNode deletes the Node object of a removed member. It also deletes the report of the node's apiserver, which
+// would otherwise block every later removal.
 func (r *Rollout) deleteNode(ctx context.Context, d *departure) error {
 	if r.hasRejoined(d) {
 		return nil
 	}
+
 	r.leaveToUser("remove %s from the load balancer", strings.Join(slices.Compact([]string{d.Name, d.Address()}), " at "))
 	if d.host != nil {
 		r.leaveToUser("to clear the network rules of %s, delete /etc/cni/net.d there and reboot", d.host)
 	}
+
 	if _, err := r.seen.Named(d.Name); err == nil {
-		return nil // a new host has its name
+		return nil // a new member uses the same Node name
 	}
+
 	r.Progress.Doing(stageDeleteNode.of(d.Name))
 	if err := r.kubectl(ctx, "delete", "node", "--ignore-not-found", "--", d.Name); err != nil || r.Apiservers == nil {
 		return err
 	}
+
 	endpoints, err := r.Apiservers.Registry.Endpoints(ctx)
 	for _, e := range endpoints {
 		if err == nil && e.Report != nil && e.Called(d.Address()) {

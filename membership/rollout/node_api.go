@@ -13,16 +13,18 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// This file keeps the Kubernetes API up while nodes come and go: a node is drained, stopped and reset only while another one serves it.
+// This file keeps the Kubernetes API available while nodes are added and removed. A node is drained, stopped and reset
+// only while another node serves the API.
 
 const (
 	// probePause is the time between two rounds of probes of the apiservers.
 	probePause = 2 * time.Second
-	// planPatience is how long the plan waits for a ready apiserver. It outlasts an election in etcd.
+
+	// planAPITimeout is how long planning waits for a ready apiserver. It is longer than an etcd leader election.
 	planPatience = 30 * time.Second
 )
 
-// checkRemainingAPI refuses to take a node away if no other one serves the API, and none is about to.
+// checkRemainingAPI refuses to remove a node unless another node serves the API or is being added.
 func (r *Rollout) checkRemainingAPI(ctx context.Context, w *Work) error {
 	isTakenAway := func(d *departure) bool { return d.IsNode && d.host != nil }
 	if !slices.ContainsFunc(r.journal.Departures, isTakenAway) {
@@ -44,7 +46,7 @@ func (r *Rollout) checkRemainingAPI(ctx context.Context, w *Work) error {
 	return nil
 }
 
-// awaitNodes brings back the nodes whose removal was given up, and waits until the nodes that have joined serve the API.
+// awaitNodes waits until the newly joined nodes serve the API. It also restores the nodes whose removal was canceled.
 func (r *Rollout) awaitNodes(ctx context.Context) error {
 	for _, a := range r.journal.Arrivals {
 		if !a.IsNode || !r.hasArrived(a) || a.isNodeUp {
@@ -76,7 +78,8 @@ func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 	}
 
 	back := advice.Change{Verb: "remove"}
-	for _, other := range r.journal.Arrivals { // name every unready node, or the removal waits for the omitted nodes
+	// The suggested command must name every unready node. Otherwise it would wait for the omitted nodes.
+	for _, other := range r.journal.Arrivals {
 		isNewNode := other.IsNode && !other.IsKept
 		if isNewNode && !other.isNodeUp {
 			back.Names = append(back.Names, other.Address())
@@ -96,7 +99,7 @@ func (r *Rollout) remainingNodes() []*machine {
 	return nodes
 }
 
-// awaitAPI waits until the apiserver of a remaining node is ready. It returns that node, and the address of the apiserver there.
+// awaitAPI waits until the apiserver of a remaining node is ready. It returns the node and the apiserver's local address.
 func (r *Rollout) awaitAPI(ctx context.Context, limit time.Duration) (*machine, string, error) {
 	const problem = "no node that stays has a ready kube-apiserver"
 	nodes := r.remainingNodes()
@@ -126,7 +129,7 @@ func (r *Rollout) awaitAPI(ctx context.Context, limit time.Duration) (*machine, 
 	}
 }
 
-// awaitOtherAPI waits until the API can do without the host of a departure.
+// awaitOtherAPI waits until a node other than the leaving node serves the API.
 func (r *Rollout) awaitOtherAPI(ctx context.Context, d *departure) error {
 	if !d.IsNode {
 		return nil
@@ -139,14 +142,15 @@ func (r *Rollout) awaitOtherAPI(ctx context.Context, d *departure) error {
 	return nil
 }
 
-// kubectl runs on a remaining node that is ready, and uses the apiserver there. The load balancer may not know a new node yet.
+// kubectl runs kubectl on a remaining node, against that node's apiserver. It bypasses the load balancer, which may not
+// include a new node yet.
 func (r *Rollout) kubectl(ctx context.Context, args ...string) error {
 	h, address, err := r.awaitAPI(ctx, r.Wait)
 	if err != nil {
 		return err
 	}
 
-	// kubeadm's certificate of an apiserver has the name of the Service, but no loopback address.
+	// kubeadm's apiserver certificate is valid for the name "kubernetes", but not for a loopback address.
 	line := []string{"kubectl", "--kubeconfig=" + provision.AdminConfig, "--server=https://" + address, "--tls-server-name=kubernetes"}
 	_, err = h.insist(ctx, append(line, args...)...)
 	return err

@@ -21,57 +21,58 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A Request says which members restart, and what changes. It has at most one of Settings, Renews, Binary and Image.
+// A Request specifies which members restart, and what changes. At most one of Settings, Renews, Binary and Image may be set.
 type Request struct {
-	Members  []string // each as [USER@]NAME[:PORT]; none means all
-	OnlyHere bool     // no other host is logged in to
+	Members  []string // each as [USER@]NAME[:PORT]; empty means all members
+	OnlyHere bool     // do not log in to other hosts
 
 	Settings map[string]string // from [ParseSettings]
-	Renews   bool              // the certificates
-	Binary   *os.File          // a new etcd for units
-	Image    string            // a new etcd for static pods
+	Renews   bool              // renew the certificates
+	Binary   *os.File          // the new etcd binary, for systemd units
+	Image    string            // the new etcd image, for static pods
 
-	Line, Flags string // as in [provision.Change]
+	Line, Flags string // the command that resumes the restart; see [provision.Change]
 }
 
-// Restarts restarts members one at a time. A caller uses [Restarts.Check], then [Restarts.Run] after the approval, and [Rollout.Close].
+// Restarts restarts members one at a time. Call [Restarts.Check] first, [Restarts.Run] after the user's approval, and
+// [Rollout.Close] at the end.
 type Restarts struct {
 	*Rollout
 	Request
 	turns     []*turn
 	endpoints []string
 	unseen    error    // why the cluster does not answer, or nil
-	version   string   // of the new etcd
-	kubeadm   *machine // changes kubeadm's configuration; nil if that is right
-	cas       []byte   // that the members trust
+	version   string   // the version of the new etcd
+	kubeadm   *machine // the host that updates kubeadm's configuration; nil if no update is needed
+	cas       []byte   // the CAs that the members trust, in PEM
 
-	isForSome    bool // the user has named members, and not all
-	lacksClients bool // etcd could not be asked for its apiservers yet
+	isForSome    bool // the user has selected only some of the members
+	lacksClients bool // the list of apiservers could not be read from etcd yet
 }
 
-// A turn is the work on one host.
+// A hostTask is the part of a rolling restart that runs on one host.
 type turn struct {
 	provision.ChangePlan
 	host   *machine
-	member membership.Listed // zero on a host that has only clients
+	member membership.Listed // zero if the host runs only etcd clients
 	change provision.Change
 }
 
 func (t *turn) isDue() bool { return t.IsOpen || !t.IsApplied }
 
-// NewRestarts does not log in yet.
+// NewRestarts returns a rolling restart for the request. It does not log in to any host.
 func NewRestarts(o Options, request Request) *Restarts {
 	return &Restarts{Rollout: newRollout(o, new(membership.Observation)), Request: request, endpoints: o.Etcd.Endpoints}
 }
 
-// Check logs in to the hosts, and returns the work in its order. It changes nothing that etcd uses.
+// Check logs in to the hosts, and returns the planned work in execution order. It does not affect the running etcd.
 func (r *Restarts) Check(ctx context.Context) (*Work, error) {
 	w := &Work{Lines: []Line{}}
 	for _, check := range []func(context.Context, *Work) error{
 		r.findMembers, r.chooseMembers, r.findCertificates, r.stageEtcd, r.planTurns, r.judge, r.checkUpgrade, r.describe, r.planSettings,
 	} {
 		err := check(ctx, w)
-		if f, is := errors.AsType[*remote.Failure](err); is && f.IsUsage() { // the hosts have checked the user's input
+		if f, is := errors.AsType[*remote.Failure](err); is && f.IsUsage() { // a host has rejected the user's input
 			err = fail.As(fail.ErrUsage, err)
 		}
 		if err != nil {
@@ -81,13 +82,14 @@ func (r *Restarts) Check(ctx context.Context) (*Work, error) {
 	return w, nil
 }
 
-// Unfinished is [Rollout.Unfinished] for a restart.
+// Unfinished is like [Rollout.Unfinished], but for a restart.
 func (r *Restarts) Unfinished() []membership.Finding { return r.unfinishedFor(r.Line + r.Flags) }
 
-// observe keeps the last observation if the cluster does not answer.
+// observe refreshes the observation of the cluster. It keeps the previous observation if the cluster does not respond.
 func (r *Restarts) observe(ctx context.Context) error {
 	client := r.Connect()
 	defer client.Close()
+
 	seen, err := membership.Observe(ctx, client, r.observeOptions())
 	r.unseen = err
 	if err == nil {
@@ -107,26 +109,30 @@ func (r *Restarts) observeOptions() membership.ObserveOptions {
 	return membership.ObserveOptions{Endpoints: r.endpoints, ClusterID: r.seen.ClusterID, Now: r.Now, Sleep: r.Sleep, TryPeers: true}
 }
 
-// findMembers reads the db at an endpoint if the cluster does not answer, as with expired certificates or in an interrupted restart.
+// findMembers loads the member list. If the cluster does not respond, it reads the list from the db file on an
+// endpoint's host. This is necessary after certificates have expired or a restart was interrupted.
 func (r *Restarts) findMembers(ctx context.Context, _ *Work) (err error) {
 	if err := r.observe(ctx); errors.Is(err, fail.ErrUsage) {
 		return err
 	}
+
 	for _, argument := range r.Members {
-		r.Session.Parse(argument) // for its user and port
+		r.Session.Parse(argument) // the session remembers the ssh user and port
 	}
 	if r.unseen == nil {
-		_, _ = r.readJournal(ctx) // only for the plan
+		_, _ = r.readJournal(ctx) // only needed to mention unfinished work in the plan
 	}
 	if err := r.reachHere(ctx); err != nil || r.unseen == nil {
 		return err
 	}
+
 	for _, endpoint := range r.endpoints {
 		address, port, _ := net.SplitHostPort(path.Base(endpoint))
-		h, _ := r.hostOf(ctx, address, address) // the error of etcd says more
+		h, _ := r.hostOf(ctx, address, address) // etcd's error is more useful than a login error
 		if h == nil || !strings.Contains(cmp.Or(h.setting("listen-client-urls"), host.DefaultEndpoint), ":"+port) {
 			continue
 		}
+
 		listed, _ := provision.ListMembers.On(ctx, h, provision.None{})
 		stored := &membership.Observation{ClusterID: h.Etcd.Owner.Cluster}
 		for _, m := range listed {
@@ -137,10 +143,11 @@ func (r *Restarts) findMembers(ctx context.Context, _ *Work) (err error) {
 			return nil
 		}
 	}
+
 	return r.unseen
 }
 
-// hostOf returns the host that has an address.
+// hostOf returns the host that has the given address, and logs in to it if necessary.
 func (r *Restarts) hostOf(ctx context.Context, address, name string) (*machine, error) {
 	isLoopback := etcdclient.IsLoopback(address)
 	switch {
@@ -155,7 +162,8 @@ func (r *Restarts) hostOf(ctx context.Context, address, name string) (*machine, 
 var errElsewhere = fail.WithHint(fail.Usagef("the member does not run on this host, or this is not root"),
 	"run the command as root on the host of the member, or add --ssh")
 
-// chooseMembers also locks the hosts of the other members: during an alarm, nothing else keeps two operators apart.
+// chooseMembers creates a task for each member to be restarted. It also locks the hosts of all other members, because
+// only the host locks prevent concurrent commands during an alarm.
 func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 	var named []quorum.ID
 	for _, argument := range r.Members {
@@ -166,8 +174,10 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 		}
 		named = append(named, m.ID)
 	}
+
 	isUnnamed := func(m *membership.Member) bool { return !slices.Contains(named, m.ID) }
 	r.isForSome = len(named) > 0 && slices.ContainsFunc(r.seen.Listed(), isUnnamed)
+
 	for _, m := range r.seen.Listed() {
 		h, err := r.hostOfMember(ctx, m)
 		isImplied := len(named) == 0 && (h != nil || !r.OnlyHere)
@@ -184,17 +194,19 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 		case h.Etcd.Owner != r.owner(m.ID):
 			return r.whyNotMain(ctx, h, m)
 		}
+
 		r.turns = append(r.turns, &turn{host: h, member: m.Listed, change: provision.Change{
 			Member: r.owner(m.ID), Settings: r.Settings, Upgrades: r.upgrades(), Image: r.Image,
 		}})
 	}
+
 	if len(r.turns) == 0 {
 		return errElsewhere
 	}
 	return nil
 }
 
-// whyNotMain returns the refusal for a member that the main unit or manifest of a host does not run.
+// whyNotMain returns the error for a member that is not started by its host's main etcd unit or manifest.
 func (r *Restarts) whyNotMain(ctx context.Context, h *machine, m *membership.Member) error {
 	if _, err := provision.CheckUnit.On(ctx, h, r.owner(m.ID)); err != nil {
 		return err
@@ -203,11 +215,13 @@ func (r *Restarts) whyNotMain(ctx context.Context, h *machine, m *membership.Mem
 		"check its --data-dir; if the data is lost, %s", installer.Recover)
 }
 
-// hostOfMember also tries the client URLs, because the peer URL may be the thing to mend.
+// hostOfMember returns the host of a member. It tries the client URLs after the peer URLs, because the restart may be
+// meant to fix a wrong peer URL.
 func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *machine, err error) {
 	if r.here != nil && r.here.Etcd.Owner == r.owner(m.ID) {
 		return r.here, nil
 	}
+
 	addresses := slices.Compact(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...))
 	addresses = slices.DeleteFunc(addresses, etcdclient.IsLoopback)
 	if len(addresses) == 0 {
@@ -222,7 +236,8 @@ func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *m
 	return nil, err
 }
 
-// hostOfLocalMember returns this host for a member that has only loopback addresses, unless its main etcd is another member.
+// hostOfLocalMember returns the local host for a member that has only loopback addresses. It returns an error if the
+// host's main etcd is a different member of the cluster.
 func (r *Restarts) hostOfLocalMember(m *membership.Member) (*machine, error) {
 	switch {
 	case r.here == nil:
@@ -248,7 +263,8 @@ func (r *Restarts) planTurns(ctx context.Context, _ *Work) error {
 	return nil
 }
 
-// due returns the remaining turns: an interrupted one, the followers, the leader, and then the hosts of clients.
+// due returns the remaining tasks in execution order: an interrupted restart, the followers, the leader, and then the
+// hosts that run only clients.
 func (r *Restarts) due() []*turn {
 	rank := func(t *turn) int {
 		switch {
@@ -261,18 +277,20 @@ func (r *Restarts) due() []*turn {
 		}
 		return 1
 	}
+
 	due := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool { return !t.isDue() })
 	slices.SortFunc(due, func(a, b *turn) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a.host.Name, b.host.Name)) })
 	return due
 }
 
-// resumes reports whether an interrupted turn can go on without stopping a member that serves.
+// resumes reports whether the task was interrupted and can continue without stopping a running member.
 func (t *turn) resumes() bool {
 	needsNoStop := t.IsApplied || !t.HasProcess
 	return t.IsOpen && t.member.ID != 0 && needsNoStop
 }
 
-// judge refuses what the first restart would refuse. It cannot judge a cluster that this command has to mend first.
+// checkSafety runs the safety checks of the restarts in advance. It skips them if this command must first repair the
+// cluster, by resuming a restart or by replacing expired certificates.
 func (r *Restarts) judge(_ context.Context, w *Work) error {
 	if slices.ContainsFunc(r.turns, func(t *turn) bool { return t.resumes() || len(r.expired(t)) > 0 }) {
 		if len(r.seen.Listed()) < 3 {
@@ -283,6 +301,7 @@ func (r *Restarts) judge(_ context.Context, w *Work) error {
 	if r.unseen != nil {
 		return r.unseen
 	}
+
 	for _, t := range slices.DeleteFunc(r.due(), func(t *turn) bool { return t.member.ID == 0 }) {
 		warning, err := membership.RestartOptions{Member: t.member.ID, Settings: t.Flags, InTurn: true}.Check(r.seen)
 		if err != nil {
@@ -290,6 +309,7 @@ func (r *Restarts) judge(_ context.Context, w *Work) error {
 		}
 		w.warn(warning)
 	}
+
 	if len(r.seen.Alarms) > 0 && r.OnlyHere {
 		w.warn("during an alarm, etcd grants no lock: make sure that nobody else restarts a member")
 	}
@@ -311,10 +331,12 @@ func (r *Restarts) describe(_ context.Context, w *Work) error {
 			what = t.describeSettings() + ", and restart etcd"
 			w.warn(t.host.Etcd.Configure)
 		}
+
 		if i == len(due)-1 && r.raisesCluster() {
 			what += ": POINT OF NO RETURN"
 			w.warn("after the last restart, the cluster raises its version, and the old etcd no longer starts")
 		}
+
 		w.add(t.host, "%s", what)
 		if t.host.IsStacked && t.member.ID != 0 {
 			w.warn("each kube-apiserver uses only the etcd of its node, and restarts with it")

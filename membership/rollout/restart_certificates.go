@@ -16,25 +16,30 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// findCertificates has the new certificates signed. They stay in memory until the plan is approved.
+// findCertificates finds the certificates to renew, and has their replacements signed. The replacements stay in memory
+// until the plan is approved.
 func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 	if !r.Renews {
 		return nil
 	}
+
 	if r.here == nil && r.Etcd.Cert != "" {
 		w.warn("only as root does the command also renew " + r.Etcd.Cert + " of this host")
 	}
+
 	r.lacksClients = !r.seen.HasQuorum && !r.OnlyHere
 	if r.lacksClients && !r.isForSome {
 		w.warn("as soon as etcd serves, the apiservers that it lists get new certificates too, and restart in turn")
 	} else if !r.OnlyHere && !r.lacksClients {
 		client := r.Connect()
 		defer client.Close()
+
 		r.journal.Apiservers = apiserver.NewRegistry(client.Conn, r.endpoints, apiserver.DefaultEtcdPrefix).PodHosts(ctx)
 		if err := r.reachApiservers(ctx, w); err != nil {
 			return err
 		}
 	}
+
 	r.addClients()
 	for _, t := range r.turns {
 		if err := r.reissue(ctx, t, w); err != nil {
@@ -44,11 +49,13 @@ func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 	if err := r.listLeftOut(ctx, w); err != nil {
 		return err
 	}
+
 	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.change.Certificates) == 0 })
 	if len(r.turns) == 0 {
 		return fail.WithHint(fail.Usagef("the members have no certificate files"),
 			"a move to TLS has to be made by hand; with --auto-tls, delete DATA-DIR/fixtures on each host, and restart without this flag")
 	}
+
 	if slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host.IsNode }) {
 		r.leaveToUser("the other certificates of Kubernetes were not renewed; to see when they expire: kubeadm certs check-expiration")
 	}
@@ -62,7 +69,7 @@ func (r *Restarts) hasTurn(h *machine) bool {
 	return slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host == h })
 }
 
-// addClients adds the hosts without a member, unless the user has named only some members.
+// addClients adds a task for each host that runs only etcd clients. It does nothing if the user selected only some members.
 func (r *Restarts) addClients() {
 	for _, h := range append(r.apiservers, r.here) {
 		if h != nil && !r.isForSome && !r.hasTurn(h) {
@@ -71,7 +78,7 @@ func (r *Restarts) addClients() {
 	}
 }
 
-// listLeftOut names the certificates that a renewal for some members does not renew. They would expire unnoticed.
+// warnUnrenewed warns about the certificates that a renewal for only some members skips. They would otherwise expire unnoticed.
 func (r *Restarts) listLeftOut(ctx context.Context, w *Work) error {
 	for _, h := range slices.DeleteFunc(slices.Clone(r.hosts), r.hasTurn) {
 		holders := provision.Holders{IsMember: h.Etcd.Owner.Cluster == r.seen.ClusterID, CAs: r.cas}
@@ -79,6 +86,7 @@ func (r *Restarts) listLeftOut(ctx context.Context, w *Work) error {
 		if err != nil {
 			return err
 		}
+
 		for _, c := range left {
 			line := fmt.Sprintf("%s on %s is not renewed, and expires on %s", c.CertFile, h, c.Expires.Format(time.DateOnly))
 			w.warn(line)
@@ -92,6 +100,7 @@ func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
 	if t.change.Certificates != nil {
 		return nil
 	}
+
 	holders := provision.Holders{IsMember: t.member.ID != 0, CAs: r.cas, CAFile: absolute(r.Etcd.CACert)}
 	if t.host == r.here {
 		holders.Cert, holders.Key = absolute(r.Etcd.Cert), absolute(r.Etcd.Key)
@@ -99,6 +108,7 @@ func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
 	if t.change.Certificates, err = provision.FindRenewable.On(ctx, t.host, holders); err != nil {
 		return err
 	}
+
 	for _, c := range t.change.Certificates {
 		r.cas = c.CAs
 		signer, err := r.findSigner(ctx, &c.Certificate)
@@ -107,12 +117,14 @@ func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
 				"run the command as root with --ssh on the host with that key, or put the key beside %s\n"+
 					"after a renewal by other means: %s", c.CAFile, installer.Restart)
 		}
+
 		if err == nil {
 			c.Issued, err = provision.Reissue.On(ctx, signer, c.Certificate)
 		}
 		if err != nil {
 			return err
 		}
+
 		if end := newEnd(c); end.Before(r.Now()) {
 			return fail.WithHint(fail.Unsafef("the CA %s expired on %s", c.CAFile, end.Format(time.DateOnly)), "see docs/restarts.md#limits")
 		} else if end.Before(r.Now().AddDate(0, 11, 0)) {
@@ -144,6 +156,7 @@ func (t *turn) describeRenewal() string {
 			programs = append(programs, "kube-apiserver")
 		}
 	}
+
 	first := slices.MinFunc(t.change.Certificates, func(a, b *provision.Renewable) int { return newEnd(a).Compare(newEnd(b)) })
 	what := "renew " + strings.Join(files, ", ") + " until " + newEnd(first).Format(time.DateOnly)
 	if len(programs) == 0 {
@@ -152,13 +165,15 @@ func (t *turn) describeRenewal() string {
 	return what + ", and restart " + strings.Join(programs, " and ")
 }
 
-// expired returns the certificates of a host that would not last until its turn.
+// expired returns the certificates of a host that have expired or will expire within an hour. They might not last until
+// the host's restart.
 func (r *Restarts) expired(t *turn) []*provision.Renewable {
 	lasts := func(c *provision.Renewable) bool { return c.Expires.After(r.Now().Add(time.Hour)) }
 	return slices.DeleteFunc(slices.Clone(t.change.Certificates), lasts)
 }
 
-// renewExpired installs these certificates on all hosts first, because a restarted member needs those of the others.
+// renewExpired replaces the expired certificates on all hosts before any restart. A restarted member can connect only
+// to peers with valid certificates.
 func (r *Restarts) renewExpired(ctx context.Context) error {
 	hasRenewed := false
 	for _, t := range r.turns {
@@ -166,10 +181,12 @@ func (r *Restarts) renewExpired(ctx context.Context) error {
 		if len(expired) == 0 {
 			continue
 		}
+
 		r.Progress.Doing(t.expiredStep())
 		if _, err := provision.Renew.On(ctx, t.host, expired); err != nil {
 			return err
 		}
+
 		for _, c := range expired {
 			c.Expires, hasRenewed = newEnd(c), true
 		}
@@ -177,6 +194,7 @@ func (r *Restarts) renewExpired(ctx context.Context) error {
 	if !hasRenewed {
 		return nil
 	}
+
 	err := r.await(ctx, "the members have not connected again yet", func() error {
 		if err := r.observe(ctx); err != nil {
 			return err
@@ -189,25 +207,29 @@ func (r *Restarts) renewExpired(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	return r.findLateClients(ctx)
 }
 
-// findLateClients adds the apiservers that the plan could not ask etcd for.
+// findLateClients adds tasks for the apiservers that were unknown during planning because etcd had no quorum.
 func (r *Restarts) findLateClients(ctx context.Context) error {
 	if !r.lacksClients {
 		return nil
 	}
+
 	if err := r.observe(ctx); err != nil {
 		return err
 	}
 	if !r.seen.HasQuorum {
 		return errors.New(r.seen.Summary())
 	}
+
 	if err := r.findCertificates(ctx, new(Work)); err != nil {
 		return err
 	}
-	if len(r.apiservers) > 0 { // a unit that cannot connect drops out of the list
+	if len(r.apiservers) > 0 { // an apiserver under systemd is not listed if it cannot connect to etcd
 		r.leaveToUser("etcd has listed the apiservers %v; if there is another one, repeat the line on its host", r.apiservers)
 	}
+
 	return r.renewExpired(ctx)
 }

@@ -16,31 +16,34 @@ import (
 
 // Restarted is the result of [Restarts.Run].
 type Restarted struct {
-	Members []string                // that have restarted
-	Left    []string                // for the user to do
-	Seen    *membership.Observation // at the end
+	Members []string                // the members that were restarted
+	Left    []string                // the tasks that are left for the user
+	Seen    *membership.Observation // the state of the cluster after the last restart
 }
 
-// Run does the work that [Restarts.Check] has returned. It calls backup before the first member stops, as soon as the cluster serves.
-// backup may be nil.
+// Run performs the work that [Restarts.Check] has planned. If backup is not nil, Run calls it once, when the cluster is
+// serving and before the first member is stopped.
 func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdclient.Config) error) (done Restarted, _ error) {
 	if err := r.renewExpired(ctx); err != nil {
 		return done, err
 	}
+
 	for due := r.due(); len(due) > 0; due = r.due() {
 		_ = r.observe(ctx) // the restart reports a cluster that does not answer
 		t := r.due()[0]
-		if t.IsOpen { // its etcd may have started while the user read the plan
+		if t.IsOpen { // etcd may have started while the user was reading the plan
 			if err := t.plan(ctx); err != nil {
 				return done, err
 			}
 		}
+
 		if backup != nil && !t.resumes() {
 			if err := backup(ctx, r.Etcd); err != nil {
 				return done, fmt.Errorf("cannot take a backup before the first step: %w", err)
 			}
 			backup = nil
 		}
+
 		if err := r.take(ctx, t, len(due) == 1); err != nil {
 			return done, err
 		}
@@ -48,20 +51,23 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 		if t.member.ID != 0 {
 			done.Members = append(done.Members, t.member.Label())
 		}
+
 		if err := r.findLateClients(ctx); err != nil {
 			return done, err
 		}
 	}
+
 	for _, finish := range []func(context.Context) error{r.observe, r.awaitVersion, r.disarm, r.setForKubeadm, r.forget} {
 		if err := finish(ctx); err != nil {
 			return done, err
 		}
 	}
+
 	done.Left, done.Seen = r.left, r.seen
 	return done, nil
 }
 
-// take makes the change on one host, or undoes it.
+// runTask applies the change on one host, and undoes it if it fails.
 func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 	t.change.Wait, t.change.IsFull, t.change.Endpoint = r.Wait, len(r.seen.Alarms) > 0, r.endpointFor(t)
 	t.change.Line, t.change.Flags = r.Line, r.Flags
@@ -69,9 +75,11 @@ func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 		differs := func(other *turn) bool { return other.host.setting(name) != t.host.setting(name) }
 		t.change.IsUneven = t.change.IsUneven || slices.ContainsFunc(r.turns, differs)
 	}
+
 	hasApiserver := false
 	client := r.Connect()
 	defer client.Close()
+
 	o := membership.RestartOptions{
 		Client: client, Observe: r.observeOptions(), Who: r.Session.Holder.Operator, Member: t.member.ID, Wait: r.Wait,
 		InTurn: true, Resumes: t.resumes(), Settings: t.Flags, ChangesSettings: len(r.Settings) > 0, Waiting: r.Progress.Waiting,
@@ -92,13 +100,15 @@ func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 	} else {
 		err = changeClients(o)
 	}
+
 	if err == nil && hasApiserver && !isLast {
 		return r.awaitSpareApiserver(ctx)
 	}
 	return err
 }
 
-// awaitSpareApiserver pauses unless three apiservers were ready. Of three, one is neither just back nor next to restart.
+// awaitSpareApiserver waits for the load balancer, unless at least three apiservers were ready. With three apiservers,
+// one keeps serving while the second has just restarted and the third is restarting.
 func (r *Restarts) awaitSpareApiserver(ctx context.Context) error {
 	ready := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool { return !t.ServesAPI })
 	if len(ready) >= 3 {
@@ -107,7 +117,7 @@ func (r *Restarts) awaitSpareApiserver(ctx context.Context) error {
 	return r.awaitBalancer(ctx)
 }
 
-// changeClients is [membership.Restart] for a host without a member.
+// changeClients applies and verifies the change on a host without a member, and undoes it after a failure.
 func changeClients(o membership.RestartOptions) error {
 	err := o.Change()
 	if err == nil {
@@ -124,11 +134,13 @@ func (r *Restarts) endpointFor(t *turn) string {
 	return slices.Concat(t.member.ClientURLs, r.seen.Listed()[0].ClientURLs, r.endpoints)[0]
 }
 
-// undo stops an etcd that runs only if all other members answer. It may vote although this host does not reach it.
+// undo restores the old files on a host. It stops a running etcd only if all other members respond. That etcd may be
+// needed for quorum, even if this host cannot reach it.
 func (r *Restarts) undo(ctx context.Context, t *turn) error {
 	if r.isPastReturn(ctx, t) {
 		return provision.ErrPastReturn
 	}
+
 	unseen := r.observe(ctx)
 	isSilent := func(m *membership.Member) bool { return m.ID != t.member.ID && (unseen != nil || m.Status == nil) }
 	if slices.ContainsFunc(r.seen.Listed(), isSilent) {
@@ -136,18 +148,20 @@ func (r *Restarts) undo(ctx context.Context, t *turn) error {
 			return fail.WithHint(fail.Unsafef("the change stays, because another member does not answer"), "etcdha member status")
 		}
 	}
+
 	r.Progress.Doing("put the old files back on " + t.host.String())
 	_, err := provision.UndoChange.On(ctx, t.host, t.change)
 	return err
 }
 
-// await calls check until it returns nil. what is the reason for waiting.
+// await calls check once a second until it returns nil or [Options.Wait] has passed. reason is shown to the user while waiting.
 func (r *Restarts) await(ctx context.Context, what string, check func() error) error {
 	for began := r.Now(); ; {
 		err := check()
 		if err == nil || r.Now().Sub(began) >= r.Wait {
 			return err
 		}
+
 		r.Progress.Waiting(timer.Reason(what, err, r.Now().Sub(began)))
 		if err := r.Sleep(ctx, time.Second); err != nil {
 			return err

@@ -18,9 +18,11 @@ import (
 )
 
 var (
-	// setting has no character that systemd, a shell or YAML would interpret.
+	// setting matches NAME=VALUE. It allows no characters that systemd, a shell or YAML would interpret.
 	setting = regexp.MustCompile(`^-{0,2}([a-z][a-z0-9-]*)=([\w.,:/=@+\[\]-]*)$`)
-	// fixedSetting matches the settings that decide which member an etcd is, and where its data are.
+
+	// fixedSetting matches the settings that a restart must not change. They determine the member's identity and the
+	// location of its data.
 	fixedSetting = regexp.MustCompile(`^(name|data-dir|wal-dir|config-file|version)=|^force-new-cluster=[1tT]`)
 )
 
@@ -37,6 +39,7 @@ func ParseSettings(pairs []string) (map[string]string, error) {
 			return nil, fail.WithHint(fail.Usagef("a restart must not change --%s: the member could lose its data or its cluster", found[1]),
 				"replace the member instead: etcdha member replace --help")
 		}
+
 		settings[found[1]] = found[2]
 	}
 	return settings, nil
@@ -53,14 +56,14 @@ func (t *turn) describeSettings() string {
 	return strings.Join(words, " and ") + " in " + strings.Join(t.Files, ", ")
 }
 
-// hasOwnAddress reports whether a list of URLs fits only one host.
+// hasOwnAddress reports whether a comma-separated list of URLs contains a host-specific address.
 func hasOwnAddress(value string) bool {
 	return slices.ContainsFunc(etcdclient.Hosts(strings.Split(value, ",")...), func(host string) bool {
 		return !etcdclient.IsLoopback(host) && !net.ParseIP(host).IsUnspecified()
 	})
 }
 
-// sharedSettings returns the settings that fit every host.
+// sharedSettings returns the requested settings that are valid for every host.
 func (r *Restarts) sharedSettings() map[string]string {
 	shared := maps.Clone(r.Settings)
 	maps.DeleteFunc(shared, func(name, value string) bool {
@@ -70,18 +73,21 @@ func (r *Restarts) sharedSettings() map[string]string {
 	return shared
 }
 
-// planSettings adds what follows the last restart.
+// planSettings validates the requested settings, and plans the steps after the last restart: disarming the NOSPACE
+// alarm and updating kubeadm's configuration.
 func (r *Restarts) planSettings(ctx context.Context, w *Work) error {
 	first, shared := r.turns[0].host, r.sharedSettings()
 	if slices.ContainsFunc(slices.Collect(maps.Values(r.Settings)), hasOwnAddress) && len(r.turns) > 1 {
 		return fail.WithHint(fail.Usagef("a URL with the address of one host cannot be set for several members"), "name one member")
 	}
+
 	if err := r.checkQuota(); err != nil {
 		return err
 	}
 	if r.endsAlarm() {
 		w.add(first, "disarm the NOSPACE alarm, if every member has room")
 	}
+
 	if !first.keepsOwnMember() {
 		return nil
 	}
@@ -91,6 +97,7 @@ func (r *Restarts) planSettings(ctx context.Context, w *Work) error {
 	if len(shared) == 0 {
 		return nil
 	}
+
 	differs, err := provision.SetForKubeadm.On(ctx, first, provision.KubeadmChange{Settings: shared, IsDryRun: true})
 	if differs || err != nil { // the API may be down until the restarts are done
 		r.kubeadm = first
@@ -102,12 +109,14 @@ func (r *Restarts) planSettings(ctx context.Context, w *Work) error {
 // checkQuota refuses a quota that would stop all writes at once.
 func (r *Restarts) checkQuota() error {
 	value, isSet := r.Settings[etcdflags.Quota]
-	quota, _ := strconv.ParseInt(value, 0, 64) // etcd has checked it
+	quota, _ := strconv.ParseInt(value, 0, 64) // etcd has already validated the value
+
 	for _, t := range r.due() {
 		m := r.seen.Member(t.member.ID)
 		if !isSet || m.Status == nil {
 			continue
 		}
+
 		if after := (membership.Status{DBSize: m.Status.DBSize, DBSizeQuota: cmp.Or(quota, etcdflags.DefaultQuota)}); after.Full() {
 			return fail.WithHint(fail.Unsafef("the db on %s has %d bytes, so this quota would stop all writes", m.Label(), after.DBSize),
 				"set a higher quota, in bytes")
@@ -125,17 +134,20 @@ func (r *Restarts) disarm(ctx context.Context) error {
 	if !r.endsAlarm() {
 		return nil
 	}
+
 	for _, m := range r.seen.Listed() {
 		if m.Status == nil || m.Status.Full() {
 			r.leaveToUser("the NOSPACE alarm stays until %s has room, too", m.Label())
 			return nil
 		}
 	}
+
 	r.Progress.Doing(disarmStep)
 	client := r.Connect()
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
+
 	for _, a := range r.seen.Alarms {
 		if leader := r.seen.Member(r.seen.Leader); a.Type == membership.NoSpace && leader != nil {
 			if err := client.Disarm(ctx, leader.Endpoint, a); err != nil {
@@ -143,6 +155,7 @@ func (r *Restarts) disarm(ctx context.Context) error {
 			}
 		}
 	}
+
 	return r.observe(ctx)
 }
 
@@ -154,6 +167,7 @@ func (r *Restarts) setForKubeadm(ctx context.Context) error {
 		r.leaveToUser("repeat the command after the alarm has ended, so that it changes kubeadm's configuration")
 		return nil
 	}
+
 	r.Progress.Doing(kubeadmStep)
 	return r.await(ctx, "the API has not taken the change yet", func() error {
 		_, err := provision.SetForKubeadm.On(ctx, r.kubeadm, provision.KubeadmChange{Settings: r.sharedSettings()})
