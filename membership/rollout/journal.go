@@ -86,7 +86,8 @@ func (r *Rollout) readJournal(ctx context.Context) (data []byte, err error) {
 		return nil, errNoLeader
 	}
 
-	if data, err = r.Store.Read(ctx, leader.Endpoint); err != nil {
+	data, err = r.Store.Read(ctx, leader.Endpoint)
+	if err != nil {
 		return nil, err
 	}
 
@@ -127,7 +128,9 @@ func (r *Rollout) resume(data []byte) error {
 		*j = journal{ClusterID: r.seen.ClusterID}
 	}
 
-	j.IsTarget, j.Unconfirmed, j.SkipsApiservers = false, nil, r.Apiservers == nil
+	j.IsTarget = false
+	j.Unconfirmed = nil
+	j.SkipsApiservers = r.Apiservers == nil
 	if r.Apiservers != nil {
 		j.Unconfirmed = slices.Clone(r.Apiservers.Excused)
 	}
@@ -139,13 +142,16 @@ func (r *Rollout) resume(data []byte) error {
 		}
 
 		m := r.memberAt(a.PeerURLs)
-		if a.ID = 0; m == nil {
+		a.ID = 0
+		if m == nil {
 			j.Departures = append(j.Departures, &departure{place: a.place})
 			return true
 		}
 
 		a.Name = cmp.Or(m.Name, a.Name)
-		return !slices.Equal(slices.Sorted(slices.Values(a.PeerURLs)), slices.Sorted(slices.Values(m.PeerURLs)))
+		recordedURLs := slices.Sorted(slices.Values(a.PeerURLs))
+		actualURLs := slices.Sorted(slices.Values(m.PeerURLs))
+		return !slices.Equal(recordedURLs, actualURLs)
 	})
 
 	return nil
@@ -189,13 +195,15 @@ func (r *Rollout) merge(plan []membership.Planned) {
 	r.keepMembers(plan)
 
 	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool {
-		isSetUp[d.Address()], isNew[d.Address()] = d.IsSetUp, d.IsNew
+		isSetUp[d.Address()] = d.IsSetUp
+		isNew[d.Address()] = d.IsNew
 		comes := func(p membership.Planned) bool { return d.Address() == addressOf(p.Step.PeerURLs) }
 		return r.seen.Member(d.ID) != nil || d.ID == 0 && slices.ContainsFunc(plan, comes)
 	})
 
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
-		isSetUp[a.Address()], isNew[a.Address()] = a.IsSetUp, true
+		isSetUp[a.Address()] = a.IsSetUp
+		isNew[a.Address()] = true
 		m := r.memberAt(a.PeerURLs)
 		isIdle := m != nil && m.Learner && m.Status == nil
 		if isIdle && !slices.ContainsFunc(plan, func(p membership.Planned) bool { return p.Step.ID == m.ID }) {
@@ -212,7 +220,8 @@ func (r *Rollout) merge(plan []membership.Planned) {
 
 		switch m := r.seen.Member(s.ID); {
 		case s.Kind == quorum.Remove && m != nil:
-			at.ID, at.IsSetUp = s.ID, isSetUp[at.Address()]
+			at.ID = s.ID
+			at.IsSetUp = isSetUp[at.Address()]
 			hadMember := slices.ContainsFunc(j.Departures, func(d *departure) bool { return d.Address() == at.Address() })
 			d := &departure{place: at, ClientURLs: m.ClientURLs, IsNew: m.Learner && isNew[at.Address()] && !hadMember}
 			j.Departures = append(j.Departures, d)

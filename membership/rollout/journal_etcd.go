@@ -42,7 +42,8 @@ func (s etcdStore) do(ctx context.Context, endpoint string, op clientv3.Op) (ans
 	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
 	defer cancel()
 
-	if answer, err = client.Do(ctx, op); err != nil {
+	answer, err = client.Do(ctx, op)
+	if err != nil {
 		return answer, fmt.Errorf("key %s: %w", membership.RolloutKey, etcdclient.Explain(endpoint, err))
 	}
 	return answer, nil

@@ -42,8 +42,12 @@ func (r *Rollout) describeNode(ctx context.Context) (*provision.Node, error) {
 
 func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	node, err := r.describeNode(ctx)
-	h, m := a.host, r.model
-	switch own, wanted := strings.TrimPrefix(h.Kubeadm, "v"), strings.TrimPrefix(m.host.Kubeadm, "v"); {
+	h := a.host
+	m := r.model
+	own := strings.TrimPrefix(h.Kubeadm, "v")
+	wanted := strings.TrimPrefix(m.host.Kubeadm, "v")
+
+	switch {
 	case err != nil:
 		return err
 	case node.Endpoint == "":
@@ -109,7 +113,8 @@ func (r *Rollout) joinOf(a *arrival) provision.Join {
 
 func (r *Rollout) prepareNode(ctx context.Context, a *arrival) (err error) {
 	if r.invitation.Token == "" {
-		if r.invitation, err = provision.Invite.On(ctx, r.model.host, provision.None{}); err != nil {
+		r.invitation, err = provision.Invite.On(ctx, r.model.host, provision.None{})
+		if err != nil {
 			return err
 		}
 	}

@@ -229,7 +229,8 @@ func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *m
 	}
 
 	for _, address := range addresses {
-		if h, err = r.hostOf(ctx, address, m.Name); err == nil || remote.IsLockedOut(err) {
+		h, err = r.hostOf(ctx, address, m.Name)
+		if err == nil || remote.IsLockedOut(err) {
 			return h, err
 		}
 	}
@@ -302,7 +303,11 @@ func (r *Restarts) judge(_ context.Context, w *Work) error {
 		return r.unseen
 	}
 
-	for _, t := range slices.DeleteFunc(r.due(), func(t *turn) bool { return t.member.ID == 0 }) {
+	for _, t := range r.due() {
+		if t.member.ID == 0 {
+			continue
+		}
+
 		warning, err := membership.RestartOptions{Member: t.member.ID, Settings: t.Flags, InTurn: true}.Check(r.seen)
 		if err != nil {
 			return err

@@ -105,7 +105,8 @@ func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
 	if t.host == r.here {
 		holders.Cert, holders.Key = absolute(r.Etcd.Cert), absolute(r.Etcd.Key)
 	}
-	if t.change.Certificates, err = provision.FindRenewable.On(ctx, t.host, holders); err != nil {
+	t.change.Certificates, err = provision.FindRenewable.On(ctx, t.host, holders)
+	if err != nil {
 		return err
 	}
 
@@ -125,9 +126,11 @@ func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
 			return err
 		}
 
-		if end := newEnd(c); end.Before(r.Now()) {
+		end := newEnd(c)
+		if end.Before(r.Now()) {
 			return fail.WithHint(fail.Unsafef("the CA %s expired on %s", c.CAFile, end.Format(time.DateOnly)), "see docs/restarts.md#limits")
-		} else if end.Before(r.Now().AddDate(0, 11, 0)) {
+		}
+		if end.Before(r.Now().AddDate(0, 11, 0)) {
 			w.warn("the CA expires on " + end.Format(time.DateOnly) + ", and the new certificates with it")
 		}
 	}
@@ -188,7 +191,8 @@ func (r *Restarts) renewExpired(ctx context.Context) error {
 		}
 
 		for _, c := range expired {
-			c.Expires, hasRenewed = newEnd(c), true
+			c.Expires = newEnd(c)
+			hasRenewed = true
 		}
 	}
 	if !hasRenewed {

@@ -47,7 +47,8 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 		if err := r.take(ctx, t, len(due) == 1); err != nil {
 			return done, err
 		}
-		t.IsApplied, t.IsOpen = true, false
+		t.IsApplied = true
+		t.IsOpen = false
 		if t.member.ID != 0 {
 			done.Members = append(done.Members, t.member.Label())
 		}
@@ -63,14 +64,16 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 		}
 	}
 
-	done.Left, done.Seen = r.left, r.seen
+	done.Left = r.left
+	done.Seen = r.seen
 	return done, nil
 }
 
 // runTask applies the change on one host, and undoes it if it fails.
 func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 	t.change.Wait, t.change.IsFull, t.change.Endpoint = r.Wait, len(r.seen.Alarms) > 0, r.endpointFor(t)
-	t.change.Line, t.change.Flags = r.Line, r.Flags
+	t.change.Line = r.Line
+	t.change.Flags = r.Flags
 	for name := range r.Settings {
 		differs := func(other *turn) bool { return other.host.setting(name) != t.host.setting(name) }
 		t.change.IsUneven = t.change.IsUneven || slices.ContainsFunc(r.turns, differs)

@@ -76,8 +76,10 @@ func (r *Restarts) sharedSettings() map[string]string {
 // planSettings validates the requested settings, and plans the steps after the last restart: disarming the NOSPACE
 // alarm and updating kubeadm's configuration.
 func (r *Restarts) planSettings(ctx context.Context, w *Work) error {
-	first, shared := r.turns[0].host, r.sharedSettings()
-	if slices.ContainsFunc(slices.Collect(maps.Values(r.Settings)), hasOwnAddress) && len(r.turns) > 1 {
+	first := r.turns[0].host
+	shared := r.sharedSettings()
+	values := slices.Collect(maps.Values(r.Settings))
+	if slices.ContainsFunc(values, hasOwnAddress) && len(r.turns) > 1 {
 		return fail.WithHint(fail.Usagef("a URL with the address of one host cannot be set for several members"), "name one member")
 	}
 
@@ -117,7 +119,8 @@ func (r *Restarts) checkQuota() error {
 			continue
 		}
 
-		if after := (membership.Status{DBSize: m.Status.DBSize, DBSizeQuota: cmp.Or(quota, etcdflags.DefaultQuota)}); after.Full() {
+		after := membership.Status{DBSize: m.Status.DBSize, DBSizeQuota: cmp.Or(quota, etcdflags.DefaultQuota)}
+		if after.Full() {
 			return fail.WithHint(fail.Unsafef("the db on %s has %d bytes, so this quota would stop all writes", m.Label(), after.DBSize),
 				"set a higher quota, in bytes")
 		}
