@@ -23,11 +23,13 @@ func (r *Restarts) stageEtcd(ctx context.Context, w *Work) (err error) {
 	if !r.upgrades() {
 		return nil
 	}
+
 	for _, t := range r.turns {
 		h, staged := t.host, t.host.Etcd.StagedProgram()
 		if err := r.checkUpgradable(h); err != nil {
 			return err
 		}
+
 		r.Progress.Waiting(h.String() + " gets a copy of the new etcd")
 		if err = h.TempDir(ctx, path.Dir(staged)); err == nil && r.Binary != nil {
 			err = remote.Send(ctx, h, staged, r.Binary)
@@ -35,6 +37,7 @@ func (r *Restarts) stageEtcd(ctx context.Context, w *Work) (err error) {
 		if err != nil {
 			return fmt.Errorf("copy etcd to %s: %w", h, err)
 		}
+
 		if r.version, err = provision.StageEtcd.On(ctx, h, r.Image); err != nil {
 			return err
 		}
@@ -42,6 +45,7 @@ func (r *Restarts) stageEtcd(ctx context.Context, w *Work) (err error) {
 			w.warn("if " + h.Etcd.Program + " is from a package, its next update replaces the new etcd")
 		}
 	}
+
 	return r.checkVersion()
 }
 
@@ -73,13 +77,15 @@ func (r *Restarts) running() (versions []string) {
 	return versions
 }
 
-// checkVersion allows an older etcd while a member still runs that minor version, because the cluster has the lowest one.
+// checkVersion returns an error if the new etcd version cannot run in the cluster. An older minor version is allowed
+// while a member still runs it, because the cluster version is the lowest member version.
 func (r *Restarts) checkVersion() error {
 	running := r.running()
 	if len(running) > 0 && !slices.ContainsFunc(running, func(v string) bool { return !etcdversion.Older(r.version, v) }) {
 		return fail.WithHint(fail.Unsafef("etcd %s does not start in a cluster of etcd %s", r.version, running[0]),
 			"etcdha makes no downgrade: see etcdctl downgrade --help")
 	}
+
 	if err := r.seen.CheckNewVersion(r.version); err != nil {
 		return fail.ReplaceHint(fail.As(fail.ErrUnsafe, err), "upgrade by one minor version at a time")
 	}
@@ -100,20 +106,23 @@ func (r *Restarts) checkUpgrade(ctx context.Context, w *Work) error {
 	if !r.upgrades() {
 		return r.checkInstalled()
 	}
+
 	due := slices.DeleteFunc(r.due(), (*turn).resumes)
-	if len(due) == 0 || !r.seen.HasQuorum { // then an interrupted command has made the checks
+	if len(due) == 0 || !r.seen.HasQuorum { // an interrupted command has already run the checks
 		return nil
 	}
 	return r.rehearse(ctx, due[0], w)
 }
 
-// checkInstalled refuses a restart that would be an unchecked upgrade, as after the update of a package.
+// checkInstalled returns an error if the installed etcd has a different minor version than the running etcd, for
+// example after a package update. The restart would then be an unchecked upgrade.
 func (r *Restarts) checkInstalled() error {
 	for _, t := range r.due() {
 		m, e := r.seen.Member(t.member.ID), t.host.Etcd
 		if m == nil || m.Status == nil || e.Program == "" {
 			continue
 		}
+
 		if etcdversion.Older(m.Status.Version, e.Version) || etcdversion.Older(e.Version, m.Status.Version) {
 			return fail.WithHint(fail.Unsafef("%s runs etcd %s, but %s is now %s", m.Label(), m.Status.Version, e.Program, e.Version),
 				"put the old one back, or upgrade with all checks: %s --etcd %s", installer.Restart, e.Program)
@@ -122,7 +131,8 @@ func (r *Restarts) checkInstalled() error {
 	return nil
 }
 
-// scratchStore is on the host of a member, which has the data already, and runs the new etcd whatever the user's host is.
+// scratchStore is the directory for the temporary backup that tests an upgrade. It is on a member's host, because that
+// host already has the data and can run the new etcd binary.
 const scratchStore = "/var/lib/etcdha-upgrade"
 
 // rehearse takes a temporary backup for the audit, and restores it with the new etcd.
@@ -131,13 +141,16 @@ func (r *Restarts) rehearse(ctx context.Context, t *turn, w *Work) error {
 	if err := t.host.TempDir(ctx, scratchStore); err != nil {
 		return err
 	}
-	defer func() { _ = t.host.TempDir(ctx, scratchStore) }() // which frees the disk
+	defer func() { _ = t.host.TempDir(ctx, scratchStore) }() // empty the directory to free the disk space
+
 	store, spool := "--store="+scratchStore+"/store", "--spool-dir="+scratchStore
 	_, err := t.host.command(ctx, "etcdha", "snapshot", "save", store, spool, "--endpoints="+r.endpointFor(t))
-	// The audit judges each member for the version after its own, so it fits only until the first one is upgraded.
+
+	// The audit checks each member against its next version. It therefore applies only while no member has been upgraded.
 	if err == nil && len(slices.DeleteFunc(r.running(), r.isOld)) == 0 {
 		err = r.audit(ctx, t, store, w)
 	}
+
 	if err == nil {
 		etcd := "--etcd=" + t.host.Etcd.StagedProgram()
 		_, err = t.host.command(ctx, "etcdha", "restore", "rehearse", "latest", store, spool, "--members=1", etcd)
@@ -159,14 +172,16 @@ func (r *Restarts) audit(ctx context.Context, t *turn, store string, w *Work) er
 	if err := json.Unmarshal([]byte(out), &report); err != nil {
 		return err
 	}
+
 	for _, result := range report.Results {
 		if !strings.HasPrefix(result.ID, "upgrade-") {
 			continue
 		}
+
 		if len(result.Findings) > 0 {
 			return fail.WithHint(fail.Unsafef("%s: %s", result.ID, result.Findings[0].Text), "%s", result.Findings[0].Remedy)
 		}
-		if result.Note != "" && result.ID != "upgrade-flags" { // each host has asked the new etcd itself
+		if result.Note != "" && result.ID != "upgrade-flags" { // each host has already tested its flags with the new etcd
 			w.warn("the check " + result.ID + " was not made: it needs " + result.Note)
 		}
 	}
@@ -182,14 +197,15 @@ type versions struct {
 func (r *Restarts) askVersions(ctx context.Context, endpoint string) (v versions) {
 	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
 	defer cancel()
+
 	if response, err := r.Etcd.Get(ctx, endpoint, "/version"); err == nil {
 		defer response.Body.Close()
-		_ = json.NewDecoder(response.Body).Decode(&v) // then they are unknown
+		_ = json.NewDecoder(response.Body).Decode(&v) // after an error, the versions stay empty
 	}
 	return v
 }
 
-// isPastReturn reports whether the cluster has a version with which the old etcd of a host does not start.
+// isIrreversible reports whether the cluster version is already too new for the host's previous etcd to start.
 func (r *Restarts) isPastReturn(ctx context.Context, t *turn) bool {
 	isNewer := func(endpoint string) bool {
 		return etcdversion.Older(t.OldVersion, r.askVersions(ctx, endpoint).Cluster)
@@ -197,11 +213,12 @@ func (r *Restarts) isPastReturn(ctx context.Context, t *turn) bool {
 	return slices.ContainsFunc(r.endpoints, isNewer)
 }
 
-// awaitVersion waits until the cluster and each db have the new version. The next upgrade needs that.
+// awaitVersion waits until the cluster version and the storage version of each db are upgraded. The next upgrade requires both.
 func (r *Restarts) awaitVersion(ctx context.Context) error {
 	if !r.upgrades() || slices.ContainsFunc(r.running(), r.isOld) {
 		return nil
 	}
+
 	return r.await(ctx, "the cluster has not raised its version yet", func() error {
 		for _, m := range r.seen.Listed() {
 			switch v := r.askVersions(ctx, m.Endpoint); {

@@ -1,10 +1,12 @@
-// Package rollout does on the hosts what a change of members needs there, over ssh. It neither plans nor judges the change:
-// a [membership.Executor] does, and calls a [Rollout] at each step.
+// Package rollout performs the host-side work of a membership change over ssh. A [membership.Executor] plans the
+// change, checks that it is safe, and calls a [Rollout] at each step.
 //
-// A caller uses [Begin], makes the goal, and then calls [Rollout.Check] for the plan and [Rollout.Prepare] after its approval.
-// [Rollout.Finish] follows the last step. The work that remains is noted in etcd, so that the same calls continue after a crash.
+// A caller starts with [Begin] and builds a goal. It calls [Rollout.Check] with the plan, [Rollout.Prepare] after the
+// user's approval, and [Rollout.Finish] after the last step. A journal in etcd records the remaining work, so that the
+// same calls resume the change after a crash.
 //
-// [Restarts] restarts the members in turn, each through [membership.Restart]. Its notes are on the hosts, because etcd may take no writes.
+// [Restarts] restarts the members one at a time with [membership.Restart]. It records its progress on the hosts,
+// because etcd may refuse writes.
 //
 // It is not offered to other programs: see docs/testing.md.
 package rollout
@@ -31,17 +33,18 @@ import (
 type Options struct {
 	Session *remote.Session
 	IsRoot  bool          // this process can change its own host
-	Login   *remote.Login // to etcd, for the commands on the hosts; may be nil
+	Login   *remote.Login // the etcd login for commands on the hosts; may be nil
 
 	Etcd    etcdclient.Config
 	Store   Store
 	Connect func() Client // returns a new client each time, because a client caches the settings of members
 	Observe func(ctx context.Context, endpoints []string) (*membership.Observation, error)
-	// Apiservers is nil if they are to be left alone.
+
+	// Apiservers is nil if the kube-apiservers must not be changed.
 	Apiservers *controlplane.Apiservers
 
-	WholeNodes bool     // each member comes or goes with a control-plane node of kubeadm
-	Gone       []string // hosts that the user has declared lost for good
+	WholeNodes bool     // add or remove a whole kubeadm control-plane node with each member
+	Gone       []string // hosts that the user has declared permanently lost
 	Wait       time.Duration
 
 	Progress Progress
@@ -56,35 +59,35 @@ type Client interface {
 	Close()
 }
 
-// Progress gets lines for people.
+// Progress receives progress messages for the user.
 type Progress interface {
 	Doing(stage string)
 	Done(result string)
 	Waiting(why string)
 }
 
-// A Rollout is one change of members. It implements [membership.Apiservers].
+// A Rollout performs one membership change on the hosts. It implements [membership.Apiservers].
 type Rollout struct {
 	Options
 	seen    *membership.Observation
 	journal journal
-	earlier []unfinished.Work             // in the journal, before this command
-	unmark  func()                        // see [Store.Mark]; nil before the approval
-	typed   map[string]remote.Destination // by the name of the member
+	earlier []unfinished.Work             // the work that earlier commands left in the journal
+	unmark  func()                        // releases [Store.Mark]; nil until the plan is approved
+	typed   map[string]remote.Destination // the ssh destinations that the user gave, by member name
 
 	hosts []*machine
 
-	here       *machine   // nil unless this process runs as root
-	staying    []*machine // of the voters that stay, as far as they were reached
-	apiservers []*machine // that stay, in the order in which they are rewired
+	here       *machine   // the local host; nil unless this process runs as root
+	staying    []*machine // the reachable hosts of the voters that stay in the cluster
+	apiservers []*machine // the hosts of the remaining apiservers, in rewiring order
 	model      *model
 	invitation provision.Invitation
-	failed     *arrival // its etcd did not start
+	failed     *arrival // the new member whose etcd did not start, or nil
 
 	lost      []quorum.ID // see [Rollout.Lost]
-	withdrawn []quorum.ID // the hosts no longer use them
-	kept      []uint64    // their removal was given up
-	left      []string    // for the user to do
+	withdrawn []quorum.ID // members that the hosts no longer use
+	kept      []uint64    // members whose removal was canceled
+	left      []string    // the tasks that are left for the user
 
 	hasRetiredHere bool
 }
@@ -96,7 +99,7 @@ func newRollout(o Options, seen *membership.Observation) *Rollout {
 	return &Rollout{Options: o, seen: seen, typed: make(map[string]remote.Destination)}
 }
 
-// Begin reads what an interrupted change has left. The caller must call [Rollout.Close].
+// Begin starts a rollout, and loads the journal of an interrupted change if there is one. The caller must call [Rollout.Close].
 func Begin(ctx context.Context, o Options, seen *membership.Observation) (*Rollout, error) {
 	r := newRollout(o, seen)
 	data, err := r.readJournal(ctx)
@@ -106,15 +109,17 @@ func Begin(ctx context.Context, o Options, seen *membership.Observation) (*Rollo
 	if err != nil {
 		return nil, err
 	}
+
 	for _, a := range r.journal.Arrivals {
-		if a.IsNode { // its kubeadm may still be changing the members, and the login waits for that
-			_, _ = r.reach(ctx, r.target(&a.place)) // Check reports a failure
+		// A kubeadm join may still be changing the member list. The login waits until the join has ended.
+		if a.IsNode {
+			_, _ = r.reach(ctx, r.target(&a.place)) // [Rollout.Check] reports a failed login
 		}
 	}
 	return r, nil
 }
 
-// Close ends the session, and shows others that the command has ended.
+// Close ends the ssh session, and records in etcd that the command is no longer running.
 func (r *Rollout) Close() {
 	if r.unmark != nil {
 		r.unmark()
@@ -125,7 +130,7 @@ func (r *Rollout) Close() {
 // IsUnfinished reports whether the hosts still need work from an earlier change.
 func (r *Rollout) IsUnfinished() bool { return len(r.journal.Arrivals)+len(r.journal.Departures) > 0 }
 
-// leaveToUser notes a line for the end of the output.
+// leaveToUser records a task for the user, which is printed at the end of the output.
 func (r *Rollout) leaveToUser(format string, args ...any) {
 	if line := fmt.Sprintf(format, args...); !slices.Contains(r.left, line) {
 		r.left = append(r.left, line)

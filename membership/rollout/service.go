@@ -13,7 +13,8 @@ import (
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
-// hasMemberService reports whether the service of a host is there because of its member. Beside an apiserver, it belongs to the node.
+// hasMemberService reports whether a host runs the etcdha service because it has a member. On a host with an apiserver,
+// the service belongs to the node, so the result is true only if isNode is set.
 func (r *Rollout) hasMemberService(h *machine, isNode bool) bool {
 	return h != nil && h.HasService && r.isOfMember(h, isNode)
 }
@@ -23,7 +24,7 @@ func (r *Rollout) isOfMember(h *machine, isNode bool) bool {
 	return hasMember && (isNode || h.Servers == nil)
 }
 
-// serviceArrivals returns the new members whose hosts get the service of this host.
+// serviceArrivals returns the new members whose hosts receive a copy of the local etcdha service.
 func (r *Rollout) serviceArrivals() (all []*arrival) {
 	for _, a := range r.journal.Arrivals {
 		i := slices.IndexFunc(r.hosts, func(h *machine) bool { return r.hasMemberService(h, a.IsNode) })
@@ -31,14 +32,14 @@ func (r *Rollout) serviceArrivals() (all []*arrival) {
 		case a.host.HasService, i < 0:
 		case r.hasMemberService(r.here, a.IsNode):
 			all = append(all, a)
-		default: // only that host can pack its installation
+		default: // the service can only be copied from a host that has it
 			r.leaveToUser("on %s: etcdha init --hosts %s", r.hosts[i], a.Address())
 		}
 	}
 	return all
 }
 
-// heirs returns the hosts of the cluster that keep a service.
+// remainingServiceHosts returns the hosts that stay in the cluster and run the etcdha service.
 func (r *Rollout) heirs() []*machine {
 	return slices.DeleteFunc(slices.Clone(r.hosts), func(h *machine) bool {
 		isOfCluster := slices.Contains(r.staying, h) || slices.Contains(r.apiservers, h) || r.arrivalAt(h) != nil
@@ -46,13 +47,14 @@ func (r *Rollout) heirs() []*machine {
 	})
 }
 
-// serviceDepartures returns the members whose hosts lose their service. The last service stays: its key may be the only one.
+// serviceDepartures returns the leaving members whose etcdha service must be removed. The cluster's last service is
+// never removed, because it may hold the only copy of its key.
 func (r *Rollout) serviceDepartures(hasHeir bool) (all []*departure) {
 	hasHeir = hasHeir || len(r.heirs()) > 0
 	for _, d := range r.journal.Departures {
 		switch h := d.host; {
 		case h == nil, d.isUndone(), h.Clusters == 0, r.arrivalAt(h) != nil, !r.isOfMember(h, d.IsNode):
-		case !r.isStillOf(d) && (h.HasService || h.Etcd.File != ""): // it was set up anew
+		case !r.isStillOf(d) && (h.HasService || h.Etcd.File != ""): // the host has been reinstalled
 		case h.Clusters > 1:
 			r.leaveToUser("the service on %s has other clusters, too: remove this one from its configuration", h)
 		case hasHeir:
@@ -64,7 +66,8 @@ func (r *Rollout) serviceDepartures(hasHeir bool) (all []*departure) {
 	return all
 }
 
-// checkServiceVersions refuses a new host whose own etcdha could not run the service. That would show only after the promotion.
+// checkServiceVersions returns an error if a new host has a different etcdha version installed. The service setup would
+// otherwise fail only after the member is promoted.
 func (r *Rollout) checkServiceVersions(context.Context, *Work) error {
 	wanted := r.Session.Program.Version
 	for _, a := range r.serviceArrivals() {
@@ -84,25 +87,29 @@ func (r *Rollout) planService(w *Work) {
 		if a.host.sharesName() {
 			w.warn(fmt.Sprintf("%s has the host name %s, as another host has: change it, or their daemons count as one", a.host, a.host.Name))
 		}
+
 		w.add(a.host, "set up the etcdha service, with its own user")
 		w.addPaths(a.host, "give that user the store %s", r.here.StoreDirs)
 		for _, dir := range r.here.StoreDirs {
 			w.warn("unless " + dir + " is on shared storage, each host will see only its own backups and change log")
 		}
 	}
+
 	for _, d := range r.serviceDepartures(len(arrivals) > 0) {
 		w.add(d.host, "stop the etcdha service, and delete its configuration and secrets")
 		for _, dir := range d.host.StoreDirs {
 			r.leaveToUser("unless %s is on shared storage, its backups stay on %s: see etcdha snapshot copy --help", dir, d.host)
 		}
 	}
+
 	for _, line := range r.left {
 		w.warn("left to you: " + line)
 	}
 }
 
-// isLeftOver reports whether an earlier command has added a member, and this one has another member to add or to remove.
-// A host that cannot run the service must not block every later change, as long as another host keeps taking backups.
+// isLeftOver reports whether an earlier command added the member, and the current command adds or removes a different
+// member. A failed service setup on such a host must not block every later change. The result is false unless another
+// host keeps taking backups.
 func (r *Rollout) isLeftOver(a *arrival) bool {
 	isComing := func(a *arrival) bool { return !r.hasArrived(a) }
 	hasOtherWork := len(r.journal.Departures) > 0 || slices.ContainsFunc(r.journal.Arrivals, isComing)
@@ -114,21 +121,23 @@ func (r *Rollout) hasArrived(a *arrival) bool {
 	return m != nil && !m.Learner
 }
 
-// nameUnkeptCAKey tells the user if the backups of this host include the key of etcd's CA, and those of a new host will not.
+// reportMissingCAKey warns the user if the local host's backups include the key of etcd's CA, but a new host's backups will not.
 func (r *Rollout) nameUnkeptCAKey(a *arrival) {
 	key := r.here.KeptCAKey
-	if key != "" && !a.IsNode && !slices.Contains(a.host.CAKeys, key) { // kubeadm copies it to each node
+	if key != "" && !a.IsNode && !slices.Contains(a.host.CAKeys, key) { // kubeadm copies the key to every node
 		r.leaveToUser("%s does not get the key of etcd's CA, so its backups will lack it: copy %s of %s there, or to a safe place",
 			a.host, key, r.here)
 	}
 }
 
-// stopServices comes before the removal of their members, which they would report as a failure.
+// stopServices stops the etcdha service on the leaving hosts. It runs before the members are removed, because the
+// service would report the removal as a failure.
 func (r *Rollout) stopServices(ctx context.Context) error {
 	for _, d := range r.serviceDepartures(false) {
 		if !r.isDue(d) {
 			continue
 		}
+
 		if d.host.HasService {
 			r.Progress.Doing(stageStopService.of(d.host))
 		}
@@ -140,12 +149,14 @@ func (r *Rollout) stopServices(ctx context.Context) error {
 	return nil
 }
 
-// deleteSecrets comes last, because a repeated command needs the configuration.
+// deleteSecrets deletes the service's configuration and secrets from the leaving hosts. It must run last, because
+// resuming the command needs the configuration.
 func (r *Rollout) deleteSecrets(ctx context.Context) error {
 	var elsewhere []string
 	for _, h := range r.heirs() {
 		elsewhere = append(elsewhere, h.Secrets...)
 	}
+
 	for _, d := range r.serviceDepartures(false) {
 		kept, err := provision.DeleteSecrets.On(ctx, d.host, elsewhere)
 		if err != nil {
@@ -163,10 +174,12 @@ func (r *Rollout) setEndpoints(ctx context.Context) error {
 	for _, d := range r.journal.Departures {
 		e.Removed = append(e.Removed, d.ClientURLs...)
 	}
+
 	for _, h := range r.hosts {
 		if h.Clusters == 0 || len(e.Current) == 0 {
 			continue
 		}
+
 		if hasChanged, err := provision.SetEndpoints.On(ctx, h, e); err != nil {
 			r.leaveToUser("set the endpoints of the etcdha service to %s (%v)", strings.Join(e.Current, ", "), err)
 		} else if hasChanged {
@@ -176,8 +189,8 @@ func (r *Rollout) setEndpoints(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// installService copies the service of this host to the hosts of new voters. It works on all of them at once: none has a service that
-// could be disturbed, and the service of this host has proved the installation.
+// installService copies the local etcdha service to the hosts of the new voters. It sets up all hosts concurrently.
+// This is safe because they have no service to disturb, and the configuration already works on the local host.
 func (r *Rollout) installService(ctx context.Context) error {
 	var due []*arrival
 	var names []string
@@ -213,7 +226,8 @@ func (r *Rollout) installService(ctx context.Context) error {
 	return cmp.Or(errors.Join(errs...), ctx.Err())
 }
 
-// noteService records the result of setting up the service on a host. It returns a failure that has to end the command.
+// recordServiceResult records the result of setting up the service on a host. It returns an error only if the failure
+// must end the command.
 func (r *Rollout) noteService(a *arrival, printed string, err error) error {
 	if err == nil {
 		a.host.HasService = true
@@ -224,7 +238,7 @@ func (r *Rollout) noteService(a *arrival, printed string, err error) error {
 		r.Progress.Done(a.host.String() + ": " + strings.TrimSuffix(line, "\n"))
 	}
 	if !a.mayLackService {
-		return fmt.Errorf("set up the etcdha service on %w", err) // it begins with the host
+		return fmt.Errorf("set up the etcdha service on %w", err) // err begins with the host name
 	}
 
 	a.hasFailedService = true

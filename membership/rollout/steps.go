@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A stage is the text of a step on a host. The plan and the progress both use it.
+// A stage is a format string that describes a step on a host. The plan and the progress output use the same text.
 type stage string
 
 const (
@@ -27,21 +27,21 @@ const (
 
 func (s stage) of(host any) string { return fmt.Sprintf(string(s), host) }
 
-// Steps are the steps on the hosts, in the order and in the words in which [Progress.Doing] will get them.
+// Steps lists the steps on the hosts. The order and the wording match the later calls to [Progress.Doing].
 type Steps struct {
-	Before map[int][]string // by the index of the planned step that they precede
+	Before map[int][]string // the host steps before each membership step, keyed by its index in the plan
 	After  []string         // the steps of [Rollout.Finish]
 }
 
-// A forecast plays a plan on a copy of a rollout. It changes neither the hosts nor the journal.
+// A forecast simulates a plan on a copy of a [Rollout]. It changes neither the hosts nor the journal.
 type forecast struct {
 	Rollout
-	listed  map[string]bool // steps that will not be needed again
-	pending []string        // steps since the last planned one
-	served  []*arrival      // their hosts have got the service
+	listed  map[string]bool // steps that are already listed and must not be repeated
+	pending []string        // the host steps since the previous membership step
+	served  []*arrival      // the new members whose hosts have received the service
 }
 
-// foresee returns the steps on the hosts for a plan that was checked.
+// predictSteps returns the steps that a checked plan will perform on the hosts.
 func (r *Rollout) foresee(plan []membership.Planned) Steps {
 	f := &forecast{Rollout: *r, listed: make(map[string]bool)}
 	f.left, f.withdrawn = nil, slices.Clone(r.withdrawn)
@@ -71,14 +71,14 @@ func (f *forecast) add(step string) {
 	}
 }
 
-// play applies a planned step to the observation.
+// simulate applies a planned step to the observed state of the cluster.
 func (f *forecast) play(s membership.Step) {
 	if m := f.memberAt(s.PeerURLs); m != nil && s.ID == 0 {
-		s.ID = m.ID // the plan has added it
+		s.ID = m.ID // an earlier step of the plan added this member
 	}
 	f.seen = f.seen.After(s)
 
-	if s.Kind == quorum.Promote { // the list of each apiserver is outdated again
+	if s.Kind == quorum.Promote { // a new voter makes every apiserver's server list outdated
 		for _, h := range f.apiservers {
 			delete(f.listed, stageRewire.of(h))
 		}
@@ -104,7 +104,7 @@ func (f *forecast) listWithdrawal(rest []membership.Planned) {
 	}
 }
 
-// listFollow lists the steps of [Rollout.follow].
+// listHostUpdates lists the steps of [Rollout.updateHosts].
 func (f *forecast) listFollow() {
 	for _, a := range f.journal.Arrivals {
 		switch {
@@ -159,7 +159,7 @@ func (f *forecast) listFinish() {
 
 	for _, a := range f.journal.Arrivals {
 		isNewNode := a.IsNode && !a.IsKept
-		staysUnguarded := a.host.Etcd.NeedsGuard && !a.isPending // a start by etcdha guards it
+		staysUnguarded := a.host.Etcd.NeedsGuard && !a.isPending // a member that etcdha starts is already guarded
 		if isNewNode || staysUnguarded {
 			f.add(stageGuard.of(a.Name))
 		}
@@ -170,7 +170,7 @@ func (f *forecast) listFinish() {
 			f.add(stageRetire.of(d.host))
 		}
 
-		successor, _ := f.seen.Named(d.Name) // a new host can have the name of the Node
+		successor, _ := f.seen.Named(d.Name) // a new member may use the same Node name
 		if d.IsNode && !f.hasRejoined(d) && successor == nil {
 			f.add(stageDeleteNode.of(d.Name))
 		}

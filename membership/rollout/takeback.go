@@ -14,25 +14,31 @@ import (
 // ErrTakenBack means that a new etcd did not start, and that its learner and its files were removed.
 var ErrTakenBack = errors.New("the new member was taken back")
 
-// TakeBack gives the change up if the etcd of a learner has exited, or has not got its data in time. The members that were added before
-// stay. It returns what is left for the user to do, and cause, the error of the executor, with what has become of the change.
+// TakeBack cancels the change if a learner's etcd has exited or has not received its data in time. Members that were
+// added earlier stay in the cluster.
+//
+// cause is the executor's error. TakeBack returns the tasks that are left for the user, and cause annotated with the
+// outcome of the rollback.
 func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, cause error) (left []string, _ error) {
 	a := r.failed
 	if a == nil || ctx.Err() != nil {
 		return nil, cause
 	}
+
 	left, err := r.takeBack(ctx, e, a)
 	if err != nil {
 		return nil, errors.Join(cause, fmt.Errorf("cannot take the new member back: %w", err))
 	}
+
 	return left, fail.ReplaceHint(fail.As(ErrTakenBack, cause), "the learner is removed, and what etcdha has put on %s is set aside. "+
 		"Fix the error, and repeat the command\nif etcd had no contact with the others, check the firewalls", a.host)
 }
 
 func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arrival) (_ []string, err error) {
 	r.Progress.Doing("take " + a.Name + " back, because its etcd did not start")
+
 	endpoints := r.voters()
-	for _, d := range r.journal.Departures { // they may be the only voters
+	for _, d := range r.journal.Departures { // the leaving members may be the only voters
 		endpoints = append(endpoints, d.ClientURLs...)
 	}
 	if r.seen, err = r.Observe(ctx, endpoints); err != nil {
@@ -41,13 +47,17 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 	if m := r.memberAt(a.PeerURLs); m == nil || !m.Learner {
 		return nil, errors.New("it is not a learner")
 	}
+
 	for _, other := range r.journal.Arrivals {
 		if err := other.host.look(ctx); err != nil {
 			return nil, err
 		}
 	}
-	// The host keeps its own unit.
+
+	// Drop the entry of a member that was replaced on the same host, so that the host keeps its own unit.
 	r.journal.Departures = slices.DeleteFunc(r.journal.Departures, func(d *departure) bool { return d.host == a.host })
+
+	// Reload the journal, as if the command had been interrupted.
 	data, err := json.Marshal(r.journal)
 	if r.journal, r.left = (journal{}), nil; err == nil {
 		err = r.resume(data)
@@ -55,12 +65,14 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 	if err != nil {
 		return nil, err
 	}
+
 	e.Approve = func(plan []membership.Planned) error {
 		if _, err := r.Check(ctx, r.seen, plan); err != nil {
 			return err
 		}
 		return r.Prepare(ctx)
 	}
+
 	seen, err := e.Run(ctx, r.Remove(ctx, []string{a.Address()}))
 	if err != nil {
 		return nil, err
