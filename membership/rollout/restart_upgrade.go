@@ -25,20 +25,23 @@ func (r *Restarts) stageEtcd(ctx context.Context, w *Work) (err error) {
 	}
 
 	for _, t := range r.turns {
-		h, staged := t.host, t.host.Etcd.StagedProgram()
+		h := t.host
+		staged := t.host.Etcd.StagedProgram()
 		if err := r.checkUpgradable(h); err != nil {
 			return err
 		}
 
 		r.Progress.Waiting(h.String() + " gets a copy of the new etcd")
-		if err = h.TempDir(ctx, path.Dir(staged)); err == nil && r.Binary != nil {
+		err = h.TempDir(ctx, path.Dir(staged))
+		if err == nil && r.Binary != nil {
 			err = remote.Send(ctx, h, staged, r.Binary)
 		}
 		if err != nil {
 			return fmt.Errorf("copy etcd to %s: %w", h, err)
 		}
 
-		if r.version, err = provision.StageEtcd.On(ctx, h, r.Image); err != nil {
+		r.version, err = provision.StageEtcd.On(ctx, h, r.Image)
+		if err != nil {
 			return err
 		}
 		if path.Dir(h.Etcd.Program) == "/usr/bin" {
@@ -81,7 +84,8 @@ func (r *Restarts) running() (versions []string) {
 // while a member still runs it, because the cluster version is the lowest member version.
 func (r *Restarts) checkVersion() error {
 	running := r.running()
-	if len(running) > 0 && !slices.ContainsFunc(running, func(v string) bool { return !etcdversion.Older(r.version, v) }) {
+	isNotNewer := func(v string) bool { return !etcdversion.Older(r.version, v) }
+	if len(running) > 0 && !slices.ContainsFunc(running, isNotNewer) {
 		return fail.WithHint(fail.Unsafef("etcd %s does not start in a cluster of etcd %s", r.version, running[0]),
 			"etcdha makes no downgrade: see etcdctl downgrade --help")
 	}
@@ -97,7 +101,8 @@ func (r *Restarts) isOld(version string) bool { return etcdversion.Older(version
 // raisesCluster reports whether this command replaces the last etcd of an older minor version.
 func (r *Restarts) raisesCluster() bool {
 	staysOld := func(m *membership.Member) bool {
-		return m.Status != nil && r.isOld(m.Status.Version) && !slices.ContainsFunc(r.turns, func(t *turn) bool { return t.member.ID == m.ID })
+		isUpgraded := slices.ContainsFunc(r.turns, func(t *turn) bool { return t.member.ID == m.ID })
+		return m.Status != nil && r.isOld(m.Status.Version) && !isUpgraded
 	}
 	return slices.ContainsFunc(r.running(), r.isOld) && !slices.ContainsFunc(r.seen.Listed(), staysOld)
 }
@@ -118,7 +123,8 @@ func (r *Restarts) checkUpgrade(ctx context.Context, w *Work) error {
 // example after a package update. The restart would then be an unchecked upgrade.
 func (r *Restarts) checkInstalled() error {
 	for _, t := range r.due() {
-		m, e := r.seen.Member(t.member.ID), t.host.Etcd
+		m := r.seen.Member(t.member.ID)
+		e := t.host.Etcd
 		if m == nil || m.Status == nil || e.Program == "" {
 			continue
 		}
@@ -143,7 +149,8 @@ func (r *Restarts) rehearse(ctx context.Context, t *turn, w *Work) error {
 	}
 	defer func() { _ = t.host.TempDir(ctx, scratchStore) }() // empty the directory to free the disk space
 
-	store, spool := "--store="+scratchStore+"/store", "--spool-dir="+scratchStore
+	store := "--store=" + scratchStore + "/store"
+	spool := "--spool-dir=" + scratchStore
 	_, err := t.host.command(ctx, "etcdha", "snapshot", "save", store, spool, "--endpoints="+r.endpointFor(t))
 
 	// The audit checks each member against its next version. It therefore applies only while no member has been upgraded.

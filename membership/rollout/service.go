@@ -180,7 +180,8 @@ func (r *Rollout) setEndpoints(ctx context.Context) error {
 			continue
 		}
 
-		if hasChanged, err := provision.SetEndpoints.On(ctx, h, e); err != nil {
+		hasChanged, err := provision.SetEndpoints.On(ctx, h, e)
+		if err != nil {
 			r.leaveToUser("set the endpoints of the etcdha service to %s (%v)", strings.Join(e.Current, ", "), err)
 		} else if hasChanged {
 			r.Progress.Done("the etcdha service on " + h.String() + " has the new endpoints")

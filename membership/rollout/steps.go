@@ -44,7 +44,8 @@ type forecast struct {
 // predictSteps returns the steps that a checked plan will perform on the hosts.
 func (r *Rollout) foresee(plan []membership.Planned) Steps {
 	f := &forecast{Rollout: *r, listed: make(map[string]bool)}
-	f.left, f.withdrawn = nil, slices.Clone(r.withdrawn)
+	f.left = nil
+	f.withdrawn = slices.Clone(r.withdrawn)
 
 	for _, a := range f.journal.Arrivals {
 		if a.isPending {
@@ -55,7 +56,8 @@ func (r *Rollout) foresee(plan []membership.Planned) Steps {
 	steps := Steps{Before: make(map[int][]string)}
 	for i, p := range plan {
 		f.listWithdrawal(plan[i:])
-		steps.Before[i], f.pending = f.pending, nil
+		steps.Before[i] = f.pending
+		f.pending = nil
 		f.play(p.Step)
 	}
 

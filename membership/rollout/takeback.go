@@ -41,7 +41,8 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 	for _, d := range r.journal.Departures { // the leaving members may be the only voters
 		endpoints = append(endpoints, d.ClientURLs...)
 	}
-	if r.seen, err = r.Observe(ctx, endpoints); err != nil {
+	r.seen, err = r.Observe(ctx, endpoints)
+	if err != nil {
 		return nil, err
 	}
 	if m := r.memberAt(a.PeerURLs); m == nil || !m.Learner {
@@ -59,7 +60,9 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 
 	// Reload the journal, as if the command had been interrupted.
 	data, err := json.Marshal(r.journal)
-	if r.journal, r.left = (journal{}), nil; err == nil {
+	r.journal = journal{}
+	r.left = nil
+	if err == nil {
 		err = r.resume(data)
 	}
 	if err != nil {
