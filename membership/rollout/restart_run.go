@@ -71,7 +71,9 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 
 // runTask applies the change on one host, and undoes it if it fails.
 func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
-	t.change.Wait, t.change.IsFull, t.change.Endpoint = r.Wait, len(r.seen.Alarms) > 0, r.endpointFor(t)
+	t.change.Wait = r.Wait
+	t.change.IsFull = len(r.seen.Alarms) > 0
+	t.change.Endpoint = r.endpointFor(t)
 	t.change.Line = r.Line
 	t.change.Flags = r.Flags
 	for name := range r.Settings {
