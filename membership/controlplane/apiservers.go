@@ -18,7 +18,7 @@ import (
 // maxMarkAge is the maximum age of a removal mark that a new command reuses. A recent mark comes from the same command,
 // which was killed a moment ago. An older mark is written again, because an apiserver may have resumed using the
 // member, after a manual edit or with another disk.
-const markFresh = 5 * time.Minute
+const maxMarkAge = 5 * time.Minute
 
 // Options are the options of [NewApiservers].
 type Options struct {
@@ -29,7 +29,7 @@ type Options struct {
 
 	Who  string // the operator who changes the members
 	Now  func() time.Time
-	Tell func(line string) // shows a message to the user
+	Tell func(command string) // shows a message to the user
 }
 
 // Apiservers are the kube-apiservers that use the members of an etcd. They implement [membership.Apiservers].
@@ -43,7 +43,7 @@ type Apiservers struct {
 	// absent records since when each apiserver has been down. The key is the apiserver's host name followed by its file name.
 	absent map[string]time.Time
 
-	excusedKnown, noneTold bool
+	hasCheckedExcused, hasWarnedNoneFound bool
 }
 
 // NewApiservers returns the apiservers that a registry lists. Use the result for only one membership change.
@@ -90,11 +90,11 @@ func (a *Apiservers) endpoints(ctx context.Context) ([]apiserver.Endpoint, error
 	case errors.Is(err, fail.ErrUnsafe):
 		return nil, fail.WithHint(err,
 			"to skip this check, pass --apiservers none. You must then make sure that no apiserver is using a member before you remove it")
-	case err != nil, len(endpoints) > 0, a.noneTold:
+	case err != nil, len(endpoints) > 0, a.hasWarnedNoneFound:
 		return endpoints, err
 	}
 
-	a.noneTold = true
+	a.hasWarnedNoneFound = true
 	if kept, err := a.Registry.Kubernetes(ctx); err == nil && kept {
 		a.Tell("this etcd stores Kubernetes objects, but no kube-apiserver was found: continuing without waiting for apiservers")
 	}
@@ -147,7 +147,7 @@ func (a *Apiservers) marks(ctx context.Context, members []membership.Listed) ([]
 
 			a.marked[m.ID] = true
 			w.Name = m.Label()
-			if !w.Since.Before(a.began.Add(-markFresh)) {
+			if !w.Since.Before(a.began.Add(-maxMarkAge)) {
 				marks = append(marks, w)
 			}
 		}
@@ -166,9 +166,9 @@ func asAlarm(err error) error {
 // CheckExcused returns an error if a host in [Options.Excused] matches no apiserver. Such a name is probably mistyped,
 // and the removal would still wait for the intended host. Only the first call performs the check.
 func (a *Apiservers) CheckExcused(ctx context.Context) error {
-	isKnown := a.excusedKnown || len(a.Excused) == 0
-	a.excusedKnown = true
-	if isKnown {
+	canSkip := a.hasCheckedExcused || len(a.Excused) == 0
+	a.hasCheckedExcused = true
+	if canSkip {
 		return nil
 	}
 

@@ -51,7 +51,7 @@ func (e *Etcd) Observe(ctx context.Context) (*apiserver.Membership, error) {
 		return nil, err
 	}
 
-	if err := e.oneHistory(o); err != nil {
+	if err := e.checkSameHistory(o); err != nil {
 		return nil, err
 	}
 	if !o.HasQuorum {
@@ -82,7 +82,7 @@ func (e *Etcd) SharedFlags(ctx context.Context) ([]string, error) {
 
 // checkSameHistory returns an error if the etcd servers of the apiserver belong to different clusters or histories. The
 // correct member list is unknown in that case.
-func (e *Etcd) oneHistory(o *membership.Observation) error {
+func (e *Etcd) checkSameHistory(o *membership.Observation) error {
 	// Ignore other clusters that were not found at the configured endpoints. A member's client URL may be a loopback
 	// address, where the apiserver's host runs an unrelated etcd.
 	o.Foreign = slices.DeleteFunc(o.Foreign, func(f membership.Foreign) bool { return !slices.Contains(e.observe.Endpoints, f.Endpoint) })

@@ -22,10 +22,10 @@ import (
 
 const (
 	// kubernetesDir holds the control-plane files of a host.
-	ownFiles = "/etc/kubernetes"
+	kubernetesDir = "/etc/kubernetes"
 
 	// queryTimeout limits the request to each etcd server.
-	askTimeout = 2 * time.Second
+	queryTimeout = 2 * time.Second
 )
 
 // CheckKeptFiles returns an error if a backup would include this host's control-plane files, although this control
@@ -43,7 +43,7 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 		}
 	}
 
-	if !slices.ContainsFunc(names, func(name string) bool { return name == kubeadm.Word || strings.HasPrefix(name, ownFiles+"/") }) {
+	if !slices.ContainsFunc(names, func(name string) bool { return name == kubeadm.Word || strings.HasPrefix(name, kubernetesDir+"/") }) {
 		return nil
 	}
 
@@ -58,20 +58,20 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 // CheckUses returns an error unless the kube-apiserver that f configures uses the given etcd cluster. See
 // [CheckKeptFiles] for the arguments.
 func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpoints []string) error {
-	servers, err := reachable(f)
+	servers, err := candidateServers(f)
 	if err != nil {
 		return err
 	}
 
-	dialer := apiserver.NewDialer(f, askTimeout)
-	var silent []error
+	dialer := apiserver.NewDialer(f, queryTimeout)
+	var queryErrs []error
 	for _, server := range servers {
 		answer, err := dialer.Ask(ctx, server)
 		switch answer.ClusterID {
 		case clusterID:
 			return nil
 		case 0:
-			silent = append(silent, err)
+			queryErrs = append(queryErrs, err)
 			continue
 		}
 
@@ -92,14 +92,14 @@ func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpo
 
 	return fail.WithHint(fmt.Errorf("cannot check that this host's files belong to the cluster being backed up. "+
 		"The check needs the cluster id of the etcd that the local kube-apiserver uses, "+
-		"but that etcd could not be queried: %w", errors.Join(silent...)), keptHint)
+		"but that etcd could not be queried: %w", errors.Join(queryErrs...)), keptHint)
 }
 
 const keptHint = "to include these files, take the backup on a control-plane node of the same cluster"
 
 // candidateServers returns the URLs at which to try the etcd servers of an apiserver. For each loopback URL, it adds
 // URLs with the host's addresses, because a pod has its own loopback interface.
-func reachable(f *etcdservers.File) ([]string, error) {
+func candidateServers(f *etcdservers.File) ([]string, error) {
 	announced, err := apiserver.Announced(f, apiserver.NewHost())
 	if err != nil {
 		return nil, err

@@ -35,7 +35,7 @@ func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation
 
 		if fault != "" {
 			a.Tell(fmt.Sprintf("The kube-apiserver of %s %s:", e.Label(), fault))
-			a.Tell("  " + a.toDo(&e, endpoints, nil))
+			a.Tell("  " + a.rewireCommand(&e, endpoints, nil))
 		}
 	}
 }
@@ -53,10 +53,10 @@ func missingVoters(r *apiserver.Report, o *membership.Observation) (names []stri
 // at the same address has a new id.
 func uses(r *apiserver.Report, m *membership.Member) bool {
 	isListed := func(url string) bool { return apiserver.SameServers(r.Servers, append([]string{url}, r.Servers...)) }
-	isBeside := func(address string) bool {
+	isStackedOn := func(address string) bool {
 		return r.Topology == apiserver.Stacked && slices.Contains(r.Addresses, address)
 	}
 
 	return slices.Contains(r.Members, uint64(m.ID)) || slices.ContainsFunc(m.ClientURLs, isListed) ||
-		slices.ContainsFunc(etcdclient.Hosts(m.ClientURLs...), isBeside)
+		slices.ContainsFunc(etcdclient.Hosts(m.ClientURLs...), isStackedOn)
 }

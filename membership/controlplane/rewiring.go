@@ -99,20 +99,20 @@ func (r *Rewiring) Choose(ctx context.Context, given []string) (err error) {
 	if err != nil {
 		return fmt.Errorf("read the members: %w", err)
 	}
-	r.Choice, err = apiserver.Choose(r.wanted(ctx, r.observed))
+	r.Choice, err = apiserver.Choose(r.requestedWish(ctx, r.observed))
 	return err
 }
 
 // newWish builds the input of [apiserver.Choose] from the current server list and the members.
-func (r *Rewiring) wish(ctx context.Context, present []string, m *apiserver.Membership) apiserver.Wish {
-	w := apiserver.Wish{Current: present, Members: m.Members, Addresses: r.own, Secure: apiserver.Secure(r.File)}
+func (r *Rewiring) newWish(ctx context.Context, current []string, m *apiserver.Membership) apiserver.Wish {
+	w := apiserver.Wish{Current: current, Members: m.Members, Addresses: r.own, Secure: apiserver.Secure(r.File)}
 	w.Answers = apiserver.Answers(ctx, r.Dialer, w, m.ClusterID)
 	return w
 }
 
 // requestedWish builds the input of [apiserver.Choose] from the servers in the file and the requested topology.
-func (r *Rewiring) wanted(ctx context.Context, m *apiserver.Membership) apiserver.Wish {
-	w := r.wish(ctx, r.File.Servers, m)
+func (r *Rewiring) requestedWish(ctx context.Context, m *apiserver.Membership) apiserver.Wish {
+	w := r.newWish(ctx, r.File.Servers, m)
 	w.Topology = r.Topology
 	return w
 }
@@ -125,7 +125,7 @@ func (r *Rewiring) Recheck(ctx context.Context) func(*apiserver.Membership) erro
 	}
 
 	return func(m *apiserver.Membership) error {
-		choice, err := apiserver.Choose(r.wanted(ctx, m))
+		choice, err := apiserver.Choose(r.requestedWish(ctx, m))
 		if err != nil {
 			return err
 		}
@@ -152,7 +152,7 @@ func (r *Rewiring) CheckAgent(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the members: %w", err)
 	}
-	kept, err := apiserver.Choose(r.wish(ctx, r.Choice.Servers, observed))
+	kept, err := apiserver.Choose(r.newWish(ctx, r.Choice.Servers, observed))
 	if err != nil || apiserver.SameServers(kept.Servers, r.Choice.Servers) {
 		return nil // the agent does not change this list
 	}
@@ -173,7 +173,7 @@ func (r *Rewiring) Report(ctx context.Context, site *apiserver.Site, f *etcdserv
 		return err
 	}
 
-	err = r.confirm(ctx, site, f, observed)
+	err = r.writeReport(ctx, site, f, observed)
 	if err == nil {
 		return nil
 	}
@@ -185,12 +185,12 @@ func (r *Rewiring) Report(ctx context.Context, site *apiserver.Site, f *etcdserv
 }
 
 // writeReport checks that the apiserver is serving, and writes its report to etcd.
-func (r *Rewiring) confirm(ctx context.Context, site *apiserver.Site, f *etcdservers.File, observed *apiserver.Membership) error {
+func (r *Rewiring) writeReport(ctx context.Context, site *apiserver.Site, f *etcdservers.File, observed *apiserver.Membership) error {
 	if err := site.Serving(ctx, f); err != nil {
 		return err
 	}
 
-	report, err := apiserver.NewReport(f, observed, r.wish(ctx, f.Servers, observed), r.announced)
+	report, err := apiserver.NewReport(f, observed, r.newWish(ctx, f.Servers, observed), r.announced)
 	if err != nil {
 		return err
 	}

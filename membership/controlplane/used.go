@@ -66,8 +66,8 @@ func (a *Apiservers) stillUsed(endpoints []apiserver.Endpoint, clusterID uint64,
 		if label := e.Label(); !slices.Contains(used.Hosts, label) {
 			used.Hosts = append(used.Hosts, label)
 		}
-		if line := a.toDo(e, endpoints, marks); line != "" && !slices.Contains(used.Type, line) {
-			used.Type = append(used.Type, line)
+		if command := a.rewireCommand(e, endpoints, marks); command != "" && !slices.Contains(used.Type, command) {
+			used.Type = append(used.Type, command)
 		}
 	}
 
@@ -89,11 +89,11 @@ func (a *Apiservers) Lost(members []quorum.ID) { a.lost = members }
 // [apiserver.LockTTL], provided that its list has other members.
 func (a *Apiservers) mayUse(e *apiserver.Endpoint, clusterID, member uint64) bool {
 	r := e.Report
-	runs := e.Address != ""
+	isRunning := e.Address != ""
 	known := r != nil && r.ClusterID == clusterID && len(r.Members) > 0
 
 	if slices.Contains(a.lost, quorum.ID(member)) {
-		return runs && (!known || slices.Contains(r.Members, member))
+		return isRunning && (!known || slices.Contains(r.Members, member))
 	}
 	if !known {
 		return true
@@ -101,7 +101,7 @@ func (a *Apiservers) mayUse(e *apiserver.Endpoint, clusterID, member uint64) boo
 
 	key := r.Host + r.File
 	since, seen := a.absent[key]
-	if runs || !seen {
+	if isRunning || !seen {
 		since = a.Now()
 		a.absent[key] = since // refreshed on each call while the apiserver runs
 	}
@@ -112,7 +112,7 @@ func (a *Apiservers) mayUse(e *apiserver.Endpoint, clusterID, member uint64) boo
 
 // rewireCommand returns the command that updates the server list of an apiserver, or "" if an agent does the update. A
 // shell comment names the host to run it on, so that the user can copy the whole line.
-func (a *Apiservers) toDo(e *apiserver.Endpoint, all []apiserver.Endpoint, marks []apiserver.Withdrawal) string {
+func (a *Apiservers) rewireCommand(e *apiserver.Endpoint, all []apiserver.Endpoint, marks []apiserver.Withdrawal) string {
 	r := e.Report
 	if r == nil {
 		return "etcdha apiserver rewire --from-members  # on " + e.Label()

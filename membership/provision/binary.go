@@ -30,7 +30,7 @@ func (e Etcd) StagedProgram() string {
 // stageEtcd makes the staged etcd binary executable and returns its version. If image is set, it first extracts the
 // binary from the image.
 func (*Local) stageEtcd(ctx context.Context, image string) (version string, _ error) {
-	staged := lookAtEtcd().StagedProgram()
+	staged := localEtcd().StagedProgram()
 	if image != "" {
 		if err := extract(ctx, image, staged); err != nil {
 			return "", fail.WithHint(err, "the host needs containerd and its ctr; pull or import the image there, under its full name")
@@ -45,7 +45,7 @@ func (*Local) stageEtcd(ctx context.Context, image string) (version string, _ er
 		return "", err
 	}
 
-	version, err = askVersion(ctx, staged)
+	version, err = queryVersion(ctx, staged)
 	if err != nil {
 		return "", fail.WithHint(fail.Usagef("the new etcd does not run: %v", err), "pass the unpacked etcd for linux/%s", runtime.GOARCH)
 	}
@@ -95,7 +95,7 @@ func extract(ctx context.Context, image, target string) error {
 
 // queryVersion runs etcd --version with the given flags and returns the version. This also validates the flags: etcd
 // parses them and exits before it reads any file (see server/etcdmain).
-func askVersion(ctx context.Context, program string, flags ...string) (string, error) {
+func queryVersion(ctx context.Context, program string, flags ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 
@@ -106,8 +106,8 @@ func askVersion(ctx context.Context, program string, flags ...string) (string, e
 		return string(found[1]), nil
 	}
 
-	said, _, _ := strings.Cut(string(out), "\n")
-	return "", errors.New(cmp.Or(said, cmp.Or(err, errors.New("it prints no version")).Error()))
+	firstLine, _, _ := strings.Cut(string(out), "\n")
+	return "", errors.New(cmp.Or(firstLine, cmp.Or(err, errors.New("it prints no version")).Error()))
 }
 
 var versionLine = regexp.MustCompile(`(?m)^etcd Version: (\d+\.\d+\.\d+\S*)`)
@@ -121,17 +121,17 @@ func checkSettings(ctx context.Context, running, next string, flags []string) er
 		all = append(all, "--"+name+"="+value)
 	}
 
-	takes := func(program string, flags ...string) bool {
-		_, err := askVersion(ctx, program, flags...)
+	accepts := func(program string, flags ...string) bool {
+		_, err := queryVersion(ctx, program, flags...)
 		return err == nil
 	}
-	if takes(next, all...) {
+	if accepts(next, all...) {
 		return nil
 	}
 
 	hint := installer.Restart
 	for _, flag := range all {
-		if name, _, _ := strings.Cut(flag, "="); !takes(next, flag) && takes(running, flag) {
+		if name, _, _ := strings.Cut(flag, "="); !accepts(next, flag) && accepts(running, flag) {
 			unknown = append(unknown, name)
 			hint = hint + " --set " + name[2:] + "="
 		}
@@ -191,7 +191,7 @@ func (c Change) checkValues(ctx context.Context, next []string) error {
 			continue
 		}
 
-		if _, err := askVersion(ctx, programOf(pid), "--"+name+"="+value); err != nil {
+		if _, err := queryVersion(ctx, programOf(pid), "--"+name+"="+value); err != nil {
 			return fail.WithHint(fail.Usagef("etcd refuses a setting: %v", err), "etcd --help lists the settings; sizes are in bytes")
 		}
 	}

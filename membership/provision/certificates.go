@@ -79,7 +79,7 @@ func verify(chain, cas []byte, usage x509.ExtKeyUsage) error {
 }
 
 // checkInstalled returns an error if the certificate and key on this host would not work for the new member.
-func (c Certificate) checkHere() error {
+func (c Certificate) checkInstalled() error {
 	pair, err := textfile.KeyPair(c.CertFile, c.KeyFile)
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (c Certificate) issue(template *x509.Certificate, public any) ([]byte, erro
 	return append(pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: der}), intermediates...), err
 }
 
-func (c Certificate) isOfOther(name string) bool {
+func (c Certificate) belongsToOtherMember(name string) bool {
 	label, _, _ := strings.Cut(name, ".")
 	return slices.Contains(c.Others, name) || slices.Contains(c.Others, label)
 }
@@ -203,12 +203,12 @@ func (c Certificate) sharedNames() []string {
 	for _, ip := range like.IPAddresses {
 		names = append(names, ip.String())
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return c.isOfOther(name) || etcdclient.IsLoopback(name) })
+	return slices.DeleteFunc(names, func(name string) bool { return c.belongsToOtherMember(name) || etcdclient.IsLoopback(name) })
 }
 
 // missingNames returns the shared names, such as a load balancer's name, that the installed certificate lacks. The
 // result is empty unless the certificate serves clients. The certificate must have passed checkInstalled.
-func (c Certificate) lackedNames() []string {
+func (c Certificate) missingNames() []string {
 	chain, _ := publicPart(c.CertFile) // the file was just read successfully
 	own := textfile.Certificates(chain)[0]
 	return slices.DeleteFunc(c.sharedNames(), func(name string) bool { return !c.ServesClients || own.VerifyHostname(name) == nil })
@@ -220,7 +220,7 @@ func (c Certificate) template(now time.Time) *x509.Certificate {
 		Subject: like.Subject, KeyUsage: like.KeyUsage &^ (x509.KeyUsageCertSign | x509.KeyUsageCRLSign), ExtKeyUsage: like.ExtKeyUsage,
 		NotBefore: now.Add(-backdating), NotAfter: now.Add(like.NotAfter.Sub(like.NotBefore)), BasicConstraintsValid: true,
 	}
-	if c.isOfOther(t.Subject.CommonName) && !c.KeepsName {
+	if c.belongsToOtherMember(t.Subject.CommonName) && !c.KeepsName {
 		t.Subject.CommonName = c.Own[0]
 	}
 

@@ -85,7 +85,7 @@ func (c Change) edit() (next *etcdflags.Setup, edits map[string]string, err erro
 
 // isApplied reports whether the files contain the change and etcd is running with it. For a plain restart or a
 // certificate renewal, it relies on the record n.
-func (c Change) isApplied(n note, now time.Time) bool {
+func (c Change) isApplied(n changeRecord, now time.Time) bool {
 	next, edits, err := c.edit()
 	pid := c.process()
 	isOld := pid == 0 || n.IsOpen && pid == n.Etcd
@@ -94,21 +94,21 @@ func (c Change) isApplied(n note, now time.Time) bool {
 	case err != nil, len(edits) > 0, c.isMember() && isOld:
 		return false
 	case c.Upgrades:
-		staged := lookAtEtcd().StagedProgram()
+		staged := localEtcd().StagedProgram()
 		return sameContent(staged, programOf(pid)) && (c.Image != "" || sameContent(staged, next.Program()))
 	case len(c.Settings) > 0: // the settings are compared below
 	case n.IsOpen:
 		return c.isMember()
 	default:
 		files := next.Files()
-		for name, value := range etcdflags.Each(lookAtEtcd().Flags) {
+		for name, value := range etcdflags.Each(localEtcd().Flags) {
 			if strings.HasSuffix(name, "-file") {
 				files = append(files, value)
 			}
 		}
 
 		isUnread := func(file string) bool { return c.isMember() && !hasRead(pid, file) }
-		return now.Sub(n.At).Abs() < noteLife && !slices.ContainsFunc(files, isUnread)
+		return now.Sub(n.At).Abs() < recordTTL && !slices.ContainsFunc(files, isUnread)
 	}
 
 	running := etcdflags.Map(etcdflags.OfProcess(pid))
@@ -141,10 +141,10 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 		return p, err
 	}
 
-	n := c.readNote()
+	n := c.readRecord()
 	running := programOf(c.process())
 	p = ChangePlan{Files: slices.Sorted(maps.Keys(edits)), Flags: next.Flags, IsApplied: c.isApplied(n, l.Control.Now()), IsOpen: n.IsOpen}
-	version, _ := askVersion(ctx, running)
+	version, _ := queryVersion(ctx, running)
 	p.OldVersion = version
 	p.HasProcess = c.process() != 0
 	if n.IsOpen {
@@ -161,7 +161,7 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 	if err := c.checkValues(ctx, next.Flags); err != nil {
 		return p, err
 	}
-	return p, c.checkAndPrepare(ctx, running, lookAtEtcd().StagedProgram(), next.Flags, host.ProgramOf(next).Prepare)
+	return p, c.checkAndPrepare(ctx, running, localEtcd().StagedProgram(), next.Flags, host.ProgramOf(next).Prepare)
 }
 
 // checkAndPrepare checks that the staged etcd accepts the flags, if the change is an upgrade. It then calls prepare,
@@ -177,24 +177,24 @@ func (c Change) checkAndPrepare(ctx context.Context, running, staged string, fla
 
 // applyChange records the old files, writes the new files, and restarts etcd.
 func (l *Local) applyChange(ctx context.Context, c Change) (None, error) {
-	n := c.readNote()
+	n := c.readRecord()
 	next, edits, err := c.edit()
 	if err != nil || c.isApplied(n, l.Control.Now()) {
 		return None{}, err
 	}
 
 	if !n.IsOpen {
-		n = note{Old: make(map[string][]byte), New: make(map[string][]byte)}
+		n = changeRecord{Old: make(map[string][]byte), New: make(map[string][]byte)}
 		n.Member = c.Member
 		n.IsOpen = true
-		n.GiveUp = c.takingBack()
-		n.Version, _ = askVersion(ctx, programOf(c.process()))
+		n.GiveUp = c.revertCommand()
+		n.Version, _ = queryVersion(ctx, programOf(c.process()))
 	}
 
 	f := host.FindAPIServer()
-	usesOnlyThis := f != nil && c.isMember() && host.IsStacked(f)
-	servesFromIt := usesOnlyThis && host.APIServerReady(ctx, f) == nil
-	n.NeedsReady = n.NeedsReady || c.renewsApiserver() || servesFromIt
+	isStacked := f != nil && c.isMember() && host.IsStacked(f)
+	isServingFromMember := isStacked && host.APIServerReady(ctx, f) == nil
+	n.NeedsReady = n.NeedsReady || c.renewsApiserver() || isServingFromMember
 
 	n.Continue = c.Line + c.Flags
 	n.At = l.Control.Now()
@@ -217,7 +217,7 @@ func (l *Local) restartWith(ctx context.Context, c Change, change func() error) 
 }
 
 // install saves the old files in the change record, and then writes the new settings, certificates and binary.
-func (c Change) install(n note, edits map[string]string, program string) (err error) {
+func (c Change) install(n changeRecord, edits map[string]string, program string) (err error) {
 	files := make(map[string]string)
 	maps.Copy(files, edits)
 	for _, r := range c.Certificates {
@@ -230,7 +230,7 @@ func (c Change) install(n note, edits map[string]string, program string) (err er
 
 	for name, text := range files {
 		old, _ := textfile.Read(name) // a systemd drop-in may not exist yet
-		if written, isNoted := n.New[name]; !isNoted || !bytes.Equal(old, written) {
+		if written, isRecorded := n.New[name]; !isRecorded || !bytes.Equal(old, written) {
 			n.Old[name] = old
 		}
 		n.New[name] = []byte(text)
@@ -240,7 +240,7 @@ func (c Change) install(n note, edits map[string]string, program string) (err er
 	if replaces && n.Program == "" {
 		n.Program = program
 		// A rollback stages the saved binary. Do not overwrite that binary, so that the rollback command can be repeated.
-		if !sameContent(lookAtEtcd().StagedProgram(), oldProgram(program)) {
+		if !sameContent(localEtcd().StagedProgram(), oldProgram(program)) {
 			err = keepProgram(program, programOf(n.Etcd))
 		}
 	}
@@ -255,7 +255,7 @@ func (c Change) install(n note, edits map[string]string, program string) (err er
 	}
 
 	if replaces && err == nil {
-		return linkAs(lookAtEtcd().StagedProgram(), program)
+		return linkAs(localEtcd().StagedProgram(), program)
 	}
 	return err
 }
@@ -263,14 +263,14 @@ func (c Change) install(n note, edits map[string]string, program string) (err er
 // confirmChange verifies that the change is in effect, and waits for the local apiserver if the change affects it. It
 // runs after the member has caught up.
 func (l *Local) confirmChange(ctx context.Context, c Change) (hasApiserver bool, err error) {
-	n := c.readNote()
+	n := c.readRecord()
 	l.Control.Wait = c.Wait
 	if c.isMember() && !c.isApplied(n, n.At) {
 		return false, errors.New("etcd does not run with the change")
 	}
 
 	for _, r := range c.Certificates {
-		if err := r.prove(ctx, c.Endpoint); err != nil {
+		if err := r.checkConnections(ctx, c.Endpoint); err != nil {
 			return false, err
 		}
 	}
@@ -292,7 +292,7 @@ func (l *Local) confirmChange(ctx context.Context, c Change) (hasApiserver bool,
 }
 
 // renewApiserver restarts the apiserver if its certificate was renewed, unless it has already restarted together with etcd.
-func (l *Local) renewApiserver(ctx context.Context, c Change, n note) error {
+func (l *Local) renewApiserver(ctx context.Context, c Change, n changeRecord) error {
 	if !c.renewsApiserver() || apiserverProcess() != n.Apiserver {
 		return nil
 	}
@@ -305,7 +305,7 @@ var ErrPastReturn = fail.WithHint(errors.New("the new etcd stays, because the cl
 
 // undoChange restores the old files and restarts etcd. It skips files that were edited after the change.
 func (l *Local) undoChange(ctx context.Context, c Change) (None, error) {
-	n := c.readNote()
+	n := c.readRecord()
 	if !n.IsOpen {
 		return None{}, nil
 	}
@@ -343,5 +343,5 @@ func (l *Local) undoChange(ctx context.Context, c Change) (None, error) {
 }
 
 func (*Local) forgetChange(context.Context, None) (None, error) {
-	return None{}, os.RemoveAll(noteFile)
+	return None{}, os.RemoveAll(recordFile)
 }

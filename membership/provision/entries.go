@@ -24,7 +24,7 @@ const (
 	originalSuffix = ".before-etcdha"
 )
 
-func written() []string {
+func writtenFiles() []string {
 	list, _ := textfile.Read(writtenList) // the file is usually missing
 	return strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
 }
@@ -57,7 +57,7 @@ func (m Member) create(ctx context.Context, entries []Entry, suffix string) erro
 func (e Entry) create(suffix string) error {
 	switch {
 	case e.Mode == 0:
-		return e.correct(suffix)
+		return e.editInPlace(suffix)
 	case e.Content != nil:
 		return e.replace(suffix)
 	case exists(e.Path):
@@ -77,7 +77,7 @@ func (e Entry) create(suffix string) error {
 
 // editInPlace replaces the content of a file, and preserves its owner and mode. It saves the old content in a copy that
 // only root can read.
-func (e Entry) correct(suffix string) error {
+func (e Entry) editInPlace(suffix string) error {
 	old, err := textfile.Read(e.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return host.WriteFile(e.Path, string(e.Content))
@@ -103,14 +103,14 @@ func (e Entry) correct(suffix string) error {
 // replace writes a file, and saves the host's original for [Local.restoreOriginals]. A conflicting file from an earlier
 // command is renamed with suffix.
 func (e Entry) replace(suffix string) error {
-	list := written()
-	there, _ := textfile.Read(e.Path) // the file may be missing
+	list := writtenFiles()
+	existing, _ := textfile.Read(e.Path) // the file may be missing
 
 	var err error
 	switch {
 	case !slices.Contains(list, e.Path):
 		err = keepOriginal(e.Path, list, suffix)
-	case !bytes.Equal(there, e.Content): // someone may have edited the file since etcdha wrote it
+	case !bytes.Equal(existing, e.Content): // someone may have edited the file since etcdha wrote it
 		err = setAside(suffix, e.Path)
 	}
 	if err != nil {
@@ -133,9 +133,9 @@ func keepOriginal(name string, list []string, suffix string) error {
 	return writeFile(writtenList, []byte(strings.Join(append(list, name), "\n")), 0o600)
 }
 
-// takeBack renames the files that were written for a new member, and restores the host's original files.
-func (l *Local) takeBack() error {
-	for list := written(); len(list) > 0; list = list[1:] {
+// restoreOriginals renames the files that were written for a new member, and restores the host's original files.
+func (l *Local) restoreOriginals() error {
+	for list := writtenFiles(); len(list) > 0; list = list[1:] {
 		if err := setAside(l.suffix(), list[0]); err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func inNewHost(t *testing.T, files map[string]string) {
 	}
 	set(t, &Program, "etcd")
 	set(t, &PendingProgram, "etcd.new")
-	set(t, &noteFile, "note.json")
+	set(t, &recordFile, "note.json")
 	set(t, &joinConfig, "join.yaml")
 }
 
@@ -162,13 +162,13 @@ func TestImageIsNotPulledIfTheNewEtcdRefusesASetting(t *testing.T) {
 func TestPreviousProgramStaysIfACertificateCannotBeRead(t *testing.T) {
 	inNewHost(t, map[string]string{"etcd": "installed", "etcd.previous": "previous"})
 	c := Change{Upgrades: true, Certificates: []*Renewable{{Certificate: Certificate{CertFile: "peer.crt"}}}}
-	n := note{Old: make(map[string][]byte), New: make(map[string][]byte)}
+	n := changeRecord{Old: make(map[string][]byte), New: make(map[string][]byte)}
 	failsWithoutChange(t, "peer.crt", func() error { return c.install(n, nil, "etcd") })
 }
 
 func TestNoteStaysIfTheNextCannotBeEncoded(t *testing.T) {
 	inNewHost(t, map[string]string{"note.json": "the only copy of the old files"})
-	var n note
+	var n changeRecord
 	n.At = time.Date(10000, time.March, 1, 0, 0, 0, 0, time.UTC)
 	failsWithoutChange(t, "year outside of range", n.write)
 }

@@ -58,7 +58,7 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	files.WAL = cmp.Or(wal, files.WAL)
 	owner, _ := files.Owner()
 	needs.HasOldData = exists(files.DB)
-	isUnfinished := owner == datadir.Owner{} && lookAtEtcd().IsForCluster() && len(m.Replaces) > 0
+	isUnfinished := owner == datadir.Owner{} && localEtcd().IsForCluster() && len(m.Replaces) > 0
 	if needs.HasOldData && !isUnfinished && !slices.Contains(m.Replaces, owner) {
 		return needs, errOtherData(data)
 	}
@@ -69,7 +69,7 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	if err := host.CheckDisk(wal); err != nil {
 		return needs, err
 	}
-	if err := checkRoom(ctx, data, m.DBSize); err != nil {
+	if err := checkDiskSpace(ctx, data, m.DBSize); err != nil {
 		return needs, err
 	}
 
@@ -79,19 +79,19 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	}
 
 	for _, c := range m.Certificates {
-		if err := c.checkHere(); err != nil {
+		if err := c.checkInstalled(); err != nil {
 			needs.Certificates[c.CertFile] = err.Error()
-		} else if lacked := c.lackedNames(); len(lacked) > 0 {
-			needs.Warnings = append(needs.Warnings, c.CertFile+" lacks "+strings.Join(lacked, ", ")+", which clients of the others may use")
+		} else if missing := c.missingNames(); len(missing) > 0 {
+			needs.Warnings = append(needs.Warnings, c.CertFile+" lacks "+strings.Join(missing, ", ")+", which clients of the others may use")
 		}
 	}
 
-	m.withOwnUser(ctx).nameChanges(ctx, &needs)
+	m.withOwnUser(ctx).listChanges(ctx, &needs)
 	return needs, err
 }
 
 // listChanges adds to needs the changes that [Install] will make to this host's accounts, etcd binary and certificates.
-func (m Member) nameChanges(ctx context.Context, needs *Needs) {
+func (m Member) listChanges(ctx context.Context, needs *Needs) {
 	needs.User, needs.Group = m.missingAccounts(ctx)
 	needs.Shared = m.missingShared()
 
@@ -129,7 +129,7 @@ func (m Member) lacksProgram() bool {
 }
 
 // checkDiskSpace returns an error if dir lacks the space for a db of dbSize bytes and its WAL. dir need not exist yet.
-func checkRoom(ctx context.Context, dir string, dbSize int64) error {
+func checkDiskSpace(ctx context.Context, dir string, dbSize int64) error {
 	for !exists(dir) && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 	}
@@ -142,8 +142,8 @@ func checkRoom(ctx context.Context, dir string, dbSize int64) error {
 // does not copy that key.
 func (m Member) checkFiles() error {
 	for name, wanted := range m.Shared {
-		there, _ := publicPart(name) // a missing file is written later
-		found := textfile.Certificates(there)
+		existing, _ := publicPart(name) // a missing file is written later
+		found := textfile.Certificates(existing)
 		isWanted := func(ca *x509.Certificate) bool {
 			return slices.ContainsFunc(textfile.Certificates(wanted), ca.Equal)
 		}
@@ -170,7 +170,7 @@ func (l *Local) install(ctx context.Context, m Member) (None, error) {
 	for _, step := range []func() error{
 		func() error { return m.createUser(ctx) },
 		func() error { return m.create(ctx, m.Directories, suffix) },
-		func() error { return m.writeFilesFor(ctx, suffix) },
+		func() error { return m.installCertificates(ctx, suffix) },
 		func() error { return m.installProgram(ctx, suffix) },
 		func() error { return m.create(ctx, restricted, suffix) },
 		func() error { return m.create(ctx, m.Files, suffix) },
@@ -201,7 +201,7 @@ func (m Member) restrictedNewFiles() []Entry {
 	return slices.DeleteFunc(slices.Clone(m.Restricted), func(e Entry) bool { return !slices.Contains(names, e.Path) })
 }
 
-func (m Member) writeFilesFor(ctx context.Context, suffix string) error {
+func (m Member) installCertificates(ctx context.Context, suffix string) error {
 	if err := m.writeFiles(suffix); err != nil {
 		return err
 	}
@@ -279,11 +279,11 @@ func (l *Local) start(ctx context.Context, launch Launch) (None, error) {
 // retire keeps a stopped etcd from starting again by renaming its unit or manifest. A unit that belongs to a package is
 // guarded against bootstrapping instead. If isRollback is set, retire restores the files that the host had before
 // [Install].
-func (l *Local) retire(ctx context.Context, undoes bool) (_ None, err error) {
+func (l *Local) retire(ctx context.Context, isRollback bool) (_ None, err error) {
 	setup := etcdflags.OfHost("/")
 	switch {
-	case undoes:
-		err = l.takeBack()
+	case isRollback:
+		err = l.restoreOriginals()
 	case strings.HasPrefix(setup.Path, "/etc/"):
 		err = setAside(l.suffix(), setup.Path+".d", setup.Path)
 	default:

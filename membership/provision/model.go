@@ -129,7 +129,7 @@ func healthcheckFile(flags []string) string {
 // publicPart returns the certificates and revocation lists in a file, without any private keys.
 func publicPart(name string) (public []byte, _ error) {
 	data, err := textfile.Read(name)
-	if _, notList := x509.ParseRevocationList(data); notList == nil { // a revocation list in DER format
+	if _, parseErr := x509.ParseRevocationList(data); parseErr == nil { // a revocation list in DER format
 		return data, nil
 	}
 

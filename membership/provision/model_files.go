@@ -56,11 +56,11 @@ func (a account) entriesOf(paths []string) (all []Entry) {
 			})
 		}
 	}
-	return sortedOnce(all)
+	return sortUnique(all)
 }
 
 // sortUnique sorts entries by path, and keeps only the first entry for each path.
-func sortedOnce(all []Entry) []Entry {
+func sortUnique(all []Entry) []Entry {
 	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(a.Path, b.Path) })
 	return slices.CompactFunc(all, func(a, b Entry) bool { return a.Path == b.Path })
 }
@@ -74,20 +74,20 @@ func (m *Model) readFiles(setup *etcdflags.Setup, etcd account) {
 		return
 	}
 
-	isOfOneBoot := func(name string) bool { return strings.HasPrefix(name, "/run/systemd/") }
+	isTransient := func(name string) bool { return strings.HasPrefix(name, "/run/systemd/") }
 	m.Setup = Setup{Name: setup.Name, Path: setup.Path, Flags: setup.Flags, Binary: binary}
 
 	isFile := func(e Entry) bool { return !e.IsParent }
 	parentsOf := func(files []string) []Entry { return slices.DeleteFunc(etcd.entriesOf(files), isFile) }
 	keys := m.filesOfFlags("key-file")
 	certificates := m.filesOfFlags("cert-file", "ca-file", "crl-file")
-	m.Setup.Directories = sortedOnce(slices.Concat(etcd.entriesOf(setup.Paths()), parentsOf(keys), parentsOf(certificates)))
+	m.Setup.Directories = sortUnique(slices.Concat(etcd.entriesOf(setup.Paths()), parentsOf(keys), parentsOf(certificates)))
 
 	var programs []string
 	if filepath.IsAbs(binary) {
 		programs = []string{filepath.Clean(binary)}
 	}
-	m.Setup.Files = append(parentsOf(programs), etcd.entriesOf(slices.DeleteFunc(setup.Files(), isOfOneBoot))...)
+	m.Setup.Files = append(parentsOf(programs), etcd.entriesOf(slices.DeleteFunc(setup.Files(), isTransient))...)
 	for i, e := range m.Setup.Files {
 		if e.Mode.IsRegular() {
 			m.Setup.Files[i].Content = []byte(setup.Text(e.Path))

@@ -34,7 +34,7 @@ type None struct{}
 
 // These steps are read-only.
 var (
-	Look          = declare("look", (*Local).look)
+	Look          = declare("look", (*Local).inspect)
 	Describe      = declare("describe", (*Local).describe)
 	PlanSetup     = declare("plan-setup", (*Local).planSetup)
 	Connect       = declare("connect", (*Local).connect)

@@ -59,7 +59,7 @@ func (l *Local) findRenewable(_ context.Context, h Holders) (all []*Renewable, _
 		return c
 	}
 
-	if flags := lookAtEtcd().Flags; h.IsMember {
+	if flags := localEtcd().Flags; h.IsMember {
 		s := etcdflags.Map(flags)
 		for _, kind := range []struct{ prefix, urlsFlag string }{{"", "advertise-client-urls"}, {"peer-", "initial-advertise-peer-urls"}} {
 			ca := cmp.Or(s[kind.prefix+"trusted-ca-file"], s["peer-trusted-ca-file"], h.CAFile)
@@ -109,7 +109,7 @@ func (*Local) renew(_ context.Context, all []*Renewable) (None, error) {
 
 // checkConnections tests the installed certificate on new connections. etcd must present a member certificate at its
 // URLs, and must accept a client certificate at endpoint.
-func (c *Renewable) prove(ctx context.Context, endpoint string) error {
+func (c *Renewable) checkConnections(ctx context.Context, endpoint string) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
 	defer cancel()
 

@@ -21,7 +21,7 @@ func (l *Local) setEndpoints(_ context.Context, e Endpoints) (hasChanged bool, _
 }
 
 // firstBackedUp returns the first of the named files that this host's backups include, or "".
-func (s Service) firstKept(names []string) string {
+func (s Service) firstBackedUp(names []string) string {
 	kept, _, _ := host.KeptFiles(s.Files) // the running service reports this error
 	for _, name := range names {
 		if slices.Contains(kept, name) {

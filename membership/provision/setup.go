@@ -106,7 +106,7 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 		n.planDirectories(ctx, setup, &p)
 		p.Restricted = n.restricted()
 	}
-	p.nameLaterChanges(setup)
+	p.listStartChanges(setup)
 
 	p.NotAtBoot = whyNotAtBoot(ctx, setup, p.Files)
 	return p, checkUnit(ctx, setup.Unit)
@@ -115,7 +115,7 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 // isIdle reports whether this host has an empty standalone etcd, which can be stopped for the new member. It returns an
 // error if the standalone etcd has keys.
 func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
-	if own.Path == "" || lookAtEtcd().IsForCluster() { // an earlier attempt may have written a cluster setup
+	if own.Path == "" || localEtcd().IsForCluster() { // an earlier attempt may have written a cluster setup
 		return false, nil
 	}
 	if _, _, err := host.Directories(own); err != nil {
@@ -150,7 +150,7 @@ func (n Newcomer) overlay() *etcdflags.Setup {
 	m := n.Model.Setup
 	texts := make(map[string]string)
 	for _, e := range m.Files {
-		if e.Content != nil && !isOfHost(e.Path) && !etcdflags.IsPackaged(e.Path) {
+		if e.Content != nil && !isSharedHostFile(e.Path) && !etcdflags.IsPackaged(e.Path) {
 			texts[n.pathOf(e)] = n.withOwnNames(string(e.Content))
 		}
 	}

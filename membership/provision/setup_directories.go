@@ -29,16 +29,16 @@ func (n Newcomer) planDirectories(ctx context.Context, setup *etcdflags.Setup, p
 		}
 
 		isClosed := e.Mode&othersEnter == 0
-		there, err := os.Stat(e.Path)
+		existing, err := os.Stat(e.Path)
 		switch {
 		case err != nil:
 			p.Directories = append(p.Directories, e)
 			p.Created = append(p.Created, e.Path)
 		case host.IsOfEtcd(setup, e.Path):
-			n.planOwnDirectory(ctx, e, there, p)
+			n.planOwnDirectory(ctx, e, existing, p)
 		default:
-			isClosed = there.Mode()&(groupEnters|othersEnter) == 0
-			if n.mayLackAccess(ctx, e, there) {
+			isClosed = existing.Mode()&(groupEnters|othersEnter) == 0
+			if n.mayLackAccess(ctx, e, existing) {
 				p.Warnings = append(p.Warnings, fmt.Sprintf("%s on %s is not etcd's, so it stays as it is: make sure that the user %s can use it",
 					e.Path, n.Name, n.Model.User))
 			}
@@ -71,42 +71,42 @@ func (n Newcomer) directoriesOfModel(setup *etcdflags.Setup, p *SetupPlan) (all 
 			all = append(all, e)
 		}
 	}
-	return sortedOnce(all)
+	return sortUnique(all)
 }
 
 // planOwnDirectory plans to give an existing etcd directory the same owners as on the model member's host. It never
 // adds permissions to the mode.
-func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, there fs.FileInfo, p *SetupPlan) {
-	isClosedHere := there.IsDir() && withinMode(e.Mode, there.Mode()) != e.Mode
-	if isClosedHere && n.mayLackAccess(ctx, e, there) { // give the etcd user access by making it the owner
+func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, existing fs.FileInfo, p *SetupPlan) {
+	isStricterLocally := existing.IsDir() && withinMode(e.Mode, existing.Mode()) != e.Mode
+	if isStricterLocally && n.mayLackAccess(ctx, e, existing) { // give the etcd user access by making it the owner
 		e.IsOfUser = true
 	}
-	e.Mode = withinMode(there.Mode(), e.Mode)
+	e.Mode = withinMode(existing.Mode(), e.Mode)
 
-	user, group := ownersOf(ctx, there)
+	user, group := ownersOf(ctx, existing)
 	getsUser := e.IsOfUser && user != n.Model.User
 	getsGroup := e.IsOfGroup && group != n.Model.Group
-	if getsUser || getsGroup || e.Mode != there.Mode() {
+	if getsUser || getsGroup || e.Mode != existing.Mode() {
 		p.Directories = append(p.Directories, e)
 		p.Changed = append(p.Changed, e.Path)
 	}
 }
 
 // mayLackAccess reports whether the etcd user may have less access to an existing directory than on the model member's host.
-func (n Newcomer) mayLackAccess(ctx context.Context, e Entry, there fs.FileInfo) bool {
-	user, group := ownersOf(ctx, there)
+func (n Newcomer) mayLackAccess(ctx context.Context, e Entry, existing fs.FileInfo) bool {
+	user, group := ownersOf(ctx, existing)
 	if n.Model.User == "" || user == n.Model.User {
 		return false
 	}
 
 	writes := e.IsOfUser && !e.IsParent
-	entersAsGroup := group == n.Model.Group && there.Mode()&groupEnters != 0
-	isLockedOut := there.IsDir() && there.Mode()&othersEnter == 0 && !entersAsGroup
+	entersAsGroup := group == n.Model.Group && existing.Mode()&groupEnters != 0
+	isLockedOut := existing.IsDir() && existing.Mode()&othersEnter == 0 && !entersAsGroup
 	return writes || isLockedOut
 }
 
 // listStartChanges adds to p the directories that [Start] will create or give to the etcd user.
-func (p *SetupPlan) nameLaterChanges(setup *etcdflags.Setup) {
+func (p *SetupPlan) listStartChanges(setup *etcdflags.Setup) {
 	p.Created = append(p.Created, slices.DeleteFunc(setup.Directories(), exists)...)
 
 	if setup.Unit != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 // isSharedHostFile reports whether a file exists on this host and may also be used by other programs, like /etc/environment.
-func isOfHost(name string) bool {
+func isSharedHostFile(name string) bool {
 	return exists(name) && (!host.IsNamedAfterEtcd(name) || systemdunit.IsSharedDropIn(name))
 }
 
@@ -40,7 +40,7 @@ func (n Newcomer) planFiles(setup *etcdflags.Setup, p *SetupPlan) error {
 	names := slices.DeleteFunc(setup.Files(), func(name string) bool { return name == setup.Path })
 
 	for _, name := range append(names, setup.Path) {
-		if there, err := textfile.Read(name); err == nil && string(there) == setup.Text(name) {
+		if existing, err := textfile.Read(name); err == nil && string(existing) == setup.Text(name) {
 			continue
 		}
 		if systemdunit.IsSharedDropIn(name) {

@@ -20,8 +20,8 @@ import (
 const advertised = "advertise-client-urls"
 
 var (
-	// ofFirstStart matches the settings that bootstrap a cluster.
-	ofFirstStart = regexp.MustCompile(`^(discovery|force-new-cluster)`)
+	// bootstrapSetting matches the settings that bootstrap a cluster.
+	bootstrapSetting = regexp.MustCompile(`^(discovery|force-new-cluster)`)
 
 	// mayNameMember matches the settings whose values are paths that may contain a member's name or address.
 	mayNameMember = regexp.MustCompile(`-file$|-dir$|^log-outputs$`)
@@ -59,7 +59,7 @@ func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want ma
 
 	for name, value := range want {
 		switch {
-		case ofFirstStart.MatchString(name) && value != "false":
+		case bootstrapSetting.MatchString(name) && value != "false":
 			want[name] = ""
 		case mayNameMember.MatchString(name) && (setup.Image == "" || !strings.HasSuffix(name, "-dir")): // a pod's volume paths are not renamed
 			want[name] = n.ownPath(value)
@@ -72,8 +72,8 @@ func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want ma
 			continue
 		}
 
-		own, lost := n.ownURLs(ctx, name, strings.Split(urls, ","))
-		for _, url := range lost {
+		own, unmatched := n.ownURLs(ctx, name, strings.Split(urls, ","))
+		for _, url := range unmatched {
 			isOfHost := n.Model.addressOf(ctx, hostOf([]string{url})) != "" // false for a load balancer or NAT address
 			if name == advertised && (isOfHost || n.IsOnlyHeir) {
 				return nil, nil, fail.WithHint(fail.Unsafef("clients reach %s at %s, but this host has no address of that kind", n.Model.Name, url),
@@ -83,7 +83,7 @@ func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want ma
 		}
 
 		if len(own) == 0 {
-			own = []string{URLAt(lost[0], hostOf(n.PeerURLs))}
+			own = []string{URLAt(unmatched[0], hostOf(n.PeerURLs))}
 		}
 		want[name] = strings.Join(own, ",")
 	}
@@ -124,7 +124,7 @@ func (n Newcomer) ownPath(name string) string { return n.renaming().Path(name) }
 
 // ownURLs translates the model member's URLs to URLs on this host. unmatched lists the URLs in networks to which this
 // host is not connected.
-func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own, lost []string) {
+func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own, unmatched []string) {
 	peer, _ := url.Parse(n.PeerURLs[0]) // the URL was validated during planning
 	for _, text := range urls {
 		u, err := url.Parse(strings.TrimSpace(text))
@@ -141,12 +141,12 @@ func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own,
 
 		u.Host = net.JoinHostPort(name, port)
 		if name == "" {
-			lost = append(lost, text)
+			unmatched = append(unmatched, text)
 		} else if !slices.Contains(own, u.String()) {
 			own = append(own, u.String())
 		}
 	}
-	return own, lost
+	return own, unmatched
 }
 
 // ownHost returns this host's equivalent of a name or address of the model member, or "" if there is none. A
@@ -154,21 +154,21 @@ func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own,
 func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) string {
 	peer := hostOf(n.PeerURLs)
 	isAny := net.ParseIP(old).IsUnspecified()
-	switch isOfPeers := old == hostOf(n.Model.PeerURLs); {
-	case isAdvertised && (isAny || isOfPeers), isOfPeers && net.ParseIP(peer) != nil:
+	switch isPeerHost := old == hostOf(n.Model.PeerURLs); {
+	case isAdvertised && (isAny || isPeerHost), isPeerHost && net.ParseIP(peer) != nil:
 		return peer
 	case isAny, etcdclient.IsLoopback(old), slices.Contains(n.Model.SharedHosts, old):
 		return old
 	}
 
 	address := n.Model.addressOf(ctx, old)
-	ofPeers := n.Model.addressOf(ctx, hostOf(n.Model.PeerURLs))
+	peerAddress := n.Model.addressOf(ctx, hostOf(n.Model.PeerURLs))
 	own := routeTo(address)
-	if address == "" || address != ofPeers && own == routeTo(ofPeers) {
+	if address == "" || address != peerAddress && own == routeTo(peerAddress) {
 		return ""
 	}
 
-	if address == ofPeers && net.ParseIP(peer) != nil {
+	if address == peerAddress && net.ParseIP(peer) != nil {
 		own = peer
 	}
 	if renamed := n.ownPath(old); isAdvertised && host.IsAt(ctx, "//"+renamed, []string{own}) {

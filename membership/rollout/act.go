@@ -29,7 +29,7 @@ func (r *Rollout) Prepare(ctx context.Context) error {
 	if err := r.writeJournal(ctx); err != nil {
 		return err
 	}
-	r.excuseLeavers()
+	r.excuseLeavingHosts()
 
 	for _, a := range r.journal.Arrivals {
 		if !a.isPending {
@@ -100,10 +100,10 @@ func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
 
 		join.Learner = r.owner(quorum.ID(id))
 		_, err = provision.JoinNode.On(ctx, a.host, join)
-		return failedJoin(a, err)
+		return withJoinHint(a, err)
 	}
 
-	if err := a.host.look(ctx); err != nil {
+	if err := a.host.inspect(ctx); err != nil {
 		return err
 	}
 	hasOwnData := quorum.ID(a.host.Etcd.Owner.Member).String() == event.Member.ID
@@ -127,7 +127,7 @@ func (r *Rollout) Lost(members []quorum.ID) { r.lost = members }
 // Withdraw implements [membership.Apiservers]. It also gives the hosts their final settings, because removing healthy
 // members is the last part of a plan.
 func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []membership.Listed) error {
-	confirmed := func() error {
+	withdraw := func() error {
 		if r.Apiservers == nil {
 			return nil
 		}
@@ -140,7 +140,7 @@ func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []memb
 		return nil
 	}
 
-	err := confirmed()
+	err := withdraw()
 	_, isUsed := errors.AsType[*membership.StillUsed](err)
 	isNew := func(m membership.Listed) bool { return !slices.Contains(r.withdrawn, m.ID) }
 	if err != nil && !isUsed || !slices.ContainsFunc(members, isNew) {
@@ -160,11 +160,11 @@ func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []memb
 	for _, m := range members {
 		r.withdrawn = append(r.withdrawn, m.ID)
 	}
-	if err := r.follow(ctx, isUsed); err != nil {
+	if err := r.updateHosts(ctx, isUsed); err != nil {
 		return fail.As(fail.ErrUnsafe, err) // the executor does not retry after ErrUnsafe
 	}
 
-	return confirmed()
+	return withdraw()
 }
 
 // Readmit implements [membership.Apiservers].
@@ -177,11 +177,11 @@ func (r *Rollout) Readmit(ctx context.Context, ids []quorum.ID) error {
 
 // updateHosts points the apiservers and the etcdha service at the remaining voters. It also drains the leaving nodes
 // and stops their services. If includeStacked is set, stacked apiservers confirm their server lists too.
-func (r *Rollout) follow(ctx context.Context, all bool) error {
+func (r *Rollout) updateHosts(ctx context.Context, includeStacked bool) error {
 	if err := r.awaitNodes(ctx); err != nil {
 		return err
 	}
-	if err := r.rewire(ctx, all); err != nil {
+	if err := r.rewire(ctx, includeStacked); err != nil {
 		return err
 	}
 
@@ -216,12 +216,12 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	r.seen = seen
 	r.RecordMembers(ctx, seen) // kubeadm or an interrupted command may have taken the last step
 
-	if err := r.follow(ctx, false); err != nil {
+	if err := r.updateHosts(ctx, false); err != nil {
 		return nil, err
 	}
 
 	for _, a := range r.journal.Arrivals {
-		if err := r.settle(ctx, a); err != nil {
+		if err := r.guardArrival(ctx, a); err != nil {
 			return nil, err
 		}
 	}
@@ -234,7 +234,7 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	}
 
 	r.revokeInvitation(ctx)
-	for _, d := range r.departuresHereLast() {
+	for _, d := range r.departuresLocalLast() {
 		if err := r.retire(ctx, d); err != nil {
 			return nil, err
 		}
@@ -249,18 +249,18 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	}
 
 	r.journal = journal{}
-	return r.left, r.writeJournal(ctx)
+	return r.userTasks, r.writeJournal(ctx)
 }
 
 // guardArrival runs "etcdha member guard" for a new member that is not guarded yet. It always runs the command on a new
 // node, because kubeadm's configuration also needs the guard.
-func (r *Rollout) settle(ctx context.Context, a *arrival) error {
+func (r *Rollout) guardArrival(ctx context.Context, a *arrival) error {
 	isNewNode := a.IsNode && !a.IsKept
 	if isNewNode {
 		r.leaveToUser("add %s (%s) to the load balancer", a.host, a.Address())
 	}
 
-	if err := a.host.look(ctx); err != nil || !a.host.Etcd.NeedsGuard && !isNewNode {
+	if err := a.host.inspect(ctx); err != nil || !a.host.Etcd.NeedsGuard && !isNewNode {
 		return err
 	}
 
@@ -275,10 +275,10 @@ func (r *Rollout) settle(ctx context.Context, a *arrival) error {
 
 // departuresLocalLast returns the leaving members, with the member of the local host last. Once its data is set aside,
 // the local host can no longer find the cluster.
-func (r *Rollout) departuresHereLast() []*departure {
+func (r *Rollout) departuresLocalLast() []*departure {
 	var others, own []*departure
 	for _, d := range r.journal.Departures {
-		if d.host == r.here {
+		if d.host == r.local {
 			own = append(own, d)
 		} else {
 			others = append(others, d)
@@ -300,7 +300,7 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 	case h == nil:
 		// Do not suggest a command. When the host returns, its name and address may belong to another member.
 		r.leaveToUser("if the host of %s returns, %s; if it had the service, see docs/keys.md", d.Name, advice.CleanUp)
-	case !r.isStillOf(d):
+	case !r.ownsHostEtcd(d):
 		r.leaveToUser("make sure that nothing starts %s on %s again", d.Name, h)
 	default:
 		if err := r.awaitOtherAPI(ctx, d); err != nil {
@@ -317,7 +317,7 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 			return err
 		}
 		r.Progress.Done(strings.TrimSpace(out))
-		r.hasRetiredHere = r.hasRetiredHere || h == r.here
+		r.hasRetiredLocal = r.hasRetiredLocal || h == r.local
 
 		if err := r.uninstall(ctx, d); err != nil {
 			return err
@@ -335,11 +335,11 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 
 // LeavesHere reports whether the change removes the member of the local host without adding a replacement on the same host.
 func (r *Rollout) LeavesHere() bool {
-	return r.here != nil && r.departureFrom(r.here) != nil && r.arrivalAt(r.here) == nil
+	return r.local != nil && r.departureFrom(r.local) != nil && r.arrivalAt(r.local) == nil
 }
 
 // HasRetiredHere reports whether [Rollout.Finish] has permanently stopped etcd on the local host.
-func (r *Rollout) HasRetiredHere() bool { return r.hasRetiredHere }
+func (r *Rollout) HasRetiredHere() bool { return r.hasRetiredLocal }
 
 // uninstall keeps the stopped etcd of a host from starting again.
 func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
@@ -349,7 +349,7 @@ func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
 	}
 
 	if d.isUndone() && !d.IsSetUp {
-		r.nameKeptSetup(d.host)
+		r.reportKeptSetup(d.host)
 		return nil
 	}
 
@@ -363,7 +363,7 @@ func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
 
 // reportKeptSetup informs the user about a unit or manifest that remains on a host after a canceled change. The file is
 // kept because it may predate the change: journals from release 7ea32ac5 do not record who wrote it.
-func (r *Rollout) nameKeptSetup(h *machine) {
+func (r *Rollout) reportKeptSetup(h *machine) {
 	if h.Etcd.File != "" {
 		r.leaveToUser("%s keeps %s and its certificates: delete them unless you need them", h, h.Etcd.File)
 	}

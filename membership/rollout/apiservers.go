@@ -58,7 +58,7 @@ func (r *Rollout) reachApiservers(ctx context.Context, w *Work) error {
 }
 
 func (r *Rollout) planRewiring(_ context.Context, w *Work) error {
-	restarts := slices.DeleteFunc(slices.Clone(r.apiservers), (*machine).keepsOwnMember)
+	restarts := slices.DeleteFunc(slices.Clone(r.apiservers), (*machine).isStackedNode)
 	for _, h := range restarts {
 		w.add(h, "give kube-apiserver the new list of servers, which restarts it once")
 	}
@@ -107,7 +107,7 @@ func (r *Rollout) leavingHosts() (hosts []string) {
 	return hosts
 }
 
-func (r *Rollout) excuseLeavers() {
+func (r *Rollout) excuseLeavingHosts() {
 	if r.Apiservers != nil {
 		r.Apiservers.Excused = append(r.Apiservers.Excused, r.leavingHosts()...)
 	}
@@ -115,25 +115,25 @@ func (r *Rollout) excuseLeavers() {
 
 // isStackedNode reports whether the host is a kubeadm node whose apiserver uses only the local member. Such an
 // apiserver keeps its server list, because each kubeadm upgrade would reset the list.
-func (h *machine) keepsOwnMember() bool { return h.IsStacked && h.IsNode }
+func (h *machine) isStackedNode() bool { return h.IsStacked && h.IsNode }
 
 // rewire runs "etcdha apiserver rewire" on one host at a time. The command leaves a correct server list unchanged.
-func (r *Rollout) rewire(ctx context.Context, all bool) error {
+func (r *Rollout) rewire(ctx context.Context, includeStacked bool) error {
 	voters := r.voters()
 	hasRestarted := false
 	for _, h := range r.apiservers {
-		line := []string{"etcdha", "apiserver", "rewire", "--from-members", "--yes", "--write-out=json"}
+		command := []string{"etcdha", "apiserver", "rewire", "--from-members", "--yes", "--write-out=json"}
 		switch {
-		case !h.keepsOwnMember():
-			line = append(line, "--topology=external", "--endpoints="+strings.Join(voters, ","))
-		case !all:
+		case !h.isStackedNode():
+			command = append(command, "--topology=external", "--endpoints="+strings.Join(voters, ","))
+		case !includeStacked:
 			continue
 		}
-		if slices.Equal(h.rewiredTo, voters) && !all {
+		if slices.Equal(h.rewiredTo, voters) && !includeStacked {
 			continue
 		}
 
-		if h.keepsOwnMember() {
+		if h.isStackedNode() {
 			r.Progress.Waiting("kube-apiserver on " + h.String() + " has to confirm its list of servers")
 		} else {
 			r.Progress.Doing(stageRewire.of(h))
@@ -146,7 +146,7 @@ func (r *Rollout) rewire(ctx context.Context, all bool) error {
 			Changed bool     `json:"changed"`
 			Servers []string `json:"servers"`
 		}
-		out, err := h.insist(ctx, line...)
+		out, err := h.commandWithRetry(ctx, command...)
 		if err != nil {
 			return err
 		}
@@ -157,7 +157,7 @@ func (r *Rollout) rewire(ctx context.Context, all bool) error {
 		r.Progress.Done("it uses " + strings.Join(result.Servers, ","))
 		h.rewiredTo = voters
 		hasRestarted = result.Changed
-		if !h.keepsOwnMember() && len(result.Servers) < len(voters) {
+		if !h.isStackedNode() && len(result.Servers) < len(voters) {
 			r.leaveToUser("the apiserver on %s does not use every voter; to see why, run there: etcdha apiserver show", h)
 		}
 	}

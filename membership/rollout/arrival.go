@@ -79,7 +79,7 @@ func (r *Rollout) owner(id quorum.ID) datadir.Owner {
 func (r *Rollout) checkArrivals(ctx context.Context, w *Work) (failed error) {
 	for _, a := range r.journal.Arrivals {
 		if a.host.JoinFailed {
-			return failedJoin(a, fmt.Errorf("kubeadm join has failed on %s", a.host))
+			return withJoinHint(a, fmt.Errorf("kubeadm join has failed on %s", a.host))
 		}
 		if a.IsKept {
 			w.add(a.host, "keep %s, and take back what was done for its removal", a.Name)
@@ -108,9 +108,9 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	switch {
 	case slices.Contains(r.staying, h), r.arrivalAt(h) != a:
 		return fail.Usagef("%s would have two members: --ssh supports one on each host", h)
-	case (h.ahead - r.model.host.ahead).Abs() > maxSkew:
+	case (h.clockOffset - r.model.host.clockOffset).Abs() > maxSkew:
 		return fail.WithHint(fmt.Errorf("the clocks of %s and %s differ by %s", h, r.model.host,
-			(h.ahead-r.model.host.ahead).Abs().Round(time.Second)), "synchronize them, for example with: timedatectl set-ntp true")
+			(h.clockOffset-r.model.host.clockOffset).Abs().Round(time.Second)), "synchronize them, for example with: timedatectl set-ntp true")
 	case r.model.hasAutoTLS() && !r.Etcd.InsecureSkipVerify:
 		return fail.WithHint(fail.Usagef("with --auto-tls, %s would sign its own certificate, which nothing can verify", h),
 			"repeat the command with --insecure-skip-tls-verify")

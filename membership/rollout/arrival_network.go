@@ -16,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-func elsewhere(urls []string) []string {
+func withoutLoopback(urls []string) []string {
 	return slices.DeleteFunc(slices.Clone(urls), etcdclient.OnLoopback)
 }
 
@@ -24,15 +24,15 @@ func elsewhere(urls []string) []string {
 // the commands that give the member a routable address.
 func (r *Rollout) checkNotLocal(h *machine) error {
 	for _, m := range r.seen.Listed() {
-		hasPeers := len(elsewhere(m.PeerURLs)) > 0
-		hasClients := len(elsewhere(m.ClientURLs)) > 0
-		if isReal := hasPeers && hasClients; isReal || len(m.ClientURLs) == 0 || m.Status == nil {
+		hasPeers := len(withoutLoopback(m.PeerURLs)) > 0
+		hasClients := len(withoutLoopback(m.ClientURLs)) > 0
+		if isRoutable := hasPeers && hasClients; isRoutable || len(m.ClientURLs) == 0 || m.Status == nil {
 			continue
 		}
 
 		// Find an address to suggest. If all URLs of the member are on loopback, this process runs on the member's
 		// host, so use the local address that routes to h.
-		known := elsewhere(slices.Concat(m.PeerURLs, m.ClientURLs))
+		known := withoutLoopback(slices.Concat(m.PeerURLs, m.ClientURLs))
 		for _, address := range h.Addresses {
 			if len(known) == 0 && net.ParseIP(address).IsGlobalUnicast() {
 				known, _ = host.PeerURLLike("http://" + net.JoinHostPort(address, "2380"))
@@ -67,14 +67,14 @@ func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
 	isNeeded := func(id quorum.ID) bool { return !r.leaves(id) || id == r.seen.Leader }
 	for _, m := range r.seen.Listed() {
 		if m.Status != nil && isNeeded(m.ID) {
-			voters = append(voters, elsewhere(m.PeerURLs))
+			voters = append(voters, withoutLoopback(m.PeerURLs))
 		}
 	}
 
 	for _, a := range r.journal.Arrivals {
 		if a.isPending {
 			peers = append(peers, a.PeerURLs)
-			clients = append(clients, elsewhere(etcdflags.Values(a.member.Flags, "advertise-client-urls")))
+			clients = append(clients, withoutLoopback(etcdflags.Values(a.member.Flags, "advertise-client-urls")))
 		}
 	}
 
@@ -88,7 +88,7 @@ func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
 		if a != nil || owner.Cluster == r.seen.ClusterID && isNeeded(quorum.ID(owner.Member)) {
 			ports.New = peers
 		}
-		if h == r.here || slices.Contains(r.apiservers, h) && !h.keepsOwnMember() {
+		if h == r.local || slices.Contains(r.apiservers, h) && !h.isStackedNode() {
 			ports.New = slices.Concat(ports.New, clients)
 		}
 		if len(ports.New) == 0 {

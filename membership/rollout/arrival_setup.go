@@ -90,7 +90,7 @@ func (r *Rollout) describeSetup(a *arrival, plan provision.SetupPlan, w *Work) {
 	if a.IsSetUp && net.ParseIP(addressOf(r.model.PeerURLs)) == nil && net.ParseIP(a.Address()) != nil {
 		w.warn(fmt.Sprintf("%s has a name in its URLs, but %s gets an IP address; --peer-urls gives it a name", r.model.host, a.host))
 	}
-	if a.IsSetUp && r.model.host.keepsOwnMember() {
+	if a.IsSetUp && r.model.host.isStackedNode() {
 		w.warn("the new hosts get only etcd; for whole control-plane nodes, add --control-plane")
 	}
 }

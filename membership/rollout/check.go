@@ -60,7 +60,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 
 	r.checkCAKey()
 	r.planService(w)
-	w.Steps = r.foresee(plan)
+	w.Steps = r.predictSteps(plan)
 	if len(seen.Alarms) > 0 {
 		w.warn("during an alarm, etcd cannot note the hosts: if the command is interrupted, run etcdha host set-aside on removed ones")
 	}
@@ -69,7 +69,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 
 // Unfinished returns findings for the unfinished work of earlier commands, as recorded in etcd and on the hosts. Call
 // it after [Rollout.Check].
-func (r *Rollout) Unfinished() []membership.Finding { return r.unfinishedFor(r.ownLine()) }
+func (r *Rollout) Unfinished() []membership.Finding { return r.unfinishedFor(r.resumeCommand()) }
 
 func (r *Rollout) unfinishedFor(running string) []membership.Finding {
 	all := slices.Clone(r.earlier)
@@ -79,15 +79,15 @@ func (r *Rollout) unfinishedFor(running string) []membership.Finding {
 	return unfinished.FindingsFor(running, all...)
 }
 
-func (r *Rollout) reachHere(ctx context.Context) (err error) {
+func (r *Rollout) reachLocal(ctx context.Context) (err error) {
 	if r.IsRoot {
-		r.here, err = r.reach(ctx, remote.Target{Typed: remote.Destination{Host: "localhost"}})
+		r.local, err = r.reach(ctx, remote.Target{Typed: remote.Destination{Host: "localhost"}})
 	}
 	return err
 }
 
 func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
-	if err := r.reachHere(ctx); err != nil {
+	if err := r.reachLocal(ctx); err != nil {
 		return err
 	}
 
@@ -104,7 +104,7 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 			continue
 		}
 
-		h, err := r.reach(ctx, remote.Target{Typed: r.typed[m.Name], Address: addressOf(m.PeerURLs), Name: m.Name})
+		h, err := r.reach(ctx, remote.Target{Typed: r.destinations[m.Name], Address: addressOf(m.PeerURLs), Name: m.Name})
 		if err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (r *Rollout) reachDepartures(ctx context.Context) error {
 	}
 
 	for _, d := range slices.Concat(members, others) {
-		if r.isGivenUp(d) && r.hostAt(ctx, d.Address()) == nil {
+		if r.isDeclaredGone(d) && r.hostAt(ctx, d.Address()) == nil {
 			d.err = errors.New("you have declared it gone")
 			continue
 		}
@@ -165,9 +165,9 @@ func (r *Rollout) checkPrepared(_ context.Context, _ *Work) error {
 		if d.ID == 0 && d.host == nil {
 			r.leaveToUser("if %s returns, remove the unit or manifest of etcd that was written for it (%v)", d.Name, d.err)
 		} else if d.ID == 0 && !d.IsSetUp && d.host.Etcd.Owner.Member == 0 {
-			r.nameKeptSetup(d.host)
+			r.reportKeptSetup(d.host)
 		}
-		return d.ID == 0 && (d.host == nil || !r.isStillOf(d))
+		return d.ID == 0 && (d.host == nil || !r.ownsHostEtcd(d))
 	})
 	return nil
 }
@@ -179,7 +179,7 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 		case h == nil && m != nil && m.Status != nil:
 			return d.err // the member responds, so its host still exists
 		case h == nil:
-			if !r.isGivenUp(d) {
+			if !r.isDeclaredGone(d) {
 				w.Unreachable = append(w.Unreachable, d.Name)
 			}
 			d.IsGone = true
@@ -192,20 +192,20 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 				r.leaveToUser("kubeadm upgrade refuses while the Node %s exists; to delete it: %s", d.Name, advice.Nodes.RemoveLost(d.Name))
 			}
 		case r.arrivalAt(h) != nil:
-		case !r.isStillOf(d):
+		case !r.ownsHostEtcd(d):
 			w.add(h, "leave it as it is: it has no unit or manifest of this member")
 		case d.isUndone():
 			w.add(h, "take back what was prepared for %s", d.Name)
 		case d.IsNode:
 			w.add(h, "drain the node, stop its apiserver and etcd, set the data aside, run kubeadm reset, and delete the Node")
-		case h.keepsOwnMember():
+		case h.isStackedNode():
 			return fail.WithHint(fail.Unsafef("%s is a control-plane node, and its apiserver uses only its own member", h),
 				"to remove the whole node, add --control-plane\nto keep the node, first move its apiserver: docs/external-etcd.md")
 		default:
 			w.add(h, "stop etcd for good, and set its data aside")
 		}
 
-		if isOwn := d.host != nil && d.host == r.here; isOwn && r.arrivalAt(d.host) == nil {
+		if isOwn := d.host != nil && d.host == r.local; isOwn && r.arrivalAt(d.host) == nil {
 			w.warn("if the command is interrupted after it has removed this host, install etcdha on a host that stays, and repeat it there")
 		}
 		if d.IsNode {
@@ -227,7 +227,7 @@ func (r *Rollout) checkCAKey() {
 }
 
 // isDeclaredGone reports whether the user has declared the host of a member lost. It returns false if the member still responds.
-func (r *Rollout) isGivenUp(d *departure) bool {
+func (r *Rollout) isDeclaredGone(d *departure) bool {
 	if m := r.seen.Member(d.ID); m != nil && m.Status != nil {
 		return false
 	}
@@ -235,7 +235,7 @@ func (r *Rollout) isGivenUp(d *departure) bool {
 }
 
 // ownsHostEtcd reports whether the etcd on d's host still belongs to the leaving member. The host may have been reinstalled.
-func (r *Rollout) isStillOf(d *departure) bool {
+func (r *Rollout) ownsHostEtcd(d *departure) bool {
 	e := d.host.Etcd
 	hasData := e.Owner != (datadir.Owner{})
 

@@ -66,25 +66,25 @@ func TestApiserversAreNotRenewedIfTheWaitForMembersFails(t *testing.T) {
 	expired.Issued = certificateUntil(t, time.Now().AddDate(100, 0, 0))
 
 	rollout, h := onOneHost(t)
-	member := &turn{host: h, change: provision.Change{Certificates: []*provision.Renewable{expired}}}
-	r := &Restarts{Rollout: rollout, turns: []*turn{member}, lacksClients: true}
+	member := &hostTask{host: h, change: provision.Change{Certificates: []*provision.Renewable{expired}}}
+	r := &Restarts{Rollout: rollout, tasks: []*hostTask{member}, lacksClients: true}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	r.Progress = onWait(func() {
-		r.unseen = nil
+		r.observeErr = nil
 		cancel()
 	})
 	expect.Contains(t, r.renewExpired(ctx), "context canceled")
-	if r.unseen != nil {
-		t.Errorf("the cluster was observed again after the failure: %v", r.unseen)
+	if r.observeErr != nil {
+		t.Errorf("the cluster was observed again after the failure: %v", r.observeErr)
 	}
 }
 
 func TestARestartWaitsForTheBalancerIfAnApiserverIsDown(t *testing.T) {
 	rollout, _ := onOneHost(t)
-	ready := &turn{ChangePlan: provision.ChangePlan{ServesAPI: true}}
-	for third, want := range map[*turn]time.Duration{ready: 0, new(turn): balancerPause} {
-		r := &Restarts{Rollout: rollout, turns: []*turn{ready, ready, third}}
+	ready := &hostTask{ChangePlan: provision.ChangePlan{ServesAPI: true}}
+	for third, want := range map[*hostTask]time.Duration{ready: 0, new(hostTask): balancerPause} {
+		r := &Restarts{Rollout: rollout, tasks: []*hostTask{ready, ready, third}}
 		began := r.Now()
 		expect.NoError(t, r.awaitSpareApiserver(t.Context()))
 		if got := r.Now().Sub(began); got != want {

@@ -24,11 +24,11 @@ func (r *Rollout) Add(ctx context.Context, arguments, peerURLs []string) (member
 		d := r.Session.Parse(argument)
 		isKept := func(other *departure) bool { return other.isCalled(d.Host) && r.seen.Member(other.ID) != nil }
 		if i := slices.IndexFunc(r.journal.Departures, isKept); i >= 0 { // cancel the removal without a login: the host may be down
-			r.typed[r.journal.Departures[i].Name] = d
+			r.destinations[r.journal.Departures[i].Name] = d
 			continue
 		}
 
-		name, urls, err := r.newcomer(ctx, d, peerURLs)
+		name, urls, err := r.resolveNewMember(ctx, d, peerURLs)
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +42,7 @@ func (r *Rollout) Add(ctx context.Context, arguments, peerURLs []string) (member
 func (r *Rollout) Remove(ctx context.Context, arguments []string) membership.Goal {
 	var goals []membership.Goal
 	for _, argument := range arguments {
-		name, isRemoved := r.leaver(argument)
+		name, isRemoved := r.resolveMember(argument)
 		m, err := r.seen.Named(name)
 		if !isRemoved && err != nil {
 			isRemoved = r.findLeftover(ctx, argument)
@@ -96,22 +96,22 @@ func (r *Rollout) findLeftover(ctx context.Context, argument string) bool {
 		return false
 	}
 
-	r.typed[at.Name] = typed
+	r.destinations[at.Name] = typed
 	r.journal.Departures = append(r.journal.Departures, &departure{place: place{Place: at}})
 	return true
 }
 
 // Replace returns a goal that replaces the member old with a member on the host new.
 func (r *Rollout) Replace(ctx context.Context, old, new string, peerURLs []string) (membership.Goal, error) {
-	old, _ = r.leaver(old)
-	name, urls, err := r.newcomer(ctx, r.Session.Parse(new), peerURLs)
+	old, _ = r.resolveMember(old)
+	name, urls, err := r.resolveNewMember(ctx, r.Session.Parse(new), peerURLs)
 	return membership.Replace(old, name, urls), err
 }
 
 // Reach returns a goal that makes the cluster's members match the target.
 func (r *Rollout) Reach(t membership.Target) membership.Goal {
 	for _, m := range t.Members {
-		r.typed[m.Name] = r.Session.Parse(m.SSH)
+		r.destinations[m.Name] = r.Session.Parse(m.SSH)
 	}
 	r.journal.IsTarget = true
 	return membership.Reach(t)
@@ -119,9 +119,9 @@ func (r *Rollout) Reach(t membership.Target) membership.Goal {
 
 // resolveNewMember returns the name and peer URLs for a new member on the host d. If peerURLs is set, d.Host is the
 // member's name, and the URLs identify the host.
-func (r *Rollout) newcomer(ctx context.Context, d remote.Destination, peerURLs []string) (name string, _ []string, _ error) {
+func (r *Rollout) resolveNewMember(ctx context.Context, d remote.Destination, peerURLs []string) (name string, _ []string, _ error) {
 	if len(peerURLs) > 0 {
-		r.typed[d.Host] = remote.Destination{User: d.User, Port: d.Port}
+		r.destinations[d.Host] = remote.Destination{User: d.User, Port: d.Port}
 		return d.Host, peerURLs, nil
 	}
 
@@ -146,14 +146,14 @@ func (r *Rollout) newcomer(ctx context.Context, d remote.Destination, peerURLs [
 		return "", nil, fail.WithHint(fmt.Errorf("%s has no route to the members", d.Host), "check its network, or give --peer-urls")
 	}
 
-	r.typed[name] = d
+	r.destinations[name] = d
 	return name, peerURLs, nil
 }
 
 // resolveMember returns the name of the member that argument refers to. argument has the form [USER@]NAME[:PORT], where
 // NAME can also be a member id or the host of a peer URL. isRemoved means that an interrupted change has removed the
 // member but has not cleaned up its host.
-func (r *Rollout) leaver(argument string) (name string, isRemoved bool) {
+func (r *Rollout) resolveMember(argument string) (name string, isRemoved bool) {
 	d := r.Session.Parse(argument)
 	name = d.Host
 	m, err := r.seen.Named(name)
@@ -177,13 +177,13 @@ func (r *Rollout) leaver(argument string) (name string, isRemoved bool) {
 			if name == d.Host {
 				d.Host = ""
 			}
-			r.typed[other.Name] = d
+			r.destinations[other.Name] = d
 			return name, r.seen.Member(other.ID) == nil
 		}
 	}
 
 	if m != nil && argument != m.ID.String() {
-		r.typed[m.Label()] = d
+		r.destinations[m.Label()] = d
 	}
 	return name, false
 }

@@ -35,7 +35,7 @@ type machine struct {
 
 	// clockOffset is the minimum time by which the host's clock is ahead of the local clock. It is negative if the host
 	// is behind.
-	ahead time.Duration
+	clockOffset time.Duration
 
 	// rewiredTo holds the client URLs of the voters at the time when the host's apiserver was last rewired.
 	rewiredTo []string
@@ -84,7 +84,7 @@ func (h *machine) command(ctx context.Context, args ...string) (string, error) {
 }
 
 // commandWithRetry runs a command and retries it after a failure. Use it for commands that fail while an apiserver restarts.
-func (h *machine) insist(ctx context.Context, args ...string) (string, error) {
+func (h *machine) commandWithRetry(ctx context.Context, args ...string) (string, error) {
 	first := h.rollout.Now()
 	for attempt := 1; ; attempt++ {
 		began := h.rollout.Now()
@@ -111,7 +111,7 @@ func (h *machine) setting(name string) string {
 func (h *machine) has(ctx context.Context, address string) bool {
 	// Debian's /etc/hosts maps the host's own name to 127.0.1.1.
 	if resolved, _ := host.LookupHost(ctx, address); !etcdclient.IsLoopback(address) && slices.ContainsFunc(resolved, etcdclient.IsLoopback) {
-		return h.IsHere || h == h.rollout.here
+		return h.IsHere || h == h.rollout.local
 	}
 	return h.Has(ctx, address)
 }
@@ -128,7 +128,7 @@ func (h *machine) hasOwnSetup(ctx context.Context) bool {
 }
 
 // inspect refreshes the host's report and clock offset.
-func (h *machine) look(ctx context.Context) error {
+func (h *machine) inspect(ctx context.Context) error {
 	r := h.rollout
 	before := h.rollout.Now()
 	near := ""
@@ -139,7 +139,7 @@ func (h *machine) look(ctx context.Context) error {
 	report, err := provision.Look.On(ctx, h, near)
 	if err == nil {
 		h.Report = report
-		h.ahead = max(report.Time.Sub(r.Now()), 0) + min(report.Time.Sub(before), 0)
+		h.clockOffset = max(report.Time.Sub(r.Now()), 0) + min(report.Time.Sub(before), 0)
 	}
 	return err
 }
@@ -160,16 +160,16 @@ func (r *Rollout) reach(ctx context.Context, t remote.Target) (h *machine, _ err
 		return h, nil
 	}
 
-	t.Check = func(m *remote.Machine, way remote.Destination) (err error) {
+	t.Check = func(m *remote.Machine, destination remote.Destination) (err error) {
 		if i := slices.IndexFunc(r.hosts, func(h *machine) bool { return h.Machine == m }); i >= 0 {
 			h = r.hosts[i]
 		} else {
 			h = &machine{Machine: m, rollout: r}
-			err = h.look(ctx)
+			err = h.inspect(ctx)
 		}
 
 		if err == nil && t.Address != "" && !h.has(ctx, t.Address) {
-			return fmt.Errorf("ssh %s leads to %s, which does not have the address %s", way, h, t.Address)
+			return fmt.Errorf("ssh %s leads to %s, which does not have the address %s", destination, h, t.Address)
 		}
 		return err
 	}

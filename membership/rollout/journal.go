@@ -40,7 +40,7 @@ func (p *place) isCalled(name string) bool {
 // The journal is not trusted. Its ssh destination is ignored, because it could name a user who imitates etcdha on a
 // member's host. For the same reason, a member's name is taken from the cluster.
 func (r *Rollout) target(p *place) remote.Target {
-	t := remote.Target{Typed: r.typed[p.Name], Address: p.Address(), Name: p.Name}
+	t := remote.Target{Typed: r.destinations[p.Name], Address: p.Address(), Name: p.Name}
 	if m := r.memberAt(p.PeerURLs); m != nil {
 		t.Name = m.Name
 	}
@@ -105,7 +105,7 @@ func (r *Rollout) workIn(data []byte) []unfinished.Work {
 }
 
 // resumeCommand returns the command line that would resume the current change, or "" if nothing changes.
-func (r *Rollout) ownLine() string {
+func (r *Rollout) resumeCommand() string {
 	data, _ := json.Marshal(r.journal) // writeJournal reports the error
 	work := r.workIn(data)
 	if len(work) == 0 {
@@ -197,8 +197,8 @@ func (r *Rollout) merge(plan []membership.Planned) {
 	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool {
 		isSetUp[d.Address()] = d.IsSetUp
 		isNew[d.Address()] = d.IsNew
-		comes := func(p membership.Planned) bool { return d.Address() == addressOf(p.Step.PeerURLs) }
-		return r.seen.Member(d.ID) != nil || d.ID == 0 && slices.ContainsFunc(plan, comes)
+		isPlanned := func(p membership.Planned) bool { return d.Address() == addressOf(p.Step.PeerURLs) }
+		return r.seen.Member(d.ID) != nil || d.ID == 0 && slices.ContainsFunc(plan, isPlanned)
 	})
 
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
@@ -214,8 +214,8 @@ func (r *Rollout) merge(plan []membership.Planned) {
 
 	for _, p := range plan {
 		s := p.Step
-		at := place{Place: unfinished.Place{Name: s.Name, PeerURLs: s.PeerURLs, Destination: r.typed[s.Name], IsNode: r.WholeNodes}}
-		isThere := func(a *arrival) bool { return slices.Equal(a.PeerURLs, s.PeerURLs) }
+		at := place{Place: unfinished.Place{Name: s.Name, PeerURLs: s.PeerURLs, Destination: r.destinations[s.Name], IsNode: r.WholeNodes}}
+		hasSameURLs := func(a *arrival) bool { return slices.Equal(a.PeerURLs, s.PeerURLs) }
 		isArrival := slices.Contains([]quorum.Kind{quorum.AddLearner, quorum.Heal, quorum.Promote}, s.Kind)
 
 		switch m := r.seen.Member(s.ID); {
@@ -225,8 +225,8 @@ func (r *Rollout) merge(plan []membership.Planned) {
 			hadMember := slices.ContainsFunc(j.Departures, func(d *departure) bool { return d.Address() == at.Address() })
 			d := &departure{place: at, ClientURLs: m.ClientURLs, IsNew: m.Learner && isNew[at.Address()] && !hadMember}
 			j.Departures = append(j.Departures, d)
-			j.Arrivals = slices.DeleteFunc(j.Arrivals, isThere)
-		case isArrival && !slices.ContainsFunc(j.Arrivals, isThere):
+			j.Arrivals = slices.DeleteFunc(j.Arrivals, hasSameURLs)
+		case isArrival && !slices.ContainsFunc(j.Arrivals, hasSameURLs):
 			at.IsSetUp = isSetUp[at.Address()]
 			j.Arrivals = append(j.Arrivals, &arrival{place: at, isPending: m == nil || m.Status == nil})
 		}

@@ -32,29 +32,29 @@ type etcdStore struct {
 	now    func() time.Time
 }
 
-func (s etcdStore) do(ctx context.Context, endpoint string, op clientv3.Op) (answer clientv3.OpResponse, _ error) {
+func (s etcdStore) do(ctx context.Context, endpoint string, op clientv3.Op) (response clientv3.OpResponse, _ error) {
 	client, err := s.config.Dial(endpoint)
 	if err != nil {
-		return answer, err
+		return response, err
 	}
 	defer client.Close()
 
 	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
 	defer cancel()
 
-	answer, err = client.Do(ctx, op)
+	response, err = client.Do(ctx, op)
 	if err != nil {
-		return answer, fmt.Errorf("key %s: %w", membership.RolloutKey, etcdclient.Explain(endpoint, err))
+		return response, fmt.Errorf("key %s: %w", membership.RolloutKey, etcdclient.Explain(endpoint, err))
 	}
-	return answer, nil
+	return response, nil
 }
 
 func (s etcdStore) Read(ctx context.Context, endpoint string) ([]byte, error) {
-	answer, err := s.do(ctx, endpoint, clientv3.OpGet(membership.RolloutKey))
-	if err != nil || len(answer.Get().Kvs) == 0 {
+	response, err := s.do(ctx, endpoint, clientv3.OpGet(membership.RolloutKey))
+	if err != nil || len(response.Get().Kvs) == 0 {
 		return nil, err
 	}
-	return answer.Get().Kvs[0].Value, nil
+	return response.Get().Kvs[0].Value, nil
 }
 
 func (s etcdStore) Write(ctx context.Context, endpoint string, data []byte) error {

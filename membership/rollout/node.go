@@ -131,7 +131,7 @@ func (r *Rollout) revokeInvitation(ctx context.Context) {
 }
 
 // withJoinHint adds a hint on how to diagnose and undo a failed kubeadm join. It returns nil if err is nil.
-func failedJoin(a *arrival, err error) error {
+func withJoinHint(a *arrival, err error) error {
 	return fail.WithHint(err, "to see the cause, run on %s: journalctl -u %s\n"+
 		"to take the node out, so that it can be added again: %s", a.host, provision.JoinUnit, advice.Nodes.Remove(a.Address()))
 }
@@ -181,7 +181,7 @@ func (r *Rollout) needsDrain(d *departure) bool {
 	if !d.IsNode || !r.isDue(d) || d.host == nil {
 		return false
 	}
-	return d.host.Servers != nil && !d.host.JoinFailed && r.isStillOf(d)
+	return d.host.Servers != nil && !d.host.JoinFailed && r.ownsHostEtcd(d)
 }
 
 // reviveNode undoes [Rollout.drainNodes]: it starts the node's apiserver and uncordons the node.
@@ -195,7 +195,7 @@ func (r *Rollout) reviveNode(ctx context.Context, a *arrival) error {
 
 // hasRejoined reports whether the host of a removed node has joined a cluster again.
 func (r *Rollout) hasRejoined(d *departure) bool {
-	isNewNode := d.host != nil && d.host.IsNode && !r.isStillOf(d)
+	isNewNode := d.host != nil && d.host.IsNode && !r.ownsHostEtcd(d)
 	return r.memberAt(d.PeerURLs) != nil || isNewNode
 }
 

@@ -21,18 +21,18 @@ const (
 	probePause = 2 * time.Second
 
 	// planAPITimeout is how long planning waits for a ready apiserver. It is longer than an etcd leader election.
-	planPatience = 30 * time.Second
+	planAPITimeout = 30 * time.Second
 )
 
 // checkRemainingAPI refuses to remove a node unless another node serves the API or is being added.
 func (r *Rollout) checkRemainingAPI(ctx context.Context, w *Work) error {
-	isTakenAway := func(d *departure) bool { return d.IsNode && d.host != nil }
-	if !slices.ContainsFunc(r.journal.Departures, isTakenAway) {
+	isLeavingNode := func(d *departure) bool { return d.IsNode && d.host != nil }
+	if !slices.ContainsFunc(r.journal.Departures, isLeavingNode) {
 		return nil
 	}
 
 	if !slices.ContainsFunc(r.journal.Arrivals, func(a *arrival) bool { return a.IsNode }) {
-		_, _, err := r.awaitAPI(ctx, min(r.Wait, planPatience))
+		_, _, err := r.awaitAPI(ctx, min(r.Wait, planAPITimeout))
 		return err
 	}
 
@@ -72,20 +72,20 @@ func (r *Rollout) awaitNewNode(ctx context.Context, a *arrival) error {
 		return nil
 	}
 
-	lookErr := a.host.look(ctx)
-	if lookErr == nil && a.host.JoinFailed {
-		return failedJoin(a, err)
+	inspectErr := a.host.inspect(ctx)
+	if inspectErr == nil && a.host.JoinFailed {
+		return withJoinHint(a, err)
 	}
 
-	back := advice.Change{Verb: "remove"}
+	removal := advice.Change{Verb: "remove"}
 	// The suggested command must name every unready node. Otherwise it would wait for the omitted nodes.
 	for _, other := range r.journal.Arrivals {
 		isNewNode := other.IsNode && !other.IsKept
 		if isNewNode && !other.isNodeUp {
-			back.Names = append(back.Names, other.Address())
+			removal.Names = append(removal.Names, other.Address())
 		}
 	}
-	return fail.ReplaceHint(err, "fix the error on %s, and repeat the command\nto give it up, run: %s", a.host, advice.Nodes.Line(back))
+	return fail.ReplaceHint(err, "fix the error on %s, and repeat the command\nto give it up, run: %s", a.host, advice.Nodes.Line(removal))
 }
 
 // remainingNodes returns the hosts that have a member and an apiserver after the change.
@@ -151,7 +151,7 @@ func (r *Rollout) kubectl(ctx context.Context, args ...string) error {
 	}
 
 	// kubeadm's apiserver certificate is valid for the name "kubernetes", but not for a loopback address.
-	line := []string{"kubectl", "--kubeconfig=" + provision.AdminConfig, "--server=https://" + address, "--tls-server-name=kubernetes"}
-	_, err = h.insist(ctx, append(line, args...)...)
+	command := []string{"kubectl", "--kubeconfig=" + provision.AdminConfig, "--server=https://" + address, "--tls-server-name=kubernetes"}
+	_, err = h.commandWithRetry(ctx, append(command, args...)...)
 	return err
 }

@@ -39,26 +39,26 @@ type Request struct {
 type Restarts struct {
 	*Rollout
 	Request
-	turns     []*turn
-	endpoints []string
-	unseen    error    // why the cluster does not answer, or nil
-	version   string   // the version of the new etcd
-	kubeadm   *machine // the host that updates kubeadm's configuration; nil if no update is needed
-	cas       []byte   // the CAs that the members trust, in PEM
+	tasks      []*hostTask
+	endpoints  []string
+	observeErr error    // why the cluster does not answer, or nil
+	version    string   // the version of the new etcd
+	kubeadm    *machine // the host that updates kubeadm's configuration; nil if no update is needed
+	cas        []byte   // the CAs that the members trust, in PEM
 
-	isForSome    bool // the user has selected only some of the members
+	isPartial    bool // the user has selected only some of the members
 	lacksClients bool // the list of apiservers could not be read from etcd yet
 }
 
 // A hostTask is the part of a rolling restart that runs on one host.
-type turn struct {
+type hostTask struct {
 	provision.ChangePlan
 	host   *machine
 	member membership.Listed // zero if the host runs only etcd clients
 	change provision.Change
 }
 
-func (t *turn) isDue() bool { return t.IsOpen || !t.IsApplied }
+func (t *hostTask) isDue() bool { return t.IsOpen || !t.IsApplied }
 
 // NewRestarts returns a rolling restart for the request. It does not log in to any host.
 func NewRestarts(o Options, request Request) *Restarts {
@@ -69,7 +69,7 @@ func NewRestarts(o Options, request Request) *Restarts {
 func (r *Restarts) Check(ctx context.Context) (*Work, error) {
 	w := &Work{Lines: []Line{}}
 	for _, check := range []func(context.Context, *Work) error{
-		r.findMembers, r.chooseMembers, r.findCertificates, r.stageEtcd, r.planTurns, r.judge, r.checkUpgrade, r.describe, r.planSettings,
+		r.findMembers, r.chooseMembers, r.findCertificates, r.stageEtcd, r.planTasks, r.checkSafety, r.checkUpgrade, r.describe, r.planSettings,
 	} {
 		err := check(ctx, w)
 		if f, is := errors.AsType[*remote.Failure](err); is && f.IsUsage() { // a host has rejected the user's input
@@ -91,14 +91,14 @@ func (r *Restarts) observe(ctx context.Context) error {
 	defer client.Close()
 
 	seen, err := membership.Observe(ctx, client, r.observeOptions())
-	r.unseen = err
+	r.observeErr = err
 	if err == nil {
-		r.learn(seen)
+		r.setObservation(seen)
 	}
 	return err
 }
 
-func (r *Restarts) learn(seen *membership.Observation) {
+func (r *Restarts) setObservation(seen *membership.Observation) {
 	r.seen = seen
 	for _, m := range seen.Listed() {
 		r.endpoints = etcdclient.Learn(r.endpoints, m.ClientURLs)
@@ -119,10 +119,10 @@ func (r *Restarts) findMembers(ctx context.Context, _ *Work) (err error) {
 	for _, argument := range r.Members {
 		r.Session.Parse(argument) // the session remembers the ssh user and port
 	}
-	if r.unseen == nil {
+	if r.observeErr == nil {
 		_, _ = r.readJournal(ctx) // only needed to mention unfinished work in the plan
 	}
-	if err := r.reachHere(ctx); err != nil || r.unseen == nil {
+	if err := r.reachLocal(ctx); err != nil || r.observeErr == nil {
 		return err
 	}
 
@@ -139,27 +139,27 @@ func (r *Restarts) findMembers(ctx context.Context, _ *Work) (err error) {
 			stored.Members = append(stored.Members, membership.Member{Listed: m})
 		}
 		if len(listed) > 0 {
-			r.learn(stored)
+			r.setObservation(stored)
 			return nil
 		}
 	}
 
-	return r.unseen
+	return r.observeErr
 }
 
 // hostOf returns the host that has the given address, and logs in to it if necessary.
 func (r *Restarts) hostOf(ctx context.Context, address, name string) (*machine, error) {
 	isLoopback := etcdclient.IsLoopback(address)
 	switch {
-	case r.here != nil && (isLoopback || r.here.has(ctx, address)):
-		return r.here, nil
+	case r.local != nil && (isLoopback || r.local.has(ctx, address)):
+		return r.local, nil
 	case r.OnlyHere, isLoopback:
-		return nil, errElsewhere
+		return nil, errNotLocal
 	}
-	return r.reach(ctx, remote.Target{Typed: r.typed[name], Address: address, Name: name})
+	return r.reach(ctx, remote.Target{Typed: r.destinations[name], Address: address, Name: name})
 }
 
-var errElsewhere = fail.WithHint(fail.Usagef("the member does not run on this host, or this is not root"),
+var errNotLocal = fail.WithHint(fail.Usagef("the member does not run on this host, or this is not root"),
 	"run the command as root on the host of the member, or add --ssh")
 
 // chooseMembers creates a task for each member to be restarted. It also locks the hosts of all other members, because
@@ -167,7 +167,7 @@ var errElsewhere = fail.WithHint(fail.Usagef("the member does not run on this ho
 func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 	var named []quorum.ID
 	for _, argument := range r.Members {
-		name, _ := r.leaver(argument)
+		name, _ := r.resolveMember(argument)
 		m, err := r.seen.Named(name)
 		if err != nil {
 			return err
@@ -176,7 +176,7 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 	}
 
 	isUnnamed := func(m *membership.Member) bool { return !slices.Contains(named, m.ID) }
-	r.isForSome = len(named) > 0 && slices.ContainsFunc(r.seen.Listed(), isUnnamed)
+	r.isPartial = len(named) > 0 && slices.ContainsFunc(r.seen.Listed(), isUnnamed)
 
 	for _, m := range r.seen.Listed() {
 		h, err := r.hostOfMember(ctx, m)
@@ -195,13 +195,13 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 			return r.whyNotMain(ctx, h, m)
 		}
 
-		r.turns = append(r.turns, &turn{host: h, member: m.Listed, change: provision.Change{
+		r.tasks = append(r.tasks, &hostTask{host: h, member: m.Listed, change: provision.Change{
 			Member: r.owner(m.ID), Settings: r.Settings, Upgrades: r.upgrades(), Image: r.Image,
 		}})
 	}
 
-	if len(r.turns) == 0 {
-		return errElsewhere
+	if len(r.tasks) == 0 {
+		return errNotLocal
 	}
 	return nil
 }
@@ -218,8 +218,8 @@ func (r *Restarts) whyNotMain(ctx context.Context, h *machine, m *membership.Mem
 // hostOfMember returns the host of a member. It tries the client URLs after the peer URLs, because the restart may be
 // meant to fix a wrong peer URL.
 func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *machine, err error) {
-	if r.here != nil && r.here.Etcd.Owner == r.owner(m.ID) {
-		return r.here, nil
+	if r.local != nil && r.local.Etcd.Owner == r.owner(m.ID) {
+		return r.local, nil
 	}
 
 	addresses := slices.Compact(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...))
@@ -241,22 +241,22 @@ func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *m
 // host's main etcd is a different member of the cluster.
 func (r *Restarts) hostOfLocalMember(m *membership.Member) (*machine, error) {
 	switch {
-	case r.here == nil:
+	case r.local == nil:
 		return nil, fail.WithHint(fail.Usagef("%s has only loopback addresses, so ssh cannot reach it", m.Label()),
 			"run the command as root on its host")
-	case r.here.Etcd.Owner.Cluster == r.seen.ClusterID:
+	case r.local.Etcd.Owner.Cluster == r.seen.ClusterID:
 		return nil, fail.WithHint(fail.Usagef("%s is not the main etcd of this host", m.Label()), "restart it by hand")
 	}
-	return r.here, nil
+	return r.local, nil
 }
 
-func (t *turn) plan(ctx context.Context) (err error) {
+func (t *hostTask) plan(ctx context.Context) (err error) {
 	t.ChangePlan, err = provision.PlanChange.On(ctx, t.host, t.change)
 	return err
 }
 
-func (r *Restarts) planTurns(ctx context.Context, _ *Work) error {
-	for _, t := range r.turns {
+func (r *Restarts) planTasks(ctx context.Context, _ *Work) error {
+	for _, t := range r.tasks {
 		if err := t.plan(ctx); err != nil {
 			return err
 		}
@@ -266,8 +266,8 @@ func (r *Restarts) planTurns(ctx context.Context, _ *Work) error {
 
 // due returns the remaining tasks in execution order: an interrupted restart, the followers, the leader, and then the
 // hosts that run only clients.
-func (r *Restarts) due() []*turn {
-	rank := func(t *turn) int {
+func (r *Restarts) due() []*hostTask {
+	rank := func(t *hostTask) int {
 		switch {
 		case t.member.ID == 0:
 			return 3
@@ -279,28 +279,28 @@ func (r *Restarts) due() []*turn {
 		return 1
 	}
 
-	due := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool { return !t.isDue() })
-	slices.SortFunc(due, func(a, b *turn) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a.host.Name, b.host.Name)) })
+	due := slices.DeleteFunc(slices.Clone(r.tasks), func(t *hostTask) bool { return !t.isDue() })
+	slices.SortFunc(due, func(a, b *hostTask) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a.host.Name, b.host.Name)) })
 	return due
 }
 
 // resumes reports whether the task was interrupted and can continue without stopping a running member.
-func (t *turn) resumes() bool {
+func (t *hostTask) resumes() bool {
 	needsNoStop := t.IsApplied || !t.HasProcess
 	return t.IsOpen && t.member.ID != 0 && needsNoStop
 }
 
 // checkSafety runs the safety checks of the restarts in advance. It skips them if this command must first repair the
 // cluster, by resuming a restart or by replacing expired certificates.
-func (r *Restarts) judge(_ context.Context, w *Work) error {
-	if slices.ContainsFunc(r.turns, func(t *turn) bool { return t.resumes() || len(r.expired(t)) > 0 }) {
+func (r *Restarts) checkSafety(_ context.Context, w *Work) error {
+	if slices.ContainsFunc(r.tasks, func(t *hostTask) bool { return t.resumes() || len(r.expired(t)) > 0 }) {
 		if len(r.seen.Listed()) < 3 {
 			w.warn("etcd and the API will pause during each restart")
 		}
 		return nil
 	}
-	if r.unseen != nil {
-		return r.unseen
+	if r.observeErr != nil {
+		return r.observeErr
 	}
 
 	for _, t := range r.due() {

@@ -23,12 +23,12 @@ func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 		return nil
 	}
 
-	if r.here == nil && r.Etcd.Cert != "" {
+	if r.local == nil && r.Etcd.Cert != "" {
 		w.warn("only as root does the command also renew " + r.Etcd.Cert + " of this host")
 	}
 
 	r.lacksClients = !r.seen.HasQuorum && !r.OnlyHere
-	if r.lacksClients && !r.isForSome {
+	if r.lacksClients && !r.isPartial {
 		w.warn("as soon as etcd serves, the apiservers that it lists get new certificates too, and restart in turn")
 	} else if !r.OnlyHere && !r.lacksClients {
 		client := r.Connect()
@@ -41,46 +41,46 @@ func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 	}
 
 	r.addClients()
-	for _, t := range r.turns {
+	for _, t := range r.tasks {
 		if err := r.reissue(ctx, t, w); err != nil {
 			return err
 		}
 	}
-	if err := r.listLeftOut(ctx, w); err != nil {
+	if err := r.warnUnrenewed(ctx, w); err != nil {
 		return err
 	}
 
-	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.change.Certificates) == 0 })
-	if len(r.turns) == 0 {
+	r.tasks = slices.DeleteFunc(r.tasks, func(t *hostTask) bool { return len(t.change.Certificates) == 0 })
+	if len(r.tasks) == 0 {
 		return fail.WithHint(fail.Usagef("the members have no certificate files"),
 			"a move to TLS has to be made by hand; with --auto-tls, delete DATA-DIR/fixtures on each host, and restart without this flag")
 	}
 
-	if slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host.IsNode }) {
+	if slices.ContainsFunc(r.tasks, func(t *hostTask) bool { return t.host.IsNode }) {
 		r.leaveToUser("the other certificates of Kubernetes were not renewed; to see when they expire: kubeadm certs check-expiration")
 	}
-	if len(r.apiservers) == 1 && r.hasTurn(r.apiservers[0]) {
+	if len(r.apiservers) == 1 && r.hasTask(r.apiservers[0]) {
 		w.warn("the API is down while its only apiserver restarts")
 	}
 	return nil
 }
 
-func (r *Restarts) hasTurn(h *machine) bool {
-	return slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host == h })
+func (r *Restarts) hasTask(h *machine) bool {
+	return slices.ContainsFunc(r.tasks, func(t *hostTask) bool { return t.host == h })
 }
 
 // addClients adds a task for each host that runs only etcd clients. It does nothing if the user selected only some members.
 func (r *Restarts) addClients() {
-	for _, h := range append(r.apiservers, r.here) {
-		if h != nil && !r.isForSome && !r.hasTurn(h) {
-			r.turns = append(r.turns, &turn{host: h})
+	for _, h := range append(r.apiservers, r.local) {
+		if h != nil && !r.isPartial && !r.hasTask(h) {
+			r.tasks = append(r.tasks, &hostTask{host: h})
 		}
 	}
 }
 
 // warnUnrenewed warns about the certificates that a renewal for only some members skips. They would otherwise expire unnoticed.
-func (r *Restarts) listLeftOut(ctx context.Context, w *Work) error {
-	for _, h := range slices.DeleteFunc(slices.Clone(r.hosts), r.hasTurn) {
+func (r *Restarts) warnUnrenewed(ctx context.Context, w *Work) error {
+	for _, h := range slices.DeleteFunc(slices.Clone(r.hosts), r.hasTask) {
 		holders := provision.Holders{IsMember: h.Etcd.Owner.Cluster == r.seen.ClusterID, CAs: r.cas}
 		left, err := provision.FindRenewable.On(ctx, h, holders)
 		if err != nil {
@@ -96,13 +96,13 @@ func (r *Restarts) listLeftOut(ctx context.Context, w *Work) error {
 	return nil
 }
 
-func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
+func (r *Restarts) reissue(ctx context.Context, t *hostTask, w *Work) (err error) {
 	if t.change.Certificates != nil {
 		return nil
 	}
 
 	holders := provision.Holders{IsMember: t.member.ID != 0, CAs: r.cas, CAFile: absolute(r.Etcd.CACert)}
-	if t.host == r.here {
+	if t.host == r.local {
 		holders.Cert, holders.Key = absolute(r.Etcd.Cert), absolute(r.Etcd.Key)
 	}
 	t.change.Certificates, err = provision.FindRenewable.On(ctx, t.host, holders)
@@ -126,7 +126,7 @@ func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
 			return err
 		}
 
-		end := newEnd(c)
+		end := newExpiry(c)
 		if end.Before(r.Now()) {
 			return fail.WithHint(fail.Unsafef("the CA %s expired on %s", c.CAFile, end.Format(time.DateOnly)), "see docs/restarts.md#limits")
 		}
@@ -137,7 +137,7 @@ func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
 	return nil
 }
 
-func newEnd(c *provision.Renewable) time.Time {
+func newExpiry(c *provision.Renewable) time.Time {
 	return textfile.Certificates(c.Issued)[0].NotAfter
 }
 
@@ -148,7 +148,7 @@ func absolute(name string) string {
 	return name
 }
 
-func (t *turn) describeRenewal() string {
+func (t *hostTask) describeRenewal() string {
 	var files, programs []string
 	if t.member.ID != 0 {
 		programs = append(programs, "etcd")
@@ -160,8 +160,8 @@ func (t *turn) describeRenewal() string {
 		}
 	}
 
-	first := slices.MinFunc(t.change.Certificates, func(a, b *provision.Renewable) int { return newEnd(a).Compare(newEnd(b)) })
-	what := "renew " + strings.Join(files, ", ") + " until " + newEnd(first).Format(time.DateOnly)
+	first := slices.MinFunc(t.change.Certificates, func(a, b *provision.Renewable) int { return newExpiry(a).Compare(newExpiry(b)) })
+	what := "renew " + strings.Join(files, ", ") + " until " + newExpiry(first).Format(time.DateOnly)
 	if len(programs) == 0 {
 		return what
 	}
@@ -170,7 +170,7 @@ func (t *turn) describeRenewal() string {
 
 // expired returns the certificates of a host that have expired or will expire within an hour. They might not last until
 // the host's restart.
-func (r *Restarts) expired(t *turn) []*provision.Renewable {
+func (r *Restarts) expired(t *hostTask) []*provision.Renewable {
 	lasts := func(c *provision.Renewable) bool { return c.Expires.After(r.Now().Add(time.Hour)) }
 	return slices.DeleteFunc(slices.Clone(t.change.Certificates), lasts)
 }
@@ -179,7 +179,7 @@ func (r *Restarts) expired(t *turn) []*provision.Renewable {
 // to peers with valid certificates.
 func (r *Restarts) renewExpired(ctx context.Context) error {
 	hasRenewed := false
-	for _, t := range r.turns {
+	for _, t := range r.tasks {
 		expired := r.expired(t)
 		if len(expired) == 0 {
 			continue
@@ -191,7 +191,7 @@ func (r *Restarts) renewExpired(ctx context.Context) error {
 		}
 
 		for _, c := range expired {
-			c.Expires = newEnd(c)
+			c.Expires = newExpiry(c)
 			hasRenewed = true
 		}
 	}

@@ -44,7 +44,7 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 			backup = nil
 		}
 
-		if err := r.take(ctx, t, len(due) == 1); err != nil {
+		if err := r.runTask(ctx, t, len(due) == 1); err != nil {
 			return done, err
 		}
 		t.IsApplied = true
@@ -58,27 +58,27 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 		}
 	}
 
-	for _, finish := range []func(context.Context) error{r.observe, r.awaitVersion, r.disarm, r.setForKubeadm, r.forget} {
+	for _, finish := range []func(context.Context) error{r.observe, r.awaitVersion, r.disarm, r.setForKubeadm, r.deleteRecords} {
 		if err := finish(ctx); err != nil {
 			return done, err
 		}
 	}
 
-	done.Left = r.left
+	done.Left = r.userTasks
 	done.Seen = r.seen
 	return done, nil
 }
 
 // runTask applies the change on one host, and undoes it if it fails.
-func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
+func (r *Restarts) runTask(ctx context.Context, t *hostTask, isLast bool) (err error) {
 	t.change.Wait = r.Wait
 	t.change.IsFull = len(r.seen.Alarms) > 0
 	t.change.Endpoint = r.endpointFor(t)
 	t.change.Line = r.Line
 	t.change.Flags = r.Flags
 	for name := range r.Settings {
-		differs := func(other *turn) bool { return other.host.setting(name) != t.host.setting(name) }
-		t.change.IsUneven = t.change.IsUneven || slices.ContainsFunc(r.turns, differs)
+		differs := func(other *hostTask) bool { return other.host.setting(name) != t.host.setting(name) }
+		t.change.IsUneven = t.change.IsUneven || slices.ContainsFunc(r.tasks, differs)
 	}
 
 	hasApiserver := false
@@ -115,7 +115,7 @@ func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 // awaitSpareApiserver waits for the load balancer, unless at least three apiservers were ready. With three apiservers,
 // one keeps serving while the second has just restarted and the third is restarting.
 func (r *Restarts) awaitSpareApiserver(ctx context.Context) error {
-	ready := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool { return !t.ServesAPI })
+	ready := slices.DeleteFunc(slices.Clone(r.tasks), func(t *hostTask) bool { return !t.ServesAPI })
 	if len(ready) >= 3 {
 		return nil
 	}
@@ -135,20 +135,20 @@ func changeClients(o membership.RestartOptions) error {
 }
 
 // endpointFor returns a client URL that a host can use.
-func (r *Restarts) endpointFor(t *turn) string {
+func (r *Restarts) endpointFor(t *hostTask) string {
 	return slices.Concat(t.member.ClientURLs, r.seen.Listed()[0].ClientURLs, r.endpoints)[0]
 }
 
 // undo restores the old files on a host. It stops a running etcd only if all other members respond. That etcd may be
 // needed for quorum, even if this host cannot reach it.
-func (r *Restarts) undo(ctx context.Context, t *turn) error {
-	if r.isPastReturn(ctx, t) {
+func (r *Restarts) undo(ctx context.Context, t *hostTask) error {
+	if r.isIrreversible(ctx, t) {
 		return provision.ErrPastReturn
 	}
 
-	unseen := r.observe(ctx)
-	isSilent := func(m *membership.Member) bool { return m.ID != t.member.ID && (unseen != nil || m.Status == nil) }
-	if slices.ContainsFunc(r.seen.Listed(), isSilent) {
+	observeErr := r.observe(ctx)
+	isUnresponsive := func(m *membership.Member) bool { return m.ID != t.member.ID && (observeErr != nil || m.Status == nil) }
+	if slices.ContainsFunc(r.seen.Listed(), isUnresponsive) {
 		if now, err := provision.PlanChange.On(ctx, t.host, t.change); err != nil || now.HasProcess {
 			return fail.WithHint(fail.Unsafef("the change stays, because another member does not answer"), "etcdha member status")
 		}
@@ -160,22 +160,22 @@ func (r *Restarts) undo(ctx context.Context, t *turn) error {
 }
 
 // await calls check once a second until it returns nil or [Options.Wait] has passed. reason is shown to the user while waiting.
-func (r *Restarts) await(ctx context.Context, what string, check func() error) error {
+func (r *Restarts) await(ctx context.Context, reason string, check func() error) error {
 	for began := r.Now(); ; {
 		err := check()
 		if err == nil || r.Now().Sub(began) >= r.Wait {
 			return err
 		}
 
-		r.Progress.Waiting(timer.Reason(what, err, r.Now().Sub(began)))
+		r.Progress.Waiting(timer.Reason(reason, err, r.Now().Sub(began)))
 		if err := r.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}
 }
 
-func (r *Restarts) forget(ctx context.Context) error {
-	for _, t := range r.turns {
+func (r *Restarts) deleteRecords(ctx context.Context) error {
+	for _, t := range r.tasks {
 		if _, err := provision.ForgetChange.On(ctx, t.host, provision.None{}); err != nil {
 			return err
 		}

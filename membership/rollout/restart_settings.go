@@ -45,7 +45,7 @@ func ParseSettings(pairs []string) (map[string]string, error) {
 	return settings, nil
 }
 
-func (t *turn) describeSettings() string {
+func (t *hostTask) describeSettings() string {
 	var words []string
 	for _, name := range slices.Sorted(maps.Keys(t.change.Settings)) {
 		words = append(words, "set --"+name+"="+t.change.Settings[name])
@@ -68,7 +68,7 @@ func (r *Restarts) sharedSettings() map[string]string {
 	shared := maps.Clone(r.Settings)
 	maps.DeleteFunc(shared, func(name, value string) bool {
 		mayBeOwn := strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "-urls")
-		return hasOwnAddress(value) || mayBeOwn && len(r.turns) < len(r.seen.Listed())
+		return hasOwnAddress(value) || mayBeOwn && len(r.tasks) < len(r.seen.Listed())
 	})
 	return shared
 }
@@ -76,10 +76,10 @@ func (r *Restarts) sharedSettings() map[string]string {
 // planSettings validates the requested settings, and plans the steps after the last restart: disarming the NOSPACE
 // alarm and updating kubeadm's configuration.
 func (r *Restarts) planSettings(ctx context.Context, w *Work) error {
-	first := r.turns[0].host
+	first := r.tasks[0].host
 	shared := r.sharedSettings()
 	values := slices.Collect(maps.Values(r.Settings))
-	if slices.ContainsFunc(values, hasOwnAddress) && len(r.turns) > 1 {
+	if slices.ContainsFunc(values, hasOwnAddress) && len(r.tasks) > 1 {
 		return fail.WithHint(fail.Usagef("a URL with the address of one host cannot be set for several members"), "name one member")
 	}
 
@@ -90,7 +90,7 @@ func (r *Restarts) planSettings(ctx context.Context, w *Work) error {
 		w.add(first, "disarm the NOSPACE alarm, if every member has room")
 	}
 
-	if !first.keepsOwnMember() {
+	if !first.isStackedNode() {
 		return nil
 	}
 	if len(shared) < len(r.Settings) {

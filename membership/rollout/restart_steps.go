@@ -9,7 +9,7 @@ const (
 // Steps returns the steps that [Restarts.Run] will report, in their order. Call it after [Restarts.Check].
 // backup is the text of the step that takes the backup, or "" if no backup is taken.
 func (r *Restarts) Steps(backup string) (steps []string) {
-	for _, t := range r.turns {
+	for _, t := range r.tasks {
 		if len(r.expired(t)) > 0 {
 			steps = append(steps, t.expiredStep())
 		}
@@ -32,11 +32,13 @@ func (r *Restarts) Steps(backup string) (steps []string) {
 	return steps
 }
 
-func (t *turn) step() string {
+func (t *hostTask) step() string {
 	if t.member.ID == 0 {
 		return "renew the certificates on " + t.host.String()
 	}
 	return "restart " + t.member.Label()
 }
 
-func (t *turn) expiredStep() string { return "replace the expired certificates on " + t.host.String() }
+func (t *hostTask) expiredStep() string {
+	return "replace the expired certificates on " + t.host.String()
+}

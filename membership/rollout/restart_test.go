@@ -22,12 +22,12 @@ func TestAMemberAtLocalhostIsLookedForOnThisHost(t *testing.T) {
 	_, err := r.hostOfMember(t.Context(), m)
 	expect.Contains(t, err, "ssh cannot reach it")
 
-	r.here = new(machine)
-	if h, err := r.hostOfMember(t.Context(), m); h != r.here {
+	r.local = new(machine)
+	if h, err := r.hostOfMember(t.Context(), m); h != r.local {
 		t.Errorf("root gets %v", err)
 	}
 
-	r.here.Etcd.Owner = r.owner(2)
+	r.local.Etcd.Owner = r.owner(2)
 	_, err = r.hostOfMember(t.Context(), m)
 	expect.Contains(t, err, "is not the main etcd")
 }

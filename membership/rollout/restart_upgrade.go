@@ -24,7 +24,7 @@ func (r *Restarts) stageEtcd(ctx context.Context, w *Work) (err error) {
 		return nil
 	}
 
-	for _, t := range r.turns {
+	for _, t := range r.tasks {
 		h := t.host
 		staged := t.host.Etcd.StagedProgram()
 		if err := r.checkUpgradable(h); err != nil {
@@ -54,7 +54,7 @@ func (r *Restarts) stageEtcd(ctx context.Context, w *Work) (err error) {
 
 func (r *Restarts) checkUpgradable(h *machine) error {
 	switch {
-	case h.keepsOwnMember():
+	case h.isStackedNode():
 		return fail.WithHint(fail.Unsafef("%s is a control-plane node, whose etcd belongs to kubeadm", h), "kubeadm upgrade plan")
 	case h.Etcd.Configure != "":
 		return fail.WithHint(fail.Unsafef("an installer owns the etcd on %s, and its next run would put the old version back", h),
@@ -70,8 +70,8 @@ func (r *Restarts) checkUpgradable(h *machine) error {
 	return nil
 }
 
-// running returns the versions of the members that answer.
-func (r *Restarts) running() (versions []string) {
+// runningVersions returns the versions of the members that answer.
+func (r *Restarts) runningVersions() (versions []string) {
 	for _, m := range r.seen.Listed() {
 		if m.Status != nil {
 			versions = append(versions, m.Status.Version)
@@ -83,7 +83,7 @@ func (r *Restarts) running() (versions []string) {
 // checkVersion returns an error if the new etcd version cannot run in the cluster. An older minor version is allowed
 // while a member still runs it, because the cluster version is the lowest member version.
 func (r *Restarts) checkVersion() error {
-	running := r.running()
+	running := r.runningVersions()
 	isNotNewer := func(v string) bool { return !etcdversion.Older(r.version, v) }
 	if len(running) > 0 && !slices.ContainsFunc(running, isNotNewer) {
 		return fail.WithHint(fail.Unsafef("etcd %s does not start in a cluster of etcd %s", r.version, running[0]),
@@ -101,10 +101,10 @@ func (r *Restarts) isOld(version string) bool { return etcdversion.Older(version
 // raisesCluster reports whether this command replaces the last etcd of an older minor version.
 func (r *Restarts) raisesCluster() bool {
 	staysOld := func(m *membership.Member) bool {
-		isUpgraded := slices.ContainsFunc(r.turns, func(t *turn) bool { return t.member.ID == m.ID })
+		isUpgraded := slices.ContainsFunc(r.tasks, func(t *hostTask) bool { return t.member.ID == m.ID })
 		return m.Status != nil && r.isOld(m.Status.Version) && !isUpgraded
 	}
-	return slices.ContainsFunc(r.running(), r.isOld) && !slices.ContainsFunc(r.seen.Listed(), staysOld)
+	return slices.ContainsFunc(r.runningVersions(), r.isOld) && !slices.ContainsFunc(r.seen.Listed(), staysOld)
 }
 
 func (r *Restarts) checkUpgrade(ctx context.Context, w *Work) error {
@@ -112,7 +112,7 @@ func (r *Restarts) checkUpgrade(ctx context.Context, w *Work) error {
 		return r.checkInstalled()
 	}
 
-	due := slices.DeleteFunc(r.due(), (*turn).resumes)
+	due := slices.DeleteFunc(r.due(), (*hostTask).resumes)
 	if len(due) == 0 || !r.seen.HasQuorum { // an interrupted command has already run the checks
 		return nil
 	}
@@ -142,7 +142,7 @@ func (r *Restarts) checkInstalled() error {
 const scratchStore = "/var/lib/etcdha-upgrade"
 
 // rehearse takes a temporary backup for the audit, and restores it with the new etcd.
-func (r *Restarts) rehearse(ctx context.Context, t *turn, w *Work) error {
+func (r *Restarts) rehearse(ctx context.Context, t *hostTask, w *Work) error {
 	r.Progress.Doing(fmt.Sprintf("rehearse a snapshot with etcd %s on %s", r.version, t.host))
 	if err := t.host.TempDir(ctx, scratchStore); err != nil {
 		return err
@@ -154,7 +154,7 @@ func (r *Restarts) rehearse(ctx context.Context, t *turn, w *Work) error {
 	_, err := t.host.command(ctx, "etcdha", "snapshot", "save", store, spool, "--endpoints="+r.endpointFor(t))
 
 	// The audit checks each member against its next version. It therefore applies only while no member has been upgraded.
-	if err == nil && len(slices.DeleteFunc(r.running(), r.isOld)) == 0 {
+	if err == nil && len(slices.DeleteFunc(r.runningVersions(), r.isOld)) == 0 {
 		err = r.audit(ctx, t, store, w)
 	}
 
@@ -165,7 +165,7 @@ func (r *Restarts) rehearse(ctx context.Context, t *turn, w *Work) error {
 	return err
 }
 
-func (r *Restarts) audit(ctx context.Context, t *turn, store string, w *Work) error {
+func (r *Restarts) audit(ctx context.Context, t *hostTask, store string, w *Work) error {
 	var report struct {
 		Results []struct {
 			ID, Note string
@@ -201,7 +201,7 @@ type versions struct {
 	Storage string `json:"storage"`
 }
 
-func (r *Restarts) askVersions(ctx context.Context, endpoint string) (v versions) {
+func (r *Restarts) queryVersions(ctx context.Context, endpoint string) (v versions) {
 	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
 	defer cancel()
 
@@ -213,22 +213,22 @@ func (r *Restarts) askVersions(ctx context.Context, endpoint string) (v versions
 }
 
 // isIrreversible reports whether the cluster version is already too new for the host's previous etcd to start.
-func (r *Restarts) isPastReturn(ctx context.Context, t *turn) bool {
+func (r *Restarts) isIrreversible(ctx context.Context, t *hostTask) bool {
 	isNewer := func(endpoint string) bool {
-		return etcdversion.Older(t.OldVersion, r.askVersions(ctx, endpoint).Cluster)
+		return etcdversion.Older(t.OldVersion, r.queryVersions(ctx, endpoint).Cluster)
 	}
 	return slices.ContainsFunc(r.endpoints, isNewer)
 }
 
 // awaitVersion waits until the cluster version and the storage version of each db are upgraded. The next upgrade requires both.
 func (r *Restarts) awaitVersion(ctx context.Context) error {
-	if !r.upgrades() || slices.ContainsFunc(r.running(), r.isOld) {
+	if !r.upgrades() || slices.ContainsFunc(r.runningVersions(), r.isOld) {
 		return nil
 	}
 
 	return r.await(ctx, "the cluster has not raised its version yet", func() error {
 		for _, m := range r.seen.Listed() {
-			switch v := r.askVersions(ctx, m.Endpoint); {
+			switch v := r.queryVersions(ctx, m.Endpoint); {
 			case v.Cluster == "":
 				r.leaveToUser("%s does not report the version of the cluster over HTTP; check it: etcdha endpoint status", m.Label())
 			case r.isOld(v.Cluster), r.isOld(v.Storage):

@@ -69,15 +69,15 @@ type Progress interface {
 // A Rollout performs one membership change on the hosts. It implements [membership.Apiservers].
 type Rollout struct {
 	Options
-	seen    *membership.Observation
-	journal journal
-	earlier []unfinished.Work             // the work that earlier commands left in the journal
-	unmark  func()                        // releases [Store.Mark]; nil until the plan is approved
-	typed   map[string]remote.Destination // the ssh destinations that the user gave, by member name
+	seen         *membership.Observation
+	journal      journal
+	earlier      []unfinished.Work             // the work that earlier commands left in the journal
+	unmark       func()                        // releases [Store.Mark]; nil until the plan is approved
+	destinations map[string]remote.Destination // the ssh destinations that the user gave, by member name
 
 	hosts []*machine
 
-	here       *machine   // the local host; nil unless this process runs as root
+	local      *machine   // the local host; nil unless this process runs as root
 	staying    []*machine // the reachable hosts of the voters that stay in the cluster
 	apiservers []*machine // the hosts of the remaining apiservers, in rewiring order
 	model      *model
@@ -87,16 +87,16 @@ type Rollout struct {
 	lost      []quorum.ID // see [Rollout.Lost]
 	withdrawn []quorum.ID // members that the hosts no longer use
 	kept      []uint64    // members whose removal was canceled
-	left      []string    // the tasks that are left for the user
+	userTasks []string    // the tasks that are left for the user
 
-	hasRetiredHere bool
+	hasRetiredLocal bool
 }
 
 func newRollout(o Options, seen *membership.Observation) *Rollout {
 	if o.Sleep == nil {
 		o.Sleep = timer.Sleep
 	}
-	return &Rollout{Options: o, seen: seen, typed: make(map[string]remote.Destination)}
+	return &Rollout{Options: o, seen: seen, destinations: make(map[string]remote.Destination)}
 }
 
 // Begin starts a rollout, and loads the journal of an interrupted change if there is one. The caller must call [Rollout.Close].
@@ -132,7 +132,7 @@ func (r *Rollout) IsUnfinished() bool { return len(r.journal.Arrivals)+len(r.jou
 
 // leaveToUser records a task for the user, which is printed at the end of the output.
 func (r *Rollout) leaveToUser(format string, args ...any) {
-	if line := fmt.Sprintf(format, args...); !slices.Contains(r.left, line) {
-		r.left = append(r.left, line)
+	if line := fmt.Sprintf(format, args...); !slices.Contains(r.userTasks, line) {
+		r.userTasks = append(r.userTasks, line)
 	}
 }

@@ -30,7 +30,7 @@ func (r *Rollout) serviceArrivals() (all []*arrival) {
 		i := slices.IndexFunc(r.hosts, func(h *machine) bool { return r.hasMemberService(h, a.IsNode) })
 		switch {
 		case a.host.HasService, i < 0:
-		case r.hasMemberService(r.here, a.IsNode):
+		case r.hasMemberService(r.local, a.IsNode):
 			all = append(all, a)
 		default: // the service can only be copied from a host that has it
 			r.leaveToUser("on %s: etcdha init --hosts %s", r.hosts[i], a.Address())
@@ -40,7 +40,7 @@ func (r *Rollout) serviceArrivals() (all []*arrival) {
 }
 
 // remainingServiceHosts returns the hosts that stay in the cluster and run the etcdha service.
-func (r *Rollout) heirs() []*machine {
+func (r *Rollout) remainingServiceHosts() []*machine {
 	return slices.DeleteFunc(slices.Clone(r.hosts), func(h *machine) bool {
 		isOfCluster := slices.Contains(r.staying, h) || slices.Contains(r.apiservers, h) || r.arrivalAt(h) != nil
 		return !isOfCluster || !h.HasService
@@ -49,15 +49,15 @@ func (r *Rollout) heirs() []*machine {
 
 // serviceDepartures returns the leaving members whose etcdha service must be removed. The cluster's last service is
 // never removed, because it may hold the only copy of its key.
-func (r *Rollout) serviceDepartures(hasHeir bool) (all []*departure) {
-	hasHeir = hasHeir || len(r.heirs()) > 0
+func (r *Rollout) serviceDepartures(hasOtherService bool) (all []*departure) {
+	hasOtherService = hasOtherService || len(r.remainingServiceHosts()) > 0
 	for _, d := range r.journal.Departures {
 		switch h := d.host; {
 		case h == nil, d.isUndone(), h.Clusters == 0, r.arrivalAt(h) != nil, !r.isOfMember(h, d.IsNode):
-		case !r.isStillOf(d) && (h.HasService || h.Etcd.File != ""): // the host has been reinstalled
+		case !r.ownsHostEtcd(d) && (h.HasService || h.Etcd.File != ""): // the host has been reinstalled
 		case h.Clusters > 1:
 			r.leaveToUser("the service on %s has other clusters, too: remove this one from its configuration", h)
-		case hasHeir:
+		case hasOtherService:
 			all = append(all, d)
 		default:
 			r.leaveToUser("only %s has the etcdha service. Move it, or backups stop: docs/keys.md", h)
@@ -83,14 +83,14 @@ func (r *Rollout) planService(w *Work) {
 	arrivals := r.serviceArrivals()
 	for _, a := range arrivals {
 		a.mayLackService = r.isLeftOver(a)
-		r.nameUnkeptCAKey(a)
+		r.reportMissingCAKey(a)
 		if a.host.sharesName() {
 			w.warn(fmt.Sprintf("%s has the host name %s, as another host has: change it, or their daemons count as one", a.host, a.host.Name))
 		}
 
 		w.add(a.host, "set up the etcdha service, with its own user")
-		w.addPaths(a.host, "give that user the store %s", r.here.StoreDirs)
-		for _, dir := range r.here.StoreDirs {
+		w.addPaths(a.host, "give that user the store %s", r.local.StoreDirs)
+		for _, dir := range r.local.StoreDirs {
 			w.warn("unless " + dir + " is on shared storage, each host will see only its own backups and change log")
 		}
 	}
@@ -102,7 +102,7 @@ func (r *Rollout) planService(w *Work) {
 		}
 	}
 
-	for _, line := range r.left {
+	for _, line := range r.userTasks {
 		w.warn("left to you: " + line)
 	}
 }
@@ -113,7 +113,7 @@ func (r *Rollout) planService(w *Work) {
 func (r *Rollout) isLeftOver(a *arrival) bool {
 	isComing := func(a *arrival) bool { return !r.hasArrived(a) }
 	hasOtherWork := len(r.journal.Departures) > 0 || slices.ContainsFunc(r.journal.Arrivals, isComing)
-	return r.hasArrived(a) && hasOtherWork && len(r.heirs()) > 0
+	return r.hasArrived(a) && hasOtherWork && len(r.remainingServiceHosts()) > 0
 }
 
 func (r *Rollout) hasArrived(a *arrival) bool {
@@ -122,11 +122,11 @@ func (r *Rollout) hasArrived(a *arrival) bool {
 }
 
 // reportMissingCAKey warns the user if the local host's backups include the key of etcd's CA, but a new host's backups will not.
-func (r *Rollout) nameUnkeptCAKey(a *arrival) {
-	key := r.here.KeptCAKey
+func (r *Rollout) reportMissingCAKey(a *arrival) {
+	key := r.local.KeptCAKey
 	if key != "" && !a.IsNode && !slices.Contains(a.host.CAKeys, key) { // kubeadm copies the key to every node
 		r.leaveToUser("%s does not get the key of etcd's CA, so its backups will lack it: copy %s of %s there, or to a safe place",
-			a.host, key, r.here)
+			a.host, key, r.local)
 	}
 }
 
@@ -153,7 +153,7 @@ func (r *Rollout) stopServices(ctx context.Context) error {
 // resuming the command needs the configuration.
 func (r *Rollout) deleteSecrets(ctx context.Context) error {
 	var elsewhere []string
-	for _, h := range r.heirs() {
+	for _, h := range r.remainingServiceHosts() {
 		elsewhere = append(elsewhere, h.Secrets...)
 	}
 
@@ -206,7 +206,7 @@ func (r *Rollout) installService(ctx context.Context) error {
 	}
 
 	r.Progress.Doing(stageSetUpService.of(strings.Join(names, ", ")))
-	installation, err := r.here.command(ctx, "etcdha", "init", "--step", provision.PackStep)
+	installation, err := r.local.command(ctx, "etcdha", "init", "--step", provision.PackStep)
 	if err != nil {
 		return err
 	}
@@ -222,14 +222,14 @@ func (r *Rollout) installService(ctx context.Context) error {
 	all.Wait()
 
 	for i, a := range due {
-		errs[i] = r.noteService(a, printed[i], errs[i])
+		errs[i] = r.recordServiceResult(a, printed[i], errs[i])
 	}
 	return cmp.Or(errors.Join(errs...), ctx.Err())
 }
 
 // recordServiceResult records the result of setting up the service on a host. It returns an error only if the failure
 // must end the command.
-func (r *Rollout) noteService(a *arrival, printed string, err error) error {
+func (r *Rollout) recordServiceResult(a *arrival, printed string, err error) error {
 	if err == nil {
 		a.host.HasService = true
 		return nil

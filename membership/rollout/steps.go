@@ -42,9 +42,9 @@ type forecast struct {
 }
 
 // predictSteps returns the steps that a checked plan will perform on the hosts.
-func (r *Rollout) foresee(plan []membership.Planned) Steps {
+func (r *Rollout) predictSteps(plan []membership.Planned) Steps {
 	f := &forecast{Rollout: *r, listed: make(map[string]bool)}
-	f.left = nil
+	f.userTasks = nil
 	f.withdrawn = slices.Clone(r.withdrawn)
 
 	for _, a := range f.journal.Arrivals {
@@ -58,7 +58,7 @@ func (r *Rollout) foresee(plan []membership.Planned) Steps {
 		f.listWithdrawal(plan[i:])
 		steps.Before[i] = f.pending
 		f.pending = nil
-		f.play(p.Step)
+		f.simulate(p.Step)
 	}
 
 	f.listFinish()
@@ -74,7 +74,7 @@ func (f *forecast) add(step string) {
 }
 
 // simulate applies a planned step to the observed state of the cluster.
-func (f *forecast) play(s membership.Step) {
+func (f *forecast) simulate(s membership.Step) {
 	if m := f.memberAt(s.PeerURLs); m != nil && s.ID == 0 {
 		s.ID = m.ID // an earlier step of the plan added this member
 	}
@@ -102,12 +102,12 @@ func (f *forecast) listWithdrawal(rest []membership.Planned) {
 	canWithdraw := f.Apiservers == nil || len(f.seen.Alarms) == 0
 	if canWithdraw && slices.ContainsFunc(leaving, isLive) {
 		f.withdrawn = append(f.withdrawn, leaving...)
-		f.listFollow()
+		f.listHostUpdates()
 	}
 }
 
 // listHostUpdates lists the steps of [Rollout.updateHosts].
-func (f *forecast) listFollow() {
+func (f *forecast) listHostUpdates() {
 	for _, a := range f.journal.Arrivals {
 		switch {
 		case !a.IsNode, !f.hasArrived(a), a.isNodeUp:
@@ -119,7 +119,7 @@ func (f *forecast) listFollow() {
 	}
 
 	for _, h := range f.apiservers {
-		if !h.keepsOwnMember() {
+		if !h.isStackedNode() {
 			f.add(stageRewire.of(h))
 		}
 	}
@@ -157,7 +157,7 @@ func (f *forecast) listNewServices() bool {
 
 // listFinish lists the steps of [Rollout.Finish].
 func (f *forecast) listFinish() {
-	f.listFollow()
+	f.listHostUpdates()
 
 	for _, a := range f.journal.Arrivals {
 		isNewNode := a.IsNode && !a.IsKept
@@ -167,8 +167,8 @@ func (f *forecast) listFinish() {
 		}
 	}
 
-	for _, d := range slices.DeleteFunc(f.departuresHereLast(), f.keepsHost) {
-		if d.host != nil && f.isStillOf(d) {
+	for _, d := range slices.DeleteFunc(f.departuresLocalLast(), f.keepsHost) {
+		if d.host != nil && f.ownsHostEtcd(d) {
 			f.add(stageRetire.of(d.host))
 		}
 

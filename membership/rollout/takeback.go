@@ -50,7 +50,7 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 	}
 
 	for _, other := range r.journal.Arrivals {
-		if err := other.host.look(ctx); err != nil {
+		if err := other.host.inspect(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -61,7 +61,7 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 	// Reload the journal, as if the command had been interrupted.
 	data, err := json.Marshal(r.journal)
 	r.journal = journal{}
-	r.left = nil
+	r.userTasks = nil
 	if err == nil {
 		err = r.resume(data)
 	}

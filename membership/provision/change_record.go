@@ -15,10 +15,10 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
-var noteFile = unfinished.RestartFile // tests override this path
+var recordFile = unfinished.RestartFile // tests override this path
 
 // A changeRecord tracks a [Change] on its host. It is written before the first edit, and deleted when the whole command ends.
-type note struct {
+type changeRecord struct {
 	unfinished.Restart
 	Change     string            // see [Change.id]
 	Old, New   map[string][]byte // file contents by path; nil in Old if the file did not exist
@@ -31,41 +31,41 @@ type note struct {
 
 // recordTTL is how long a repeated command skips a restart that has already finished. After this time, the command is
 // treated as a new request.
-const noteLife = time.Hour
+const recordTTL = time.Hour
 
 // id identifies the change. A repeated command yields the same id.
 func (c Change) id() string {
 	sum := ""
 	if c.Upgrades {
-		sum, _ = sumOf(lookAtEtcd().StagedProgram())
+		sum, _ = sumOf(localEtcd().StagedProgram())
 	}
 	return fmt.Sprint(c.Settings, len(c.Certificates) > 0, sum)
 }
 
 // readRecord returns the stored record of this change, or a zero record. It ignores a record that belongs to another
 // member. It accepts the record of a different change only if that change has left etcd down.
-func (c Change) readNote() (n note) {
-	data, _ := textfile.Read(noteFile) // the file is usually missing
+func (c Change) readRecord() (n changeRecord) {
+	data, _ := textfile.Read(recordFile) // the file is usually missing
 	if json.Unmarshal(data, &n) != nil || n.Member != c.Member {
-		return note{}
+		return changeRecord{}
 	}
 
 	if isDown := n.IsOpen && c.process() == 0; n.Change != c.id() && !isDown {
-		return note{}
+		return changeRecord{}
 	}
 	return n
 }
 
-func (n note) write() error {
+func (n changeRecord) write() error {
 	data, err := json.Marshal(n)
 	if err != nil {
 		return err
 	}
-	return writeFile(noteFile, data, 0o600)
+	return writeFile(recordFile, data, 0o600)
 }
 
 // revertCommand returns the command that reverts the change, or "" if nothing needs reverting. Call it before the first edit.
-func (c Change) takingBack() string {
+func (c Change) revertCommand() string {
 	setup := etcdflags.OfHost("/")
 	hostname, _ := os.Hostname()
 	if c.IsUneven {

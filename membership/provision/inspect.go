@@ -75,14 +75,14 @@ type Etcd struct {
 
 // inspect returns the state of this host. near is the peer URL of an existing member, from which the host's peer URLs
 // are derived. inspect first waits for any kubeadm join that an interrupted command has started.
-func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
+func (l *Local) inspect(ctx context.Context, near string) (r Report, err error) {
 	r.JoinFailed, err = l.awaitJoin(ctx, nil)
 	if err != nil {
 		return r, err
 	}
 
 	r.Arch = runtime.GOARCH
-	r.Etcd = lookAtEtcd()
+	r.Etcd = localEtcd()
 	r.Kernel, _ = output(ctx, "uname", "-r")
 	r.Etcdha, _ = output(ctx, "etcdha", "version")
 	r.Kubeadm, _ = kubeadm.Version(ctx)
@@ -104,7 +104,7 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	ca, _ := etcdflags.Value(r.Etcd.Flags, "trusted-ca-file")
 	r.CAKeys = keysOfCA(ca)
 	r.StoreDirs = l.Service.StoreDirs
-	r.KeptCAKey = l.Service.firstKept(r.CAKeys)
+	r.KeptCAKey = l.Service.firstBackedUp(r.CAKeys)
 
 	r.Unfinished = unfinished.OnHost(l.Control.Now(), false) // the calling command holds the host's lock
 	r.Addresses, err = host.Addresses()
@@ -112,7 +112,7 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	return r, err
 }
 
-func lookAtEtcd() Etcd {
+func localEtcd() Etcd {
 	setup := etcdflags.OfHost("/")
 	e := Etcd{
 		File: setup.Path, Flags: onHost(setup, setup.Flags), Version: setup.Server().Version, Owner: setup.Owner(),
