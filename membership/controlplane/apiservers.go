@@ -29,7 +29,7 @@ type Options struct {
 
 	Who  string // the operator who changes the members
 	Now  func() time.Time
-	Tell func(command string) // shows a message to the user
+	Tell func(line string) // shows a message to the user
 }
 
 // Apiservers are the kube-apiservers that use the members of an etcd. They implement [membership.Apiservers].

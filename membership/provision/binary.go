@@ -133,7 +133,7 @@ func checkSettings(ctx context.Context, running, next string, flags []string) er
 	for _, flag := range all {
 		if name, _, _ := strings.Cut(flag, "="); !accepts(next, flag) && accepts(running, flag) {
 			unknown = append(unknown, name)
-			hint = hint + " --set " + name[2:] + "="
+			hint += " --set " + name[2:] + "="
 		}
 	}
 

@@ -72,7 +72,8 @@ func (c Change) edit() (next *etcdflags.Setup, edits map[string]string, err erro
 	next = setup
 
 	for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
-		if next, err = next.Set(name, c.Settings[name]); err != nil {
+		next, err = next.Set(name, c.Settings[name])
+		if err != nil {
 			return nil, nil, err
 		}
 	}

@@ -106,7 +106,8 @@ func (m *Model) readPublic() (err error) {
 	m.Public = make(map[string][]byte)
 	for name, file := range etcdflags.Each(m.Flags) {
 		if strings.HasSuffix(name, "cert-file") || isSharedFile(name) {
-			if m.Public[name], err = publicPart(file); err != nil {
+			m.Public[name], err = publicPart(file)
+			if err != nil {
 				return err
 			}
 		}

@@ -310,7 +310,8 @@ func (*Local) setForKubeadm(ctx context.Context, c KubeadmChange) (differs bool,
 	_, err = client.ChangeClusterConfiguration(ctx, func(before string) (after string, err error) {
 		after = before
 		for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
-			if after, err = host.SetByKubeadm(after, name, c.Settings[name]); err != nil {
+			after, err = host.SetByKubeadm(after, name, c.Settings[name])
+			if err != nil {
 				return "", err
 			}
 		}

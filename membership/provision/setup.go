@@ -84,7 +84,8 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 			continue
 		}
 
-		if setup, err = setup.Set(name, want[name]); err != nil {
+		setup, err = setup.Set(name, want[name])
+		if err != nil {
 			return p, fail.ReplaceHint(err, "write the unit or manifest of that host yourself, with --%s=%s", name, want[name])
 		}
 		p.Corrected = append(p.Corrected, "--"+name+"="+want[name])

@@ -110,7 +110,8 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 		return fail.Usagef("%s would have two members: --ssh supports one on each host", h)
 	case (h.clockOffset - r.model.host.clockOffset).Abs() > maxSkew:
 		return fail.WithHint(fmt.Errorf("the clocks of %s and %s differ by %s", h, r.model.host,
-			(h.clockOffset-r.model.host.clockOffset).Abs().Round(time.Second)), "synchronize them, for example with: timedatectl set-ntp true")
+			(h.clockOffset-r.model.host.clockOffset).Abs().Round(time.Second)),
+			"synchronize them, for example with: timedatectl set-ntp true")
 	case r.model.hasAutoTLS() && !r.Etcd.InsecureSkipVerify:
 		return fail.WithHint(fail.Usagef("with --auto-tls, %s would sign its own certificate, which nothing can verify", h),
 			"repeat the command with --insecure-skip-tls-verify")

@@ -69,7 +69,8 @@ func NewRestarts(o Options, request Request) *Restarts {
 func (r *Restarts) Check(ctx context.Context) (*Work, error) {
 	w := &Work{Lines: []Line{}}
 	for _, check := range []func(context.Context, *Work) error{
-		r.findMembers, r.chooseMembers, r.findCertificates, r.stageEtcd, r.planTasks, r.checkSafety, r.checkUpgrade, r.describe, r.planSettings,
+		r.findMembers, r.chooseMembers, r.findCertificates, r.stageEtcd, r.planTasks,
+		r.checkSafety, r.checkUpgrade, r.describe, r.planSettings,
 	} {
 		err := check(ctx, w)
 		if f, is := errors.AsType[*remote.Failure](err); is && f.IsUsage() { // a host has rejected the user's input
