@@ -14,8 +14,7 @@ import (
 )
 
 // usedMembers returns the voters that the running apiservers use, or nil if the server list of any apiserver is
-// unknown. The lists come from the apiservers' reports and pods, and from the file own. own configures the apiserver on
-// this host, and may be nil.
+// unknown. The lists come from the apiservers' reports and pods, and from the local apiserver's file if own is not nil.
 func usedMembers(ctx context.Context, registry apiserver.Registry, o *membership.Observation, own *etcdservers.File) (used []quorum.ID) {
 	if !o.HasQuorum {
 		return nil

@@ -263,7 +263,7 @@ func (l *Local) followJoin(ctx context.Context, isEnough func(context.Context) b
 	return err
 }
 
-// awaitJoin waits until kubeadm join has ended or isEnough returns true. isEnough may be nil.
+// awaitJoin waits until kubeadm join has ended or the optional isEnough callback returns true.
 func (l *Local) awaitJoin(ctx context.Context, isEnough func(context.Context) bool) (hasFailed bool, _ error) {
 	for {
 		state, _ := output(ctx, "systemctl", "is-active", JoinUnit) // the exit code adds nothing to the output

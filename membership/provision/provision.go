@@ -32,7 +32,7 @@ type Step[Request, Result any] struct{ name string }
 // None is the result of a step that only succeeds or fails.
 type None struct{}
 
-// These steps are read-only.
+// These steps do not modify the host, except that PlanChange may pull an image.
 var (
 	Look          = declare("look", (*Local).inspect)
 	Describe      = declare("describe", (*Local).describe)

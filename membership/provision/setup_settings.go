@@ -61,7 +61,8 @@ func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want ma
 		switch {
 		case bootstrapSetting.MatchString(name) && value != "false":
 			want[name] = ""
-		case mayNameMember.MatchString(name) && (setup.Image == "" || !strings.HasSuffix(name, "-dir")): // a pod's volume paths are not renamed
+		case mayNameMember.MatchString(name) && (setup.Image == "" || !strings.HasSuffix(name, "-dir")):
+			// The directories of a pod are volume mounts, so they are not renamed.
 			want[name] = n.ownPath(value)
 		}
 	}

@@ -307,7 +307,7 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 			return err
 		}
 
-		if !h.isRetiring { // a member and its unfinished replacement may both leave this host
+		if !h.isRetiring { // print the step only once, even if two members leave this host
 			r.Progress.Doing(stageRetire.of(h))
 		}
 		h.isRetiring = true

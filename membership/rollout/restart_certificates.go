@@ -78,7 +78,8 @@ func (r *Restarts) addClients() {
 	}
 }
 
-// warnUnrenewed warns about the certificates that a renewal for only some members skips. They would otherwise expire unnoticed.
+// warnUnrenewed warns about the certificates that are skipped because the user selected only some members.
+// They would otherwise expire unnoticed.
 func (r *Restarts) warnUnrenewed(ctx context.Context, w *Work) error {
 	for _, h := range slices.DeleteFunc(slices.Clone(r.hosts), r.hasTask) {
 		holders := provision.Holders{IsMember: h.Etcd.Owner.Cluster == r.seen.ClusterID, CAs: r.cas}

@@ -112,8 +112,8 @@ func (r *Restarts) runTask(ctx context.Context, t *hostTask, isLast bool) (err e
 	return err
 }
 
-// awaitSpareApiserver waits for the load balancer, unless at least three apiservers were ready. With three apiservers,
-// one keeps serving while the second has just restarted and the third is restarting.
+// awaitSpareApiserver waits for the load balancer, unless at least three apiservers were ready. With three, the load
+// balancer always has a working apiserver, even before it notices that the last restart has finished.
 func (r *Restarts) awaitSpareApiserver(ctx context.Context) error {
 	ready := slices.DeleteFunc(slices.Clone(r.tasks), func(t *hostTask) bool { return !t.ServesAPI })
 	if len(ready) >= 3 {
