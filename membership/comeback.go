@@ -18,17 +18,22 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Open connections hide what the next restart will break. This file answers whether a running member would come back.
+// This file checks whether a running member would rejoin its cluster after a restart. Peer connections that are already
+// open hide the faults that would prevent new connections.
 
 const forceNewCluster = "force-new-cluster"
 
-// A peerPort is what a new connection to a peer URL has found. The zero value means that nothing is known.
+// A peerPort is the result of a test connection to a peer URL. The zero value means that nothing is known.
 type peerPort struct {
-	at                    time.Time
-	isOpen, isClosed      bool
-	lacksTLS              bool              // the URL has https
-	isSlow                bool              // no answer in time
-	certificate           *x509.Certificate // nil without TLS, and with --peer-auto-tls, whose certificates no member checks
+	at               time.Time
+	isOpen, isClosed bool
+	lacksTLS         bool // the URL is https, but the port does not speak TLS
+	isSlow           bool // the connection or the request timed out
+
+	// certificate is the certificate that the port presented. It is nil without TLS. It is also nil with
+	// --peer-auto-tls, because no member checks self-signed certificates.
+	certificate *x509.Certificate
+
 	cannotLoadCertificate bool
 }
 
@@ -37,15 +42,17 @@ type peerProber interface {
 	probePeer(ctx context.Context, peerURL string) peerPort
 }
 
-// isCurrent reports whether a port need not be tried again: etcd logs each connection that it refuses. A certificate near its end
-// is read each time, so that its renewal shows at once.
+// isCurrent reports whether the probe result can be reused. Reuse keeps etcd's log quiet, because etcd logs each
+// connection that it refuses. A certificate that expires soon is always read again, so that its renewal shows at once.
 func (p peerPort) isCurrent(now time.Time) bool {
 	endsSoon := p.certificate != nil && p.certificate.NotAfter.Before(now.AddDate(0, 0, 31))
 	isFaulty := p.isClosed || p.certificateFault() != ""
+
 	life := time.Hour
 	if p.isSlow {
 		life = patience
 	}
+
 	return now.Sub(p.at) < life && !endsSoon && !isFaulty
 }
 
@@ -59,12 +66,13 @@ func (p peerPort) certificateFault() string {
 	return etcdclient.OutOfDate(p.certificate)
 }
 
-// probePeers connects to the peer URLs of each member that answers, until one is open.
+// probePeers tests the peer port of each member that answers. It tries a member's peer URLs until it finds an open port.
 func (l *look) probePeers(ctx context.Context, o *Observation) {
 	prober, ok := l.r.(peerProber)
 	if !ok || !l.checksPeers() {
 		return
 	}
+
 	earlier := cmp.Or(l.options.Earlier, new(Observation))
 	var all fail.Group
 	for _, m := range o.which(func(m *Member) bool { return m.Status != nil }) {
@@ -72,19 +80,24 @@ func (l *look) probePeers(ctx context.Context, o *Observation) {
 			m.peer = was.peer
 			continue
 		}
+
 		limit := asideTimeout
-		if m.CaughtUp { // only the port shows its faults, and its host may be busy
+		// A member that has caught up gets more time: only this probe can reveal its faults, and its host may be busy.
+		if m.CaughtUp {
 			limit = l.options.Timeout
 		}
+
 		all.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, limit)
 			defer cancel()
+
 			for _, url := range m.PeerURLs {
 				leadsThere := !etcdclient.OnLoopback(url) || etcdclient.OnLoopback(m.Endpoint)
 				if leadsThere && !m.peer.isOpen {
 					m.peer = prober.probePeer(ctx, url)
 				}
 			}
+
 			m.peer.at = o.At
 		})
 	}
@@ -93,7 +106,7 @@ func (l *look) probePeers(ctx context.Context, o *Observation) {
 
 func (l *look) checksPeers() bool { return l.options.TryPeers || l.options.Earlier != nil }
 
-// PeerCertificateExpires returns when the certificate expires that the member shows to other members, or the zero time if none was seen.
+// PeerCertificateExpires returns when the member's peer certificate expires, or the zero time if no certificate was seen.
 func (m *Member) PeerCertificateExpires() time.Time {
 	if m.peer.certificate == nil {
 		return time.Time{}
@@ -101,35 +114,41 @@ func (m *Member) PeerCertificateExpires() time.Time {
 	return m.peer.certificate.NotAfter
 }
 
-// whyNotBack returns why a member would not rejoin its cluster after a restart. next has the settings with which it will start,
-// or is nil if they stay.
+// rejoinProblems returns the reasons why m would not rejoin its cluster after a restart. The next argument holds the
+// flags for that restart, or is nil if the flags do not change.
 func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 	if m.Status == nil {
 		return nil
 	}
+
 	flags := next
 	if next == nil {
 		flags = m.Status.Flags
 	}
+
 	if etcdflags.IsOn(flags, forceNewCluster) {
 		f := Finding{Severity: Warning, Code: finding.ForceNewCluster, Member: m.Label(),
 			Text: m.Label() + " has --force-new-cluster: its next start would remove all other members"}
 		o.adviseSettings(&f, forceNewCluster+"=")
 		found = append(found, f)
 	}
+
 	if m.peer.certificateFault() != "" {
 		found = append(found, o.badPeerCertificate(m))
 	}
-	// Peers may have a network of their own, so a closed port needs a second sign.
+
+	// The members may use a network that this host cannot reach, so a closed port is only reported if other evidence supports it.
 	listens := etcdflags.Values(m.Status.Flags, "listen-peer-urls")
 	hasOtherPort := len(listens) > 0 && !shareURL(urlsAt(listens, "::"), urlsAt(m.PeerURLs, "::"))
 	isSure := hasOtherPort || m.peer.lacksTLS || o.has(func(other *Member) bool { return other.peer.isOpen })
+
 	needsTLS := len(listens) == 1 && secure(listens) && !secure(m.PeerURLs)
 	isClosed := m.peer.isClosed && isSure || needsTLS
+
 	fitting := slices.Concat(m.PeerURLs, urlsAt(m.PeerURLs, "0.0.0.0"), urlsAt(m.PeerURLs, "::"))
 	switch {
 	case shareURL(etcdflags.Values(next, "listen-peer-urls"), fitting) &&
-		sameURLs(etcdflags.Values(next, "initial-advertise-peer-urls"), m.PeerURLs): // the restart mends it
+		sameURLs(etcdflags.Values(next, "initial-advertise-peer-urls"), m.PeerURLs): // the new flags fix the port
 	case m.movedTo != "":
 		found = append(found, moved(o, m))
 	case isClosed && o.able(m.ID):
@@ -139,6 +158,7 @@ func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 			Remedy: fmt.Sprintf("if the URL is right: %s\notherwise: %s\n%s",
 				o.commands.Set(m.Label(), peerSettings(m.PeerURLs)...), advice.Update(m.Label(), advice.AnyURL), outOfReach)})
 	}
+
 	return found
 }
 
@@ -158,7 +178,8 @@ func (o *Observation) badPeerCertificate(m *Member) Finding {
 	return f
 }
 
-// findNoComeback returns a finding for each reason why a member would not come back. A single member needs no peers yet.
+// findRejoinProblems returns a finding for each reason why a member would not rejoin after a restart. A cluster with a
+// single member needs no peer connections yet, so its findings are only notices, unless the member has moved.
 func findNoComeback(o *Observation) (found []Finding) {
 	for _, m := range o.Listed() {
 		for _, f := range o.whyNotBack(m, nil) {
@@ -171,7 +192,8 @@ func findNoComeback(o *Observation) (found []Finding) {
 	return found
 }
 
-// comebackWarnings returns the reasons of the members that a plan neither removes nor updates.
+// rejoinWarnings returns warnings about members that would not rejoin after a restart. It skips the members that the
+// plan removes or updates.
 func (o *Observation) comebackWarnings(plan []Planned) (warnings []string) {
 	for _, m := range o.Listed() {
 		mends := func(p Planned) bool { return p.Step.ID == m.ID && (p.Destructive() || p.Step.Kind == quorum.Update) }
@@ -184,7 +206,8 @@ func (o *Observation) comebackWarnings(plan []Planned) (warnings []string) {
 	return warnings
 }
 
-// comebackLimit qualifies "can lose 1". It is "" if no reason was seen.
+// rejoinCaveat returns a suffix for the cluster summary that names the members that must not restart. It returns "" if
+// there are no such members, or if the cluster tolerates no failure anyway.
 func (o *Observation) comebackLimit() string {
 	stuck := o.which(func(m *Member) bool { return len(o.whyNotBack(m, nil)) > 0 })
 	if len(stuck) == 0 || o.State().Count().Tolerates() <= 0 {

@@ -10,23 +10,26 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A CORRUPT alarm means that members have different data, and may name the wrong member: with
-// --corrupt-check-time the leader always blames a follower. So the hashes of all voters are compared, and the data of a
-// majority count as right.
+// A CORRUPT alarm means that members have different data. The alarm may name the wrong member: with
+// --corrupt-check-time, the leader always blames a follower. This file therefore compares the hashes of all voters, and
+// treats the majority's data as correct.
 
-// verdict is the result of a comparison of hashes.
+// hashComparison is the result of comparing the hashes of the voters.
 type verdict struct {
 	asked map[quorum.ID]int64 // revision of each voter that was asked for its hash
 	right []quorum.ID         // a majority of the voters with the same data; empty if there is no such majority
-	wrong []quorum.ID         // voters with other data
+	wrong []quorum.ID         // voters whose data differs from the majority's
 }
 
+// classify records which voters have the majority's hash, and which voters have a different hash after the same compaction.
 func (v *verdict) judge(o *Observation, hashes map[Hash][]*Member) {
 	majority := quorum.Majority(o.count(func(m *Member) bool { return !m.Learner }))
+
 	for right, members := range hashes {
 		if len(members) < majority {
 			continue
 		}
+
 		for h, others := range hashes {
 			for _, m := range others {
 				switch {
@@ -40,8 +43,8 @@ func (v *verdict) judge(o *Observation, hashes map[Hash][]*Member) {
 	}
 }
 
-// covers reports whether another comparison would have the same result, because every voter that can be compared
-// now was asked at its current revision.
+// covers reports whether the comparison is still up to date: every voter that can be compared now was already asked for
+// its hash at its current revision.
 func (v *verdict) covers(o *Observation) bool {
 	members, _ := toCompare(o)
 	return v != nil && !slices.ContainsFunc(members, func(m *Member) bool {
@@ -50,8 +53,10 @@ func (v *verdict) covers(o *Observation) bool {
 	})
 }
 
-// corrupt reports whether the data of a member are known to be wrong. Learners compute no hash, so for them the alarm
-// decides. If it is wrong, a learner has to be added again.
+// isCorrupt reports whether m's data is known to be wrong.
+//
+// Learners compute no hash, so a learner is considered corrupt if a CORRUPT alarm names it. At worst, a false alarm
+// means that the learner has to be added again.
 func (o *Observation) corrupt(m *Member) bool {
 	if m.Learner {
 		return slices.Contains(m.Alarms, Corrupt)
@@ -63,7 +68,7 @@ func (o *Observation) sound(m *Member) bool {
 	return o.verdict != nil && slices.Contains(o.verdict.right, m.ID)
 }
 
-// unjudged reports whether a voter could not be compared with the majority.
+// isUncompared reports whether m is a voter that could not be compared with the majority.
 func (o *Observation) unjudged(m *Member) bool { return !m.Learner && !o.corrupt(m) && !o.sound(m) }
 
 // agree reports whether all voters were compared and have the same data, and no alarm names a learner.
@@ -71,7 +76,8 @@ func (o *Observation) agree() bool {
 	return !o.has(func(m *Member) bool { return m.Learner && o.corrupt(m) || !m.Learner && !o.sound(m) })
 }
 
-// doubt refuses a step that removes or copies data while it is unknown which data are right.
+// corruptionHazard refuses a step that removes or copies data while it is unknown which members have the correct data.
+// It returns nil if the step is allowed.
 func (o *Observation) doubt(s Step) *Hazard {
 	m := o.member(s.ID)
 	switch {
@@ -84,17 +90,19 @@ func (o *Observation) doubt(s Step) *Hazard {
 	default:
 		return nil
 	}
+
 	return &Hazard{Step: s, Member: s.ID,
 		Text:   "cannot identify the correct data: a CORRUPT alarm is active, and etcdha found no majority of voters with the same data",
 		Remedy: o.dataRemedy()}
 }
 
-// doubtLeader refuses a new member if the leader, which sends it the data, could not be compared.
+// uncomparedLeaderHazard refuses to add a member if the leader's data could not be compared. The new member would copy that data.
 func (o *Observation) doubtLeader(s Step) *Hazard {
 	leader := o.member(o.Leader)
 	if s.Kind != quorum.AddLearner || leader == nil || o.sound(leader) || o.corrupt(leader) {
 		return nil
 	}
+
 	h := &Hazard{Step: s, Member: leader.ID,
 		Text: fmt.Sprintf("a CORRUPT alarm is active, and the data on leader %s could not be checked: a new member might copy corrupt "+
 			"data", leader.Label()),
@@ -102,6 +110,7 @@ func (o *Observation) doubtLeader(s Step) *Hazard {
 	if right := o.find(o.sound); right != nil {
 		h.Remedy = advice.MoveLeader(right.Label())
 	}
+
 	return h
 }
 
@@ -111,6 +120,7 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 	unknown := o.which(o.unjudged)
 	const effect = "the cluster accepts no writes, but still serves reads"
 	f := Finding{Severity: Critical, Code: finding.AlarmCorrupt, Remedy: o.dataRemedy(), Command: o.dataCommand()}
+
 	switch {
 	case o.agree():
 		f.Text = "all voters have the same data, but the CORRUPT alarm still blocks writes"
@@ -132,10 +142,11 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 			f.Text += fmt.Sprintf(". The alarm names %s, but that member's data is correct", named.Label())
 		}
 	}
+
 	return f
 }
 
-// dataCommand returns the next command after a sign of different data. It returns "" if members have to be repaired.
+// dataCommand returns the next command to run when members may have different data. It returns "" if members have to be repaired.
 func (o *Observation) dataCommand() string {
 	switch {
 	case o.agree():
@@ -146,15 +157,18 @@ func (o *Observation) dataCommand() string {
 	return ""
 }
 
-// dataRemedy returns what to do where members have different data, as commands that work in this order.
+// dataRemedy returns the remedy for members with different data. It lists the commands in the order in which they must run.
 func (o *Observation) dataRemedy() string {
 	if command := o.dataCommand(); command != "" {
 		return command
 	}
-	steps := remove(o.which(func(m *Member) bool { return m.Learner && o.corrupt(m) })) // first: etcd allows one learner
+
+	// Remove corrupt learners first, because etcd allows only one learner.
+	steps := remove(o.which(func(m *Member) bool { return m.Learner && o.corrupt(m) }))
 	if len(o.verdict.right) == 0 {
 		return strings.Join(append(steps, o.remedyWithoutMajority()), "; ")
 	}
+
 	wrong := o.which(func(m *Member) bool { return !m.Learner && o.corrupt(m) })
 	unknown := o.which(o.unjudged)
 	if len(unknown) > 0 {
@@ -162,13 +176,18 @@ func (o *Observation) dataRemedy() string {
 	} else {
 		steps = append(steps, o.renew(wrong)...)
 	}
+
 	if o.Alarmed(Corrupt) {
 		steps = append(steps, "then "+disarmAlarms)
 	}
+
 	return strings.Join(steps, "; ")
 }
 
-// remove and renew change only members: the alarm hides the layout, and blocks the API that the change of a node needs.
+// removeCommands returns the commands that remove the members.
+//
+// The commands change only the etcd membership, not the nodes. A CORRUPT alarm hides the cluster's layout, and blocks
+// the Kubernetes API that a node change needs. The same applies to replaceCommands.
 func remove(members []*Member) []string {
 	var steps []string
 	for _, m := range members {
@@ -177,24 +196,28 @@ func remove(members []*Member) []string {
 	return steps
 }
 
-// renew returns the commands that replace the last of these voters and remove the others before. Nobody
-// can be added while one of them is left, or a learner.
+// replaceCommands returns the commands that remove all given voters but the last, and then replace the last voter. No
+// member can be added while another of these voters remains. If the cluster keeps a learner, no member can be added at
+// all, so all given voters are removed.
 func (o *Observation) renew(voters []*Member) []string {
 	if len(voters) == 0 || o.has(func(m *Member) bool { return m.Learner && !o.corrupt(m) }) {
 		return remove(voters)
 	}
+
 	last := voters[len(voters)-1]
 	step := advice.ByHand.Replace(last.Label())
-	if last.Status != nil { // without an alarm it could lead, and fill the new member
+	// A running voter must be stopped first. Without an alarm, it could become the leader and send its data to the new member.
+	if last.Status != nil {
 		step = fmt.Sprintf("stop %s, then: %s", last.Label(), step)
 	}
+
 	return append(remove(voters[:len(voters)-1]), step)
 }
 
 const compareAgain = "etcdha member status --hash"
 
-// unknownRemedy returns what to do about voters that could not be compared with the majority. They come first: the
-// cluster needs them while the wrong ones are removed or replaced.
+// unknownRemedy returns the remedy for voters that could not be compared with the majority. These voters must be dealt
+// with first, because the cluster needs them while the corrupt voters are removed or replaced.
 func (o *Observation) unknownRemedy(wrong, unknown []*Member) string {
 	renewed := strings.Join(append(remove(wrong), o.renew(unknown)...), "; ")
 	if stopped := silentOf(unknown); len(stopped) > 0 {
@@ -203,16 +226,18 @@ func (o *Observation) unknownRemedy(wrong, unknown []*Member) string {
 	return fmt.Sprintf("check again: %s; if %s still cannot be compared: %s", compareAgain, labels(unknown, " and "), renewed)
 }
 
-// remedyWithoutMajority returns how to find the wrong voter if no majority is known to agree.
+// remedyWithoutMajority returns advice on how to find the corrupt voter when no majority is known to have the same data.
 func (o *Observation) remedyWithoutMajority() string {
 	missing := o.which(func(m *Member) bool { return !m.Learner && o.verdict.asked[m.ID] == 0 })
 	if len(missing) == 0 {
 		return byBackup
 	}
+
 	first := "wait until %s has caught up"
 	if stopped := silentOf(missing); len(stopped) > 0 {
 		first, missing = "start %s", stopped
 	}
+
 	return fmt.Sprintf(first+" (its data may break the tie), then compare again: %s; or %s",
 		labels(missing, " and "), compareAgain, byBackup)
 }
@@ -222,7 +247,7 @@ func silentOf(members []*Member) []*Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m *Member) bool { return m.Status != nil })
 }
 
-// which returns the listed members of which something holds.
+// filter returns the listed members that satisfy the predicate.
 func (o *Observation) which(holds func(*Member) bool) []*Member {
 	return slices.DeleteFunc(o.Listed(), func(m *Member) bool { return !holds(m) })
 }

@@ -12,59 +12,68 @@ import (
 type DefragOptions struct {
 	Client  Client
 	Observe ObserveOptions
-	Who     string // holder of the lock
+	Who     string // name of the lock holder, shown to other operators
+
 	// Members are the members to defragment. Default: every voter.
 	Members []quorum.ID
-	// Free is the share of a db, from 0 to 1, that has to be free. Members with less, or with less than 1 MiB
-	// free, are skipped. 0 skips none.
+
+	// Free is the fraction of a db, from 0 to 1, that must be unused for a defragmentation. A member is skipped if its
+	// db has a smaller unused fraction, or less than 1 MiB unused. If Free is 0, neither limit applies.
 	Free float64
-	// MayAct is called before each member stops serving, and before the leader is moved. Its error ends the
-	// defragmentation. May be nil.
+
+	// MayAct, if not nil, is called before each member stops serving, and before the leadership is moved. If it returns
+	// an error, the defragmentation stops.
 	MayAct func() error
-	// Progress is called with each event, for people.
+
+	// Progress is called with each event to show to the user.
 	Progress func(DefragProgress)
-	// Observed is called with the state of the cluster at the end, unless there was an error. May be nil.
+
+	// Observed, if not nil, is called with the final state of the cluster after a successful defragmentation.
 	Observed func(*Observation)
 }
 
-// DefragProgress is the progress of one member, or only a warning.
+// DefragProgress reports either the progress of one member or a warning.
 type DefragProgress struct {
 	Member        string
-	Leader        bool // it was the leader before
+	Leader        bool // the member was the leader, and handed over before its defragmentation
 	Done          bool
-	Before, After int64 // size of its db in bytes
+	Before, After int64 // db size in bytes
 	Warning       string
 }
 
-// Defrag defragments every voter, or the given members, one at a time. The leader is last, after its leadership was moved.
-// A member does not serve requests while its db is rewritten. So Defrag returns an unsafe error ([fail.ErrUnsafe])
-// if another member is not healthy, or if the others have no quorum. There are two exceptions: a cluster of one voter, and a
-// NOSPACE alarm, since nothing can be written then anyway and defragmenting helps to end it. A member that is not
-// healthy itself is skipped.
+// Defrag defragments every voter, or the given members, one at a time. The leader goes last, and hands over its
+// leadership first. Unhealthy members are skipped, and so are learners, which etcd cannot defragment.
 //
-// etcd does not defragment learners. It copies the whole db, even if that frees little. Set [DefragOptions.Free] to skip
-// members that are done when you call Defrag again after an error.
+// A member serves no requests while its db is rewritten. Defrag therefore returns an unsafe error ([fail.ErrUnsafe]) if
+// another member is unhealthy, or if the other members have no quorum. It makes an exception for a cluster with one
+// voter. It also makes an exception during a NOSPACE alarm, which already blocks writes and which defragmentation helps
+// to clear.
+//
+// etcd copies the whole db, even if that frees little space. When you retry after an error, set [DefragOptions.Free] to
+// skip the members that are done.
 func Defrag(ctx context.Context, o DefragOptions) error {
 	d := &defrag{options: o, led: make(map[quorum.ID]bool), done: make(map[quorum.ID]bool), warned: make(map[string]bool)}
 	d.run = newRun(o.Client, o.Observe, o.Who, d)
 	defer d.unlock(ctx)
+
 	if err := d.all(ctx); err != nil {
 		return fmt.Errorf("defragment: %w", err)
 	}
+
 	if o.Observed != nil {
 		o.Observed(d.last)
 	}
 	return nil
 }
 
-// defrag is one call of Defrag. It is the [Reporter] of its own run, to report what it waits for.
+// defrag holds the state of one call to Defrag. It implements [Reporter], to pass on the reasons for waiting.
 type defrag struct {
 	*run
 	silent
 	options DefragOptions
 	led     map[quorum.ID]bool
 	done    map[quorum.ID]bool
-	warned  map[string]bool // by text
+	warned  map[string]bool // warnings that were already shown
 }
 
 func (d *defrag) Waiting(_ Step, why string) { d.warn("waiting: " + why) }
@@ -81,28 +90,34 @@ func (d *defrag) all(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range o.Listed() {
 		if m.Learner {
 			d.warn(fmt.Sprintf("%s is a learner, and etcd cannot defragment learners", m.Label()))
 		}
 	}
+
 	for {
 		m, err := d.pick(o)
 		if err != nil || m == nil {
 			return err
 		}
+
 		if err := d.ensureLock(ctx, Step{}); err != nil {
 			return err
 		}
 		if d.lock == nil {
 			d.warn("an alarm is active, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster")
 		}
-		if o, err = d.observe(ctx); err != nil { // under the lock, so that nobody else changes it from here on
+
+		// Observe again under the lock, which keeps other operators from changing the cluster.
+		if o, err = d.observe(ctx); err != nil {
 			return err
 		}
 		if m, err = d.pick(o); err != nil || m == nil {
 			return err
 		}
+
 		if err := d.one(ctx, o, m); err != nil {
 			return err
 		}
@@ -112,14 +127,14 @@ func (d *defrag) all(ctx context.Context) error {
 	}
 }
 
-// back waits until a rewritten member has caught up, so that the next one can stop
-// serving.
+// waitCaughtUp waits until a defragmented member has caught up, so that the next member can stop serving.
 func (d *defrag) back(ctx context.Context, m *Member) (*Observation, error) {
 	for began := d.Now(); ; {
 		o, err := d.observe(ctx)
 		if err != nil || o.able(m.ID) || d.Now().Sub(began) >= patience {
 			return o, err
 		}
+
 		d.warn("waiting: " + m.Label() + " is catching up")
 		if err := d.Sleep(ctx, pause); err != nil {
 			return nil, fmt.Errorf("wait for %s: %w", m.Label(), err)
@@ -127,16 +142,18 @@ func (d *defrag) back(ctx context.Context, m *Member) (*Observation, error) {
 	}
 }
 
-// pick returns the member to defragment next, or nil if all are done. It returns an error if the cluster needs that
-// member.
+// pick returns the member to defragment next, or nil if all members are done. It returns an error if it is not safe to
+// take that member out of service.
 func (d *defrag) pick(o *Observation) (*Member, error) {
 	if o.Leader == 0 {
 		return nil, errNoLeader
 	}
+
 	m := d.next(o)
 	if m == nil {
 		return nil, nil
 	}
+
 	warning, err := o.spare(m, "is rewritten")
 	if warning != "" {
 		d.warn(warning)
@@ -161,18 +178,18 @@ func (d *defrag) next(o *Observation) *Member {
 	return next
 }
 
-// minFree is the least that is worth a defragmentation. etcd always has a few free pages, which can be more than a tenth of
-// a small db, right after it was defragmented too.
-const minFree = 1 << 20 // bytes
+// minFree is the smallest amount of unused space that is worth a defragmentation. Even a freshly defragmented db has a
+// few free pages, and they can exceed a tenth of a small db.
+const minFree = 1 << 20 // in bytes
 
-// FreesLittle reports whether [Defrag] skips the member if [DefragOptions.Free] is share.
+// FreesLittle reports whether the db has so little unused space that [Defrag] skips the member. The share argument is
+// the value of [DefragOptions.Free].
 func (s *Status) FreesLittle(share float64) bool {
 	free := s.DBSize - s.DBSizeInUse
 	return share > 0 && (free < minFree || float64(free) < share*float64(s.DBSize))
 }
 
-// one defragments a member. If it leads, one moves the leadership instead, and the next
-// round defragments it.
+// defragMember defragments m. If m is the leader and can hand over, it only moves the leadership, and a later call defragments m.
 func (d *defrag) one(ctx context.Context, o *Observation, m *Member) error {
 	if m.ID == o.Leader {
 		if next := o.healthiest(anyone); next != nil {
@@ -180,6 +197,7 @@ func (d *defrag) one(ctx context.Context, o *Observation, m *Member) error {
 			return d.moveLeader(ctx, m, o.step(quorum.MoveLeader, next))
 		}
 	}
+
 	p := DefragProgress{Member: m.Label(), Leader: d.led[m.ID], Before: m.Status.DBSize}
 	if d.lock != nil && d.lock.Held(actTimeout) != nil {
 		return nil // the next round takes the lock again and observes the cluster
@@ -187,15 +205,18 @@ func (d *defrag) one(ctx context.Context, o *Observation, m *Member) error {
 	if err := d.mayAct(m); err != nil {
 		return err
 	}
+
 	d.options.Progress(p)
 	if err := d.rewrite(ctx, m); err != nil {
 		return fmt.Errorf("%s: %w", m.Label(), err)
 	}
 	d.done[m.ID] = true
+
 	s, err := d.Client.Status(ctx, m.Endpoint)
 	if err != nil {
 		return fmt.Errorf("%s was defragmented, but its status could not be read: %w", m.Label(), err)
 	}
+
 	p.Done, p.After = true, s.DBSize
 	d.options.Progress(p)
 	return nil
@@ -211,7 +232,8 @@ func (d *defrag) mayAct(m *Member) error {
 	return nil
 }
 
-// moveLeader calls MayAct before each attempt, since attempts can take long.
+// moveLeader moves the leadership, and retries until the move takes effect. It calls MayAct before each attempt,
+// because an attempt can take a long time.
 func (d *defrag) moveLeader(ctx context.Context, leader *Member, s Step) error {
 	for !d.last.took(s) {
 		p := judge(d.last, s)
@@ -222,6 +244,7 @@ func (d *defrag) moveLeader(ctx context.Context, leader *Member, s Step) error {
 		if err == nil {
 			err = d.take(ctx, p)
 		}
+
 		if err != nil {
 			return err
 		}

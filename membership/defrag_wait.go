@@ -10,16 +10,18 @@ import (
 )
 
 const (
-	// slowDefrag is the speed of a defragmentation on a slow disk, in bytes a second.
+	// slowDefrag is the speed of a defragmentation on a slow disk, in bytes per second.
 	slowDefrag = 10 << 20
-	// defragLimitFactor is how many times its expected duration a defragmentation may take before the command gives up.
+
+	// defragLimitFactor sets the timeout of a defragmentation, as a multiple of its expected duration.
 	defragLimitFactor = 20
 
 	hungDefragHint = "etcd defragments only when no snapshot is being read from the member: end any etcdctl snapshot save that hangs, " +
 		"or restart the member"
 )
 
-// rewrite defragments a member, and announces for how long it will not serve. It warns when that time has passed.
+// rewrite announces how long m is expected to be out of service, and then defragments m. It warns if the
+// defragmentation takes longer.
 func (d *defrag) rewrite(ctx context.Context, m *Member) error {
 	expected := patience + time.Duration(m.Status.DBSizeInUse/slowDefrag)*time.Second
 	d.announce(ctx, intent{Stops: m.ID, Until: d.Now().Add(expected)})

@@ -32,16 +32,16 @@ type EtcdClient struct {
 	mu     sync.Mutex
 	conns  map[string]*clientv3.Client // by endpoint
 	asides map[string]aside
-	peers  map[string]bool // peer URLs where somebody listens
+	peers  map[string]bool // peer URLs that have accepted a connection
 }
 
-// EtcdConfig has the options of a connection, which are those of etcdctl. It is the same type as EtcdConfig of package
-// snapshot, which describes the fields.
+// EtcdConfig holds the connection options, which match etcdctl's flags. It is the same type as snapshot.EtcdConfig,
+// which documents the fields.
 type EtcdConfig = etcdclient.Config
 
-// Connect returns a client. It makes a connection for each endpoint when that is first used, so that a request
-// reaches exactly that member. The times of now have to be monotonic, as those of time.Now are. The caller
-// closes the client.
+// Connect returns a client, which the caller must close. The client opens a separate connection to each endpoint on
+// first use, so that a request reaches exactly the intended member. The now function must return monotonic times, as
+// time.Now does.
 func Connect(config EtcdConfig, now func() time.Time) *EtcdClient {
 	return &EtcdClient{
 		config: config,
@@ -56,8 +56,9 @@ func Connect(config EtcdConfig, now func() time.Time) *EtcdClient {
 func (c *EtcdClient) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for _, conn := range c.conns {
-		_ = conn.Close() // a request that still runs gets the error
+		_ = conn.Close() // requests in flight report their own errors
 	}
 	clear(c.conns)
 }
@@ -72,6 +73,7 @@ func (c *EtcdClient) ConnWithin(ctx context.Context, endpoint string) (*grpc.Cli
 	if conn := c.cached(endpoint); conn != nil {
 		return conn, nil
 	}
+
 	conn, err := timer.Start(func() (*grpc.ClientConn, error) { return c.conn(endpoint) }).Wait(ctx, 0, nil)
 	if errors.Is(err, timer.ErrAbandoned) {
 		err = c.explain(ctx, endpoint, ctx.Err(), "")
@@ -85,62 +87,75 @@ func (c *EtcdClient) conn(endpoint string) (*grpc.ClientConn, error) {
 	if conn := c.cached(endpoint); conn != nil {
 		return conn, nil
 	}
-	client, err := c.config.Dial(endpoint) // which may take a while
+
+	client, err := c.config.Dial(endpoint) // dialing may be slow, so c.mu is not held
 	if errors.Is(err, etcdclient.ErrLearnerLogin) {
 		client, err = c.dialLearner(endpoint, err)
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if other := c.conns[endpoint]; other != nil { // another caller was faster
+
+	if other := c.conns[endpoint]; other != nil { // another caller connected first
 		_ = client.Close()
 		return other.ActiveConnection(), nil
 	}
+
 	c.conns[endpoint] = client
 	return client.ActiveConnection(), nil
 }
 
-// dialLearner connects to a learner with the token of a login at another member. It returns refused if no other member accepts
-// the login.
+// dialLearner connects to a learner, using an auth token obtained from another member. If no other member accepts the
+// login, it returns the error passed as refused.
 func (c *EtcdClient) dialLearner(endpoint string, refused error) (*clientv3.Client, error) {
 	c.mu.Lock()
-	others := slices.Concat(slices.Collect(maps.Keys(c.conns)), c.config.Endpoints) // first the endpoints that have answered
+	// Try the endpoints that have already answered first.
+	others := slices.Concat(slices.Collect(maps.Keys(c.conns)), c.config.Endpoints)
 	c.mu.Unlock()
+
 	for _, other := range others {
-		token, err := c.config.Login(context.Background(), other) // it has its own timeout
+		token, err := c.config.Login(context.Background(), other) // Login has its own timeout
 		if err != nil {
 			continue
 		}
+
 		config := c.config
 		config.User, config.Password, config.Token = "", "", token
 		return config.Dial(endpoint)
 	}
+
 	return nil, refused
 }
 
-// dropToken closes the connection to an endpoint if it uses the token of a login at another member. The next request
-// logs in again.
+// dropToken closes the connection to an endpoint if the connection uses an auth token from another member. The next
+// request logs in again.
 func (c *EtcdClient) dropToken(endpoint string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if client := c.conns[endpoint]; client != nil && client.Token != "" {
 		delete(c.conns, endpoint)
 		_ = client.Close()
 	}
 }
 
+// cached returns the existing connection to an endpoint, or nil. It discards a connection that has failed.
 func (c *EtcdClient) cached(endpoint string) *grpc.ClientConn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	client := c.conns[endpoint]
 	if client == nil {
 		return nil
 	}
+
 	if conn := client.ActiveConnection(); conn.GetState() != connectivity.TransientFailure {
 		return conn
 	}
+
 	delete(c.conns, endpoint)
 	_ = client.Close()
 	return nil
@@ -152,19 +167,25 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 	if err != nil {
 		return Status{}, err
 	}
+
 	begin := c.now()
 	var server peer.Peer
 	r, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Peer(&server))
+
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrInvalidAuthToken) || err == nil && !r.IsLearner {
-		c.dropToken(endpoint) // a learner that has restarted does not know it any more, and a voter accepts logins
+		// Stop using another member's auth token. A learner forgets the token when it restarts, and a voter accepts its
+		// own logins.
+		c.dropToken(endpoint)
 	}
 	if err != nil {
 		return Status{}, c.explain(ctx, endpoint, err, "")
 	}
+
 	latency := c.now().Sub(begin)
 	if r.GetHeader().GetMemberId() == 0 {
 		return Status{}, errProxy(endpoint)
 	}
+
 	told := c.aside(ctx, endpoint, r)
 	s := Status{
 		ClusterID:   r.Header.ClusterId,
@@ -184,12 +205,15 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 		Flags:       told.flags,
 		CommandLine: told.commandLine,
 	}
+
 	if security, ok := server.AuthInfo.(credentials.TLSInfo); ok {
-		s.CertificateExpires = security.State.PeerCertificates[0].NotAfter // a handshake without one fails
+		// The certificate list is never empty, because a handshake without a server certificate fails.
+		s.CertificateExpires = security.State.PeerCertificates[0].NotAfter
 	}
 	if d := r.GetDowngradeInfo(); d.GetEnabled() {
 		s.DowngradeTo = d.TargetVersion
 	}
+
 	for _, text := range r.Errors {
 		if alarm, ok := parseAlarm(text); ok {
 			s.Alarms = append(s.Alarms, alarm)
@@ -197,12 +221,13 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 			s.Errors = append(s.Errors, text)
 		}
 	}
+
 	return s, nil
 }
 
-// parseAlarm parses an alarm in the errors of a status, such as "memberID:1234 alarm:NOSPACE". This is
-// the text form of a protobuf message, with varying spaces. The member id is omitted if it is 0, which means that etcd does
-// not know which member is corrupt.
+// parseAlarm parses an alarm from the error list of a status response, such as "memberID:1234 alarm:NOSPACE". The text
+// is a protobuf message in text format, so its spacing varies. The member id is omitted if it is 0, which means that
+// etcd does not know which member is corrupt.
 func parseAlarm(text string) (alarm Alarm, ok bool) {
 	for _, field := range strings.Fields(text) {
 		key, value, _ := strings.Cut(field, ":")
@@ -219,6 +244,7 @@ func parseAlarm(text string) (alarm Alarm, ok bool) {
 			return Alarm{}, false
 		}
 	}
+
 	return alarm, alarm.Type != ""
 }
 
@@ -228,12 +254,16 @@ func (c *EtcdClient) Members(ctx context.Context, endpoint string, linearizable 
 	if err != nil {
 		return List{}, err
 	}
-	if linearizable && c.isOld(endpoint) { // a read needs a quorum, before its permission is checked
+
+	// Before etcd 3.5, the member list is never linearizable, so prove quorum by reading a key. "Permission denied" is
+	// also proof, because etcd needs quorum before it checks the permission.
+	if linearizable && c.isOld(endpoint) {
 		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("health")})
 		if err != nil && !errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
 			return List{}, c.explain(ctx, endpoint, err, "")
 		}
 	}
+
 	r, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: linearizable})
 	if err != nil {
 		return List{}, c.explain(ctx, endpoint, err, "")
@@ -241,6 +271,7 @@ func (c *EtcdClient) Members(ctx context.Context, endpoint string, linearizable 
 	if r.GetHeader().GetMemberId() == 0 {
 		return List{}, errProxy(endpoint)
 	}
+
 	list := List{ClusterID: r.Header.ClusterId, MemberID: quorum.ID(r.Header.MemberId)}
 	for _, m := range r.Members {
 		list.Members = append(list.Members, Listed{
@@ -251,21 +282,24 @@ func (c *EtcdClient) Members(ctx context.Context, endpoint string, linearizable 
 			Learner:    m.IsLearner,
 		})
 	}
+
 	return list, nil
 }
 
-// Hash implements [Reader]. With authentication, it needs the role root.
+// Hash implements [Reader]. If authentication is enabled, it needs the root role.
 func (c *EtcdClient) Hash(ctx context.Context, endpoint string, revision int64) (Hash, error) {
 	conn, err := c.conn(endpoint)
 	if err != nil {
 		return Hash{}, err
 	}
+
 	r, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 	if err != nil {
 		return Hash{}, c.explain(ctx, endpoint, err, "computing a hash requires etcd's root role")
 	}
+
 	if revision == 0 {
-		revision = cmp.Or(r.HashRevision, r.GetHeader().GetRevision()) // etcd 3.5 has only the second one
+		revision = cmp.Or(r.HashRevision, r.GetHeader().GetRevision()) // etcd 3.5 does not set HashRevision
 	}
 	return Hash{Hash: r.Hash, Revision: revision, CompactRevision: r.CompactRevision}, nil
 }

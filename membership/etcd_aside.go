@@ -17,21 +17,22 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// asideTimeout is short because the result is only used in findings, and in settings of new members.
+// probeTimeout limits HTTP requests to a member and test connections to its peer port. It is short because the results
+// are only used for findings and for the settings of new members.
 const asideTimeout = time.Second
 
-// aside has what a member tells only over HTTP.
+// httpInfo holds the facts about a member that are available only over HTTP, not over gRPC.
 type aside struct {
-	clockAhead  *time.Duration // nil: unknown
-	version     string         // of etcd
-	quota       int64          // bytes; 0: unknown
+	clockAhead  *time.Duration // nil if unknown
+	version     string         // etcd version
+	quota       int64          // in bytes; 0 if unknown
 	flags       []string       // see [Status]
 	commandLine []string
 	syncs       syncs
-	peers       map[quorum.ID]bool // whether each is connected
+	peers       map[quorum.ID]bool // whether each peer is connected
 }
 
-// aside returns what the status of a member lacks. It asks each endpoint only once.
+// cachedHTTPInfo returns the facts about a member that its status response lacks. It queries each endpoint only once.
 func (c *EtcdClient) aside(ctx context.Context, endpoint string, status *pb.StatusResponse) aside {
 	c.mu.Lock()
 	told, asked := c.asides[endpoint]
@@ -39,31 +40,36 @@ func (c *EtcdClient) aside(ctx context.Context, endpoint string, status *pb.Stat
 	if asked {
 		return told
 	}
+
 	told = c.askAside(ctx, endpoint, "/debug/vars")
 	told.version = status.Version
-	if status.DbSizeQuota == 0 && told.clockAhead != nil { // etcd 3.5, if it answers HTTP there
+
+	// etcd 3.5 reports its quota only in the metrics. A non-nil clockAhead shows that the endpoint serves HTTP.
+	if status.DbSizeQuota == 0 && told.clockAhead != nil {
 		told.quota = c.askAside(ctx, endpoint, "/metrics").quota
 	}
+
 	if !etcdflags.Complete(told.flags) {
 		if own := flagsHere(datadir.Owner{Member: status.Header.MemberId, Cluster: status.Header.ClusterId}); own != nil {
 			told.flags, told.commandLine = own, append([]string{}, told.flags...)
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.asides[endpoint] = told
 	return told
 }
 
-// isOld is isOldVersion for an endpoint that has given its status.
+// isOld reports whether the endpoint runs an etcd older than 3.5. It returns false until the endpoint's status has been read.
 func (c *EtcdClient) isOld(endpoint string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return isOldVersion(c.asides[endpoint].version)
 }
 
-// flagsHere returns the settings of a member that runs on this host, also those in its environment or its configuration
-// file.
+// localFlags returns the settings of a member that runs on this host, including the settings from its environment and
+// configuration file. It returns nil if the member does not run on this host.
 func flagsHere(member datadir.Owner) []string {
 	for _, files := range datadir.Running() {
 		if owner, err := files.Owner(); err == nil && owner == member {
@@ -73,8 +79,7 @@ func flagsHere(member datadir.Owner) []string {
 	return nil
 }
 
-// StartTime returns when the etcd at an endpoint was started. It returns the zero time if the metrics of the member do
-// not contain it.
+// StartTime returns when the etcd at an endpoint started, or the zero time if its metrics do not include the start time.
 func (c *EtcdClient) StartTime(ctx context.Context, endpoint string) time.Time {
 	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
 	defer cancel()
@@ -82,25 +87,30 @@ func (c *EtcdClient) StartTime(ctx context.Context, endpoint string) time.Time {
 	return started
 }
 
+// fetchHTTPInfo requests path, which is /metrics or /debug/vars, and parses the response. It ignores errors.
 func (c *EtcdClient) askAside(ctx context.Context, endpoint, path string) (told aside) {
 	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
 	defer cancel()
+
 	begin := c.now()
 	resp, err := c.config.Get(ctx, endpoint, path)
 	if err != nil {
 		return told
 	}
 	defer resp.Body.Close()
+
 	end := c.now()
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
-		// The header has no fraction of the second, which is half a second on average.
+		// The Date header is truncated to whole seconds, so add the average loss of half a second.
 		ahead := date.Add(time.Second / 2).Sub(begin.Add(end.Sub(begin) / 2).Round(0))
 		told.clockAhead = &ahead
 	}
+
 	if path == "/metrics" {
 		told.readMetrics(resp.Body)
 		return told
 	}
+
 	var vars struct {
 		Command []string `json:"cmdline"`
 	}
@@ -114,6 +124,7 @@ func (a *aside) readMetrics(r io.Reader) {
 	for lines := bufio.NewScanner(r); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), " ")
 		number, err := strconv.ParseFloat(value, 64)
+
 		switch {
 		case err != nil:
 		case name == "etcd_server_quota_backend_bytes":

@@ -13,20 +13,23 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Change implements [Changer]. It sends the request once: etcd's client only repeats requests that never left this
-// host. The time limit is that of one command.
+// Change implements [Changer]. It sends the request at most once, because etcd's client only retries requests that
+// never left this host. The configured command timeout applies.
 func (c *EtcdClient) Change(ctx context.Context, endpoint string, step Step) error {
 	ctx, cancel := c.short(ctx)
 	defer cancel()
+
 	conn, err := c.conn(endpoint)
 	if err != nil {
 		return err
 	}
+
 	return c.explain(ctx, endpoint, request(ctx, conn, step), "membership changes require etcd's root role")
 }
 
 func request(ctx context.Context, conn *grpc.ClientConn, step Step) (err error) {
 	cluster, id := pb.NewClusterClient(conn), uint64(step.ID)
+
 	switch step.Kind {
 	case quorum.AddLearner:
 		_, err = cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: step.PeerURLs, IsLearner: true})
@@ -44,7 +47,7 @@ func request(ctx context.Context, conn *grpc.ClientConn, step Step) (err error) 
 	return err
 }
 
-// short adds the time limit for short requests.
+// withCommandTimeout applies the configured command timeout, if any, to ctx.
 func (c *EtcdClient) short(ctx context.Context) (context.Context, context.CancelFunc) {
 	if c.config.CommandTimeout <= 0 {
 		return context.WithCancel(ctx)
@@ -52,13 +55,13 @@ func (c *EtcdClient) short(ctx context.Context) (context.Context, context.Cancel
 	return context.WithTimeout(ctx, c.config.CommandTimeout)
 }
 
-// Defragment implements [Changer]. It has no timeout of its own: a member continues even if the request is
-// cancelled.
+// Defragment implements [Changer]. It sets no timeout, because the member keeps defragmenting even if the request is canceled.
 func (c *EtcdClient) Defragment(ctx context.Context, endpoint string) error {
 	conn, err := c.conn(endpoint)
 	if err != nil {
 		return err
 	}
+
 	_, err = pb.NewMaintenanceClient(conn).Defragment(ctx, &pb.DefragmentRequest{})
 	return c.explain(ctx, endpoint, err, "defragmentation requires etcd's root role")
 }
@@ -67,14 +70,17 @@ func (c *EtcdClient) Defragment(ctx context.Context, endpoint string) error {
 func (c *EtcdClient) Disarm(ctx context.Context, endpoint string, alarm Alarm) error {
 	ctx, cancel := c.short(ctx)
 	defer cancel()
+
 	kind, ok := pb.AlarmType_value[string(alarm.Type)]
 	if !ok {
 		return fmt.Errorf("unknown alarm %s", alarm.Type)
 	}
+
 	conn, err := c.conn(endpoint)
 	if err != nil {
 		return err
 	}
+
 	_, err = pb.NewMaintenanceClient(conn).Alarm(ctx, &pb.AlarmRequest{
 		Action:   pb.AlarmRequest_DEACTIVATE,
 		MemberID: uint64(alarm.MemberID),
@@ -83,7 +89,7 @@ func (c *EtcdClient) Disarm(ctx context.Context, endpoint string, alarm Alarm) e
 	return c.explain(ctx, endpoint, err, "disarming an alarm requires etcd's root role")
 }
 
-// refusals maps errors of etcd's server to ours.
+// refusals maps the errors of the etcd server to this package's sentinel errors.
 var refusals = []struct{ server, ours error }{
 	{rpctypes.ErrUnhealthy, ErrUnhealthy},
 	{rpctypes.ErrMemberNotEnoughStarted, ErrNotStarted},
@@ -98,20 +104,23 @@ var refusals = []struct{ server, ours error }{
 	{rpctypes.ErrCorrupt, ErrAlarmed},
 }
 
-// explain returns a short error for a failed request. It wraps the sentinel of a refusal, or has a hint if the user lacks
-// a role.
+// explain turns the error of a failed request into a short error for the user. If etcd refused the request, the result
+// wraps the matching sentinel error. If permission was denied, the text in role becomes the hint.
 func (c *EtcdClient) explain(ctx context.Context, endpoint string, err error, role string) error {
 	if err == nil {
 		return nil
 	}
+
 	said := rpctypes.Error(err)
 	for _, r := range refusals {
 		if errors.Is(said, r.server) {
 			return fmt.Errorf("%s: %w", endpoint, r.ours)
 		}
 	}
+
 	if errors.Is(said, rpctypes.ErrPermissionDenied) && role != "" {
 		return fail.WithHint(fmt.Errorf("%s: permission denied for this etcd user", endpoint), "%s", role)
 	}
+
 	return c.config.Diagnose(ctx, endpoint, err)
 }

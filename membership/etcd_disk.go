@@ -10,29 +10,33 @@ import (
 )
 
 const (
-	// writeRounds is enough that one slow write does not count for much.
+	// writeRounds is the number of test writes per endpoint. It is large enough that one slow write hardly affects the result.
 	writeRounds = 10
 
-	// writesTime limits the measurement of slow members.
+	// writesTime is the time after which no new round of test writes starts. It keeps the measurement short on slow members.
 	writesTime = 2 * time.Second
 )
 
-// syncs are the writes of a member to the disk with its log, since its start.
+// fsyncStats sums up the fsync calls on a member's WAL since the member started.
 type syncs struct {
-	time  time.Duration // of all
+	time  time.Duration // total duration
 	count int64
 }
 
-// WriteTimes measures writes to a healthy cluster, for at most a few seconds. It asks each endpoint in turn for the list of alarms, as
-// etcdctl endpoint health does. Every member writes such a request to its log before it answers, and it changes nothing.
+// WriteTimes measures the write latency of a healthy cluster, for at most a few seconds. It asks each endpoint in turn
+// for the list of alarms, as etcdctl endpoint health does. This request changes nothing, but every member writes it to
+// its raft log before answering.
 //
-// answers has the shortest time of an answer, which depends on the leader and on a majority. disks has the mean time in which a
-// member has written its log to the disk meanwhile; it lacks members whose metrics do not answer, or that run with --unsafe-no-fsync.
+// Both results are keyed by endpoint. The answers map holds the shortest response time, which depends on the leader and
+// on a majority. The disks map holds the mean WAL fsync time during the measurement. It omits members whose metrics are
+// unavailable, and members that run with --unsafe-no-fsync.
 func (c *EtcdClient) WriteTimes(ctx context.Context, endpoints []string) (answers, disks map[string]time.Duration) {
 	answers, disks = make(map[string]time.Duration), make(map[string]time.Duration)
 	before := c.syncsOf(ctx, endpoints)
+
 	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
 	defer cancel()
+
 	begin := c.now()
 	for range writeRounds {
 		for _, endpoint := range endpoints {
@@ -41,24 +45,28 @@ func (c *EtcdClient) WriteTimes(ctx context.Context, endpoints []string) (answer
 				answers[endpoint] = took
 			}
 		}
+
 		if ctx.Err() != nil || c.now().Sub(begin) > writesTime {
 			break
 		}
 	}
+
 	for endpoint, after := range c.syncsOf(context.WithoutCancel(ctx), endpoints) {
 		if n := after.count - before[endpoint].count; n > 0 && before[endpoint].count > 0 {
 			disks[endpoint] = (after.time - before[endpoint].time) / time.Duration(n)
 		}
 	}
+
 	return answers, disks
 }
 
-// logRequest returns how long a member takes for a request that all members log.
+// timeLoggedRequest returns how long the endpoint takes to answer a request that goes through the raft log.
 func (c *EtcdClient) logRequest(ctx context.Context, endpoint string) (time.Duration, error) {
 	conn, err := c.ConnWithin(ctx, endpoint)
 	if err != nil {
 		return 0, err
 	}
+
 	begin := c.now()
 	_, err = pb.NewMaintenanceClient(conn).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
 	return c.now().Sub(begin), err
@@ -71,6 +79,7 @@ func (c *EtcdClient) syncsOf(ctx context.Context, endpoints []string) map[string
 		all.Go(func() { seen[i] = c.askAside(ctx, endpoint, "/metrics").syncs })
 	}
 	all.Wait()
+
 	found := make(map[string]syncs)
 	for i, endpoint := range endpoints {
 		found[endpoint] = seen[i]

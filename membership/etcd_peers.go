@@ -14,21 +14,24 @@ import (
 	"github.com/etcdha/etcdha/internal/anonymous"
 )
 
-// Listens reports whether somebody accepts connections at a peer URL. It does not try a URL again where somebody did, because
-// etcd logs each connection without a request.
+// Listens reports whether a peer URL accepts connections. A positive result is cached, because etcd logs each
+// connection that sends no request.
 func (c *EtcdClient) Listens(ctx context.Context, peerURL string) bool {
 	c.mu.Lock()
 	found := c.peers[peerURL]
 	c.mu.Unlock()
+
 	u, err := url.Parse(peerURL)
 	if found || err != nil {
 		return found
 	}
+
 	conn, err := (&net.Dialer{Timeout: asideTimeout}).DialContext(ctx, "tcp", u.Host)
 	if err != nil {
 		return false
 	}
 	_ = conn.Close()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.peers[peerURL] = true
@@ -40,40 +43,47 @@ func (c *EtcdClient) Silence(ctx context.Context, endpoint string, err error) er
 	return c.config.Silence(ctx, endpoint, err)
 }
 
-// probePeer shows the client certificate and makes a request, so that etcd logs nothing if clients and peers have one CA.
+// probePeer tests a peer URL with a new connection. It presents the client certificate and sends a request, so that
+// etcd logs nothing if clients and peers share a CA.
 func (c *EtcdClient) probePeer(ctx context.Context, peerURL string) (p peerPort) {
 	u, err := url.Parse(peerURL)
 	if err != nil {
 		return p
 	}
+
 	conn, err := (&net.Dialer{Timeout: asideTimeout}).DialContext(ctx, "tcp", u.Host)
 	if err != nil {
 		return peerPort{isClosed: errors.Is(err, syscall.ECONNREFUSED), isSlow: os.IsTimeout(err)}
 	}
+
 	var shown *x509.Certificate
 	if u.Scheme == "https" {
-		own, _ := c.config.TLS() // its errors come with the status
+		own, _ := c.config.TLS() // the status request reports TLS configuration errors
 		security := cmp.Or(own, new(tls.Config))
 		security.ServerName = u.Hostname()
-		security.InsecureSkipVerify = true // the request has no secret, and the certificate is the answer
+		security.InsecureSkipVerify = true // the request holds no secret, and the probe must see invalid certificates too
 		security.VerifyConnection = func(s tls.ConnectionState) error {
 			shown = s.PeerCertificates[0]
 			return nil
 		}
 		conn = tls.Client(conn, security)
 	}
+
 	_, _, err = anonymous.Get(ctx, conn, "/version")
 	if _, isPlain := errors.AsType[tls.RecordHeaderError](err); isPlain {
 		return peerPort{isClosed: true, lacksTLS: true}
 	}
+
+	// Record the certificate unless it is self-signed, as with --peer-auto-tls.
 	if shown != nil && shown.CheckSignature(shown.SignatureAlgorithm, shown.RawTBSCertificate, shown.Signature) != nil {
 		p.certificate = shown
 	}
+
 	p.isOpen, p.isSlow, p.cannotLoadCertificate = true, os.IsTimeout(err), shown == nil && anonymous.Refused(err)
 	return p
 }
 
-// forget drops what the members have said only once, because one has restarted.
+// clearCaches drops the cached HTTP information and the cached results of Listens. Call it after a member has restarted.
 func (c *EtcdClient) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
