@@ -48,12 +48,12 @@ func (p peerPort) isCurrent(now time.Time) bool {
 	endsSoon := p.certificate != nil && p.certificate.NotAfter.Before(now.AddDate(0, 0, 31))
 	isFaulty := p.isClosed || p.certificateFault() != ""
 
-	life := time.Hour
+	maxAge := time.Hour
 	if p.isSlow {
-		life = patience
+		maxAge = patience
 	}
 
-	return now.Sub(p.at) < life && !endsSoon && !isFaulty
+	return now.Sub(p.at) < maxAge && !endsSoon && !isFaulty
 }
 
 func (p peerPort) certificateFault() string {
@@ -198,7 +198,8 @@ func (o *Observation) comebackWarnings(plan []Planned) (warnings []string) {
 	for _, m := range o.Listed() {
 		mends := func(p Planned) bool { return p.Step.ID == m.ID && (p.Destructive() || p.Step.Kind == quorum.Update) }
 		for _, f := range o.whyNotBack(m, nil) {
-			if remedy, _, _ := strings.Cut(f.Remedy, "\n"); !slices.ContainsFunc(plan, mends) {
+			if !slices.ContainsFunc(plan, mends) {
+				remedy, _, _ := strings.Cut(f.Remedy, "\n")
 				warnings = append(warnings, f.Text+"; "+remedy)
 			}
 		}

@@ -235,7 +235,8 @@ func (o *Observation) remedyWithoutMajority() string {
 
 	first := "wait until %s has caught up"
 	if stopped := silentOf(missing); len(stopped) > 0 {
-		first, missing = "start %s", stopped
+		first = "start %s"
+		missing = stopped
 	}
 
 	return fmt.Sprintf(first+" (its data may break the tie), then compare again: %s; or %s",

@@ -217,7 +217,8 @@ func (d *defrag) one(ctx context.Context, o *Observation, m *Member) error {
 		return fmt.Errorf("%s was defragmented, but its status could not be read: %w", m.Label(), err)
 	}
 
-	p.Done, p.After = true, s.DBSize
+	p.Done = true
+	p.After = s.DBSize
 	d.options.Progress(p)
 	return nil
 }

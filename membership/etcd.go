@@ -123,7 +123,9 @@ func (c *EtcdClient) dialLearner(endpoint string, refused error) (*clientv3.Clie
 		}
 
 		config := c.config
-		config.User, config.Password, config.Token = "", "", token
+		config.User = ""
+		config.Password = ""
+		config.Token = token
 		return config.Dial(endpoint)
 	}
 

@@ -51,7 +51,8 @@ func (c *EtcdClient) aside(ctx context.Context, endpoint string, status *pb.Stat
 
 	if !etcdflags.Complete(told.flags) {
 		if own := flagsHere(datadir.Owner{Member: status.Header.MemberId, Cluster: status.Header.ClusterId}); own != nil {
-			told.flags, told.commandLine = own, append([]string{}, told.flags...)
+			told.commandLine = append([]string{}, told.flags...)
+			told.flags = own
 		}
 	}
 

@@ -28,7 +28,8 @@ func (c *EtcdClient) Change(ctx context.Context, endpoint string, step Step) err
 }
 
 func request(ctx context.Context, conn *grpc.ClientConn, step Step) (err error) {
-	cluster, id := pb.NewClusterClient(conn), uint64(step.ID)
+	cluster := pb.NewClusterClient(conn)
+	id := uint64(step.ID)
 
 	switch step.Kind {
 	case quorum.AddLearner:

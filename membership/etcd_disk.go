@@ -31,7 +31,8 @@ type syncs struct {
 // on a majority. The disks map holds the mean WAL fsync time during the measurement. It omits members whose metrics are
 // unavailable, and members that run with --unsafe-no-fsync.
 func (c *EtcdClient) WriteTimes(ctx context.Context, endpoints []string) (answers, disks map[string]time.Duration) {
-	answers, disks = make(map[string]time.Duration), make(map[string]time.Duration)
+	answers = make(map[string]time.Duration)
+	disks = make(map[string]time.Duration)
 	before := c.syncsOf(ctx, endpoints)
 
 	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)

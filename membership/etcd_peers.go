@@ -79,7 +79,9 @@ func (c *EtcdClient) probePeer(ctx context.Context, peerURL string) (p peerPort)
 		p.certificate = shown
 	}
 
-	p.isOpen, p.isSlow, p.cannotLoadCertificate = true, os.IsTimeout(err), shown == nil && anonymous.Refused(err)
+	p.isOpen = true
+	p.isSlow = os.IsTimeout(err)
+	p.cannotLoadCertificate = shown == nil && anonymous.Refused(err)
 	return p
 }
 
