@@ -13,27 +13,28 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Apiservers are the kube-apiservers that use the cluster. They stop using a member before it is
-// removed.
+// Apiservers represents the kube-apiservers that use the cluster. They must stop using a member before the member is removed.
 //
-// An implementation may also have the method Lost(members []quorum.ID). It is called before Withdraw with those of the members
-// that do not answer, which apiservers do not miss.
+// An implementation may also have the method Lost(members []quorum.ID). Lost is called before Withdraw with the
+// departing members that are down. The apiservers lose nothing by dropping these members.
 type Apiservers interface {
-	// Withdraw asks all apiservers to stop using these members. It returns nil when all have confirmed it, and
-	// a [*StillUsed] before that. It is called repeatedly, also right before each removal. It returns [ErrAlarmed] if
-	// an alarm prevents it.
+	// Withdraw asks all apiservers to stop using these members. It returns a [*StillUsed] until all apiservers have
+	// confirmed, and then nil. It returns [ErrAlarmed] if an alarm prevents the request. Withdraw is called repeatedly,
+	// including right before each removal.
 	Withdraw(ctx context.Context, clusterID uint64, members []Listed) error
-	// Readmit reverts that for members that were removed, or that stay. Some of them may never have been
-	// withdrawn.
+
+	// Readmit undoes Withdraw, once the members have been removed or will stay after all. The ids may include members
+	// that were never withdrawn.
 	Readmit(ctx context.Context, ids []quorum.ID) error
 }
 
-// StillUsed lists the apiservers that have not confirmed that they stopped using members that are about to be
-// removed.
+// StillUsed is the error for departing members that some apiservers may still use.
 type StillUsed struct {
-	Members []string // by name
-	Hosts   []string // of the apiservers
-	// Type has the commands for somebody to run if no agent does it, in order. Each ends with its host, as a comment.
+	Members []string // names of the departing members
+	Hosts   []string // hosts of the apiservers that have not confirmed the withdrawal
+
+	// Type lists, in order, the commands that the operator must run if no agent rewires the apiservers. Each command
+	// ends with a shell comment that names its host.
 	Type []string
 }
 
@@ -41,8 +42,8 @@ func (e *StillUsed) Error() string {
 	return fmt.Sprintf("%s may still be used by kube-apiserver on %s", strings.Join(e.Members, ", "), strings.Join(e.Hosts, ", "))
 }
 
-// hint returns what to do if that lasts. The members are withdrawn only while the command runs, so it has to run
-// while the lists are changed.
+// hint returns advice for when the apiservers do not confirm in time. Members are withdrawn only while etcdha runs, so
+// etcdha must be running while the operator rewires the apiservers.
 func (e *StillUsed) hint() string {
 	if len(e.Type) == 0 {
 		return "on each of these hosts, run etcdha apiserver show to see which etcd servers are in use. " +
@@ -51,53 +52,59 @@ func (e *StillUsed) hint() string {
 	return "repeat the command, and while it waits, run:\n" + strings.Join(e.Type, "\n")
 }
 
-// departure is the state of the withdrawals in a run.
+// withdrawal tracks a run's requests that the kube-apiservers stop using members.
 type departure struct {
-	members  []Listed  // withdrawn, and not confirmed yet
-	since    time.Time // start of the wait, or when the last apiserver has followed
-	left     int       // the smallest number of apiservers that still used a member
-	failures int       // in a row
+	members  []Listed  // members whose withdrawal awaits confirmation
+	since    time.Time // when the wait began or last made progress
+	left     int       // lowest number of unconfirmed apiservers so far
+	failures int       // consecutive failures
 
-	marked  map[quorum.ID]Listed // to be readmitted at the end
-	warning string               // for the first step, from the current observation
+	marked  map[quorum.ID]Listed // members to readmit when the run ends
+	warning string               // warning for the next step, based on the current observation
 }
 
-// withdrawn reports whether kube-apiservers allow the first step. If not, it has told them and
-// waited, and the caller observes the cluster again. A confirmation is valid only for the current observation,
-// since apiservers may change their lists.
+// withdraw asks the kube-apiservers to stop using the departing members, and reports whether the plan's first step may
+// proceed. If it returns false, it has already waited, and the caller must observe the cluster again. A confirmation is
+// valid only for the current observation, because apiservers may change their server lists.
 func (r *run) withdrawn(ctx context.Context, plan []Planned) (bool, error) {
 	d := &r.departure
 	d.warning = ""
+
 	removal, members := r.leaving(plan)
 	if r.Apiservers == nil || len(members) == 0 {
 		return true, nil
 	}
-	// Their order depends on who leads.
+
+	// Sort by name, because the order of removals in the plan depends on which member is the leader.
 	slices.SortFunc(members, func(a, b Listed) int { return strings.Compare(a.Label(), b.Label()) })
 	if !slices.EqualFunc(d.members, members, func(a, b Listed) bool { return a.ID == b.ID }) {
 		d.members, d.since, d.left, d.failures = members, r.Now(), 0, 0
 	}
+
 	for _, m := range members {
-		d.marked[m.ID] = m // even if the answer is lost
+		d.marked[m.ID] = m // mark first, because the response to Withdraw may get lost
 	}
 	if a, ok := r.Apiservers.(interface{ Lost(members []quorum.ID) }); ok {
 		a.Lost(r.last.lost(members))
 	}
+
 	asked := r.Now()
 	err := r.Apiservers.Withdraw(ctx, r.last.ClusterID, members)
 	switch used, is := errors.AsType[*StillUsed](err); {
 	case err == nil:
 		d.failures = 0
-		return r.Now().Sub(asked) < doubtTime, nil // otherwise the observation may be too old
+		return r.Now().Sub(asked) < doubtTime, nil // after a slow call, the observation may be stale
 	case errors.Is(err, ErrAlarmed), is && len(r.last.Alarms) > 0:
 		return r.goUntold(removal)
 	case is:
 		return false, r.awaitApiservers(ctx, removal, used)
 	}
+
 	d.failures++
 	if d.failures >= lockAttempts || ctx.Err() != nil || errors.Is(err, fail.ErrUnsafe) {
 		return false, fmt.Errorf("cannot prepare the removal of %s: %w", removal.Name, err)
 	}
+
 	r.Reporter.Waiting(removal, err.Error())
 	return false, r.Sleep(ctx, pause)
 }
@@ -113,20 +120,23 @@ func (o *Observation) lost(members []Listed) []quorum.ID {
 	return lost
 }
 
-// NeedsWithdrawal reports whether kube-apiservers have to stop using a member before a plan removes it. They do not if it has never
-// published a client URL, or if it is down and the plan adds a member at its address: their lists are then right again.
+// NeedsWithdrawal reports whether the kube-apiservers must stop using a member before the plan removes it.
+//
+// No withdrawal is needed if the member has never published a client URL. Nor is it needed if the member is down and
+// the plan adds a new member at the same address, because the apiservers' server lists will be correct again.
 func (o *Observation) NeedsWithdrawal(id quorum.ID, plan []Planned) bool {
 	m := o.member(id)
 	if m == nil || len(m.ClientURLs) == 0 {
 		return false
 	}
+
 	succeeds := func(p Planned) bool { return p.Step.Kind == quorum.AddLearner && sameURLs(p.Step.PeerURLs, m.PeerURLs) }
 	return o.Health(m) != Down || !slices.ContainsFunc(plan, succeeds)
 }
 
-// leaving returns the members to withdraw before the first step, and the first removal. It returns none if that step neither
-// removes a member nor moves the leadership for a removal. It includes the removals that directly follow, so that
-// apiservers restart only once.
+// membersToWithdraw returns the first removal step, and the members to withdraw before the plan's first step. It
+// returns no members unless the plan starts with a removal, or with a leader move followed by a removal. Consecutive
+// removals are withdrawn together, so that the apiservers restart only once.
 func (r *run) leaving(plan []Planned) (removal Step, members []Listed) {
 	for _, p := range plan {
 		m := r.last.member(p.Step.ID)
@@ -145,17 +155,19 @@ func (r *run) leaving(plan []Planned) (removal Step, members []Listed) {
 	return removal, members
 }
 
-// awaitApiservers waits a moment for apiservers that still use a member. The time limit starts again when another
-// apiserver follows.
+// awaitApiservers waits briefly for apiservers that still use a member. The timeout restarts whenever another apiserver confirms.
 func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) error {
 	d := &r.departure
 	d.failures = 0
-	if d.left == 0 || len(used.Hosts) < d.left { // a host that uses the member again does not count as progress
+	// Only a new minimum of unconfirmed hosts is progress, because a host may go back to using the member.
+	if d.left == 0 || len(used.Hosts) < d.left {
 		d.left, d.since = len(used.Hosts), r.Now()
 	}
+
 	if r.Now().Sub(d.since) >= r.Wait {
 		return fail.WithHint(fmt.Errorf("%s: after %s, %w", s, r.Wait, used), "%s", used.hint())
 	}
+
 	r.Reporter.Waiting(s, strings.Join(append([]string{used.Error()}, used.Type...), "\n"))
 	if err := r.Sleep(ctx, pause); err != nil {
 		return fmt.Errorf("%s: interrupted while waiting for kube-apiservers to stop using the member: %w", s, err)
@@ -163,9 +175,9 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 	return nil
 }
 
-// goUntold handles an alarm, under which apiservers can neither be told nor confirm anything. The removal may be necessary
-// to end the alarm. It is allowed for a member that is not healthy: apiservers only lose a server
-// that does not serve them.
+// skipWithdrawal reports whether a removal may proceed during an alarm, when the apiservers can neither be notified nor
+// confirm. The removal may be necessary to clear the alarm. It is allowed only for an unhealthy member, which does not
+// serve the apiservers anyway.
 func (r *run) goUntold(s Step) (bool, error) {
 	if r.last.able(s.ID) {
 		return false,
@@ -173,23 +185,27 @@ func (r *run) goUntold(s Step) (bool, error) {
 				"and etcd refuses that write while an alarm is active", s),
 				cureAlarm)
 	}
+
 	r.departure.warning = "an alarm is active, so the kube-apiservers cannot be notified. " +
 		"Continuing, because the member is already unhealthy"
 	return true, nil
 }
 
-// readmit deletes the marks of members that were removed, or that stay.
+// readmit deletes the withdrawal marks of members that have been removed or will stay after all.
 func (r *run) readmit(ctx context.Context, ids ...quorum.ID) error {
 	if len(ids) == 0 {
 		return nil
 	}
+
 	var names []string
 	for _, id := range ids {
 		names = append(names, r.departure.marked[id].Label())
 		delete(r.departure.marked, id)
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), actTimeout)
 	defer cancel()
+
 	if err := r.Apiservers.Readmit(ctx, ids); err != nil {
 		return fmt.Errorf("cannot clear the mark that was set to prepare the removal of %s "+
 			"(the mark tells kube-apiservers to stop using a member): %w", strings.Join(names, ", "), err)
@@ -197,15 +213,14 @@ func (r *run) readmit(ctx context.Context, ids ...quorum.ID) error {
 	return nil
 }
 
-// readmitRemoved deletes the mark of a removed member. A failure does not matter, because member ids
-// are not used again.
+// readmitRemoved deletes the withdrawal mark of a removed member. A failure is harmless, because member ids are never reused.
 func (r *run) readmitRemoved(ctx context.Context, s Step) {
 	if _, marked := r.departure.marked[s.ID]; marked && s.Kind == quorum.Remove {
 		_ = r.readmit(ctx, s.ID)
 	}
 }
 
-// readmitAll deletes all remaining marks, even if ctx has ended.
+// readmitAll deletes all remaining withdrawal marks, even if ctx has ended.
 func (r *run) readmitAll(ctx context.Context) error {
 	return r.readmit(ctx, slices.Sorted(maps.Keys(r.departure.marked))...)
 }

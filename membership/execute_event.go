@@ -6,16 +6,17 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// EventStart means that the etcd of a new member does not run, and has to be started. All other events have the name of the step that took
-// effect.
+// EventStart is the event that asks for the etcd of a new member to be started. All other events are named after the
+// step that took effect.
 const EventStart = "start"
 
-// Event is sent to the operator's automation as JSON. After a crash, the event to start a member is sent again if
-// the member does not run.
+// Event describes a step to the operator's automation, which receives it as JSON. After a crash, [EventStart] is sent
+// again if the member is not running.
 type Event struct {
 	Step      string      `json:"step"`      // add, start, promote, remove, update or move-leader
 	ClusterID string      `json:"clusterID"` // hexadecimal
 	Member    EventMember `json:"member"`
+
 	// Start has the settings for the etcd to start. It is set only for EventStart.
 	Start *EventStarted `json:"start,omitempty"`
 }
@@ -31,14 +32,16 @@ type EventMember struct {
 // EventStarted describes an etcd to start.
 type EventStarted struct {
 	InitialCluster string            `json:"initialCluster"`
-	Environment    map[string]string `json:"environment"` // for etcd: ETCD_NAME and others
-	Version        string            `json:"version"`     // of the leader's etcd
-	// Flags are settings of the other members that differ from etcd's defaults, and that the new one needs, too.
+	Environment    map[string]string `json:"environment"` // etcd's environment variables, such as ETCD_NAME
+	Version        string            `json:"version"`     // the leader's etcd version
+
+	// Flags are the non-default settings of the other members that the new member also needs.
 	Flags []string `json:"flags,omitempty"`
 }
 
 func newEvent(step string, s Step, o *Observation) Event {
 	event := Event{Step: step, ClusterID: fmt.Sprintf("%x", o.ClusterID)}
+
 	if s.Kind == quorum.AddLearner {
 		s.ID = o.idOf(Step{PeerURLs: s.PeerURLs})
 	}
@@ -46,6 +49,7 @@ func newEvent(step string, s Step, o *Observation) Event {
 	if m := o.member(s.ID); m != nil {
 		event.Member.Zone = m.Zone
 	}
+
 	if step == EventStart {
 		n := NewMember(o, s.ID, s.Name)
 		event.Start = &EventStarted{n.InitialCluster, make(map[string]string), n.Version, n.Flags}
@@ -53,5 +57,6 @@ func newEvent(step string, s Step, o *Observation) Event {
 			event.Start.Environment[v.name] = v.value
 		}
 	}
+
 	return event
 }

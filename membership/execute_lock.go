@@ -8,18 +8,19 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// lockAttempts is the number of attempts to take the lock after unclear errors, such as during an
-// election.
+// lockAttempts is how many times taking the lock may fail with an unspecific error, for example during an election.
 const lockAttempts = 3
 
-// ensureLock takes the lock, or takes it again if it may have expired. While an alarm allows no lock, it returns
-// nil without one, and [run.take] checks whether the step needs one. If somebody else has the lock, ensureLock waits
-// for as long as the lease of a dead holder can last.
+// ensureLock takes the lock, or takes it again if it may have expired. If another operator holds the lock, it waits up
+// to [LockWait], in case that operator has crashed.
+//
+// If an alarm prevents locking, it returns nil without holding the lock. [run.take] then checks whether the step needs the lock.
 func (r *run) ensureLock(ctx context.Context, next Step) error {
 	if r.lock != nil && r.lock.Held(actTimeout) == nil {
 		return nil
 	}
 	r.unlock(ctx)
+
 	failures := 0
 	for began := r.Now(); ; {
 		lock, err := r.Client.Lock(ctx, r.memberEndpoints(), r.Who)
@@ -27,6 +28,7 @@ func (r *run) ensureLock(ctx context.Context, next Step) error {
 			r.lock = lock
 			return nil
 		}
+
 		locked, other := errors.AsType[*LockedError](err)
 		if !other {
 			failures++
@@ -41,6 +43,7 @@ func (r *run) ensureLock(ctx context.Context, next Step) error {
 		case other:
 			r.Reporter.Waiting(next, locked.Error())
 		}
+
 		if err := r.Sleep(ctx, pause); err != nil {
 			return fmt.Errorf("lock the membership: %w", err)
 		}
@@ -53,8 +56,10 @@ func (r *run) unlock(ctx context.Context) {
 	if r.lock == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), actTimeout)
 	defer cancel()
+
 	_ = r.lock.Release(ctx)
 	r.lock = nil
 }

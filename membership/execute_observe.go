@@ -23,6 +23,7 @@ func (r *run) observe(ctx context.Context) (*Observation, error) {
 			if err := r.pin(o); err != nil {
 				return nil, err
 			}
+
 			if !o.electing() {
 				if compared, err := r.compare(ctx, o); !compared || err != nil {
 					return o, err
@@ -32,9 +33,11 @@ func (r *run) observe(ctx context.Context) (*Observation, error) {
 		case r.last == nil || ctx.Err() != nil:
 			return nil, err
 		}
+
 		if r.Now().Sub(began) >= patience {
 			return o, err
 		}
+
 		r.waiting("a leader that answers")
 		if err := r.Sleep(ctx, pause); err != nil {
 			return nil, fmt.Errorf("wait for a leader: %w", err)
@@ -42,25 +45,30 @@ func (r *run) observe(ctx context.Context) (*Observation, error) {
 	}
 }
 
-// compare compares the data of the voters while there is a CORRUPT alarm, and reports whether it did. Nothing is written
-// under the alarm, so that a result remains valid until another member can be compared.
+// compare compares the voters' data during a CORRUPT alarm, and reports whether it ran a new comparison. The alarm
+// blocks writes, so an earlier result remains valid until another member can be compared.
 func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 	if !o.Alarmed(Corrupt) {
 		return false, nil
 	}
+
 	if o.verdict = r.verdict; r.verdict.covers(o) {
 		return false, nil
 	}
+
 	r.waiting("a CORRUPT alarm is active: comparing the data of all members")
+	// Only cancellation is an error here. After any other failure, it just remains unknown which data is correct.
 	if _, err := AgreeHash(ctx, r.Client, o); ctx.Err() != nil {
 		return true, err
-	} // after another error, it remains unknown which data are right
+	}
+
 	r.verdict = o.verdict
 	return true, nil
 }
 
-// pin returns an error if the endpoints now belong to a different cluster, for example because a new etcd
-// has bootstrapped its own. It also refuses a cluster that cannot be changed safely.
+// pin records the observation and ties the run to its cluster id. It returns an error if the endpoints belong to two
+// clusters, for example because a new etcd has bootstrapped its own. It also refuses a cluster that cannot be changed
+// safely.
 func (r *run) pin(o *Observation) error {
 	if r.cluster == 0 {
 		for _, f := range o.Foreign {
@@ -72,7 +80,9 @@ func (r *run) pin(o *Observation) error {
 			}
 		}
 	}
+
 	r.last, r.cluster = o, o.ClusterID
+
 	if o.isSplit {
 		return fail.WithHint(fail.Unsafef("%s", o.Conflict), splitRemedy)
 	}
@@ -86,14 +96,14 @@ func (r *run) pin(o *Observation) error {
 	return nil
 }
 
-// lostQuorum returns the error for a goal that seems to be reached without quorum. The member lists may be
-// old.
+// lostQuorum returns the error for a goal that seems to be reached while quorum is lost. Without quorum, the member
+// lists may be stale.
 func lostQuorum(o *Observation) error {
 	refusal := &quorum.Refusal{Reason: quorum.NoQuorum, State: o.State()}
 	return withRemedy(fail.As(fail.ErrUnsafe, &unknownError{refusal}), Planned{Refusal: refusal})
 }
 
-// unknownError means that without quorum nobody knows whether the goal is reached.
+// unknownError means that quorum is lost, so it is unknown whether the goal is reached.
 type unknownError struct{ refusal *quorum.Refusal }
 
 func (*unknownError) Error() string {
@@ -110,13 +120,14 @@ func (r *run) waiting(why string) {
 	r.Reporter.Waiting(s, why)
 }
 
-// endpoints returns the given endpoints and those of the members that answered last. The given one
-// may belong to a member that is removed.
+// endpoints returns the configured endpoints, plus the members' endpoints from the last observation. The configured
+// endpoints alone are not enough, because the run may remove their members.
 func (r *run) endpoints() []string {
 	endpoints := slices.Clone(r.Endpoints)
 	if r.last == nil {
 		return endpoints
 	}
+
 	for _, endpoint := range r.memberEndpoints() {
 		if !slices.Contains(endpoints, endpoint) {
 			endpoints = append(endpoints, endpoint)
@@ -125,8 +136,8 @@ func (r *run) endpoints() []string {
 	return endpoints
 }
 
-// memberEndpoints returns the endpoints of members that answered last, for the lock. A lock in another
-// cluster would not stop other operators.
+// memberEndpoints returns the members' endpoints from the last observation. The lock uses only these endpoints, because
+// a lock taken in another cluster would not stop other operators.
 func (r *run) memberEndpoints() []string {
 	var endpoints []string
 	for _, m := range r.last.Listed() {
@@ -142,17 +153,19 @@ func (o *Observation) electing() bool {
 	if o.HasQuorum && o.Leader != 0 {
 		return false
 	}
+
 	voters := o.count(func(m *Member) bool { return !m.Learner })
 	return o.count(func(m *Member) bool { return !m.Learner && m.Status != nil }) >= quorum.Majority(voters)
 }
 
-// leaderEndpoint returns the endpoint for changes. It is that of the leader, which knows the state of its connections to
-// all members. Without a leader, which is possible only for a forced step, it is that of any voter that answers.
+// leaderEndpoint returns the endpoint to send changes to. It prefers the leader, which knows the state of its
+// connections to all members. A forced step may run without a leader, and then uses any voter that answers.
 func (o *Observation) leaderEndpoint() string {
 	m := o.member(o.Leader)
 	if m == nil {
 		m = o.find(func(m *Member) bool { return m.Endpoint != "" && !m.Learner })
 	}
+
 	if m == nil {
 		return ""
 	}
@@ -179,8 +192,8 @@ func (o *Observation) took(s Step) bool {
 	return o.Leader == s.ID
 }
 
-// sameSteps reports whether two plans are equal. A new member has no id in the first plan, and has one
-// in the next.
+// sameSteps reports whether two lists of steps are equal. The id 0 matches any id, because a new member has no id until
+// it is added.
 func sameSteps(a, b []Step) bool {
 	return slices.EqualFunc(a, b, func(a, b Step) bool {
 		return a.Kind == b.Kind && (a.ID == b.ID || a.ID == 0 || b.ID == 0) && sameURLs(a.PeerURLs, b.PeerURLs)

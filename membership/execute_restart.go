@@ -13,19 +13,19 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// An etcd that runs does not notice that the cluster has new peer URLs for it. The others keep their connections to it, so
-// that it looks healthy, and use the new URLs only for new connections. If wrong URLs were given to one member after the
-// other, the next interruption of the network would cost quorum. So after an update, no other step is taken before that
-// member has restarted.
+// After a member's peer URLs are updated, no other step is taken until that member has restarted.
+//
+// A running etcd does not notice the update. The other members keep their existing connections, so the member looks
+// healthy even if the new URLs are wrong. If several members got wrong URLs in turn, the next network interruption
+// would cost quorum.
 
-// updated is a member whose peer URLs were changed, and that was not seen to restart since.
+// pendingRestart describes a member whose peer URLs were updated, and that has not been seen to restart yet.
 type updated struct {
 	step  Step
-	began time.Time // when its etcd was started; zero if unknown
+	began time.Time // when the member's etcd started; zero if unknown
 }
 
-// startTimer is a [Client] that knows when the etcd at an endpoint was started. It returns the zero time if it does
-// not know.
+// startTimer is a [Client] that can report when the etcd at an endpoint started. The zero time means unknown.
 type startTimer interface {
 	StartTime(ctx context.Context, endpoint string) time.Time
 }
@@ -39,8 +39,8 @@ func (r *run) startTime(ctx context.Context, id quorum.ID) time.Time {
 	return client.StartTime(ctx, m.Endpoint)
 }
 
-// startDoubt is the error of a start time. A process computes its own from the time at which its host was booted, and that
-// changes when the clock is corrected.
+// startTimeTolerance is how much the reported start time of one process may vary. A process derives its start time from
+// the host's boot time, which shifts when the clock is corrected.
 const startDoubt = 2 * time.Second
 
 // awaitRestart refuses the next step of the plan until the member that was updated last has restarted.
@@ -48,11 +48,13 @@ func (r *run) awaitRestart(ctx context.Context, plan []Planned) {
 	if r.updated == nil || len(plan) == 0 {
 		return
 	}
+
 	s := r.updated.step
 	if !r.updated.began.IsZero() && r.startTime(ctx, s.ID).Sub(r.updated.began) > startDoubt {
 		r.updated = nil
 		return
 	}
+
 	plan[0].Refusal, plan[0].Hazard = nil, &Hazard{
 		Step: plan[0].Step, Member: s.ID,
 		Text:   fmt.Sprintf("%s has new peer URLs, but does not appear to have restarted", s.Name),
@@ -65,7 +67,7 @@ func restartAt(name string, peerURLs []string) string {
 	return installer.Set(name, peerSettings(peerURLs)...)
 }
 
-// peerSettings returns the settings for new peer URLs. etcd listens only at addresses, not at names.
+// peerSettings returns the etcd settings for new peer URLs. etcd cannot listen on a host name, so it listens on 0.0.0.0 instead.
 func peerSettings(peerURLs []string) []string {
 	listens := peerURLs
 	if slices.ContainsFunc(etcdclient.Hosts(peerURLs...), func(host string) bool { return net.ParseIP(host) == nil }) {

@@ -16,14 +16,14 @@ type attempt struct {
 	failures int
 }
 
-// maxFailures is the number of failures without effect after which a step is given up, unless the error is known to be
-// temporary.
+// maxFailures is how many times a step may fail before the run gives up. Errors that are known to be temporary are not counted.
 const maxFailures = 3
 
-// take takes a permitted step and waits until its effect is visible. If it returns nil, the step may still have had no
-// effect: observe and try again.
+// take executes a permitted step and waits until its effect is visible. Even after a nil error, the step may have had
+// no effect, so the caller must observe the cluster and try again.
 func (r *run) take(ctx context.Context, p Planned) error {
-	if r.lock == nil { // there may be a new alarm that was not observed yet
+	// An alarm has prevented locking. The alarm may be newer than the plan, so check again whether the step needs the lock.
+	if r.lock == nil {
 		p.NoLock = noLock(r.last, p.Step)
 		if err := r.permit(p); err != nil {
 			return err
@@ -31,10 +31,12 @@ func (r *run) take(ctx context.Context, p Planned) error {
 	} else if r.lock.Held(actTimeout) != nil {
 		return nil
 	}
+
 	if !sameSteps([]Step{r.attempt.step}, []Step{p.Step}) {
 		r.attempt = attempt{step: p.Step, since: r.Now()}
 		r.Reporter.Doing(p)
 	}
+
 	changeErr := r.change(ctx, p.Step)
 	o, seen, err := r.see(ctx, p.Step, changeErr)
 	switch {
@@ -43,22 +45,26 @@ func (r *run) take(ctx context.Context, p Planned) error {
 	case seen:
 		return r.finish(ctx, p, o)
 	}
+
 	return r.again(ctx, changeErr)
 }
 
-// change sends the request for a step. A removed member may answer for another second, but etcd panics if it is asked for
-// its status then. So a member is not asked any more from before its removal on.
+// change sends the request for a step.
+//
+// Before a removal, it excludes the member from further observations. A removed member may answer for another second,
+// but etcd panics if it is asked for its status during that time.
 func (r *run) change(ctx context.Context, s Step) error {
 	if s.Kind == quorum.Remove {
 		r.removed[s.ID] = append([]string{}, r.last.endpoints[s.ID]...)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, actTimeout)
 	defer cancel()
 	return r.Client.Change(ctx, r.last.leaderEndpoint(), s)
 }
 
-// see waits until the effect of a step is visible. If the change returned an error, it looks only once, because
-// the change may have taken effect.
+// waitForEffect waits until the effect of a step is visible, and reports whether it saw the effect. If changeErr is not
+// nil, it does not wait. It still checks the cluster, because a failed request may have taken effect.
 func (r *run) see(ctx context.Context, s Step, changeErr error) (*Observation, bool, error) {
 	for began := r.Now(); ; {
 		o, err := r.observe(ctx)
@@ -71,9 +77,10 @@ func (r *run) see(ctx context.Context, s Step, changeErr error) (*Observation, b
 			if r.removed[s.ID] == nil {
 				return o, false, nil
 			}
-			delete(r.removed, s.ID) // it stays a member, and is asked again
+			delete(r.removed, s.ID) // the member was not removed, so observe it again
 			continue
 		}
+
 		r.Reporter.Waiting(s, "the cluster does not show the change yet")
 		if err := r.Sleep(ctx, pause); err != nil {
 			return nil, false, fmt.Errorf("interrupted while waiting for step %q to take effect: %w", s, err)
@@ -83,11 +90,12 @@ func (r *run) see(ctx context.Context, s Step, changeErr error) (*Observation, b
 
 var errNoEffect = errors.New("etcd acknowledged the change, but the cluster does not show it")
 
-// again waits a moment after a step without effect, or gives up.
+// waitToRetry waits briefly after a step that had no effect. It returns an error if the step should not be retried.
 func (r *run) again(ctx context.Context, cause error) error {
 	if cause == nil {
 		cause = errNoEffect
 	}
+
 	s := r.attempt.step
 	passes := errors.Is(cause, ErrUnhealthy) || errors.Is(cause, ErrNotReady)
 	if !passes {
@@ -96,9 +104,10 @@ func (r *run) again(ctx context.Context, cause error) error {
 	if r.attempt.failures >= maxFailures || passes && r.Now().Sub(r.attempt.since) >= patience {
 		return fmt.Errorf("%s: %w", s, cause)
 	}
+
 	r.Reporter.Waiting(s, cause.Error())
 	retry := pause
-	if errors.Is(cause, ErrUnhealthy) { // as for 5 seconds after each join
+	if errors.Is(cause, ErrUnhealthy) { // etcd returns this error for 5 seconds after each join
 		retry = pause / 4
 	}
 	if err := r.Sleep(ctx, retry); err != nil {
@@ -112,9 +121,11 @@ func (r *run) finish(ctx context.Context, p Planned, o *Observation) error {
 	r.attempt = attempt{}
 	r.readmitRemoved(ctx, p.Step)
 	r.done(p, o)
+
 	if p.restart {
 		r.updated = &updated{p.Step, r.startTime(ctx, p.Step.ID)}
 	}
+
 	return r.tell(ctx, newEvent(string(p.Step.Kind), p.Step, o))
 }
 

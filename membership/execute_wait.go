@@ -12,13 +12,14 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// healing is the wait for a new member.
+// joinWait tracks the wait for a new member to start and catch up.
 type healing struct {
 	planned Planned
 	since   time.Time
 }
 
-// heal waits a moment for a new member to start and catch up.
+// waitForJoin waits briefly for a new member to start and catch up. The first call sends [EventStart] if the member is
+// not running.
 func (r *run) heal(ctx context.Context, p Planned) error {
 	m := r.last.member(p.Step.ID)
 	if r.healing == nil || r.healing.planned.Step.ID != p.Step.ID {
@@ -29,39 +30,48 @@ func (r *run) heal(ctx context.Context, p Planned) error {
 				return err
 			}
 		}
-		r.healing = &healing{p, r.Now()}                      // the automation may have taken long
-		if r.StartsOwnMember || r.Now().Sub(began) >= pause { // it may have caught up during its start
+
+		// Start the timeout only now, because OnStep may have taken a long time.
+		r.healing = &healing{p, r.Now()}
+
+		// The member may have caught up while it was being started, so observe again without sleeping.
+		if r.StartsOwnMember || r.Now().Sub(began) >= pause {
 			return nil
 		}
 	}
+
 	if r.Now().Sub(r.healing.since) >= r.Wait {
 		return r.giveUp(ctx, p.Step)
 	}
+
 	why := r.last.missing(m)
 	hasFailed := m != nil && m.Started() && m.Err != nil
 	if hasFailed && !errors.Is(m.Err, etcdclient.ErrSearching) {
 		why = timer.Reason("its etcd does not serve yet", m.Err, r.Now().Sub(r.healing.since))
 	}
 	r.Reporter.Waiting(p.Step, why)
+
 	if err := r.Sleep(ctx, pause); err != nil {
 		return fmt.Errorf("wait for %s: %w", p.Step.Name, err)
 	}
 	return nil
 }
 
-// endHealing reports that the member has caught up, if it has.
+// endJoinWait ends the wait for a new member once the plan no longer starts with that wait. If the member has caught
+// up, it reports the step as done.
 func (r *run) endHealing(remaining []Step) {
 	h := r.healing
 	if h == nil || len(remaining) > 0 && remaining[0].Kind == quorum.Heal && remaining[0].ID == h.planned.Step.ID {
 		return
 	}
+
 	r.healing = nil
 	if r.last.able(h.planned.Step.ID) {
 		r.done(h.planned, r.last)
 	}
 }
 
-// done reports a completed step, and removes it from the known plan.
+// reportDone reports a completed step, and drops it from the reported plan.
 func (r *run) done(p Planned, o *Observation) {
 	r.notes = nil
 	r.Reporter.Done(p, o)
@@ -70,7 +80,7 @@ func (r *run) done(p Planned, o *Observation) {
 	}
 }
 
-// missing returns what a member still lacks to count as healthy.
+// whyUnhealthy returns the reason why m is not healthy yet.
 func (o *Observation) missing(m *Member) string {
 	switch {
 	case m == nil:
@@ -90,8 +100,8 @@ func (o *Observation) missing(m *Member) string {
 	return "it has not caught up yet"
 }
 
-// roughly keeps only the first digit of a number. Otherwise the reason for a wait would change each second, and the messages
-// would hide the instructions for the operator.
+// roundDown rounds n down to one significant digit. With exact numbers, the waiting message would change every second,
+// and bury the instructions for the operator.
 func roughly(n uint64) uint64 {
 	unit := uint64(1)
 	for n/unit >= 10 {
@@ -106,6 +116,7 @@ func (r *run) giveUp(ctx context.Context, waited Step) error {
 	g, _ := r.goal.(goal)
 	late := r.late(waited)
 	var removal Step
+
 	for {
 		err := r.ensureLock(ctx, waited)
 		if err == nil {
@@ -114,16 +125,19 @@ func (r *run) giveUp(ctx context.Context, waited Step) error {
 		if err != nil {
 			return errors.Join(late, err)
 		}
+
 		if removal.ID != 0 && r.last.took(removal) {
 			return fmt.Errorf("%w; the new member has therefore been removed", late)
 		}
 		if r.last.able(waited.ID) {
 			return nil
 		}
+
 		s, found := g.giveUp(r.last)
 		if !found {
 			return fail.WithHint(r.late(waited), "%s", r.last.lateHint(waited))
 		}
+
 		removal = s
 		if err := r.takeBack(ctx, s); err != nil {
 			return errors.Join(late, err)
@@ -142,7 +156,7 @@ func (o *Observation) lateHint(waited Step) string {
 	return "the member stays a learner, which does not vote. Repeat the command to continue"
 }
 
-// takeBack tries once to take a step that reverts an earlier one.
+// revert makes one attempt to take step s, which undoes an earlier step.
 func (r *run) takeBack(ctx context.Context, s Step) error {
 	p := judge(r.last, s)
 	if err := r.permit(p); err != nil {

@@ -21,23 +21,27 @@ const (
 	Notice   Severity = "notice"   // worth knowing
 )
 
-// rank returns the position in the order of findings.
+// rank returns the sort position of the severity. The most severe has rank 0.
 func (s Severity) rank() int { return slices.Index([]Severity{Critical, Warning, Notice}, s) }
 
-// Finding is a problem or a notable fact of a cluster.
+// A Finding is a problem or a notable fact about a cluster.
 type Finding struct {
 	Severity Severity `json:"severity"`
-	Code     string   `json:"code"`             // stable, for scripts, such as member-down
+	Code     string   `json:"code"`             // stable identifier for scripts, such as member-down
 	Member   string   `json:"member,omitempty"` // the member concerned
 	Text     string   `json:"text"`
 	Remedy   string   `json:"remedy,omitempty"` // what to do, often a command
-	// Command is set if the whole remedy is one command line of etcdha, which needs no choice and has no placeholder.
+
+	// Command is set if the whole remedy is a single etcdha command that can be run as is, without choices or placeholders.
 	Command string `json:"-"`
-	// ByChoice means that the cluster was set up like this, such as with one voter: nothing has failed.
+
+	// ByChoice means that the finding stems from the cluster's setup, such as having only one voter, and not from a failure.
 	ByChoice bool `json:"-"`
-	// Planned means that a command which holds a lock causes it, such as the restart of this member.
+
+	// Planned means that the finding is an expected effect of a running command that holds a lock, such as a member restart.
 	Planned bool `json:"planned,omitempty"`
-	// Involves lists the members behind a finding about the whole cluster, separated by commas.
+
+	// Involves lists the members that cause a cluster-wide finding, separated by commas.
 	Involves string `json:"-"`
 }
 
@@ -47,22 +51,26 @@ func Findings(o *Observation) []Finding {
 		findQuorum, findStrangers, findLists, findAlarms, findMembers, findZones,
 		findVersions, findSettings, findNoComeback, findURLs, findClocks, findSizes,
 	}
-	if o.torn() { // the cause comes first, and most of the rest follows from it
+	if o.torn() {
+		// Report the conflicting servers first, and omit the findings that mostly follow from the conflict.
 		judges = []func(*Observation) []Finding{findStrangers, findQuorum, findAlarms, findMembers}
 	}
+
 	var found []Finding
 	for _, judge := range judges {
 		found = append(found, judge(o)...)
 	}
+
 	o.markPlanned(found)
 	for i := range found {
 		o.leaveToInstaller(&found[i])
 	}
+
 	SortFindings(found)
 	return found
 }
 
-// SortFindings puts the worst first.
+// SortFindings sorts findings by severity, the most severe first.
 func SortFindings(found []Finding) {
 	slices.SortStableFunc(found, func(a, b Finding) int { return cmp.Compare(a.Severity.rank(), b.Severity.rank()) })
 }
@@ -109,13 +117,14 @@ func (o *Observation) atLimit(count quorum.Count) string {
 			failed = append(failed, m.Label()+" is not healthy")
 		}
 	}
+
 	if len(failed) == 0 {
 		return fmt.Sprintf("etcd has %d healthy voters. One failure will stop the cluster", count.Able)
 	}
 	return "etcd member " + strings.Join(failed, ", and ") + ". " + finding.AtLimit
 }
 
-// oneMore returns how the cluster can tolerate one more failure.
+// toleranceRemedy returns advice on how to make the cluster tolerate one more failure.
 func (o *Observation) oneMore(count quorum.Count) string {
 	switch m := o.find(func(m *Member) bool { return !m.Learner && o.Health(m) == Down }); {
 	case m != nil:
@@ -128,7 +137,8 @@ func (o *Observation) oneMore(count quorum.Count) string {
 	return o.Layout().Add(advice.NewHost)
 }
 
-// makeOdd returns how an even number of voters becomes odd. A voter that is down has its own finding.
+// evenVotersRemedy returns advice on how to reach an odd number of voters. It returns "" if a voter is unhealthy,
+// because that voter has its own finding.
 func (o *Observation) makeOdd(count quorum.Count) string {
 	if count.Able < count.Voters {
 		return ""
@@ -136,7 +146,8 @@ func (o *Observation) makeOdd(count quorum.Count) string {
 	return o.oneMore(count) + "\nor remove a voter: " + o.Layout().Remove(advice.AnyMember)
 }
 
-// noLeaderYet finds a majority that runs without a leader. Unless a member has moved, that ends when they reach each other.
+// noLeaderYet returns a finding if a majority of the voters runs without a leader. The voters will elect a leader once
+// they reach each other, unless a member has moved to another address.
 func noLeaderYet(o *Observation) []Finding {
 	if !o.electing() || o.torn() || o.has(func(m *Member) bool { return m.movedTo != "" }) {
 		return nil
@@ -145,10 +156,10 @@ func noLeaderYet(o *Observation) []Finding {
 		Remedy: installer.CheckPeers + "\nafter a partition, wait a moment for the election, and look again: etcdha member status"}}
 }
 
-// hadOthers comes before the advice to add a member to the only one, which may be in the wrong cluster.
+// auditFirst precedes the advice to add a member to a single-voter cluster. The only voter may be in the wrong cluster.
 const hadOthers = "if you expected more members, first look for them: etcdha audit\n"
 
-// quorumLost lists the members that can still be read, the newest raft log first.
+// quorumLost returns the finding for a lost quorum. It lists the members that still answer, ordered by newest raft log.
 func quorumLost(o *Observation) []Finding {
 	var left []*Member
 	voters := 0
@@ -160,15 +171,18 @@ func quorumLost(o *Observation) []Finding {
 			left = append(left, m)
 		}
 	}
+
 	slices.SortStableFunc(left, func(a, b *Member) int {
 		return cmp.Or(cmp.Compare(b.Status.RaftTerm, a.Status.RaftTerm), cmp.Compare(b.Status.RaftIndex, a.Status.RaftIndex))
 	})
+
 	f := Finding{Severity: Critical, Code: finding.QuorumLost}
 	if len(left) == 0 {
 		f.Text = "quorum is lost and no member is responding"
 		f.Remedy = installer.QuorumHint(o.commands.Recover())
 		return []Finding{f}
 	}
+
 	var words []string
 	for _, m := range left {
 		words = append(words, fmt.Sprintf("%s (term %d, index %d)", m.Label(), m.Status.RaftTerm, m.Status.RaftIndex))
@@ -176,6 +190,7 @@ func quorumLost(o *Observation) []Finding {
 	f.Member = left[0].Label()
 	f.Text = fmt.Sprintf("quorum is lost: too few of the %d voters can reach each other. You can recover from these members, newest "+
 		"first: %s. They may lack writes that reached only the other members", voters, strings.Join(words, ", "))
+
 	f.Remedy = "1. back up the surviving members, newest first: etcdha snapshot save FILE --emergency " +
 		"--endpoints=" + left[0].Endpoint + "\n" +
 		"2. " + installer.QuorumHint(o.commands.Recover()) + "\n" +
@@ -183,20 +198,23 @@ func quorumLost(o *Observation) []Finding {
 	if !o.electing() && !o.torn() {
 		f.Remedy = advice.StartMajority + ". Otherwise:\n" + f.Remedy
 	}
+
 	return []Finding{f}
 }
 
-// findLists compares the lists that the members have.
+// findLists returns a finding for each member whose own member list differs from the cluster's.
 func findLists(o *Observation) []Finding {
 	own := &List{Members: make([]Listed, 0, len(o.Members))}
 	for _, m := range o.Listed() {
 		own.Members = append(own.Members, m.Listed)
 	}
+
 	severity, remedy := Warning, "if a member is only lagging, it will receive the current list. Check again: etcdha member status"
 	if !o.HasQuorum {
 		severity, remedy = Critical,
 			"do not add or remove members. First back up each surviving member: etcdha snapshot save FILE --emergency --endpoints=URL"
 	}
+
 	var found []Finding
 	for i := range o.Lists {
 		l := &o.Lists[i]
@@ -204,11 +222,13 @@ func findLists(o *Observation) []Finding {
 		if m == nil || m.Ghost && o.HasQuorum {
 			continue
 		}
+
 		if differs := difference(l, own); differs != "" {
 			found = append(found, Finding{Severity: severity, Code: finding.ListsDiffer, Member: m.Label(),
 				Text: fmt.Sprintf("%s has a different member list: %s", m.Label(), differs), Remedy: remedy})
 		}
 	}
+
 	return found
 }
 
@@ -218,7 +238,7 @@ func (l *List) Same(other *List) bool {
 	return l.ClusterID == other.ClusterID && difference(l, other) == ""
 }
 
-// difference describes how l differs from other in what matters to quorum. It returns "" if they agree.
+// difference describes how two lists differ in their members, roles and peer URLs. It returns "" if the lists agree.
 func difference(l, other *List) string {
 	var words []string
 	for _, m := range l.Members {
@@ -232,10 +252,12 @@ func difference(l, other *List) string {
 			words = append(words, fmt.Sprintf("%s has the peer URLs %s in that list", m.Label(), strings.Join(m.PeerURLs, ",")))
 		}
 	}
+
 	for _, m := range other.Members {
 		if !slices.ContainsFunc(l.Members, func(o Listed) bool { return o.ID == m.ID }) {
 			words = append(words, m.Label()+" is not in that list")
 		}
 	}
+
 	return strings.Join(words, "; ")
 }

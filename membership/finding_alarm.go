@@ -26,9 +26,10 @@ func findAlarms(o *Observation) []Finding {
 	return found
 }
 
-// Outlived reports whether the reason for an alarm has gone. For a NOSPACE alarm, that is when its member was
-// removed. For a CORRUPT alarm, it is when [AgreeHash] has found the same data on all voters, because the alarm may
-// name a member that never was wrong.
+// Outlived reports whether the cause of an alarm is gone.
+//
+// A NOSPACE alarm is outlived when its member has been removed. A CORRUPT alarm may name the wrong member, so it is
+// outlived only when [AgreeHash] has found the same data on all voters.
 func (o *Observation) Outlived(a Alarm) bool {
 	if a.Type == Corrupt {
 		return o.agree()
@@ -47,6 +48,7 @@ func (o *Observation) explainAlarm(a Alarm) Finding {
 	if a.Type == Corrupt {
 		return o.corruptFinding(a)
 	}
+
 	label := o.Label(a.MemberID)
 	f := Finding{Severity: Critical, Code: finding.AlarmPrefix + strings.ToLower(string(a.Type)), Member: label}
 	switch {
@@ -69,8 +71,8 @@ func (o *Observation) explainAlarm(a Alarm) Finding {
 	return f
 }
 
-// fullShare is the share of its quota at which a db counts as full, because the next writes would
-// raise the alarm again.
+// fullShare is the fraction of the quota at which a db is considered full. Above it, the next writes would raise the
+// NOSPACE alarm again.
 const fullShare = 0.95
 
 // Full reports whether the db is almost at its quota. Before etcd 3.6, the status does not contain the

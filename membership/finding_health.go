@@ -15,24 +15,27 @@ const (
 	Healthy           Health = "ok"
 	Ghost             Health = "runs, but is no member"
 	NeverStarted      Health = "never started"
-	WrongMember       Health = "another member answers" // at the client URL of this one
+	WrongMember       Health = "another member answers" // another member answers at this member's client URL
 	LeaderUnreachable Health = "leads, no answer here"
 	Down              Health = "down"
-	Leaderless        Health = "has no leader" // no member that answers has one
+	Leaderless        Health = "has no leader" // no responding member has a leader
 	LeaderUnseen      Health = "its leader is not seen here"
-	CutOff            Health = "cut off" // answers, and does not reach the leader
+	CutOff            Health = "cut off" // the member answers, but cannot reach the leader
 	CorruptData       Health = "corrupt"
 	Behind            Health = "behind"
-	Connected         Health = "connected" // to the member on this host; it has no client URL for other hosts
+
+	// Connected means that the member has a peer connection to this host's member, but no client URL that other hosts can reach.
+	Connected Health = "connected"
 )
 
-// IsUp reports whether a member takes part in its cluster, as far as that can be seen.
+// IsUp reports whether the member appears to take part in its cluster.
 func (h Health) IsUp() bool { return h == Healthy || h == Connected }
 
 // Health returns the state of an observed member.
 func (o *Observation) Health(m *Member) Health {
 	_, cutOff := errors.AsType[*CutOffError](m.Err)
 	_, isOther := errors.AsType[*OtherMemberError](m.Err)
+
 	switch {
 	case m.Ghost:
 		return Ghost
@@ -69,8 +72,8 @@ func (o *Observation) isNamedLeader(m *Member) bool {
 	return o.HasQuorum && o.has(func(other *Member) bool { return other.Status != nil && other.Status.Leader == m.ID })
 }
 
-// Summary describes in one line which failures the cluster tolerates. Without a visible leader no member counts
-// as healthy, so that it counts the members that answer instead.
+// Summary describes in one line how many failures the cluster tolerates. Without a reachable leader, no member is
+// considered healthy, so Summary counts the responding voters instead.
 func (o *Observation) Summary() string {
 	count := o.Reported().Count()
 	isSeen := count.Able+count.Corrupt >= count.Quorum()
@@ -80,6 +83,7 @@ func (o *Observation) Summary() string {
 	case o.HasQuorum && o.Leader != 0 && isSeen:
 		return count.String() + o.comebackLimit()
 	}
+
 	answering := o.count(func(m *Member) bool { return !m.Learner && m.Status != nil })
 	missing := count.Quorum() - answering
 	voters := fmt.Sprintf("%s, %d answer", text.Count(count.Voters, "voter"), answering)
@@ -90,6 +94,7 @@ func (o *Observation) Summary() string {
 		voters += "s"
 	}
 	voters += fmt.Sprintf(", quorum %d: ", count.Quorum())
+
 	switch {
 	case o.HasQuorum && o.Leader != 0:
 		return voters + "the cluster has quorum, but too few members look healthy from this host"
@@ -103,7 +108,8 @@ func (o *Observation) Summary() string {
 	return voters + "quorum is lost, because there is no leader"
 }
 
-// Label returns the name of the member with that id, also of one that does not exist any more.
+// Label returns the name of the member with the given id. It returns the id as text if the member has no name or no
+// longer exists.
 func (o *Observation) Label(id quorum.ID) string {
 	if m := o.Member(id); m != nil {
 		return m.Label()
@@ -111,6 +117,6 @@ func (o *Observation) Label(id quorum.ID) string {
 	return id.String()
 }
 
-// Named returns the listed member with a name, or with an id in hex. It returns a usage error unless exactly
-// one member matches.
+// Named returns the listed member with the given name or hexadecimal id. It returns a usage error unless exactly one
+// member matches.
 func (o *Observation) Named(who string) (*Member, error) { return o.named(who) }
