@@ -104,7 +104,13 @@ func (silent) Done(Planned, *Observation)       {}
 // error if a new member does not join in time, or if kube-apiservers still use a member ([*StillUsed]). For an [Add]
 // goal, it removes a new member that never started.
 func (e *Executor) Run(ctx context.Context, goal Goal) (*Observation, error) {
-	r := &run{Executor: *e, goal: goal, approved: make(map[quorum.ID]bool), removed: make(map[quorum.ID][]string), departure: departure{marked: make(map[quorum.ID]Listed)}}
+	r := &run{
+		Executor:  *e,
+		goal:      goal,
+		approved:  make(map[quorum.ID]bool),
+		removed:   make(map[quorum.ID][]string),
+		departure: departure{marked: make(map[quorum.ID]Listed)},
+	}
 
 	if r.Wait == 0 {
 		r.Wait = DefaultWait
@@ -283,7 +289,8 @@ func (r *run) plan(ctx context.Context) ([]Planned, error) {
 		r.notes = Notes(r.goal, o)
 	}
 	if g, ok := r.goal.(goal); ok {
-		if r.goal, err = g.settled(o); err != nil {
+		r.goal, err = g.settled(o)
+		if err != nil {
 			return nil, err
 		}
 	}

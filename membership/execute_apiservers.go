@@ -78,7 +78,10 @@ func (r *run) withdrawn(ctx context.Context, plan []Planned) (bool, error) {
 	// Sort by name, because the order of removals in the plan depends on which member is the leader.
 	slices.SortFunc(members, func(a, b Listed) int { return strings.Compare(a.Label(), b.Label()) })
 	if !slices.EqualFunc(d.members, members, func(a, b Listed) bool { return a.ID == b.ID }) {
-		d.members, d.since, d.left, d.failures = members, r.Now(), 0, 0
+		d.members = members
+		d.since = r.Now()
+		d.left = 0
+		d.failures = 0
 	}
 
 	for _, m := range members {
@@ -161,7 +164,8 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 	d.failures = 0
 	// Only a new minimum of unconfirmed hosts is progress, because a host may go back to using the member.
 	if d.left == 0 || len(used.Hosts) < d.left {
-		d.left, d.since = len(used.Hosts), r.Now()
+		d.left = len(used.Hosts)
+		d.since = r.Now()
 	}
 
 	if r.Now().Sub(d.since) >= r.Wait {

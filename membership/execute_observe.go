@@ -52,7 +52,8 @@ func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 		return false, nil
 	}
 
-	if o.verdict = r.verdict; r.verdict.covers(o) {
+	o.verdict = r.verdict
+	if r.verdict.covers(o) {
 		return false, nil
 	}
 
@@ -81,7 +82,8 @@ func (r *run) pin(o *Observation) error {
 		}
 	}
 
-	r.last, r.cluster = o, o.ClusterID
+	r.last = o
+	r.cluster = o.ClusterID
 
 	if o.isSplit {
 		return fail.WithHint(fail.Unsafef("%s", o.Conflict), splitRemedy)

@@ -55,7 +55,8 @@ func (r *run) awaitRestart(ctx context.Context, plan []Planned) {
 		return
 	}
 
-	plan[0].Refusal, plan[0].Hazard = nil, &Hazard{
+	plan[0].Refusal = nil
+	plan[0].Hazard = &Hazard{
 		Step: plan[0].Step, Member: s.ID,
 		Text:   fmt.Sprintf("%s has new peer URLs, but does not appear to have restarted", s.Name),
 		Remedy: restartAt(s.Name, s.PeerURLs) + "\nthen repeat this command to continue",

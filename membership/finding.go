@@ -209,10 +209,11 @@ func findLists(o *Observation) []Finding {
 		own.Members = append(own.Members, m.Listed)
 	}
 
-	severity, remedy := Warning, "if a member is only lagging, it will receive the current list. Check again: etcdha member status"
+	severity := Warning
+	remedy := "if a member is only lagging, it will receive the current list. Check again: etcdha member status"
 	if !o.HasQuorum {
-		severity, remedy = Critical,
-			"do not add or remove members. First back up each surviving member: etcdha snapshot save FILE --emergency --endpoints=URL"
+		severity = Critical
+		remedy = "do not add or remove members. First back up each surviving member: etcdha snapshot save FILE --emergency --endpoints=URL"
 	}
 
 	var found []Finding
