@@ -10,16 +10,18 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
-// mayCatchUp begins the remedy for a member that answers and is not up to date. While it catches up, it can also look cut off.
+// mayCatchUp is the start of the remedy for a member that is behind or cut off. A member that is catching up can also
+// look cut off.
 const mayCatchUp = "if it has just come back, it catches up by itself: wait a minute, and check again\nif that lasts, "
 
-// findMembers looks at the health of each member.
+// findMembers returns findings about the health of each member.
 func findMembers(o *Observation) []Finding {
 	var found []Finding
 	for _, m := range o.Listed() {
-		if isStranger(m) { // findStrangers reports its cluster
+		if isStranger(m) { // findForeignServers reports this case
 			continue
 		}
+
 		if f, ok := health(o, m); ok {
 			f.Member = m.Label()
 			found = append(found, f)
@@ -29,12 +31,12 @@ func findMembers(o *Observation) []Finding {
 	return found
 }
 
-// complaints returns the errors in a member's status, except that it has no leader, which is observed
-// anyway.
+// statusErrors returns a finding for each error in m's status. It skips the "no leader" error, which is detected separately.
 func complaints(o *Observation, m *Member) []Finding {
 	if m.Status == nil {
 		return nil
 	}
+
 	var found []Finding
 	for _, text := range m.Status.Errors {
 		if m.Status.Leader == 0 && strings.Contains(text, "no leader") {
@@ -76,14 +78,18 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 				Remedy: advice.Promote(m.Label()), Command: advice.Promote(m.Label())}, true
 		}
 	}
-	return Finding{}, false // problems of the cluster, and alarms, have their own finding
+
+	return Finding{}, false // cluster-wide problems and alarms have their own findings
 }
 
-// down suggests only what is possible: without quorum, no change is, and while there are two clusters, that has to be solved
-// first. Other findings describe what to do then.
+// downFinding returns the finding for a member that is down.
+//
+// The remedy suggests a membership change only if the cluster has quorum and no conflicting data. Other findings
+// explain how to solve these two problems first.
 func down(o *Observation, m *Member) Finding {
 	f := Finding{Severity: Warning, Code: finding.MemberDown,
 		Text: fmt.Sprintf("%s does not answer: %v", m.Label(), m.Err), Remedy: "start its etcd"}
+
 	switch {
 	case o.torn():
 		f.Remedy = ""
@@ -93,12 +99,14 @@ func down(o *Observation, m *Member) Finding {
 	return f
 }
 
-// downRemedy is for a member that is down in a cluster with a quorum. Of an even number of voters, one need not be replaced.
+// downRemedy returns the remedy for a member that is down while the cluster has quorum. If the number of voters is
+// even, it advises removing a lost member instead of replacing it.
 func (o *Observation) downRemedy(m *Member) string {
 	lost := "replace it: " + o.layoutOf(m.Name).ReplaceLost(m.Label())
 	if m.Learner || o.Reported().Count().Voters%2 == 0 {
 		lost = "remove it: " + o.layoutOf(m.Name).RemoveLost(m.Label())
 	}
+
 	return fmt.Sprintf("if the host of %s is off, start it: the member rejoins by itself\n", m.Label()) +
 		"if the host is up, never start etcd on an empty disk; to bring the member back, " + o.commands.Recover() + "\n" +
 		fmt.Sprintf("if the host of %s is lost for good, %s", m.Label(), lost)
@@ -108,16 +116,19 @@ func neverStarted(o *Observation, m *Member) Finding {
 	f := Finding{Severity: Notice, Code: finding.NeverStarted,
 		Text:   fmt.Sprintf("the %s %s was added with peer URL %s, but has never started", m.role(), m.ID, strings.Join(m.PeerURLs, ",")),
 		Remedy: "start its etcd"}
+
 	switch {
 	case o.torn():
 		f.Remedy = ""
 	case o.HasQuorum:
-		f.Remedy += ", or " + advice.ByHand.Remove(m.ID.String()) // its host may not exist
+		f.Remedy += ", or " + advice.ByHand.Remove(m.ID.String()) // advise no login, because the host may not exist
 	}
+
 	if !m.Learner {
 		f.Severity = Warning
 		f.Text += ", so it counts as a failed voter"
 	}
+
 	return f
 }
 
@@ -134,12 +145,14 @@ func findZones(o *Observation) []Finding {
 	if state.Count().Tolerates() < 0 {
 		return nil
 	}
+
 	zones := state.Zones()
 	var found []Finding
 	for _, z := range zones {
 		if z.Left.Tolerates() >= 0 {
 			continue
 		}
+
 		f := Finding{Severity: Warning, Code: finding.ZoneQuorum, Involves: o.failedVoters(),
 			Text:   fmt.Sprintf("if zone %s fails, quorum is lost: %s", z.Zone, z.Left),
 			Remedy: "spread the voters over three zones or more: " + o.Layout().Replace(advice.AnyMember)}
@@ -148,5 +161,6 @@ func findZones(o *Observation) []Finding {
 		}
 		found = append(found, f)
 	}
+
 	return found
 }

@@ -26,28 +26,35 @@ func findVersions(o *Observation) []Finding {
 				m.Status.Version),
 			Remedy: "upgrade to etcd 3.5 or later" + o.commands.Upgrade()})
 	}
+
 	for _, bug := range bugs {
 		if bug.code == finding.BugUpdate && !o.has(func(m *Member) bool { return m.Learner }) {
 			continue
 		}
+
 		var who []string
 		for _, m := range o.Listed() {
 			if bug.in(o, m) {
 				who = append(who, fmt.Sprintf("%s (%s)", m.Label(), m.Status.Version))
 			}
 		}
+
 		if len(who) > 0 {
-			// kubeadm 1.29 installs a version with the bug of promotions. A lasting alert for it would hide real failures.
+			// The promotion bug is marked ByChoice, because kubeadm 1.29 installs an affected version. A permanent
+			// alert would hide real failures.
 			found = append(found, Finding{Severity: Warning, Code: bug.code, ByChoice: bug.code == finding.BugPromotion,
 				Text: fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text), Remedy: bug.remedy + o.commands.Upgrade()})
 		}
 	}
+
+	// Check the spread between the oldest and the newest version.
 	var oldest, newest *semver.Version
 	for _, m := range o.Listed() {
 		v := m.version()
 		if v == nil {
 			continue
 		}
+
 		if oldest == nil || v.LessThan(*oldest) {
 			oldest = v
 		}
@@ -55,11 +62,13 @@ func findVersions(o *Observation) []Finding {
 			newest = v
 		}
 	}
+
 	if oldest != nil && areFarApart(oldest, newest) {
 		found = append(found, Finding{Severity: Warning, Code: finding.VersionSkew,
 			Text:   fmt.Sprintf("members run versions from %s to %s, more than one minor version apart", oldest, newest),
 			Remedy: "upgrade the oldest members first, one minor version at a time" + o.commands.Upgrade()})
 	}
+
 	return found
 }
 
@@ -68,28 +77,31 @@ func areFarApart(a, b *semver.Version) bool {
 	return a.Major != b.Major || max(a.Minor-b.Minor, b.Minor-a.Minor) > 1
 }
 
-// isOldVersion reports whether a version of etcd is older than 3.5. Its list of members is never linearizable.
+// isOldVersion reports whether an etcd version is older than 3.5. Such versions cannot return a linearizable member list.
 func isOldVersion(version string) bool {
 	v, err := semver.NewVersion(version)
 	return err == nil && v.Major == 3 && v.Minor < 5
 }
 
-// findURLs looks for peer URLs and client URLs that other hosts cannot use. If all members are on this host, loopback URLs
-// are accepted.
+// findURLs returns findings for client URLs that other hosts cannot use. Loopback URLs are accepted if all members are
+// on one host.
 func findURLs(o *Observation) []Finding {
 	if o.localOnly {
 		return []Finding{{Severity: Notice, Code: finding.ClientURLLoopback, Text: localOnlyText, ByChoice: true}}
 	}
+
 	members := o.Listed()
 	remote := slices.ContainsFunc(members, func(m *Member) bool {
 		return slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), func(host string) bool { return !etcdclient.IsLoopback(host) })
 	})
+
 	var found []Finding
 	for _, m := range members {
 		add := func(code, format string, args ...any) {
 			found = append(found, Finding{Severity: Warning, Code: code, Member: m.Label(), Text: fmt.Sprintf(format, args...),
 				Remedy: "advertise an address that other hosts can reach: " + o.commands.Set(m.Label(), "advertise-client-urls=URL")})
 		}
+
 		for _, u := range m.ClientURLs {
 			for _, host := range etcdclient.Hosts(u) {
 				switch ip := net.ParseIP(host); {
@@ -104,6 +116,7 @@ func findURLs(o *Observation) []Finding {
 			}
 		}
 	}
+
 	return found
 }
 
@@ -115,10 +128,11 @@ func moved(o *Observation, m *Member) Finding {
 	return Finding{Severity: Warning, Code: finding.MemberMoved, Member: m.Label(), Text: what, Remedy: command + "\n" + outOfReach}
 }
 
-// clockSkew is the largest acceptable difference of two clocks. clockDoubt is the error of the measured difference:
-// each clock is read to half a second.
 const (
-	clockSkew  = time.Second
+	// maxClockSkew is the largest acceptable difference between two members' clocks.
+	clockSkew = time.Second
+
+	// clockTolerance is the measurement error of the difference between two clocks. Each clock is read to within half a second.
 	clockDoubt = time.Second
 )
 
@@ -134,27 +148,32 @@ func findClocks(o *Observation) []Finding {
 	if len(seen) < 2 {
 		return nil
 	}
+
 	slices.SortStableFunc(seen, func(a, b *Member) int { return cmp.Compare(*a.Status.ClockAhead, *b.Status.ClockAhead) })
 	slow, fast := seen[0], seen[len(seen)-1]
 	apart := *fast.Status.ClockAhead - *slow.Status.ClockAhead
 	if apart <= clockSkew+clockDoubt {
 		return nil
 	}
+
 	return []Finding{{Severity: Warning, Code: finding.ClockSkew, Member: fast.Label(),
 		Text: fmt.Sprintf("the clock on %s is ahead of the clock on %s by about %s", fast.Label(), slow.Label(),
 			apart.Round(time.Second)),
 		Remedy: "check time synchronization (NTP) on both hosts: timedatectl status"}}
 }
 
-// A large db that is mostly free is worth a defragmentation. At four fifths of the quota, there is still time to
-// act.
 const (
-	quotaNear      = 0.8
-	mostlyFree     = 0.5
-	worthSpaceFrom = 100 << 20 // bytes
+	// quotaNear is the fraction of the quota above which a db gets a warning. It leaves the operator time to act.
+	quotaNear = 0.8
+
+	// mostlyFree is the used fraction below which a db is considered fragmented.
+	mostlyFree = 0.5
+
+	// minFragmentedSize is the db size, in bytes, from which a fragmented db is worth a defragmentation.
+	worthSpaceFrom = 100 << 20
 )
 
-// findSizes looks at the db of each member.
+// findSizes returns a finding for each member whose db is near its quota or fragmented.
 func findSizes(o *Observation) []Finding {
 	var found []Finding
 	for _, m := range o.Listed() {
@@ -162,9 +181,11 @@ func findSizes(o *Observation) []Finding {
 		if s == nil || s.DBSize == 0 {
 			continue
 		}
+
 		free := float64(s.DBSizeInUse) < mostlyFree*float64(s.DBSize)
 		near := s.DBSizeQuota > 0 && float64(s.DBSize) > quotaNear*float64(s.DBSizeQuota)
 		size, inUse := humanize.IBytes(uint64(s.DBSize)), humanize.IBytes(uint64(s.DBSizeInUse))
+
 		switch {
 		case near:
 			f := Finding{Severity: Warning, Code: finding.DBNearQuota, Member: m.Label(),
@@ -174,7 +195,7 @@ func findSizes(o *Observation) []Finding {
 			if free {
 				f.setCommand("etcdha member defrag")
 			} else if o.Alarmed(NoSpace) {
-				f.setCommand(installer.FreeSpace) // the finding of the alarm has the rest
+				f.setCommand(installer.FreeSpace) // the NOSPACE finding lists the remaining steps
 			}
 			o.needsQuorum(&f)
 			found = append(found, f)
@@ -186,5 +207,6 @@ func findSizes(o *Observation) []Finding {
 			found = append(found, f)
 		}
 	}
+
 	return found
 }

@@ -8,16 +8,17 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// torn reports whether servers answer that have other data than this cluster. Any of them may have the right data, so
-// nothing else is suggested before that is known.
+// hasConflictingData reports whether any responding server belongs to another cluster or has a different history. Any
+// of the servers may hold the correct data, so other remedies are withheld until the conflict is resolved.
 func (o *Observation) torn() bool { return o.Conflict != "" || len(o.Foreign)+len(o.forked) > 0 }
 
-// HasDiverged reports whether a member that has caught up with the leader lacks a revision that another member had reached before.
-// Such members have different data. Writes during the observation can hide a small difference; [AgreeHash] compares the content.
+// HasDiverged reports whether the members' revisions show that their data differs. This is the case if a member has
+// caught up with the leader, but lacks a revision that another member reached earlier. Writes during the observation
+// can hide a small difference; [AgreeHash] compares the content.
 func (o *Observation) HasDiverged() bool { return len(o.forked) > 0 }
 
-// Revision returns the revision of the leader. It is 0 if that is not known, without a quorum, and if members have
-// different data.
+// Revision returns the leader's revision. It returns 0 if the revision is unknown, if quorum is lost, or if members
+// have different data.
 func (o *Observation) Revision() int64 {
 	if m := o.Member(o.Leader); m != nil && m.Status != nil && o.HasQuorum && !o.torn() {
 		return m.Status.Revision
@@ -27,9 +28,11 @@ func (o *Observation) Revision() int64 {
 
 func (o *Observation) stopThere() string { return "on its host: " + o.commands.Stop() }
 
-// findStrangers looks for answers of other clusters and of removed members.
+// findForeignServers returns findings for servers that belong to another cluster, have a different history, or run
+// although they were removed.
 func findStrangers(o *Observation) []Finding {
 	found := slices.Clone(o.forked)
+
 	if o.Conflict != "" {
 		f := Finding{Severity: Critical, Code: finding.TwoClusters, Text: o.Conflict,
 			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + o.stopThere()}
@@ -40,11 +43,14 @@ func findStrangers(o *Observation) []Finding {
 		}
 		found = append(found, f)
 	}
+
+	// Report each foreign cluster only once.
 	for i, f := range o.Foreign {
 		if !slices.ContainsFunc(o.Foreign[:i], func(other Foreign) bool { return other.ClusterID == f.ClusterID }) {
 			found = append(found, o.otherCluster(f))
 		}
 	}
+
 	for i := range o.Members {
 		if m := &o.Members[i]; m.Ghost && o.HasQuorum && !o.torn() {
 			found = append(found, Finding{Severity: Warning, Code: finding.Ghost, Member: m.Label(),
@@ -52,10 +58,12 @@ func findStrangers(o *Observation) []Finding {
 				Remedy: "stop its etcd, and remove its URL from your clients' endpoint lists\n" + o.stopThere()})
 		}
 	}
+
 	return found
 }
 
-// otherCluster describes another cluster. If it answers in place of a member, and is behind this one, that member has bootstrapped it.
+// otherCluster returns the finding for an endpoint of another cluster. If the endpoint is a member's and has an older
+// revision than this cluster, the finding says that the member has bootstrapped its own cluster.
 func (o *Observation) otherCluster(f Foreign) Finding {
 	newest := o.newest()
 	found := Finding{Severity: Critical, Code: finding.OtherCluster,
@@ -67,6 +75,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 		return found
 	}
 	found.Text += fmt.Sprintf(", with revision %d in raft term %d", newest.Revision, newest.RaftTerm)
+
 	m := o.find(func(m *Member) bool {
 		stranger, is := errors.AsType[*strangerError](m.Err)
 		return is && stranger.endpoint == f.Endpoint
@@ -75,10 +84,11 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 		found.Member, found.Remedy = m.Label(), o.stopFounder(m)
 		found.Text = m.Label() + " has bootstrapped a cluster of its own: " + found.Text
 	}
+
 	return found
 }
 
-// stopFounder returns how to end the cluster that a member has bootstrapped.
+// bootstrappedRemedy returns the remedy for a member that has bootstrapped its own cluster.
 func (o *Observation) stopFounder(m *Member) string {
 	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), o.stopThere())
 	if o.HasQuorum {
@@ -88,7 +98,7 @@ func (o *Observation) stopFounder(m *Member) string {
 	return remedy
 }
 
-// newest returns the status with the newest revision of the members, or nil.
+// newestStatus returns the member status with the highest revision, or nil if no member answered.
 func (o *Observation) newest() *Status {
 	var newest *Status
 	for _, m := range o.Listed() {

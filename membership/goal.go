@@ -18,8 +18,8 @@ import (
 // Best makes [MoveLeader] choose the healthiest voter.
 const Best = "best"
 
-// named returns the listed member with a name, or with an id in hex. Names have priority, since a name
-// such as abc is also a valid id.
+// named returns the listed member with the given name or hexadecimal id. Names take priority, because a name such as
+// "abc" is also a valid id.
 func (o *Observation) named(who string) (*Member, error) {
 	found := o.which(func(m *Member) bool { return m.Name == who && who != "" })
 	switch {
@@ -28,11 +28,13 @@ func (o *Observation) named(who string) (*Member, error) {
 	case len(found) > 1:
 		return nil, fail.WithHint(fail.Usagef("%d members are named %s", len(found), who), "give the id: %s or %s", found[0].ID, found[1].ID)
 	}
+
 	if id, err := strconv.ParseUint(who, 16, 64); err == nil {
 		if m := o.member(quorum.ID(id)); m != nil {
 			return m, nil
 		}
 	}
+
 	return nil, fail.WithHint(fail.Usagef("no member %q", who), "the members are %s", o.labels())
 }
 
@@ -41,6 +43,7 @@ func (o *Observation) absent(who string) []string {
 	if _, err := o.named(who); err == nil || !o.HasQuorum || o.count(func(m *Member) bool { return m.Name == who }) > 0 {
 		return nil
 	}
+
 	what := "name"
 	if isID(who) {
 		what = "id"
@@ -48,13 +51,13 @@ func (o *Observation) absent(who string) []string {
 	return []string{fmt.Sprintf("no member has the %s %s (already removed?); the members are %s", what, who, o.labels())}
 }
 
-// dead reports whether the member cannot recover by itself: it does not answer, or its data are corrupt.
-// A member that is only behind is not dead.
+// isDead reports whether m cannot recover by itself, because it does not answer or its data is corrupt. A member that
+// is only behind is not dead.
 func (o *Observation) dead(m *Member) bool {
 	return m.Status == nil || o.corrupt(m)
 }
 
-// labels lists the members by the names that can be typed.
+// labels returns the members' names, separated by commas. A member without a name is listed by its id.
 func (o *Observation) labels() string {
 	var labels []string
 	for _, m := range o.Listed() {
@@ -63,8 +66,8 @@ func (o *Observation) labels() string {
 	return strings.Join(labels, ", ")
 }
 
-// minIDDigits distinguishes an id from a word with only hex digits. An id is a hash of 64 bits, and one in four billion
-// is shorter.
+// minIDDigits is the length from which a string of hex digits is treated as an id and not as a name. An id is a 64-bit
+// hash, so only one id in four billion is shorter.
 const minIDDigits = 8
 
 // isID reports whether s can only be a member id, and not a name.
@@ -77,13 +80,13 @@ func (o *Observation) step(kind quorum.Kind, m *Member) Step {
 	return Step{Step: quorum.Step{Kind: kind, ID: m.ID}, Name: m.Label(), PeerURLs: m.PeerURLs}
 }
 
-// bring returns the next step for a learner to become a voter: wait until it has caught up, or promote
-// it.
+// promotionStep returns the next step that turns a learner into a voter: either waiting for it to catch up, or promoting it.
 func (o *Observation) bring(m *Member, name string) Step {
 	kind := quorum.Promote
 	if !o.able(m.ID) {
 		kind = quorum.Heal
 	}
+
 	s := o.step(kind, m)
 	if m.Name == "" {
 		s.Name = name
@@ -95,8 +98,7 @@ func newMember(name string, peerURLs []string) Step {
 	return Step{Step: quorum.Step{Kind: quorum.AddLearner}, Name: name, PeerURLs: peerURLs}
 }
 
-// removal returns the next step to remove a member. The leader is moved first, because removing it would
-// cause an election.
+// removalStep returns the next step toward removing m. If m is the leader, the leadership is moved first, to avoid an election.
 func (o *Observation) removal(m *Member, stays func(*Member) bool) Step {
 	if m.ID == o.Leader {
 		if next := o.healthiest(stays); next != nil {
@@ -106,10 +108,10 @@ func (o *Observation) removal(m *Member, stays func(*Member) bool) Step {
 	return o.step(quorum.Remove, m)
 }
 
-// Smaller differences between two observations of a healthy member are random, such as a write in progress or a late
-// packet. They must not change a plan.
+// Lag and latency are rounded down to these units before members are compared. Smaller differences are noise, such as a
+// write in progress or a late packet, and must not change a plan.
 const (
-	lagGrain     = 1000 // entries
+	lagGrain     = 1000 // in raft log entries
 	latencyGrain = 5 * time.Millisecond
 )
 
@@ -126,6 +128,7 @@ func (o *Observation) healthiest(stays func(*Member) bool) *Member {
 	if len(voters) == 0 {
 		return nil
 	}
+
 	return slices.MinFunc(voters, func(a, b *Member) int {
 		return cmp.Or(
 			first(stays(a), stays(b)),
@@ -150,15 +153,18 @@ func first(a, b bool) int {
 
 func anyone(*Member) bool { return true }
 
-// checkJoin refuses peer URLs that are invalid for a new member, and refuses any new member if it could not reach the others.
+// checkJoin returns an error if the peer URLs are invalid for a new member, or if a new member could not reach the
+// existing members.
 func (o *Observation) checkJoin(peerURLs []string) error {
 	if err := o.checkFree(peerURLs, nil); err != nil {
 		return err
 	}
+
 	if m := o.find(func(m *Member) bool { return m.movedTo != "" }); m != nil {
 		what, command := m.moved()
 		return fail.WithHint(fail.Usagef("%s", what), "first: %s\n%s", command, outOfReach)
 	}
+
 	local := o.find(func(m *Member) bool { return onlyLoopback(m.PeerURLs) })
 	if local == nil || onlyLoopback(peerURLs) {
 		return nil
@@ -179,10 +185,12 @@ func (o *Observation) checkPorts(peerURLs []string) error {
 		serves := func(urls []string) bool {
 			return slices.ContainsFunc(urls, func(u string) bool { return portOf(u) == at })
 		}
+
 		m := o.find(func(m *Member) bool { return serves(m.ClientURLs) })
 		if m == nil || o.find(func(m *Member) bool { return serves(m.PeerURLs) }) != nil {
 			continue
 		}
+
 		return fail.WithHint(fail.Usagef("%s is not a peer URL: %s is the client port of %s", peer, at, m.Label()),
 			"use the peer port, such as %s", portOf(m.PeerURLs[0]))
 	}
@@ -197,17 +205,20 @@ func portOf(s string) string {
 	return u.Port()
 }
 
-// checkFree refuses peer URLs that another member than m has, as etcd does, and client URLs.
+// checkFree returns an error if a peer URL uses a client port, or belongs to a member other than m. etcd also refuses
+// duplicate peer URLs.
 func (o *Observation) checkFree(peerURLs []string, m *Member) error {
 	if err := o.checkPorts(peerURLs); err != nil {
 		return err
 	}
+
 	other := o.find(func(other *Member) bool {
 		return (m == nil || other.ID != m.ID) && shareURL(other.PeerURLs, peerURLs)
 	})
 	if other == nil {
 		return nil
 	}
+
 	return fail.WithHint(fail.Usagef("peer URL %s belongs to member %s", strings.Join(other.PeerURLs, ","), other.Label()),
 		"replace that member, or give the new member another host or port")
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Add returns the goal that a member has these peer URLs. It is a learner for an etcd of that name, which is still to be
-// started. With promote, the goal is reached when that etcd has started, has caught up, and is a voter.
+// Add returns the goal of adding a member with the given name and peer URLs. The member is added as a learner, and its
+// etcd must be started separately. If promote is set, the goal is reached once the member has started, caught up and
+// become a voter.
 //
-// If a voter with this name and these URLs does not answer at the first observation, that is a usage error: when its data is
-// lost, it has to be replaced.
+// It is a usage error if a voter with this name and these URLs exists but does not answer in the first observation. If
+// that voter has lost its data, it has to be replaced.
 func Add(name string, peerURLs []string, promote bool) Goal {
 	return goal{addition{name: name, peerURLs: peerURLs, promote: promote}}
 }
@@ -27,13 +28,16 @@ func (a addition) settle(o *Observation) (decider, error) {
 		return a, nil
 	}
 	a.settled = true
+
 	if err := checkNew(a.name, a.peerURLs); err != nil {
 		return nil, err
 	}
+
 	m := o.withPeerURLs(a.peerURLs)
 	if m == nil || m.Learner || m.Name != a.name || m.Status != nil || !o.HasQuorum {
 		return a, nil
 	}
+
 	return nil, fail.WithHint(fail.Usagef("member %s is already a voter, but is not responding", a.name),
 		"start its etcd; if its data is lost: %s", o.Layout().Rebuild(a.name, a.peerURLs))
 }
@@ -43,17 +47,19 @@ func (a addition) next(o *Observation) (Step, bool, error) {
 	if m == nil {
 		return newMember(a.name, a.peerURLs), true, a.check(o)
 	}
+
 	if m.Name != "" && m.Name != a.name {
 		return Step{}, false, o.checkFree(a.peerURLs, nil)
 	}
 	if !a.promote || !m.Learner {
 		return Step{}, false, nil
 	}
+
 	return o.bring(m, a.name), true, nil
 }
 
-// check refuses a name or peer URLs that are in use. etcd would accept the name, and then
-// it would be ambiguous.
+// check returns an error if the name or the peer URLs are in use. etcd would accept a duplicate name, but the name
+// would be ambiguous.
 func (a addition) check(o *Observation) error {
 	if m := o.find(func(m *Member) bool { return m.Name == a.name }); m != nil {
 		err := fail.Usagef("member %s already exists with different peer URLs", a.name)
@@ -63,16 +69,18 @@ func (a addition) check(o *Observation) error {
 		return fail.WithHint(err, "to change that member's peer URLs: %s; otherwise give the new member another name",
 			advice.Update(a.name, a.peerURLs...))
 	}
+
 	return o.checkJoin(a.peerURLs)
 }
 
-// giveUp removes the new member if it never started, because etcd would refuse further learners. A
-// member that has started stays.
+// giveUp returns the step that removes the new member if it never started. etcd would otherwise refuse further
+// learners. A member that has started stays.
 func (a addition) giveUp(o *Observation) (Step, bool) {
 	m := o.withPeerURLs(a.peerURLs)
 	if m == nil || !m.Learner || m.Started() {
 		return Step{}, false
 	}
+
 	s := o.step(quorum.Remove, m)
 	s.Name = a.name
 	return s, true

@@ -1,6 +1,6 @@
 package membership
 
-// All returns the goal that several goals of this package are reached, one after the other.
+// All returns a goal that reaches the given goals in order. The goals must come from this package.
 func All(goals ...Goal) Goal {
 	var all sequence
 	for _, g := range goals {

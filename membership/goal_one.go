@@ -10,7 +10,7 @@ import (
 // The goals in this file concern one existing member, given by its name or its id in
 // hex. The first observation determines which member that is.
 
-// Promote returns the goal that the learner is a voter.
+// Promote returns the goal of turning a learner into a voter.
 func Promote(member string) Goal { return goal{promotion{who: member}} }
 
 type promotion struct {
@@ -22,10 +22,12 @@ func (p promotion) settle(o *Observation) (decider, error) {
 	if p.id != 0 {
 		return p, nil
 	}
+
 	m, err := o.named(p.who)
 	if err != nil {
 		return nil, err
 	}
+
 	p.id = m.ID
 	return p, nil
 }
@@ -38,13 +40,13 @@ func (p promotion) next(o *Observation) (Step, bool, error) {
 	return o.step(quorum.Promote, m), m.Learner, nil
 }
 
-// gone returns the error for a member that existed at the first observation.
+// errGone returns the error for a member that has disappeared since the first observation.
 func gone(who string) error {
 	return fail.Usagef("member %s no longer exists: somebody else has removed it", who)
 }
 
-// Remove returns the goal that the cluster does not have this member. If it never had, or does not have it any more, an
-// unknown id is an [ErrNotFound], and an unknown name is a usage error.
+// Remove returns the goal of removing a member. If the cluster has no such member, an id results in [ErrNotFound], and
+// a name results in a usage error.
 func Remove(member string) Goal { return goal{removal{who: member}} }
 
 type removal struct {
@@ -56,13 +58,14 @@ func (r removal) settle(o *Observation) (decider, error) {
 	if r.id != 0 {
 		return r, nil
 	}
+
 	m, err := o.named(r.who)
 	switch {
 	case err == nil:
 		r.id = m.ID
 	case !isID(r.who):
 		return nil, err
-	case o.HasQuorum: // otherwise the list may be old
+	case o.HasQuorum: // without quorum, the member list may be stale
 		return nil, fail.WithHint(fmt.Errorf("remove %s: %w", r.who, ErrNotFound),
 			"it may have been removed already; the members are %s", o.labels())
 	}
@@ -77,7 +80,7 @@ func (r removal) next(o *Observation) (Step, bool, error) {
 	return o.removal(m, func(other *Member) bool { return other.ID != r.id }), true, nil
 }
 
-// Update returns the goal that the member has these peer URLs.
+// Update returns the goal of setting a member's peer URLs.
 func Update(member string, peerURLs []string) Goal {
 	return goal{update{who: member, peerURLs: peerURLs}}
 }
@@ -92,16 +95,19 @@ func (u update) settle(o *Observation) (decider, error) {
 	if u.id != 0 {
 		return u, nil
 	}
+
 	if len(u.peerURLs) == 0 {
 		return nil, fail.Usagef("no peer URLs for member %s", u.who)
 	}
 	if err := checkPeerURLs(u.peerURLs); err != nil {
 		return nil, err
 	}
+
 	m, err := o.named(u.who)
 	if err != nil {
 		return nil, err
 	}
+
 	u.id = m.ID
 	return u, nil
 }
@@ -114,13 +120,14 @@ func (u update) next(o *Observation) (Step, bool, error) {
 	case sameURLs(m.PeerURLs, u.peerURLs):
 		return Step{}, false, nil
 	}
+
 	s := o.step(quorum.Update, m)
 	s.PeerURLs = u.peerURLs
 	return s, true, o.checkFree(u.peerURLs, m)
 }
 
-// MoveLeader returns the goal that this voter leads. [Best] chooses the healthiest voter that does not lead at the
-// first observation.
+// MoveLeader returns the goal of making a voter the leader. The target [Best] selects the healthiest voter that is not
+// the leader in the first observation.
 func MoveLeader(target string) Goal { return goal{transfer{who: target}} }
 
 type transfer struct {
@@ -132,6 +139,7 @@ func (t transfer) settle(o *Observation) (decider, error) {
 	if t.id != 0 {
 		return t, nil
 	}
+
 	m, err := o.named(t.who)
 	if t.who == Best {
 		if m = o.healthiest(anyone); m == nil {
@@ -142,6 +150,7 @@ func (t transfer) settle(o *Observation) (decider, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t.id = m.ID
 	return t, nil
 }

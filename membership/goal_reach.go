@@ -8,24 +8,24 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Reach returns the goal that the cluster has exactly the members of the target. Its plans keep the highest fault tolerance on
-// the way: they first remove dead members, then add missing ones, one at a time, and remove healthy
-// members last.
+// Reach returns the goal of giving the cluster exactly the target's members. Its plans keep the fault tolerance as high
+// as possible: they first remove dead members, then add missing members one at a time, and remove healthy members last.
 //
-// A member matches the entry with its peer URLs, or else the entry with its name. Members of the target that are down are
-// left as they are: somebody has to repair their hosts. Until then, no healthy member is added or removed.
+// A member is matched to a target entry by its peer URLs, or else by its name. Target members that are down are left
+// alone, because the operator has to repair their hosts. Until they are back, no healthy member is added or removed.
 func Reach(t Target) Goal { return goal{reach{t}} }
 
 type reach struct{ target Target }
 
 func (r reach) settle(*Observation) (decider, error) { return r, r.target.check() }
 
-// next returns the first possible step, in the order of their priority.
+// next returns the applicable step with the highest priority.
 func (r reach) next(o *Observation) (Step, bool, error) {
 	v := r.match(o)
 	if err := v.checkNames(); err != nil {
 		return Step{}, false, err
 	}
+
 	for _, kind := range []func() (Step, bool, error){
 		v.removeDead, v.updateLost, v.removeLearner, v.bringLearner, v.addVoter, v.update, v.removeVoter, v.addLearner,
 	} {
@@ -33,6 +33,7 @@ func (r reach) next(o *Observation) (Step, bool, error) {
 			return s, found, err
 		}
 	}
+
 	return Step{}, false, nil
 }
 
@@ -41,15 +42,17 @@ func (r reach) keeps(m quorum.Member) bool {
 	return slices.ContainsFunc(r.target.Members, func(t TargetMember) bool { return t.Name == m.Name })
 }
 
-// match combines an observation with the target.
+// match pairs the observed members with the entries of the target.
 type match struct {
 	*Observation
 	target Target
-	wanted map[quorum.ID]*TargetMember // entry of the target for each member; none if the member has to go
+	wanted map[quorum.ID]*TargetMember // target entry of each member; nil if the target omits the member
 }
 
 func (r reach) match(o *Observation) *match {
 	v := &match{o, r.target, make(map[quorum.ID]*TargetMember)}
+
+	// Pair members and entries by the strongest criterion first.
 	for _, is := range []func(*Member, *TargetMember) bool{
 		func(m *Member, t *TargetMember) bool { return sameURLs(m.PeerURLs, t.PeerURLs) },
 		func(m *Member, t *TargetMember) bool { return shareURL(m.PeerURLs, t.PeerURLs) },
@@ -60,11 +63,13 @@ func (r reach) match(o *Observation) *match {
 			if v.memberFor(t) != nil {
 				continue
 			}
+
 			if m := o.find(func(m *Member) bool { return v.wanted[m.ID] == nil && is(m, t) }); m != nil {
 				v.wanted[m.ID] = t
 			}
 		}
 	}
+
 	return v
 }
 
@@ -79,20 +84,21 @@ func (v *match) checkNames() error {
 	if m == nil {
 		return nil
 	}
+
 	return fail.WithHint(fail.Usagef("the target file renames member %s to %s", m.Name, v.wanted[m.ID].Name),
 		"a running member cannot be renamed. To keep the member, use its current name in the target file. "+
 			"To replace it with a new member, either give %s different peer URLs, or stop etcd on %s", v.wanted[m.ID].Name, m.Name)
 }
 
-// misnamed reports whether the target has another name for these peer URLs. It then means a new member
+// isMisnamed reports whether the target lists m's peer URLs under another name. Such an entry stands for a new member
 // on the same host.
 func (v *match) misnamed(m *Member) bool {
 	t := v.wanted[m.ID]
 	return t != nil && m.Name != "" && m.Name != t.Name
 }
 
-// goes reports whether the member has to be removed, even if it is added again afterwards. This is necessary to make a learner
-// of a voter, to change a name, and to change the peer URLs of a member that does not run.
+// needsRemoval reports whether m has to be removed, possibly to be added again. Removing and adding is necessary to
+// turn a voter into a learner, to rename a member, and to change the peer URLs of an unhealthy member.
 func (v *match) goes(m *Member) bool {
 	t := v.wanted[m.ID]
 	switch {
@@ -104,25 +110,28 @@ func (v *match) goes(m *Member) bool {
 	return !v.able(m.ID) || v.comesAgain(m, t)
 }
 
-// comesAgain reports whether it is better to remove and add a member than to update its peer URLs. That is so if a wrong URL
-// would cost quorum, or if a bug of etcd would make the learner a voter.
+// prefersReAdd reports whether removing m and adding it again is safer than updating its peer URLs. An update is risky
+// if a wrong URL would cost quorum, or if an etcd bug would turn the learner into a voter.
 func (v *match) comesAgain(m *Member, t *TargetMember) bool {
 	if !risky(v.Observation, v.updated(m, t)) {
 		return false
 	}
+
 	o := v.Observation
-	for o.member(m.ID) != nil { // at most twice: the leader is moved first
+	// Simulate the removal. It takes two steps if the leadership has to move first.
+	for o.member(m.ID) != nil {
 		s := o.removal(o.member(m.ID), v.stays)
 		if risky(o, s) {
 			return false
 		}
 		o = o.After(s)
 	}
+
 	return !risky(o, newMember(t.Name, t.PeerURLs))
 }
 
-// risky reports whether a step is refused because of quorum or a bug. Alarms do not count, since they
-// end.
+// isRisky reports whether a step is refused because of quorum or a [Hazard]. It ignores an alarm that prevents locking,
+// because alarms are temporary.
 func risky(o *Observation, s Step) bool {
 	p := judge(o, s)
 	return p.Refusal != nil || p.Hazard != nil
@@ -136,7 +145,7 @@ func (v *match) updated(m *Member, t *TargetMember) Step {
 
 func (v *match) stays(m *Member) bool { return v.wanted[m.ID] != nil && !v.wanted[m.ID].Learner }
 
-// removeDead removes members that are not healthy and have to go.
+// removeDead returns the next step to remove an unhealthy member that needs removal.
 func (v *match) removeDead() (Step, bool, error) {
 	m := v.find(func(m *Member) bool { return !v.able(m.ID) && v.goes(m) })
 	return v.takeOut(m)
@@ -149,16 +158,16 @@ func (v *match) takeOut(m *Member) (Step, bool, error) {
 	return v.removal(m, v.stays), true, nil
 }
 
-// removeLearner makes room for a new voter, since etcd allows one learner: it removes a learner that has to go, or
-// one that stays if voters are missing.
+// removeLearner returns the step that removes an unwanted learner. While voters are missing, it also removes a wanted
+// learner: each new voter joins as a learner, and etcd allows only one learner.
 func (v *match) removeLearner() (Step, bool, error) {
 	return v.takeOut(v.find(func(m *Member) bool {
 		return m.Learner && (v.goes(m) || v.wanted[m.ID].Learner && v.missing(false) != nil)
 	}))
 }
 
-// bringLearner promotes a learner that has to vote. If it has to stay a learner, bringLearner waits until
-// it has started.
+// advanceLearner returns the next step toward promoting a learner that the target lists as a voter. If the target lists
+// it as a learner, the step only waits for it to start.
 func (v *match) bringLearner() (Step, bool, error) {
 	waits := func(m *Member) bool { return m.Learner && (!v.wanted[m.ID].Learner || !m.Started()) }
 	m := v.find(func(m *Member) bool { return waits(m) && v.able(m.ID) })
@@ -168,6 +177,7 @@ func (v *match) bringLearner() (Step, bool, error) {
 	if m == nil {
 		return Step{}, false, nil
 	}
+
 	if t := v.wanted[m.ID]; !sameURLs(m.PeerURLs, t.PeerURLs) {
 		return v.updated(m, t), true, v.checkFree(t.PeerURLs, m)
 	}
@@ -186,8 +196,7 @@ func (v *match) add(learner bool) (Step, bool, error) {
 	return newMember(t.Name, t.PeerURLs), true, v.checkJoin(t.PeerURLs)
 }
 
-// missing returns the entry of the target to add next, in the zone with the fewest voters. It returns nil if none
-// is missing.
+// nextMissing returns the target entry to add next, or nil if no entry is missing. It prefers the zone with the fewest voters.
 func (v *match) missing(learner bool) *TargetMember {
 	var found []*TargetMember
 	for i := range v.target.Members {
@@ -198,6 +207,7 @@ func (v *match) missing(learner bool) *TargetMember {
 	if len(found) == 0 {
 		return nil
 	}
+
 	in := v.votersIn()
 	return slices.MinFunc(found, func(a, b *TargetMember) int { return cmp.Compare(in[a.Zone], in[b.Zone]) })
 }
@@ -218,15 +228,16 @@ func (v *match) zone(m *Member) string {
 	return m.Zone
 }
 
-// updateLost gives a member that the others cannot find the address of the target. No other can join before: a member that
-// was restored without peer URLs is known as http://localhost:2380, and one that has moved by its old address.
+// updateUnreachable returns the step that corrects peer URLs that other members cannot reach. No member can join until
+// these URLs are corrected. A member that has moved is still listed at its old address. A member that was restored
+// without peer URLs is listed at http://localhost:2380.
 func (v *match) updateLost() (Step, bool, error) {
 	return v.updateWhere(func(m *Member) bool {
 		return m.movedTo != "" || onlyLoopback(m.PeerURLs) && !onlyLoopback(v.wanted[m.ID].PeerURLs)
 	})
 }
 
-// update gives a member that runs its new peer URLs.
+// update returns the step that gives a running member its new peer URLs.
 func (v *match) update() (Step, bool, error) { return v.updateWhere(anyone) }
 
 func (v *match) updateWhere(is func(*Member) bool) (Step, bool, error) {
@@ -234,18 +245,20 @@ func (v *match) updateWhere(is func(*Member) bool) (Step, bool, error) {
 	if m == nil {
 		return Step{}, false, nil
 	}
+
 	t := v.wanted[m.ID]
 	return v.updated(m, t), true, v.checkFree(t.PeerURLs, m)
 }
 
-// removeVoter removes healthy members that have to go: first from the zone with the most voters, and
-// the leader last.
+// removeVoter returns the next step to remove a healthy member that needs removal. It starts with the zone that has the
+// most voters, and removes the leader last.
 func (v *match) removeVoter() (Step, bool, error) {
 	in := v.votersIn()
 	going := v.which(v.goes)
 	if len(going) == 0 {
 		return Step{}, false, nil
 	}
+
 	return v.takeOut(slices.MinFunc(going, func(a, b *Member) int {
 		return cmp.Or(first(a.ID != v.Leader, b.ID != v.Leader), cmp.Compare(in[v.zone(b)], in[v.zone(a)]))
 	}))

@@ -11,36 +11,38 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Releases from which the members of a cluster can be upgraded to the next minor version, by etcd's upgrade guides.
+// The minimum releases for an upgrade to etcd 3.6 and 3.7, according to etcd's upgrade guides.
 const (
 	ReleaseBefore36 = "3.5.32"
 	ReleaseBefore37 = "3.6.11"
 )
 
-// Hazard is a reason other than quorum that makes a step unsafe: a bug of an etcd version, or
-// members with different data where nobody knows which data are right.
+// A Hazard is a reason other than quorum that makes a step unsafe. Examples are a bug in an etcd version, and members
+// with different data when the correct data is unknown.
 type Hazard struct {
 	Step   Step
-	Member quorum.ID // member with the bug, or with the data
+	Member quorum.ID // the member that causes the hazard
 	Text   string
 	Remedy string
 }
 
 func (h *Hazard) Error() string { return fmt.Sprintf("%s: %s", h.Step, h.Text) }
 
-// CheckVersions returns a [*Hazard] if a step is not safe with the observed versions of etcd. The versions of members that do
-// not answer are unknown, and refuse nothing.
+// CheckVersions returns a [*Hazard] if a step is not safe with the observed etcd versions. It ignores members that do
+// not answer, because their versions are unknown.
 func CheckVersions(o *Observation, step Step) error {
 	if m := o.member(step.ID); step.Kind == quorum.Promote && m != nil && m.Status != nil {
 		if err := o.CheckNewVersion(m.Status.Version); err != nil {
 			return &Hazard{Step: step, Member: m.ID, Text: err.Error(), Remedy: fail.Hint(err)}
 		}
 	}
+
 	for _, bug := range bugs {
 		for _, m := range o.Listed() {
 			if !bug.in(o, m) || !bug.hits(o, step) {
 				continue
 			}
+
 			return &Hazard{
 				Step:   step,
 				Member: m.ID,
@@ -49,10 +51,12 @@ func CheckVersions(o *Observation, step Step) error {
 			}
 		}
 	}
+
 	return nil
 }
 
-// CheckNewVersion returns an error if etcd does not support a member of this version beside the voters. An unknown version passes.
+// CheckNewVersion returns an error if the given etcd version cannot run in one cluster with the current voters. It
+// accepts an unknown version.
 func (o *Observation) CheckNewVersion(version string) error {
 	own, _ := semver.NewVersion(version)
 	for _, m := range o.which(func(m *Member) bool { return !m.Learner && m.version() != nil }) {
@@ -70,14 +74,14 @@ type bug struct {
 	code   string
 	in     func(o *Observation, m *Member) bool // reports whether a member has the bug
 	hits   func(o *Observation, step Step) bool // reports whether the bug affects a step
-	text   string                               // after "m1 runs etcd 3.5.9, "
+	text   string                               // completes the sentence "m1 runs etcd 3.5.9, ..."
 	remedy string
 }
 
 var bugs = []bug{
 	{
-		// The promotion was written to only one of two stores. After an upgrade to 3.6, which reads the other
-		// one, the voter is a learner again.
+		// etcd keeps the membership in two stores, and these versions write a promotion to only one store. etcd 3.6
+		// reads the other store, so the voter is a learner again after an upgrade.
 		code: finding.BugPromotion,
 		in: func(_ *Observation, m *Member) bool {
 			return m.forgetsPromotions()
@@ -87,7 +91,7 @@ var bugs = []bug{
 		remedy: "upgrade every member to etcd " + ReleaseBefore36 + " or later first",
 	},
 	{
-		// The store that 3.6 reads still has members that were removed long ago.
+		// The membership store that etcd 3.6 reads may still contain members that were removed long ago.
 		code: finding.BugZombies,
 		in: func(o *Observation, m *Member) bool {
 			return m.between("0.0.0", "3.5.26") && o.has(func(other *Member) bool { return other.atLeast("3.6.0") })
@@ -113,7 +117,7 @@ var bugs = []bug{
 		remedy: "remove the learner and add it with the new URLs, or upgrade to etcd 3.5.31, 3.6.12 or later first",
 	},
 	{
-		// The upgrade guide of etcd 3.7 requires it.
+		// The upgrade guide of etcd 3.7 requires at least ReleaseBefore37 on all members.
 		code: finding.BugUpgrade,
 		in: func(o *Observation, m *Member) bool {
 			return m.between("3.6.0", ReleaseBefore37) && o.has(func(other *Member) bool { return other.atLeast("3.7.0") })
@@ -126,7 +130,7 @@ var bugs = []bug{
 
 func (m *Member) forgetsPromotions() bool { return m.between("3.5.1", "3.5.20") }
 
-// has reports whether like returns true for any listed member.
+// has reports whether any listed member satisfies the predicate.
 func (o *Observation) has(like func(m *Member) bool) bool {
 	return slices.ContainsFunc(o.Listed(), like)
 }
@@ -136,6 +140,7 @@ func (m *Member) version() *semver.Version {
 	if m.Status == nil {
 		return nil
 	}
+
 	v, err := semver.NewVersion(m.Status.Version)
 	if err != nil {
 		return nil
@@ -148,7 +153,7 @@ func (m *Member) atLeast(version string) bool {
 	return v != nil && !v.LessThan(*semver.New(version))
 }
 
-// between reports whether the version is known and in the range from first, inclusive, to fixed, exclusive.
+// versionBetween reports whether m's version is known and in the range [first, fixed).
 func (m *Member) between(first, fixed string) bool {
 	v := m.version()
 	return v != nil && m.atLeast(first) && v.LessThan(*semver.New(fixed))

@@ -14,27 +14,28 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// RolloutKey exists from the approval of a change of members with --ssh until its hosts are done.
-// Package unfinished defines the format of its value.
+// RolloutKey is the etcd key that records a membership change made with --ssh. The key exists from the approval of the
+// change until the work on all hosts is done. Package unfinished defines the format of its value.
 const RolloutKey = "etcdha/rollout"
 
-// RunningKey is the key of a lock that a change of members holds while it works on their hosts.
+// RunningKey is the etcd key of the lock that a membership change holds while it works on the members' hosts.
 const RunningKey = RolloutKey + "-running"
 
-// intent is what the holder of the membership lock causes for a while. It is part of the lock's value.
+// intent describes the temporary disruption that the holder of the membership lock plans to cause. It is stored in the
+// lock's value.
 type intent struct {
-	Stops    quorum.ID `json:"stops,omitempty"`    // this member is out of service
-	Settings bool      `json:"settings,omitempty"` // the members get a setting in turn
-	Resizes  bool      `json:"resizes,omitempty"`  // members come and go
+	Stops    quorum.ID `json:"stops,omitempty"`    // the member that is taken out of service
+	Settings bool      `json:"settings,omitempty"` // settings change on one member at a time
+	Resizes  bool      `json:"resizes,omitempty"`  // members are being added or removed
 
-	// Until is when the intent ends, by the clock of the holder. The end of the lock is not enough: a command that hangs keeps
-	// its lock, and etcd ends no lease during a CORRUPT alarm.
+	// Until is when the intent expires, by the lock holder's clock. The intent needs its own deadline: a hung command
+	// keeps its lock, and etcd revokes no leases during a CORRUPT alarm.
 	Until time.Time `json:"until,omitzero"`
 
 	who string
 }
 
-// announceStep announces a change of members. Each step gets the time that a new member has for its start.
+// announceStep records in the lock that the membership is changing. The announcement of each step expires after r.Wait.
 func (r *run) announceStep(ctx context.Context, s Step) {
 	if !sameSteps([]Step{r.announced.step}, []Step{s}) {
 		r.announced = attempt{step: s, since: r.Now()}
@@ -42,15 +43,18 @@ func (r *run) announceStep(ctx context.Context, s Step) {
 	r.announce(ctx, intent{Resizes: true, Until: r.announced.since.Add(r.Wait)})
 }
 
-// announce adds an intent to the lock. Without it, the work only looks like a failure, so an error is ignored.
+// announce writes an intent into the lock's value. Errors are ignored: at worst, observers mistake the planned work for
+// a failure.
 func (r *run) announce(ctx context.Context, i intent) {
 	l, ok := r.lock.(*etcdLock)
 	if !ok || l.announced == i {
 		return
 	}
+
 	value := l.value
 	value.Intent, l.announced = i, i
-	data, _ := json.Marshal(value) // it has been marshaled before
+	data, _ := json.Marshal(value) // the value was marshaled successfully when the lock was taken
+
 	_ = l.try(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
 		// etcd refuses the put if the lease has ended.
 		_, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(l.key), Value: data, Lease: l.lease})
@@ -58,13 +62,14 @@ func (r *run) announce(ctx context.Context, i intent) {
 	})
 }
 
-// readIntent returns the intent of the commands that hold a lock. If one of them is overdue, neither counts. A key without a
-// lease does not count, because no command has written it.
+// readIntent returns the combined intent of the holders of LockKey and RunningKey. If either holder is past its
+// deadline, it returns no intent. It ignores a key without a lease, because etcdha never writes such a key.
 func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent, isRollingOut bool) {
 	get := func(key string) *pb.RequestOp {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key), Serializable: true}}}
 	}
-	found, _ := kv.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{get(LockKey), get(RunningKey)}}) // the user may lack the right
+	// Ignore errors, because the etcd user may lack read permission.
+	found, _ := kv.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{get(LockKey), get(RunningKey)}})
 
 	isOverdue := false
 	for _, r := range found.GetResponses() {
@@ -75,7 +80,7 @@ func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent,
 				continue
 			}
 
-			// Release fd3e7400 announces no end.
+			// Locks written by etcdha release fd3e7400 have no deadline, so assume the default.
 			v.Intent.Until = cmp.Or(v.Intent.Until, v.Since.Add(DefaultWait))
 			isOverdue = isOverdue || now.After(v.Intent.Until)
 
@@ -95,7 +100,7 @@ func readIntent(ctx context.Context, kv pb.KVClient, now time.Time) (all intent,
 	return all, isRollingOut
 }
 
-// A plannedCause is an effect of planned work that a finding can show.
+// A plannedCause is a way in which planned work can cause a finding.
 type plannedCause int
 
 const (
@@ -105,7 +110,7 @@ const (
 	settingInTurn
 )
 
-// plannedCauses has the codes of the findings that planned work can cause.
+// plannedCauses maps each finding code that planned work can trigger to its cause.
 var plannedCauses = map[string]plannedCause{
 	finding.MemberDown: memberIsOut, finding.MemberBehind: memberIsOut, finding.MemberCutOff: memberIsOut, finding.NeverStarted: memberIsOut,
 	finding.PeerURLClosed: memberIsOut,
@@ -117,16 +122,18 @@ var plannedCauses = map[string]plannedCause{
 // MayBePlanned reports whether a finding with this code can ever be [Finding.Planned].
 func MayBePlanned(code string) bool { return plannedCauses[code] != 0 }
 
-// markPlanned marks the findings that the intent explains.
+// markPlanned sets [Finding.Planned] on the findings that the lock holder's announced work explains.
 func (o *Observation) markPlanned(found []Finding) {
 	i := o.intent
 	isOut := func(m *Member) bool { return !m.Learner && !o.Health(m).IsUp() }
 	failed := o.has(func(m *Member) bool { return isOut(m) && m.ID != i.Stops })
 	stopped := o.find(func(m *Member) bool { return isOut(m) && m.ID == i.Stops })
+
 	for k := range found {
 		f := &found[k]
 		isOfStopped := o.has(func(m *Member) bool { return m.ID == i.Stops && m.Label() == f.Member })
 		isOfLearner := o.has(func(m *Member) bool { return m.Learner && m.Label() == f.Member })
+
 		switch plannedCauses[f.Code] {
 		case memberIsOut:
 			f.Planned = isOfStopped || isOfLearner && i.Resizes
@@ -137,6 +144,7 @@ func (o *Observation) markPlanned(found []Finding) {
 		case settingInTurn:
 			f.Planned = i.Settings
 		}
+
 		if f.Planned && !i.Resizes {
 			f.setAdvice("this is planned: wait for the command of " + i.who + ", at most until " + i.Until.UTC().Format("15:04:05 MST"))
 		}
