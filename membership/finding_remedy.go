@@ -11,10 +11,16 @@ func (o *Observation) WithCommands(commands installer.Commands) *Observation {
 }
 
 // setCommand sets the remedy to a single etcdha command that can be run as is.
-func (f *Finding) setCommand(command string) { f.Remedy, f.Command = command, command }
+func (f *Finding) setCommand(command string) {
+	f.Remedy = command
+	f.Command = command
+}
 
 // setAdvice sets a remedy that the user has to read before running anything.
-func (f *Finding) setAdvice(remedy string) { f.Remedy, f.Command = remedy, "" }
+func (f *Finding) setAdvice(remedy string) {
+	f.Remedy = remedy
+	f.Command = ""
+}
 
 // adviseSettings sets f's remedy to restarting the member with the given settings.
 func (o *Observation) adviseSettings(f *Finding, settings ...string) {

@@ -150,7 +150,8 @@ func findClocks(o *Observation) []Finding {
 	}
 
 	slices.SortStableFunc(seen, func(a, b *Member) int { return cmp.Compare(*a.Status.ClockAhead, *b.Status.ClockAhead) })
-	slow, fast := seen[0], seen[len(seen)-1]
+	slow := seen[0]
+	fast := seen[len(seen)-1]
 	apart := *fast.Status.ClockAhead - *slow.Status.ClockAhead
 	if apart <= clockSkew+clockDoubt {
 		return nil
@@ -184,7 +185,8 @@ func findSizes(o *Observation) []Finding {
 
 		free := float64(s.DBSizeInUse) < mostlyFree*float64(s.DBSize)
 		near := s.DBSizeQuota > 0 && float64(s.DBSize) > quotaNear*float64(s.DBSizeQuota)
-		size, inUse := humanize.IBytes(uint64(s.DBSize)), humanize.IBytes(uint64(s.DBSizeInUse))
+		size := humanize.IBytes(uint64(s.DBSize))
+		inUse := humanize.IBytes(uint64(s.DBSizeInUse))
 
 		switch {
 		case near:

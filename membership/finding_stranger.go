@@ -37,7 +37,8 @@ func findStrangers(o *Observation) []Finding {
 		f := Finding{Severity: Critical, Code: finding.TwoClusters, Text: o.Conflict,
 			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + o.stopThere()}
 		if m := o.find(isStranger); m != nil {
-			f.Member, f.Remedy = m.Label(), o.stopFounder(m)
+			f.Member = m.Label()
+			f.Remedy = o.stopFounder(m)
 		} else if o.isSplit {
 			f.Remedy = splitRemedy
 		}
@@ -81,7 +82,8 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 		return is && stranger.endpoint == f.Endpoint
 	})
 	if m != nil && f.Revision < newest.Revision {
-		found.Member, found.Remedy = m.Label(), o.stopFounder(m)
+		found.Member = m.Label()
+		found.Remedy = o.stopFounder(m)
 		found.Text = m.Label() + " has bootstrapped a cluster of its own: " + found.Text
 	}
 

@@ -14,7 +14,8 @@ type sequence []decider
 func (all sequence) settle(o *Observation) (_ decider, err error) {
 	settled := make(sequence, len(all))
 	for i, d := range all {
-		if settled[i], err = d.settle(o); err != nil {
+		settled[i], err = d.settle(o)
+		if err != nil {
 			return nil, err
 		}
 	}

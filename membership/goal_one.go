@@ -142,7 +142,8 @@ func (t transfer) settle(o *Observation) (decider, error) {
 
 	m, err := o.named(t.who)
 	if t.who == Best {
-		if m = o.healthiest(anyone); m == nil {
+		m = o.healthiest(anyone)
+		if m == nil {
 			return nil, fail.Unsafef("no other voter can become the leader")
 		}
 		err = nil

@@ -118,9 +118,11 @@ func (r replacement) goOn(o *Observation) (decider, error) {
 		return r, nil
 	}
 
-	urls, where := []string{advice.AnyURL}, fmt.Sprintf(", where URL is the old peer URL of %s, as shown in the plan", r.old)
+	urls := []string{advice.AnyURL}
+	where := fmt.Sprintf(", where URL is the old peer URL of %s, as shown in the plan", r.old)
 	if m := o.find(func(m *Member) bool { return m.Learner && !m.Started() }); m != nil {
-		urls, where = m.PeerURLs, fmt.Sprintf(" (only if member %s is the new %s)", m.Label(), r.name)
+		urls = m.PeerURLs
+		where = fmt.Sprintf(" (only if member %s is the new %s)", m.Label(), r.name)
 	}
 
 	return nil, fail.WithHint(fail.Usagef("no member %q", r.old),

@@ -52,7 +52,8 @@ func (r *run) announce(ctx context.Context, i intent) {
 	}
 
 	value := l.value
-	value.Intent, l.announced = i, i
+	value.Intent = i
+	l.announced = i
 	data, _ := json.Marshal(value) // the value was marshaled successfully when the lock was taken
 
 	_ = l.try(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
