@@ -18,83 +18,95 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// LockKey is the key of the membership lock in etcd. Its value is JSON with the fields
-// "who", "since", "clusterID", "owner" and "member", as that of every lock. "intent" says what its holder causes for a while.
+// LockKey is the key of the membership lock in etcd. As for every lock, the value is JSON with the fields "who",
+// "since", "clusterID", "owner" and "member". The "intent" field describes the temporary disruption that the holder
+// plans.
 const LockKey = "etcdha/membership"
 
 const (
 	// LockTTL is how long the membership lock outlives its holder.
 	LockTTL = 10 * time.Second
-	// LockWait is how long the lock of a dead operator can last: the rest of its lease, another TTL
-	// if a new leader has extended all leases, and a margin for the election and
-	// the revocation.
+
+	// LockWait is how long the lock of a crashed holder can last. It covers the rest of the lease, a second TTL in case
+	// a new leader extends all leases, and a margin for the election and the revocation.
 	LockWait = 2*LockTTL + 5*time.Second
 
-	// lockRenewal allows three attempts before the lease ends.
+	// lockRenewal is the default interval between lease renewals. It allows three attempts before the lease expires.
 	lockRenewal = LockTTL / 4
-	// lockRequest limits one request, so that there is time for another endpoint if one does not
-	// answer. A renewal also takes no longer than the time between two.
+
+	// lockRequest is the timeout of one lock request. It leaves time to try another endpoint. A renewal is also limited
+	// to the renewal interval.
 	lockRequest = 2 * time.Second
 )
 
-// lockValue is the value of the key.
+// lockValue is the JSON value of a lock's key.
 type lockValue struct {
 	Who   string    `json:"who"`
 	Since time.Time `json:"since"`
+
 	// ClusterID is the cluster in which the lock was taken. In a cluster that was restored from a backup, the lock
 	// of the original cluster is not valid.
 	ClusterID uint64 `json:"clusterID"`
-	Owner     string `json:"owner,omitempty"`
-	Member    uint64 `json:"member,omitempty"`
-	Host      string `json:"host,omitempty"`
-	Keys      string `json:"keys,omitempty"`
-	Intent    intent `json:"intent,omitzero"`
+
+	Owner  string `json:"owner,omitempty"`
+	Member uint64 `json:"member,omitempty"`
+	Host   string `json:"host,omitempty"`
+	Keys   string `json:"keys,omitempty"`
+	Intent intent `json:"intent,omitzero"`
 }
 
 // LockOptions describe a lock and its holder.
 type LockOptions struct {
 	Key       string
 	Endpoints []string
-	Who       string // name of the holder, for others
-	// Owner is shared by callers that never act at the same time, because a lock on their host prevents it.
-	// If the lock belongs to the same owner, its holder is dead, and the caller takes the lock over. "" is never
-	// equal to another owner.
+	Who       string // name of the holder, shown to other operators
+
+	// Owner identifies a group of callers that a lock on their host keeps from running at the same time. If the etcd
+	// lock has the caller's Owner, its holder must be dead, so the caller takes the lock over. An empty Owner never
+	// matches.
 	Owner string
-	// Member is the id of the member on the holder's host, for others; 0: none.
+
+	// Member is the id of the member on the holder's host, or 0 if there is none. It is published in the lock's value.
 	Member uint64
+
 	// TTL is how long the lock outlives its holder, in whole seconds.
 	TTL time.Duration
+
 	// Renewal is the time between two renewals. Default: a quarter of LockTTL.
 	Renewal time.Duration
-	// Host is the name of the holder's host, for others. It may be "".
+
+	// Host is the holder's host name, or "". It is published in the lock's value.
 	Host string
-	// Keys is a digest of the public keys that the holder encrypts to, for others. It may be "".
+
+	// Keys is a digest of the public keys that the holder encrypts to, or "". It is published in the lock's value.
 	Keys string
-	// PlannedUntil is when the work under [RunningKey] stops counting as planned. Default: after [DefaultWait].
+
+	// PlannedUntil is the deadline after which the work under [RunningKey] is no longer reported as planned. It
+	// defaults to [DefaultWait] after the lock is taken.
 	PlannedUntil time.Time
 }
 
-// etcdLock is a key with a lease. It is created only if it does not exist, so that only one holder is possible until
-// the lease ends. The lease is renewed through any member that answers, because members may be added and removed
-// meanwhile.
+// etcdLock implements [Lock] as an etcd key with a lease. The key is created only if it does not exist, so there is
+// only one holder until the lease ends. The lease is renewed through any member that answers, because the membership
+// may change while the lock is held.
 type etcdLock struct {
 	client  *EtcdClient
 	key     string
 	ttl     time.Duration
-	renewal time.Duration // between two
-	limit   time.Duration // of one request
+	renewal time.Duration // interval between renewals
+	limit   time.Duration // timeout of one request
 	lease   int64
 	value   lockValue
 	stop    context.CancelFunc
 	keeping fail.Group
 
 	announced intent
-	renewals  *renewals // of the goroutine that keeps the lock; nil: none
+	renewals  *renewals // owned by the renewing goroutine; nil if no stream is open
 
 	endpoints *etcdclient.Endpoints
 
 	mu       sync.Mutex
-	deadline time.Time // the lease lives at least until then
+	deadline time.Time // earliest time at which the lease can expire
 }
 
 // Lock implements [Locker].
@@ -110,11 +122,12 @@ func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 	}
 	l.value.Intent.Until = o.PlannedUntil
 
-	// Read first: waiting for a lock must not cause writes, and a holder from before an alarm
-	// is still active.
+	// Read the key first, so that waiting for a lock causes no writes. During an alarm, the read also finds a holder
+	// that took the lock before the alarm and is still active.
 	if err := l.try(ctx, l.look); err != nil {
 		return nil, err
 	}
+
 	if err := l.try(ctx, l.grant); err != nil {
 		return nil, err
 	}
@@ -123,14 +136,16 @@ func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 		_ = l.try(context.WithoutCancel(ctx), l.end)
 		return nil, err
 	}
+
 	l.limit = min(lockRequest, l.renewal)
 	renewal, stop := context.WithCancel(ctx)
 	l.stop = stop
 	l.keeping.Go(func() { l.keep(renewal) })
+
 	return l, nil
 }
 
-// try sends a request to one endpoint after the other, until one answers.
+// try sends a request to each endpoint in turn, until an endpoint answers.
 func (l *etcdLock) try(ctx context.Context, request func(context.Context, *grpc.ClientConn) error) error {
 	return l.endpoints.Try(ctx, func(endpoint string) error { return l.once(ctx, endpoint, request) })
 }
@@ -138,10 +153,12 @@ func (l *etcdLock) try(ctx context.Context, request func(context.Context, *grpc.
 func (l *etcdLock) once(ctx context.Context, endpoint string, request func(context.Context, *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, l.limit)
 	defer cancel()
+
 	conn, err := l.client.ConnWithin(ctx, endpoint)
 	if err != nil {
 		return err
 	}
+
 	err = request(ctx, conn)
 	if _, ok := errors.AsType[etcdclient.FinalError](err); ok || err == nil {
 		return err
@@ -149,6 +166,7 @@ func (l *etcdLock) once(ctx context.Context, endpoint string, request func(conte
 	if errors.Is(err, errOtherCluster) {
 		return fmt.Errorf("%s: %w", endpoint, err)
 	}
+
 	err = l.client.explain(ctx, endpoint, err, lockRole)
 	if errors.Is(err, ErrAlarmed) || fail.Hint(err) == lockRole {
 		return etcdclient.FinalError{Err: err}
@@ -161,25 +179,27 @@ const lockRole = `the etcd user needs write access to the lock keys under etcdha
 	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. Membership changes also need the root role`
 
 func (l *etcdLock) grant(ctx context.Context, conn *grpc.ClientConn) error {
-	begin := l.client.now() // before the request, because the server counts from a later moment
+	// Read the clock before the request, so that the local deadline is never later than the server's.
+	begin := l.client.now()
 	r, err := pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(l.ttl / time.Second)})
 	if err != nil {
 		return err
 	}
+
 	if err := l.same(r.GetHeader()); err != nil {
 		_ = revoke(ctx, conn, r.ID)
 		return err
 	}
+
 	l.lease = r.ID
 	l.extend(begin, r.TTL)
 	return nil
 }
 
-// errOtherCluster means that the answer came from another cluster, such as one that was restored
-// at the same endpoint.
+// errOtherCluster means that a response came from another cluster, for example after a restore at the same endpoint.
 var errOtherCluster = errors.New("the endpoint now belongs to a different cluster")
 
-// same returns an error unless the answer comes from the cluster in which the lock was read first.
+// checkCluster returns an error unless the response comes from the cluster in which the lock was first read.
 func (l *etcdLock) same(h *pb.ResponseHeader) error {
 	if h.GetClusterId() != l.value.ClusterID {
 		return errOtherCluster
@@ -193,8 +213,8 @@ func (l *etcdLock) extend(from time.Time, seconds int64) {
 	l.deadline = from.Add(time.Duration(seconds) * time.Second)
 }
 
-// create creates the key if it does not exist. A key with our lease comes from an earlier attempt whose answer was lost.
-// A key whose holder cannot be alive is removed with its lease, and then create tries again.
+// create creates the lock's key if it does not exist. If the current holder cannot be alive, create revokes the
+// holder's lease and tries again.
 func (l *etcdLock) create(ctx context.Context, conn *grpc.ClientConn) error {
 	holder, err := l.put(ctx, conn)
 	if err == nil && holder != nil && l.takesOver(holder.Value) {
@@ -203,19 +223,21 @@ func (l *etcdLock) create(ctx context.Context, conn *grpc.ClientConn) error {
 		}
 		holder, err = l.put(ctx, conn)
 	}
+
 	if err == nil && holder != nil {
 		return etcdclient.FinalError{Err: l.heldBy(holder.Value)}
 	}
 	return err
 }
 
-// put creates the key, or returns the existing one.
+// put creates the lock's key and returns nil. If another holder has the key, put returns that key instead.
 func (l *etcdLock) put(ctx context.Context, conn *grpc.ClientConn) (*mvccpb.KeyValue, error) {
 	key := []byte(l.key)
 	value, err := json.Marshal(l.value)
 	if err != nil {
 		return nil, fmt.Errorf("lock: %w", err)
 	}
+
 	r, err := pb.NewKVClient(conn).Txn(ctx, &pb.TxnRequest{
 		Compare: []*pb.Compare{{Key: key, Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
 			TargetUnion: &pb.Compare_CreateRevision{CreateRevision: 0}}},
@@ -230,18 +252,20 @@ func (l *etcdLock) put(ctx context.Context, conn *grpc.ClientConn) (*mvccpb.KeyV
 	if err != nil || r.Succeeded {
 		return nil, err
 	}
+
 	kvs := r.Responses[0].GetResponseRange().GetKvs()
 	if len(kvs) == 0 {
 		return nil, errors.New("cannot determine who holds the lock")
 	}
+	// A key with our own lease comes from an earlier attempt whose response was lost.
 	if kvs[0].Lease == l.lease {
 		return nil, nil
 	}
 	return kvs[0], nil
 }
 
-// takesOver reports whether the holder of a lock cannot be alive: the lock has our owner, or comes from the cluster
-// that this one was restored from.
+// canTakeOver reports whether the holder of a lock cannot be alive. This is the case if the lock has our own Owner, or
+// was restored from another cluster's backup.
 func (l *etcdLock) takesOver(value []byte) bool {
 	var v lockValue
 	if json.Unmarshal(value, &v) != nil {
@@ -250,17 +274,21 @@ func (l *etcdLock) takesOver(value []byte) bool {
 	return v.Owner != "" && v.Owner == l.value.Owner || v.ClusterID != 0 && v.ClusterID != l.value.ClusterID
 }
 
-// look returns an error if somebody has the lock, or if it cannot be read. Under a CORRUPT alarm, etcd does not revoke
-// expired leases, so that the key stays although its lease is over. Such a lock counts as free.
+// checkFree returns an error if the lock is held or cannot be read. It also records the cluster id.
+//
+// A lock with an expired lease is considered free. Its key can still exist, because etcd revokes no leases during a
+// CORRUPT alarm.
 func (l *etcdLock) look(ctx context.Context, conn *grpc.ClientConn) error {
 	r, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(l.key)})
 	if err != nil {
 		return err
 	}
 	l.value.ClusterID = r.GetHeader().GetClusterId()
+
 	if len(r.Kvs) == 0 || l.takesOver(r.Kvs[0].Value) {
 		return nil
 	}
+
 	over, err := LeaseOver(ctx, conn, r.Kvs[0].Lease)
 	if err != nil || over {
 		return err
@@ -274,11 +302,13 @@ func LeaseOver(ctx context.Context, conn *grpc.ClientConn, lease int64) (bool, e
 	if lease == 0 {
 		return false, nil
 	}
+
 	r, err := pb.NewLeaseClient(conn).LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: lease})
 	if err != nil {
 		return false, err
 	}
-	return r.TTL < 0, nil // TTL is in whole seconds, rounded towards zero: only a negative one is certain
+	// The TTL is truncated to whole seconds, so only a negative value proves that the lease has expired.
+	return r.TTL < 0, nil
 }
 
 func (l *etcdLock) heldBy(value []byte) *LockedError {
@@ -297,7 +327,7 @@ func (l *etcdLock) end(ctx context.Context, conn *grpc.ClientConn) error {
 func revoke(ctx context.Context, conn *grpc.ClientConn, lease int64) error {
 	_, err := pb.NewLeaseClient(conn).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: lease})
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseNotFound) {
-		return nil // it has expired
+		return nil // the lease has already expired
 	}
 	return err
 }

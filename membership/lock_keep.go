@@ -21,23 +21,24 @@ func (l *etcdLock) keep(ctx context.Context) {
 		if errors.Is(err, ErrLockLost) {
 			return
 		}
-		// Learn the endpoints of new members, since only those may be left one day. After a failed renewal,
-		// there is only time for the next one.
+
+		// Learn the endpoints of new members, because all original members may eventually be removed. Skip this after a
+		// failed renewal, to save the remaining time for the next renewal.
 		if err == nil {
 			_ = l.try(ctx, l.learnEndpoints)
 		}
 	}
 }
 
-// renewals is a stream for the renewals of a lease. It is used for many of them: with a password, each new stream begins
-// with a login, which costs the cluster a write, and the member more than the renewal.
+// renewalStream is a keep-alive stream that is reused for many lease renewals. With password authentication, each new
+// stream needs a login. A login causes a write, and is more expensive than the renewal itself.
 type renewals struct {
 	conn   *grpc.ClientConn
 	stream pb.Lease_LeaseKeepAliveClient
 	end    context.CancelFunc
 }
 
-// renew renews the lease once, on the current stream or on a new one.
+// renew renews the lease once. It reuses the current stream if possible.
 func (l *etcdLock) renew(ctx context.Context, conn *grpc.ClientConn) error {
 	if l.renewals != nil && l.renewals.conn == conn {
 		err := l.renewOn(ctx, l.renewals)
@@ -45,6 +46,8 @@ func (l *etcdLock) renew(ctx context.Context, conn *grpc.ClientConn) error {
 			return err
 		}
 	}
+
+	// Open a new stream. The stream outlives ctx, which only limits the time to open it.
 	l.endRenewals()
 	whole, end := context.WithCancel(context.WithoutCancel(ctx))
 	opened := context.AfterFunc(ctx, end)
@@ -53,12 +56,14 @@ func (l *etcdLock) renew(ctx context.Context, conn *grpc.ClientConn) error {
 		end()
 		return errors.Join(err, ctx.Err())
 	}
+
 	l.renewals = &renewals{conn: conn, stream: stream, end: end}
 	return l.renewOn(ctx, l.renewals)
 }
 
 func (l *etcdLock) renewOn(ctx context.Context, on *renewals) error {
-	defer context.AfterFunc(ctx, on.end)() // without an answer in time, the stream is closed
+	defer context.AfterFunc(ctx, on.end)() // close the stream if no response arrives in time
+
 	begin := l.client.now()
 	if err := on.stream.Send(&pb.LeaseKeepAliveRequest{ID: l.lease}); err != nil {
 		return err
@@ -67,11 +72,13 @@ func (l *etcdLock) renewOn(ctx context.Context, on *renewals) error {
 	if err != nil {
 		return err
 	}
+
 	// A cluster that was restored from a backup may have the same lease, but not the lock.
 	if r.TTL <= 0 || l.same(r.Header) != nil {
 		l.extend(time.Time{}, 0)
 		return etcdclient.FinalError{Err: ErrLockLost}
 	}
+
 	l.extend(begin, r.TTL)
 	return nil
 }
@@ -88,23 +95,25 @@ func (l *etcdLock) learnEndpoints(ctx context.Context, conn *grpc.ClientConn) er
 	if err != nil {
 		return err
 	}
+
 	for _, m := range r.Members {
 		l.endpoints.Learn(m.ClientURLs)
 	}
 	return nil
 }
 
-// LearnEndpoints returns the known endpoints followed by the new ones among the advertised client URLs of a member. A
-// loopback address is added only if a known endpoint is a loopback address too.
+// LearnEndpoints returns the known endpoints, followed by the advertised client URLs that are not known yet.
+// It adds a loopback address only if a known endpoint is also a loopback address.
 //
 // Deprecated: etcdha itself does not need it any more.
 func LearnEndpoints(known, advertised []string) []string { return etcdclient.Learn(known, advertised) }
 
-// Held implements [Lock]. It also checks the wall clock, because the monotonic clock stops while a host is suspended. The
-// clock with less time left counts.
+// Held implements [Lock]. It checks both the monotonic clock and the wall clock, and uses the shorter remaining time.
+// The monotonic clock alone is not enough, because it stops while a host is suspended.
 func (l *etcdLock) Held(d time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	now := l.client.now()
 	left := min(l.deadline.Sub(now), l.deadline.Round(0).Sub(now.Round(0)))
 	if left <= d {
@@ -118,6 +127,7 @@ func (l *etcdLock) Release(ctx context.Context) error {
 	l.stop()
 	l.keeping.Wait()
 	l.extend(time.Time{}, 0)
+
 	if err := l.try(ctx, l.end); err != nil {
 		return fmt.Errorf("cannot release the lock (it expires by itself within %s): %w", l.ttl, err)
 	}

@@ -20,16 +20,16 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// AnswerTimeout limits the time of an answer. It also limits the time for a member to apply what the leader had committed
-// before, to count as healthy.
+// AnswerTimeout is how long a member may take to answer a request. It is also how long a member may take to apply the
+// leader's committed entries and still be considered healthy.
 const AnswerTimeout = 5 * time.Second
 
 // Listed is a member in a member list.
 type Listed struct {
 	ID         quorum.ID
-	Name       string // "" until it has started for the first time
+	Name       string // "" until the member has started for the first time
 	PeerURLs   []string
-	ClientURLs []string // none until it has started
+	ClientURLs []string // empty until the member has started
 	Learner    bool
 }
 
@@ -48,19 +48,22 @@ func (l Listed) role() string {
 	return "voter"
 }
 
-// List is the member list of one member.
+// List is the member list as reported by one member.
 type List struct {
 	ClusterID uint64
-	MemberID  quorum.ID // who gave it
-	Members   []Listed  // in order of ids, as etcd gives them
+	MemberID  quorum.ID // the member that reported the list
+	Members   []Listed  // sorted by id, as etcd returns them
 }
 
 // AlarmType is the type of an alarm.
 type AlarmType string
 
 const (
-	NoSpace AlarmType = "NOSPACE" // the db has reached its quota: no writes, no leases
-	Corrupt AlarmType = "CORRUPT" // members have different data: no writes; its member may be the wrong one
+	// NoSpace means that a db has reached its quota. The alarm blocks writes and new leases.
+	NoSpace AlarmType = "NOSPACE"
+
+	// Corrupt means that members have different data. The alarm blocks writes, and may name the wrong member.
+	Corrupt AlarmType = "CORRUPT"
 )
 
 // Alarm is an active alarm of a member.
@@ -69,45 +72,55 @@ type Alarm struct {
 	Type     AlarmType
 }
 
-// Status is what a member reports about itself. It needs no quorum.
+// Status is the state that a member reports about itself. Reading it needs no quorum.
 type Status struct {
 	ClusterID   uint64
 	MemberID    quorum.ID
-	Version     string    // of etcd, such as 3.6.16
-	DowngradeTo string    // version to which the cluster is being downgraded; "" if it is not, and from etcd 3.5
-	DBSize      int64     // bytes
-	DBSizeInUse int64     // bytes
-	DBSizeQuota int64     // bytes; 0: not known
-	Leader      quorum.ID // 0 if it knows none
+	Version     string    // etcd version, such as 3.6.16
+	DowngradeTo string    // target version of a downgrade in progress, or ""; always "" on etcd 3.5
+	DBSize      int64     // in bytes
+	DBSizeInUse int64     // in bytes
+	DBSizeQuota int64     // in bytes; 0 if unknown
+	Leader      quorum.ID // 0 if the member knows of no leader
 	RaftTerm    uint64
-	RaftIndex   uint64 // committed, as far as the member knows
+	RaftIndex   uint64 // highest committed index that the member knows of
 	RaftApplied uint64
 	Revision    int64
 	Learner     bool
-	Alarms      []Alarm        // of any member
-	Errors      []string       // other than alarms
-	Latency     time.Duration  // of this answer
-	ClockAhead  *time.Duration // difference of the member's clock to ours, to within a second; nil if unknown
-	Flags       []string       // with which its etcd was started, such as --name=m1; nil if unknown
-	CommandLine []string       // nil unless Flags also has the settings from its environment or its configuration file
+	Alarms      []Alarm       // active alarms of all members
+	Errors      []string      // reported errors, excluding alarms
+	Latency     time.Duration // round-trip time of the status request
+
+	// ClockAhead is how far the member's clock is ahead of the local clock, to within a second. It is nil if unknown.
+	ClockAhead *time.Duration
+
+	// Flags are the flags that etcd was started with, such as --name=m1, or nil if unknown.
+	Flags []string
+
+	// CommandLine holds only the flags from etcd's command line. It is set if Flags also includes the settings from the
+	// environment or the configuration file, and is nil otherwise.
+	CommandLine []string
+
 	// CertificateExpires is when the server certificate of the connection expires. It is zero without TLS.
 	CertificateExpires time.Time
 }
 
-// Hash is a HashKV.
+// Hash is the result of etcd's HashKV request: a hash of all keys and values up to a revision.
 type Hash struct {
 	Hash            uint32
-	Revision        int64 // up to which the hash was computed
-	CompactRevision int64 // of the last compaction that the hash includes
+	Revision        int64 // newest revision that the hash covers
+	CompactRevision int64 // revision of the last compaction that the hash reflects
 }
 
 // Reader queries one member at one of its client URLs. It does not retry. An error says why the
 // member did not answer.
 type Reader interface {
 	Status(ctx context.Context, endpoint string) (Status, error)
-	// Members returns the member list as this member has it. If linearizable is set, it returns the list of
-	// the cluster, which needs quorum.
+
+	// Members returns the member's local copy of the member list. If linearizable is set, it returns the cluster's
+	// current list, which needs quorum.
 	Members(ctx context.Context, endpoint string, linearizable bool) (List, error)
+
 	// Hash returns the hash of the member's data up to a revision; 0 means its newest revision. The member
 	// applies no writes while it computes the hash.
 	Hash(ctx context.Context, endpoint string, revision int64) (Hash, error)
@@ -119,16 +132,18 @@ type Changer interface {
 	// Change commits a step. It returns ErrUnhealthy if the server does not see enough healthy members, which is
 	// temporary.
 	Change(ctx context.Context, endpoint string, step Step) error
+
 	// Defragment rewrites the db of this member, which does not serve requests during that time.
 	Defragment(ctx context.Context, endpoint string) error
+
 	// Disarm ends an alarm.
 	Disarm(ctx context.Context, endpoint string, alarm Alarm) error
 }
 
-// Locker keeps operators apart.
+// A Locker keeps two operators from changing a cluster at the same time.
 type Locker interface {
-	// Lock takes the lock of the cluster at endpoints for the operator who. It returns a [*LockedError] at once if another
-	// operator has the lock, and [ErrAlarmed] if an alarm makes a lock impossible. The lock is renewed until ctx ends.
+	// Lock takes the cluster's lock on behalf of the named operator, and renews it until ctx ends. It does not wait: it
+	// returns a [*LockedError] if another operator holds the lock, and [ErrAlarmed] if an alarm prevents locking.
 	Lock(ctx context.Context, endpoints []string, who string) (Lock, error)
 }
 
@@ -138,11 +153,12 @@ type Lock interface {
 	// Held returns [ErrLockLost] unless the lock is valid for at least d from now, by the
 	// monotonic clock.
 	Held(d time.Duration) error
+
 	// Release releases the lock. Call it once.
 	Release(ctx context.Context) error
 }
 
-// Client is everything that an [Executor] needs of a cluster.
+// Client combines the cluster operations that an [Executor] needs.
 type Client interface {
 	Reader
 	Changer
@@ -151,21 +167,21 @@ type Client interface {
 
 // Errors that a [Client] returns.
 var (
-	ErrUnhealthy  = errors.New("etcd does not see enough healthy members yet") // passes
-	ErrNotStarted = errors.New("too few members have started")                 // in the server's eyes
+	ErrUnhealthy  = errors.New("etcd does not see enough healthy members yet") // a temporary error
+	ErrNotStarted = errors.New("too few members have started")                 // as judged by the etcd server
 	ErrNotFound   = errors.New("no such member")
 	ErrExists     = errors.New("another member already has these peer URLs")
 	ErrNotLearner = errors.New("the member is no longer a learner")
-	ErrNotReady   = errors.New("the learner has not caught up") // in the leader's eyes
+	ErrNotReady   = errors.New("the learner has not caught up") // as judged by the leader
 	ErrLearners   = errors.New("the cluster already has a learner")
 	ErrNotLeader  = errors.New("not the leader")
-	ErrAlarmed    = errors.New("an alarm forbids writes") // NOSPACE or CORRUPT: no leases, no locks
+	ErrAlarmed    = errors.New("an alarm forbids writes") // NOSPACE and CORRUPT also prevent leases and locks
 	ErrLockLost   = errors.New("this process may have lost its lock in etcd")
 )
 
 // LockedError means that another operator has the lock.
 type LockedError struct {
-	Key   string // of the lock; "" is [LockKey]
+	Key   string // the lock's key; "" means [LockKey]
 	Who   string
 	Since time.Time
 }
@@ -178,12 +194,11 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("%s %s, since %s", e.Who, does, e.Since.UTC().Format(time.RFC3339))
 }
 
-// Step is a step of a plan: the change for package quorum, and the other parameters of the
-// request.
+// Step is one step of a plan. It extends [quorum.Step] with the other parameters of the request.
 type Step struct {
 	quorum.Step
-	Name     string   // of the member
-	PeerURLs []string // of the member: new ones for AddLearner and Update
+	Name     string   // the member's name
+	PeerURLs []string // the member's peer URLs; for AddLearner and Update, the new URLs
 }
 
 // String describes the step, such as "remove m3".

@@ -13,36 +13,46 @@ import (
 // Member is an observed member.
 type Member struct {
 	Listed
-	Endpoint   string        // where it answered
-	Status     *Status       // nil: it did not answer
-	Err        error         // why it did not answer, or why its answer does not count
-	Latency    time.Duration // of the answer
+	Endpoint   string        // client URL at which the member answered
+	Status     *Status       // nil if the member did not answer
+	Err        error         // why the member did not answer, or why its answer is not usable
+	Latency    time.Duration // round-trip time of the status request
 	CaughtUp   bool
-	Alarms     []AlarmType // its own
+	Alarms     []AlarmType // alarms that name this member
 	Zone       string
-	Ghost      bool     // it answers, but is not in the list: it was removed and still runs
-	Unresolved []string // hosts of its client URLs that cannot be resolved
+	Ghost      bool     // the member was removed from the list, but still runs and answers
+	Unresolved []string // host names in the client URLs that do not resolve
 
-	peer      peerPort
-	connected bool   // see observe_loopback.go
-	movedTo   string // the host at which it runs, if the others look for it at another one in vain
+	peer peerPort
+
+	// connected is set for the local member and its connected peers, if only the local member can be queried. See
+	// observe_loopback.go.
+	connected bool
+
+	// movedTo is the member's new address if its peer URLs still point to an old, unreachable address. Otherwise it is "".
+	movedTo string
 }
 
 // Observation is the observed state of a cluster.
 type Observation struct {
 	At        time.Time
 	ClusterID uint64
-	Members   []Member  // first the listed ones in the order of the list, then ghosts
+	Members   []Member  // listed members in list order, followed by removed members that still run
 	Leader    quorum.ID // 0 if the leader did not answer
-	Committed uint64    // the leader's commit index; a member that has applied it is up to date; 0 without a leader
-	HasQuorum bool      // Members comes from a linearizable list
-	Lists     []List    // of every member that answered
-	Alarms    []Alarm   // also of members that do not exist any more
-	Foreign   []Foreign // endpoints of other clusters
-	isSplit   bool      // Conflict names servers with one member id
-	Conflict  string    // why the current member list is ambiguous, so that nothing may be changed; "" if it is not
 
-	// IsRollingOut means that a command holds [RunningKey], so that more changes may follow.
+	// Committed is the leader's commit index, or 0 without a leader. A member that has applied this index is up to date.
+	Committed uint64
+
+	HasQuorum bool      // true if Members comes from a linearizable list
+	Lists     []List    // the member list of each member that answered
+	Alarms    []Alarm   // active alarms, including the alarms of removed members
+	Foreign   []Foreign // endpoints of other clusters
+	isSplit   bool      // several servers claim the same member id; Conflict names them
+
+	// Conflict explains why the current member list is ambiguous, or is "". Nothing may be changed while there is a conflict.
+	Conflict string
+
+	// IsRollingOut means that a command holds [RunningKey], so more membership changes may follow.
 	IsRollingOut bool
 
 	commands installer.Commands // see [Observation.WithCommands]
@@ -50,21 +60,21 @@ type Observation struct {
 	intent            intent
 	nodes             []string // see [Observation.HasStackedPod]
 	changingNodes     []string // see [readChangingNodes]
-	nextLeader        []string // peer URLs of the member to which the shown plan moves the leader
-	promotesOnOldEtcd bool     // as in [Executor]
+	nextLeader        []string // peer URLs of the next leader in the plan that the user has seen
+	promotesOnOldEtcd bool     // see [Executor.PromotesOnOldEtcd]
 
-	forked    []Finding              // that members of this cluster have different histories
-	endpoints map[quorum.ID][]string // all endpoints that lead to a member
-	localOnly bool                   // see observe_loopback.go
-	verdict   *verdict               // nil: the data were not compared
+	forked    []Finding              // findings about members with different histories
+	endpoints map[quorum.ID][]string // all endpoints at which each member answered
+	localOnly bool                   // only the local member can be queried; see observe_loopback.go
+	verdict   *verdict               // nil if the members' hashes were not compared
 }
 
 // Foreign is an endpoint of another cluster.
 type Foreign struct {
 	Endpoint  string
 	ClusterID uint64
-	Revision  int64  // newest one
-	RaftTerm  uint64 // of this cluster
+	Revision  int64  // the other cluster's newest revision
+	RaftTerm  uint64 // the other cluster's raft term
 }
 
 // Member returns the member with that id, or nil.
@@ -76,7 +86,7 @@ func (o *Observation) Member(id quorum.ID) *Member {
 	return &o.Members[i]
 }
 
-// Listed returns the members of the cluster: those of the list, without ghosts.
+// Listed returns the members in the cluster's member list. It omits removed members that still run.
 func (o *Observation) Listed() []*Member {
 	var members []*Member
 	for i := range o.Members {
@@ -92,8 +102,8 @@ func (o *Observation) Alarmed(t AlarmType) bool {
 	return slices.ContainsFunc(o.Alarms, func(a Alarm) bool { return a.Type == t })
 }
 
-// State returns the state for package quorum. A member counts as answering if it follows the observed leader in its
-// term. Ghosts are omitted, since they are not members.
+// State converts the observation to a [quorum.State]. A member is considered to answer only if it follows the observed
+// leader in the same raft term. Removed members that still run are omitted.
 func (o *Observation) State() quorum.State {
 	s := quorum.State{Leader: o.Leader}
 	for _, m := range o.Listed() {
@@ -111,11 +121,10 @@ func (o *Observation) State() quorum.State {
 	return s
 }
 
-// Started reports whether the member's etcd has ever run. The cluster learns the name of a
-// member only then.
+// Started reports whether the member's etcd has ever run. The cluster learns a member's name only at its first start.
 func (m *Member) Started() bool { return m.Name != "" || m.Status != nil }
 
-// follows reports whether the member answered, and follows the observed leader in its term.
+// follows reports whether m answered, and follows the observed leader in the same raft term.
 func (o *Observation) follows(m *Member) bool {
 	if m.Status == nil || m.Err != nil || o.Leader == 0 || m.Status.Leader != o.Leader {
 		return false
@@ -136,7 +145,7 @@ func (o *Observation) Lag(m *Member) uint64 {
 // a loopback address.
 type OtherMemberError struct {
 	Endpoint string
-	ID       quorum.ID // who answered
+	ID       quorum.ID // the member that answered instead
 }
 
 func (e *OtherMemberError) Error() string {

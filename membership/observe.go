@@ -12,39 +12,45 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// ObserveOptions say where to look.
+// ObserveOptions configure an observation.
 type ObserveOptions struct {
 	Endpoints []string          // client URLs to start with
-	ClusterID uint64            // expected cluster; 0: that of the first endpoint that answers
-	Zones     map[string]string // zone by name of member
-	Timeout   time.Duration     // for each answer, and for catching up; default: AnswerTimeout
+	ClusterID uint64            // expected cluster; 0 selects the cluster of the first endpoint that answers
+	Zones     map[string]string // zone of each member, by member name
+	Timeout   time.Duration     // time limit for each answer and for catching up; defaults to AnswerTimeout
 	Now       func() time.Time
-	// Sleep waits before a member that is behind is asked again. Default: a timer.
+
+	// Sleep waits between two polls of a member that is behind. It defaults to a real timer.
 	Sleep func(context.Context, time.Duration) error
+
 	// LookupHost resolves the hosts of client URLs, to find URLs that clients cannot use. If it is nil, hosts
 	// are not resolved.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
-	// TryPeers tries the peer URLs of members that may have moved to another address, or that give no answer. Their etcds log
-	// each such connection, so it is not for repeated observations.
+
+	// TryPeers enables test connections to peer URLs, to diagnose members that do not answer or may have moved. etcd
+	// logs each such connection, so do not set TryPeers for repeated observations.
 	TryPeers bool
-	// Earlier lets repeated observations check whether the members would come back from a restart, as TryPeers does. It is the last
-	// observation, or an empty one. A peer URL without a fault in it is tried again after an hour.
+
+	// Earlier is the previous observation in a series, or an empty Observation at first. Like TryPeers, it enables the
+	// check whether members would rejoin after a restart. A peer URL that was fine in Earlier is tested again only
+	// after an hour.
 	Earlier *Observation
 
-	// removed has the members that must not be asked any more, with their endpoints.
+	// removed holds the endpoints of removed members, which must not be queried anymore.
 	removed map[quorum.ID][]string
 }
 
-// pollInterval is short compared with the time that a member gets to catch up.
+// pollInterval is the time between two polls within an observation. It is short compared with the time that a member
+// gets to catch up.
 const pollInterval = 100 * time.Millisecond
 
-// Observe observes the cluster with the given id, or that of the first endpoint that answers. It asks every member in the
-// member lists, and everything else that answers at the endpoints. It needs no quorum. The members are those of the
-// linearizable list or, without quorum, of the list of the member with the newest log. The observation also has all
-// other lists.
+// Observe returns the current state of a cluster. It observes the cluster with o.ClusterID, or else the cluster of the
+// first endpoint that answers. It queries the given endpoints and every member in their member lists.
 //
-// It returns an error if no endpoint answers or no member has a list, and an unsafe error if only other clusters
-// answer.
+// Observe needs no quorum. With quorum, it takes the members from the linearizable list. Without quorum, it uses the
+// list of the member with the newest raft log. The observation also includes each member's own list.
+//
+// It returns an error if no endpoint answers or no member returns a list, and an unsafe error if only other clusters answer.
 func Observe(ctx context.Context, r Reader, o ObserveOptions) (*Observation, error) {
 	if o.Timeout == 0 {
 		o.Timeout = AnswerTimeout
@@ -52,9 +58,10 @@ func Observe(ctx context.Context, r Reader, o ObserveOptions) (*Observation, err
 	if o.Sleep == nil {
 		o.Sleep = timer.Sleep
 	}
+
 	l := &look{r: r, options: o, asked: make(map[string]*answer), errs: make(map[quorum.ID]error)}
 	seen, err := l.observe(ctx)
-	if ctxErr := ctx.Err(); ctxErr != nil { // the answers have other errors for it
+	if ctxErr := ctx.Err(); ctxErr != nil { // report the cancellation, not the request errors that it caused
 		err = ctxErr
 	}
 	if err != nil {
@@ -65,12 +72,15 @@ func Observe(ctx context.Context, r Reader, o ObserveOptions) (*Observation, err
 
 func (l *look) observe(ctx context.Context) (*Observation, error) {
 	at := l.options.Now()
+
+	// Query the given endpoints, and then all members that their lists name.
 	if err := l.askSeeds(ctx); err != nil {
 		return nil, err
 	}
 	for l.discover(ctx) {
 	}
 	l.setFoundersAside()
+
 	newest := l.newestRevision()
 	list, linearizable := l.chooseList(ctx)
 	if list == nil {
@@ -80,42 +90,52 @@ func (l *look) observe(ctx context.Context) (*Observation, error) {
 		}
 		return nil, errors.Join(errs...)
 	}
+
+	// Quorum has just come back if a member had no leader a moment ago.
 	if linearizable && slices.ContainsFunc(l.answers, func(a *answer) bool { return a.status.Leader == 0 }) {
 		l.askSilentAgain(ctx)
 		l.setFoundersAside()
 	}
+
 	o := &Observation{At: at, ClusterID: l.clusterID, HasQuorum: linearizable, Foreign: l.foreign, isSplit: len(l.twins) > 0}
 	o.Conflict = cmp.Or(l.split(), l.foundersIn(list, newest), l.conflict())
 	if linearizable {
 		o.Leader, o.Committed = l.waitCaughtUp(ctx, list)
 	}
+
 	for _, a := range l.answers {
 		if a.list != nil {
 			o.Lists = append(o.Lists, *a.list)
 		}
 	}
+
 	o.Alarms = l.alarms(o.Leader, list)
-	if !o.Alarmed(Corrupt) { // otherwise the hashes are compared
+	if !o.Alarmed(Corrupt) { // during a CORRUPT alarm, hashes are compared instead of revisions
 		o.forked = l.forked(ctx, newest)
 	}
+
 	for _, listed := range list.Members {
 		o.Members = append(o.Members, l.member(listed, o))
 	}
 	l.addGhosts(o)
+
+	// Add the details that need further requests.
 	l.readKeys(ctx, o)
 	l.findConnected(ctx, o)
 	l.probePeers(ctx, o)
 	l.findMoved(ctx, o)
 	l.lookUpHosts(ctx, o)
+
 	o.endpoints = make(map[quorum.ID][]string)
 	for endpoint, a := range l.asked {
 		o.endpoints[a.id] = append(o.endpoints[a.id], endpoint)
 	}
+
 	return o, nil
 }
 
-// alarms returns the alarms that the leader and up-to-date members report. A member that is behind, or was
-// removed, may still report old alarms. If no leader answers, alarms returns those of all members.
+// alarms returns the alarms that the leader and the up-to-date members report. A member that is behind or was removed
+// may still report old alarms. If no leader answers, the alarms of all listed members are returned.
 func (l *look) alarms(leader quorum.ID, list *List) []Alarm {
 	var alarms []Alarm
 	for _, a := range l.answers {
@@ -127,6 +147,7 @@ func (l *look) alarms(leader quorum.ID, list *List) []Alarm {
 			alarms = append(alarms, a.status.Alarms...)
 		}
 	}
+
 	slices.SortFunc(alarms, compareAlarms)
 	return slices.Compact(alarms)
 }
@@ -146,6 +167,7 @@ func (l *look) member(listed Listed, o *Observation) Member {
 			m.Alarms = append(m.Alarms, alarm.Type)
 		}
 	}
+
 	a := l.answerOf(listed.ID)
 	if a == nil {
 		m.Err = l.errs[listed.ID]
@@ -154,10 +176,12 @@ func (l *look) member(listed Listed, o *Observation) Member {
 		}
 		return m
 	}
+
 	m.Endpoint, m.Status, m.Err, m.CaughtUp = a.endpoint, a.status, a.err, a.caughtUp
 	if m.Status != nil {
 		m.Latency = m.Status.Latency
 	}
+
 	if m.Err == nil && a.cutOff != nil && o.HasQuorum {
 		m.Err, m.CaughtUp = &CutOffError{Endpoint: a.endpoint, Err: a.cutOff}, false
 	}
@@ -170,12 +194,14 @@ func (l *look) addGhosts(o *Observation) {
 		if o.Member(a.id) != nil {
 			continue
 		}
+
 		listed := Listed{ID: a.id}
-		if a.list != nil { // its own list still contains it
+		if a.list != nil { // the removed member still appears in its own list
 			if i := slices.IndexFunc(a.list.Members, func(m Listed) bool { return m.ID == a.id }); i >= 0 {
 				listed = a.list.Members[i]
 			}
 		}
+
 		ghost := l.member(listed, o)
 		ghost.Ghost, ghost.CaughtUp = true, false
 		o.Members = append(o.Members, ghost)

@@ -12,37 +12,36 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// look is the state of an observation in progress.
+// observer holds the state of an observation in progress.
 type look struct {
 	r       Reader
 	options ObserveOptions
 
 	clusterID uint64
 	asked     map[string]*answer // by endpoint
-	answers   []*answer          // one for each member that answered, in the order of their discovery
+	answers   []*answer          // one answer per member, in order of discovery
 	foreign   []Foreign
 	errs      map[quorum.ID]error // why a listed member did not answer
-	founders  []*answer           // of clusters of their own, with the ids of this one
-	twins     []*answer           // of other servers that have the id of a member in answers
+	founders  []*answer           // members that have bootstrapped their own cluster with this cluster's ids
+	twins     []*answer           // additional servers that claim the id of a member that already answered
 }
 
-// answer is the answer of an endpoint.
+// answer collects the responses from one endpoint.
 type answer struct {
 	endpoint string
-	id       quorum.ID // of the member that answered
-	status   *Status   // the newest
-	err      error     // of the last request for it
+	id       quorum.ID // the member that answered
+	status   *Status   // the most recent status
+	err      error     // error of the most recent status request
 
-	list    *List // its own
+	list    *List // the member's local copy of the member list
 	listErr error
 	linear  *List // the linearizable list, read through this member
-	cutOff  error // why linear is missing
+	cutOff  error // why the linearizable list could not be read
 
 	caughtUp bool
 }
 
-// each calls f concurrently for all answers, each call with the timeout for an
-// answer.
+// each calls f concurrently for all answers. Each call gets its own timeout.
 func (l *look) each(ctx context.Context, answers []*answer, f func(context.Context, *answer)) {
 	var wg fail.Group
 	for _, a := range answers {
@@ -55,7 +54,7 @@ func (l *look) each(ctx context.Context, answers []*answer, f func(context.Conte
 	wg.Wait()
 }
 
-// ask asks endpoints that were not asked before.
+// ask queries the endpoints that were not queried before, and returns their answers.
 func (l *look) ask(ctx context.Context, endpoints []string) []*answer {
 	var answers []*answer
 	for _, endpoint := range endpoints {
@@ -64,10 +63,12 @@ func (l *look) ask(ctx context.Context, endpoints []string) []*answer {
 			answers = append(answers, l.asked[endpoint])
 		}
 	}
+
 	l.each(ctx, answers, l.meet)
 	if l.options.TryPeers {
 		l.findSilence(ctx, answers)
 	}
+
 	return answers
 }
 
@@ -84,12 +85,13 @@ func (l *look) meet(ctx context.Context, a *answer) {
 			"pass the client URLs of the current members")
 		return
 	}
+
 	l.refresh(ctx, a)
 	switch {
 	case a.err != nil:
 	case err != nil:
 		a.id, a.listErr = a.status.MemberID, err
-	case list.MemberID != a.status.MemberID: // each request reaches another member
+	case list.MemberID != a.status.MemberID: // the two requests reached different members
 		a.status, a.err = nil, errProxy(a.endpoint)
 	default:
 		a.id, a.list = a.status.MemberID, &list
@@ -105,6 +107,7 @@ func (l *look) refresh(ctx context.Context, a *answer) {
 	if err == nil && a.id != 0 && status.MemberID != a.id {
 		err = &OtherMemberError{a.endpoint, status.MemberID}
 	}
+
 	a.status, a.err = &status, err
 	if err != nil {
 		a.status = nil
@@ -113,15 +116,18 @@ func (l *look) refresh(ctx context.Context, a *answer) {
 
 func (l *look) askSeeds(ctx context.Context) error {
 	answers := l.ask(ctx, slices.DeleteFunc(slices.Clone(l.options.Endpoints), l.ledToRemoved))
+
 	l.clusterID = l.options.ClusterID
 	for _, a := range answers {
 		if a.err == nil && l.clusterID == 0 {
 			l.clusterID = a.status.ClusterID
 		}
 	}
+
 	if len(answers) == 0 {
 		return errors.New("no endpoints")
 	}
+
 	l.keep(answers)
 	switch {
 	case len(l.answers) > 0:
@@ -145,7 +151,8 @@ func (l *look) ledToRemoved(endpoint string) bool {
 	return false
 }
 
-// keep keeps the answers of this cluster, one for each member.
+// record stores one answer for each member of this cluster. It separately stores the answers of other clusters and of
+// servers with a duplicate id.
 func (l *look) keep(answers []*answer) {
 	for _, a := range answers {
 		switch {
@@ -175,34 +182,40 @@ func (l *look) discover(ctx context.Context) bool {
 	for _, listed := range missing {
 		endpoints = append(endpoints, listed.ClientURLs...)
 	}
+
 	answers := l.ask(ctx, endpoints)
 	l.keep(answers)
+
 	for _, listed := range missing {
 		if l.answerOf(listed.ID) == nil {
 			l.errs[listed.ID] = l.whySilent(listed)
 		}
 	}
+
 	return len(answers) > 0
 }
 
-// askSilentAgain asks the members again that did not answer. Those with which quorum came back were asked before.
+// retryMissing queries the members that have not answered once more. If quorum came back during the observation, the
+// members that restored it were queried too early.
 func (l *look) askSilentAgain(ctx context.Context) {
 	for _, listed := range l.missing() {
 		for _, endpoint := range listed.ClientURLs {
 			delete(l.asked, endpoint)
 		}
 	}
+
 	for l.discover(ctx) {
 	}
 }
 
-// missing returns the members that any list contains and that have not answered.
+// missing returns the members that appear in any member list but have not answered.
 func (l *look) missing() []Listed {
 	var missing []Listed
 	for _, a := range l.answers {
 		if a.list == nil {
 			continue
 		}
+
 		for _, listed := range a.list.Members {
 			if l.answerOf(listed.ID) == nil && l.options.removed[listed.ID] == nil && !l.isFounder(listed.ID) {
 				missing = append(missing, listed)
@@ -226,11 +239,15 @@ func (l *look) whySilent(listed Listed) error {
 			return &OtherMemberError{endpoint, a.id}
 		}
 	}
-	for _, f := range l.foreign { // a founder of another cluster does not tell this one its client URLs
+
+	// Match foreign endpoints by host. A member that has bootstrapped its own cluster does not publish its client URLs
+	// in this cluster.
+	for _, f := range l.foreign {
 		if slices.ContainsFunc(etcdclient.Hosts(listed.PeerURLs...), func(host string) bool { return slices.Contains(etcdclient.Hosts(f.Endpoint), host) }) {
 			return anotherAnswers(f.Endpoint, f.ClusterID)
 		}
 	}
+
 	return errNeverStarted
 }
 
@@ -243,8 +260,10 @@ func (l *look) lookUpHosts(ctx context.Context, o *Observation) {
 	if l.options.LookupHost == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, l.options.Timeout)
 	defer cancel()
+
 	var wg fail.Group
 	for i := range o.Members {
 		m := &o.Members[i]

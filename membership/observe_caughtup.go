@@ -8,8 +8,8 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// waitCaughtUp reads the leader's commit index, and then gives every other member time to apply the log up to that
-// index. It updates the status of each answer. If the leader changes, it starts again until the time is over.
+// waitCaughtUp reads the leader's commit index, and gives the other members time to apply the log up to that index. It
+// updates the status of each answer. If the leader changes, it starts over, until the timeout expires.
 func (l *look) waitCaughtUp(ctx context.Context, list *List) (leader quorum.ID, committed uint64) {
 	deadline := l.options.Now().Add(l.options.Timeout)
 	for {
@@ -18,6 +18,7 @@ func (l *look) waitCaughtUp(ctx context.Context, list *List) (leader quorum.ID, 
 		if a == nil && l.leaderElsewhere() {
 			return 0, 0
 		}
+
 		if a != nil {
 			leader, committed = a.id, a.status.RaftIndex
 			if l.waitApplied(ctx, list, a, committed, deadline) {
@@ -25,14 +26,14 @@ func (l *look) waitCaughtUp(ctx context.Context, list *List) (leader quorum.ID, 
 			}
 			leader, committed = 0, 0
 		}
+
 		if !l.options.Now().Before(deadline) || l.options.Sleep(ctx, pollInterval) != nil {
 			return leader, committed
 		}
 	}
 }
 
-// leader returns the answer of the leader. If two members claim to lead, the one with the older term has been
-// replaced.
+// leader returns the leader's answer, or nil. If two members claim to lead, the member with the newer raft term wins.
 func (l *look) leader() *answer {
 	var leader *answer
 	for _, a := range l.answers {
@@ -53,9 +54,8 @@ func (l *look) leaderElsewhere() bool {
 	return false
 }
 
-// waitApplied polls the listed members until all have applied what the leader had committed, or the time is
-// over. It returns false if another member leads now. It does not wait for members that are cut off, since they do not
-// count as healthy anyway.
+// waitApplied polls the listed members until all have applied the committed index, or the deadline passes. It returns
+// false if a new raft term has begun. It does not wait for members that are cut off, because they are unhealthy anyway.
 func (l *look) waitApplied(ctx context.Context, list *List, leader *answer, committed uint64, deadline time.Time) bool {
 	term := leader.status.RaftTerm
 	var behind []*answer
@@ -65,22 +65,25 @@ func (l *look) waitApplied(ctx context.Context, list *List, leader *answer, comm
 			behind = append(behind, a)
 		}
 	}
+
 	for {
 		behind = slices.DeleteFunc(behind, func(a *answer) bool { return a.caughtUp || a.status == nil })
 		l.each(ctx, behind, l.refresh)
+
 		waiting := false
 		for _, a := range behind {
 			switch {
-			case a.status == nil: // it stopped answering
+			case a.status == nil: // the member stopped answering
 			case a.status.RaftTerm > term:
 				return false
-			case a.status.Leader != leader.id || a.status.RaftTerm != term: // it has no leader, or does not know the new one yet
+			case a.status.Leader != leader.id || a.status.RaftTerm != term: // the member does not follow this leader yet
 				waiting = waiting || a.cutOff == nil || a.list == nil
 			default:
 				a.caughtUp = a.status.RaftApplied >= committed
 				waiting = waiting || !a.caughtUp && (a.cutOff == nil || a.list == nil)
 			}
 		}
+
 		if !waiting || !l.options.Now().Before(deadline) || l.options.Sleep(ctx, pollInterval) != nil {
 			return true
 		}

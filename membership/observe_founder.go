@@ -9,10 +9,11 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A member that lost its disk and was started with its first flags bootstraps a cluster of its own, in which it has the old ids
-// again. Only the histories tell the two clusters apart.
+// A member that loses its disk and restarts with its original flags bootstraps its own cluster. The new cluster has the
+// same ids as the old cluster, so only their histories distinguish them.
 
-// hasBootstrapped reports whether a is such a member, as b shows, which knows it and has newer data.
+// hasBootstrapped reports whether member a has bootstrapped its own cluster. The evidence is a member b that lists a,
+// is missing from a's list, and has another leader and newer data.
 func hasBootstrapped(a, b *answer) bool {
 	return a.list != nil && b.list != nil && b.list.has(a.id) && !a.list.has(b.id) &&
 		a.status.Leader != 0 && a.status.Leader != b.status.Leader && a.status.Revision < b.status.Revision
@@ -27,9 +28,11 @@ func (l *look) setFoundersAside() {
 			members = append(members, a)
 			continue
 		}
+
 		l.founders = append(l.founders, a)
 		l.errs[a.id] = &strangerError{a.endpoint, "has bootstrapped a cluster of its own"}
 	}
+
 	l.answers = members
 }
 
@@ -57,7 +60,7 @@ func (l *List) label(id quorum.ID) string {
 	return l.Members[i].Label()
 }
 
-// strangerError means that a server of another cluster answers at the endpoint of a member.
+// foreignServerError means that a server of another cluster answers at a member's endpoint.
 type strangerError struct{ endpoint, what string }
 
 // isStranger reports whether a server of another cluster answers in place of the member.
@@ -68,7 +71,8 @@ func isStranger(m *Member) bool {
 
 func (e *strangerError) Error() string { return e.endpoint + ": " + e.what }
 
-// isTwinOf reports whether two answers with one member id come from two servers. Each server publishes its own client URLs.
+// isDuplicateOf reports whether two answers with the same member id come from different servers. It compares the client
+// URLs that each server publishes.
 func (a *answer) isTwinOf(other *answer) bool {
 	published := func(a *answer) []string {
 		if a.list == nil {
@@ -76,24 +80,27 @@ func (a *answer) isTwinOf(other *answer) bool {
 		}
 		return a.list.Members[slices.IndexFunc(a.list.Members, func(m Listed) bool { return m.ID == a.id })].ClientURLs
 	}
+
 	ours, theirs := published(a), published(other)
 	return len(ours) > 0 && len(theirs) > 0 && !slices.Equal(ours, theirs)
 }
 
-// split describes the servers that claim to be one member, or returns "".
+// describeSplit describes the servers if several of them claim the same member id. Otherwise it returns "".
 func (l *look) split() string {
 	if len(l.twins) == 0 {
 		return ""
 	}
+
 	var words []string
 	for _, a := range slices.Concat(l.answers, l.twins) {
 		if a.status != nil {
 			words = append(words, fmt.Sprintf("%s is member %s at revision %d", a.endpoint, a.id, a.status.Revision))
 		}
 	}
+
 	return "the endpoints belong to separate clusters with the same ids, as after a restore on each host by itself: " +
 		strings.Join(words, ", ")
 }
 
-// splitRemedy is for [look.split].
+// splitRemedy is the remedy for separate clusters that have the same ids.
 const splitRemedy = "to see the lines that make one cluster again, name all hosts: etcdha recover --dry-run --hosts HOST,HOST,HOST"

@@ -14,18 +14,23 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// AgreeHash compares the data of the voters at one revision. It includes the members that are up to date or, without a
-// leader, all that answer: if one was far behind, the others might have compacted its revision. Members compute their
-// hashes one after the other and the leader last, because a member applies no writes meanwhile. Hashes are comparable only
-// after the same compaction. A member that cannot be compared, such as a learner, gets a notice.
+// AgreeHash compares the voters' data at one revision, and returns findings about any differences.
 //
-// AgreeHash also stores its result in the observation. From then on, a voter counts as corrupt if its data differ from
-// those of a majority, whichever member an alarm names.
+// It compares only the voters that are up to date, because the revision of a lagging voter may already be compacted on
+// the others. Without a leader, it compares all voters that answer. Hashes are comparable only after the same
+// compaction. A responding voter that cannot be compared gets a notice. Learners are skipped.
+//
+// A member applies no writes while it computes a hash. The members are therefore asked one at a time, and the leader last.
+//
+// AgreeHash also stores its result in o. From then on, a voter is considered corrupt if its data differs from the
+// majority's, regardless of which member an alarm names.
 //
 // It returns an error if no member computes a hash.
 func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error) {
 	members, found := toCompare(o)
 	o.verdict = &verdict{asked: make(map[quorum.ID]int64)}
+
+	// Compare at the newest revision that all members have.
 	var revision int64
 	for _, m := range members {
 		o.verdict.asked[m.ID] = m.Status.Revision
@@ -48,6 +53,7 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 			}
 			found = append(found, Finding{Severity: Notice, Code: finding.HashMissing, Member: m.Label(),
 				Text: fmt.Sprintf("%s did not return a hash: %v", m.Label(), err)})
+
 			if mayStillHash(err) {
 				for _, next := range members[i+1:] {
 					found = append(found, Finding{Severity: Notice, Code: finding.HashMissing, Member: next.Label(),
@@ -58,11 +64,14 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 			}
 			continue
 		}
+
 		hashes[h] = append(hashes[h], m)
 	}
+
 	if len(hashes) == 0 {
 		return nil, fmt.Errorf("compare hashes: %w", first)
 	}
+
 	o.verdict.judge(o, hashes)
 	return append(o.compareHashes(hashes), found...), nil
 }
@@ -76,13 +85,16 @@ func mayStillHash(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded)
 }
 
-// hashOf asks a member for its hash at a revision. Under a CORRUPT alarm nothing is written, so it asks for the hash of all
-// data instead. That also finds a member that has lost or gained a revision, and avoids etcd's cache of compaction
-// hashes, which has another compact revision.
+// hashOf asks a member for its hash at a revision.
+//
+// During a CORRUPT alarm, nothing is written, so it asks for the hash of all data instead. This also detects a member
+// that has lost or gained a revision. It also bypasses etcd's cache of compaction hashes, whose entries have a
+// different compact revision.
 func hashOf(ctx context.Context, r Reader, o *Observation, m *Member, revision int64) (Hash, error) {
 	if !o.Alarmed(Corrupt) {
 		return r.Hash(ctx, m.Endpoint, revision)
 	}
+
 	h, err := r.Hash(ctx, m.Endpoint, 0)
 	if err == nil && h.Revision != m.Status.Revision {
 		err = fmt.Errorf("%s: the member's data changed during the comparison, and is now at revision %d. "+
@@ -91,8 +103,7 @@ func hashOf(ctx context.Context, r Reader, o *Observation, m *Member, revision i
 	return h, err
 }
 
-// toCompare returns the voters that should have the same data now, and a finding for each other
-// member.
+// toCompare returns the voters that should have the same data now, and a notice for each voter that has not caught up.
 func toCompare(o *Observation) (members []*Member, others []Finding) {
 	for _, m := range o.Listed() {
 		switch {
@@ -111,7 +122,7 @@ func (s *Status) alarmed(t AlarmType) bool {
 	return slices.ContainsFunc(s.Alarms, func(a Alarm) bool { return a.Type == t })
 }
 
-// rankLeader puts the leader last.
+// rankLeader returns a sort key that puts the leader last.
 func rankLeader(o *Observation, m *Member) int {
 	if m.ID == o.Leader {
 		return 1
@@ -119,18 +130,20 @@ func rankLeader(o *Observation, m *Member) int {
 	return 0
 }
 
-// compareHashes returns findings for hashes of the same compaction that differ, and for members whose
-// hash is not comparable with any other.
+// compareHashes returns findings for members whose hashes differ. It also returns notices for members that cannot be
+// compared, because they were compacted at different revisions.
 func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 	byCompaction := make(map[int64][]Hash)
 	for h := range hashes {
 		byCompaction[h.CompactRevision] = append(byCompaction[h.CompactRevision], h)
 	}
+
 	var found []Finding
 	for compacted, differing := range byCompaction {
 		if len(differing) > 1 {
 			found = append(found, o.differ(differing, hashes))
 		}
+
 		if len(byCompaction) > 1 {
 			for _, h := range differing {
 				found = append(found, Finding{Severity: Notice, Code: finding.HashNotComparable, Member: labels(hashes[h], ","),
@@ -140,6 +153,7 @@ func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 			}
 		}
 	}
+
 	slices.SortFunc(found, func(a, b Finding) int { return strings.Compare(a.Code+a.Text, b.Code+b.Text) })
 	return found
 }
@@ -155,6 +169,7 @@ func (o *Observation) differ(differing []Hash, hashes map[Hash][]*Member) Findin
 		words = append(words, has)
 	}
 	slices.Sort(words)
+
 	f := Finding{Severity: Critical, Code: finding.HashDiffers,
 		Text:   fmt.Sprintf("members have different data at revision %d: %s", newest, strings.Join(words, ", ")),
 		Remedy: o.dataRemedy()}

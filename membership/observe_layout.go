@@ -13,10 +13,10 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
-// stackedPods begins the key of each mirror pod of an etcd that kubeadm has stacked. The name of its node follows.
+// stackedPods is the key prefix of the mirror pods of kubeadm's stacked etcd. The rest of each key is the node name.
 const stackedPods = "/registry/pods/kube-system/etcd-"
 
-// keyReader is a [Reader] of a real cluster.
+// keyReader is a [Reader] that can also read keys. Only the client of a real cluster implements it.
 type keyReader interface {
 	keys(ctx context.Context, endpoint string) (pb.KVClient, error)
 }
@@ -26,26 +26,33 @@ func (c *EtcdClient) keys(ctx context.Context, endpoint string) (pb.KVClient, er
 	return pb.NewKVClient(conn), err
 }
 
-// readKeys reads what the keys of the cluster say about its members.
+// readKeys completes the observation from keys in etcd: the lock holders' intent, the stacked etcd pods, and the nodes
+// being changed.
 func (l *look) readKeys(ctx context.Context, o *Observation) {
 	r, isReal := l.r.(keyReader)
 	m := o.member(o.Leader)
 	if !isReal || m == nil || m.Status == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, l.options.Timeout)
 	defer cancel()
+
 	kv, err := r.keys(ctx, m.Endpoint)
 	if err != nil {
 		return
 	}
+
 	o.intent, o.IsRollingOut = readIntent(ctx, kv, l.options.Now())
-	pods, _ := kv.Range(ctx, &pb.RangeRequest{ // the user may lack the right
+
+	// Ignore errors, because the etcd user may lack read permission.
+	pods, _ := kv.Range(ctx, &pb.RangeRequest{
 		Key: []byte(stackedPods), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(stackedPods)), KeysOnly: true, Serializable: true, Limit: 1000,
 	})
 	for _, pod := range pods.GetKvs() {
 		o.nodes = append(o.nodes, strings.TrimPrefix(string(pod.Key), stackedPods))
 	}
+
 	o.changingNodes = readChangingNodes(ctx, kv, o.ClusterID)
 }
 
@@ -76,7 +83,8 @@ func readChangingNodes(ctx context.Context, kv pb.KVClient, clusterID uint64) (n
 	return names
 }
 
-// isNode reports whether a member belongs to a control-plane node. Kubernetes does not list the pod of a node that is still joining.
+// isNode reports whether the named member runs on a control-plane node. It also checks the unfinished change, because
+// Kubernetes does not list the pod of a node that is still joining.
 func (o *Observation) isNode(name string) bool {
 	return o.HasStackedPod(name) || slices.Contains(o.changingNodes, name)
 }
@@ -84,12 +92,13 @@ func (o *Observation) isNode(name string) bool {
 // HasStackedPod reports whether Kubernetes lists the pod of an etcd on a node. The pod stays until the Node is deleted.
 func (o *Observation) HasStackedPod(node string) bool { return slices.Contains(o.nodes, node) }
 
-// Layout returns where the members run, for the lines that change them.
+// Layout returns how the members are deployed. The layout determines which commands are advised for membership changes.
 func (o *Observation) Layout() advice.Layout {
 	var hosts []string
 	for _, m := range o.Listed() {
 		hosts = append(hosts, append(etcdclient.Hosts(m.PeerURLs...), "")[0])
 	}
+
 	isLocal := len(hosts) > 1 && slices.ContainsFunc(hosts, etcdclient.IsLoopback)
 	switch slices.Sort(hosts); {
 	case o.has(func(m *Member) bool { return o.isNode(m.Name) }):
@@ -100,7 +109,7 @@ func (o *Observation) Layout() advice.Layout {
 	return advice.Hosts
 }
 
-// layoutOf returns where one member runs. During a move to an external etcd, only some are stacked.
+// layoutOf returns how the named member is deployed. During a migration to an external etcd, only some members are stacked.
 func (o *Observation) layoutOf(name string) advice.Layout {
 	if layout := o.Layout(); layout != advice.Nodes || o.isNode(name) {
 		return layout
