@@ -117,8 +117,13 @@ func (c *EtcdClient) Lock(ctx context.Context, endpoints []string, who string) (
 // LockAt is [EtcdClient.Lock] with another key.
 func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 	l := &etcdLock{
-		client: c, key: o.Key, ttl: o.TTL, renewal: cmp.Or(o.Renewal, lockRenewal), limit: lockRequest, endpoints: etcdclient.NewEndpoints(o.Endpoints),
-		value: lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys},
+		client:    c,
+		key:       o.Key,
+		ttl:       o.TTL,
+		renewal:   cmp.Or(o.Renewal, lockRenewal),
+		limit:     lockRequest,
+		endpoints: etcdclient.NewEndpoints(o.Endpoints),
+		value:     lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys},
 	}
 	l.value.Intent.Until = o.PlannedUntil
 

@@ -177,13 +177,17 @@ func (l *look) member(listed Listed, o *Observation) Member {
 		return m
 	}
 
-	m.Endpoint, m.Status, m.Err, m.CaughtUp = a.endpoint, a.status, a.err, a.caughtUp
+	m.Endpoint = a.endpoint
+	m.Status = a.status
+	m.Err = a.err
+	m.CaughtUp = a.caughtUp
 	if m.Status != nil {
 		m.Latency = m.Status.Latency
 	}
 
 	if m.Err == nil && a.cutOff != nil && o.HasQuorum {
-		m.Err, m.CaughtUp = &CutOffError{Endpoint: a.endpoint, Err: a.cutOff}, false
+		m.Err = &CutOffError{Endpoint: a.endpoint, Err: a.cutOff}
+		m.CaughtUp = false
 	}
 	return m
 }
@@ -203,7 +207,8 @@ func (l *look) addGhosts(o *Observation) {
 		}
 
 		ghost := l.member(listed, o)
-		ghost.Ghost, ghost.CaughtUp = true, false
+		ghost.Ghost = true
+		ghost.CaughtUp = false
 		o.Members = append(o.Members, ghost)
 	}
 }

@@ -90,11 +90,14 @@ func (l *look) meet(ctx context.Context, a *answer) {
 	switch {
 	case a.err != nil:
 	case err != nil:
-		a.id, a.listErr = a.status.MemberID, err
+		a.id = a.status.MemberID
+		a.listErr = err
 	case list.MemberID != a.status.MemberID: // the two requests reached different members
-		a.status, a.err = nil, errProxy(a.endpoint)
+		a.status = nil
+		a.err = errProxy(a.endpoint)
 	default:
-		a.id, a.list = a.status.MemberID, &list
+		a.id = a.status.MemberID
+		a.list = &list
 	}
 }
 
@@ -108,7 +111,8 @@ func (l *look) refresh(ctx context.Context, a *answer) {
 		err = &OtherMemberError{a.endpoint, status.MemberID}
 	}
 
-	a.status, a.err = &status, err
+	a.status = &status
+	a.err = err
 	if err != nil {
 		a.status = nil
 	}
@@ -243,7 +247,8 @@ func (l *look) whySilent(listed Listed) error {
 	// Match foreign endpoints by host. A member that has bootstrapped its own cluster does not publish its client URLs
 	// in this cluster.
 	for _, f := range l.foreign {
-		if slices.ContainsFunc(etcdclient.Hosts(listed.PeerURLs...), func(host string) bool { return slices.Contains(etcdclient.Hosts(f.Endpoint), host) }) {
+		isForeignHost := func(host string) bool { return slices.Contains(etcdclient.Hosts(f.Endpoint), host) }
+		if slices.ContainsFunc(etcdclient.Hosts(listed.PeerURLs...), isForeignHost) {
 			return anotherAnswers(f.Endpoint, f.ClusterID)
 		}
 	}

@@ -20,15 +20,14 @@ func (l *look) waitCaughtUp(ctx context.Context, list *List) (leader quorum.ID, 
 		}
 
 		if a != nil {
-			leader, committed = a.id, a.status.RaftIndex
+			committed = a.status.RaftIndex
 			if l.waitApplied(ctx, list, a, committed, deadline) {
-				return leader, committed
+				return a.id, committed
 			}
-			leader, committed = 0, 0
 		}
 
 		if !l.options.Now().Before(deadline) || l.options.Sleep(ctx, pollInterval) != nil {
-			return leader, committed
+			return 0, 0
 		}
 	}
 }

@@ -78,10 +78,12 @@ func (a *answer) isTwinOf(other *answer) bool {
 		if a.list == nil {
 			return nil
 		}
-		return a.list.Members[slices.IndexFunc(a.list.Members, func(m Listed) bool { return m.ID == a.id })].ClientURLs
+		own := slices.IndexFunc(a.list.Members, func(m Listed) bool { return m.ID == a.id })
+		return a.list.Members[own].ClientURLs
 	}
 
-	ours, theirs := published(a), published(other)
+	ours := published(a)
+	theirs := published(other)
 	return len(ours) > 0 && len(theirs) > 0 && !slices.Equal(ours, theirs)
 }
 

@@ -100,10 +100,13 @@ func (o *Observation) Layout() advice.Layout {
 	}
 
 	isLocal := len(hosts) > 1 && slices.ContainsFunc(hosts, etcdclient.IsLoopback)
-	switch slices.Sort(hosts); {
+	slices.Sort(hosts)
+	sharesHost := len(slices.Compact(hosts)) < len(o.Listed())
+
+	switch {
 	case o.has(func(m *Member) bool { return o.isNode(m.Name) }):
 		return advice.Nodes
-	case isLocal, len(slices.Compact(hosts)) < len(o.Listed()):
+	case isLocal, sharesHost:
 		return advice.ByHand
 	}
 	return advice.Hosts
