@@ -10,8 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// chooseList returns the current member list. It reads the linearizable list through each voter, and prefers that of the
-// leader. Without quorum, it returns the list of the member with the newest raft log.
+// chooseList returns the current member list. It reads the linearizable list through each voter, and prefers the
+// leader's result. Without quorum, it returns the list of the member with the newest raft log.
 func (l *look) chooseList(ctx context.Context) (list *List, linearizable bool) {
 	var voters []*answer
 	var newest *answer
@@ -24,6 +24,7 @@ func (l *look) chooseList(ctx context.Context) (list *List, linearizable bool) {
 			newest = a
 		}
 	}
+
 	l.linearize(ctx, voters)
 	for _, a := range voters {
 		if a.linear != nil && (list == nil || a.status.Leader == a.id) {
@@ -33,15 +34,16 @@ func (l *look) chooseList(ctx context.Context) (list *List, linearizable bool) {
 	if list != nil {
 		return list, true
 	}
+
 	if newest != nil {
 		list = newest.list
 	}
 	return list, false
 }
 
-// linearize reads the linearizable list through each member. It repeats requests that fail before the time is over, because
-// requests fail at once during an election. It also repeats them if the lists differ, since the membership may just have
-// changed.
+// readLinearizable reads the linearizable member list through each member. It retries failed requests until the
+// timeout, because requests fail immediately during an election. It also retries if the lists differ, because the
+// membership may just have changed.
 func (l *look) linearize(ctx context.Context, all []*answer) {
 	deadline := l.options.Now().Add(l.options.Timeout)
 	for voters := slices.Clone(all); len(voters) > 0; {
@@ -51,21 +53,24 @@ func (l *look) linearize(ctx context.Context, all []*answer) {
 				a.linear = &list
 			}
 		})
+
+		// Keep only the members to ask again.
 		voters = slices.DeleteFunc(voters, func(a *answer) bool {
 			return a.cutOff == nil || errors.Is(a.cutOff, context.DeadlineExceeded)
 		})
 		if len(voters) == 0 && l.conflict() != "" {
 			voters = slices.DeleteFunc(slices.Clone(all), func(a *answer) bool { return a.linear == nil })
 		}
+
 		if !l.options.Now().Before(deadline) || len(voters) > 0 && l.options.Sleep(ctx, pollInterval) != nil {
 			return
 		}
 	}
 }
 
-// conflict returns an error text if two members return different linearizable lists, which is impossible in one cluster. It
-// happens if a member lost its data and was started with its first flags: it has then bootstrapped a second cluster with the
-// same ids.
+// conflict returns an error text if two members report different linearizable lists, or else "". Within one cluster,
+// these lists cannot differ. They do differ if a member lost its data, restarted with its original flags, and
+// bootstrapped a second cluster with the same ids.
 func (l *look) conflict() string {
 	var first *answer
 	for _, a := range l.answers {
@@ -81,7 +86,7 @@ func (l *look) conflict() string {
 	return ""
 }
 
-// newestRevision returns the answer with the newest revision, as it is now.
+// newestRevision returns a copy of the answer with the highest revision. Later status updates do not change the copy.
 func (l *look) newestRevision() (newest answer) {
 	for _, a := range l.answers {
 		if a.status != nil && (newest.status == nil || a.status.Revision > newest.status.Revision) {
@@ -91,17 +96,20 @@ func (l *look) newestRevision() (newest answer) {
 	return newest
 }
 
-// forked returns a finding if members have caught up, and still lack a revision that another one had before. After a
-// restore under the old ids, an etcd with its old flags and an empty disk joins the cluster like this: the raft log begins
-// anew on both sides, so etcd notices nothing.
+// findDiverged returns a finding if a member has caught up, but lacks a revision that another member reached earlier.
+//
+// This can happen after a restore that keeps the old ids, when an etcd joins with its old flags and an empty disk. etcd
+// notices nothing, because the raft log starts over on both sides.
 func (l *look) forked(ctx context.Context, before answer) []Finding {
 	lacks := func(a *answer) bool {
 		return a.caughtUp && a.status != nil && a.status.Revision < before.status.Revision
 	}
+
 	var lack []string
 	for _, a := range l.answers {
 		if lacks(a) {
-			l.refresh(ctx, a) // etcd reads the revision of a status before the raft index, and may apply entries in between
+			// Confirm with a fresh status. etcd reads the revision before the raft index, and may apply entries in between.
+			l.refresh(ctx, a)
 		}
 		if lacks(a) {
 			lack = append(lack, fmt.Sprintf("%s has revision %d", a.endpoint, a.status.Revision))
@@ -110,6 +118,7 @@ func (l *look) forked(ctx context.Context, before answer) []Finding {
 	if len(lack) == 0 {
 		return nil
 	}
+
 	return []Finding{{Severity: Critical, Code: finding.HistoriesDiffer,
 		Text: fmt.Sprintf("members have different data: %s had reached revision %d, but %s", before.endpoint, before.status.Revision,
 			strings.Join(lack, ", ")),

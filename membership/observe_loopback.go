@@ -12,46 +12,51 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// The members of k0s listen for clients only on loopback, so that each host can ask only its own member. The metrics of that
-// member show to which others it is connected. This is enough to report on the cluster, but not to change it.
+// In k0s, members listen for clients only on loopback, so each host can query only its local member. That member's
+// metrics show which peers are connected. This is enough to report on the cluster, but not to change it.
 
 // peerReader is a [Reader] that knows the connections between members.
 type peerReader interface {
 	activePeers(ctx context.Context, endpoint string) map[quorum.ID]bool
 }
 
-// activePeers reports for each peer of a member whether they are connected. It returns nil if the metrics do not answer.
+// activePeers reports which peers are connected to the member at endpoint. It returns nil if the metrics are unavailable.
 func (c *EtcdClient) activePeers(ctx context.Context, endpoint string) map[quorum.ID]bool {
 	return c.askAside(ctx, endpoint, "/metrics").peers
 }
 
-// activePeer matches the gauge of a connection (server/etcdserver/api/rafthttp/metrics.go of etcd).
+// activePeer matches etcd's gauge for a peer connection, which is defined in server/etcdserver/api/rafthttp/metrics.go.
 var activePeer = regexp.MustCompile(`^etcd_network_active_peers\{.*Remote="([0-9a-f]+)"`)
 
-// readPeer notes a sample of that gauge, and ignores any other.
+// readPeer records a sample of the etcd_network_active_peers gauge. It ignores all other metrics.
 func (a *aside) readPeer(name string, value float64) {
 	found := activePeer.FindStringSubmatch(name)
 	if found == nil {
 		return
 	}
+
 	if a.peers == nil {
 		a.peers = make(map[quorum.ID]bool)
 	}
-	id, _ := strconv.ParseUint(found[1], 16, 64) // no member has an id that overflows
+
+	id, _ := strconv.ParseUint(found[1], 16, 64) // a member id always fits in 64 bits
 	a.peers[quorum.ID(id)] = value > 0
 }
 
-// findConnected adds what the only member that answers knows of the others, if all of them advertise loopback.
+// findConnected infers the members' state from the local member's peer connections. It does so only if all members
+// advertise a loopback client URL, and only the local member answers.
 func (l *look) findConnected(ctx context.Context, o *Observation) {
 	r, ok := l.r.(peerReader)
 	if !ok || !o.HasQuorum || len(l.answers) != 1 || !o.sharesLoopback() {
 		return
 	}
+
 	own := l.answers[0]
 	peers := r.activePeers(ctx, own.endpoint)
 	if peers == nil {
 		return
 	}
+
 	o.localOnly = true
 	for _, m := range o.Listed() {
 		m.connected = m.ID == own.id || peers[m.ID]
@@ -70,7 +75,8 @@ func (o *Observation) sharesLoopback() bool {
 	return len(urls) > 1 && len(slices.Compact(urls)) == 1 && etcdclient.OnLoopback(urls[0])
 }
 
-// Reported is [Observation.State] for reports: it also counts members that are [Connected]. Do not decide a change by it.
+// Reported is like [Observation.State], but also treats [Connected] members as healthy. Use it only for reports, never
+// to decide on a change.
 func (o *Observation) Reported() quorum.State {
 	s := o.State()
 	for i, m := range o.Listed() {
@@ -85,6 +91,6 @@ const localOnlyText = "all members advertise loopback addresses, so only the loc
 	"inferred " +
 	"from its peer connections"
 
-// errLocalOnly refuses a change that needs the state of every member.
+// errLocalOnly is the error for a change when only the local member can be queried. A change needs the state of every member.
 var errLocalOnly = fail.WithHint(fail.Unsafef(localOnlyText),
 	"change members with the tool that installed the cluster. To defragment, run etcdctl defrag on one host at a time")

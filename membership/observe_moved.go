@@ -14,25 +14,27 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Members look for each other at the peer URLs in the member list, whatever the flags of their etcds say. If the host of one
-// gets another address, it still reaches the others, and looks healthy. But a new member does not find it, and once all hosts
-// have moved, no member finds another one.
+// Members contact each other at the peer URLs in the member list, regardless of their flags. A member whose host gets a
+// new address still reaches the others, and looks healthy. But a new member cannot reach it, and once all hosts have
+// moved, no member can reach any other.
 
 // peerDialer is a [Client] that can try peer URLs.
 type peerDialer interface {
 	Listens(ctx context.Context, peerURL string) bool
 }
 
-// findMoved marks the members whose peer URLs lead nowhere, while somebody listens at the same port of the host at which they
-// serve clients. It concludes nothing if this host reaches no member at its peer URLs: peers may have a network of their own.
+// findMoved marks the members that have moved to another address. A member has moved if its peer URLs are unreachable,
+// but its peer port is open at the address where it serves clients.
 func (l *look) findMoved(ctx context.Context, o *Observation) {
 	dialer, ok := l.r.(peerDialer)
 	if !ok || !l.checksPeers() || !o.has(func(m *Member) bool { return o.elsewhere(m) != "" && !m.peer.isOpen }) {
 		return
 	}
+
 	listens := func(urls []string) bool {
 		return slices.ContainsFunc(urls, func(u string) bool { return dialer.Listens(ctx, u) })
 	}
+
 	members := o.Listed()
 	found, movedTo := make([]bool, len(members)), make([]string, len(members))
 	var wg fail.Group
@@ -45,21 +47,26 @@ func (l *look) findMoved(ctx context.Context, o *Observation) {
 		})
 	}
 	wg.Wait()
+
+	// If the cluster works but no peer URL is reachable from this host, the members may use a separate network.
 	if o.HasQuorum && len(members) > 1 && !slices.Contains(found, true) {
 		return
 	}
+
 	for i, m := range members {
 		m.movedTo = movedTo[i]
 	}
 }
 
-// elsewhere returns the host at which a member serves clients, if its peer URLs have only others.
+// otherAddress returns the address at which m serves clients, if none of m's peer URLs uses that address. Otherwise it
+// returns "".
 func (o *Observation) elsewhere(m *Member) string {
 	at := etcdclient.Hosts(m.ClientURLs...)
-	if !o.HasQuorum { // then those in the list are older than its last start
+	if !o.HasQuorum { // without quorum, the listed client URLs predate the member's last start
 		at = etcdclient.Hosts(m.Endpoint)
 	}
 	at = slices.DeleteFunc(at, etcdclient.IsLoopback)
+
 	named := func(host string) bool { return slices.Contains(etcdclient.Hosts(m.PeerURLs...), host) }
 	if m.Status == nil || len(at) == 0 || onlyLoopback(m.PeerURLs) || slices.ContainsFunc(at, named) {
 		return ""
@@ -67,7 +74,7 @@ func (o *Observation) elsewhere(m *Member) string {
 	return at[0]
 }
 
-// urlsAt returns URLs with another host.
+// urlsAt returns copies of the URLs with their host replaced.
 func urlsAt(old []string, host string) (urls []string) {
 	for _, s := range old {
 		if u, err := url.Parse(s); err == nil {
@@ -78,10 +85,10 @@ func urlsAt(old []string, host string) (urls []string) {
 	return slices.Compact(urls)
 }
 
-// outOfReach is for a host that does not reach the peer URLs, though the members do.
+// outOfReach is the advice for a peer URL that the members can reach, but this host cannot.
 const outOfReach = "if the peer URL is unreachable only from this host, repeat the command on the member's host"
 
-// moved describes a member that has moved, and what to run.
+// describeMove returns a description of m's move to another address, and the command that updates its peer URLs.
 func (m *Member) moved() (what, command string) {
 	return fmt.Sprintf("%s is running at %s, but other members still use its peer URL %s, which is unreachable", m.Label(), m.movedTo,
 			strings.Join(m.PeerURLs, ",")),
@@ -93,21 +100,24 @@ type silenceFinder interface {
 	Silence(ctx context.Context, endpoint string, err error) error
 }
 
-// findSilence replaces the errors of members that give no answer in time by the reasons.
+// explainTimeouts replaces each timeout error in answers with the diagnosed cause.
 func (l *look) findSilence(ctx context.Context, answers []*answer) {
 	if finder, ok := l.r.(silenceFinder); ok {
 		l.each(ctx, answers, func(ctx context.Context, a *answer) { a.err = finder.Silence(ctx, a.endpoint, a.err) })
 	}
 }
 
-// noneAnswers returns the error if no endpoint answers. First come the members that run and look for each other.
+// noAnswerError returns the combined error when no endpoint answers. It first lists the members that are running but
+// still searching for their peers.
 func (l *look) noneAnswers(ctx context.Context, answers []*answer) error {
-	if !l.options.TryPeers { // otherwise, they are known
+	if !l.options.TryPeers { // with TryPeers, the timeouts were already explained
 		l.findSilence(ctx, answers)
 	}
+
 	slices.SortStableFunc(answers, func(a, b *answer) int {
 		return first(errors.Is(a.err, etcdclient.ErrSearching), errors.Is(b.err, etcdclient.ErrSearching))
 	})
+
 	var errs []error
 	for _, a := range answers {
 		errs = append(errs, a.err)

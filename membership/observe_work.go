@@ -1,5 +1,5 @@
 package membership
 
-// HasPlannedWork reports whether a command of etcdha holds a lock on the members, and so may change, restart or defragment them.
-// A command that has run past its announced time does not count.
+// HasPlannedWork reports whether an etcdha command holds a lock on the members, and so may change, restart or
+// defragment them. It ignores a command that has run past its announced deadline.
 func (o *Observation) HasPlannedWork() bool { return o.intent != intent{} }

@@ -21,12 +21,12 @@ type Goal interface {
 type Planned struct {
 	Step                  Step
 	Before, During, After quorum.Count
-	Refusal               *quorum.Refusal // why quorum would be at risk; nil if it is not
-	Hazard                *Hazard         // another reason why it is unsafe; nil if there is none
-	NoLock                error           // why the step needs a lock that cannot be taken; nil if it needs none or can have one
-	Warnings              []string        // what it costs, though it is safe
+	Refusal               *quorum.Refusal // why the step would put quorum at risk, or nil
+	Hazard                *Hazard         // why the step is unsafe apart from quorum, or nil
+	NoLock                error           // non-nil if the step needs the lock, but an alarm prevents locking
+	Warnings              []string        // drawbacks that do not prevent the step
 
-	keeps   func(quorum.Member) bool // reports whether the goal keeps a member; nil: it keeps none
+	keeps   func(quorum.Member) bool // reports whether the goal keeps a member; nil means always false
 	layout  func(name string) advice.Layout
 	restart bool // the member has to be restarted before the next step
 }
@@ -42,19 +42,19 @@ func (p Planned) Refused() error {
 	return p.NoLock
 }
 
-// Destructive reports whether the step removes a member. Only a new member with a new copy of the data can
-// replace it.
+// Destructive reports whether the step removes a member. A removal cannot be undone: a replacement needs a new copy of the data.
 func (p Planned) Destructive() bool { return p.Step.Kind == quorum.Remove }
 
-// MakePlan judges each step for the expected state after the steps before it. It assumes that every wait
-// (heal) succeeds.
+// MakePlan evaluates each step against the state that the earlier steps are expected to produce. It assumes that every
+// wait for a member ([quorum.Heal]) succeeds.
 func MakePlan(o *Observation, steps []Step) []Planned {
 	var plan []Planned
 	for i, s := range steps {
 		s.ID = o.idOf(s)
 		p := judge(o, s)
+
 		o = o.After(s)
-		p.Step.ID = steps[i].ID // a new member has none yet
+		p.Step.ID = steps[i].ID // drop the simulated id of a new member
 		p.After = o.State().Count()
 		p.Warnings = warnings(p, i == len(steps)-1)
 		plan = append(plan, p)
@@ -70,30 +70,39 @@ func judge(o *Observation, s Step) Planned {
 	if s.Kind == quorum.Heal {
 		return p
 	}
+
 	p.During = quorum.During(state, s.Step)
 	if refusal, ok := errors.AsType[*quorum.Refusal](quorum.Check(state, s.Step)); ok {
 		p.Refusal = refusal
 	}
-	if m := o.member(s.ID); m != nil && m.movedTo != "" && s.Kind == quorum.Update { // nobody uses the URLs that it has now
+
+	// Updating a member that has moved cannot cost quorum, because its current peer URLs are already unusable.
+	if m := o.member(s.ID); m != nil && m.movedTo != "" && s.Kind == quorum.Update {
 		p.During = p.Before
 		if p.Refusal != nil && p.Refusal.Reason == quorum.LosesQuorum {
 			p.Refusal = nil
 		}
 	}
+
 	if hazard, ok := errors.AsType[*Hazard](CheckVersions(o, s)); ok {
 		p.Hazard = hazard
 	}
-	if doubt := o.doubt(s); doubt != nil { // it has priority: another remedy could remove the member that decides which data are right
+	// A corruption hazard overrides other refusals. Their remedies could remove the member that is needed to identify
+	// the correct data.
+	if doubt := o.doubt(s); doubt != nil {
 		p.Refusal, p.Hazard = nil, doubt
 	}
+
 	if len(o.Alarms) > 0 {
 		p.NoLock = noLock(o, s)
 	}
+
 	return p
 }
 
-// noLock returns an error for a step that is safe only while nobody else acts. Under an alarm, NOSPACE or CORRUPT, etcd
-// grants no leases, so that no lock is possible. Other steps are allowed, and may be necessary to end the alarm.
+// checkWithoutLock returns an error if a step is not safe without the lock. During a NOSPACE or CORRUPT alarm, etcd
+// grants no leases, so the lock cannot be taken. Steps that need no lock are allowed, and may be necessary to clear the
+// alarm.
 func noLock(o *Observation, s Step) error {
 	if !o.State().NeedsLock(s.Step) {
 		return nil
@@ -101,19 +110,19 @@ func noLock(o *Observation, s Step) error {
 	return fmt.Errorf("%s: cannot take the cluster lock while an etcd alarm is active", s)
 }
 
-// decider is a goal that returns one step at a time. A plan results from calling next repeatedly, each time with the
-// expected effect of the step before. So a new observation after any step leads to the rest of the same plan.
+// A decider is a goal that returns one step at a time. A plan is built by calling next repeatedly, each time on the
+// simulated result of the previous step. Planning again after any step therefore yields the rest of the same plan.
 type decider interface {
-	// settle determines which member the goal means by a name or "best". After a step, the same words could mean another
-	// member.
+	// resolve binds a member name, or "best", to a specific member. After a step, the same word could refer to another member.
 	settle(o *Observation) (decider, error)
+
 	// next returns the first remaining step, or false if the goal is reached.
 	next(o *Observation) (Step, bool, error)
 }
 
 type goal struct{ decider }
 
-// maxSteps is more than any plan needs.
+// maxSteps limits the length of a plan, to stop endless planning. No real plan needs this many steps.
 const maxSteps = 500
 
 var errEndless = errors.New("cannot find a sequence of steps that reaches the requested membership")
@@ -123,6 +132,7 @@ func (g goal) Steps(o *Observation) ([]Step, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var steps []Step
 	observed := o.Members
 	for len(steps) < maxSteps {
@@ -130,23 +140,25 @@ func (g goal) Steps(o *Observation) ([]Step, error) {
 		if err != nil || !more {
 			return steps, err
 		}
+
 		o = o.After(s)
 		if !slices.ContainsFunc(observed, func(m Member) bool { return m.ID == s.ID }) {
 			s.ID = 0
 		}
 		steps = append(steps, s)
 	}
+
 	return nil, errEndless
 }
 
-// settled returns the goal after settle.
+// resolved returns the goal with its member names bound to specific members.
 func (g goal) settled(o *Observation) (Goal, error) {
 	d, err := g.settle(o)
 	return goal{d}, err
 }
 
-// Notes returns what people should know about a goal although it can be reached, for example that the
-// member to remove does not exist. o is the observation before the first step.
+// Notes returns remarks for the user about a reachable goal, for example that the member to remove does not exist. Pass
+// the observation from before the first step.
 func Notes(g Goal, o *Observation) []string {
 	if known, ok := g.(goal); ok {
 		if d, ok := known.decider.(interface {

@@ -12,6 +12,7 @@ import (
 func (o *Observation) After(s Step) *Observation {
 	out := *o
 	out.Members = slices.Clone(o.Members)
+
 	switch s.Kind {
 	case quorum.AddLearner:
 		out.Members = append(out.Members, Member{Listed: Listed{ID: o.unusedID(), PeerURLs: s.PeerURLs, Learner: true}})
@@ -25,10 +26,12 @@ func (o *Observation) After(s Step) *Observation {
 	case quorum.MoveLeader:
 		return out.follow(s.ID)
 	}
+
 	m := out.member(s.ID)
 	if m == nil {
 		return &out
 	}
+
 	switch s.Kind {
 	case quorum.Update:
 		m.PeerURLs, m.movedTo = s.PeerURLs, ""
@@ -53,17 +56,20 @@ func (o *Observation) heal(m *Member, name string) {
 		status.MemberID, status.Learner = m.ID, m.Learner
 		status.RaftApplied = status.RaftIndex
 	}
+
 	m.Status, m.Err, m.CaughtUp = &status, nil, true
-	for i := range o.Members { // its latency is unknown, so the others are preferred
+
+	// The member's latency is unknown. Assume the worst observed latency, so that other members are preferred as leader.
+	for i := range o.Members {
 		m.Latency = max(m.Latency, o.Members[i].Latency)
 	}
+
 	if m.Name == "" {
 		m.Name = name
 	}
 }
 
-// follow changes the leader of the observation. The followers of the old leader follow
-// the new one.
+// setLeader changes the leader in the observation, and in the status of each member that followed the old leader.
 func (o *Observation) follow(leader quorum.ID) *Observation {
 	for i, m := range o.Members {
 		if m.Status != nil && m.Status.Leader == o.Leader {
@@ -72,6 +78,7 @@ func (o *Observation) follow(leader quorum.ID) *Observation {
 			o.Members[i].Status = &status
 		}
 	}
+
 	o.Leader = leader
 	return o
 }
@@ -85,8 +92,8 @@ func (o *Observation) unusedID() quorum.ID {
 	return id
 }
 
-// idOf returns the id of the step's member. The step does not have it if the member did not exist when the plan was
-// made.
+// idOf returns the id of the step's member. If the member did not exist when the plan was made, idOf looks it up by its
+// peer URLs.
 func (o *Observation) idOf(s Step) quorum.ID {
 	if s.ID != 0 || s.Kind == quorum.AddLearner {
 		return s.ID
@@ -97,7 +104,7 @@ func (o *Observation) idOf(s Step) quorum.ID {
 	return 0
 }
 
-// member returns the member of the list with that id, or nil.
+// member returns the listed member with the given id, or nil.
 func (o *Observation) member(id quorum.ID) *Member {
 	return o.find(func(m *Member) bool { return m.ID == id && id != 0 })
 }
@@ -116,8 +123,8 @@ func (o *Observation) find(is func(*Member) bool) *Member {
 
 func (o *Observation) count(is func(*Member) bool) int { return len(o.which(is)) }
 
-// able reports whether the member counts as healthy, as defined by package quorum. Without a leader, which
-// happens only in a planned state, a member that is up to date counts.
+// isHealthy reports whether the member is healthy, as defined by package quorum. A simulated state may have no leader.
+// In that case, the member only has to be up to date and not corrupt.
 func (o *Observation) able(id quorum.ID) bool {
 	m, _ := o.State().Member(id)
 	if o.Leader == 0 {
@@ -126,7 +133,7 @@ func (o *Observation) able(id quorum.ID) bool {
 	return m.Able()
 }
 
-// sameURLs compares URLs without their order, because etcd sorts them.
+// sameURLs reports whether two lists contain the same URLs. It ignores their order, because etcd sorts them.
 func sameURLs(a, b []string) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(u string) bool { return !slices.Contains(b, u) })
 }

@@ -20,8 +20,7 @@ func withRemedy(err error, p Planned) error {
 
 const cureAlarm = "clear the alarm first. To see it, run etcdha alarm list"
 
-// Remedy returns how to make a refused step safe, in words and commands, or "" if that is
-// unknown.
+// Remedy returns advice on how to make a refused step safe, or "" if no remedy is known.
 func (p Planned) Remedy() string {
 	switch {
 	case p.Refusal != nil && p.Refusal.Reason == quorum.NoQuorum:
@@ -48,6 +47,7 @@ func (p Planned) inWords(s quorum.Step) string {
 	if m.Name != "" {
 		name = shellQuote(m.Name)
 	}
+
 	switch {
 	case s.Kind == quorum.AddLearner:
 		return "add another member"
@@ -65,7 +65,8 @@ func (p Planned) inWords(s quorum.Step) string {
 	return advice.ByHand.Line(advice.Change{Verb: string(s.Kind), Names: []string{cmp.Or(m.Name, name)}})
 }
 
-// layoutOf does not advise a login to the host of a member that has never started: it may not exist.
+// layoutOf returns the layout to use in advice about m. For a member that never started, the advice involves no login,
+// because its host may not exist.
 func (p Planned) layoutOf(m quorum.Member) advice.Layout {
 	if p.layout == nil || m.Name == "" {
 		return advice.ByHand
@@ -73,13 +74,16 @@ func (p Planned) layoutOf(m quorum.Member) advice.Layout {
 	return p.layout(m.Name)
 }
 
-// backOrOut returns what to do about a voter that prevents a step. It suggests to start it first, because it may only be
-// rebooting, and a removal would lose its data. One that answers is not replaced: the command would wait for it.
+// unhealthyVoterRemedy returns the advice for an unhealthy voter that blocks a step.
+//
+// It first suggests starting the voter, which may only be rebooting and would lose its data in a removal. It never
+// suggests replacing a voter that answers, because the replace command would just wait for that voter.
 func (p Planned) backOrOut(m quorum.Member, name string) string {
 	back := "start " + name
 	if m.Answers {
 		back = "let " + name + " catch up"
 	}
+
 	switch kept := p.keeps != nil && p.keeps(m); {
 	case kept && m.Answers:
 		return back
@@ -89,13 +93,14 @@ func (p Planned) backOrOut(m quorum.Member, name string) string {
 	return back + "; if it is gone for good: " + p.layoutOf(m).RemoveLost(cmp.Or(m.Name, name))
 }
 
-// warnings returns the disadvantages of a safe step. The number of voters matters only at the end of a plan, since it is
-// even after every second step.
+// warnings returns the drawbacks of a safe step. It warns of an even number of voters only for the last step, because
+// plans routinely pass through even numbers.
 func warnings(p Planned, last bool) []string {
 	var out []string
 	if cost := p.After.EvenCost(); last && cost != "" && p.After.Voters != p.Before.Voters {
 		out = append(out, cost)
 	}
+
 	if p.Step.Kind == quorum.Update {
 		warning := "the new peer URLs have not been tested"
 		if p.restart && !last {
@@ -103,5 +108,6 @@ func warnings(p Planned, last bool) []string {
 		}
 		out = append(out, warning+": "+restartAt(p.Step.Name, p.Step.PeerURLs))
 	}
+
 	return out
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// What [StartedMember.Render] can write.
+// The output formats of [StartedMember.Render].
 const (
 	RenderFlags     = "flags"      // a command line
 	RenderStaticPod = "static-pod" // a manifest as kubeadm writes it for stacked etcd
-	RenderSystemd   = "systemd"    // a unit
+	RenderSystemd   = "systemd"    // a systemd unit
 )
 
 // DefaultDataDir is where kubeadm and most packages keep the data of etcd.
@@ -25,43 +25,44 @@ const DefaultDataDir = "/var/lib/etcd"
 // StartedMember describes the etcd to start for a member that was added.
 type StartedMember struct {
 	Name           string
-	ID             quorum.ID // 0: its data directory has to stay, since it runs, or was restored
+	ID             quorum.ID // 0 for a running or restored member, whose data directory must stay
 	PeerURLs       []string
-	ClientURLs     []string  // on the host of the peer URLs, as the leader has them
-	InitialCluster string    // name=peerURL of all members, as etcd wants it
-	Version        string    // of the leader's etcd
-	OldID          quorum.ID // whose data directory may be there; 0 if that is not known
+	ClientURLs     []string  // the hosts of PeerURLs, with the leader's client scheme and port
+	InitialCluster string    // name=peerURL pairs of all members, for --initial-cluster
+	Version        string    // the leader's etcd version
+	OldID          quorum.ID // the previous member whose data may still be in DataDir; 0 if unknown
 	DataDir        string
-	WALDir         string   // "": in DataDir
-	Flags          []string // further ones, such as --quota-backend-bytes=8589934592
-	Image          string   // of the container; "": that of etcd's release Version
+	WALDir         string   // "" if the WAL is in DataDir
+	Flags          []string // additional flags, such as --quota-backend-bytes=8589934592
+	Image          string   // container image; "" selects the release image for Version
 
-	runs   []string // all flags with which it runs; nil: it was not started yet, or they were not seen
-	unseen []string // flags that have to be as on the other members, and were not seen there
+	runs   []string // all flags of the running etcd; nil if it has not started or they are unknown
+	unseen []string // flags that must match the other members, but could not be read from them
 
-	clientTLS, peerTLS []flag // as on the other members; nil: not seen
-	others             []flag // the rest of their flags
+	clientTLS, peerTLS []flag // TLS flags taken from the other members; nil if unknown
+	others             []flag // remaining flags taken from the other members
 
-	// Only a [Template] gives these.
+	// The following fields are set only by [Template.NewMember].
 	inEnvironment           []flag
 	variables, directives   []string
 	hostname, modelHostname string
 }
 
-// NewMember returns how to start the etcd of the member with that id.
+// NewMember returns the settings for starting the etcd of the newly added member with the given id.
 func NewMember(o *Observation, id quorum.ID, name string) StartedMember {
 	return startedMember(o, StartedMember{ID: id, Name: name})
 }
 
-// NewMemberFlags returns the flags of etcd that [NewMember] will give a member that is not added yet.
-// Its --initial-cluster lacks that member.
+// NewMemberFlags returns the etcd flags that [NewMember] will produce for a member that has not been added yet. The
+// --initial-cluster flag does not include the new member.
 func NewMemberFlags(o *Observation, name string, peerURLs []string) []string {
 	return startedMember(o, StartedMember{Name: name, PeerURLs: peerURLs}).flags()
 }
 
-// startedMember adds the settings to n, which says who the member is.
+// startedMember completes n with settings derived from the cluster. On entry, n only has to identify the member.
 func startedMember(o *Observation, n StartedMember) StartedMember {
 	n.DataDir = DefaultDataDir
+
 	var cluster []string
 	for _, m := range o.Listed() {
 		label := m.Name
@@ -73,12 +74,14 @@ func startedMember(o *Observation, n StartedMember) StartedMember {
 		}
 	}
 	n.InitialCluster = strings.Join(cluster, ",")
+
 	leader := o.member(o.Leader)
 	if leader != nil && leader.Status != nil {
 		n.Version = leader.Status.Version
 	}
 	n.ClientURLs = clientURLsLike(n.PeerURLs, leader)
 	n.avoidTakenPorts(o)
+
 	for _, f := range etcdflags.Shared {
 		switch value := o.common(f); {
 		case value == "":
@@ -87,36 +90,40 @@ func startedMember(o *Observation, n StartedMember) StartedMember {
 			n.Flags = append(n.Flags, f.With(value))
 		}
 	}
+
 	n.clientTLS, n.peerTLS = forClients.like(o, n), forPeers.like(o, n)
 	if len(n.unseen) > 0 && secure(n.ClientURLs) && n.clientTLS == nil {
 		n.unseen = append(n.unseen, "--cert-file and the other TLS files")
 	}
+
 	n.WALDir = o.walDir()
 	if model := o.model(); model != nil {
 		n.others = n.otherFlags(model)
 	}
+
 	return n
 }
 
-// RunningMember returns how the etcd of a member is started that has started before, so that its unit or manifest can be written
-// again.
+// RunningMember returns the settings of a member that has started before, so that its unit or manifest can be written again.
 func RunningMember(o *Observation, m *Member) StartedMember {
 	n := NewMember(o, m.ID, m.Name)
 	n.ID, n.ClientURLs = 0, m.ClientURLs
 	if m.Status == nil {
 		return n
 	}
+
 	n.Version = m.Status.Version
 	if etcdflags.Complete(m.Status.Flags) {
 		n.runs, n.unseen = etcdflags.Existing(m.Status.Flags), nil
 		n.DataDir = etcdflags.Setting(n.runs, "data-dir", m.Name+".etcd")
 		n.WALDir = etcdflags.Setting(n.runs, "wal-dir", "")
 	}
+
 	return n
 }
 
-// RestoredMember returns how to start the etcd of a member whose data directory was restored. Its clients use the scheme
-// and the port of clientURLs, which are those of a member before the restore. version is that of its etcd.
+// RestoredMember returns the settings for starting a member whose data directory was restored. The clientURLs and the
+// etcd version describe a member before the restore. Only the scheme and the port of clientURLs are used.
 func RestoredMember(name string, peerURLs, clientURLs []string, initialCluster, version string) StartedMember {
 	before := &Member{Listed: Listed{ClientURLs: clientURLs}}
 	return StartedMember{
@@ -135,13 +142,13 @@ func (n StartedMember) environment() []variable {
 	}
 }
 
-// Environment returns the lines that etcdctl prints after it has added a member. Values that a shell would interpret
-// within etcdctl's quotes are quoted differently.
+// Environment returns the variable assignments that etcdctl prints after it has added a member. Unlike etcdctl, it uses
+// single quotes for values that a shell could expand inside double quotes.
 func (n StartedMember) Environment() string {
 	var b strings.Builder
 	for _, v := range n.environment() {
 		value := `"` + v.value + `"`
-		if strings.Trim(v.value, plain+"[] ") != "" { // the brackets of IPv6 addresses have no effect there
+		if strings.Trim(v.value, plain+"[] ") != "" { // IPv6 brackets are safe inside double quotes
 			value = shellQuote(v.value)
 		}
 		fmt.Fprintf(&b, "%s=%s\n", v.name, value)
@@ -149,13 +156,14 @@ func (n StartedMember) Environment() string {
 	return b.String()
 }
 
-// Render returns what the host of the new member needs, as [RenderFlags], [RenderStaticPod] or [RenderSystemd]. The text
-// says how to move an old data directory aside first. It expects the certificates at the paths of
-// the other members or, if those were not seen, of kubeadm.
+// Render returns the member's configuration in the format [RenderFlags], [RenderStaticPod] or [RenderSystemd]. The text
+// includes instructions for moving an old data directory aside. Certificate paths follow the other members, or
+// kubeadm's defaults if the members' paths are unknown.
 func (n StartedMember) Render(form string) (string, error) {
 	if strings.ContainsFunc(n.DataDir, unicode.IsControl) {
 		return "", fail.Usagef("the data directory path %q must not contain a line break or another control character", n.DataDir)
 	}
+
 	switch form {
 	case RenderFlags:
 		return n.commandLine(), nil
@@ -175,8 +183,8 @@ func (n StartedMember) Aside() string {
 	return n.OldID.String()
 }
 
-// beforeStart lists what has to be done once before the first start. If something still restarted an old etcd, it would
-// find an empty directory.
+// beforeStart holds the instructions to follow before a new member's first start. The old etcd must be disabled, or it
+// could restart on an empty directory.
 const beforeStart = `# If an old member ran on this host, remove its unit or manifest before the
 # first start. If it restarted without its data, it would bootstrap a cluster
 # of its own.
@@ -185,8 +193,9 @@ const beforeStart = `# If an old member ran on this host, remove its unit or man
 # The new member cannot reuse the old data, which is moved aside and not deleted.
 `
 
-// AsideCommand returns the command that renames the old member directory, and its WAL if that is elsewhere. It leaves a directory
-// with the new name in any case: run again, it must not move the data of the new member.
+// AsideCommand returns the shell command that renames the old member directory, and a separate WAL directory if there
+// is one. The command creates the new name even if there is nothing to move, so that a second run does not move the new
+// member's data.
 func (n StartedMember) AsideCommand() string {
 	command := n.aside(n.DataDir + "/member")
 	if n.WALDir != "" {
@@ -199,7 +208,7 @@ func (n StartedMember) aside(dir string) string {
 	return fmt.Sprintf("[ -e %[2]s ] || if [ -e %[1]s ]; then mv %[1]s %[2]s; else mkdir -p %[2]s; fi", shellQuote(dir), shellQuote(dir+"."+n.Aside()))
 }
 
-// commented returns what to know as comments, for files that cannot contain commands.
+// headerComment returns the instructions for the operator as comment lines, for files that cannot contain commands.
 func (n StartedMember) commented() string {
 	if n.ID == 0 {
 		return n.notSeen()
@@ -207,7 +216,7 @@ func (n StartedMember) commented() string {
 	return beforeStart + "#   " + n.AsideCommand() + "\n" + n.notSeen()
 }
 
-// notSeen returns a comment about settings in which the member may differ from the others.
+// unknownFlagsComment returns comment lines that list the flags that could not be read from the other members, or "".
 func (n StartedMember) notSeen() string {
 	if len(n.unseen) == 0 {
 		return ""
@@ -216,8 +225,8 @@ func (n StartedMember) notSeen() string {
 		" ") + "\n# If the other members set these flags, use the same values here.\n"
 }
 
-// forAnyVersion turns the experimental flags of a new member into variables. Its etcd may be newer than the others, and exits on a flag
-// that it no longer has.
+// portableSettings returns the member's flags, and turns a new member's experimental flags into environment variables.
+// The new member may run a newer etcd, which would exit on a flag that has been removed.
 func (n StartedMember) forAnyVersion() (flags, variables []string) {
 	for _, f := range n.flags() {
 		if name, value, _ := strings.Cut(f, "="); strings.HasPrefix(name, "--experimental-") && n.runs == nil {
@@ -229,37 +238,45 @@ func (n StartedMember) forAnyVersion() (flags, variables []string) {
 	return flags, variables
 }
 
-// commandLine is for a shell.
+// commandLine returns the shell commands that start the member.
 func (n StartedMember) commandLine() string {
 	flags, variables := n.forAnyVersion()
+
 	words, line := []string{"etcd"}, n.notSeen()
 	for _, f := range flags {
 		words = append(words, shellQuote(f))
 	}
+
 	for _, v := range variables {
 		line += "export " + shellQuote(v) + " &&\n"
 	}
 	line += strings.Join(words, " \\\n  ") + "\n"
+
 	if n.ID == 0 {
 		return line
 	}
 	return beforeStart + n.AsideCommand() + " &&\n\n" + line
 }
 
-// unit is a systemd unit. A new etcd notifies systemd only when it has its data.
+// unit returns the member's systemd unit. The unit has no start timeout, because a new etcd notifies systemd only after
+// it has received its data.
 func (n StartedMember) unit() string {
 	flags, variables := n.forAnyVersion()
+
 	words := []string{"/usr/local/bin/etcd"}
 	for _, f := range flags {
 		words = append(words, systemdunit.Quote(f))
 	}
+
 	more := ""
 	for _, v := range slices.Concat(n.variables, variables) {
-		more += "Environment=" + strings.ReplaceAll(systemdunit.Quote(v), "$$", "$") + "\n" // it expands no variables
+		// systemd expands no variables in Environment=, so "$" must not be escaped.
+		more += "Environment=" + strings.ReplaceAll(systemdunit.Quote(v), "$$", "$") + "\n"
 	}
 	for _, directive := range n.directives {
 		more += directive + "\n"
 	}
+
 	return n.commented() + `
 [Unit]
 Description=etcd

@@ -15,11 +15,13 @@ func (f flag) variable() string {
 	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(f.name, "-", "_")) + "=" + f.value
 }
 
-// flags returns the flags of the member: those with which it runs, or else those that the etcd of every such cluster needs.
+// flags returns the member's etcd flags. It returns the actual flags of a running member if they are known, and
+// otherwise builds them from n.
 func (n StartedMember) flags() []string {
 	if n.runs != nil {
 		return n.runs
 	}
+
 	flags := []flag{
 		{"name", n.Name},
 		{"data-dir", n.DataDir},
@@ -33,12 +35,14 @@ func (n StartedMember) flags() []string {
 	if n.WALDir != "" {
 		flags = append(flags, flag{"wal-dir", n.WALDir})
 	}
+
 	if secure(n.ClientURLs) {
 		flags = append(flags, forClients.orKubeadm(n.clientTLS)...)
 	}
 	if secure(n.PeerURLs) {
 		flags = append(flags, forPeers.orKubeadm(n.peerTLS)...)
 	}
+
 	return slices.Concat(written(flags), n.Flags, written(n.others))
 }
 
@@ -50,7 +54,8 @@ func written(flags []flag) []string {
 	return words
 }
 
-// listen returns the URLs to listen at. etcd binds to addresses, not to names.
+// listenURLs converts advertised URLs to listen URLs. It replaces host names with 0.0.0.0, because etcd binds only to
+// IP addresses.
 func listen(urls []string) []string {
 	var out []string
 	for _, s := range urls {
@@ -74,17 +79,19 @@ func (n StartedMember) loopback() string {
 	return "127.0.0.1"
 }
 
-// listenClient returns the URLs for clients. They include the loopback address, for tools on the
-// same host.
+// listenClientURLs returns the URLs on which the member listens for clients. They include the loopback address, for
+// tools on the same host.
 func (n StartedMember) listenClient() []string {
 	urls := listen(n.ClientURLs)
 	if len(urls) == 0 || strings.Contains(urls[0], "//0.0.0.0:") {
 		return urls
 	}
+
 	u, err := url.Parse(urls[0])
 	if err != nil {
 		return urls
 	}
+
 	u.Host = net.JoinHostPort(n.loopback(), u.Port())
 	if local := u.String(); local != urls[0] {
 		urls = append([]string{local}, urls...)
@@ -94,7 +101,7 @@ func (n StartedMember) listenClient() []string {
 
 func secure(urls []string) bool { return len(urls) > 0 && strings.HasPrefix(urls[0], "https:") }
 
-// plain has the characters without a special meaning in a shell or in systemd.
+// safeChars lists the characters that have no special meaning in a shell or in systemd.
 const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=/:.,@+"
 
 func isPlain(s string) bool { return s != "" && strings.Trim(s, plain) == "" }

@@ -21,33 +21,40 @@ var ownFlag = regexp.MustCompile(`^(name|data-dir|wal-dir|config-file|initial-(c
 
 const logOutputs = "log-outputs"
 
-// otherFlags returns the flags of a model that n lacks so far. It omits host-specific flags.
+// otherFlags returns the flags to copy from the existing member model. It omits host-specific flags, and flags that n
+// already has.
 func (n *StartedMember) otherFlags(model *Member) (flags []flag) {
 	has, known := n.flags(), model.Status.Flags
-	if model.Status.CommandLine != nil { // etcd ignores an unknown variable, but exits on an unknown flag
+	if model.Status.CommandLine != nil {
+		// Copy only the command line. The environment may hold unknown settings, which etcd ignores as variables but
+		// rejects as flags.
 		known = model.Status.CommandLine
 	}
+
 	for name, value := range etcdflags.Each(known) {
 		_, isSet := etcdflags.Value(has, name)
 		isShared := slices.ContainsFunc(etcdflags.Shared, func(f etcdflags.Flag) bool { return f.Name == name })
 		isListener := strings.HasPrefix(name, "listen-")
+
 		switch {
 		case isSet, isShared, ownFlag.MatchString(name), isListener && shareHost(model.PeerURLs, n.PeerURLs):
 			continue
-		case name == logOutputs && strings.Contains(value, "/"): // etcd does not start without the directory
+		case name == logOutputs && strings.Contains(value, "/"): // etcd does not start if the log directory is missing
 			n.unseen = append(n.unseen, "--"+logOutputs)
 			continue
 		case isListener:
 			value = n.ownListeners(value)
-		case strings.HasSuffix(name, "-file"): // a file of TLS, which n does not use
+		case strings.HasSuffix(name, "-file"): // a TLS file that the new member does not use
 			continue
 		}
+
 		flags = append(flags, flag{name, value})
 	}
+
 	return flags
 }
 
-// ownListeners replaces the addresses of another host in a list of URLs.
+// ownListeners replaces another host's IP addresses with n's address in a comma-separated list of URLs.
 func (n StartedMember) ownListeners(list string) string {
 	urls, own := strings.Split(list, ","), etcdclient.Hosts(listen(n.PeerURLs)...)
 	for i, s := range urls {
@@ -59,49 +66,63 @@ func (n StartedMember) ownListeners(list string) string {
 	return strings.Join(slices.Compact(urls), ",")
 }
 
-// model returns the member whose flags a new one gets: the leader, or else any voter that shows them. It may return nil.
+// model returns the member whose flags are copied to a new member. It prefers the leader, then any voter whose flags
+// are known. It returns nil if no voter's flags are known.
 func (o *Observation) model() *Member {
 	shows := func(m *Member) bool { return m.Status != nil && len(m.Status.Flags) > 0 && !m.Learner }
 	return cmp.Or(o.find(func(m *Member) bool { return shows(m) && m.ID == o.Leader }), o.find(shows))
 }
 
-// A Template has the settings of a member as root reads them on its host. From other hosts, only the command line can be seen.
+// A Template holds the complete settings of an existing member, as read by root on the member's host. From other hosts,
+// only the command line is visible.
 type Template struct {
-	Flags       []string // all settings, also those in its environment or its configuration file
+	Flags       []string // all settings, including the environment and the configuration file
 	CommandLine []string
-	Variables   []string // NAME=VALUE, without the variables that set flags
-	IsUnit      bool     // then the new member gets its log files, whose directories the caller makes
-	Directives  []string // NAME=VALUE, for the section Service of a unit
+	Variables   []string // environment variables as NAME=VALUE, except variables that set flags
 
-	// Hostname is the name of the member's host. If both are set, NewHostname replaces it in the paths of the new member.
+	// IsUnit means that the member runs as a systemd unit. The new member then uses the same log file paths, and the
+	// caller must create their directories.
+	IsUnit bool
+
+	Directives []string // NAME=VALUE lines for the [Service] section of a unit
+
+	// Hostname and NewHostname are the host names of the existing and the new member. If both are set, NewHostname
+	// replaces Hostname in the new member's paths.
 	Hostname, NewHostname string
 }
 
-// NewMember returns a member that is not added yet, with the settings of the template. model is the member of the template, and must
-// have answered. The result lists only itself in InitialCluster, so that it cannot start before it is given the others.
+// NewMember applies the template to a member that has not been added yet. The model argument identifies the template's
+// member, which must have answered in o. The result lists only the new member in InitialCluster, so it cannot start
+// until the other members are filled in.
 func (t Template) NewMember(o *Observation, model quorum.ID, name string, peerURLs []string) StartedMember {
 	like, status, alone := *o.member(model), *o.member(model).Status, *o
 	status.Flags, status.CommandLine, like.Status = t.Flags, nil, &status
 	alone.Members, alone.Leader = []Member{like}, model
+
 	n := startedMember(&alone, StartedMember{Name: name, PeerURLs: peerURLs, hostname: t.NewHostname, modelHostname: t.Hostname})
 	n.InitialCluster = name + "=" + strings.Join(peerURLs, ","+name+"=")
+
 	if dir, _ := etcdflags.Value(t.Flags, "data-dir"); path.IsAbs(dir) {
 		n.DataDir = n.ownPath(dir, &like)
 	}
 	if dir, _ := etcdflags.Value(t.Flags, "wal-dir"); path.IsAbs(dir) {
 		n.WALDir = n.ownPath(dir, &like)
 	}
+
 	if i := slices.Index(n.unseen, "--"+logOutputs); i >= 0 && t.IsUnit {
 		files, _ := etcdflags.Value(t.Flags, logOutputs)
 		n.unseen, n.others = slices.Delete(n.unseen, i, i+1), append(n.others, flag{logOutputs, files})
 	}
+
 	n.directives, n.variables = t.Directives, slices.Clone(t.Variables)
 	t.moveToEnvironment(&n)
 	return n
 }
 
-// moveToEnvironment keeps the settings off the command line that the model does not have there. etcd ignores an unknown variable or key,
-// but exits on an unknown flag. Members are also compared by their command lines.
+// moveToEnvironment turns n's copied settings into environment variables, unless they are on the template's command line.
+//
+// etcd ignores an unknown variable or configuration key, but exits on an unknown flag. The command lines should also
+// match, because etcdha compares them between members.
 func (t Template) moveToEnvironment(n *StartedMember) {
 	typed := maps.Collect(etcdflags.Each(t.CommandLine))
 	if etcdflags.Complete(t.CommandLine) {
@@ -110,10 +131,12 @@ func (t Template) moveToEnvironment(n *StartedMember) {
 		}
 		n.Flags = nil
 	}
+
 	n.others = slices.DeleteFunc(n.others, func(f flag) bool {
 		if _, isTyped := typed[f.name]; isTyped {
 			return false
 		}
+
 		n.inEnvironment = append(n.inEnvironment, f)
 		n.variables = append(n.variables, f.variable())
 		return true

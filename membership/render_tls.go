@@ -12,11 +12,11 @@ import (
 // pki is where kubeadm keeps the certificates of etcd.
 const pki = "/etc/kubernetes/pki/etcd"
 
-// A listener has the flags of TLS for the clients of etcd, or for its peers.
+// A listener describes etcd's TLS flags for either client or peer connections.
 type listener struct {
-	prefix  string   // of the flags that both have
+	prefix  string   // prefix of the flag names: "" or "peer-"
 	kubeadm string   // name of kubeadm's certificate
-	own     []string // further flags with a value
+	own     []string // additional flags of this listener that take a value
 }
 
 var (
@@ -24,7 +24,7 @@ var (
 	forPeers   = listener{"peer-", "peer", []string{"crl-file", "cert-allowed-cn", "cert-allowed-hostname"}}
 )
 
-// names returns the flags that have a value.
+// names returns the names of the listener's flags that take a value.
 func (l listener) names() (all []string) {
 	for _, name := range append([]string{"cert-file", "key-file", "trusted-ca-file", "client-cert-file", "client-key-file"}, l.own...) {
 		all = append(all, l.prefix+name)
@@ -32,11 +32,12 @@ func (l listener) names() (all []string) {
 	return all
 }
 
-// orKubeadm returns the flags that were seen on the members, or else those of kubeadm.
+// orKubeadm returns the observed flags, or kubeadm's default TLS flags if none were observed.
 func (l listener) orKubeadm(seen []flag) []flag {
 	if seen != nil {
 		return seen
 	}
+
 	return []flag{
 		{l.prefix + "cert-file", path.Join(pki, l.kubeadm+".crt")},
 		{l.prefix + "key-file", path.Join(pki, l.kubeadm+".key")},
@@ -45,34 +46,40 @@ func (l listener) orKubeadm(seen []flag) []flag {
 	}
 }
 
-// of returns the flags with which a member runs, or nil if its certificate was not seen.
+// flagsOf returns m's TLS flags for this listener, or nil if m's known flags configure no certificate.
 func (l listener) of(m *Member) (flags []flag) {
 	if m.Status == nil {
 		return nil
 	}
+
 	args := m.Status.Flags
 	if etcdflags.Setting(args, l.prefix+"cert-file", "") == "" && !etcdflags.IsOn(args, l.prefix+"auto-tls") {
 		return nil
 	}
+
 	for _, name := range l.names() {
 		if value := etcdflags.Setting(args, name, ""); value != "" {
 			flags = append(flags, flag{name, value})
 		}
 	}
+
 	for _, name := range []string{"client-cert-auth", "auto-tls"} {
 		if etcdflags.IsOn(args, l.prefix+name) {
 			flags = append(flags, flag{l.prefix + name, "true"})
 		}
 	}
+
 	return flags
 }
 
-// like returns the flags of the first member that shows them, adapted to a new member. A path that two members share stays as it is.
+// flagsFor returns the TLS flags for the new member n. It copies them from the first member whose flags are known, and
+// adapts the file paths to n. A path that two members share is not changed.
 func (l listener) like(o *Observation, n StartedMember) []flag {
 	model := o.find(func(m *Member) bool { return l.of(m) != nil })
 	if model == nil {
 		return nil
 	}
+
 	flags := l.of(model)
 	for i, f := range flags {
 		isShared := o.count(func(m *Member) bool { return slices.Contains(l.of(m), f) }) > 1
@@ -85,7 +92,7 @@ func (l listener) like(o *Observation, n StartedMember) []flag {
 
 func (f flag) isFile() bool { return strings.HasSuffix(f.name, "-file") }
 
-// ownPath returns the path that this member has in place of a path of another member.
+// ownPath adapts another member's path to n, by replacing the address, member name and host name in the path.
 func (n StartedMember) ownPath(file string, other *Member) string {
 	addressOf := func(urls []string) string { return append(etcdclient.Hosts(urls...), "")[0] }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
-// avoidTakenPorts changes client URLs that another member on the same host has. They get the next port below the peer port.
+// avoidTakenPorts changes the port of each client URL that is already in use on n's host. It picks the first free port
+// below the peer port.
 func (n *StartedMember) avoidTakenPorts(o *Observation) {
 	taken := slices.Clone(n.PeerURLs)
 	for _, m := range o.Listed() {
@@ -21,15 +22,18 @@ func (n *StartedMember) avoidTakenPorts(o *Observation) {
 	isTaken := func(port int) bool {
 		return slices.ContainsFunc(taken, func(s string) bool { return portNumber(s) == port })
 	}
+
 	for i, s := range n.ClientURLs {
 		u, err := url.Parse(s)
 		if err != nil || !isTaken(portNumber(s)) {
 			continue
 		}
+
 		port := portNumber(n.PeerURLs[0])
 		for isTaken(port) {
 			port--
 		}
+
 		u.Host = net.JoinHostPort(u.Hostname(), strconv.Itoa(port))
 		n.ClientURLs[i] = u.String()
 	}
@@ -48,8 +52,8 @@ func portNumber(s string) int {
 	return port
 }
 
-// clientURLsLike derives the client URLs of a member from its peer URLs, with the scheme and the port of the
-// leader's.
+// clientURLsLike derives a member's client URLs from its peer URLs. It takes the scheme and the port from the leader's
+// first client URL.
 func clientURLsLike(peerURLs []string, leader *Member) []string {
 	like := &url.URL{}
 	if leader != nil && len(leader.ClientURLs) > 0 {
@@ -57,6 +61,7 @@ func clientURLsLike(peerURLs []string, leader *Member) []string {
 			like = u
 		}
 	}
+
 	var urls []string
 	for _, s := range peerURLs {
 		if u, err := url.Parse(s); err == nil {
