@@ -49,7 +49,9 @@ func (l *look) linearize(ctx context.Context, all []*answer) {
 	for voters := slices.Clone(all); len(voters) > 0; {
 		l.each(ctx, voters, func(ctx context.Context, a *answer) {
 			list, err := l.r.Members(ctx, a.endpoint, true)
-			if a.cutOff, a.linear = err, nil; err == nil {
+			a.cutOff = err
+			a.linear = nil
+			if err == nil {
 				a.linear = &list
 			}
 		})

@@ -81,7 +81,8 @@ func (o *Observation) Reported() quorum.State {
 	s := o.State()
 	for i, m := range o.Listed() {
 		if m.connected {
-			s.Members[i].Answers, s.Members[i].CaughtUp = true, true
+			s.Members[i].Answers = true
+			s.Members[i].CaughtUp = true
 		}
 	}
 	return s

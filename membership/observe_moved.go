@@ -36,7 +36,8 @@ func (l *look) findMoved(ctx context.Context, o *Observation) {
 	}
 
 	members := o.Listed()
-	found, movedTo := make([]bool, len(members)), make([]string, len(members))
+	found := make([]bool, len(members))
+	movedTo := make([]string, len(members))
 	var wg fail.Group
 	for i, m := range members {
 		wg.Go(func() {

@@ -90,7 +90,8 @@ func judge(o *Observation, s Step) Planned {
 	// A corruption hazard overrides other refusals. Their remedies could remove the member that is needed to identify
 	// the correct data.
 	if doubt := o.doubt(s); doubt != nil {
-		p.Refusal, p.Hazard = nil, doubt
+		p.Refusal = nil
+		p.Hazard = doubt
 	}
 
 	if len(o.Alarms) > 0 {

@@ -34,7 +34,8 @@ func (o *Observation) After(s Step) *Observation {
 
 	switch s.Kind {
 	case quorum.Update:
-		m.PeerURLs, m.movedTo = s.PeerURLs, ""
+		m.PeerURLs = s.PeerURLs
+		m.movedTo = ""
 	case quorum.Promote:
 		m.Learner = false
 		if m.Status != nil {
@@ -53,11 +54,14 @@ func (o *Observation) heal(m *Member, name string) {
 	status := Status{ClusterID: o.ClusterID, MemberID: m.ID, Leader: o.Leader, Learner: m.Learner}
 	if leader := o.member(o.Leader); leader != nil && leader.Status != nil {
 		status = *leader.Status
-		status.MemberID, status.Learner = m.ID, m.Learner
+		status.MemberID = m.ID
+		status.Learner = m.Learner
 		status.RaftApplied = status.RaftIndex
 	}
 
-	m.Status, m.Err, m.CaughtUp = &status, nil, true
+	m.Status = &status
+	m.Err = nil
+	m.CaughtUp = true
 
 	// The member's latency is unknown. Assume the worst observed latency, so that other members are preferred as leader.
 	for i := range o.Members {

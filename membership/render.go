@@ -67,7 +67,8 @@ func startedMember(o *Observation, n StartedMember) StartedMember {
 	for _, m := range o.Listed() {
 		label := m.Name
 		if m.ID == n.ID {
-			label, n.PeerURLs = n.Name, m.PeerURLs
+			label = n.Name
+			n.PeerURLs = m.PeerURLs
 		}
 		for _, u := range m.PeerURLs {
 			cluster = append(cluster, label+"="+u)
@@ -91,7 +92,8 @@ func startedMember(o *Observation, n StartedMember) StartedMember {
 		}
 	}
 
-	n.clientTLS, n.peerTLS = forClients.like(o, n), forPeers.like(o, n)
+	n.clientTLS = forClients.like(o, n)
+	n.peerTLS = forPeers.like(o, n)
 	if len(n.unseen) > 0 && secure(n.ClientURLs) && n.clientTLS == nil {
 		n.unseen = append(n.unseen, "--cert-file and the other TLS files")
 	}
@@ -107,14 +109,16 @@ func startedMember(o *Observation, n StartedMember) StartedMember {
 // RunningMember returns the settings of a member that has started before, so that its unit or manifest can be written again.
 func RunningMember(o *Observation, m *Member) StartedMember {
 	n := NewMember(o, m.ID, m.Name)
-	n.ID, n.ClientURLs = 0, m.ClientURLs
+	n.ID = 0
+	n.ClientURLs = m.ClientURLs
 	if m.Status == nil {
 		return n
 	}
 
 	n.Version = m.Status.Version
 	if etcdflags.Complete(m.Status.Flags) {
-		n.runs, n.unseen = etcdflags.Existing(m.Status.Flags), nil
+		n.runs = etcdflags.Existing(m.Status.Flags)
+		n.unseen = nil
 		n.DataDir = etcdflags.Setting(n.runs, "data-dir", m.Name+".etcd")
 		n.WALDir = etcdflags.Setting(n.runs, "wal-dir", "")
 	}
@@ -127,7 +131,12 @@ func RunningMember(o *Observation, m *Member) StartedMember {
 func RestoredMember(name string, peerURLs, clientURLs []string, initialCluster, version string) StartedMember {
 	before := &Member{Listed: Listed{ClientURLs: clientURLs}}
 	return StartedMember{
-		Name: name, PeerURLs: peerURLs, ClientURLs: clientURLsLike(peerURLs, before), InitialCluster: initialCluster, Version: version, DataDir: DefaultDataDir,
+		Name:           name,
+		PeerURLs:       peerURLs,
+		ClientURLs:     clientURLsLike(peerURLs, before),
+		InitialCluster: initialCluster,
+		Version:        version,
+		DataDir:        DefaultDataDir,
 	}
 }
 
@@ -205,7 +214,8 @@ func (n StartedMember) AsideCommand() string {
 }
 
 func (n StartedMember) aside(dir string) string {
-	return fmt.Sprintf("[ -e %[2]s ] || if [ -e %[1]s ]; then mv %[1]s %[2]s; else mkdir -p %[2]s; fi", shellQuote(dir), shellQuote(dir+"."+n.Aside()))
+	return fmt.Sprintf("[ -e %[2]s ] || if [ -e %[1]s ]; then mv %[1]s %[2]s; else mkdir -p %[2]s; fi",
+		shellQuote(dir), shellQuote(dir+"."+n.Aside()))
 }
 
 // headerComment returns the instructions for the operator as comment lines, for files that cannot contain commands.
@@ -242,7 +252,8 @@ func (n StartedMember) forAnyVersion() (flags, variables []string) {
 func (n StartedMember) commandLine() string {
 	flags, variables := n.forAnyVersion()
 
-	words, line := []string{"etcd"}, n.notSeen()
+	words := []string{"etcd"}
+	line := n.notSeen()
 	for _, f := range flags {
 		words = append(words, shellQuote(f))
 	}

@@ -104,10 +104,12 @@ func (n StartedMember) container() object {
 		container["env"] = env
 	}
 
-	live, started := "/livez", "/readyz"
+	live := "/livez"
+	started := "/readyz"
 	// etcd 3.5.11 introduced /livez and /readyz. For older versions, kubeadm sets no readiness probe.
 	if n.before("3.5.11") {
-		live, started = "/health?exclude=NOSPACE&serializable=true", "/health?serializable=false"
+		live = "/health?exclude=NOSPACE&serializable=true"
+		started = "/health?serializable=false"
 	} else {
 		container["readinessProbe"] = n.probe("/readyz", object{"failureThreshold": 3, "periodSeconds": 1})
 	}
@@ -138,11 +140,15 @@ func (n StartedMember) podFlags() []flag {
 
 // probe returns an HTTP probe of the metrics listener, which needs no client certificate.
 func (n StartedMember) probe(path string, probe object) object {
-	host, port, scheme := n.loopback(), metricsPort, "http"
+	host := n.loopback()
+	port := metricsPort
+	scheme := "http"
 	if urls, set := etcdflags.Value(n.Settings(), "listen-metrics-urls"); set {
 		first, _, _ := strings.Cut(urls, ",")
 		if u, err := url.Parse(first); err == nil {
-			host, port, scheme = cmp.Or(u.Hostname(), host), cmp.Or(u.Port(), port), u.Scheme
+			host = cmp.Or(u.Hostname(), host)
+			port = cmp.Or(u.Port(), port)
+			scheme = u.Scheme
 		}
 	}
 

@@ -24,7 +24,8 @@ const logOutputs = "log-outputs"
 // otherFlags returns the flags to copy from the existing member model. It omits host-specific flags, and flags that n
 // already has.
 func (n *StartedMember) otherFlags(model *Member) (flags []flag) {
-	has, known := n.flags(), model.Status.Flags
+	has := n.flags()
+	known := model.Status.Flags
 	if model.Status.CommandLine != nil {
 		// Copy only the command line. The environment may hold unknown settings, which etcd ignores as variables but
 		// rejects as flags.
@@ -56,7 +57,8 @@ func (n *StartedMember) otherFlags(model *Member) (flags []flag) {
 
 // ownListeners replaces another host's IP addresses with n's address in a comma-separated list of URLs.
 func (n StartedMember) ownListeners(list string) string {
-	urls, own := strings.Split(list, ","), etcdclient.Hosts(listen(n.PeerURLs)...)
+	urls := strings.Split(list, ",")
+	own := etcdclient.Hosts(listen(n.PeerURLs)...)
 	for i, s := range urls {
 		if u, err := url.Parse(s); err == nil && len(own) > 0 && net.ParseIP(u.Hostname()).IsGlobalUnicast() {
 			u.Host = net.JoinHostPort(own[0], u.Port())
@@ -95,9 +97,16 @@ type Template struct {
 // member, which must have answered in o. The result lists only the new member in InitialCluster, so it cannot start
 // until the other members are filled in.
 func (t Template) NewMember(o *Observation, model quorum.ID, name string, peerURLs []string) StartedMember {
-	like, status, alone := *o.member(model), *o.member(model).Status, *o
-	status.Flags, status.CommandLine, like.Status = t.Flags, nil, &status
-	alone.Members, alone.Leader = []Member{like}, model
+	// Build an observation that contains only the model, with the template's complete settings.
+	like := *o.member(model)
+	status := *like.Status
+	status.Flags = t.Flags
+	status.CommandLine = nil
+	like.Status = &status
+
+	alone := *o
+	alone.Members = []Member{like}
+	alone.Leader = model
 
 	n := startedMember(&alone, StartedMember{Name: name, PeerURLs: peerURLs, hostname: t.NewHostname, modelHostname: t.Hostname})
 	n.InitialCluster = name + "=" + strings.Join(peerURLs, ","+name+"=")
@@ -111,10 +120,12 @@ func (t Template) NewMember(o *Observation, model quorum.ID, name string, peerUR
 
 	if i := slices.Index(n.unseen, "--"+logOutputs); i >= 0 && t.IsUnit {
 		files, _ := etcdflags.Value(t.Flags, logOutputs)
-		n.unseen, n.others = slices.Delete(n.unseen, i, i+1), append(n.others, flag{logOutputs, files})
+		n.unseen = slices.Delete(n.unseen, i, i+1)
+		n.others = append(n.others, flag{logOutputs, files})
 	}
 
-	n.directives, n.variables = t.Directives, slices.Clone(t.Variables)
+	n.directives = t.Directives
+	n.variables = slices.Clone(t.Variables)
 	t.moveToEnvironment(&n)
 	return n
 }
