@@ -20,37 +20,47 @@ import (
 type RestartOptions struct {
 	Client  Client
 	Observe ObserveOptions
-	Who     string // holder of the lock
+	Who     string // name of the lock holder, shown to other operators
 	Member  quorum.ID
+
 	// Wait limits the time until the member is healthy again.
 	Wait time.Duration
-	// Change makes the etcd of the member restart, for example by a change of its manifest. Undo takes that back.
+
+	// Change restarts the member's etcd, for example by editing its manifest. Undo reverts the change.
 	Change, Undo func() error
-	// Process returns the id of the process of the member, or 0 if none runs. It may be nil if Change and Undo return only after
-	// the old process has ended. An error of Change is then undone, too.
+
+	// Process returns the member's process id, or 0 if the member is not running. It may be nil if Change and Undo
+	// return only after the old process has ended. If Process is nil, Undo is also called when Change fails.
 	Process func() int
-	// Waiting is called every second with the reason for waiting, for people.
+
+	// Waiting is called every second with the reason for waiting, to show to the user.
 	Waiting func(why string)
 
-	// InTurn is for one of the restarts of all members. A NOSPACE alarm is accepted, although it allows no lock,
-	// and so is the pause of a cluster with two voters.
+	// InTurn marks this restart as part of a rolling restart of all members. A rolling restart proceeds during a
+	// NOSPACE alarm, although the alarm prevents locking. It also accepts the brief outage of a cluster with two
+	// voters.
 	InTurn bool
-	// Resumes continues an interrupted restart, without a lock or a check. Change must not stop a member that serves.
+
+	// Resumes continues an interrupted restart, without taking the lock or checking the cluster. If it is set, Change
+	// must not stop a member that is serving.
 	Resumes bool
-	// Settings are the flags with which the member will start. nil means those with which it runs.
+
+	// Settings are the flags that the member will start with, or nil if its flags do not change.
 	Settings []string
-	// ChangesSettings means that the members may have different settings meanwhile.
+
+	// ChangesSettings announces that the members may have different settings during the restart.
 	ChangesSettings bool
-	// Verify is called when the member is healthy after Change. Its error undoes the change. May be nil.
+
+	// Verify, if not nil, is called once the member is healthy after Change. If it returns an error, the change is undone.
 	Verify func() error
 }
 
-// ErrTakenBack means that a member did not become healthy after a change, which was undone.
+// ErrTakenBack means that a change was undone because the member did not become healthy.
 var ErrTakenBack = errors.New("the change was rolled back")
 
-// Restart lets a member restart while the others serve, and waits until it is healthy again. A leader first hands over.
-// If the restart takes too long, it undoes the change, and waits again; the error is then an [ErrTakenBack].
-// When ctx ends, the change stays.
+// Restart restarts a member while the others keep serving, and waits until the member is healthy again. A leader first
+// hands over its leadership. If the restart takes too long, Restart undoes the change, waits again, and returns
+// [ErrTakenBack]. If ctx ends, the change is not undone.
 //
 // It returns an unsafe error ([fail.ErrUnsafe]) if the cluster cannot do without the member; see [RestartOptions.Check].
 func Restart(ctx context.Context, o RestartOptions) error {
@@ -58,11 +68,13 @@ func Restart(ctx context.Context, o RestartOptions) error {
 	r.run = newRun(o.Client, o.Observe, o.Who, r)
 	r.cluster = o.Observe.ClusterID
 	defer r.unlock(ctx)
+
 	if !o.Resumes {
 		if err := r.allow(ctx); err != nil {
 			return err
 		}
 	}
+
 	before := r.process()
 	err := o.Change()
 	if err != nil && o.Process != nil {
@@ -74,21 +86,25 @@ func Restart(ctx context.Context, o RestartOptions) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
+
 	return r.undo(ctx, before, err)
 }
 
-// verify waits for the member, and returns why its change has to be undone.
+// verify waits until the restarted member is healthy, and checks the result. An error means that the change has to be undone.
 func (r *restart) verify(ctx context.Context, before int) error {
 	if err := r.back(ctx, before); err != nil || r.options.Verify == nil {
 		return err
 	}
+
 	if found := r.last.whyNotBack(r.last.member(r.options.Member), nil); len(found) > 0 && len(r.last.Listed()) > 1 {
 		return errors.New(found[0].Text)
 	}
+
 	return r.options.Verify()
 }
 
-// undo restarts the member once more, unless the cluster has come to depend on it.
+// undo reverts the change, which restarts the member again. It keeps the change if the member is healthy but another
+// member is not.
 func (r *restart) undo(ctx context.Context, before int, cause error) error {
 	seen, err := Observe(ctx, r.Client, ObserveOptions{Endpoints: r.endpoints(), ClusterID: r.cluster, Now: r.Now, Sleep: r.Sleep})
 	if err == nil && seen.able(r.options.Member) {
@@ -96,13 +112,16 @@ func (r *restart) undo(ctx context.Context, before int, cause error) error {
 			return errors.Join(cause, fmt.Errorf("the change stays: %w", err))
 		}
 	}
+
 	ended := r.process()
-	if ended == before { // it has never restarted, and need not do so now
+	if ended == before { // the original process still runs, so do not wait for a new process
 		ended = 0
 	}
+
 	if undone := r.options.Undo(); undone != nil {
 		return errors.Join(cause, undone)
 	}
+
 	if again := r.back(ctx, ended); again != nil {
 		return fail.As(ErrTakenBack, errors.Join(cause, fmt.Errorf("the change was rolled back, but %w", again)))
 	}
@@ -116,7 +135,7 @@ func (r *restart) process() int {
 	return r.options.Process()
 }
 
-// restart is one call of Restart. It is the [Reporter] of its own run, to report what it waits for.
+// restart holds the state of one call to Restart. It implements [Reporter], to pass on the reasons for waiting.
 type restart struct {
 	*run
 	silent
@@ -125,15 +144,17 @@ type restart struct {
 
 func (r *restart) Waiting(_ Step, why string) { r.options.Waiting(why) }
 
-// newRun returns a run without a goal, which observes the cluster and takes the lock.
+// newRun returns a run without a goal, for callers that need its methods to observe and lock the cluster.
 func newRun(client Client, o ObserveOptions, who string, reporter Reporter) *run {
 	if o.Sleep == nil {
 		o.Sleep = timer.Sleep
 	}
+
 	return &run{Executor: Executor{Client: client, Endpoints: o.Endpoints, Zones: o.Zones, Who: who, Reporter: reporter, Now: o.Now, Sleep: o.Sleep}}
 }
 
-// allow takes the lock, and checks the cluster under it, so that no other member stops from here on.
+// prepareStop takes the lock, checks that the member may stop, and moves the leadership away from it. The check runs
+// under the lock, so that no other operator stops a member afterward.
 func (r *restart) allow(ctx context.Context) error {
 	for {
 		locked := r.lock != nil && r.lock.Held(actTimeout) == nil
@@ -141,6 +162,7 @@ func (r *restart) allow(ctx context.Context) error {
 		if err == nil {
 			_, err = r.options.Check(o)
 		}
+
 		switch {
 		case err != nil:
 		case !locked && len(o.Alarms) == 0:
@@ -161,7 +183,7 @@ func (r *restart) allow(ctx context.Context) error {
 	}
 }
 
-// forget lets the next observation read the settings and the peer port of the member anew.
+// clearCaches makes the next observation read the member's settings and test its peer port again.
 func (r *restart) forget() {
 	if client, ok := r.Client.(interface{ forget() }); ok {
 		client.forget()
@@ -171,23 +193,27 @@ func (r *restart) forget() {
 	}
 }
 
-// back waits until the member is healthy, and its process is a new one.
+// waitHealthy waits until the member is healthy and runs in a new process.
 func (r *restart) back(ctx context.Context, ended int) error {
 	for began := r.Now(); ; {
 		why, label := "its etcd has not restarted yet", cmp.Or(r.last, new(Observation)).Label(r.options.Member)
+
 		if process := r.process(); r.options.Process == nil || process != 0 && process != ended {
 			r.forget()
 			o, err := r.observe(ctx)
 			if err == nil && o.able(r.options.Member) {
 				return nil
 			}
+
 			if why = fmt.Sprint(err); err == nil {
 				why = o.missing(o.member(r.options.Member))
 			}
 		}
+
 		if r.Now().Sub(began) >= r.options.Wait {
 			return fmt.Errorf("%s is not healthy after %s: %s", label, r.options.Wait, why)
 		}
+
 		r.options.Waiting(timer.Reason(label+" is not healthy again yet", why, r.Now().Sub(began)))
 		if err := r.Sleep(ctx, pause); err != nil {
 			return fmt.Errorf("wait for %s: %w", label, err)
@@ -195,7 +221,7 @@ func (r *restart) back(ctx context.Context, ended int) error {
 	}
 }
 
-// errNoLeader is the error of whatever stops a member for a while.
+// errNoLeader is returned when a member cannot be taken out of service because no leader answers.
 var errNoLeader = fail.WithHint(fail.Unsafef("no leader is responding, so it is not safe to take a member out of service"),
 	"see the state of each member: etcdha member status")
 
@@ -204,8 +230,8 @@ func CheckRestart(o *Observation, id quorum.ID) (warning string, err error) {
 	return RestartOptions{Member: id}.Check(o)
 }
 
-// Check returns an unsafe error unless the member is healthy and would come back, and the cluster can do without it for a while.
-// The warning is "", or says that nothing is served meanwhile.
+// Check returns an unsafe error unless the restart is safe. The member must be healthy and able to rejoin, and the
+// cluster must tolerate its absence. A non-empty warning says that etcd will be unavailable during the restart.
 func (r RestartOptions) Check(o *Observation) (warning string, err error) {
 	m := o.member(r.Member)
 	switch {
@@ -216,19 +242,22 @@ func (r RestartOptions) Check(o *Observation) (warning string, err error) {
 	case m == nil || !o.able(m.ID):
 		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(r.Member), o.missing(m)), "etcdha member status")
 	}
+
 	if err := o.checkOthers(m); err != nil {
 		return "", err
 	}
 	if err := o.checkComeback(m, r.Settings); err != nil {
 		return "", err
 	}
+
 	if left := o.State().Lose(m.ID).Count(); r.InTurn && left.Tolerates() < 0 {
 		return fmt.Sprintf("with %s, etcd and the API will pause during each restart", text.Count(left.Voters, "voter")), nil
 	}
 	return o.spare(m, "restarts")
 }
 
-// checkComeback also refuses the certificates of other members, because the restarted one has to connect to them.
+// checkRejoin returns an unsafe error if m would not rejoin after a restart with the flags in next. It also checks the
+// other members' peer certificates, because m has to reconnect to them.
 func (o *Observation) checkComeback(m *Member, next []string) error {
 	others := slices.DeleteFunc(findNoComeback(o), func(f Finding) bool { return f.Code != finding.PeerCertificateInvalid })
 	found := append(o.whyNotBack(m, next), others...)
@@ -248,12 +277,13 @@ func (o *Observation) checkOthers(m *Member) error {
 	return nil
 }
 
-// spare returns an error if the cluster cannot do without a member while that does something, such as "restarts". The warning is "", or
-// says that nothing is served meanwhile.
+// checkOutage returns an error if the cluster cannot tolerate m being out of service. The action, such as "restarts",
+// is used in messages. A non-empty warning says that etcd will be unavailable in the meantime.
 func (o *Observation) spare(m *Member, does string) (warning string, err error) {
 	if err := o.checkOthers(m); err != nil && !o.Alarmed(NoSpace) {
 		return "", err
 	}
+
 	left := o.State().Lose(m.ID).Count()
 	switch {
 	case left.Tolerates() >= 0:

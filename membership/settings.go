@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
-// setting returns the value that a member has for a flag that all share, or "" if that was not seen.
+// setting returns m's value for a flag that all members should share, or "" if the value is unknown.
 func (m *Member) setting(f etcdflags.Flag) string {
 	switch {
 	case m.Status == nil:
@@ -20,16 +20,20 @@ func (m *Member) setting(f etcdflags.Flag) string {
 	return etcdflags.Setting(m.Status.Flags, f.Name, f.Unset)
 }
 
-// common returns the value that all members should have for a flag: the one of most members, and else of the leader, but the
-// highest quota. A value that somebody has set wins over the default. It returns "" if no value was seen.
+// commonValue returns the value that all members should have for a flag, or "" if no member's value is known.
+//
+// For the quota, the highest value wins. For other flags, a non-default value wins over the default, then the most
+// frequent value wins, and the leader breaks ties.
 func (o *Observation) common(f etcdflags.Flag) string {
 	best, most := "", uint64(0)
 	members := o.Listed()
+
 	for _, m := range members {
 		value := m.setting(f)
 		if value == "" {
 			continue
 		}
+
 		weight := uint64(1)
 		if m.ID == o.Leader {
 			weight++
@@ -44,23 +48,26 @@ func (o *Observation) common(f etcdflags.Flag) string {
 		}
 		if f.Name == etcdflags.Quota {
 			quota, _ := strconv.ParseInt(value, 10, 64)
-			weight = uint64(quota) // the greatest one for a negative quota, which means no limit
+			weight = uint64(quota) // a negative quota means no limit, and wraps around to the highest weight
 		}
+
 		if weight > most {
 			best, most = value, weight
 		}
 	}
+
 	return best
 }
 
-// walDir returns the directory in which the members keep their WAL outside of their data directories, or "". Only two members
-// show that it is the same on each host.
+// walDir returns the members' common --wal-dir, or "". At least two members must use the path, to show that it is not
+// specific to one host.
 func (o *Observation) walDir() string {
 	dirs := make(map[string]int)
 	for _, m := range o.Listed() {
 		if m.Status == nil {
 			continue
 		}
+
 		if dir, _ := etcdflags.Value(m.Status.Flags, "wal-dir"); dir != "" {
 			if dirs[dir]++; dirs[dir] > 1 {
 				return dir
@@ -70,7 +77,7 @@ func (o *Observation) walDir() string {
 	return ""
 }
 
-// findSettings looks for members with other settings than the rest.
+// findSettings returns a finding for each member whose settings differ from the other members'.
 func findSettings(o *Observation) []Finding {
 	var found []Finding
 	for _, m := range o.Listed() {
@@ -84,6 +91,7 @@ func findSettings(o *Observation) []Finding {
 		if len(own) == 0 {
 			continue
 		}
+
 		differs := Finding{Severity: Warning, Code: finding.SettingsDiffer, Member: m.Label(),
 			Text: fmt.Sprintf("%s is running with %s, but other members use %s", m.Label(), strings.Join(own, " "),
 				strings.Join(others, " "))}

@@ -16,14 +16,15 @@ type Target struct {
 	Members []TargetMember `json:"members"`
 }
 
-// TargetMember is a member of the target. Its name is that of its etcd (--name), which no change of the membership can
-// alter.
+// TargetMember is a member of a [Target]. Name is the value of etcd's --name flag, which a membership change cannot alter.
 type TargetMember struct {
 	Name     string   `json:"name"`
 	PeerURLs []string `json:"peerURLs"`
 	Zone     string   `json:"zone,omitempty"`
-	Learner  bool     `json:"learner,omitempty"` // stays one
-	SSH      string   `json:"ssh,omitempty"`     // destination of its host, for etcdha recover and --ssh; "": the host in the peer URL
+	Learner  bool     `json:"learner,omitempty"` // the member is never promoted
+
+	// SSH is the ssh destination of the member's host, for etcdha recover and --ssh. It defaults to the host in the peer URL.
+	SSH string `json:"ssh,omitempty"`
 }
 
 // ParseTarget reads a target from YAML (or JSON):
@@ -35,23 +36,25 @@ type TargetMember struct {
 //	  learner: false   # optional
 //	  ssh: admin@m1    # optional: for etcdha recover and --ssh
 //
-// Fields that it does not know are errors, and so is a target that no cluster
-// could be: names and URLs that occur twice, no voter, more than the one learner
-// that etcd allows.
+// It returns an error for unknown fields, duplicate names or URLs, and a target without a voter.
+// It also refuses more than one learner, because etcd allows only one.
 func ParseTarget(data []byte) (Target, error) {
 	var t Target
 	if err := yaml.UnmarshalStrict(data, &t); err != nil {
 		return Target{}, fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("read target: %w", err)),
 			"see docs/membership.md for an example file. Write each member's peer URLs as a list, as in [https://10.0.0.1:2380]")
 	}
-	for i := range t.Members { // they may have been pasted as one text, as flags of etcd have them
+
+	// Split comma-separated URLs, which the user may have pasted from an etcd flag.
+	for i := range t.Members {
 		urls := &t.Members[i].PeerURLs
 		*urls = strings.FieldsFunc(strings.Join(*urls, ","), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 	}
+
 	return t, t.check()
 }
 
-// Zones returns the zones of the target by name of member, for observations.
+// Zones returns each member's zone by member name, for [ObserveOptions.Zones].
 func (t Target) Zones() map[string]string {
 	zones := make(map[string]string)
 	for _, m := range t.Members {
@@ -65,6 +68,7 @@ func (t Target) Zones() map[string]string {
 func (t Target) check() error {
 	names, urls := make(map[string]bool), make(map[string]string)
 	learners := 0
+
 	for _, m := range t.Members {
 		switch {
 		case checkNew(m.Name, m.PeerURLs) != nil:
@@ -72,10 +76,12 @@ func (t Target) check() error {
 		case names[m.Name]:
 			return fail.Usagef("target: two members are named %s", m.Name)
 		}
+
 		names[m.Name] = true
 		if m.Learner {
 			learners++
 		}
+
 		for _, u := range m.PeerURLs {
 			if other, taken := urls[u]; taken {
 				return fail.Usagef("target: peer URL %s of member %s is also used by %s", u, m.Name, other)
@@ -83,6 +89,7 @@ func (t Target) check() error {
 			urls[u] = m.Name
 		}
 	}
+
 	switch {
 	case learners == len(t.Members):
 		return fail.Usagef("target: no voter")

@@ -22,42 +22,48 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A Change is the value of [membership.RolloutKey]. Any client of etcd can write it, so it has no text of a command.
-// A and D are [Place], or types that embed it.
+// A Change is the record of a membership change, stored under [membership.RolloutKey]. It holds no command text,
+// because any etcd client can write the key. A and D are [Place], or types that embed Place.
 type Change[A, D any] struct {
-	ClusterID uint64    `json:"clusterID,string"` // a restore brings the record of another cluster
+	ClusterID uint64    `json:"clusterID,string"` // detects a record that was restored from another cluster
 	Since     time.Time `json:"since,omitzero"`
-	IsTarget  bool      `json:"target,omitempty"` // a file has its members
-	// Unconfirmed and SkipsApiservers are the flags --unconfirmed and --apiservers none.
+	IsTarget  bool      `json:"target,omitempty"` // the change applies a target file
+
+	// Unconfirmed and SkipsApiservers record the flags --unconfirmed and --apiservers=none.
 	Unconfirmed     []string `json:"unconfirmed,omitempty"`
 	SkipsApiservers bool     `json:"skipsApiservers,omitempty"`
 
-	Arrivals   []A      `json:"arrivals"`
-	Departures []D      `json:"departures"`
-	Apiservers []string `json:"apiservers"` // addresses, saved because etcd does not list an apiserver while it restarts
+	Arrivals   []A `json:"arrivals"`
+	Departures []D `json:"departures"`
+
+	// Apiservers holds the addresses of the kube-apiservers. They are saved because etcd does not list an apiserver
+	// that is restarting.
+	Apiservers []string `json:"apiservers"`
 }
 
-// A Place is a member that comes or goes, and its host.
+// A Place describes a member that is being added or removed, and its host.
 type Place struct {
 	Name        string             `json:"name"`
 	PeerURLs    []string           `json:"peerURLs"`
-	Destination remote.Destination `json:"ssh,omitzero"` // as the user has typed it; with --peer-urls, it has no host
+	Destination remote.Destination `json:"ssh,omitzero"` // as typed by the user; has no host if --peer-urls was used
 	IsNode      bool               `json:"controlPlane,omitempty"`
-	ID          quorum.ID          `json:"id,omitzero"`    // of a departure; 0 for a host that was only prepared
-	IsGone      bool               `json:"gone,omitempty"` // the user has given up the host
-	IsKept      bool               `json:"kept,omitempty"` // the arrival is an old member, whose removal was given up
+	ID          quorum.ID          `json:"id,omitzero"`    // id of a departing member; 0 if the host was only prepared
+	IsGone      bool               `json:"gone,omitempty"` // the user has declared the host lost
+	IsKept      bool               `json:"kept,omitempty"` // an existing member whose removal was canceled
 }
 
 // Address returns the host of the first peer URL.
 func (p Place) Address() string { return append(etcdclient.Hosts(p.PeerURLs...), "")[0] }
 
-// DeleteChange is the way out of a record that etcdha has not written.
+// DeleteChange is the command that deletes the change record. It is advised for a record that etcdha did not write.
 const DeleteChange = "etcdctl del " + membership.RolloutKey
 
-// InCluster returns the change of members that the member at the other end knows of. It needs no quorum.
+// InCluster returns the unfinished membership change that is recorded in etcd, if any. It reads the connected member's
+// local data, so it needs no quorum.
 func InCluster(ctx context.Context, conn *grpc.ClientConn) []Work {
 	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
 	defer cancel()
+
 	found, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{
 		Key: []byte(membership.RolloutKey), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(membership.RolloutKey)),
 		Serializable: true, Limit: 2,
@@ -65,14 +71,17 @@ func InCluster(ctx context.Context, conn *grpc.ClientConn) []Work {
 	if err != nil || len(found.Kvs) == 0 || string(found.Kvs[0].Key) != membership.RolloutKey {
 		return nil
 	}
+
 	list, err := pb.NewClusterClient(conn).MemberList(ctx, new(pb.MemberListRequest))
 	if err != nil {
 		return nil
 	}
+
 	var members []membership.Listed
 	for _, m := range list.Members {
 		members = append(members, membership.Listed{ID: quorum.ID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, Learner: m.IsLearner})
 	}
+
 	all := OfChange(found.Kvs[0].Value, list.Header.ClusterId, members)
 	for i := range all {
 		all[i].IsRunning = isLiveMark(ctx, conn, found.Kvs[len(found.Kvs)-1])
@@ -80,22 +89,25 @@ func InCluster(ctx context.Context, conn *grpc.ClientConn) []Work {
 	return all
 }
 
-// isLiveMark reports whether a key shows that a command runs. During a CORRUPT alarm, the key outlives its lease.
+// isLiveMark reports whether key is the lock of a running command. It checks the lease, because a key outlives its
+// lease during a CORRUPT alarm.
 func isLiveMark(ctx context.Context, conn *grpc.ClientConn, key *mvccpb.KeyValue) bool {
 	if string(key.Key) != membership.RunningKey {
 		return false
 	}
 
-	isOver, _ := membership.LeaseOver(ctx, conn, key.Lease) // without a leader, only the key is known
+	// The lease cannot be checked without a leader. On an error, assume that the command is running.
+	isOver, _ := membership.LeaseOver(ctx, conn, key.Lease)
 	return !isOver
 }
 
-// Observed is [InCluster] at the leader of an observation, or else at any voter that has answered.
+// Observed calls [InCluster] on the observed leader, or else on any voter that answered.
 func Observed(ctx context.Context, client *membership.EtcdClient, o *membership.Observation) []Work {
 	for _, m := range append([]*membership.Member{o.Member(o.Leader)}, o.Listed()...) {
 		if m == nil || m.Status == nil || m.Learner {
 			continue
 		}
+
 		if conn, err := client.ConnWithin(ctx, m.Endpoint); err == nil {
 			return InCluster(ctx, conn)
 		}
@@ -103,25 +115,31 @@ func Observed(ctx context.Context, client *membership.EtcdClient, o *membership.
 	return nil
 }
 
-// OfChange returns the work of a [Change] in JSON, if it belongs to the cluster.
+// OfChange returns the unfinished work described by a JSON-encoded [Change]. It returns nil if the record is invalid or
+// belongs to another cluster.
 func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work {
 	c := change{members: members}
 	if json.Unmarshal(data, &c.Change) != nil || c.ClusterID != clusterID {
 		return nil
 	}
-	c.Departures = slices.DeleteFunc(c.Departures, func(d Place) bool { // a prepared host may have joined by other means
+
+	// Drop the departure of a host that was only prepared, but has since joined by other means.
+	c.Departures = slices.DeleteFunc(c.Departures, func(d Place) bool {
 		return d.ID == 0 && slices.ContainsFunc(members, func(m membership.Listed) bool { return slices.Equal(m.PeerURLs, d.PeerURLs) })
 	})
 	if len(c.Arrivals)+len(c.Departures) == 0 {
 		return nil
 	}
+
 	w := Work{Code: finding.ChangeUnfinished, What: "a change of members", Since: c.Since, Members: c.involved()}
 	isOdd := func(p Place) bool { return !p.destination().IsPlain() }
-	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isOdd) { // its text could be a flag
+	// Build no command from an unusual destination, which could be read as a flag.
+	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isOdd) {
 		w.Continue, w.GiveUp = repeatLine, "run: "+DeleteChange
 	} else {
 		w.Continue, w.GiveUp = c.forward(), c.back()
 	}
+
 	return []Work{w}
 }
 
@@ -135,7 +153,8 @@ func (p Place) destination() remote.Destination {
 	return p.Destination
 }
 
-// involved returns the members that come or go, for [Work.Members]. A member that has never started is known only by its id.
+// involved returns the members being added or removed, for [Work.Members]. A member that has never started is known
+// only by its id.
 func (c change) involved() string {
 	var labels []string
 	for _, p := range slices.Concat(c.Arrivals, c.Departures) {
@@ -160,8 +179,10 @@ func where(places []Place, is func(Place) bool) []Place {
 	return slices.DeleteFunc(slices.Clone(places), func(p Place) bool { return !is(p) })
 }
 
+// continueAdvice returns the command that finishes the change, for [Work.Continue].
 func (c change) forward() string {
 	added, removed := where(c.Arrivals, func(a Place) bool { return !a.IsKept }), where(c.Departures, func(d Place) bool { return d.ID != 0 })
+
 	switch {
 	case c.IsTarget:
 		return c.words(advice.Change{Verb: "apply --target FILE"}, slices.Concat(removed, added))
@@ -177,7 +198,7 @@ func (c change) forward() string {
 	return c.adding("add", added, added...)
 }
 
-// adding is [change.line] with the peer URLs that the user has typed in place of a host.
+// addCommand is like [change.command], but includes the new member's peer URLs if the user gave them instead of a host.
 func (c change) adding(verb string, added []Place, places ...Place) string {
 	line := advice.Change{Verb: verb, Names: c.names(places)}
 	if len(added) == 1 && added[0].Destination.Host == "" {
@@ -186,15 +207,21 @@ func (c change) adding(verb string, added []Place, places ...Place) string {
 	return c.words(line, places)
 }
 
-// back removes the new members, unless they have taken the place of others. Any change keeps the members that it does not remove.
+// giveUpAdvice returns the command that abandons the change, or "" if it is too late.
+//
+// The command removes the new members, unless they have already replaced old members. If there is nothing to remove, it
+// is an add command for the departing members that are left. This cancels their removal, because a change keeps every
+// member that it does not remove.
 func (c change) back() string {
 	remaining, hasRemoved := where(c.Departures, c.isMember), slices.ContainsFunc(c.Departures, c.wasRemoved)
+
 	added := where(c.Arrivals, func(a Place) bool {
 		isOnOldHost := slices.ContainsFunc(remaining, func(d Place) bool { return slices.Equal(d.PeerURLs, a.PeerURLs) })
 		votes := slices.ContainsFunc(c.members, func(m membership.Listed) bool { return !m.Learner && slices.Equal(m.PeerURLs, a.PeerURLs) })
 		hasReplaced := hasRemoved && votes
 		return !a.IsKept && !isOnOldHost && !hasReplaced
 	})
+
 	switch {
 	case len(added) > 0:
 		return c.line("remove", added...)
@@ -209,12 +236,15 @@ func (c change) back() string {
 
 func (c change) line(verb string, places ...Place) string { return c.adding(verb, nil, places...) }
 
-// names has a removed member by its id, because its host may have a new member with the same name by now.
+// names returns the command arguments that identify the places. A removed member is identified by id, because its host
+// may already run a new member with the same name.
 func (c change) names(places []Place) (names []string) {
-	var login remote.Destination // of the original line, which the other hosts may need
+	// Find the ssh user and port of the original command. They may be needed for the hosts that the new command does not name.
+	var login remote.Destination
 	for _, p := range slices.Concat(places, c.Departures, c.Arrivals) {
 		login.User, login.Port = cmp.Or(login.User, p.Destination.User), cmp.Or(login.Port, p.Destination.Port)
 	}
+
 	for _, p := range places {
 		d := p.destination()
 		if len(places) < len(c.Departures)+len(c.Arrivals) {
@@ -225,15 +255,17 @@ func (c change) names(places []Place) (names []string) {
 		}
 		names = append(names, d.String())
 	}
+
 	return names
 }
 
-// words completes a line with the flags of its places, and those of the original line.
+// format returns the advice to run a command. It adds the flags that the places need, and the flags of the original command.
 func (c change) words(line advice.Change, places []Place) string {
 	layout := advice.OfHost(slices.ContainsFunc(places, func(p Place) bool { return p.IsNode }))
 	for _, p := range where(places, func(p Place) bool { return p.IsGone }) {
 		line.Gone = append(line.Gone, p.Address())
 	}
+
 	words := "run: " + layout.Line(line)
 	for _, host := range c.Unconfirmed {
 		words += " --unconfirmed=" + text.Quote(host)

@@ -1,7 +1,7 @@
-// Package unfinished finds the work that a command has begun and not finished, with the lines that continue it or give it up.
+// Package unfinished finds work that a command began but did not finish, and suggests commands to continue or abandon it.
 //
-// Each kind of work has its own record. That of a change of members is in etcd, so that any host can continue it. Those of a
-// restart, a recovery and a rewiring are on the hosts, because etcd may be down. A record that cannot be read is not reported.
+// Each kind of work has its own record. A membership change is recorded in etcd, so that any host can continue it.
+// Restarts, recoveries and rewirings are recorded on the hosts, because etcd may be down. Unreadable records are ignored.
 //
 // It is not offered to other programs: see docs/testing.md.
 package unfinished
@@ -13,23 +13,26 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// repeatLine stands for a line that the record does not show.
+// repeatCommand is the advice to give when the original command cannot be reconstructed from the record.
 const repeatLine = "repeat its line"
 
 // Work is one unfinished job.
 type Work struct {
 	Code      string
 	What      string    // such as "a recovery"
-	Since     time.Time // zero if the record does not say
-	IsRunning bool      // its command has not ended
-	StopsEtcd bool      // it may have left etcd stopped on its host
-	// Continue and GiveUp each say where to run which line, as in "run on cp1: etcdha recover". GiveUp is "" if it is too late.
+	Since     time.Time // when the work began; zero if unknown
+	IsRunning bool      // the command is still running
+	StopsEtcd bool      // the work may have left etcd stopped on its host
+
+	// Continue and GiveUp each name a command and where to run it, as in "run on cp1: etcdha recover". GiveUp is "" if
+	// it is too late to abandon the work.
 	Continue, GiveUp string
-	// Members lists the members that it may have left out of service, separated by commas.
+
+	// Members lists the members that the work may have left out of service, separated by commas.
 	Members string `json:"-"`
 }
 
-// Finding describes the work for people.
+// Finding returns a finding that describes the work to the user.
 func (w Work) Finding() membership.Finding { return w.findingFor("") }
 
 func (w Work) findingFor(running string) membership.Finding {
@@ -37,6 +40,7 @@ func (w Work) findingFor(running string) membership.Finding {
 	if !w.Since.IsZero() {
 		since = " (since " + w.Since.UTC().Format(time.DateTime+" MST") + ")"
 	}
+
 	if w.IsRunning {
 		return membership.Finding{Severity: membership.Notice, Code: w.Code, Involves: w.Members, Text: w.What + " is running" + since}
 	}
@@ -57,11 +61,11 @@ func (w Work) findingFor(running string) membership.Finding {
 	}
 }
 
-// Findings returns one finding for each job. A restart, a recovery or a change of members can be reported by several hosts.
+// Findings returns one finding for each job. It drops duplicates, because several hosts can report the same job.
 func Findings(all ...Work) []membership.Finding { return FindingsFor("", all...) }
 
-// FindingsFor is [Findings] for a command that may continue one of the jobs, and must not advise itself.
-// running is the line of that command, in the form of [Work.Continue].
+// FindingsFor is like [Findings], but does not advise the command that is already running. The running argument is that
+// command, in the format of [Work.Continue].
 func FindingsFor(running string, all ...Work) (found []membership.Finding) {
 	for i, w := range all {
 		if !slices.ContainsFunc(all[:i], func(other Work) bool { return other.Continue+other.GiveUp == w.Continue+w.GiveUp }) {
