@@ -150,7 +150,15 @@ func newRun(client Client, o ObserveOptions, who string, reporter Reporter) *run
 		o.Sleep = timer.Sleep
 	}
 
-	return &run{Executor: Executor{Client: client, Endpoints: o.Endpoints, Zones: o.Zones, Who: who, Reporter: reporter, Now: o.Now, Sleep: o.Sleep}}
+	return &run{Executor: Executor{
+		Client:    client,
+		Endpoints: o.Endpoints,
+		Zones:     o.Zones,
+		Who:       who,
+		Reporter:  reporter,
+		Now:       o.Now,
+		Sleep:     o.Sleep,
+	}}
 }
 
 // prepareStop takes the lock, checks that the member may stop, and moves the leadership away from it. The check runs
@@ -196,7 +204,8 @@ func (r *restart) forget() {
 // waitHealthy waits until the member is healthy and runs in a new process.
 func (r *restart) back(ctx context.Context, ended int) error {
 	for began := r.Now(); ; {
-		why, label := "its etcd has not restarted yet", cmp.Or(r.last, new(Observation)).Label(r.options.Member)
+		why := "its etcd has not restarted yet"
+		label := cmp.Or(r.last, new(Observation)).Label(r.options.Member)
 
 		if process := r.process(); r.options.Process == nil || process != 0 && process != ended {
 			r.forget()
@@ -205,7 +214,8 @@ func (r *restart) back(ctx context.Context, ended int) error {
 				return nil
 			}
 
-			if why = fmt.Sprint(err); err == nil {
+			why = fmt.Sprint(err)
+			if err == nil {
 				why = o.missing(o.member(r.options.Member))
 			}
 		}

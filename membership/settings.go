@@ -25,7 +25,8 @@ func (m *Member) setting(f etcdflags.Flag) string {
 // For the quota, the highest value wins. For other flags, a non-default value wins over the default, then the most
 // frequent value wins, and the leader breaks ties.
 func (o *Observation) common(f etcdflags.Flag) string {
-	best, most := "", uint64(0)
+	best := ""
+	most := uint64(0)
 	members := o.Listed()
 
 	for _, m := range members {
@@ -52,7 +53,8 @@ func (o *Observation) common(f etcdflags.Flag) string {
 		}
 
 		if weight > most {
-			best, most = value, weight
+			best = value
+			most = weight
 		}
 	}
 
@@ -69,7 +71,8 @@ func (o *Observation) walDir() string {
 		}
 
 		if dir, _ := etcdflags.Value(m.Status.Flags, "wal-dir"); dir != "" {
-			if dirs[dir]++; dirs[dir] > 1 {
+			dirs[dir]++
+			if dirs[dir] > 1 {
 				return dir
 			}
 		}
@@ -83,9 +86,11 @@ func findSettings(o *Observation) []Finding {
 	for _, m := range o.Listed() {
 		var own, others []string
 		for _, f := range etcdflags.Shared {
-			value, common := m.setting(f), o.common(f)
+			value := m.setting(f)
+			common := o.common(f)
 			if value != "" && !f.Same(value, common) {
-				own, others = append(own, f.With(value)), append(others, f.With(common))
+				own = append(own, f.With(value))
+				others = append(others, f.With(common))
 			}
 		}
 		if len(own) == 0 {

@@ -66,7 +66,8 @@ func (t Target) Zones() map[string]string {
 }
 
 func (t Target) check() error {
-	names, urls := make(map[string]bool), make(map[string]string)
+	names := make(map[string]bool)
+	urls := make(map[string]string)
 	learners := 0
 
 	for _, m := range t.Members {

@@ -135,9 +135,11 @@ func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work
 	isOdd := func(p Place) bool { return !p.destination().IsPlain() }
 	// Build no command from an unusual destination, which could be read as a flag.
 	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isOdd) {
-		w.Continue, w.GiveUp = repeatLine, "run: "+DeleteChange
+		w.Continue = repeatLine
+		w.GiveUp = "run: " + DeleteChange
 	} else {
-		w.Continue, w.GiveUp = c.forward(), c.back()
+		w.Continue = c.forward()
+		w.GiveUp = c.back()
 	}
 
 	return []Work{w}
@@ -181,7 +183,8 @@ func where(places []Place, is func(Place) bool) []Place {
 
 // continueAdvice returns the command that finishes the change, for [Work.Continue].
 func (c change) forward() string {
-	added, removed := where(c.Arrivals, func(a Place) bool { return !a.IsKept }), where(c.Departures, func(d Place) bool { return d.ID != 0 })
+	added := where(c.Arrivals, func(a Place) bool { return !a.IsKept })
+	removed := where(c.Departures, func(d Place) bool { return d.ID != 0 })
 
 	switch {
 	case c.IsTarget:
@@ -213,7 +216,8 @@ func (c change) adding(verb string, added []Place, places ...Place) string {
 // is an add command for the departing members that are left. This cancels their removal, because a change keeps every
 // member that it does not remove.
 func (c change) back() string {
-	remaining, hasRemoved := where(c.Departures, c.isMember), slices.ContainsFunc(c.Departures, c.wasRemoved)
+	remaining := where(c.Departures, c.isMember)
+	hasRemoved := slices.ContainsFunc(c.Departures, c.wasRemoved)
 
 	added := where(c.Arrivals, func(a Place) bool {
 		isOnOldHost := slices.ContainsFunc(remaining, func(d Place) bool { return slices.Equal(d.PeerURLs, a.PeerURLs) })
@@ -242,13 +246,15 @@ func (c change) names(places []Place) (names []string) {
 	// Find the ssh user and port of the original command. They may be needed for the hosts that the new command does not name.
 	var login remote.Destination
 	for _, p := range slices.Concat(places, c.Departures, c.Arrivals) {
-		login.User, login.Port = cmp.Or(login.User, p.Destination.User), cmp.Or(login.Port, p.Destination.Port)
+		login.User = cmp.Or(login.User, p.Destination.User)
+		login.Port = cmp.Or(login.Port, p.Destination.Port)
 	}
 
 	for _, p := range places {
 		d := p.destination()
 		if len(places) < len(c.Departures)+len(c.Arrivals) {
-			d.User, d.Port = cmp.Or(d.User, login.User), cmp.Or(d.Port, login.Port)
+			d.User = cmp.Or(d.User, login.User)
+			d.Port = cmp.Or(d.Port, login.Port)
 		}
 		if c.wasRemoved(p) {
 			d.Host = p.ID.String()

@@ -79,7 +79,8 @@ func findRecovery(now time.Time) []Work {
 	w := Work{Code: finding.RecoveryUnfinished, What: "a recovery", Since: since, StopsEtcd: true, Continue: installer.Recover}
 	w.GiveUp = "repair the cluster by hand, and run on each host: rm " + RosterFile
 	if r := roster.Rollback; r != nil {
-		w.What, w.Continue = "the rollback to "+r.At, installer.Recover+" --at "+text.Quote(r.At)
+		w.What = "the rollback to " + r.At
+		w.Continue = installer.Recover + " --at " + text.Quote(r.At)
 		w.GiveUp = "unless it has restored the data, " + installer.Recover
 	}
 
@@ -97,7 +98,8 @@ func findRestart(hostname string) []Work {
 		return nil
 	}
 
-	forget, stopped := "rm "+RestartFile, ""
+	forget := "rm " + RestartFile
+	stopped := ""
 	if r.IsOpen && r.Member != (datadir.Owner{}) { // the interrupted restart may have left etcd stopped
 		forget = "etcdha member restart"
 		stopped = etcdflags.OfHost("/").Value("name")
