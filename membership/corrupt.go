@@ -15,14 +15,14 @@ import (
 // treats the majority's data as correct.
 
 // hashComparison is the result of comparing the hashes of the voters.
-type verdict struct {
+type hashComparison struct {
 	asked map[quorum.ID]int64 // revision of each voter that was asked for its hash
 	right []quorum.ID         // a majority of the voters with the same data; empty if there is no such majority
 	wrong []quorum.ID         // voters whose data differs from the majority's
 }
 
 // classify records which voters have the majority's hash, and which voters have a different hash after the same compaction.
-func (v *verdict) judge(o *Observation, hashes map[Hash][]*Member) {
+func (v *hashComparison) classify(o *Observation, hashes map[Hash][]*Member) {
 	majority := quorum.Majority(o.count(func(m *Member) bool { return !m.Learner }))
 
 	for right, members := range hashes {
@@ -45,7 +45,7 @@ func (v *verdict) judge(o *Observation, hashes map[Hash][]*Member) {
 
 // covers reports whether the comparison is still up to date: every voter that can be compared now was already asked for
 // its hash at its current revision.
-func (v *verdict) covers(o *Observation) bool {
+func (v *hashComparison) covers(o *Observation) bool {
 	members, _ := toCompare(o)
 	return v != nil && !slices.ContainsFunc(members, func(m *Member) bool {
 		revision, asked := v.asked[m.ID]
@@ -57,34 +57,36 @@ func (v *verdict) covers(o *Observation) bool {
 //
 // Learners compute no hash, so a learner is considered corrupt if a CORRUPT alarm names it. At worst, a false alarm
 // means that the learner has to be added again.
-func (o *Observation) corrupt(m *Member) bool {
+func (o *Observation) isCorrupt(m *Member) bool {
 	if m.Learner {
 		return slices.Contains(m.Alarms, Corrupt)
 	}
-	return o.verdict != nil && slices.Contains(o.verdict.wrong, m.ID)
+	return o.comparison != nil && slices.Contains(o.comparison.wrong, m.ID)
 }
 
-func (o *Observation) sound(m *Member) bool {
-	return o.verdict != nil && slices.Contains(o.verdict.right, m.ID)
+func (o *Observation) matchesMajority(m *Member) bool {
+	return o.comparison != nil && slices.Contains(o.comparison.right, m.ID)
 }
 
 // isUncompared reports whether m is a voter that could not be compared with the majority.
-func (o *Observation) unjudged(m *Member) bool { return !m.Learner && !o.corrupt(m) && !o.sound(m) }
+func (o *Observation) isUncompared(m *Member) bool {
+	return !m.Learner && !o.isCorrupt(m) && !o.matchesMajority(m)
+}
 
-// agree reports whether all voters were compared and have the same data, and no alarm names a learner.
-func (o *Observation) agree() bool {
-	return !o.has(func(m *Member) bool { return m.Learner && o.corrupt(m) || !m.Learner && !o.sound(m) })
+// allAgree reports whether all voters were compared and have the same data, and no alarm names a learner.
+func (o *Observation) allAgree() bool {
+	return !o.has(func(m *Member) bool { return m.Learner && o.isCorrupt(m) || !m.Learner && !o.matchesMajority(m) })
 }
 
 // corruptionHazard refuses a step that removes or copies data while it is unknown which members have the correct data.
 // It returns nil if the step is allowed.
-func (o *Observation) doubt(s Step) *Hazard {
+func (o *Observation) corruptionHazard(s Step) *Hazard {
 	m := o.member(s.ID)
 	switch {
 	case !o.Alarmed(Corrupt), !o.HasQuorum:
 		return nil
-	case o.verdict != nil && len(o.verdict.right) > 0:
-		return o.doubtLeader(s)
+	case o.comparison != nil && len(o.comparison.right) > 0:
+		return o.uncomparedLeaderHazard(s)
 	case s.Kind == quorum.AddLearner, s.Kind == quorum.Promote:
 	case s.Kind == quorum.Remove && m != nil && !m.Learner && m.Started():
 	default:
@@ -97,9 +99,9 @@ func (o *Observation) doubt(s Step) *Hazard {
 }
 
 // uncomparedLeaderHazard refuses to add a member if the leader's data could not be compared. The new member would copy that data.
-func (o *Observation) doubtLeader(s Step) *Hazard {
+func (o *Observation) uncomparedLeaderHazard(s Step) *Hazard {
 	leader := o.member(o.Leader)
-	if s.Kind != quorum.AddLearner || leader == nil || o.sound(leader) || o.corrupt(leader) {
+	if s.Kind != quorum.AddLearner || leader == nil || o.matchesMajority(leader) || o.isCorrupt(leader) {
 		return nil
 	}
 
@@ -107,7 +109,7 @@ func (o *Observation) doubtLeader(s Step) *Hazard {
 		Text: fmt.Sprintf("a CORRUPT alarm is active, and the data on leader %s could not be checked: a new member might copy corrupt "+
 			"data", leader.Label()),
 		Remedy: o.dataRemedy()}
-	if right := o.find(o.sound); right != nil {
+	if right := o.find(o.matchesMajority); right != nil {
 		h.Remedy = advice.MoveLeader(right.Label())
 	}
 
@@ -116,17 +118,17 @@ func (o *Observation) doubtLeader(s Step) *Hazard {
 
 // corruptFinding explains a CORRUPT alarm and how to end it.
 func (o *Observation) corruptFinding(a Alarm) Finding {
-	wrong := o.which(o.corrupt)
-	unknown := o.which(o.unjudged)
+	wrong := o.filter(o.isCorrupt)
+	unknown := o.filter(o.isUncompared)
 	const effect = "the cluster accepts no writes, but still serves reads"
 	f := Finding{Severity: Critical, Code: finding.AlarmCorrupt, Remedy: o.dataRemedy(), Command: o.dataCommand()}
 
 	switch {
-	case o.agree():
+	case o.allAgree():
 		f.Text = "all voters have the same data, but the CORRUPT alarm still blocks writes"
-	case o.verdict == nil:
+	case o.comparison == nil:
 		f.Text = "members have different data, and must be compared to find the corrupt ones: " + effect + ", which may return wrong data"
-	case len(o.verdict.right) == 0:
+	case len(o.comparison.right) == 0:
 		f.Text = "members have different data, and etcdha found no majority that agrees: " + effect + ", which may return wrong data"
 	case len(wrong) == 0:
 		f.Text = fmt.Sprintf("etcd reported corruption. The voters that were compared agree, but %s could not be compared: %s",
@@ -138,7 +140,7 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 			differ = "differ"
 		}
 		f.Text = fmt.Sprintf("%s %s from the majority: %s, which may return wrong data", labels(wrong, " and "), differ, effect)
-		if named := o.member(a.MemberID); named != nil && o.sound(named) {
+		if named := o.member(a.MemberID); named != nil && o.matchesMajority(named) {
 			f.Text += fmt.Sprintf(". The alarm names %s, but that member's data is correct", named.Label())
 		}
 	}
@@ -149,9 +151,9 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 // dataCommand returns the next command to run when members may have different data. It returns "" if members have to be repaired.
 func (o *Observation) dataCommand() string {
 	switch {
-	case o.agree():
+	case o.allAgree():
 		return disarmAlarms
-	case o.verdict == nil:
+	case o.comparison == nil:
 		return compareAgain
 	}
 	return ""
@@ -164,17 +166,17 @@ func (o *Observation) dataRemedy() string {
 	}
 
 	// Remove corrupt learners first, because etcd allows only one learner.
-	steps := remove(o.which(func(m *Member) bool { return m.Learner && o.corrupt(m) }))
-	if len(o.verdict.right) == 0 {
+	steps := removeCommands(o.filter(func(m *Member) bool { return m.Learner && o.isCorrupt(m) }))
+	if len(o.comparison.right) == 0 {
 		return strings.Join(append(steps, o.remedyWithoutMajority()), "; ")
 	}
 
-	wrong := o.which(func(m *Member) bool { return !m.Learner && o.corrupt(m) })
-	unknown := o.which(o.unjudged)
+	wrong := o.filter(func(m *Member) bool { return !m.Learner && o.isCorrupt(m) })
+	unknown := o.filter(o.isUncompared)
 	if len(unknown) > 0 {
 		steps = append(steps, o.unknownRemedy(wrong, unknown))
 	} else {
-		steps = append(steps, o.renew(wrong)...)
+		steps = append(steps, o.replaceCommands(wrong)...)
 	}
 
 	if o.Alarmed(Corrupt) {
@@ -188,7 +190,7 @@ func (o *Observation) dataRemedy() string {
 //
 // The commands change only the etcd membership, not the nodes. A CORRUPT alarm hides the cluster's layout, and blocks
 // the Kubernetes API that a node change needs. The same applies to replaceCommands.
-func remove(members []*Member) []string {
+func removeCommands(members []*Member) []string {
 	var steps []string
 	for _, m := range members {
 		steps = append(steps, advice.ByHand.Remove(m.Label()))
@@ -199,9 +201,9 @@ func remove(members []*Member) []string {
 // replaceCommands returns the commands that remove all given voters but the last, and then replace the last voter. No
 // member can be added while another of these voters remains. If the cluster keeps a learner, no member can be added at
 // all, so all given voters are removed.
-func (o *Observation) renew(voters []*Member) []string {
-	if len(voters) == 0 || o.has(func(m *Member) bool { return m.Learner && !o.corrupt(m) }) {
-		return remove(voters)
+func (o *Observation) replaceCommands(voters []*Member) []string {
+	if len(voters) == 0 || o.has(func(m *Member) bool { return m.Learner && !o.isCorrupt(m) }) {
+		return removeCommands(voters)
 	}
 
 	last := voters[len(voters)-1]
@@ -211,7 +213,7 @@ func (o *Observation) renew(voters []*Member) []string {
 		step = fmt.Sprintf("stop %s, then: %s", last.Label(), step)
 	}
 
-	return append(remove(voters[:len(voters)-1]), step)
+	return append(removeCommands(voters[:len(voters)-1]), step)
 }
 
 const compareAgain = "etcdha member status --hash"
@@ -219,8 +221,8 @@ const compareAgain = "etcdha member status --hash"
 // unknownRemedy returns the remedy for voters that could not be compared with the majority. These voters must be dealt
 // with first, because the cluster needs them while the corrupt voters are removed or replaced.
 func (o *Observation) unknownRemedy(wrong, unknown []*Member) string {
-	renewed := strings.Join(append(remove(wrong), o.renew(unknown)...), "; ")
-	if stopped := silentOf(unknown); len(stopped) > 0 {
+	renewed := strings.Join(append(removeCommands(wrong), o.replaceCommands(unknown)...), "; ")
+	if stopped := unresponsive(unknown); len(stopped) > 0 {
 		return fmt.Sprintf("start %s, and check again. If you know that its data is corrupt: %s", labels(stopped, " and "), renewed)
 	}
 	return fmt.Sprintf("check again: %s; if %s still cannot be compared: %s", compareAgain, labels(unknown, " and "), renewed)
@@ -228,30 +230,30 @@ func (o *Observation) unknownRemedy(wrong, unknown []*Member) string {
 
 // remedyWithoutMajority returns advice on how to find the corrupt voter when no majority is known to have the same data.
 func (o *Observation) remedyWithoutMajority() string {
-	missing := o.which(func(m *Member) bool { return !m.Learner && o.verdict.asked[m.ID] == 0 })
+	missing := o.filter(func(m *Member) bool { return !m.Learner && o.comparison.asked[m.ID] == 0 })
 	if len(missing) == 0 {
-		return byBackup
+		return compareWithBackup
 	}
 
 	first := "wait until %s has caught up"
-	if stopped := silentOf(missing); len(stopped) > 0 {
+	if stopped := unresponsive(missing); len(stopped) > 0 {
 		first = "start %s"
 		missing = stopped
 	}
 
 	return fmt.Sprintf(first+" (its data may break the tie), then compare again: %s; or %s",
-		labels(missing, " and "), compareAgain, byBackup)
+		labels(missing, " and "), compareAgain, compareWithBackup)
 }
 
-// silentOf returns the members that do not answer.
-func silentOf(members []*Member) []*Member {
+// unresponsive returns the members that do not answer.
+func unresponsive(members []*Member) []*Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m *Member) bool { return m.Status != nil })
 }
 
 // filter returns the listed members that satisfy the predicate.
-func (o *Observation) which(holds func(*Member) bool) []*Member {
-	return slices.DeleteFunc(o.Listed(), func(m *Member) bool { return !holds(m) })
+func (o *Observation) filter(matches func(*Member) bool) []*Member {
+	return slices.DeleteFunc(o.Listed(), func(m *Member) bool { return !matches(m) })
 }
 
-const byBackup = "compare the members with an older backup: etcdha snapshot verify latest --live=all --store=URL; " +
+const compareWithBackup = "compare the members with an older backup: etcdha snapshot verify latest --live=all --store=URL; " +
 	"then remove the members that differ from the backup (with --force-unsafe REASON) before you add new members"

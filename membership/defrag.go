@@ -52,11 +52,11 @@ type DefragProgress struct {
 // etcd copies the whole db, even if that frees little space. When you retry after an error, set [DefragOptions.Free] to
 // skip the members that are done.
 func Defrag(ctx context.Context, o DefragOptions) error {
-	d := &defrag{options: o, led: make(map[quorum.ID]bool), done: make(map[quorum.ID]bool), warned: make(map[string]bool)}
+	d := &defrag{options: o, wasLeader: make(map[quorum.ID]bool), done: make(map[quorum.ID]bool), warned: make(map[string]bool)}
 	d.run = newRun(o.Client, o.Observe, o.Who, d)
 	defer d.unlock(ctx)
 
-	if err := d.all(ctx); err != nil {
+	if err := d.defragAll(ctx); err != nil {
 		return fmt.Errorf("defragment: %w", err)
 	}
 
@@ -69,11 +69,11 @@ func Defrag(ctx context.Context, o DefragOptions) error {
 // defrag holds the state of one call to Defrag. It implements [Reporter], to pass on the reasons for waiting.
 type defrag struct {
 	*run
-	silent
-	options DefragOptions
-	led     map[quorum.ID]bool
-	done    map[quorum.ID]bool
-	warned  map[string]bool // warnings that were already shown
+	nopReporter
+	options   DefragOptions
+	wasLeader map[quorum.ID]bool
+	done      map[quorum.ID]bool
+	warned    map[string]bool // warnings that were already shown
 }
 
 func (d *defrag) Waiting(_ Step, why string) { d.warn("waiting: " + why) }
@@ -85,7 +85,7 @@ func (d *defrag) warn(text string) {
 	}
 }
 
-func (d *defrag) all(ctx context.Context) error {
+func (d *defrag) defragAll(ctx context.Context) error {
 	o, err := d.observe(ctx)
 	if err != nil {
 		return err
@@ -118,25 +118,25 @@ func (d *defrag) all(ctx context.Context) error {
 			return err
 		}
 
-		if err := d.one(ctx, o, m); err != nil {
+		if err := d.defragMember(ctx, o, m); err != nil {
 			return err
 		}
-		if o, err = d.back(ctx, m); err != nil {
+		if o, err = d.waitCaughtUp(ctx, m); err != nil {
 			return err
 		}
 	}
 }
 
 // waitCaughtUp waits until a defragmented member has caught up, so that the next member can stop serving.
-func (d *defrag) back(ctx context.Context, m *Member) (*Observation, error) {
+func (d *defrag) waitCaughtUp(ctx context.Context, m *Member) (*Observation, error) {
 	for began := d.Now(); ; {
 		o, err := d.observe(ctx)
-		if err != nil || o.able(m.ID) || d.Now().Sub(began) >= patience {
+		if err != nil || o.isHealthy(m.ID) || d.Now().Sub(began) >= transientTimeout {
 			return o, err
 		}
 
 		d.warn("waiting: " + m.Label() + " is catching up")
-		if err := d.Sleep(ctx, pause); err != nil {
+		if err := d.Sleep(ctx, retryInterval); err != nil {
 			return nil, fmt.Errorf("wait for %s: %w", m.Label(), err)
 		}
 	}
@@ -154,7 +154,7 @@ func (d *defrag) pick(o *Observation) (*Member, error) {
 		return nil, nil
 	}
 
-	warning, err := o.spare(m, "is rewritten")
+	warning, err := o.checkOutage(m, "is rewritten")
 	if warning != "" {
 		d.warn(warning)
 	}
@@ -169,7 +169,7 @@ func (d *defrag) next(o *Observation) *Member {
 		case m.Learner || d.done[m.ID]:
 		case len(d.options.Members) > 0 && !slices.Contains(d.options.Members, m.ID):
 		case m.Status != nil && m.Status.FreesLittle(d.options.Free):
-		case !o.able(m.ID):
+		case !o.isHealthy(m.ID):
 			d.warn(fmt.Sprintf("%s was not defragmented: it is not healthy (%s)", m.Label(), o.Health(m)))
 		case next == nil || next.ID == o.Leader:
 			next = m
@@ -190,16 +190,16 @@ func (s *Status) FreesLittle(share float64) bool {
 }
 
 // defragMember defragments m. If m is the leader and can hand over, it only moves the leadership, and a later call defragments m.
-func (d *defrag) one(ctx context.Context, o *Observation, m *Member) error {
+func (d *defrag) defragMember(ctx context.Context, o *Observation, m *Member) error {
 	if m.ID == o.Leader {
-		if next := o.healthiest(anyone); next != nil {
-			d.led[m.ID] = true
+		if next := o.healthiest(anyMember); next != nil {
+			d.wasLeader[m.ID] = true
 			return d.moveLeader(ctx, m, o.step(quorum.MoveLeader, next))
 		}
 	}
 
-	p := DefragProgress{Member: m.Label(), Leader: d.led[m.ID], Before: m.Status.DBSize}
-	if d.lock != nil && d.lock.Held(actTimeout) != nil {
+	p := DefragProgress{Member: m.Label(), Leader: d.wasLeader[m.ID], Before: m.Status.DBSize}
+	if d.lock != nil && d.lock.Held(changeTimeout) != nil {
 		return nil // the next round takes the lock again and observes the cluster
 	}
 	if err := d.mayAct(m); err != nil {
@@ -236,8 +236,8 @@ func (d *defrag) mayAct(m *Member) error {
 // moveLeader moves the leadership, and retries until the move takes effect. It calls MayAct before each attempt,
 // because an attempt can take a long time.
 func (d *defrag) moveLeader(ctx context.Context, leader *Member, s Step) error {
-	for !d.last.took(s) {
-		p := judge(d.last, s)
+	for !d.last.tookEffect(s) {
+		p := evaluateStep(d.last, s)
 		err := d.permit(p)
 		if err == nil {
 			err = d.mayAct(leader)

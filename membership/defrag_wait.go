@@ -23,7 +23,7 @@ const (
 // rewrite announces how long m is expected to be out of service, and then defragments m. It warns if the
 // defragmentation takes longer.
 func (d *defrag) rewrite(ctx context.Context, m *Member) error {
-	expected := patience + time.Duration(m.Status.DBSizeInUse/slowDefrag)*time.Second
+	expected := transientTimeout + time.Duration(m.Status.DBSizeInUse/slowDefrag)*time.Second
 	d.announce(ctx, intent{Stops: m.ID, Until: d.Now().Add(expected)})
 
 	limit := defragLimitFactor * expected

@@ -29,10 +29,10 @@ type EtcdClient struct {
 	config etcdclient.Config
 	now    func() time.Time
 
-	mu     sync.Mutex
-	conns  map[string]*clientv3.Client // by endpoint
-	asides map[string]aside
-	peers  map[string]bool // peer URLs that have accepted a connection
+	mu        sync.Mutex
+	conns     map[string]*clientv3.Client // by endpoint
+	httpInfos map[string]httpInfo
+	peers     map[string]bool // peer URLs that have accepted a connection
 }
 
 // EtcdConfig holds the connection options, which match etcdctl's flags. It is the same type as snapshot.EtcdConfig,
@@ -44,11 +44,11 @@ type EtcdConfig = etcdclient.Config
 // time.Now does.
 func Connect(config EtcdConfig, now func() time.Time) *EtcdClient {
 	return &EtcdClient{
-		config: config,
-		now:    now,
-		conns:  make(map[string]*clientv3.Client),
-		asides: make(map[string]aside),
-		peers:  make(map[string]bool),
+		config:    config,
+		now:       now,
+		conns:     make(map[string]*clientv3.Client),
+		httpInfos: make(map[string]httpInfo),
+		peers:     make(map[string]bool),
 	}
 }
 
@@ -188,14 +188,14 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 		return Status{}, errProxy(endpoint)
 	}
 
-	told := c.aside(ctx, endpoint, r)
+	info := c.cachedHTTPInfo(ctx, endpoint, r)
 	s := Status{
 		ClusterID:   r.Header.ClusterId,
 		MemberID:    quorum.ID(r.Header.MemberId),
 		Version:     r.Version,
 		DBSize:      r.DbSize,
 		DBSizeInUse: r.DbSizeInUse,
-		DBSizeQuota: cmp.Or(r.DbSizeQuota, told.quota),
+		DBSizeQuota: cmp.Or(r.DbSizeQuota, info.quota),
 		Leader:      quorum.ID(r.Leader),
 		RaftTerm:    r.RaftTerm,
 		RaftIndex:   r.RaftIndex,
@@ -203,9 +203,9 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 		Revision:    r.Header.Revision,
 		Learner:     r.IsLearner,
 		Latency:     latency,
-		ClockAhead:  told.clockAhead,
-		Flags:       told.flags,
-		CommandLine: told.commandLine,
+		ClockAhead:  info.clockAhead,
+		Flags:       info.flags,
+		CommandLine: info.commandLine,
 	}
 
 	if security, ok := server.AuthInfo.(credentials.TLSInfo); ok {

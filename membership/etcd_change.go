@@ -16,7 +16,7 @@ import (
 // Change implements [Changer]. It sends the request at most once, because etcd's client only retries requests that
 // never left this host. The configured command timeout applies.
 func (c *EtcdClient) Change(ctx context.Context, endpoint string, step Step) error {
-	ctx, cancel := c.short(ctx)
+	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
 
 	conn, err := c.conn(endpoint)
@@ -24,10 +24,10 @@ func (c *EtcdClient) Change(ctx context.Context, endpoint string, step Step) err
 		return err
 	}
 
-	return c.explain(ctx, endpoint, request(ctx, conn, step), "membership changes require etcd's root role")
+	return c.explain(ctx, endpoint, sendChange(ctx, conn, step), "membership changes require etcd's root role")
 }
 
-func request(ctx context.Context, conn *grpc.ClientConn, step Step) (err error) {
+func sendChange(ctx context.Context, conn *grpc.ClientConn, step Step) (err error) {
 	cluster := pb.NewClusterClient(conn)
 	id := uint64(step.ID)
 
@@ -49,7 +49,7 @@ func request(ctx context.Context, conn *grpc.ClientConn, step Step) (err error) 
 }
 
 // withCommandTimeout applies the configured command timeout, if any, to ctx.
-func (c *EtcdClient) short(ctx context.Context) (context.Context, context.CancelFunc) {
+func (c *EtcdClient) withCommandTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if c.config.CommandTimeout <= 0 {
 		return context.WithCancel(ctx)
 	}
@@ -69,7 +69,7 @@ func (c *EtcdClient) Defragment(ctx context.Context, endpoint string) error {
 
 // Disarm implements [Changer].
 func (c *EtcdClient) Disarm(ctx context.Context, endpoint string, alarm Alarm) error {
-	ctx, cancel := c.short(ctx)
+	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
 
 	kind, ok := pb.AlarmType_value[string(alarm.Type)]
@@ -112,14 +112,14 @@ func (c *EtcdClient) explain(ctx context.Context, endpoint string, err error, ro
 		return nil
 	}
 
-	said := rpctypes.Error(err)
+	serverErr := rpctypes.Error(err)
 	for _, r := range refusals {
-		if errors.Is(said, r.server) {
+		if errors.Is(serverErr, r.server) {
 			return fmt.Errorf("%s: %w", endpoint, r.ours)
 		}
 	}
 
-	if errors.Is(said, rpctypes.ErrPermissionDenied) && role != "" {
+	if errors.Is(serverErr, rpctypes.ErrPermissionDenied) && role != "" {
 		return fail.WithHint(fmt.Errorf("%s: permission denied for this etcd user", endpoint), "%s", role)
 	}
 

@@ -18,7 +18,7 @@ const (
 )
 
 // fsyncStats sums up the fsync calls on a member's WAL since the member started.
-type syncs struct {
+type fsyncStats struct {
 	time  time.Duration // total duration
 	count int64
 }
@@ -33,7 +33,7 @@ type syncs struct {
 func (c *EtcdClient) WriteTimes(ctx context.Context, endpoints []string) (answers, disks map[string]time.Duration) {
 	answers = make(map[string]time.Duration)
 	disks = make(map[string]time.Duration)
-	before := c.syncsOf(ctx, endpoints)
+	before := c.readFsyncStats(ctx, endpoints)
 
 	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
 	defer cancel()
@@ -41,7 +41,7 @@ func (c *EtcdClient) WriteTimes(ctx context.Context, endpoints []string) (answer
 	begin := c.now()
 	for range writeRounds {
 		for _, endpoint := range endpoints {
-			took, err := c.logRequest(ctx, endpoint)
+			took, err := c.timeLoggedRequest(ctx, endpoint)
 			if known, ok := answers[endpoint]; err == nil && (!ok || took < known) {
 				answers[endpoint] = took
 			}
@@ -52,7 +52,7 @@ func (c *EtcdClient) WriteTimes(ctx context.Context, endpoints []string) (answer
 		}
 	}
 
-	for endpoint, after := range c.syncsOf(context.WithoutCancel(ctx), endpoints) {
+	for endpoint, after := range c.readFsyncStats(context.WithoutCancel(ctx), endpoints) {
 		if n := after.count - before[endpoint].count; n > 0 && before[endpoint].count > 0 {
 			disks[endpoint] = (after.time - before[endpoint].time) / time.Duration(n)
 		}
@@ -62,7 +62,7 @@ func (c *EtcdClient) WriteTimes(ctx context.Context, endpoints []string) (answer
 }
 
 // timeLoggedRequest returns how long the endpoint takes to answer a request that goes through the raft log.
-func (c *EtcdClient) logRequest(ctx context.Context, endpoint string) (time.Duration, error) {
+func (c *EtcdClient) timeLoggedRequest(ctx context.Context, endpoint string) (time.Duration, error) {
 	conn, err := c.ConnWithin(ctx, endpoint)
 	if err != nil {
 		return 0, err
@@ -73,15 +73,15 @@ func (c *EtcdClient) logRequest(ctx context.Context, endpoint string) (time.Dura
 	return c.now().Sub(begin), err
 }
 
-func (c *EtcdClient) syncsOf(ctx context.Context, endpoints []string) map[string]syncs {
-	seen := make([]syncs, len(endpoints))
+func (c *EtcdClient) readFsyncStats(ctx context.Context, endpoints []string) map[string]fsyncStats {
+	seen := make([]fsyncStats, len(endpoints))
 	var all fail.Group
 	for i, endpoint := range endpoints {
-		all.Go(func() { seen[i] = c.askAside(ctx, endpoint, "/metrics").syncs })
+		all.Go(func() { seen[i] = c.fetchHTTPInfo(ctx, endpoint, "/metrics").fsyncs })
 	}
 	all.Wait()
 
-	found := make(map[string]syncs)
+	found := make(map[string]fsyncStats)
 	for i, endpoint := range endpoints {
 		found[endpoint] = seen[i]
 	}

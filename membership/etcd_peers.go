@@ -26,7 +26,7 @@ func (c *EtcdClient) Listens(ctx context.Context, peerURL string) bool {
 		return found
 	}
 
-	conn, err := (&net.Dialer{Timeout: asideTimeout}).DialContext(ctx, "tcp", u.Host)
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", u.Host)
 	if err != nil {
 		return false
 	}
@@ -51,19 +51,19 @@ func (c *EtcdClient) probePeer(ctx context.Context, peerURL string) (p peerPort)
 		return p
 	}
 
-	conn, err := (&net.Dialer{Timeout: asideTimeout}).DialContext(ctx, "tcp", u.Host)
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", u.Host)
 	if err != nil {
 		return peerPort{isClosed: errors.Is(err, syscall.ECONNREFUSED), isSlow: os.IsTimeout(err)}
 	}
 
-	var shown *x509.Certificate
+	var presented *x509.Certificate
 	if u.Scheme == "https" {
 		own, _ := c.config.TLS() // the status request reports TLS configuration errors
 		security := cmp.Or(own, new(tls.Config))
 		security.ServerName = u.Hostname()
 		security.InsecureSkipVerify = true // the request holds no secret, and the probe must see invalid certificates too
 		security.VerifyConnection = func(s tls.ConnectionState) error {
-			shown = s.PeerCertificates[0]
+			presented = s.PeerCertificates[0]
 			return nil
 		}
 		conn = tls.Client(conn, security)
@@ -75,20 +75,20 @@ func (c *EtcdClient) probePeer(ctx context.Context, peerURL string) (p peerPort)
 	}
 
 	// Record the certificate unless it is self-signed, as with --peer-auto-tls.
-	if shown != nil && shown.CheckSignature(shown.SignatureAlgorithm, shown.RawTBSCertificate, shown.Signature) != nil {
-		p.certificate = shown
+	if presented != nil && presented.CheckSignature(presented.SignatureAlgorithm, presented.RawTBSCertificate, presented.Signature) != nil {
+		p.certificate = presented
 	}
 
 	p.isOpen = true
 	p.isSlow = os.IsTimeout(err)
-	p.cannotLoadCertificate = shown == nil && anonymous.Refused(err)
+	p.cannotLoadCertificate = presented == nil && anonymous.Refused(err)
 	return p
 }
 
 // clearCaches drops the cached HTTP information and the cached results of Listens. Call it after a member has restarted.
-func (c *EtcdClient) forget() {
+func (c *EtcdClient) clearCaches() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	clear(c.asides)
+	clear(c.httpInfos)
 	clear(c.peers)
 }

@@ -16,18 +16,18 @@ const (
 	DefaultWait = 10 * time.Minute
 
 	// changeTimeout limits one change request. The lock must be valid for longer than this when the request is sent.
-	actTimeout = AnswerTimeout
+	changeTimeout = AnswerTimeout
 
 	// transientTimeout limits the wait for conditions that end by themselves, and is several times as long as they
 	// usually last. Examples are an election, and the 5 seconds before etcd considers a new peer connection healthy.
-	patience = 30 * time.Second
+	transientTimeout = 30 * time.Second
 
 	// settleTime is how long the cluster gets to settle before a refused step is considered unsafe. It spans several of
 	// etcd's election timeouts, which default to one second.
-	doubtTime = 5 * time.Second
+	settleTime = 5 * time.Second
 
-	// pause is the time between two observations.
-	pause = time.Second
+	// retryInterval is the time between two observations.
+	retryInterval = time.Second
 )
 
 // Executor takes the steps to a goal, one at a time. It observes the cluster and plans again before each step, so that
@@ -91,12 +91,12 @@ type Reporter interface {
 	Done(p Planned, o *Observation)
 }
 
-type silent struct{}
+type nopReporter struct{}
 
-func (silent) Observed(*Observation, []Planned) {}
-func (silent) Doing(Planned)                    {}
-func (silent) Waiting(Step, string)             {}
-func (silent) Done(Planned, *Observation)       {}
+func (nopReporter) Observed(*Observation, []Planned) {}
+func (nopReporter) Doing(Planned)                    {}
+func (nopReporter) Waiting(Step, string)             {}
+func (nopReporter) Done(Planned, *Observation)       {}
 
 // Run takes the remaining steps to the goal. It returns the last observation, even if it also returns an error.
 //
@@ -105,18 +105,18 @@ func (silent) Done(Planned, *Observation)       {}
 // goal, it removes a new member that never started.
 func (e *Executor) Run(ctx context.Context, goal Goal) (*Observation, error) {
 	r := &run{
-		Executor:  *e,
-		goal:      goal,
-		approved:  make(map[quorum.ID]bool),
-		removed:   make(map[quorum.ID][]string),
-		departure: departure{marked: make(map[quorum.ID]Listed)},
+		Executor:   *e,
+		goal:       goal,
+		approved:   make(map[quorum.ID]bool),
+		removed:    make(map[quorum.ID][]string),
+		withdrawal: withdrawal{marked: make(map[quorum.ID]Listed)},
 	}
 
 	if r.Wait == 0 {
 		r.Wait = DefaultWait
 	}
 	if r.Reporter == nil {
-		r.Reporter = silent{}
+		r.Reporter = nopReporter{}
 	}
 	if r.Sleep == nil {
 		r.Sleep = timer.Sleep
@@ -130,7 +130,7 @@ func (e *Executor) Run(ctx context.Context, goal Goal) (*Observation, error) {
 
 	for err == nil && len(plan) > 0 {
 		if r.StartsOwnMember && r.lock == nil && plan[0].Step.Kind == quorum.Heal {
-			if err = r.heal(ctx, plan[0]); err == nil {
+			if err = r.waitForJoin(ctx, plan[0]); err == nil {
 				plan, err = r.plan(ctx)
 			}
 		} else if err = r.ensureLock(ctx, plan[0].Step); err == nil {
@@ -148,23 +148,23 @@ func (e *Executor) Run(ctx context.Context, goal Goal) (*Observation, error) {
 // run holds the state of one call to Run.
 type run struct {
 	Executor
-	goal     Goal
-	last     *Observation
-	told     []Step // remaining steps of the plan that the reporter has seen
-	changed  bool   // the latest plan differs from the reported plan
-	approved map[quorum.ID]bool
-	notes    []string // notes on the goal, shown until the first step is done
-	lock     Lock     // nil if an alarm prevents locking
-	healing  *healing
-	attempt  attempt
-	refused  attempt                // the step that is currently refused, and since when
-	cluster  uint64                 // id of the cluster that was observed first, or 0
-	removed  map[quorum.ID][]string // see [ObserveOptions]
-	verdict  *verdict               // result of the last hash comparison during a CORRUPT alarm
-	updated  *updated               // nil unless a member must restart before the next step
+	goal           Goal
+	last           *Observation
+	reported       []Step // remaining steps of the plan that the reporter has seen
+	changed        bool   // the latest plan differs from the reported plan
+	approved       map[quorum.ID]bool
+	notes          []string // notes on the goal, shown until the first step is done
+	lock           Lock     // nil if an alarm prevents locking
+	joinWait       *joinWait
+	attempt        attempt
+	refused        attempt                // the step that is currently refused, and since when
+	cluster        uint64                 // id of the cluster that was observed first, or 0
+	removed        map[quorum.ID][]string // see [ObserveOptions]
+	comparison     *hashComparison        // result of the last hash comparison during a CORRUPT alarm
+	pendingRestart *pendingRestart        // nil unless a member must restart before the next step
 
-	announced attempt // the step that was last announced in the lock's value
-	departure departure
+	announced  attempt // the step that was last announced in the lock's value
+	withdrawal withdrawal
 }
 
 // prepare checks the plan, asks for approval and takes the backup. It holds no lock, because the user may take a long
@@ -209,14 +209,14 @@ func (r *run) advance(ctx context.Context) ([]Planned, error) {
 		r.refused = attempt{}
 	}
 	if p.Step.Kind == quorum.Heal {
-		return plan, r.heal(ctx, p)
+		return plan, r.waitForJoin(ctx, p)
 	}
 
 	if refusal := p.Refused(); refusal == nil {
 		r.refused = attempt{}
-	} else if !r.stands(p.Step) {
+	} else if !r.refusalPersists(p.Step) {
 		r.Reporter.Waiting(p.Step, refusal.Error())
-		return plan, r.Sleep(ctx, pause)
+		return plan, r.Sleep(ctx, retryInterval)
 	}
 	if err := r.permit(p); err != nil {
 		return plan, err
@@ -231,14 +231,14 @@ func (r *run) advance(ctx context.Context) ([]Planned, error) {
 	if r.changed && p.Destructive() {
 		// A member may fail to answer for a moment. So if the plan has changed, wait and
 		// confirm it before removing a member.
-		return plan, r.Sleep(ctx, pause)
+		return plan, r.Sleep(ctx, retryInterval)
 	}
 
-	if ready, err := r.withdrawn(ctx, plan); err != nil || !ready {
+	if ready, err := r.withdraw(ctx, plan); err != nil || !ready {
 		return plan, err
 	}
 
-	if warning := r.departure.warning; warning != "" {
+	if warning := r.withdrawal.warning; warning != "" {
 		p.Warnings = append(p.Warnings, warning)
 	}
 	return plan, r.take(ctx, p)
@@ -246,11 +246,11 @@ func (r *run) advance(ctx context.Context) ([]Planned, error) {
 
 // refusalPersists reports whether a step has been refused for at least settleTime. Right after another step, members
 // may not follow the new leader yet. ForceUnsafe only overrides a refusal that persists.
-func (r *run) stands(s Step) bool {
+func (r *run) refusalPersists(s Step) bool {
 	if r.refused.since.IsZero() {
 		r.refused = attempt{step: s, since: r.Now()}
 	}
-	return r.Now().Sub(r.refused.since) >= doubtTime
+	return r.Now().Sub(r.refused.since) >= settleTime
 }
 
 // permit returns an unsafe error for a refused step, unless it is forced.
@@ -289,13 +289,13 @@ func (r *run) plan(ctx context.Context) ([]Planned, error) {
 		r.notes = Notes(r.goal, o)
 	}
 	if g, ok := r.goal.(goal); ok {
-		r.goal, err = g.settled(o)
+		r.goal, err = g.resolved(o)
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	o.nextLeader = nextLeaderIn(r.told)
+	o.nextLeader = nextLeaderIn(r.reported)
 	steps, err := r.goal.Steps(o)
 	if err != nil {
 		return nil, err
@@ -306,18 +306,18 @@ func (r *run) plan(ctx context.Context) ([]Planned, error) {
 
 	plan := MakePlan(o, steps)
 	r.awaitRestart(ctx, plan)
-	if isFirst := r.told == nil; isFirst {
-		r.notes = append(r.notes, o.comebackWarnings(plan)...)
+	if isFirst := r.reported == nil; isFirst {
+		r.notes = append(r.notes, o.rejoinWarnings(plan)...)
 	}
 	r.annotate(plan)
 
-	r.endHealing(steps)
-	r.changed = !sameSteps(steps, r.told)
+	r.endJoinWait(steps)
+	r.changed = !sameSteps(steps, r.reported)
 	if len(plan) > 0 && r.changed {
 		r.Reporter.Observed(o, plan)
 	}
 
-	r.told = steps
+	r.reported = steps
 	return plan, nil
 }
 

@@ -53,11 +53,11 @@ func (e *StillUsed) hint() string {
 }
 
 // withdrawal tracks a run's requests that the kube-apiservers stop using members.
-type departure struct {
-	members  []Listed  // members whose withdrawal awaits confirmation
-	since    time.Time // when the wait began or last made progress
-	left     int       // lowest number of unconfirmed apiservers so far
-	failures int       // consecutive failures
+type withdrawal struct {
+	members        []Listed  // members whose withdrawal awaits confirmation
+	since          time.Time // when the wait began or last made progress
+	minUnconfirmed int       // lowest number of unconfirmed apiservers so far
+	failures       int       // consecutive failures
 
 	marked  map[quorum.ID]Listed // members to readmit when the run ends
 	warning string               // warning for the next step, based on the current observation
@@ -66,11 +66,11 @@ type departure struct {
 // withdraw asks the kube-apiservers to stop using the departing members, and reports whether the plan's first step may
 // proceed. If it returns false, it has already waited, and the caller must observe the cluster again. A confirmation is
 // valid only for the current observation, because apiservers may change their server lists.
-func (r *run) withdrawn(ctx context.Context, plan []Planned) (bool, error) {
-	d := &r.departure
+func (r *run) withdraw(ctx context.Context, plan []Planned) (bool, error) {
+	d := &r.withdrawal
 	d.warning = ""
 
-	removal, members := r.leaving(plan)
+	removal, members := r.membersToWithdraw(plan)
 	if r.Apiservers == nil || len(members) == 0 {
 		return true, nil
 	}
@@ -80,7 +80,7 @@ func (r *run) withdrawn(ctx context.Context, plan []Planned) (bool, error) {
 	if !slices.EqualFunc(d.members, members, func(a, b Listed) bool { return a.ID == b.ID }) {
 		d.members = members
 		d.since = r.Now()
-		d.left = 0
+		d.minUnconfirmed = 0
 		d.failures = 0
 	}
 
@@ -88,7 +88,7 @@ func (r *run) withdrawn(ctx context.Context, plan []Planned) (bool, error) {
 		d.marked[m.ID] = m // mark first, because the response to Withdraw may get lost
 	}
 	if a, ok := r.Apiservers.(interface{ Lost(members []quorum.ID) }); ok {
-		a.Lost(r.last.lost(members))
+		a.Lost(r.last.downMembers(members))
 	}
 
 	asked := r.Now()
@@ -96,9 +96,9 @@ func (r *run) withdrawn(ctx context.Context, plan []Planned) (bool, error) {
 	switch used, is := errors.AsType[*StillUsed](err); {
 	case err == nil:
 		d.failures = 0
-		return r.Now().Sub(asked) < doubtTime, nil // after a slow call, the observation may be stale
+		return r.Now().Sub(asked) < settleTime, nil // after a slow call, the observation may be stale
 	case errors.Is(err, ErrAlarmed), is && len(r.last.Alarms) > 0:
-		return r.goUntold(removal)
+		return r.skipWithdrawal(removal)
 	case is:
 		return false, r.awaitApiservers(ctx, removal, used)
 	}
@@ -109,11 +109,11 @@ func (r *run) withdrawn(ctx context.Context, plan []Planned) (bool, error) {
 	}
 
 	r.Reporter.Waiting(removal, err.Error())
-	return false, r.Sleep(ctx, pause)
+	return false, r.Sleep(ctx, retryInterval)
 }
 
-// lost returns the members that are down.
-func (o *Observation) lost(members []Listed) []quorum.ID {
+// downMembers returns the members that are down.
+func (o *Observation) downMembers(members []Listed) []quorum.ID {
 	var lost []quorum.ID
 	for _, listed := range members {
 		if m := o.member(listed.ID); m != nil && o.Health(m) == Down {
@@ -133,14 +133,14 @@ func (o *Observation) NeedsWithdrawal(id quorum.ID, plan []Planned) bool {
 		return false
 	}
 
-	succeeds := func(p Planned) bool { return p.Step.Kind == quorum.AddLearner && sameURLs(p.Step.PeerURLs, m.PeerURLs) }
-	return o.Health(m) != Down || !slices.ContainsFunc(plan, succeeds)
+	reusesAddress := func(p Planned) bool { return p.Step.Kind == quorum.AddLearner && sameURLs(p.Step.PeerURLs, m.PeerURLs) }
+	return o.Health(m) != Down || !slices.ContainsFunc(plan, reusesAddress)
 }
 
 // membersToWithdraw returns the first removal step, and the members to withdraw before the plan's first step. It
 // returns no members unless the plan starts with a removal, or with a leader move followed by a removal. Consecutive
 // removals are withdrawn together, so that the apiservers restart only once.
-func (r *run) leaving(plan []Planned) (removal Step, members []Listed) {
+func (r *run) membersToWithdraw(plan []Planned) (removal Step, members []Listed) {
 	for _, p := range plan {
 		m := r.last.member(p.Step.ID)
 		used := r.last.NeedsWithdrawal(p.Step.ID, plan)
@@ -160,11 +160,11 @@ func (r *run) leaving(plan []Planned) (removal Step, members []Listed) {
 
 // awaitApiservers waits briefly for apiservers that still use a member. The timeout restarts whenever another apiserver confirms.
 func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) error {
-	d := &r.departure
+	d := &r.withdrawal
 	d.failures = 0
 	// Only a new minimum of unconfirmed hosts is progress, because a host may go back to using the member.
-	if d.left == 0 || len(used.Hosts) < d.left {
-		d.left = len(used.Hosts)
+	if d.minUnconfirmed == 0 || len(used.Hosts) < d.minUnconfirmed {
+		d.minUnconfirmed = len(used.Hosts)
 		d.since = r.Now()
 	}
 
@@ -173,7 +173,7 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 	}
 
 	r.Reporter.Waiting(s, strings.Join(append([]string{used.Error()}, used.Type...), "\n"))
-	if err := r.Sleep(ctx, pause); err != nil {
+	if err := r.Sleep(ctx, retryInterval); err != nil {
 		return fmt.Errorf("%s: interrupted while waiting for kube-apiservers to stop using the member: %w", s, err)
 	}
 	return nil
@@ -182,15 +182,15 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 // skipWithdrawal reports whether a removal may proceed during an alarm, when the apiservers can neither be notified nor
 // confirm. The removal may be necessary to clear the alarm. It is allowed only for an unhealthy member, which does not
 // serve the apiservers anyway.
-func (r *run) goUntold(s Step) (bool, error) {
-	if r.last.able(s.ID) {
+func (r *run) skipWithdrawal(s Step) (bool, error) {
+	if r.last.isHealthy(s.ID) {
 		return false,
 			fail.WithHint(fail.Unsafef("%s: etcdha cannot tell kube-apiservers to stop using this member. That requires a write to etcd, "+
 				"and etcd refuses that write while an alarm is active", s),
-				cureAlarm)
+				clearAlarmHint)
 	}
 
-	r.departure.warning = "an alarm is active, so the kube-apiservers cannot be notified. " +
+	r.withdrawal.warning = "an alarm is active, so the kube-apiservers cannot be notified. " +
 		"Continuing, because the member is already unhealthy"
 	return true, nil
 }
@@ -203,11 +203,11 @@ func (r *run) readmit(ctx context.Context, ids ...quorum.ID) error {
 
 	var names []string
 	for _, id := range ids {
-		names = append(names, r.departure.marked[id].Label())
-		delete(r.departure.marked, id)
+		names = append(names, r.withdrawal.marked[id].Label())
+		delete(r.withdrawal.marked, id)
 	}
 
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), actTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
 	defer cancel()
 
 	if err := r.Apiservers.Readmit(ctx, ids); err != nil {
@@ -219,12 +219,12 @@ func (r *run) readmit(ctx context.Context, ids ...quorum.ID) error {
 
 // readmitRemoved deletes the withdrawal mark of a removed member. A failure is harmless, because member ids are never reused.
 func (r *run) readmitRemoved(ctx context.Context, s Step) {
-	if _, marked := r.departure.marked[s.ID]; marked && s.Kind == quorum.Remove {
+	if _, marked := r.withdrawal.marked[s.ID]; marked && s.Kind == quorum.Remove {
 		_ = r.readmit(ctx, s.ID)
 	}
 }
 
 // readmitAll deletes all remaining withdrawal marks, even if ctx has ended.
 func (r *run) readmitAll(ctx context.Context) error {
-	return r.readmit(ctx, slices.Sorted(maps.Keys(r.departure.marked))...)
+	return r.readmit(ctx, slices.Sorted(maps.Keys(r.withdrawal.marked))...)
 }

@@ -16,7 +16,7 @@ const lockAttempts = 3
 //
 // If an alarm prevents locking, it returns nil without holding the lock. [run.take] then checks whether the step needs the lock.
 func (r *run) ensureLock(ctx context.Context, next Step) error {
-	if r.lock != nil && r.lock.Held(actTimeout) == nil {
+	if r.lock != nil && r.lock.Held(changeTimeout) == nil {
 		return nil
 	}
 	r.unlock(ctx)
@@ -44,7 +44,7 @@ func (r *run) ensureLock(ctx context.Context, next Step) error {
 			r.Reporter.Waiting(next, locked.Error())
 		}
 
-		if err := r.Sleep(ctx, pause); err != nil {
+		if err := r.Sleep(ctx, retryInterval); err != nil {
 			return fmt.Errorf("lock the membership: %w", err)
 		}
 	}
@@ -57,7 +57,7 @@ func (r *run) unlock(ctx context.Context) {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), actTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
 	defer cancel()
 
 	_ = r.lock.Release(ctx)

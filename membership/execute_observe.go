@@ -24,7 +24,7 @@ func (r *run) observe(ctx context.Context) (*Observation, error) {
 				return nil, err
 			}
 
-			if !o.electing() {
+			if !o.isElecting() {
 				if compared, err := r.compare(ctx, o); !compared || err != nil {
 					return o, err
 				}
@@ -34,12 +34,12 @@ func (r *run) observe(ctx context.Context) (*Observation, error) {
 			return nil, err
 		}
 
-		if r.Now().Sub(began) >= patience {
+		if r.Now().Sub(began) >= transientTimeout {
 			return o, err
 		}
 
-		r.waiting("a leader that answers")
-		if err := r.Sleep(ctx, pause); err != nil {
+		r.reportWaiting("a leader that answers")
+		if err := r.Sleep(ctx, retryInterval); err != nil {
 			return nil, fmt.Errorf("wait for a leader: %w", err)
 		}
 	}
@@ -52,18 +52,18 @@ func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 		return false, nil
 	}
 
-	o.verdict = r.verdict
-	if r.verdict.covers(o) {
+	o.comparison = r.comparison
+	if r.comparison.covers(o) {
 		return false, nil
 	}
 
-	r.waiting("a CORRUPT alarm is active: comparing the data of all members")
+	r.reportWaiting("a CORRUPT alarm is active: comparing the data of all members")
 	// Only cancellation is an error here. After any other failure, it just remains unknown which data is correct.
 	if _, err := AgreeHash(ctx, r.Client, o); ctx.Err() != nil {
 		return true, err
 	}
 
-	r.verdict = o.verdict
+	r.comparison = o.comparison
 	return true, nil
 }
 
@@ -114,10 +114,10 @@ func (*unknownError) Error() string {
 
 func (e *unknownError) Unwrap() error { return e.refusal }
 
-func (r *run) waiting(why string) {
+func (r *run) reportWaiting(why string) {
 	var s Step
-	if len(r.told) > 0 {
-		s = r.told[0]
+	if len(r.reported) > 0 {
+		s = r.reported[0]
 	}
 	r.Reporter.Waiting(s, why)
 }
@@ -150,8 +150,8 @@ func (r *run) memberEndpoints() []string {
 	return endpoints
 }
 
-// electing reports whether there is no leader although a majority of the voters answers.
-func (o *Observation) electing() bool {
+// isElecting reports whether there is no leader although a majority of the voters answers.
+func (o *Observation) isElecting() bool {
 	if o.HasQuorum && o.Leader != 0 {
 		return false
 	}
@@ -174,8 +174,8 @@ func (o *Observation) leaderEndpoint() string {
 	return m.Endpoint
 }
 
-// took reports whether a step has taken effect, according to the linearizable list of the cluster.
-func (o *Observation) took(s Step) bool {
+// tookEffect reports whether a step has taken effect, according to the linearizable list of the cluster.
+func (o *Observation) tookEffect(s Step) bool {
 	m := o.member(s.ID)
 	switch {
 	case !o.HasQuorum:

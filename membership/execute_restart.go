@@ -20,7 +20,7 @@ import (
 // would cost quorum.
 
 // pendingRestart describes a member whose peer URLs were updated, and that has not been seen to restart yet.
-type updated struct {
+type pendingRestart struct {
 	step  Step
 	began time.Time // when the member's etcd started; zero if unknown
 }
@@ -41,17 +41,17 @@ func (r *run) startTime(ctx context.Context, id quorum.ID) time.Time {
 
 // startTimeTolerance is how much the reported start time of one process may vary. A process derives its start time from
 // the host's boot time, which shifts when the clock is corrected.
-const startDoubt = 2 * time.Second
+const startTimeTolerance = 2 * time.Second
 
 // awaitRestart refuses the next step of the plan until the member that was updated last has restarted.
 func (r *run) awaitRestart(ctx context.Context, plan []Planned) {
-	if r.updated == nil || len(plan) == 0 {
+	if r.pendingRestart == nil || len(plan) == 0 {
 		return
 	}
 
-	s := r.updated.step
-	if !r.updated.began.IsZero() && r.startTime(ctx, s.ID).Sub(r.updated.began) > startDoubt {
-		r.updated = nil
+	s := r.pendingRestart.step
+	if !r.pendingRestart.began.IsZero() && r.startTime(ctx, s.ID).Sub(r.pendingRestart.began) > startTimeTolerance {
+		r.pendingRestart = nil
 		return
 	}
 
@@ -59,12 +59,12 @@ func (r *run) awaitRestart(ctx context.Context, plan []Planned) {
 	plan[0].Hazard = &Hazard{
 		Step: plan[0].Step, Member: s.ID,
 		Text:   fmt.Sprintf("%s has new peer URLs, but does not appear to have restarted", s.Name),
-		Remedy: restartAt(s.Name, s.PeerURLs) + "\nthen repeat this command to continue",
+		Remedy: restartCommand(s.Name, s.PeerURLs) + "\nthen repeat this command to continue",
 	}
 }
 
-// restartAt returns the command that restarts a member with new peer URLs.
-func restartAt(name string, peerURLs []string) string {
+// restartCommand returns the command that restarts a member with new peer URLs.
+func restartCommand(name string, peerURLs []string) string {
 	return installer.Set(name, peerSettings(peerURLs)...)
 }
 

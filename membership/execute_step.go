@@ -24,11 +24,11 @@ const maxFailures = 3
 func (r *run) take(ctx context.Context, p Planned) error {
 	// An alarm has prevented locking. The alarm may be newer than the plan, so check again whether the step needs the lock.
 	if r.lock == nil {
-		p.NoLock = noLock(r.last, p.Step)
+		p.NoLock = checkWithoutLock(r.last, p.Step)
 		if err := r.permit(p); err != nil {
 			return err
 		}
-	} else if r.lock.Held(actTimeout) != nil {
+	} else if r.lock.Held(changeTimeout) != nil {
 		return nil
 	}
 
@@ -38,7 +38,7 @@ func (r *run) take(ctx context.Context, p Planned) error {
 	}
 
 	changeErr := r.change(ctx, p.Step)
-	o, seen, err := r.see(ctx, p.Step, changeErr)
+	o, seen, err := r.waitForEffect(ctx, p.Step, changeErr)
 	switch {
 	case err != nil:
 		return errors.Join(changeErr, err)
@@ -46,7 +46,7 @@ func (r *run) take(ctx context.Context, p Planned) error {
 		return r.finish(ctx, p, o)
 	}
 
-	return r.again(ctx, changeErr)
+	return r.waitToRetry(ctx, changeErr)
 }
 
 // change sends the request for a step.
@@ -58,22 +58,22 @@ func (r *run) change(ctx context.Context, s Step) error {
 		r.removed[s.ID] = append([]string{}, r.last.endpoints[s.ID]...)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, actTimeout)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	return r.Client.Change(ctx, r.last.leaderEndpoint(), s)
 }
 
 // waitForEffect waits until the effect of a step is visible, and reports whether it saw the effect. If changeErr is not
 // nil, it does not wait. It still checks the cluster, because a failed request may have taken effect.
-func (r *run) see(ctx context.Context, s Step, changeErr error) (*Observation, bool, error) {
+func (r *run) waitForEffect(ctx context.Context, s Step, changeErr error) (*Observation, bool, error) {
 	for began := r.Now(); ; {
 		o, err := r.observe(ctx)
 		switch {
 		case err != nil:
 			return nil, false, err
-		case o.took(s):
+		case o.tookEffect(s):
 			return o, true, nil
-		case changeErr != nil || r.Now().Sub(began) >= patience:
+		case changeErr != nil || r.Now().Sub(began) >= transientTimeout:
 			if r.removed[s.ID] == nil {
 				return o, false, nil
 			}
@@ -82,7 +82,7 @@ func (r *run) see(ctx context.Context, s Step, changeErr error) (*Observation, b
 		}
 
 		r.Reporter.Waiting(s, "the cluster does not show the change yet")
-		if err := r.Sleep(ctx, pause); err != nil {
+		if err := r.Sleep(ctx, retryInterval); err != nil {
 			return nil, false, fmt.Errorf("interrupted while waiting for step %q to take effect: %w", s, err)
 		}
 	}
@@ -91,24 +91,24 @@ func (r *run) see(ctx context.Context, s Step, changeErr error) (*Observation, b
 var errNoEffect = errors.New("etcd acknowledged the change, but the cluster does not show it")
 
 // waitToRetry waits briefly after a step that had no effect. It returns an error if the step should not be retried.
-func (r *run) again(ctx context.Context, cause error) error {
+func (r *run) waitToRetry(ctx context.Context, cause error) error {
 	if cause == nil {
 		cause = errNoEffect
 	}
 
 	s := r.attempt.step
-	passes := errors.Is(cause, ErrUnhealthy) || errors.Is(cause, ErrNotReady)
-	if !passes {
+	isTemporary := errors.Is(cause, ErrUnhealthy) || errors.Is(cause, ErrNotReady)
+	if !isTemporary {
 		r.attempt.failures++
 	}
-	if r.attempt.failures >= maxFailures || passes && r.Now().Sub(r.attempt.since) >= patience {
+	if r.attempt.failures >= maxFailures || isTemporary && r.Now().Sub(r.attempt.since) >= transientTimeout {
 		return fmt.Errorf("%s: %w", s, cause)
 	}
 
 	r.Reporter.Waiting(s, cause.Error())
-	retry := pause
+	retry := retryInterval
 	if errors.Is(cause, ErrUnhealthy) { // etcd returns this error for 5 seconds after each join
-		retry = pause / 4
+		retry = retryInterval / 4
 	}
 	if err := r.Sleep(ctx, retry); err != nil {
 		return fmt.Errorf("%s: %w", s, err)
@@ -120,16 +120,16 @@ func (r *run) again(ctx context.Context, cause error) error {
 func (r *run) finish(ctx context.Context, p Planned, o *Observation) error {
 	r.attempt = attempt{}
 	r.readmitRemoved(ctx, p.Step)
-	r.done(p, o)
+	r.reportDone(p, o)
 
 	if p.restart {
-		r.updated = &updated{p.Step, r.startTime(ctx, p.Step.ID)}
+		r.pendingRestart = &pendingRestart{p.Step, r.startTime(ctx, p.Step.ID)}
 	}
 
-	return r.tell(ctx, newEvent(string(p.Step.Kind), p.Step, o))
+	return r.sendEvent(ctx, newEvent(string(p.Step.Kind), p.Step, o))
 }
 
-func (r *run) tell(ctx context.Context, event Event) error {
+func (r *run) sendEvent(ctx context.Context, event Event) error {
 	if r.OnStep == nil {
 		return nil
 	}

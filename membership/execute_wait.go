@@ -13,45 +13,45 @@ import (
 )
 
 // joinWait tracks the wait for a new member to start and catch up.
-type healing struct {
+type joinWait struct {
 	planned Planned
 	since   time.Time
 }
 
 // waitForJoin waits briefly for a new member to start and catch up. The first call sends [EventStart] if the member is
 // not running.
-func (r *run) heal(ctx context.Context, p Planned) error {
+func (r *run) waitForJoin(ctx context.Context, p Planned) error {
 	m := r.last.member(p.Step.ID)
-	if r.healing == nil || r.healing.planned.Step.ID != p.Step.ID {
+	if r.joinWait == nil || r.joinWait.planned.Step.ID != p.Step.ID {
 		r.Reporter.Doing(p)
 		began := r.Now()
 		if m != nil && m.Status == nil {
-			if err := r.tell(ctx, newEvent(EventStart, p.Step, r.last)); err != nil {
+			if err := r.sendEvent(ctx, newEvent(EventStart, p.Step, r.last)); err != nil {
 				return err
 			}
 		}
 
 		// Start the timeout only now, because OnStep may have taken a long time.
-		r.healing = &healing{p, r.Now()}
+		r.joinWait = &joinWait{p, r.Now()}
 
 		// The member may have caught up while it was being started, so observe again without sleeping.
-		if r.StartsOwnMember || r.Now().Sub(began) >= pause {
+		if r.StartsOwnMember || r.Now().Sub(began) >= retryInterval {
 			return nil
 		}
 	}
 
-	if r.Now().Sub(r.healing.since) >= r.Wait {
+	if r.Now().Sub(r.joinWait.since) >= r.Wait {
 		return r.giveUp(ctx, p.Step)
 	}
 
-	why := r.last.missing(m)
+	why := r.last.whyUnhealthy(m)
 	hasFailed := m != nil && m.Started() && m.Err != nil
 	if hasFailed && !errors.Is(m.Err, etcdclient.ErrSearching) {
-		why = timer.Reason("its etcd does not serve yet", m.Err, r.Now().Sub(r.healing.since))
+		why = timer.Reason("its etcd does not serve yet", m.Err, r.Now().Sub(r.joinWait.since))
 	}
 	r.Reporter.Waiting(p.Step, why)
 
-	if err := r.Sleep(ctx, pause); err != nil {
+	if err := r.Sleep(ctx, retryInterval); err != nil {
 		return fmt.Errorf("wait for %s: %w", p.Step.Name, err)
 	}
 	return nil
@@ -59,29 +59,29 @@ func (r *run) heal(ctx context.Context, p Planned) error {
 
 // endJoinWait ends the wait for a new member once the plan no longer starts with that wait. If the member has caught
 // up, it reports the step as done.
-func (r *run) endHealing(remaining []Step) {
-	h := r.healing
+func (r *run) endJoinWait(remaining []Step) {
+	h := r.joinWait
 	if h == nil || len(remaining) > 0 && remaining[0].Kind == quorum.Heal && remaining[0].ID == h.planned.Step.ID {
 		return
 	}
 
-	r.healing = nil
-	if r.last.able(h.planned.Step.ID) {
-		r.done(h.planned, r.last)
+	r.joinWait = nil
+	if r.last.isHealthy(h.planned.Step.ID) {
+		r.reportDone(h.planned, r.last)
 	}
 }
 
 // reportDone reports a completed step, and drops it from the reported plan.
-func (r *run) done(p Planned, o *Observation) {
+func (r *run) reportDone(p Planned, o *Observation) {
 	r.notes = nil
 	r.Reporter.Done(p, o)
-	if len(r.told) > 0 {
-		r.told = r.told[1:]
+	if len(r.reported) > 0 {
+		r.reported = r.reported[1:]
 	}
 }
 
 // whyUnhealthy returns the reason why m is not healthy yet.
-func (o *Observation) missing(m *Member) string {
+func (o *Observation) whyUnhealthy(m *Member) string {
 	switch {
 	case m == nil:
 		return "it is not in the member list"
@@ -95,14 +95,14 @@ func (o *Observation) missing(m *Member) string {
 	case m.Err != nil:
 		return m.Err.Error()
 	case !m.CaughtUp && o.Lag(m) >= lagGrain:
-		return fmt.Sprintf("it is about %d entries behind the leader", roughly(o.Lag(m)))
+		return fmt.Sprintf("it is about %d entries behind the leader", roundDown(o.Lag(m)))
 	}
 	return "it has not caught up yet"
 }
 
 // roundDown rounds n down to one significant digit. With exact numbers, the waiting message would change every second,
 // and bury the instructions for the operator.
-func roughly(n uint64) uint64 {
+func roundDown(n uint64) uint64 {
 	unit := uint64(1)
 	for n/unit >= 10 {
 		unit *= 10
@@ -114,7 +114,7 @@ func roughly(n uint64) uint64 {
 // observes the cluster again before each attempt, because the member may have started or caught up since.
 func (r *run) giveUp(ctx context.Context, waited Step) error {
 	g, _ := r.goal.(goal)
-	late := r.late(waited)
+	timeoutErr := r.joinTimeoutError(waited)
 	var removal Step
 
 	for {
@@ -123,33 +123,33 @@ func (r *run) giveUp(ctx context.Context, waited Step) error {
 			_, err = r.observe(ctx)
 		}
 		if err != nil {
-			return errors.Join(late, err)
+			return errors.Join(timeoutErr, err)
 		}
 
-		if removal.ID != 0 && r.last.took(removal) {
-			return fmt.Errorf("%w; the new member has therefore been removed", late)
+		if removal.ID != 0 && r.last.tookEffect(removal) {
+			return fmt.Errorf("%w; the new member has therefore been removed", timeoutErr)
 		}
-		if r.last.able(waited.ID) {
+		if r.last.isHealthy(waited.ID) {
 			return nil
 		}
 
 		s, found := g.giveUp(r.last)
 		if !found {
-			return fail.WithHint(r.late(waited), "%s", r.last.lateHint(waited))
+			return fail.WithHint(r.joinTimeoutError(waited), "%s", r.last.joinTimeoutHint(waited))
 		}
 
 		removal = s
-		if err := r.takeBack(ctx, s); err != nil {
-			return errors.Join(late, err)
+		if err := r.revert(ctx, s); err != nil {
+			return errors.Join(timeoutErr, err)
 		}
 	}
 }
 
-func (r *run) late(waited Step) error {
-	return fmt.Errorf("stopped waiting for %s after %s: %s", waited.Name, r.Wait, r.last.missing(r.last.member(waited.ID)))
+func (r *run) joinTimeoutError(waited Step) error {
+	return fmt.Errorf("stopped waiting for %s after %s: %s", waited.Name, r.Wait, r.last.whyUnhealthy(r.last.member(waited.ID)))
 }
 
-func (o *Observation) lateHint(waited Step) string {
+func (o *Observation) joinTimeoutHint(waited Step) string {
 	if m := o.member(waited.ID); m != nil && !m.Learner {
 		return "to rebuild the member from scratch, stop its etcd and repeat the command"
 	}
@@ -157,8 +157,8 @@ func (o *Observation) lateHint(waited Step) string {
 }
 
 // revert makes one attempt to take step s, which undoes an earlier step.
-func (r *run) takeBack(ctx context.Context, s Step) error {
-	p := judge(r.last, s)
+func (r *run) revert(ctx context.Context, s Step) error {
+	p := evaluateStep(r.last, s)
 	if err := r.permit(p); err != nil {
 		return err
 	}

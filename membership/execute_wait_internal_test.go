@@ -9,7 +9,7 @@ import (
 
 func TestASilentLearnerWaitsForItsData(t *testing.T) {
 	m := &Member{Listed: Listed{Name: "m2", Learner: true}, Err: etcdclient.ErrSearching}
-	if got := new(Observation).missing(m); !strings.Contains(got, "waiting for data") {
+	if got := new(Observation).whyUnhealthy(m); !strings.Contains(got, "waiting for data") {
 		t.Error(got)
 	}
 }

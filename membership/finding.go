@@ -47,18 +47,18 @@ type Finding struct {
 
 // Findings returns the findings of an observation, the most severe first.
 func Findings(o *Observation) []Finding {
-	judges := []func(*Observation) []Finding{
-		findQuorum, findStrangers, findLists, findAlarms, findMembers, findZones,
-		findVersions, findSettings, findNoComeback, findURLs, findClocks, findSizes,
+	checks := []func(*Observation) []Finding{
+		findQuorum, findForeignServers, findLists, findAlarms, findMembers, findZones,
+		findVersions, findSettings, findRejoinProblems, findURLs, findClocks, findSizes,
 	}
-	if o.torn() {
+	if o.hasConflictingData() {
 		// Report the conflicting servers first, and omit the findings that mostly follow from the conflict.
-		judges = []func(*Observation) []Finding{findStrangers, findQuorum, findAlarms, findMembers}
+		checks = []func(*Observation) []Finding{findForeignServers, findQuorum, findAlarms, findMembers}
 	}
 
 	var found []Finding
-	for _, judge := range judges {
-		found = append(found, judge(o)...)
+	for _, check := range checks {
+		found = append(found, check(o)...)
 	}
 
 	o.markPlanned(found)
@@ -80,7 +80,7 @@ func findQuorum(o *Observation) []Finding {
 	switch {
 	case !o.HasQuorum:
 		return append(noLeaderYet(o), quorumLost(o)...)
-	case o.torn(): // the members that are missing are in another cluster
+	case o.hasConflictingData(): // the members that are missing are in another cluster
 		return nil
 	case count.Tolerates() < 0:
 		return []Finding{{Severity: Warning, Code: finding.QuorumNotSeen,
@@ -89,24 +89,24 @@ func findQuorum(o *Observation) []Finding {
 			Remedy: "wait until the other voters have caught up, or run " + installer.AskElsewhere}}
 	case count.Voters == 1:
 		return []Finding{{Severity: Warning, Code: finding.QuorumAtLimit, Text: "etcd has only one voter. If it fails, the cluster stops",
-			Remedy: hadOthers + o.oneMore(count), ByChoice: true}}
+			Remedy: auditFirst + o.toleranceRemedy(count), ByChoice: true}}
 	case count.Tolerates() == 0:
 		return []Finding{{Severity: Warning, Code: finding.QuorumAtLimit, Involves: o.failedVoters(),
-			Text: o.atLimit(count), Remedy: o.oneMore(count)}}
+			Text: o.atLimitText(count), Remedy: o.toleranceRemedy(count)}}
 	case count.EvenCost() != "":
 		return []Finding{{Severity: Notice, Code: finding.EvenVoters, Text: count.EvenCost(),
-			Remedy: o.makeOdd(count)}}
+			Remedy: o.evenVotersRemedy(count)}}
 	}
 	return nil
 }
 
 // failedVoters returns the voters that do not count toward quorum, for [Finding.Involves].
 func (o *Observation) failedVoters() string {
-	return labels(o.which(func(m *Member) bool { return !m.Learner && !o.Health(m).IsUp() }), ",")
+	return labels(o.filter(func(m *Member) bool { return !m.Learner && !o.Health(m).IsUp() }), ",")
 }
 
-// atLimit says why the cluster cannot lose a voter.
-func (o *Observation) atLimit(count quorum.Count) string {
+// atLimitText says why the cluster cannot lose a voter.
+func (o *Observation) atLimitText(count quorum.Count) string {
 	var failed []string
 	for _, m := range o.Listed() {
 		switch health := o.Health(m); {
@@ -125,12 +125,12 @@ func (o *Observation) atLimit(count quorum.Count) string {
 }
 
 // toleranceRemedy returns advice on how to make the cluster tolerate one more failure.
-func (o *Observation) oneMore(count quorum.Count) string {
+func (o *Observation) toleranceRemedy(count quorum.Count) string {
 	switch m := o.find(func(m *Member) bool { return !m.Learner && o.Health(m) == Down }); {
 	case m != nil:
 		return o.downRemedy(m)
 	case count.Able < count.Voters:
-		return o.readLog()
+		return o.logAdvice()
 	case o.has(func(m *Member) bool { return m.Learner }): // etcd would refuse another learner
 		return "when the learner has caught up: " + advice.Promote(advice.AnyMember)
 	}
@@ -139,17 +139,17 @@ func (o *Observation) oneMore(count quorum.Count) string {
 
 // evenVotersRemedy returns advice on how to reach an odd number of voters. It returns "" if a voter is unhealthy,
 // because that voter has its own finding.
-func (o *Observation) makeOdd(count quorum.Count) string {
+func (o *Observation) evenVotersRemedy(count quorum.Count) string {
 	if count.Able < count.Voters {
 		return ""
 	}
-	return o.oneMore(count) + "\nor remove a voter: " + o.Layout().Remove(advice.AnyMember)
+	return o.toleranceRemedy(count) + "\nor remove a voter: " + o.Layout().Remove(advice.AnyMember)
 }
 
 // noLeaderYet returns a finding if a majority of the voters runs without a leader. The voters will elect a leader once
 // they reach each other, unless a member has moved to another address.
 func noLeaderYet(o *Observation) []Finding {
-	if !o.electing() || o.torn() || o.has(func(m *Member) bool { return m.movedTo != "" }) {
+	if !o.isElecting() || o.hasConflictingData() || o.has(func(m *Member) bool { return m.movedTo != "" }) {
 		return nil
 	}
 	return []Finding{{Severity: Critical, Code: finding.QuorumNoLeader, Text: "a majority of the voters answers, but has no leader yet",
@@ -157,7 +157,7 @@ func noLeaderYet(o *Observation) []Finding {
 }
 
 // auditFirst precedes the advice to add a member to a single-voter cluster. The only voter may be in the wrong cluster.
-const hadOthers = "if you expected more members, first look for them: etcdha audit\n"
+const auditFirst = "if you expected more members, first look for them: etcdha audit\n"
 
 // quorumLost returns the finding for a lost quorum. It lists the members that still answer, ordered by newest raft log.
 func quorumLost(o *Observation) []Finding {
@@ -195,7 +195,7 @@ func quorumLost(o *Observation) []Finding {
 		"--endpoints=" + left[0].Endpoint + "\n" +
 		"2. " + installer.QuorumHint(o.commands.Recover()) + "\n" +
 		"docs/restore.md explains how to restore without ssh"
-	if !o.electing() && !o.torn() {
+	if !o.isElecting() && !o.hasConflictingData() {
 		f.Remedy = advice.StartMajority + ". Otherwise:\n" + f.Remedy
 	}
 

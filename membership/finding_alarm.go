@@ -18,7 +18,7 @@ func findAlarms(o *Observation) []Finding {
 	var found []Finding
 	for _, a := range o.Alarms {
 		f := o.explainAlarm(a)
-		o.needsQuorum(&f)
+		o.postponeWithoutQuorum(&f)
 		if !slices.Contains(found, f) {
 			found = append(found, f)
 		}
@@ -32,7 +32,7 @@ func findAlarms(o *Observation) []Finding {
 // outlived only when [AgreeHash] has found the same data on all voters.
 func (o *Observation) Outlived(a Alarm) bool {
 	if a.Type == Corrupt {
-		return o.agree()
+		return o.allAgree()
 	}
 	return o.member(a.MemberID) == nil
 }
@@ -66,7 +66,7 @@ func (o *Observation) explainAlarm(a Alarm) Finding {
 		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\n" + o.commands.StillFull() + o.commands.NeverCompacted()
 	default:
 		f.Text = fmt.Sprintf("%s has raised the alarm %s", label, a.Type)
-		f.Remedy = o.readLog()
+		f.Remedy = o.logAdvice()
 	}
 	return f
 }

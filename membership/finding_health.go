@@ -41,7 +41,7 @@ func (o *Observation) Health(m *Member) Health {
 		return Ghost
 	case !m.Started():
 		return NeverStarted
-	case m.connected && o.corrupt(m):
+	case m.connected && o.isCorrupt(m):
 		return CorruptData
 	case m.connected && m.Status == nil:
 		return Connected
@@ -59,7 +59,7 @@ func (o *Observation) Health(m *Member) Health {
 		return Leaderless
 	case cutOff || !o.follows(m):
 		return CutOff
-	case o.corrupt(m):
+	case o.isCorrupt(m):
 		return CorruptData
 	case !m.CaughtUp:
 		return Behind
@@ -81,7 +81,7 @@ func (o *Observation) Summary() string {
 	case o.localOnly && count.Tolerates() >= 0:
 		return fmt.Sprintf("%s, %d connected, quorum %d: can lose %d", text.Count(count.Voters, "voter"), count.Able, count.Quorum(), count.Tolerates())
 	case o.HasQuorum && o.Leader != 0 && isSeen:
-		return count.String() + o.comebackLimit()
+		return count.String() + o.rejoinCaveat()
 	}
 
 	answering := o.count(func(m *Member) bool { return !m.Learner && m.Status != nil })

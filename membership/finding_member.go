@@ -18,21 +18,21 @@ const mayCatchUp = "if it has just come back, it catches up by itself: wait a mi
 func findMembers(o *Observation) []Finding {
 	var found []Finding
 	for _, m := range o.Listed() {
-		if isStranger(m) { // findForeignServers reports this case
+		if hasForeignServer(m) { // findForeignServers reports this case
 			continue
 		}
 
-		if f, ok := health(o, m); ok {
+		if f, ok := healthFinding(o, m); ok {
 			f.Member = m.Label()
 			found = append(found, f)
 		}
-		found = append(found, complaints(o, m)...)
+		found = append(found, statusErrors(o, m)...)
 	}
 	return found
 }
 
 // statusErrors returns a finding for each error in m's status. It skips the "no leader" error, which is detected separately.
-func complaints(o *Observation, m *Member) []Finding {
+func statusErrors(o *Observation, m *Member) []Finding {
 	if m.Status == nil {
 		return nil
 	}
@@ -43,15 +43,15 @@ func complaints(o *Observation, m *Member) []Finding {
 			continue
 		}
 		found = append(found, Finding{Severity: Warning, Code: finding.MemberError, Member: m.Label(),
-			Text: fmt.Sprintf("%s says: %s", m.Label(), text), Remedy: o.readLog()})
+			Text: fmt.Sprintf("%s says: %s", m.Label(), text), Remedy: o.logAdvice()})
 	}
 	return found
 }
 
-func health(o *Observation, m *Member) (f Finding, ok bool) {
+func healthFinding(o *Observation, m *Member) (f Finding, ok bool) {
 	switch o.Health(m) {
 	case NeverStarted:
-		return neverStarted(o, m), true
+		return neverStartedFinding(o, m), true
 	case WrongMember:
 		other, _ := errors.AsType[*OtherMemberError](m.Err)
 		return Finding{Severity: Warning, Code: finding.WrongMember,
@@ -62,17 +62,17 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 			Text:   fmt.Sprintf("%s is the leader, but is unreachable from this host: %v", m.Label(), m.Err),
 			Remedy: installer.AskElsewhere}, true
 	case Down:
-		return down(o, m), true
+		return downFinding(o, m), true
 	case CutOff:
 		return Finding{Severity: Warning, Code: finding.MemberCutOff,
 			Text:   fmt.Sprintf("%s is responding, but cannot reach the leader: it does not count toward quorum", m.Label()),
-			Remedy: mayCatchUp + installer.CheckPeers + "; " + o.readLog()}, true
+			Remedy: mayCatchUp + installer.CheckPeers + "; " + o.logAdvice()}, true
 	case Behind:
 		return Finding{Severity: Warning, Code: finding.MemberBehind,
 			Text:   fmt.Sprintf("%s is behind by %d raft log entries", m.Label(), o.Lag(m)),
-			Remedy: mayCatchUp + "check its disk and its load; " + o.readLog()}, true
+			Remedy: mayCatchUp + "check its disk and its load; " + o.logAdvice()}, true
 	case Healthy:
-		if m.Learner && !o.torn() {
+		if m.Learner && !o.hasConflictingData() {
 			return Finding{Severity: Notice, Code: finding.LearnerReady,
 				Text:   fmt.Sprintf("%s has caught up, but is still a learner", m.Label()),
 				Remedy: advice.Promote(m.Label()), Command: advice.Promote(m.Label())}, true
@@ -86,12 +86,12 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 //
 // The remedy suggests a membership change only if the cluster has quorum and no conflicting data. Other findings
 // explain how to solve these two problems first.
-func down(o *Observation, m *Member) Finding {
+func downFinding(o *Observation, m *Member) Finding {
 	f := Finding{Severity: Warning, Code: finding.MemberDown,
 		Text: fmt.Sprintf("%s does not answer: %v", m.Label(), m.Err), Remedy: "start its etcd"}
 
 	switch {
-	case o.torn():
+	case o.hasConflictingData():
 		f.Remedy = ""
 	case o.HasQuorum:
 		f.Remedy = o.downRemedy(m)
@@ -112,13 +112,13 @@ func (o *Observation) downRemedy(m *Member) string {
 		fmt.Sprintf("if the host of %s is lost for good, %s", m.Label(), lost)
 }
 
-func neverStarted(o *Observation, m *Member) Finding {
+func neverStartedFinding(o *Observation, m *Member) Finding {
 	f := Finding{Severity: Notice, Code: finding.NeverStarted,
 		Text:   fmt.Sprintf("the %s %s was added with peer URL %s, but has never started", m.role(), m.ID, strings.Join(m.PeerURLs, ",")),
 		Remedy: "start its etcd"}
 
 	switch {
-	case o.torn():
+	case o.hasConflictingData():
 		f.Remedy = ""
 	case o.HasQuorum:
 		f.Remedy += ", or " + advice.ByHand.Remove(m.ID.String()) // advise no login, because the host may not exist

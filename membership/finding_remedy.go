@@ -31,7 +31,7 @@ func (o *Observation) adviseSettings(f *Finding, settings ...string) {
 }
 
 // postponeWithoutQuorum prefixes f's remedy with "when quorum is back" if the cluster has no quorum.
-func (o *Observation) needsQuorum(f *Finding) {
+func (o *Observation) postponeWithoutQuorum(f *Finding) {
 	if !o.HasQuorum {
 		f.setAdvice("when quorum is back:\n" + f.Remedy)
 	}
@@ -45,6 +45,6 @@ func (o *Observation) leaveToInstaller(f *Finding) {
 }
 
 // logAdvice returns the advice to read a member's log, for problems whose cause cannot be seen from outside.
-func (o *Observation) readLog() string {
+func (o *Observation) logAdvice() string {
 	return "to see the cause, run on its host: " + o.commands.ReadLog()
 }

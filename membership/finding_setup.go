@@ -34,7 +34,7 @@ func findVersions(o *Observation) []Finding {
 
 		var who []string
 		for _, m := range o.Listed() {
-			if bug.in(o, m) {
+			if bug.affectsMember(o, m) {
 				who = append(who, fmt.Sprintf("%s (%s)", m.Label(), m.Status.Version))
 			}
 		}
@@ -120,8 +120,8 @@ func findURLs(o *Observation) []Finding {
 	return found
 }
 
-func moved(o *Observation, m *Member) Finding {
-	what, command := m.moved()
+func movedFinding(o *Observation, m *Member) Finding {
+	what, command := m.describeMove()
 	if !o.HasQuorum {
 		command = "list the members with their new addresses, and run etcdha recover --target FILE: docs/recover.md#new-addresses"
 	}
@@ -130,10 +130,10 @@ func moved(o *Observation, m *Member) Finding {
 
 const (
 	// maxClockSkew is the largest acceptable difference between two members' clocks.
-	clockSkew = time.Second
+	maxClockSkew = time.Second
 
 	// clockTolerance is the measurement error of the difference between two clocks. Each clock is read to within half a second.
-	clockDoubt = time.Second
+	clockTolerance = time.Second
 )
 
 // findClocks compares the clocks of the members, which matter for leases, certificates and
@@ -153,7 +153,7 @@ func findClocks(o *Observation) []Finding {
 	slow := seen[0]
 	fast := seen[len(seen)-1]
 	apart := *fast.Status.ClockAhead - *slow.Status.ClockAhead
-	if apart <= clockSkew+clockDoubt {
+	if apart <= maxClockSkew+clockTolerance {
 		return nil
 	}
 
@@ -171,7 +171,7 @@ const (
 	mostlyFree = 0.5
 
 	// minFragmentedSize is the db size, in bytes, from which a fragmented db is worth a defragmentation.
-	worthSpaceFrom = 100 << 20
+	minFragmentedSize = 100 << 20
 )
 
 // findSizes returns a finding for each member whose db is near its quota or fragmented.
@@ -199,13 +199,13 @@ func findSizes(o *Observation) []Finding {
 			} else if o.Alarmed(NoSpace) {
 				f.setCommand(installer.FreeSpace) // the NOSPACE finding lists the remaining steps
 			}
-			o.needsQuorum(&f)
+			o.postponeWithoutQuorum(&f)
 			found = append(found, f)
-		case free && s.DBSize >= worthSpaceFrom:
+		case free && s.DBSize >= minFragmentedSize:
 			f := Finding{Severity: Notice, Code: finding.DBFragmented, Member: m.Label(),
 				Text: fmt.Sprintf("the db on %s is %s, of which %s are in use", m.Label(), size, inUse)}
 			f.setCommand("etcdha member defrag")
-			o.needsQuorum(&f)
+			o.postponeWithoutQuorum(&f)
 			found = append(found, f)
 		}
 	}

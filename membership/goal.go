@@ -21,7 +21,7 @@ const Best = "best"
 // named returns the listed member with the given name or hexadecimal id. Names take priority, because a name such as
 // "abc" is also a valid id.
 func (o *Observation) named(who string) (*Member, error) {
-	found := o.which(func(m *Member) bool { return m.Name == who && who != "" })
+	found := o.filter(func(m *Member) bool { return m.Name == who && who != "" })
 	switch {
 	case len(found) == 1:
 		return found[0], nil
@@ -38,8 +38,8 @@ func (o *Observation) named(who string) (*Member, error) {
 	return nil, fail.WithHint(fail.Usagef("no member %q", who), "the members are %s", o.labels())
 }
 
-// absent returns a note if no member has this name or id.
-func (o *Observation) absent(who string) []string {
+// absenceNotes returns a note if no member has this name or id.
+func (o *Observation) absenceNotes(who string) []string {
 	if _, err := o.named(who); err == nil || !o.HasQuorum || o.count(func(m *Member) bool { return m.Name == who }) > 0 {
 		return nil
 	}
@@ -53,8 +53,8 @@ func (o *Observation) absent(who string) []string {
 
 // isDead reports whether m cannot recover by itself, because it does not answer or its data is corrupt. A member that
 // is only behind is not dead.
-func (o *Observation) dead(m *Member) bool {
-	return m.Status == nil || o.corrupt(m)
+func (o *Observation) isDead(m *Member) bool {
+	return m.Status == nil || o.isCorrupt(m)
 }
 
 // labels returns the members' names, separated by commas. A member without a name is listed by its id.
@@ -81,9 +81,9 @@ func (o *Observation) step(kind quorum.Kind, m *Member) Step {
 }
 
 // promotionStep returns the next step that turns a learner into a voter: either waiting for it to catch up, or promoting it.
-func (o *Observation) bring(m *Member, name string) Step {
+func (o *Observation) promotionStep(m *Member, name string) Step {
 	kind := quorum.Promote
-	if !o.able(m.ID) {
+	if !o.isHealthy(m.ID) {
 		kind = quorum.Heal
 	}
 
@@ -94,12 +94,12 @@ func (o *Observation) bring(m *Member, name string) Step {
 	return s
 }
 
-func newMember(name string, peerURLs []string) Step {
+func addStep(name string, peerURLs []string) Step {
 	return Step{Step: quorum.Step{Kind: quorum.AddLearner}, Name: name, PeerURLs: peerURLs}
 }
 
 // removalStep returns the next step toward removing m. If m is the leader, the leadership is moved first, to avoid an election.
-func (o *Observation) removal(m *Member, stays func(*Member) bool) Step {
+func (o *Observation) removalStep(m *Member, stays func(*Member) bool) Step {
 	if m.ID == o.Leader {
 		if next := o.healthiest(stays); next != nil {
 			return o.step(quorum.MoveLeader, next)
@@ -121,7 +121,7 @@ const (
 func (o *Observation) healthiest(stays func(*Member) bool) *Member {
 	var voters []*Member
 	for i := range o.Members {
-		if m := &o.Members[i]; !m.Learner && m.ID != o.Leader && o.able(m.ID) {
+		if m := &o.Members[i]; !m.Learner && m.ID != o.Leader && o.isHealthy(m.ID) {
 			voters = append(voters, m)
 		}
 	}
@@ -131,17 +131,17 @@ func (o *Observation) healthiest(stays func(*Member) bool) *Member {
 
 	return slices.MinFunc(voters, func(a, b *Member) int {
 		return cmp.Or(
-			first(stays(a), stays(b)),
+			trueFirst(stays(a), stays(b)),
 			cmp.Compare(o.Lag(a)/lagGrain, o.Lag(b)/lagGrain),
-			first(sameURLs(a.PeerURLs, o.nextLeader), sameURLs(b.PeerURLs, o.nextLeader)),
+			trueFirst(sameURLs(a.PeerURLs, o.nextLeader), sameURLs(b.PeerURLs, o.nextLeader)),
 			cmp.Compare(a.Latency/latencyGrain, b.Latency/latencyGrain),
-			first(a.Zone != "", b.Zone != ""),
+			trueFirst(a.Zone != "", b.Zone != ""),
 		)
 	})
 }
 
-// first orders true before false.
-func first(a, b bool) int {
+// trueFirst orders true before false.
+func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
@@ -151,7 +151,7 @@ func first(a, b bool) int {
 	return 1
 }
 
-func anyone(*Member) bool { return true }
+func anyMember(*Member) bool { return true }
 
 // checkJoin returns an error if the peer URLs are invalid for a new member, or if a new member could not reach the
 // existing members.
@@ -161,7 +161,7 @@ func (o *Observation) checkJoin(peerURLs []string) error {
 	}
 
 	if m := o.find(func(m *Member) bool { return m.movedTo != "" }); m != nil {
-		what, command := m.moved()
+		what, command := m.describeMove()
 		return fail.WithHint(fail.Usagef("%s", what), "first: %s\n%s", command, outOfReach)
 	}
 

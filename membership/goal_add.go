@@ -20,14 +20,14 @@ type addition struct {
 	name     string
 	peerURLs []string
 	promote  bool
-	settled  bool
+	resolved bool
 }
 
-func (a addition) settle(o *Observation) (decider, error) {
-	if a.settled {
+func (a addition) resolve(o *Observation) (decider, error) {
+	if a.resolved {
 		return a, nil
 	}
-	a.settled = true
+	a.resolved = true
 
 	if err := checkNew(a.name, a.peerURLs); err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func (a addition) settle(o *Observation) (decider, error) {
 func (a addition) next(o *Observation) (Step, bool, error) {
 	m := o.withPeerURLs(a.peerURLs)
 	if m == nil {
-		return newMember(a.name, a.peerURLs), true, a.check(o)
+		return addStep(a.name, a.peerURLs), true, a.check(o)
 	}
 
 	if m.Name != "" && m.Name != a.name {
@@ -55,7 +55,7 @@ func (a addition) next(o *Observation) (Step, bool, error) {
 		return Step{}, false, nil
 	}
 
-	return o.bring(m, a.name), true, nil
+	return o.promotionStep(m, a.name), true, nil
 }
 
 // check returns an error if the name or the peer URLs are in use. etcd would accept a duplicate name, but the name
@@ -63,7 +63,7 @@ func (a addition) next(o *Observation) (Step, bool, error) {
 func (a addition) check(o *Observation) error {
 	if m := o.find(func(m *Member) bool { return m.Name == a.name }); m != nil {
 		err := fail.Usagef("member %s already exists with different peer URLs", a.name)
-		if o.dead(m) {
+		if o.isDead(m) {
 			return fail.WithHint(err, "%s", o.Layout().Line(advice.Change{Verb: "replace", Names: []string{a.name, a.name}, PeerURLs: a.peerURLs}))
 		}
 		return fail.WithHint(err, "to change that member's peer URLs: %s; otherwise give the new member another name",

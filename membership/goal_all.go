@@ -11,15 +11,15 @@ func All(goals ...Goal) Goal {
 
 type sequence []decider
 
-func (all sequence) settle(o *Observation) (_ decider, err error) {
-	settled := make(sequence, len(all))
+func (all sequence) resolve(o *Observation) (_ decider, err error) {
+	resolved := make(sequence, len(all))
 	for i, d := range all {
-		settled[i], err = d.settle(o)
+		resolved[i], err = d.resolve(o)
 		if err != nil {
 			return nil, err
 		}
 	}
-	return settled, nil
+	return resolved, nil
 }
 
 func (all sequence) next(o *Observation) (Step, bool, error) {

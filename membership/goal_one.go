@@ -18,7 +18,7 @@ type promotion struct {
 	id  quorum.ID
 }
 
-func (p promotion) settle(o *Observation) (decider, error) {
+func (p promotion) resolve(o *Observation) (decider, error) {
 	if p.id != 0 {
 		return p, nil
 	}
@@ -35,13 +35,13 @@ func (p promotion) settle(o *Observation) (decider, error) {
 func (p promotion) next(o *Observation) (Step, bool, error) {
 	m := o.member(p.id)
 	if m == nil {
-		return Step{}, false, gone(p.who)
+		return Step{}, false, errGone(p.who)
 	}
 	return o.step(quorum.Promote, m), m.Learner, nil
 }
 
 // errGone returns the error for a member that has disappeared since the first observation.
-func gone(who string) error {
+func errGone(who string) error {
 	return fail.Usagef("member %s no longer exists: somebody else has removed it", who)
 }
 
@@ -54,7 +54,7 @@ type removal struct {
 	id  quorum.ID
 }
 
-func (r removal) settle(o *Observation) (decider, error) {
+func (r removal) resolve(o *Observation) (decider, error) {
 	if r.id != 0 {
 		return r, nil
 	}
@@ -77,7 +77,7 @@ func (r removal) next(o *Observation) (Step, bool, error) {
 	if m == nil {
 		return Step{}, false, nil
 	}
-	return o.removal(m, func(other *Member) bool { return other.ID != r.id }), true, nil
+	return o.removalStep(m, func(other *Member) bool { return other.ID != r.id }), true, nil
 }
 
 // Update returns the goal of setting a member's peer URLs.
@@ -91,7 +91,7 @@ type update struct {
 	id       quorum.ID
 }
 
-func (u update) settle(o *Observation) (decider, error) {
+func (u update) resolve(o *Observation) (decider, error) {
 	if u.id != 0 {
 		return u, nil
 	}
@@ -116,7 +116,7 @@ func (u update) next(o *Observation) (Step, bool, error) {
 	m := o.member(u.id)
 	switch {
 	case m == nil:
-		return Step{}, false, gone(u.who)
+		return Step{}, false, errGone(u.who)
 	case sameURLs(m.PeerURLs, u.peerURLs):
 		return Step{}, false, nil
 	}
@@ -135,14 +135,14 @@ type transfer struct {
 	id  quorum.ID
 }
 
-func (t transfer) settle(o *Observation) (decider, error) {
+func (t transfer) resolve(o *Observation) (decider, error) {
 	if t.id != 0 {
 		return t, nil
 	}
 
 	m, err := o.named(t.who)
 	if t.who == Best {
-		m = o.healthiest(anyone)
+		m = o.healthiest(anyMember)
 		if m == nil {
 			return nil, fail.Unsafef("no other voter can become the leader")
 		}
@@ -159,7 +159,7 @@ func (t transfer) settle(o *Observation) (decider, error) {
 func (t transfer) next(o *Observation) (Step, bool, error) {
 	m := o.member(t.id)
 	if m == nil {
-		return Step{}, false, gone(t.who)
+		return Step{}, false, errGone(t.who)
 	}
 	return o.step(quorum.MoveLeader, m), m.ID != o.Leader, nil
 }

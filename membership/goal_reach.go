@@ -17,7 +17,7 @@ func Reach(t Target) Goal { return goal{reach{t}} }
 
 type reach struct{ target Target }
 
-func (r reach) settle(*Observation) (decider, error) { return r, r.target.check() }
+func (r reach) resolve(*Observation) (decider, error) { return r, r.target.check() }
 
 // next returns the applicable step with the highest priority.
 func (r reach) next(o *Observation) (Step, bool, error) {
@@ -27,7 +27,7 @@ func (r reach) next(o *Observation) (Step, bool, error) {
 	}
 
 	for _, kind := range []func() (Step, bool, error){
-		v.removeDead, v.updateLost, v.removeLearner, v.bringLearner, v.addVoter, v.update, v.removeVoter, v.addLearner,
+		v.removeDead, v.updateUnreachable, v.removeLearner, v.advanceLearner, v.addVoter, v.update, v.removeVoter, v.addLearner,
 	} {
 		if s, found, err := kind(); found || err != nil {
 			return s, found, err
@@ -80,7 +80,7 @@ func (v *match) memberFor(t *TargetMember) *Member {
 
 // checkNames returns an error if the target has another name for a running member.
 func (v *match) checkNames() error {
-	m := v.find(func(m *Member) bool { return v.misnamed(m) && !v.dead(m) })
+	m := v.find(func(m *Member) bool { return v.isMisnamed(m) && !v.isDead(m) })
 	if m == nil {
 		return nil
 	}
@@ -92,52 +92,52 @@ func (v *match) checkNames() error {
 
 // isMisnamed reports whether the target lists m's peer URLs under another name. Such an entry stands for a new member
 // on the same host.
-func (v *match) misnamed(m *Member) bool {
+func (v *match) isMisnamed(m *Member) bool {
 	t := v.wanted[m.ID]
 	return t != nil && m.Name != "" && m.Name != t.Name
 }
 
 // needsRemoval reports whether m has to be removed, possibly to be added again. Removing and adding is necessary to
 // turn a voter into a learner, to rename a member, and to change the peer URLs of an unhealthy member.
-func (v *match) goes(m *Member) bool {
+func (v *match) needsRemoval(m *Member) bool {
 	t := v.wanted[m.ID]
 	switch {
-	case t == nil, t.Learner && !m.Learner, v.misnamed(m):
+	case t == nil, t.Learner && !m.Learner, v.isMisnamed(m):
 		return true
 	case sameURLs(m.PeerURLs, t.PeerURLs):
 		return false
 	}
-	return !v.able(m.ID) || v.comesAgain(m, t)
+	return !v.isHealthy(m.ID) || v.prefersReAdd(m, t)
 }
 
 // prefersReAdd reports whether removing m and adding it again is safer than updating its peer URLs. An update is risky
 // if a wrong URL would cost quorum, or if an etcd bug would turn the learner into a voter.
-func (v *match) comesAgain(m *Member, t *TargetMember) bool {
-	if !risky(v.Observation, v.updated(m, t)) {
+func (v *match) prefersReAdd(m *Member, t *TargetMember) bool {
+	if !isRisky(v.Observation, v.updateStep(m, t)) {
 		return false
 	}
 
 	o := v.Observation
 	// Simulate the removal. It takes two steps if the leadership has to move first.
 	for o.member(m.ID) != nil {
-		s := o.removal(o.member(m.ID), v.stays)
-		if risky(o, s) {
+		s := o.removalStep(o.member(m.ID), v.stays)
+		if isRisky(o, s) {
 			return false
 		}
 		o = o.After(s)
 	}
 
-	return !risky(o, newMember(t.Name, t.PeerURLs))
+	return !isRisky(o, addStep(t.Name, t.PeerURLs))
 }
 
 // isRisky reports whether a step is refused because of quorum or a [Hazard]. It ignores an alarm that prevents locking,
 // because alarms are temporary.
-func risky(o *Observation, s Step) bool {
-	p := judge(o, s)
+func isRisky(o *Observation, s Step) bool {
+	p := evaluateStep(o, s)
 	return p.Refusal != nil || p.Hazard != nil
 }
 
-func (v *match) updated(m *Member, t *TargetMember) Step {
+func (v *match) updateStep(m *Member, t *TargetMember) Step {
 	s := v.step(quorum.Update, m)
 	s.PeerURLs = t.PeerURLs
 	return s
@@ -147,30 +147,30 @@ func (v *match) stays(m *Member) bool { return v.wanted[m.ID] != nil && !v.wante
 
 // removeDead returns the next step to remove an unhealthy member that needs removal.
 func (v *match) removeDead() (Step, bool, error) {
-	m := v.find(func(m *Member) bool { return !v.able(m.ID) && v.goes(m) })
-	return v.takeOut(m)
+	m := v.find(func(m *Member) bool { return !v.isHealthy(m.ID) && v.needsRemoval(m) })
+	return v.remove(m)
 }
 
-func (v *match) takeOut(m *Member) (Step, bool, error) {
+func (v *match) remove(m *Member) (Step, bool, error) {
 	if m == nil {
 		return Step{}, false, nil
 	}
-	return v.removal(m, v.stays), true, nil
+	return v.removalStep(m, v.stays), true, nil
 }
 
 // removeLearner returns the step that removes an unwanted learner. While voters are missing, it also removes a wanted
 // learner: each new voter joins as a learner, and etcd allows only one learner.
 func (v *match) removeLearner() (Step, bool, error) {
-	return v.takeOut(v.find(func(m *Member) bool {
-		return m.Learner && (v.goes(m) || v.wanted[m.ID].Learner && v.missing(false) != nil)
+	return v.remove(v.find(func(m *Member) bool {
+		return m.Learner && (v.needsRemoval(m) || v.wanted[m.ID].Learner && v.nextMissing(false) != nil)
 	}))
 }
 
 // advanceLearner returns the next step toward promoting a learner that the target lists as a voter. If the target lists
 // it as a learner, the step only waits for it to start.
-func (v *match) bringLearner() (Step, bool, error) {
+func (v *match) advanceLearner() (Step, bool, error) {
 	waits := func(m *Member) bool { return m.Learner && (!v.wanted[m.ID].Learner || !m.Started()) }
-	m := v.find(func(m *Member) bool { return waits(m) && v.able(m.ID) })
+	m := v.find(func(m *Member) bool { return waits(m) && v.isHealthy(m.ID) })
 	if m == nil {
 		m = v.find(waits)
 	}
@@ -179,9 +179,9 @@ func (v *match) bringLearner() (Step, bool, error) {
 	}
 
 	if t := v.wanted[m.ID]; !sameURLs(m.PeerURLs, t.PeerURLs) {
-		return v.updated(m, t), true, v.checkFree(t.PeerURLs, m)
+		return v.updateStep(m, t), true, v.checkFree(t.PeerURLs, m)
 	}
-	return v.bring(m, v.wanted[m.ID].Name), true, nil
+	return v.promotionStep(m, v.wanted[m.ID].Name), true, nil
 }
 
 func (v *match) addVoter() (Step, bool, error) { return v.add(false) }
@@ -189,15 +189,15 @@ func (v *match) addVoter() (Step, bool, error) { return v.add(false) }
 func (v *match) addLearner() (Step, bool, error) { return v.add(true) }
 
 func (v *match) add(learner bool) (Step, bool, error) {
-	t := v.missing(learner)
+	t := v.nextMissing(learner)
 	if t == nil {
 		return Step{}, false, nil
 	}
-	return newMember(t.Name, t.PeerURLs), true, v.checkJoin(t.PeerURLs)
+	return addStep(t.Name, t.PeerURLs), true, v.checkJoin(t.PeerURLs)
 }
 
 // nextMissing returns the target entry to add next, or nil if no entry is missing. It prefers the zone with the fewest voters.
-func (v *match) missing(learner bool) *TargetMember {
+func (v *match) nextMissing(learner bool) *TargetMember {
 	var found []*TargetMember
 	for i := range v.target.Members {
 		if t := &v.target.Members[i]; t.Learner == learner && v.memberFor(t) == nil {
@@ -208,14 +208,14 @@ func (v *match) missing(learner bool) *TargetMember {
 		return nil
 	}
 
-	in := v.votersIn()
+	in := v.votersByZone()
 	return slices.MinFunc(found, func(a, b *TargetMember) int { return cmp.Compare(in[a.Zone], in[b.Zone]) })
 }
 
-// votersIn counts the voters of each zone.
-func (v *match) votersIn() map[string]int {
+// votersByZone counts the voters of each zone.
+func (v *match) votersByZone() map[string]int {
 	in := make(map[string]int)
-	for _, m := range v.which(func(m *Member) bool { return !m.Learner }) {
+	for _, m := range v.filter(func(m *Member) bool { return !m.Learner }) {
 		in[v.zone(m)]++
 	}
 	return in
@@ -231,35 +231,37 @@ func (v *match) zone(m *Member) string {
 // updateUnreachable returns the step that corrects peer URLs that other members cannot reach. No member can join until
 // these URLs are corrected. A member that has moved is still listed at its old address. A member that was restored
 // without peer URLs is listed at http://localhost:2380.
-func (v *match) updateLost() (Step, bool, error) {
+func (v *match) updateUnreachable() (Step, bool, error) {
 	return v.updateWhere(func(m *Member) bool {
 		return m.movedTo != "" || onlyLoopback(m.PeerURLs) && !onlyLoopback(v.wanted[m.ID].PeerURLs)
 	})
 }
 
 // update returns the step that gives a running member its new peer URLs.
-func (v *match) update() (Step, bool, error) { return v.updateWhere(anyone) }
+func (v *match) update() (Step, bool, error) { return v.updateWhere(anyMember) }
 
 func (v *match) updateWhere(is func(*Member) bool) (Step, bool, error) {
-	m := v.find(func(m *Member) bool { return !v.goes(m) && !sameURLs(m.PeerURLs, v.wanted[m.ID].PeerURLs) && is(m) })
+	m := v.find(func(m *Member) bool {
+		return !v.needsRemoval(m) && !sameURLs(m.PeerURLs, v.wanted[m.ID].PeerURLs) && is(m)
+	})
 	if m == nil {
 		return Step{}, false, nil
 	}
 
 	t := v.wanted[m.ID]
-	return v.updated(m, t), true, v.checkFree(t.PeerURLs, m)
+	return v.updateStep(m, t), true, v.checkFree(t.PeerURLs, m)
 }
 
 // removeVoter returns the next step to remove a healthy member that needs removal. It starts with the zone that has the
 // most voters, and removes the leader last.
 func (v *match) removeVoter() (Step, bool, error) {
-	in := v.votersIn()
-	going := v.which(v.goes)
-	if len(going) == 0 {
+	in := v.votersByZone()
+	departing := v.filter(v.needsRemoval)
+	if len(departing) == 0 {
 		return Step{}, false, nil
 	}
 
-	return v.takeOut(slices.MinFunc(going, func(a, b *Member) int {
-		return cmp.Or(first(a.ID != v.Leader, b.ID != v.Leader), cmp.Compare(in[v.zone(b)], in[v.zone(a)]))
+	return v.remove(slices.MinFunc(departing, func(a, b *Member) int {
+		return cmp.Or(trueFirst(a.ID != v.Leader, b.ID != v.Leader), cmp.Compare(in[v.zone(b)], in[v.zone(a)]))
 	}))
 }

@@ -31,21 +31,21 @@ type replacement struct {
 	name     string
 	peerURLs []string
 	oldID    quorum.ID // 0 if the old member was already removed
-	settled  bool
+	resolved bool
 }
 
-func (r replacement) settle(o *Observation) (decider, error) {
-	if r.settled {
+func (r replacement) resolve(o *Observation) (decider, error) {
+	if r.resolved {
 		return r, nil
 	}
-	r.settled = true
+	r.resolved = true
 
-	old, err := r.namedOld(o)
+	old, err := r.findOld(o)
 	if err != nil {
 		return nil, err
 	}
 	if old == nil {
-		return r.goOn(o)
+		return r.resume(o)
 	}
 
 	if len(r.peerURLs) == 0 {
@@ -73,9 +73,9 @@ func (r replacement) settle(o *Observation) (decider, error) {
 // also be dead. A member that answers but is behind may be the new member, promoted a moment ago.
 func (r replacement) isOld(o *Observation, m *Member) bool {
 	if m.Name != r.old || m.Name != r.name {
-		return !o.able(m.ID)
+		return !o.isHealthy(m.ID)
 	}
-	return o.dead(m)
+	return o.isDead(m)
 }
 
 // keeps reports whether m stays in the cluster. It returns false for the old member. It also returns false for a member
@@ -84,15 +84,15 @@ func (r replacement) keeps(m quorum.Member) bool { return m.Name != "" && m.ID !
 
 // notes returns a note if the old member does not exist. In that case, the goal only adds the new member.
 func (r replacement) notes(o *Observation) []string {
-	if r.settled || o.withPeerURLs(r.peerURLs) != nil {
+	if r.resolved || o.withPeerURLs(r.peerURLs) != nil {
 		return nil
 	}
-	return o.absent(r.old)
+	return o.absenceNotes(r.old)
 }
 
 // findOld returns the member that r.old identifies, or nil. If two members have that name, it returns the member that
 // does not have the new peer URLs.
-func (r replacement) namedOld(o *Observation) (*Member, error) {
+func (r replacement) findOld(o *Observation) (*Member, error) {
 	other := func(m *Member) bool { return m.Name == r.old && !sameURLs(m.PeerURLs, r.peerURLs) }
 	if len(r.peerURLs) > 0 && o.count(other) == 1 {
 		return o.find(other), nil
@@ -107,7 +107,7 @@ func (r replacement) namedOld(o *Observation) (*Member, error) {
 
 // resume resolves the goal when the old member has already been removed. If no peer URLs were given, it finds the new
 // member by name. This fails if the new member has not started, because it has no name yet.
-func (r replacement) goOn(o *Observation) (decider, error) {
+func (r replacement) resume(o *Observation) (decider, error) {
 	if len(r.peerURLs) > 0 {
 		return r, checkNew(r.name, r.peerURLs)
 	}
@@ -133,22 +133,22 @@ func (r replacement) goOn(o *Observation) (decider, error) {
 func (r replacement) next(o *Observation) (Step, bool, error) {
 	stays := func(m *Member) bool { return m.ID != r.oldID }
 	old := o.member(r.oldID)
-	if old != nil && (old.Learner || !o.able(old.ID)) {
-		return o.removal(old, stays), true, nil
+	if old != nil && (old.Learner || !o.isHealthy(old.ID)) {
+		return o.removalStep(old, stays), true, nil
 	}
 
 	added := o.find(func(m *Member) bool { return stays(m) && sameURLs(m.PeerURLs, r.peerURLs) })
 	switch {
 	case added == nil:
-		return newMember(r.name, r.peerURLs), true, r.check(o)
+		return addStep(r.name, r.peerURLs), true, r.check(o)
 	case added.Name != "" && added.Name != r.name:
 		return Step{}, false, o.checkFree(r.peerURLs, old)
 	case added.Learner:
-		return o.bring(added, r.name), true, nil
-	case old == nil && o.Leader != 0 && !o.able(added.ID) && !o.dead(added):
+		return o.promotionStep(added, r.name), true, nil
+	case old == nil && o.Leader != 0 && !o.isHealthy(added.ID) && !o.isDead(added):
 		return o.step(quorum.Heal, added), true, nil
 	case old != nil:
-		return o.removal(old, stays), true, nil
+		return o.removalStep(old, stays), true, nil
 	}
 	return Step{}, false, nil
 }

@@ -39,7 +39,7 @@ func CheckVersions(o *Observation, step Step) error {
 
 	for _, bug := range bugs {
 		for _, m := range o.Listed() {
-			if !bug.in(o, m) || !bug.hits(o, step) {
+			if !bug.affectsMember(o, m) || !bug.affectsStep(o, step) {
 				continue
 			}
 
@@ -59,7 +59,7 @@ func CheckVersions(o *Observation, step Step) error {
 // accepts an unknown version.
 func (o *Observation) CheckNewVersion(version string) error {
 	own, _ := semver.NewVersion(version)
-	for _, m := range o.which(func(m *Member) bool { return !m.Learner && m.version() != nil }) {
+	for _, m := range o.filter(func(m *Member) bool { return !m.Learner && m.version() != nil }) {
 		if own != nil && areFarApart(own, m.version()) {
 			return fail.WithHint(fmt.Errorf("etcd %s is not supported beside etcd %s, which %s runs", version, m.Status.Version, m.Label()),
 				"install etcd %s for the new member", m.Status.Version)
@@ -71,11 +71,11 @@ func (o *Observation) CheckNewVersion(version string) error {
 // bug is a bug of some versions of etcd that affects changes of the membership. The release notes of the fixed
 // versions describe it.
 type bug struct {
-	code   string
-	in     func(o *Observation, m *Member) bool // reports whether a member has the bug
-	hits   func(o *Observation, step Step) bool // reports whether the bug affects a step
-	text   string                               // completes the sentence "m1 runs etcd 3.5.9, ..."
-	remedy string
+	code          string
+	affectsMember func(o *Observation, m *Member) bool // reports whether a member has the bug
+	affectsStep   func(o *Observation, step Step) bool // reports whether the bug affects a step
+	text          string                               // completes the sentence "m1 runs etcd 3.5.9, ..."
+	remedy        string
 }
 
 var bugs = []bug{
@@ -83,20 +83,20 @@ var bugs = []bug{
 		// etcd keeps the membership in two stores, and these versions write a promotion to only one store. etcd 3.6
 		// reads the other store, so the voter is a learner again after an upgrade.
 		code: finding.BugPromotion,
-		in: func(_ *Observation, m *Member) bool {
+		affectsMember: func(_ *Observation, m *Member) bool {
 			return m.forgetsPromotions()
 		},
-		hits:   func(o *Observation, step Step) bool { return step.Kind == quorum.Promote && !o.promotesOnOldEtcd },
-		text:   "which can forget a promotion: after an upgrade to 3.6, the voter can become a learner again",
-		remedy: "upgrade every member to etcd " + ReleaseBefore36 + " or later first",
+		affectsStep: func(o *Observation, step Step) bool { return step.Kind == quorum.Promote && !o.promotesOnOldEtcd },
+		text:        "which can forget a promotion: after an upgrade to 3.6, the voter can become a learner again",
+		remedy:      "upgrade every member to etcd " + ReleaseBefore36 + " or later first",
 	},
 	{
 		// The membership store that etcd 3.6 reads may still contain members that were removed long ago.
 		code: finding.BugZombies,
-		in: func(o *Observation, m *Member) bool {
-			return m.between("0.0.0", "3.5.26") && o.has(func(other *Member) bool { return other.atLeast("3.6.0") })
+		affectsMember: func(o *Observation, m *Member) bool {
+			return m.versionBetween("0.0.0", "3.5.26") && o.has(func(other *Member) bool { return other.versionAtLeast("3.6.0") })
 		},
-		hits: func(_ *Observation, step Step) bool {
+		affectsStep: func(_ *Observation, step Step) bool {
 			return step.Kind == quorum.AddLearner || step.Kind == quorum.Promote
 		},
 		text:   "which can bring back removed members when other members run 3.6 or later",
@@ -106,10 +106,10 @@ var bugs = []bug{
 		// MemberUpdate stores the member without the learner flag, so that a learner
 		// votes without a promotion.
 		code: finding.BugUpdate,
-		in: func(_ *Observation, m *Member) bool {
-			return m.between("0.0.0", "3.5.31") || m.between("3.6.0", "3.6.12")
+		affectsMember: func(_ *Observation, m *Member) bool {
+			return m.versionBetween("0.0.0", "3.5.31") || m.versionBetween("3.6.0", "3.6.12")
 		},
-		hits: func(o *Observation, step Step) bool {
+		affectsStep: func(o *Observation, step Step) bool {
 			m := o.Member(step.ID)
 			return step.Kind == quorum.Update && m != nil && m.Learner
 		},
@@ -119,16 +119,16 @@ var bugs = []bug{
 	{
 		// The upgrade guide of etcd 3.7 requires at least ReleaseBefore37 on all members.
 		code: finding.BugUpgrade,
-		in: func(o *Observation, m *Member) bool {
-			return m.between("3.6.0", ReleaseBefore37) && o.has(func(other *Member) bool { return other.atLeast("3.7.0") })
+		affectsMember: func(o *Observation, m *Member) bool {
+			return m.versionBetween("3.6.0", ReleaseBefore37) && o.has(func(other *Member) bool { return other.versionAtLeast("3.7.0") })
 		},
-		hits:   func(*Observation, Step) bool { return false },
-		text:   "which is not guaranteed to work together with 3.7",
-		remedy: "upgrade every member to etcd " + ReleaseBefore37 + " or later before upgrading to 3.7",
+		affectsStep: func(*Observation, Step) bool { return false },
+		text:        "which is not guaranteed to work together with 3.7",
+		remedy:      "upgrade every member to etcd " + ReleaseBefore37 + " or later before upgrading to 3.7",
 	},
 }
 
-func (m *Member) forgetsPromotions() bool { return m.between("3.5.1", "3.5.20") }
+func (m *Member) forgetsPromotions() bool { return m.versionBetween("3.5.1", "3.5.20") }
 
 // has reports whether any listed member satisfies the predicate.
 func (o *Observation) has(like func(m *Member) bool) bool {
@@ -148,13 +148,13 @@ func (m *Member) version() *semver.Version {
 	return v
 }
 
-func (m *Member) atLeast(version string) bool {
+func (m *Member) versionAtLeast(version string) bool {
 	v := m.version()
 	return v != nil && !v.LessThan(*semver.New(version))
 }
 
 // versionBetween reports whether m's version is known and in the range [first, fixed).
-func (m *Member) between(first, fixed string) bool {
+func (m *Member) versionBetween(first, fixed string) bool {
 	v := m.version()
-	return v != nil && m.atLeast(first) && v.LessThan(*semver.New(fixed))
+	return v != nil && m.versionAtLeast(first) && v.LessThan(*semver.New(fixed))
 }

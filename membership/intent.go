@@ -132,12 +132,12 @@ func (o *Observation) markPlanned(found []Finding) {
 
 	for k := range found {
 		f := &found[k]
-		isOfStopped := o.has(func(m *Member) bool { return m.ID == i.Stops && m.Label() == f.Member })
-		isOfLearner := o.has(func(m *Member) bool { return m.Learner && m.Label() == f.Member })
+		concernsStopped := o.has(func(m *Member) bool { return m.ID == i.Stops && m.Label() == f.Member })
+		concernsLearner := o.has(func(m *Member) bool { return m.Learner && m.Label() == f.Member })
 
 		switch plannedCauses[f.Code] {
 		case memberIsOut:
-			f.Planned = isOfStopped || isOfLearner && i.Resizes
+			f.Planned = concernsStopped || concernsLearner && i.Resizes
 		case fewerVoters:
 			f.Planned = !failed && (stopped != nil || i.Resizes)
 		case stepBetweenReads:

@@ -94,14 +94,14 @@ type etcdLock struct {
 	key     string
 	ttl     time.Duration
 	renewal time.Duration // interval between renewals
-	limit   time.Duration // timeout of one request
+	timeout time.Duration // timeout of one request
 	lease   int64
 	value   lockValue
 	stop    context.CancelFunc
-	keeping fail.Group
+	renewer fail.Group
 
 	announced intent
-	renewals  *renewals // owned by the renewing goroutine; nil if no stream is open
+	renewals  *renewalStream // owned by the renewing goroutine; nil if no stream is open
 
 	endpoints *etcdclient.Endpoints
 
@@ -121,7 +121,7 @@ func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 		key:       o.Key,
 		ttl:       o.TTL,
 		renewal:   cmp.Or(o.Renewal, lockRenewal),
-		limit:     lockRequest,
+		timeout:   lockRequest,
 		endpoints: etcdclient.NewEndpoints(o.Endpoints),
 		value:     lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys},
 	}
@@ -129,7 +129,7 @@ func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 
 	// Read the key first, so that waiting for a lock causes no writes. During an alarm, the read also finds a holder
 	// that took the lock before the alarm and is still active.
-	if err := l.try(ctx, l.look); err != nil {
+	if err := l.try(ctx, l.checkFree); err != nil {
 		return nil, err
 	}
 
@@ -138,25 +138,25 @@ func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 	}
 	if err := l.try(ctx, l.create); err != nil {
 		// The key may have been created in spite of the error.
-		_ = l.try(context.WithoutCancel(ctx), l.end)
+		_ = l.try(context.WithoutCancel(ctx), l.revokeLease)
 		return nil, err
 	}
 
-	l.limit = min(lockRequest, l.renewal)
+	l.timeout = min(lockRequest, l.renewal)
 	renewal, stop := context.WithCancel(ctx)
 	l.stop = stop
-	l.keeping.Go(func() { l.keep(renewal) })
+	l.renewer.Go(func() { l.keepAlive(renewal) })
 
 	return l, nil
 }
 
 // try sends a request to each endpoint in turn, until an endpoint answers.
 func (l *etcdLock) try(ctx context.Context, request func(context.Context, *grpc.ClientConn) error) error {
-	return l.endpoints.Try(ctx, func(endpoint string) error { return l.once(ctx, endpoint, request) })
+	return l.endpoints.Try(ctx, func(endpoint string) error { return l.tryEndpoint(ctx, endpoint, request) })
 }
 
-func (l *etcdLock) once(ctx context.Context, endpoint string, request func(context.Context, *grpc.ClientConn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, l.limit)
+func (l *etcdLock) tryEndpoint(ctx context.Context, endpoint string, request func(context.Context, *grpc.ClientConn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
 
 	conn, err := l.client.ConnWithin(ctx, endpoint)
@@ -191,7 +191,7 @@ func (l *etcdLock) grant(ctx context.Context, conn *grpc.ClientConn) error {
 		return err
 	}
 
-	if err := l.same(r.GetHeader()); err != nil {
+	if err := l.checkCluster(r.GetHeader()); err != nil {
 		_ = revoke(ctx, conn, r.ID)
 		return err
 	}
@@ -205,7 +205,7 @@ func (l *etcdLock) grant(ctx context.Context, conn *grpc.ClientConn) error {
 var errOtherCluster = errors.New("the endpoint now belongs to a different cluster")
 
 // checkCluster returns an error unless the response comes from the cluster in which the lock was first read.
-func (l *etcdLock) same(h *pb.ResponseHeader) error {
+func (l *etcdLock) checkCluster(h *pb.ResponseHeader) error {
 	if h.GetClusterId() != l.value.ClusterID {
 		return errOtherCluster
 	}
@@ -222,7 +222,7 @@ func (l *etcdLock) extend(from time.Time, seconds int64) {
 // holder's lease and tries again.
 func (l *etcdLock) create(ctx context.Context, conn *grpc.ClientConn) error {
 	holder, err := l.put(ctx, conn)
-	if err == nil && holder != nil && l.takesOver(holder.Value) {
+	if err == nil && holder != nil && l.canTakeOver(holder.Value) {
 		if err := revoke(ctx, conn, holder.Lease); err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (l *etcdLock) put(ctx context.Context, conn *grpc.ClientConn) (*mvccpb.KeyV
 			RequestRange: &pb.RangeRequest{Key: key}}}},
 	})
 	if err == nil {
-		err = l.same(r.Header)
+		err = l.checkCluster(r.Header)
 	}
 	if err != nil || r.Succeeded {
 		return nil, err
@@ -271,7 +271,7 @@ func (l *etcdLock) put(ctx context.Context, conn *grpc.ClientConn) (*mvccpb.KeyV
 
 // canTakeOver reports whether the holder of a lock cannot be alive. This is the case if the lock has our own Owner, or
 // was restored from another cluster's backup.
-func (l *etcdLock) takesOver(value []byte) bool {
+func (l *etcdLock) canTakeOver(value []byte) bool {
 	var v lockValue
 	if json.Unmarshal(value, &v) != nil {
 		return false
@@ -283,14 +283,14 @@ func (l *etcdLock) takesOver(value []byte) bool {
 //
 // A lock with an expired lease is considered free. Its key can still exist, because etcd revokes no leases during a
 // CORRUPT alarm.
-func (l *etcdLock) look(ctx context.Context, conn *grpc.ClientConn) error {
+func (l *etcdLock) checkFree(ctx context.Context, conn *grpc.ClientConn) error {
 	r, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(l.key)})
 	if err != nil {
 		return err
 	}
 	l.value.ClusterID = r.GetHeader().GetClusterId()
 
-	if len(r.Kvs) == 0 || l.takesOver(r.Kvs[0].Value) {
+	if len(r.Kvs) == 0 || l.canTakeOver(r.Kvs[0].Value) {
 		return nil
 	}
 
@@ -324,8 +324,8 @@ func (l *etcdLock) heldBy(value []byte) *LockedError {
 	return &LockedError{Key: l.key, Who: v.Who, Since: v.Since}
 }
 
-// end revokes the lease, which deletes the key.
-func (l *etcdLock) end(ctx context.Context, conn *grpc.ClientConn) error {
+// revokeLease revokes the lease, which deletes the key.
+func (l *etcdLock) revokeLease(ctx context.Context, conn *grpc.ClientConn) error {
 	return revoke(ctx, conn, l.lease)
 }
 

@@ -30,7 +30,7 @@ func (c *EtcdClient) WaitLock(ctx context.Context, o LockOptions, wait func(*Loc
 			return nil, fmt.Errorf("lock %s: %w", o.Key, err)
 		}
 
-		if timer.Sleep(ctx, pause) != nil {
+		if timer.Sleep(ctx, retryInterval) != nil {
 			return nil, fmt.Errorf("lock %s: %w", o.Key, err) // report the lock error, which says more than the timeout
 		}
 	}

@@ -187,11 +187,11 @@ type LockedError struct {
 }
 
 func (e *LockedError) Error() string {
-	does := "is changing the membership"
+	action := "is changing the membership"
 	if e.Key != "" && e.Key != LockKey {
-		does = "holds " + e.Key
+		action = "holds " + e.Key
 	}
-	return fmt.Sprintf("%s %s, since %s", e.Who, does, e.Since.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%s %s, since %s", e.Who, action, e.Since.UTC().Format(time.RFC3339))
 }
 
 // Step is one step of a plan. It extends [quorum.Step] with the other parameters of the request.

@@ -63,10 +63,10 @@ type Observation struct {
 	nextLeader        []string // peer URLs of the next leader in the plan that the user has seen
 	promotesOnOldEtcd bool     // see [Executor.PromotesOnOldEtcd]
 
-	forked    []Finding              // findings about members with different histories
-	endpoints map[quorum.ID][]string // all endpoints at which each member answered
-	localOnly bool                   // only the local member can be queried; see observe_loopback.go
-	verdict   *verdict               // nil if the members' hashes were not compared
+	diverged   []Finding              // findings about members with different histories
+	endpoints  map[quorum.ID][]string // all endpoints at which each member answered
+	localOnly  bool                   // only the local member can be queried; see observe_loopback.go
+	comparison *hashComparison        // nil if the members' hashes were not compared
 }
 
 // Foreign is an endpoint of another cluster.
@@ -114,7 +114,7 @@ func (o *Observation) State() quorum.State {
 			Started:  m.Started(),
 			Answers:  o.follows(m),
 			CaughtUp: m.CaughtUp,
-			Corrupt:  o.corrupt(m),
+			Corrupt:  o.isCorrupt(m),
 			Zone:     m.Zone,
 		})
 	}

@@ -59,7 +59,7 @@ func Observe(ctx context.Context, r Reader, o ObserveOptions) (*Observation, err
 		o.Sleep = timer.Sleep
 	}
 
-	l := &look{r: r, options: o, asked: make(map[string]*answer), errs: make(map[quorum.ID]error)}
+	l := &observer{reader: r, options: o, asked: make(map[string]*answer), errs: make(map[quorum.ID]error)}
 	seen, err := l.observe(ctx)
 	if ctxErr := ctx.Err(); ctxErr != nil { // report the cancellation, not the request errors that it caused
 		err = ctxErr
@@ -70,7 +70,7 @@ func Observe(ctx context.Context, r Reader, o ObserveOptions) (*Observation, err
 	return seen, nil
 }
 
-func (l *look) observe(ctx context.Context) (*Observation, error) {
+func (l *observer) observe(ctx context.Context) (*Observation, error) {
 	at := l.options.Now()
 
 	// Query the given endpoints, and then all members that their lists name.
@@ -79,7 +79,7 @@ func (l *look) observe(ctx context.Context) (*Observation, error) {
 	}
 	for l.discover(ctx) {
 	}
-	l.setFoundersAside()
+	l.excludeBootstrapped()
 
 	newest := l.newestRevision()
 	list, linearizable := l.chooseList(ctx)
@@ -93,12 +93,12 @@ func (l *look) observe(ctx context.Context) (*Observation, error) {
 
 	// Quorum has just come back if a member had no leader a moment ago.
 	if linearizable && slices.ContainsFunc(l.answers, func(a *answer) bool { return a.status.Leader == 0 }) {
-		l.askSilentAgain(ctx)
-		l.setFoundersAside()
+		l.retryMissing(ctx)
+		l.excludeBootstrapped()
 	}
 
-	o := &Observation{At: at, ClusterID: l.clusterID, HasQuorum: linearizable, Foreign: l.foreign, isSplit: len(l.twins) > 0}
-	o.Conflict = cmp.Or(l.split(), l.foundersIn(list, newest), l.conflict())
+	o := &Observation{At: at, ClusterID: l.clusterID, HasQuorum: linearizable, Foreign: l.foreign, isSplit: len(l.duplicates) > 0}
+	o.Conflict = cmp.Or(l.describeSplit(), l.describeBootstrapped(list, newest), l.conflict())
 	if linearizable {
 		o.Leader, o.Committed = l.waitCaughtUp(ctx, list)
 	}
@@ -111,7 +111,7 @@ func (l *look) observe(ctx context.Context) (*Observation, error) {
 
 	o.Alarms = l.alarms(o.Leader, list)
 	if !o.Alarmed(Corrupt) { // during a CORRUPT alarm, hashes are compared instead of revisions
-		o.forked = l.forked(ctx, newest)
+		o.diverged = l.findDiverged(ctx, newest)
 	}
 
 	for _, listed := range list.Members {
@@ -136,7 +136,7 @@ func (l *look) observe(ctx context.Context) (*Observation, error) {
 
 // alarms returns the alarms that the leader and the up-to-date members report. A member that is behind or was removed
 // may still report old alarms. If no leader answers, the alarms of all listed members are returned.
-func (l *look) alarms(leader quorum.ID, list *List) []Alarm {
+func (l *observer) alarms(leader quorum.ID, list *List) []Alarm {
 	var alarms []Alarm
 	for _, a := range l.answers {
 		current := a.caughtUp || a.id == leader
@@ -160,7 +160,7 @@ func compareAlarms(a, b Alarm) int {
 var errNeverStarted = errors.New("its etcd has never started")
 
 // member returns the observed state of a listed member.
-func (l *look) member(listed Listed, o *Observation) Member {
+func (l *observer) member(listed Listed, o *Observation) Member {
 	m := Member{Listed: listed, Zone: l.options.Zones[listed.Name]}
 	for _, alarm := range o.Alarms {
 		if alarm.MemberID == listed.ID {
@@ -193,7 +193,7 @@ func (l *look) member(listed Listed, o *Observation) Member {
 }
 
 // addGhosts adds members that answer although the current list does not contain them.
-func (l *look) addGhosts(o *Observation) {
+func (l *observer) addGhosts(o *Observation) {
 	for _, a := range l.answers {
 		if o.Member(a.id) != nil {
 			continue

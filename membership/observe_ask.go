@@ -13,17 +13,17 @@ import (
 )
 
 // observer holds the state of an observation in progress.
-type look struct {
-	r       Reader
+type observer struct {
+	reader  Reader
 	options ObserveOptions
 
-	clusterID uint64
-	asked     map[string]*answer // by endpoint
-	answers   []*answer          // one answer per member, in order of discovery
-	foreign   []Foreign
-	errs      map[quorum.ID]error // why a listed member did not answer
-	founders  []*answer           // members that have bootstrapped their own cluster with this cluster's ids
-	twins     []*answer           // additional servers that claim the id of a member that already answered
+	clusterID    uint64
+	asked        map[string]*answer // by endpoint
+	answers      []*answer          // one answer per member, in order of discovery
+	foreign      []Foreign
+	errs         map[quorum.ID]error // why a listed member did not answer
+	bootstrapped []*answer           // members that have bootstrapped their own cluster with this cluster's ids
+	duplicates   []*answer           // additional servers that claim the id of a member that already answered
 }
 
 // answer collects the responses from one endpoint.
@@ -42,7 +42,7 @@ type answer struct {
 }
 
 // each calls f concurrently for all answers. Each call gets its own timeout.
-func (l *look) each(ctx context.Context, answers []*answer, f func(context.Context, *answer)) {
+func (l *observer) each(ctx context.Context, answers []*answer, f func(context.Context, *answer)) {
 	var wg fail.Group
 	for _, a := range answers {
 		wg.Go(func() {
@@ -55,7 +55,7 @@ func (l *look) each(ctx context.Context, answers []*answer, f func(context.Conte
 }
 
 // ask queries the endpoints that were not queried before, and returns their answers.
-func (l *look) ask(ctx context.Context, endpoints []string) []*answer {
+func (l *observer) ask(ctx context.Context, endpoints []string) []*answer {
 	var answers []*answer
 	for _, endpoint := range endpoints {
 		if l.asked[endpoint] == nil {
@@ -64,18 +64,18 @@ func (l *look) ask(ctx context.Context, endpoints []string) []*answer {
 		}
 	}
 
-	l.each(ctx, answers, l.meet)
+	l.each(ctx, answers, l.identify)
 	if l.options.TryPeers {
-		l.findSilence(ctx, answers)
+		l.explainTimeouts(ctx, answers)
 	}
 
 	return answers
 }
 
-// meet finds out which member answers at an endpoint. It reads the member list first, and requests the status only from
+// identify finds out which member answers at an endpoint. It reads the member list first, and requests the status only from
 // a listed member, because etcd panics if a removed member is asked for its status.
-func (l *look) meet(ctx context.Context, a *answer) {
-	list, err := l.r.Members(ctx, a.endpoint, false)
+func (l *observer) identify(ctx context.Context, a *answer) {
+	list, err := l.reader.Members(ctx, a.endpoint, false)
 	if _, proxy := errors.AsType[*proxyError](err); proxy {
 		a.err = err
 		return
@@ -105,8 +105,8 @@ func (l *List) has(id quorum.ID) bool {
 	return slices.ContainsFunc(l.Members, func(m Listed) bool { return m.ID == id })
 }
 
-func (l *look) refresh(ctx context.Context, a *answer) {
-	status, err := l.r.Status(ctx, a.endpoint)
+func (l *observer) refresh(ctx context.Context, a *answer) {
+	status, err := l.reader.Status(ctx, a.endpoint)
 	if err == nil && a.id != 0 && status.MemberID != a.id {
 		err = &OtherMemberError{a.endpoint, status.MemberID}
 	}
@@ -118,8 +118,8 @@ func (l *look) refresh(ctx context.Context, a *answer) {
 	}
 }
 
-func (l *look) askSeeds(ctx context.Context) error {
-	answers := l.ask(ctx, slices.DeleteFunc(slices.Clone(l.options.Endpoints), l.ledToRemoved))
+func (l *observer) askSeeds(ctx context.Context) error {
+	answers := l.ask(ctx, slices.DeleteFunc(slices.Clone(l.options.Endpoints), l.isRemovedEndpoint))
 
 	l.clusterID = l.options.ClusterID
 	for _, a := range answers {
@@ -132,7 +132,7 @@ func (l *look) askSeeds(ctx context.Context) error {
 		return errors.New("no endpoints")
 	}
 
-	l.keep(answers)
+	l.record(answers)
 	switch {
 	case len(l.answers) > 0:
 		return nil
@@ -143,10 +143,10 @@ func (l *look) askSeeds(ctx context.Context) error {
 			l.clusterID, f.Endpoint, f.ClusterID),
 			"stop any etcd that bootstrapped a cluster of its own, and pass the endpoints of running members")
 	}
-	return l.noneAnswers(ctx, answers)
+	return l.noAnswerError(ctx, answers)
 }
 
-func (l *look) ledToRemoved(endpoint string) bool {
+func (l *observer) isRemovedEndpoint(endpoint string) bool {
 	for _, endpoints := range l.options.removed {
 		if slices.Contains(endpoints, endpoint) {
 			return true
@@ -157,7 +157,7 @@ func (l *look) ledToRemoved(endpoint string) bool {
 
 // record stores one answer for each member of this cluster. It separately stores the answers of other clusters and of
 // servers with a duplicate id.
-func (l *look) keep(answers []*answer) {
+func (l *observer) record(answers []*answer) {
 	for _, a := range answers {
 		switch {
 		case a.err != nil:
@@ -165,13 +165,13 @@ func (l *look) keep(answers []*answer) {
 			l.foreign = append(l.foreign, Foreign{a.endpoint, a.status.ClusterID, a.status.Revision, a.status.RaftTerm})
 		case l.answerOf(a.id) == nil:
 			l.answers = append(l.answers, a)
-		case a.isTwinOf(l.answerOf(a.id)):
-			l.twins = append(l.twins, a)
+		case a.isDuplicateOf(l.answerOf(a.id)):
+			l.duplicates = append(l.duplicates, a)
 		}
 	}
 }
 
-func (l *look) answerOf(id quorum.ID) *answer {
+func (l *observer) answerOf(id quorum.ID) *answer {
 	if i := slices.IndexFunc(l.answers, func(a *answer) bool { return a.id == id }); i >= 0 {
 		return l.answers[i]
 	}
@@ -180,7 +180,7 @@ func (l *look) answerOf(id quorum.ID) *answer {
 
 // discover asks the listed members that have not answered yet. It returns false if it
 // had no new endpoint to ask.
-func (l *look) discover(ctx context.Context) bool {
+func (l *observer) discover(ctx context.Context) bool {
 	var endpoints []string
 	missing := l.missing()
 	for _, listed := range missing {
@@ -188,11 +188,11 @@ func (l *look) discover(ctx context.Context) bool {
 	}
 
 	answers := l.ask(ctx, endpoints)
-	l.keep(answers)
+	l.record(answers)
 
 	for _, listed := range missing {
 		if l.answerOf(listed.ID) == nil {
-			l.errs[listed.ID] = l.whySilent(listed)
+			l.errs[listed.ID] = l.whyUnreachable(listed)
 		}
 	}
 
@@ -201,7 +201,7 @@ func (l *look) discover(ctx context.Context) bool {
 
 // retryMissing queries the members that have not answered once more. If quorum came back during the observation, the
 // members that restored it were queried too early.
-func (l *look) askSilentAgain(ctx context.Context) {
+func (l *observer) retryMissing(ctx context.Context) {
 	for _, listed := range l.missing() {
 		for _, endpoint := range listed.ClientURLs {
 			delete(l.asked, endpoint)
@@ -213,7 +213,7 @@ func (l *look) askSilentAgain(ctx context.Context) {
 }
 
 // missing returns the members that appear in any member list but have not answered.
-func (l *look) missing() []Listed {
+func (l *observer) missing() []Listed {
 	var missing []Listed
 	for _, a := range l.answers {
 		if a.list == nil {
@@ -221,7 +221,7 @@ func (l *look) missing() []Listed {
 		}
 
 		for _, listed := range a.list.Members {
-			if l.answerOf(listed.ID) == nil && l.options.removed[listed.ID] == nil && !l.isFounder(listed.ID) {
+			if l.answerOf(listed.ID) == nil && l.options.removed[listed.ID] == nil && !l.isBootstrapped(listed.ID) {
 				missing = append(missing, listed)
 			}
 		}
@@ -229,8 +229,8 @@ func (l *look) missing() []Listed {
 	return missing
 }
 
-// whySilent returns why a member did not answer at any of its client URLs.
-func (l *look) whySilent(listed Listed) error {
+// whyUnreachable returns why a member did not answer at any of its client URLs.
+func (l *observer) whyUnreachable(listed Listed) error {
 	for _, endpoint := range listed.ClientURLs {
 		a := l.asked[endpoint]
 		switch {
@@ -238,7 +238,7 @@ func (l *look) whySilent(listed Listed) error {
 		case a.err != nil:
 			return a.err
 		case a.status.ClusterID != l.clusterID:
-			return anotherAnswers(endpoint, a.status.ClusterID)
+			return errForeignServer(endpoint, a.status.ClusterID)
 		case a.id != listed.ID:
 			return &OtherMemberError{endpoint, a.id}
 		}
@@ -249,19 +249,19 @@ func (l *look) whySilent(listed Listed) error {
 	for _, f := range l.foreign {
 		isForeignHost := func(host string) bool { return slices.Contains(etcdclient.Hosts(f.Endpoint), host) }
 		if slices.ContainsFunc(etcdclient.Hosts(listed.PeerURLs...), isForeignHost) {
-			return anotherAnswers(f.Endpoint, f.ClusterID)
+			return errForeignServer(f.Endpoint, f.ClusterID)
 		}
 	}
 
 	return errNeverStarted
 }
 
-func anotherAnswers(endpoint string, clusterID uint64) error {
-	return &strangerError{endpoint, fmt.Sprintf("the etcd at this URL belongs to another cluster, %x", clusterID)}
+func errForeignServer(endpoint string, clusterID uint64) error {
+	return &foreignServerError{endpoint, fmt.Sprintf("the etcd at this URL belongs to another cluster, %x", clusterID)}
 }
 
 // lookUpHosts finds the hosts of client URLs that cannot be resolved.
-func (l *look) lookUpHosts(ctx context.Context, o *Observation) {
+func (l *observer) lookUpHosts(ctx context.Context, o *Observation) {
 	if l.options.LookupHost == nil {
 		return
 	}

@@ -10,12 +10,12 @@ import (
 
 // waitCaughtUp reads the leader's commit index, and gives the other members time to apply the log up to that index. It
 // updates the status of each answer. If the leader changes, it starts over, until the timeout expires.
-func (l *look) waitCaughtUp(ctx context.Context, list *List) (leader quorum.ID, committed uint64) {
+func (l *observer) waitCaughtUp(ctx context.Context, list *List) (leader quorum.ID, committed uint64) {
 	deadline := l.options.Now().Add(l.options.Timeout)
 	for {
 		l.each(ctx, l.answers, l.refresh)
 		a := l.leader()
-		if a == nil && l.leaderElsewhere() {
+		if a == nil && l.isLeaderUnreachable() {
 			return 0, 0
 		}
 
@@ -33,7 +33,7 @@ func (l *look) waitCaughtUp(ctx context.Context, list *List) (leader quorum.ID, 
 }
 
 // leader returns the leader's answer, or nil. If two members claim to lead, the member with the newer raft term wins.
-func (l *look) leader() *answer {
+func (l *observer) leader() *answer {
 	var leader *answer
 	for _, a := range l.answers {
 		if a.status != nil && a.status.Leader == a.id && (leader == nil || a.status.RaftTerm > leader.status.RaftTerm) {
@@ -43,8 +43,8 @@ func (l *look) leader() *answer {
 	return leader
 }
 
-// leaderElsewhere reports whether members follow a leader that does not answer us.
-func (l *look) leaderElsewhere() bool {
+// isLeaderUnreachable reports whether members follow a leader that does not answer us.
+func (l *observer) isLeaderUnreachable() bool {
 	for _, a := range l.answers {
 		if a.status != nil && a.status.Leader != 0 && l.answerOf(a.status.Leader) == nil {
 			return true
@@ -55,7 +55,7 @@ func (l *look) leaderElsewhere() bool {
 
 // waitApplied polls the listed members until all have applied the committed index, or the deadline passes. It returns
 // false if a new raft term has begun. It does not wait for members that are cut off, because they are unhealthy anyway.
-func (l *look) waitApplied(ctx context.Context, list *List, leader *answer, committed uint64, deadline time.Time) bool {
+func (l *observer) waitApplied(ctx context.Context, list *List, leader *answer, committed uint64, deadline time.Time) bool {
 	term := leader.status.RaftTerm
 	var behind []*answer
 	for _, listed := range list.Members {

@@ -28,12 +28,12 @@ import (
 // It returns an error if no member computes a hash.
 func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error) {
 	members, found := toCompare(o)
-	o.verdict = &verdict{asked: make(map[quorum.ID]int64)}
+	o.comparison = &hashComparison{asked: make(map[quorum.ID]int64)}
 
 	// Compare at the newest revision that all members have.
 	var revision int64
 	for _, m := range members {
-		o.verdict.asked[m.ID] = m.Status.Revision
+		o.comparison.asked[m.ID] = m.Status.Revision
 		if revision == 0 || m.Status.Revision < revision {
 			revision = m.Status.Revision
 		}
@@ -72,7 +72,7 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 		return nil, fmt.Errorf("compare hashes: %w", first)
 	}
 
-	o.verdict.judge(o, hashes)
+	o.comparison.classify(o, hashes)
 	return append(o.compareHashes(hashes), found...), nil
 }
 
@@ -141,7 +141,7 @@ func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 	var found []Finding
 	for compacted, differing := range byCompaction {
 		if len(differing) > 1 {
-			found = append(found, o.differ(differing, hashes))
+			found = append(found, o.hashMismatchFinding(differing, hashes))
 		}
 
 		if len(byCompaction) > 1 {
@@ -158,7 +158,7 @@ func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 	return found
 }
 
-func (o *Observation) differ(differing []Hash, hashes map[Hash][]*Member) Finding {
+func (o *Observation) hashMismatchFinding(differing []Hash, hashes map[Hash][]*Member) Finding {
 	newest := slices.MaxFunc(differing, func(a, b Hash) int { return int(a.Revision - b.Revision) }).Revision
 	var words []string
 	for _, h := range differing {

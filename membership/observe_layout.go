@@ -28,8 +28,8 @@ func (c *EtcdClient) keys(ctx context.Context, endpoint string) (pb.KVClient, er
 
 // readKeys completes the observation from keys in etcd: the lock holders' intent, the stacked etcd pods, and the nodes
 // being changed.
-func (l *look) readKeys(ctx context.Context, o *Observation) {
-	r, isReal := l.r.(keyReader)
+func (l *observer) readKeys(ctx context.Context, o *Observation) {
+	r, isReal := l.reader.(keyReader)
 	m := o.member(o.Leader)
 	if !isReal || m == nil || m.Status == nil {
 		return

@@ -12,7 +12,7 @@ import (
 
 // chooseList returns the current member list. It reads the linearizable list through each voter, and prefers the
 // leader's result. Without quorum, it returns the list of the member with the newest raft log.
-func (l *look) chooseList(ctx context.Context) (list *List, linearizable bool) {
+func (l *observer) chooseList(ctx context.Context) (list *List, linearizable bool) {
 	var voters []*answer
 	var newest *answer
 	for _, a := range l.answers {
@@ -20,12 +20,12 @@ func (l *look) chooseList(ctx context.Context) (list *List, linearizable bool) {
 			continue
 		}
 		voters = append(voters, a)
-		if newest == nil || newer(a.status, newest.status) {
+		if newest == nil || hasNewerLog(a.status, newest.status) {
 			newest = a
 		}
 	}
 
-	l.linearize(ctx, voters)
+	l.readLinearizable(ctx, voters)
 	for _, a := range voters {
 		if a.linear != nil && (list == nil || a.status.Leader == a.id) {
 			list = a.linear
@@ -44,11 +44,11 @@ func (l *look) chooseList(ctx context.Context) (list *List, linearizable bool) {
 // readLinearizable reads the linearizable member list through each member. It retries failed requests until the
 // timeout, because requests fail immediately during an election. It also retries if the lists differ, because the
 // membership may just have changed.
-func (l *look) linearize(ctx context.Context, all []*answer) {
+func (l *observer) readLinearizable(ctx context.Context, all []*answer) {
 	deadline := l.options.Now().Add(l.options.Timeout)
 	for voters := slices.Clone(all); len(voters) > 0; {
 		l.each(ctx, voters, func(ctx context.Context, a *answer) {
-			list, err := l.r.Members(ctx, a.endpoint, true)
+			list, err := l.reader.Members(ctx, a.endpoint, true)
 			a.cutOff = err
 			a.linear = nil
 			if err == nil {
@@ -73,7 +73,7 @@ func (l *look) linearize(ctx context.Context, all []*answer) {
 // conflict returns an error text if two members report different linearizable lists, or else "". Within one cluster,
 // these lists cannot differ. They do differ if a member lost its data, restarted with its original flags, and
 // bootstrapped a second cluster with the same ids.
-func (l *look) conflict() string {
+func (l *observer) conflict() string {
 	var first *answer
 	for _, a := range l.answers {
 		switch {
@@ -89,7 +89,7 @@ func (l *look) conflict() string {
 }
 
 // newestRevision returns a copy of the answer with the highest revision. Later status updates do not change the copy.
-func (l *look) newestRevision() (newest answer) {
+func (l *observer) newestRevision() (newest answer) {
 	for _, a := range l.answers {
 		if a.status != nil && (newest.status == nil || a.status.Revision > newest.status.Revision) {
 			newest = *a
@@ -102,7 +102,7 @@ func (l *look) newestRevision() (newest answer) {
 //
 // This can happen after a restore that keeps the old ids, when an etcd joins with its old flags and an empty disk. etcd
 // notices nothing, because the raft log starts over on both sides.
-func (l *look) forked(ctx context.Context, before answer) []Finding {
+func (l *observer) findDiverged(ctx context.Context, before answer) []Finding {
 	lacks := func(a *answer) bool {
 		return a.caughtUp && a.status != nil && a.status.Revision < before.status.Revision
 	}
@@ -130,8 +130,8 @@ func (l *look) forked(ctx context.Context, before answer) []Finding {
 			"kube-apiserver and every etcd, and restore FILE on each host: etcdha restore --help"}}
 }
 
-// newer reports whether a has a newer raft log than b.
-func newer(a, b *Status) bool {
+// hasNewerLog reports whether a has a newer raft log than b.
+func hasNewerLog(a, b *Status) bool {
 	if a.RaftTerm != b.RaftTerm {
 		return a.RaftTerm > b.RaftTerm
 	}

@@ -22,14 +22,14 @@ type peerReader interface {
 
 // activePeers reports which peers are connected to the member at endpoint. It returns nil if the metrics are unavailable.
 func (c *EtcdClient) activePeers(ctx context.Context, endpoint string) map[quorum.ID]bool {
-	return c.askAside(ctx, endpoint, "/metrics").peers
+	return c.fetchHTTPInfo(ctx, endpoint, "/metrics").peers
 }
 
 // activePeer matches etcd's gauge for a peer connection, which is defined in server/etcdserver/api/rafthttp/metrics.go.
 var activePeer = regexp.MustCompile(`^etcd_network_active_peers\{.*Remote="([0-9a-f]+)"`)
 
 // readPeer records a sample of the etcd_network_active_peers gauge. It ignores all other metrics.
-func (a *aside) readPeer(name string, value float64) {
+func (a *httpInfo) readPeer(name string, value float64) {
 	found := activePeer.FindStringSubmatch(name)
 	if found == nil {
 		return
@@ -45,8 +45,8 @@ func (a *aside) readPeer(name string, value float64) {
 
 // findConnected infers the members' state from the local member's peer connections. It does so only if all members
 // advertise a loopback client URL, and only the local member answers.
-func (l *look) findConnected(ctx context.Context, o *Observation) {
-	r, ok := l.r.(peerReader)
+func (l *observer) findConnected(ctx context.Context, o *Observation) {
+	r, ok := l.reader.(peerReader)
 	if !ok || !o.HasQuorum || len(l.answers) != 1 || !o.sharesLoopback() {
 		return
 	}

@@ -25,9 +25,9 @@ type peerDialer interface {
 
 // findMoved marks the members that have moved to another address. A member has moved if its peer URLs are unreachable,
 // but its peer port is open at the address where it serves clients.
-func (l *look) findMoved(ctx context.Context, o *Observation) {
-	dialer, ok := l.r.(peerDialer)
-	if !ok || !l.checksPeers() || !o.has(func(m *Member) bool { return o.elsewhere(m) != "" && !m.peer.isOpen }) {
+func (l *observer) findMoved(ctx context.Context, o *Observation) {
+	dialer, ok := l.reader.(peerDialer)
+	if !ok || !l.checksPeers() || !o.has(func(m *Member) bool { return o.otherAddress(m) != "" && !m.peer.isOpen }) {
 		return
 	}
 
@@ -42,7 +42,7 @@ func (l *look) findMoved(ctx context.Context, o *Observation) {
 	for i, m := range members {
 		wg.Go(func() {
 			found[i] = m.peer.isOpen || listens(m.PeerURLs)
-			if host := o.elsewhere(m); !found[i] && host != "" && listens(urlsAt(m.PeerURLs, host)) {
+			if host := o.otherAddress(m); !found[i] && host != "" && listens(urlsAt(m.PeerURLs, host)) {
 				movedTo[i] = host
 			}
 		})
@@ -61,7 +61,7 @@ func (l *look) findMoved(ctx context.Context, o *Observation) {
 
 // otherAddress returns the address at which m serves clients, if none of m's peer URLs uses that address. Otherwise it
 // returns "".
-func (o *Observation) elsewhere(m *Member) string {
+func (o *Observation) otherAddress(m *Member) string {
 	at := etcdclient.Hosts(m.ClientURLs...)
 	if !o.HasQuorum { // without quorum, the listed client URLs predate the member's last start
 		at = etcdclient.Hosts(m.Endpoint)
@@ -90,33 +90,33 @@ func urlsAt(old []string, host string) (urls []string) {
 const outOfReach = "if the peer URL is unreachable only from this host, repeat the command on the member's host"
 
 // describeMove returns a description of m's move to another address, and the command that updates its peer URLs.
-func (m *Member) moved() (what, command string) {
+func (m *Member) describeMove() (what, command string) {
 	return fmt.Sprintf("%s is running at %s, but other members still use its peer URL %s, which is unreachable", m.Label(), m.movedTo,
 			strings.Join(m.PeerURLs, ",")),
 		advice.Update(m.Label(), urlsAt(m.PeerURLs, m.movedTo)...)
 }
 
-// silenceFinder is a [Client] that can find out why an endpoint gives no answer in time.
-type silenceFinder interface {
+// timeoutExplainer is a [Client] that can find out why an endpoint gives no answer in time.
+type timeoutExplainer interface {
 	Silence(ctx context.Context, endpoint string, err error) error
 }
 
 // explainTimeouts replaces each timeout error in answers with the diagnosed cause.
-func (l *look) findSilence(ctx context.Context, answers []*answer) {
-	if finder, ok := l.r.(silenceFinder); ok {
+func (l *observer) explainTimeouts(ctx context.Context, answers []*answer) {
+	if finder, ok := l.reader.(timeoutExplainer); ok {
 		l.each(ctx, answers, func(ctx context.Context, a *answer) { a.err = finder.Silence(ctx, a.endpoint, a.err) })
 	}
 }
 
 // noAnswerError returns the combined error when no endpoint answers. It first lists the members that are running but
 // still searching for their peers.
-func (l *look) noneAnswers(ctx context.Context, answers []*answer) error {
+func (l *observer) noAnswerError(ctx context.Context, answers []*answer) error {
 	if !l.options.TryPeers { // with TryPeers, the timeouts were already explained
-		l.findSilence(ctx, answers)
+		l.explainTimeouts(ctx, answers)
 	}
 
 	slices.SortStableFunc(answers, func(a, b *answer) int {
-		return first(errors.Is(a.err, etcdclient.ErrSearching), errors.Is(b.err, etcdclient.ErrSearching))
+		return trueFirst(errors.Is(a.err, etcdclient.ErrSearching), errors.Is(b.err, etcdclient.ErrSearching))
 	})
 
 	var errs []error

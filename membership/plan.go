@@ -51,7 +51,7 @@ func MakePlan(o *Observation, steps []Step) []Planned {
 	var plan []Planned
 	for i, s := range steps {
 		s.ID = o.idOf(s)
-		p := judge(o, s)
+		p := evaluateStep(o, s)
 
 		o = o.After(s)
 		p.Step.ID = steps[i].ID // drop the simulated id of a new member
@@ -62,8 +62,8 @@ func MakePlan(o *Observation, steps []Step) []Planned {
 	return plan
 }
 
-// judge returns the effect of a step on the observed cluster, and whether it is refused.
-func judge(o *Observation, s Step) Planned {
+// evaluateStep returns the effect of a step on the observed cluster, and whether it is refused.
+func evaluateStep(o *Observation, s Step) Planned {
 	state := o.State()
 	p := Planned{Step: s, Before: state.Count(), layout: o.layoutOf, restart: s.Kind == quorum.Update && len(state.Members) > 1}
 	p.During = p.Before
@@ -89,13 +89,13 @@ func judge(o *Observation, s Step) Planned {
 	}
 	// A corruption hazard overrides other refusals. Their remedies could remove the member that is needed to identify
 	// the correct data.
-	if doubt := o.doubt(s); doubt != nil {
+	if hazard := o.corruptionHazard(s); hazard != nil {
 		p.Refusal = nil
-		p.Hazard = doubt
+		p.Hazard = hazard
 	}
 
 	if len(o.Alarms) > 0 {
-		p.NoLock = noLock(o, s)
+		p.NoLock = checkWithoutLock(o, s)
 	}
 
 	return p
@@ -104,7 +104,7 @@ func judge(o *Observation, s Step) Planned {
 // checkWithoutLock returns an error if a step is not safe without the lock. During a NOSPACE or CORRUPT alarm, etcd
 // grants no leases, so the lock cannot be taken. Steps that need no lock are allowed, and may be necessary to clear the
 // alarm.
-func noLock(o *Observation, s Step) error {
+func checkWithoutLock(o *Observation, s Step) error {
 	if !o.State().NeedsLock(s.Step) {
 		return nil
 	}
@@ -115,7 +115,7 @@ func noLock(o *Observation, s Step) error {
 // simulated result of the previous step. Planning again after any step therefore yields the rest of the same plan.
 type decider interface {
 	// resolve binds a member name, or "best", to a specific member. After a step, the same word could refer to another member.
-	settle(o *Observation) (decider, error)
+	resolve(o *Observation) (decider, error)
 
 	// next returns the first remaining step, or false if the goal is reached.
 	next(o *Observation) (Step, bool, error)
@@ -129,7 +129,7 @@ const maxSteps = 500
 var errEndless = errors.New("cannot find a sequence of steps that reaches the requested membership")
 
 func (g goal) Steps(o *Observation) ([]Step, error) {
-	d, err := g.settle(o)
+	d, err := g.resolve(o)
 	if err != nil {
 		return nil, err
 	}
@@ -153,8 +153,8 @@ func (g goal) Steps(o *Observation) ([]Step, error) {
 }
 
 // resolved returns the goal with its member names bound to specific members.
-func (g goal) settled(o *Observation) (Goal, error) {
-	d, err := g.settle(o)
+func (g goal) resolved(o *Observation) (Goal, error) {
+	d, err := g.resolve(o)
 	return goal{d}, err
 }
 

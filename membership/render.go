@@ -36,11 +36,11 @@ type StartedMember struct {
 	Flags          []string // additional flags, such as --quota-backend-bytes=8589934592
 	Image          string   // container image; "" selects the release image for Version
 
-	runs   []string // all flags of the running etcd; nil if it has not started or they are unknown
-	unseen []string // flags that must match the other members, but could not be read from them
+	runningFlags []string // all flags of the running etcd; nil if it has not started or they are unknown
+	unknownFlags []string // flags that must match the other members, but could not be read from them
 
 	clientTLS, peerTLS []flag // TLS flags taken from the other members; nil if unknown
-	others             []flag // remaining flags taken from the other members
+	copiedFlags        []flag // remaining flags taken from the other members
 
 	// The following fields are set only by [Template.NewMember].
 	inEnvironment           []flag
@@ -84,23 +84,23 @@ func startedMember(o *Observation, n StartedMember) StartedMember {
 	n.avoidTakenPorts(o)
 
 	for _, f := range etcdflags.Shared {
-		switch value := o.common(f); {
+		switch value := o.commonValue(f); {
 		case value == "":
-			n.unseen = append(n.unseen, "--"+f.Name)
+			n.unknownFlags = append(n.unknownFlags, "--"+f.Name)
 		case !f.Same(value, f.Unset):
 			n.Flags = append(n.Flags, f.With(value))
 		}
 	}
 
-	n.clientTLS = forClients.like(o, n)
-	n.peerTLS = forPeers.like(o, n)
-	if len(n.unseen) > 0 && secure(n.ClientURLs) && n.clientTLS == nil {
-		n.unseen = append(n.unseen, "--cert-file and the other TLS files")
+	n.clientTLS = forClients.flagsFor(o, n)
+	n.peerTLS = forPeers.flagsFor(o, n)
+	if len(n.unknownFlags) > 0 && usesTLS(n.ClientURLs) && n.clientTLS == nil {
+		n.unknownFlags = append(n.unknownFlags, "--cert-file and the other TLS files")
 	}
 
 	n.WALDir = o.walDir()
 	if model := o.model(); model != nil {
-		n.others = n.otherFlags(model)
+		n.copiedFlags = n.otherFlags(model)
 	}
 
 	return n
@@ -117,10 +117,10 @@ func RunningMember(o *Observation, m *Member) StartedMember {
 
 	n.Version = m.Status.Version
 	if etcdflags.Complete(m.Status.Flags) {
-		n.runs = etcdflags.Existing(m.Status.Flags)
-		n.unseen = nil
-		n.DataDir = etcdflags.Setting(n.runs, "data-dir", m.Name+".etcd")
-		n.WALDir = etcdflags.Setting(n.runs, "wal-dir", "")
+		n.runningFlags = etcdflags.Existing(m.Status.Flags)
+		n.unknownFlags = nil
+		n.DataDir = etcdflags.Setting(n.runningFlags, "data-dir", m.Name+".etcd")
+		n.WALDir = etcdflags.Setting(n.runningFlags, "wal-dir", "")
 	}
 
 	return n
@@ -157,7 +157,7 @@ func (n StartedMember) Environment() string {
 	var b strings.Builder
 	for _, v := range n.environment() {
 		value := `"` + v.value + `"`
-		if strings.Trim(v.value, plain+"[] ") != "" { // IPv6 brackets are safe inside double quotes
+		if strings.Trim(v.value, safeChars+"[] ") != "" { // IPv6 brackets are safe inside double quotes
 			value = shellQuote(v.value)
 		}
 		fmt.Fprintf(&b, "%s=%s\n", v.name, value)
@@ -206,40 +206,40 @@ const beforeStart = `# If an old member ran on this host, remove its unit or man
 // is one. The command creates the new name even if there is nothing to move, so that a second run does not move the new
 // member's data.
 func (n StartedMember) AsideCommand() string {
-	command := n.aside(n.DataDir + "/member")
+	command := n.moveAsideCommand(n.DataDir + "/member")
 	if n.WALDir != "" {
-		command += " && { " + n.aside(n.WALDir) + "; }"
+		command += " && { " + n.moveAsideCommand(n.WALDir) + "; }"
 	}
 	return command
 }
 
-func (n StartedMember) aside(dir string) string {
+func (n StartedMember) moveAsideCommand(dir string) string {
 	return fmt.Sprintf("[ -e %[2]s ] || if [ -e %[1]s ]; then mv %[1]s %[2]s; else mkdir -p %[2]s; fi",
 		shellQuote(dir), shellQuote(dir+"."+n.Aside()))
 }
 
 // headerComment returns the instructions for the operator as comment lines, for files that cannot contain commands.
-func (n StartedMember) commented() string {
+func (n StartedMember) headerComment() string {
 	if n.ID == 0 {
-		return n.notSeen()
+		return n.unknownFlagsComment()
 	}
-	return beforeStart + "#   " + n.AsideCommand() + "\n" + n.notSeen()
+	return beforeStart + "#   " + n.AsideCommand() + "\n" + n.unknownFlagsComment()
 }
 
 // unknownFlagsComment returns comment lines that list the flags that could not be read from the other members, or "".
-func (n StartedMember) notSeen() string {
-	if len(n.unseen) == 0 {
+func (n StartedMember) unknownFlagsComment() string {
+	if len(n.unknownFlags) == 0 {
 		return ""
 	}
-	return "# Could not read these flags from the other members: " + strings.Join(n.unseen,
+	return "# Could not read these flags from the other members: " + strings.Join(n.unknownFlags,
 		" ") + "\n# If the other members set these flags, use the same values here.\n"
 }
 
 // portableSettings returns the member's flags, and turns a new member's experimental flags into environment variables.
 // The new member may run a newer etcd, which would exit on a flag that has been removed.
-func (n StartedMember) forAnyVersion() (flags, variables []string) {
+func (n StartedMember) portableSettings() (flags, variables []string) {
 	for _, f := range n.flags() {
-		if name, value, _ := strings.Cut(f, "="); strings.HasPrefix(name, "--experimental-") && n.runs == nil {
+		if name, value, _ := strings.Cut(f, "="); strings.HasPrefix(name, "--experimental-") && n.runningFlags == nil {
 			variables = append(variables, flag{name[len("--"):], value}.variable())
 		} else {
 			flags = append(flags, f)
@@ -250,10 +250,10 @@ func (n StartedMember) forAnyVersion() (flags, variables []string) {
 
 // commandLine returns the shell commands that start the member.
 func (n StartedMember) commandLine() string {
-	flags, variables := n.forAnyVersion()
+	flags, variables := n.portableSettings()
 
 	words := []string{"etcd"}
-	line := n.notSeen()
+	line := n.unknownFlagsComment()
 	for _, f := range flags {
 		words = append(words, shellQuote(f))
 	}
@@ -272,7 +272,7 @@ func (n StartedMember) commandLine() string {
 // unit returns the member's systemd unit. The unit has no start timeout, because a new etcd notifies systemd only after
 // it has received its data.
 func (n StartedMember) unit() string {
-	flags, variables := n.forAnyVersion()
+	flags, variables := n.portableSettings()
 
 	words := []string{"/usr/local/bin/etcd"}
 	for _, f := range flags {
@@ -288,7 +288,7 @@ func (n StartedMember) unit() string {
 		more += directive + "\n"
 	}
 
-	return n.commented() + `
+	return n.headerComment() + `
 [Unit]
 Description=etcd
 Documentation=https://etcd.io/docs/

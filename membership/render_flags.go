@@ -18,8 +18,8 @@ func (f flag) variable() string {
 // flags returns the member's etcd flags. It returns the actual flags of a running member if they are known, and
 // otherwise builds them from n.
 func (n StartedMember) flags() []string {
-	if n.runs != nil {
-		return n.runs
+	if n.runningFlags != nil {
+		return n.runningFlags
 	}
 
 	flags := []flag{
@@ -28,25 +28,25 @@ func (n StartedMember) flags() []string {
 		{"initial-cluster", n.InitialCluster},
 		{"initial-cluster-state", "existing"},
 		{"initial-advertise-peer-urls", strings.Join(n.PeerURLs, ",")},
-		{"listen-peer-urls", strings.Join(listen(n.PeerURLs), ",")},
+		{"listen-peer-urls", strings.Join(listenURLs(n.PeerURLs), ",")},
 		{"advertise-client-urls", strings.Join(n.ClientURLs, ",")},
-		{"listen-client-urls", strings.Join(n.listenClient(), ",")},
+		{"listen-client-urls", strings.Join(n.listenClientURLs(), ",")},
 	}
 	if n.WALDir != "" {
 		flags = append(flags, flag{"wal-dir", n.WALDir})
 	}
 
-	if secure(n.ClientURLs) {
+	if usesTLS(n.ClientURLs) {
 		flags = append(flags, forClients.orKubeadm(n.clientTLS)...)
 	}
-	if secure(n.PeerURLs) {
+	if usesTLS(n.PeerURLs) {
 		flags = append(flags, forPeers.orKubeadm(n.peerTLS)...)
 	}
 
-	return slices.Concat(written(flags), n.Flags, written(n.others))
+	return slices.Concat(formatFlags(flags), n.Flags, formatFlags(n.copiedFlags))
 }
 
-func written(flags []flag) []string {
+func formatFlags(flags []flag) []string {
 	var words []string
 	for _, f := range flags {
 		words = append(words, f.String())
@@ -56,7 +56,7 @@ func written(flags []flag) []string {
 
 // listenURLs converts advertised URLs to listen URLs. It replaces host names with 0.0.0.0, because etcd binds only to
 // IP addresses.
-func listen(urls []string) []string {
+func listenURLs(urls []string) []string {
 	var out []string
 	for _, s := range urls {
 		if u, err := url.Parse(s); err == nil {
@@ -81,8 +81,8 @@ func (n StartedMember) loopback() string {
 
 // listenClientURLs returns the URLs on which the member listens for clients. They include the loopback address, for
 // tools on the same host.
-func (n StartedMember) listenClient() []string {
-	urls := listen(n.ClientURLs)
+func (n StartedMember) listenClientURLs() []string {
+	urls := listenURLs(n.ClientURLs)
 	if len(urls) == 0 || strings.Contains(urls[0], "//0.0.0.0:") {
 		return urls
 	}
@@ -99,16 +99,16 @@ func (n StartedMember) listenClient() []string {
 	return urls
 }
 
-func secure(urls []string) bool { return len(urls) > 0 && strings.HasPrefix(urls[0], "https:") }
+func usesTLS(urls []string) bool { return len(urls) > 0 && strings.HasPrefix(urls[0], "https:") }
 
 // safeChars lists the characters that have no special meaning in a shell or in systemd.
-const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=/:.,@+"
+const safeChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=/:.,@+"
 
-func isPlain(s string) bool { return s != "" && strings.Trim(s, plain) == "" }
+func isShellSafe(s string) bool { return s != "" && strings.Trim(s, safeChars) == "" }
 
 // shellQuote quotes s as one word for a POSIX shell.
 func shellQuote(s string) string {
-	if isPlain(s) {
+	if isShellSafe(s) {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"

@@ -51,7 +51,7 @@ func (n StartedMember) staticPod() (string, error) {
 		return "", fmt.Errorf("cannot generate the static pod for member %s: %w", n.Name, err)
 	}
 
-	return n.commented() + "# Compare the image and any custom flags with the manifest of another member.\n" + string(text), nil
+	return n.headerComment() + "# Compare the image and any custom flags with the manifest of another member.\n" + string(text), nil
 }
 
 // directories returns the host directories that the pod mounts, as pairs of volume name and path.
@@ -107,7 +107,7 @@ func (n StartedMember) container() object {
 	live := "/livez"
 	started := "/readyz"
 	// etcd 3.5.11 introduced /livez and /readyz. For older versions, kubeadm sets no readiness probe.
-	if n.before("3.5.11") {
+	if n.isOlderThan("3.5.11") {
 		live = "/health?exclude=NOSPACE&serializable=true"
 		started = "/health?serializable=false"
 	} else {
@@ -120,7 +120,7 @@ func (n StartedMember) container() object {
 }
 
 // isOlderThan reports whether the member's etcd is older than the given version.
-func (n StartedMember) before(version string) bool {
+func (n StartedMember) isOlderThan(version string) bool {
 	v, err := semver.NewVersion(n.Version)
 	return err == nil && v.LessThan(*semver.New(version))
 }
@@ -132,7 +132,7 @@ func (n StartedMember) podFlags() []flag {
 		{"listen-metrics-urls", "http://" + net.JoinHostPort(n.loopback(), metricsPort)},
 	}
 
-	if n.before("3.6.0") {
+	if n.isOlderThan("3.6.0") {
 		return append(flags, flag{"experimental-initial-corrupt-check", "true"}, flag{"experimental-watch-progress-notify-interval", "5s"})
 	}
 	return append(flags, flag{"feature-gates", "InitialCorruptCheck=true"}, flag{"watch-progress-notify-interval", "5s"})

@@ -41,7 +41,7 @@ func (n *StartedMember) otherFlags(model *Member) (flags []flag) {
 		case isSet, isShared, ownFlag.MatchString(name), isListener && shareHost(model.PeerURLs, n.PeerURLs):
 			continue
 		case name == logOutputs && strings.Contains(value, "/"): // etcd does not start if the log directory is missing
-			n.unseen = append(n.unseen, "--"+logOutputs)
+			n.unknownFlags = append(n.unknownFlags, "--"+logOutputs)
 			continue
 		case isListener:
 			value = n.ownListeners(value)
@@ -58,7 +58,7 @@ func (n *StartedMember) otherFlags(model *Member) (flags []flag) {
 // ownListeners replaces another host's IP addresses with n's address in a comma-separated list of URLs.
 func (n StartedMember) ownListeners(list string) string {
 	urls := strings.Split(list, ",")
-	own := etcdclient.Hosts(listen(n.PeerURLs)...)
+	own := etcdclient.Hosts(listenURLs(n.PeerURLs)...)
 	for i, s := range urls {
 		if u, err := url.Parse(s); err == nil && len(own) > 0 && net.ParseIP(u.Hostname()).IsGlobalUnicast() {
 			u.Host = net.JoinHostPort(own[0], u.Port())
@@ -71,8 +71,8 @@ func (n StartedMember) ownListeners(list string) string {
 // model returns the member whose flags are copied to a new member. It prefers the leader, then any voter whose flags
 // are known. It returns nil if no voter's flags are known.
 func (o *Observation) model() *Member {
-	shows := func(m *Member) bool { return m.Status != nil && len(m.Status.Flags) > 0 && !m.Learner }
-	return cmp.Or(o.find(func(m *Member) bool { return shows(m) && m.ID == o.Leader }), o.find(shows))
+	hasKnownFlags := func(m *Member) bool { return m.Status != nil && len(m.Status.Flags) > 0 && !m.Learner }
+	return cmp.Or(o.find(func(m *Member) bool { return hasKnownFlags(m) && m.ID == o.Leader }), o.find(hasKnownFlags))
 }
 
 // A Template holds the complete settings of an existing member, as read by root on the member's host. From other hosts,
@@ -118,10 +118,10 @@ func (t Template) NewMember(o *Observation, model quorum.ID, name string, peerUR
 		n.WALDir = n.ownPath(dir, &like)
 	}
 
-	if i := slices.Index(n.unseen, "--"+logOutputs); i >= 0 && t.IsUnit {
+	if i := slices.Index(n.unknownFlags, "--"+logOutputs); i >= 0 && t.IsUnit {
 		files, _ := etcdflags.Value(t.Flags, logOutputs)
-		n.unseen = slices.Delete(n.unseen, i, i+1)
-		n.others = append(n.others, flag{logOutputs, files})
+		n.unknownFlags = slices.Delete(n.unknownFlags, i, i+1)
+		n.copiedFlags = append(n.copiedFlags, flag{logOutputs, files})
 	}
 
 	n.directives = t.Directives
@@ -138,12 +138,12 @@ func (t Template) moveToEnvironment(n *StartedMember) {
 	typed := maps.Collect(etcdflags.Each(t.CommandLine))
 	if etcdflags.Complete(t.CommandLine) {
 		for name, value := range etcdflags.Each(n.Flags) {
-			n.others = append(n.others, flag{name, value})
+			n.copiedFlags = append(n.copiedFlags, flag{name, value})
 		}
 		n.Flags = nil
 	}
 
-	n.others = slices.DeleteFunc(n.others, func(f flag) bool {
+	n.copiedFlags = slices.DeleteFunc(n.copiedFlags, func(f flag) bool {
 		if _, isTyped := typed[f.name]; isTyped {
 			return false
 		}
@@ -155,4 +155,6 @@ func (t Template) moveToEnvironment(n *StartedMember) {
 }
 
 // Settings returns all settings of the member as flags, including its environment variables.
-func (n StartedMember) Settings() []string { return slices.Concat(n.flags(), written(n.inEnvironment)) }
+func (n StartedMember) Settings() []string {
+	return slices.Concat(n.flags(), formatFlags(n.inEnvironment))
+}

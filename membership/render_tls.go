@@ -16,7 +16,7 @@ const pki = "/etc/kubernetes/pki/etcd"
 type listener struct {
 	prefix  string   // prefix of the flag names: "" or "peer-"
 	kubeadm string   // name of kubeadm's certificate
-	own     []string // additional flags of this listener that take a value
+	extra   []string // additional flags of this listener that take a value
 }
 
 var (
@@ -26,7 +26,7 @@ var (
 
 // names returns the names of the listener's flags that take a value.
 func (l listener) names() (all []string) {
-	for _, name := range append([]string{"cert-file", "key-file", "trusted-ca-file", "client-cert-file", "client-key-file"}, l.own...) {
+	for _, name := range append([]string{"cert-file", "key-file", "trusted-ca-file", "client-cert-file", "client-key-file"}, l.extra...) {
 		all = append(all, l.prefix+name)
 	}
 	return all
@@ -47,7 +47,7 @@ func (l listener) orKubeadm(seen []flag) []flag {
 }
 
 // flagsOf returns m's TLS flags for this listener, or nil if m's known flags configure no certificate.
-func (l listener) of(m *Member) (flags []flag) {
+func (l listener) flagsOf(m *Member) (flags []flag) {
 	if m.Status == nil {
 		return nil
 	}
@@ -74,15 +74,15 @@ func (l listener) of(m *Member) (flags []flag) {
 
 // flagsFor returns the TLS flags for the new member n. It copies them from the first member whose flags are known, and
 // adapts the file paths to n. A path that two members share is not changed.
-func (l listener) like(o *Observation, n StartedMember) []flag {
-	model := o.find(func(m *Member) bool { return l.of(m) != nil })
+func (l listener) flagsFor(o *Observation, n StartedMember) []flag {
+	model := o.find(func(m *Member) bool { return l.flagsOf(m) != nil })
 	if model == nil {
 		return nil
 	}
 
-	flags := l.of(model)
+	flags := l.flagsOf(model)
 	for i, f := range flags {
-		isShared := o.count(func(m *Member) bool { return slices.Contains(l.of(m), f) }) > 1
+		isShared := o.count(func(m *Member) bool { return slices.Contains(l.flagsOf(m), f) }) > 1
 		if f.isFile() && !isShared {
 			flags[i].value = n.ownPath(f.value, model)
 		}

@@ -70,7 +70,7 @@ func Restart(ctx context.Context, o RestartOptions) error {
 	defer r.unlock(ctx)
 
 	if !o.Resumes {
-		if err := r.allow(ctx); err != nil {
+		if err := r.prepareStop(ctx); err != nil {
 			return err
 		}
 	}
@@ -92,11 +92,11 @@ func Restart(ctx context.Context, o RestartOptions) error {
 
 // verify waits until the restarted member is healthy, and checks the result. An error means that the change has to be undone.
 func (r *restart) verify(ctx context.Context, before int) error {
-	if err := r.back(ctx, before); err != nil || r.options.Verify == nil {
+	if err := r.waitHealthy(ctx, before); err != nil || r.options.Verify == nil {
 		return err
 	}
 
-	if found := r.last.whyNotBack(r.last.member(r.options.Member), nil); len(found) > 0 && len(r.last.Listed()) > 1 {
+	if found := r.last.rejoinProblems(r.last.member(r.options.Member), nil); len(found) > 0 && len(r.last.Listed()) > 1 {
 		return errors.New(found[0].Text)
 	}
 
@@ -107,23 +107,23 @@ func (r *restart) verify(ctx context.Context, before int) error {
 // member is not.
 func (r *restart) undo(ctx context.Context, before int, cause error) error {
 	seen, err := Observe(ctx, r.Client, ObserveOptions{Endpoints: r.endpoints(), ClusterID: r.cluster, Now: r.Now, Sleep: r.Sleep})
-	if err == nil && seen.able(r.options.Member) {
+	if err == nil && seen.isHealthy(r.options.Member) {
 		if err := seen.checkOthers(seen.member(r.options.Member)); err != nil {
 			return errors.Join(cause, fmt.Errorf("the change stays: %w", err))
 		}
 	}
 
-	ended := r.process()
-	if ended == before { // the original process still runs, so do not wait for a new process
-		ended = 0
+	oldPID := r.process()
+	if oldPID == before { // the original process still runs, so do not wait for a new process
+		oldPID = 0
 	}
 
-	if undone := r.options.Undo(); undone != nil {
-		return errors.Join(cause, undone)
+	if undoErr := r.options.Undo(); undoErr != nil {
+		return errors.Join(cause, undoErr)
 	}
 
-	if again := r.back(ctx, ended); again != nil {
-		return fail.As(ErrTakenBack, errors.Join(cause, fmt.Errorf("the change was rolled back, but %w", again)))
+	if waitErr := r.waitHealthy(ctx, oldPID); waitErr != nil {
+		return fail.As(ErrTakenBack, errors.Join(cause, fmt.Errorf("the change was rolled back, but %w", waitErr)))
 	}
 	return fail.As(ErrTakenBack, errors.Join(cause, errors.New("the change was rolled back, and the member is healthy again")))
 }
@@ -138,7 +138,7 @@ func (r *restart) process() int {
 // restart holds the state of one call to Restart. It implements [Reporter], to pass on the reasons for waiting.
 type restart struct {
 	*run
-	silent
+	nopReporter
 	options RestartOptions
 }
 
@@ -163,9 +163,9 @@ func newRun(client Client, o ObserveOptions, who string, reporter Reporter) *run
 
 // prepareStop takes the lock, checks that the member may stop, and moves the leadership away from it. The check runs
 // under the lock, so that no other operator stops a member afterward.
-func (r *restart) allow(ctx context.Context) error {
+func (r *restart) prepareStop(ctx context.Context) error {
 	for {
-		locked := r.lock != nil && r.lock.Held(actTimeout) == nil
+		locked := r.lock != nil && r.lock.Held(changeTimeout) == nil
 		o, err := r.observe(ctx)
 		if err == nil {
 			_, err = r.options.Check(o)
@@ -175,8 +175,8 @@ func (r *restart) allow(ctx context.Context) error {
 		case err != nil:
 		case !locked && len(o.Alarms) == 0:
 			err = r.ensureLock(ctx, Step{})
-		case o.Leader == r.options.Member && o.healthiest(anyone) != nil:
-			p := judge(o, o.step(quorum.MoveLeader, o.healthiest(anyone)))
+		case o.Leader == r.options.Member && o.healthiest(anyMember) != nil:
+			p := evaluateStep(o, o.step(quorum.MoveLeader, o.healthiest(anyMember)))
 			if err = r.permit(p); err == nil {
 				r.options.Waiting(p.Step.Name + " becomes the leader first")
 				err = r.take(ctx, p)
@@ -192,9 +192,9 @@ func (r *restart) allow(ctx context.Context) error {
 }
 
 // clearCaches makes the next observation read the member's settings and test its peer port again.
-func (r *restart) forget() {
-	if client, ok := r.Client.(interface{ forget() }); ok {
-		client.forget()
+func (r *restart) clearCaches() {
+	if client, ok := r.Client.(interface{ clearCaches() }); ok {
+		client.clearCaches()
 	}
 	if r.last != nil && r.last.member(r.options.Member) != nil {
 		r.last.member(r.options.Member).peer = peerPort{}
@@ -202,21 +202,21 @@ func (r *restart) forget() {
 }
 
 // waitHealthy waits until the member is healthy and runs in a new process.
-func (r *restart) back(ctx context.Context, ended int) error {
+func (r *restart) waitHealthy(ctx context.Context, oldPID int) error {
 	for began := r.Now(); ; {
 		why := "its etcd has not restarted yet"
 		label := cmp.Or(r.last, new(Observation)).Label(r.options.Member)
 
-		if process := r.process(); r.options.Process == nil || process != 0 && process != ended {
-			r.forget()
+		if process := r.process(); r.options.Process == nil || process != 0 && process != oldPID {
+			r.clearCaches()
 			o, err := r.observe(ctx)
-			if err == nil && o.able(r.options.Member) {
+			if err == nil && o.isHealthy(r.options.Member) {
 				return nil
 			}
 
 			why = fmt.Sprint(err)
 			if err == nil {
-				why = o.missing(o.member(r.options.Member))
+				why = o.whyUnhealthy(o.member(r.options.Member))
 			}
 		}
 
@@ -225,7 +225,7 @@ func (r *restart) back(ctx context.Context, ended int) error {
 		}
 
 		r.options.Waiting(timer.Reason(label+" is not healthy again yet", why, r.Now().Sub(began)))
-		if err := r.Sleep(ctx, pause); err != nil {
+		if err := r.Sleep(ctx, retryInterval); err != nil {
 			return fmt.Errorf("wait for %s: %w", label, err)
 		}
 	}
@@ -249,28 +249,28 @@ func (r RestartOptions) Check(o *Observation) (warning string, err error) {
 		return "", errNoLeader
 	case o.Alarmed(Corrupt), len(o.Alarms) > 0 && !r.InTurn:
 		return "", fail.WithHint(fail.Unsafef("cannot take the cluster lock while an etcd alarm is active"), "etcdha alarm list")
-	case m == nil || !o.able(m.ID):
-		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(r.Member), o.missing(m)), "etcdha member status")
+	case m == nil || !o.isHealthy(m.ID):
+		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(r.Member), o.whyUnhealthy(m)), "etcdha member status")
 	}
 
 	if err := o.checkOthers(m); err != nil {
 		return "", err
 	}
-	if err := o.checkComeback(m, r.Settings); err != nil {
+	if err := o.checkRejoin(m, r.Settings); err != nil {
 		return "", err
 	}
 
 	if left := o.State().Lose(m.ID).Count(); r.InTurn && left.Tolerates() < 0 {
 		return fmt.Sprintf("with %s, etcd and the API will pause during each restart", text.Count(left.Voters, "voter")), nil
 	}
-	return o.spare(m, "restarts")
+	return o.checkOutage(m, "restarts")
 }
 
 // checkRejoin returns an unsafe error if m would not rejoin after a restart with the flags in next. It also checks the
 // other members' peer certificates, because m has to reconnect to them.
-func (o *Observation) checkComeback(m *Member, next []string) error {
-	others := slices.DeleteFunc(findNoComeback(o), func(f Finding) bool { return f.Code != finding.PeerCertificateInvalid })
-	found := append(o.whyNotBack(m, next), others...)
+func (o *Observation) checkRejoin(m *Member, next []string) error {
+	others := slices.DeleteFunc(findRejoinProblems(o), func(f Finding) bool { return f.Code != finding.PeerCertificateInvalid })
+	found := append(o.rejoinProblems(m, next), others...)
 	if len(found) == 0 || len(o.Listed()) == 1 {
 		return nil
 	}
@@ -289,7 +289,7 @@ func (o *Observation) checkOthers(m *Member) error {
 
 // checkOutage returns an error if the cluster cannot tolerate m being out of service. The action, such as "restarts",
 // is used in messages. A non-empty warning says that etcd will be unavailable in the meantime.
-func (o *Observation) spare(m *Member, does string) (warning string, err error) {
+func (o *Observation) checkOutage(m *Member, action string) (warning string, err error) {
 	if err := o.checkOthers(m); err != nil && !o.Alarmed(NoSpace) {
 		return "", err
 	}
@@ -299,11 +299,11 @@ func (o *Observation) spare(m *Member, does string) (warning string, err error) 
 	case left.Tolerates() >= 0:
 		return "", nil
 	case left.Voters == 1:
-		return fmt.Sprintf("%s is the only voter: etcd will be unavailable while it %s", m.Label(), does), nil
+		return fmt.Sprintf("%s is the only voter: etcd will be unavailable while it %s", m.Label(), action), nil
 	case o.Alarmed(NoSpace):
 		return fmt.Sprintf("without %s there is no quorum: etcd will be unavailable while that member %s. A NOSPACE alarm is already "+
 			"blocking writes",
-			m.Label(), does), nil
+			m.Label(), action), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("the cluster would lose quorum without %s. The cluster's state would be: %s", m.Label(), left),
 		"add a voter first: %s", o.Layout().Add(advice.NewHost))

@@ -24,7 +24,7 @@ func (m *Member) setting(f etcdflags.Flag) string {
 //
 // For the quota, the highest value wins. For other flags, a non-default value wins over the default, then the most
 // frequent value wins, and the leader breaks ties.
-func (o *Observation) common(f etcdflags.Flag) string {
+func (o *Observation) commonValue(f etcdflags.Flag) string {
 	best := ""
 	most := uint64(0)
 	members := o.Listed()
@@ -87,7 +87,7 @@ func findSettings(o *Observation) []Finding {
 		var own, others []string
 		for _, f := range etcdflags.Shared {
 			value := m.setting(f)
-			common := o.common(f)
+			common := o.commonValue(f)
 			if value != "" && !f.Same(value, common) {
 				own = append(own, f.With(value))
 				others = append(others, f.With(common))

@@ -132,14 +132,14 @@ func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work
 	}
 
 	w := Work{Code: finding.ChangeUnfinished, What: "a change of members", Since: c.Since, Members: c.involved()}
-	isOdd := func(p Place) bool { return !p.destination().IsPlain() }
+	isUnusual := func(p Place) bool { return !p.destination().IsPlain() }
 	// Build no command from an unusual destination, which could be read as a flag.
-	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isOdd) {
-		w.Continue = repeatLine
+	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isUnusual) {
+		w.Continue = repeatCommand
 		w.GiveUp = "run: " + DeleteChange
 	} else {
-		w.Continue = c.forward()
-		w.GiveUp = c.back()
+		w.Continue = c.continueAdvice()
+		w.GiveUp = c.giveUpAdvice()
 	}
 
 	return []Work{w}
@@ -177,37 +177,37 @@ func (c change) isMember(d Place) bool {
 
 func (c change) wasRemoved(d Place) bool { return d.ID != 0 && !c.isMember(d) }
 
-func where(places []Place, is func(Place) bool) []Place {
+func filter(places []Place, is func(Place) bool) []Place {
 	return slices.DeleteFunc(slices.Clone(places), func(p Place) bool { return !is(p) })
 }
 
 // continueAdvice returns the command that finishes the change, for [Work.Continue].
-func (c change) forward() string {
-	added := where(c.Arrivals, func(a Place) bool { return !a.IsKept })
-	removed := where(c.Departures, func(d Place) bool { return d.ID != 0 })
+func (c change) continueAdvice() string {
+	added := filter(c.Arrivals, func(a Place) bool { return !a.IsKept })
+	removed := filter(c.Departures, func(d Place) bool { return d.ID != 0 })
 
 	switch {
 	case c.IsTarget:
-		return c.words(advice.Change{Verb: "apply --target FILE"}, slices.Concat(removed, added))
+		return c.format(advice.Change{Verb: "apply --target FILE"}, slices.Concat(removed, added))
 	case len(added) == 0 && len(c.Departures) > 0:
-		return c.line("remove", c.Departures...)
+		return c.command("remove", c.Departures...)
 	case len(added) == 0:
-		return c.line("add", c.Arrivals...)
+		return c.command("add", c.Arrivals...)
 	case len(added) == 1 && len(removed) == 1:
-		return c.adding("replace", added, removed[0], added[0])
+		return c.addCommand("replace", added, removed[0], added[0])
 	case slices.ContainsFunc(removed, c.isMember):
-		return repeatLine
+		return repeatCommand
 	}
-	return c.adding("add", added, added...)
+	return c.addCommand("add", added, added...)
 }
 
 // addCommand is like [change.command], but includes the new member's peer URLs if the user gave them instead of a host.
-func (c change) adding(verb string, added []Place, places ...Place) string {
-	line := advice.Change{Verb: verb, Names: c.names(places)}
+func (c change) addCommand(verb string, added []Place, places ...Place) string {
+	command := advice.Change{Verb: verb, Names: c.names(places)}
 	if len(added) == 1 && added[0].Destination.Host == "" {
-		line.PeerURLs = added[0].PeerURLs
+		command.PeerURLs = added[0].PeerURLs
 	}
-	return c.words(line, places)
+	return c.format(command, places)
 }
 
 // giveUpAdvice returns the command that abandons the change, or "" if it is too late.
@@ -215,11 +215,11 @@ func (c change) adding(verb string, added []Place, places ...Place) string {
 // The command removes the new members, unless they have already replaced old members. If there is nothing to remove, it
 // is an add command for the departing members that are left. This cancels their removal, because a change keeps every
 // member that it does not remove.
-func (c change) back() string {
-	remaining := where(c.Departures, c.isMember)
+func (c change) giveUpAdvice() string {
+	remaining := filter(c.Departures, c.isMember)
 	hasRemoved := slices.ContainsFunc(c.Departures, c.wasRemoved)
 
-	added := where(c.Arrivals, func(a Place) bool {
+	added := filter(c.Arrivals, func(a Place) bool {
 		isOnOldHost := slices.ContainsFunc(remaining, func(d Place) bool { return slices.Equal(d.PeerURLs, a.PeerURLs) })
 		votes := slices.ContainsFunc(c.members, func(m membership.Listed) bool { return !m.Learner && slices.Equal(m.PeerURLs, a.PeerURLs) })
 		hasReplaced := hasRemoved && votes
@@ -228,17 +228,19 @@ func (c change) back() string {
 
 	switch {
 	case len(added) > 0:
-		return c.line("remove", added...)
+		return c.command("remove", added...)
 	case len(remaining) > 0:
 		for i := range remaining {
 			remaining[i].IsGone = false
 		}
-		return c.line("add", remaining...)
+		return c.command("add", remaining...)
 	}
 	return ""
 }
 
-func (c change) line(verb string, places ...Place) string { return c.adding(verb, nil, places...) }
+func (c change) command(verb string, places ...Place) string {
+	return c.addCommand(verb, nil, places...)
+}
 
 // names returns the command arguments that identify the places. A removed member is identified by id, because its host
 // may already run a new member with the same name.
@@ -266,13 +268,13 @@ func (c change) names(places []Place) (names []string) {
 }
 
 // format returns the advice to run a command. It adds the flags that the places need, and the flags of the original command.
-func (c change) words(line advice.Change, places []Place) string {
+func (c change) format(command advice.Change, places []Place) string {
 	layout := advice.OfHost(slices.ContainsFunc(places, func(p Place) bool { return p.IsNode }))
-	for _, p := range where(places, func(p Place) bool { return p.IsGone }) {
-		line.Gone = append(line.Gone, p.Address())
+	for _, p := range filter(places, func(p Place) bool { return p.IsGone }) {
+		command.Gone = append(command.Gone, p.Address())
 	}
 
-	words := "run: " + layout.Line(line)
+	words := "run: " + layout.Line(command)
 	for _, host := range c.Unconfirmed {
 		words += " --unconfirmed=" + text.Quote(host)
 	}

@@ -107,7 +107,7 @@ func findRestart(hostname string) []Work {
 
 	return []Work{{
 		Code: finding.RestartUnfinished, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen, Members: stopped,
-		Continue: cmp.Or(r.Continue, repeatLine), GiveUp: cmp.Or(r.GiveUp, "run on "+hostname+": "+forget),
+		Continue: cmp.Or(r.Continue, repeatCommand), GiveUp: cmp.Or(r.GiveUp, "run on "+hostname+": "+forget),
 	}}
 }
 
@@ -122,12 +122,12 @@ func findRewiring(hostname string) []Work {
 		return nil
 	}
 
-	line := func(servers []string) string {
+	command := func(servers []string) string {
 		return "run on " + hostname + ": etcdha apiserver rewire --etcd-servers " + text.Quote(strings.Join(servers, ","))
 	}
 
 	return []Work{{
 		Code: finding.RewiringUnfinished, What: "the rewiring of kube-apiserver on " + hostname, Since: r.Since, IsRunning: r.IsRunning,
-		Continue: line(r.To), GiveUp: line(r.From),
+		Continue: command(r.To), GiveUp: command(r.From),
 	}}
 }

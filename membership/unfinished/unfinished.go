@@ -14,7 +14,7 @@ import (
 )
 
 // repeatCommand is the advice to give when the original command cannot be reconstructed from the record.
-const repeatLine = "repeat its line"
+const repeatCommand = "repeat its line"
 
 // Work is one unfinished job.
 type Work struct {
@@ -46,7 +46,7 @@ func (w Work) findingFor(running string) membership.Finding {
 	}
 
 	resume := "to continue, " + w.Continue
-	if w.Continue == running && running != repeatLine {
+	if w.Continue == running && running != repeatCommand {
 		resume = "this command continues it"
 	}
 

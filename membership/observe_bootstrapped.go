@@ -19,8 +19,8 @@ func hasBootstrapped(a, b *answer) bool {
 		a.status.Leader != 0 && a.status.Leader != b.status.Leader && a.status.Revision < b.status.Revision
 }
 
-// setFoundersAside removes the answers of members that have bootstrapped a cluster of their own.
-func (l *look) setFoundersAside() {
+// excludeBootstrapped removes the answers of members that have bootstrapped a cluster of their own.
+func (l *observer) excludeBootstrapped() {
 	var members []*answer
 	for _, a := range l.answers {
 		i := slices.IndexFunc(l.answers, func(b *answer) bool { return hasBootstrapped(a, b) })
@@ -29,21 +29,21 @@ func (l *look) setFoundersAside() {
 			continue
 		}
 
-		l.founders = append(l.founders, a)
-		l.errs[a.id] = &strangerError{a.endpoint, "has bootstrapped a cluster of its own"}
+		l.bootstrapped = append(l.bootstrapped, a)
+		l.errs[a.id] = &foreignServerError{a.endpoint, "has bootstrapped a cluster of its own"}
 	}
 
 	l.answers = members
 }
 
-func (l *look) isFounder(id quorum.ID) bool {
-	return slices.ContainsFunc(l.founders, func(a *answer) bool { return a.id == id })
+func (l *observer) isBootstrapped(id quorum.ID) bool {
+	return slices.ContainsFunc(l.bootstrapped, func(a *answer) bool { return a.id == id })
 }
 
-// foundersIn describes the members that have bootstrapped a cluster of their own, or returns "".
-func (l *look) foundersIn(list *List, newest answer) string {
+// describeBootstrapped describes the members that have bootstrapped a cluster of their own, or returns "".
+func (l *observer) describeBootstrapped(list *List, newest answer) string {
 	var words []string
-	for _, a := range l.founders {
+	for _, a := range l.bootstrapped {
 		words = append(words, fmt.Sprintf("%s has lost its data and bootstrapped a cluster of its own: %s is at revision %d, but %s "+
 			"had already reached %d",
 			list.label(a.id), a.endpoint, a.status.Revision, newest.endpoint, newest.status.Revision))
@@ -61,19 +61,19 @@ func (l *List) label(id quorum.ID) string {
 }
 
 // foreignServerError means that a server of another cluster answers at a member's endpoint.
-type strangerError struct{ endpoint, what string }
+type foreignServerError struct{ endpoint, what string }
 
-// isStranger reports whether a server of another cluster answers in place of the member.
-func isStranger(m *Member) bool {
-	_, is := errors.AsType[*strangerError](m.Err)
+// hasForeignServer reports whether a server of another cluster answers in place of the member.
+func hasForeignServer(m *Member) bool {
+	_, is := errors.AsType[*foreignServerError](m.Err)
 	return is
 }
 
-func (e *strangerError) Error() string { return e.endpoint + ": " + e.what }
+func (e *foreignServerError) Error() string { return e.endpoint + ": " + e.what }
 
 // isDuplicateOf reports whether two answers with the same member id come from different servers. It compares the client
 // URLs that each server publishes.
-func (a *answer) isTwinOf(other *answer) bool {
+func (a *answer) isDuplicateOf(other *answer) bool {
 	published := func(a *answer) []string {
 		if a.list == nil {
 			return nil
@@ -88,13 +88,13 @@ func (a *answer) isTwinOf(other *answer) bool {
 }
 
 // describeSplit describes the servers if several of them claim the same member id. Otherwise it returns "".
-func (l *look) split() string {
-	if len(l.twins) == 0 {
+func (l *observer) describeSplit() string {
+	if len(l.duplicates) == 0 {
 		return ""
 	}
 
 	var words []string
-	for _, a := range slices.Concat(l.answers, l.twins) {
+	for _, a := range slices.Concat(l.answers, l.duplicates) {
 		if a.status != nil {
 			words = append(words, fmt.Sprintf("%s is member %s at revision %d", a.endpoint, a.id, a.status.Revision))
 		}

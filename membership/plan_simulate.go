@@ -24,7 +24,7 @@ func (o *Observation) After(s Step) *Observation {
 		}
 		return &out
 	case quorum.MoveLeader:
-		return out.follow(s.ID)
+		return out.setLeader(s.ID)
 	}
 
 	m := out.member(s.ID)
@@ -44,13 +44,13 @@ func (o *Observation) After(s Step) *Observation {
 			m.Status = &status
 		}
 	case quorum.Heal:
-		out.heal(m, s.Name)
+		out.markHealthy(m, s.Name)
 	}
 	return &out
 }
 
-// heal marks the member as running and up to date.
-func (o *Observation) heal(m *Member, name string) {
+// markHealthy marks the member as running and up to date.
+func (o *Observation) markHealthy(m *Member, name string) {
 	status := Status{ClusterID: o.ClusterID, MemberID: m.ID, Leader: o.Leader, Learner: m.Learner}
 	if leader := o.member(o.Leader); leader != nil && leader.Status != nil {
 		status = *leader.Status
@@ -74,7 +74,7 @@ func (o *Observation) heal(m *Member, name string) {
 }
 
 // setLeader changes the leader in the observation, and in the status of each member that followed the old leader.
-func (o *Observation) follow(leader quorum.ID) *Observation {
+func (o *Observation) setLeader(leader quorum.ID) *Observation {
 	for i, m := range o.Members {
 		if m.Status != nil && m.Status.Leader == o.Leader {
 			status := *m.Status
@@ -119,17 +119,17 @@ func (o *Observation) withPeerURLs(urls []string) *Member {
 }
 
 func (o *Observation) find(is func(*Member) bool) *Member {
-	if found := o.which(is); len(found) > 0 {
+	if found := o.filter(is); len(found) > 0 {
 		return found[0]
 	}
 	return nil
 }
 
-func (o *Observation) count(is func(*Member) bool) int { return len(o.which(is)) }
+func (o *Observation) count(is func(*Member) bool) int { return len(o.filter(is)) }
 
 // isHealthy reports whether the member is healthy, as defined by package quorum. A simulated state may have no leader.
 // In that case, the member only has to be up to date and not corrupt.
-func (o *Observation) able(id quorum.ID) bool {
+func (o *Observation) isHealthy(id quorum.ID) bool {
 	m, _ := o.State().Member(id)
 	if o.Leader == 0 {
 		return m.CaughtUp && !m.Corrupt

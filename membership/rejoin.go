@@ -50,7 +50,7 @@ func (p peerPort) isCurrent(now time.Time) bool {
 
 	maxAge := time.Hour
 	if p.isSlow {
-		maxAge = patience
+		maxAge = transientTimeout
 	}
 
 	return now.Sub(p.at) < maxAge && !endsSoon && !isFaulty
@@ -67,21 +67,21 @@ func (p peerPort) certificateFault() string {
 }
 
 // probePeers tests the peer port of each member that answers. It tries a member's peer URLs until it finds an open port.
-func (l *look) probePeers(ctx context.Context, o *Observation) {
-	prober, ok := l.r.(peerProber)
+func (l *observer) probePeers(ctx context.Context, o *Observation) {
+	prober, ok := l.reader.(peerProber)
 	if !ok || !l.checksPeers() {
 		return
 	}
 
 	earlier := cmp.Or(l.options.Earlier, new(Observation))
 	var all fail.Group
-	for _, m := range o.which(func(m *Member) bool { return m.Status != nil }) {
+	for _, m := range o.filter(func(m *Member) bool { return m.Status != nil }) {
 		if was := earlier.withPeerURLs(m.PeerURLs); was != nil && was.peer.isCurrent(o.At) {
 			m.peer = was.peer
 			continue
 		}
 
-		limit := asideTimeout
+		limit := probeTimeout
 		// A member that has caught up gets more time: only this probe can reveal its faults, and its host may be busy.
 		if m.CaughtUp {
 			limit = l.options.Timeout
@@ -92,8 +92,8 @@ func (l *look) probePeers(ctx context.Context, o *Observation) {
 			defer cancel()
 
 			for _, url := range m.PeerURLs {
-				leadsThere := !etcdclient.OnLoopback(url) || etcdclient.OnLoopback(m.Endpoint)
-				if leadsThere && !m.peer.isOpen {
+				reachesMember := !etcdclient.OnLoopback(url) || etcdclient.OnLoopback(m.Endpoint)
+				if reachesMember && !m.peer.isOpen {
 					m.peer = prober.probePeer(ctx, url)
 				}
 			}
@@ -104,7 +104,7 @@ func (l *look) probePeers(ctx context.Context, o *Observation) {
 	all.Wait()
 }
 
-func (l *look) checksPeers() bool { return l.options.TryPeers || l.options.Earlier != nil }
+func (l *observer) checksPeers() bool { return l.options.TryPeers || l.options.Earlier != nil }
 
 // PeerCertificateExpires returns when the member's peer certificate expires, or the zero time if no certificate was seen.
 func (m *Member) PeerCertificateExpires() time.Time {
@@ -116,7 +116,7 @@ func (m *Member) PeerCertificateExpires() time.Time {
 
 // rejoinProblems returns the reasons why m would not rejoin its cluster after a restart. The next argument holds the
 // flags for that restart, or is nil if the flags do not change.
-func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
+func (o *Observation) rejoinProblems(m *Member, next []string) (found []Finding) {
 	if m.Status == nil {
 		return nil
 	}
@@ -140,18 +140,18 @@ func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 	// The members may use a network that this host cannot reach, so a closed port is only reported if other evidence supports it.
 	listens := etcdflags.Values(m.Status.Flags, "listen-peer-urls")
 	hasOtherPort := len(listens) > 0 && !shareURL(urlsAt(listens, "::"), urlsAt(m.PeerURLs, "::"))
-	isSure := hasOtherPort || m.peer.lacksTLS || o.has(func(other *Member) bool { return other.peer.isOpen })
+	isConfirmed := hasOtherPort || m.peer.lacksTLS || o.has(func(other *Member) bool { return other.peer.isOpen })
 
-	needsTLS := len(listens) == 1 && secure(listens) && !secure(m.PeerURLs)
-	isClosed := m.peer.isClosed && isSure || needsTLS
+	needsTLS := len(listens) == 1 && usesTLS(listens) && !usesTLS(m.PeerURLs)
+	isClosed := m.peer.isClosed && isConfirmed || needsTLS
 
-	fitting := slices.Concat(m.PeerURLs, urlsAt(m.PeerURLs, "0.0.0.0"), urlsAt(m.PeerURLs, "::"))
+	validListenURLs := slices.Concat(m.PeerURLs, urlsAt(m.PeerURLs, "0.0.0.0"), urlsAt(m.PeerURLs, "::"))
 	switch {
-	case shareURL(etcdflags.Values(next, "listen-peer-urls"), fitting) &&
+	case shareURL(etcdflags.Values(next, "listen-peer-urls"), validListenURLs) &&
 		sameURLs(etcdflags.Values(next, "initial-advertise-peer-urls"), m.PeerURLs): // the new flags fix the port
 	case m.movedTo != "":
-		found = append(found, moved(o, m))
-	case isClosed && o.able(m.ID):
+		found = append(found, movedFinding(o, m))
+	case isClosed && o.isHealthy(m.ID):
 		found = append(found, Finding{Severity: Warning, Code: finding.PeerURLClosed, Member: m.Label(),
 			Text: fmt.Sprintf("%s does not listen at its peer URL %s: no member can connect to it again",
 				m.Label(), strings.Join(m.PeerURLs, ",")),
@@ -169,7 +169,7 @@ func (o *Observation) badPeerCertificate(m *Member) Finding {
 
 	switch {
 	case m.peer.cannotLoadCertificate:
-		f.setAdvice("check that both files match, and that etcd's user can read them; " + o.readLog())
+		f.setAdvice("check that both files match, and that etcd's user can read them; " + o.logAdvice())
 	case o.commands.Renewal() != "":
 		f.setAdvice(o.commands.Renewal())
 	default:
@@ -180,9 +180,9 @@ func (o *Observation) badPeerCertificate(m *Member) Finding {
 
 // findRejoinProblems returns a finding for each reason why a member would not rejoin after a restart. A cluster with a
 // single member needs no peer connections yet, so its findings are only notices, unless the member has moved.
-func findNoComeback(o *Observation) (found []Finding) {
+func findRejoinProblems(o *Observation) (found []Finding) {
 	for _, m := range o.Listed() {
-		for _, f := range o.whyNotBack(m, nil) {
+		for _, f := range o.rejoinProblems(m, nil) {
 			if len(o.Listed()) == 1 && m.movedTo == "" {
 				f.Severity = Notice
 			}
@@ -194,11 +194,11 @@ func findNoComeback(o *Observation) (found []Finding) {
 
 // rejoinWarnings returns warnings about members that would not rejoin after a restart. It skips the members that the
 // plan removes or updates.
-func (o *Observation) comebackWarnings(plan []Planned) (warnings []string) {
+func (o *Observation) rejoinWarnings(plan []Planned) (warnings []string) {
 	for _, m := range o.Listed() {
-		mends := func(p Planned) bool { return p.Step.ID == m.ID && (p.Destructive() || p.Step.Kind == quorum.Update) }
-		for _, f := range o.whyNotBack(m, nil) {
-			if !slices.ContainsFunc(plan, mends) {
+		fixesMember := func(p Planned) bool { return p.Step.ID == m.ID && (p.Destructive() || p.Step.Kind == quorum.Update) }
+		for _, f := range o.rejoinProblems(m, nil) {
+			if !slices.ContainsFunc(plan, fixesMember) {
 				remedy, _, _ := strings.Cut(f.Remedy, "\n")
 				warnings = append(warnings, f.Text+"; "+remedy)
 			}
@@ -209,8 +209,8 @@ func (o *Observation) comebackWarnings(plan []Planned) (warnings []string) {
 
 // rejoinCaveat returns a suffix for the cluster summary that names the members that must not restart. It returns "" if
 // there are no such members, or if the cluster tolerates no failure anyway.
-func (o *Observation) comebackLimit() string {
-	stuck := o.which(func(m *Member) bool { return len(o.whyNotBack(m, nil)) > 0 })
+func (o *Observation) rejoinCaveat() string {
+	stuck := o.filter(func(m *Member) bool { return len(o.rejoinProblems(m, nil)) > 0 })
 	if len(stuck) == 0 || o.State().Count().Tolerates() <= 0 {
 		return ""
 	}

@@ -19,59 +19,59 @@ import (
 
 // probeTimeout limits HTTP requests to a member and test connections to its peer port. It is short because the results
 // are only used for findings and for the settings of new members.
-const asideTimeout = time.Second
+const probeTimeout = time.Second
 
 // httpInfo holds the facts about a member that are available only over HTTP, not over gRPC.
-type aside struct {
+type httpInfo struct {
 	clockAhead  *time.Duration // nil if unknown
 	version     string         // etcd version
 	quota       int64          // in bytes; 0 if unknown
 	flags       []string       // see [Status]
 	commandLine []string
-	syncs       syncs
+	fsyncs      fsyncStats
 	peers       map[quorum.ID]bool // whether each peer is connected
 }
 
 // cachedHTTPInfo returns the facts about a member that its status response lacks. It queries each endpoint only once.
-func (c *EtcdClient) aside(ctx context.Context, endpoint string, status *pb.StatusResponse) aside {
+func (c *EtcdClient) cachedHTTPInfo(ctx context.Context, endpoint string, status *pb.StatusResponse) httpInfo {
 	c.mu.Lock()
-	told, asked := c.asides[endpoint]
+	info, asked := c.httpInfos[endpoint]
 	c.mu.Unlock()
 	if asked {
-		return told
+		return info
 	}
 
-	told = c.askAside(ctx, endpoint, "/debug/vars")
-	told.version = status.Version
+	info = c.fetchHTTPInfo(ctx, endpoint, "/debug/vars")
+	info.version = status.Version
 
 	// etcd 3.5 reports its quota only in the metrics. A non-nil clockAhead shows that the endpoint serves HTTP.
-	if status.DbSizeQuota == 0 && told.clockAhead != nil {
-		told.quota = c.askAside(ctx, endpoint, "/metrics").quota
+	if status.DbSizeQuota == 0 && info.clockAhead != nil {
+		info.quota = c.fetchHTTPInfo(ctx, endpoint, "/metrics").quota
 	}
 
-	if !etcdflags.Complete(told.flags) {
-		if own := flagsHere(datadir.Owner{Member: status.Header.MemberId, Cluster: status.Header.ClusterId}); own != nil {
-			told.commandLine = append([]string{}, told.flags...)
-			told.flags = own
+	if !etcdflags.Complete(info.flags) {
+		if own := localFlags(datadir.Owner{Member: status.Header.MemberId, Cluster: status.Header.ClusterId}); own != nil {
+			info.commandLine = append([]string{}, info.flags...)
+			info.flags = own
 		}
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.asides[endpoint] = told
-	return told
+	c.httpInfos[endpoint] = info
+	return info
 }
 
 // isOld reports whether the endpoint runs an etcd older than 3.5. It returns false until the endpoint's status has been read.
 func (c *EtcdClient) isOld(endpoint string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return isOldVersion(c.asides[endpoint].version)
+	return isOldVersion(c.httpInfos[endpoint].version)
 }
 
 // localFlags returns the settings of a member that runs on this host, including the settings from its environment and
 // configuration file. It returns nil if the member does not run on this host.
-func flagsHere(member datadir.Owner) []string {
+func localFlags(member datadir.Owner) []string {
 	for _, files := range datadir.Running() {
 		if owner, err := files.Owner(); err == nil && owner == member {
 			return etcdflags.OfProcess(files.PID)
@@ -82,21 +82,21 @@ func flagsHere(member datadir.Owner) []string {
 
 // StartTime returns when the etcd at an endpoint started, or the zero time if its metrics do not include the start time.
 func (c *EtcdClient) StartTime(ctx context.Context, endpoint string) time.Time {
-	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	started, _ := c.config.StartTime(ctx, endpoint)
 	return started
 }
 
 // fetchHTTPInfo requests path, which is /metrics or /debug/vars, and parses the response. It ignores errors.
-func (c *EtcdClient) askAside(ctx context.Context, endpoint, path string) (told aside) {
-	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+func (c *EtcdClient) fetchHTTPInfo(ctx context.Context, endpoint, path string) (info httpInfo) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
 	begin := c.now()
 	resp, err := c.config.Get(ctx, endpoint, path)
 	if err != nil {
-		return told
+		return info
 	}
 	defer resp.Body.Close()
 
@@ -104,24 +104,24 @@ func (c *EtcdClient) askAside(ctx context.Context, endpoint, path string) (told 
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		// The Date header is truncated to whole seconds, so add the average loss of half a second.
 		ahead := date.Add(time.Second / 2).Sub(begin.Add(end.Sub(begin) / 2).Round(0))
-		told.clockAhead = &ahead
+		info.clockAhead = &ahead
 	}
 
 	if path == "/metrics" {
-		told.readMetrics(resp.Body)
-		return told
+		info.readMetrics(resp.Body)
+		return info
 	}
 
 	var vars struct {
 		Command []string `json:"cmdline"`
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&vars); err == nil && len(vars.Command) > 0 {
-		told.flags = vars.Command[1:]
+		info.flags = vars.Command[1:]
 	}
-	return told
+	return info
 }
 
-func (a *aside) readMetrics(r io.Reader) {
+func (a *httpInfo) readMetrics(r io.Reader) {
 	for lines := bufio.NewScanner(r); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), " ")
 		number, err := strconv.ParseFloat(value, 64)
@@ -131,9 +131,9 @@ func (a *aside) readMetrics(r io.Reader) {
 		case name == "etcd_server_quota_backend_bytes":
 			a.quota = int64(number)
 		case name == "etcd_disk_wal_fsync_duration_seconds_sum":
-			a.syncs.time = time.Duration(number * float64(time.Second))
+			a.fsyncs.time = time.Duration(number * float64(time.Second))
 		case name == "etcd_disk_wal_fsync_duration_seconds_count":
-			a.syncs.count = int64(number)
+			a.fsyncs.count = int64(number)
 		default:
 			a.readPeer(name, number)
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// keep renews the lease until ctx ends or the lease is lost.
-func (l *etcdLock) keep(ctx context.Context) {
+// keepAlive renews the lease until ctx ends or the lease is lost.
+func (l *etcdLock) keepAlive(ctx context.Context) {
 	defer l.endRenewals()
 	for timer.Sleep(ctx, l.renewal) == nil {
 		err := l.try(ctx, l.renew)
@@ -32,7 +32,7 @@ func (l *etcdLock) keep(ctx context.Context) {
 
 // renewalStream is a keep-alive stream that is reused for many lease renewals. With password authentication, each new
 // stream needs a login. A login causes a write, and is more expensive than the renewal itself.
-type renewals struct {
+type renewalStream struct {
 	conn   *grpc.ClientConn
 	stream pb.Lease_LeaseKeepAliveClient
 	end    context.CancelFunc
@@ -49,19 +49,19 @@ func (l *etcdLock) renew(ctx context.Context, conn *grpc.ClientConn) error {
 
 	// Open a new stream. The stream outlives ctx, which only limits the time to open it.
 	l.endRenewals()
-	whole, end := context.WithCancel(context.WithoutCancel(ctx))
-	opened := context.AfterFunc(ctx, end)
-	stream, err := pb.NewLeaseClient(conn).LeaseKeepAlive(whole)
-	if !opened() || err != nil {
+	streamCtx, end := context.WithCancel(context.WithoutCancel(ctx))
+	detach := context.AfterFunc(ctx, end)
+	stream, err := pb.NewLeaseClient(conn).LeaseKeepAlive(streamCtx)
+	if !detach() || err != nil {
 		end()
 		return errors.Join(err, ctx.Err())
 	}
 
-	l.renewals = &renewals{conn: conn, stream: stream, end: end}
+	l.renewals = &renewalStream{conn: conn, stream: stream, end: end}
 	return l.renewOn(ctx, l.renewals)
 }
 
-func (l *etcdLock) renewOn(ctx context.Context, on *renewals) error {
+func (l *etcdLock) renewOn(ctx context.Context, on *renewalStream) error {
 	defer context.AfterFunc(ctx, on.end)() // close the stream if no response arrives in time
 
 	begin := l.client.now()
@@ -74,7 +74,7 @@ func (l *etcdLock) renewOn(ctx context.Context, on *renewals) error {
 	}
 
 	// A cluster that was restored from a backup may have the same lease, but not the lock.
-	if r.TTL <= 0 || l.same(r.Header) != nil {
+	if r.TTL <= 0 || l.checkCluster(r.Header) != nil {
 		l.extend(time.Time{}, 0)
 		return etcdclient.FinalError{Err: ErrLockLost}
 	}
@@ -125,10 +125,10 @@ func (l *etcdLock) Held(d time.Duration) error {
 // Release implements [Lock]. It revokes the lease, which deletes the key.
 func (l *etcdLock) Release(ctx context.Context) error {
 	l.stop()
-	l.keeping.Wait()
+	l.renewer.Wait()
 	l.extend(time.Time{}, 0)
 
-	if err := l.try(ctx, l.end); err != nil {
+	if err := l.try(ctx, l.revokeLease); err != nil {
 		return fmt.Errorf("cannot release the lock (it expires by itself within %s): %w", l.ttl, err)
 	}
 	return nil

@@ -18,7 +18,7 @@ func withRemedy(err error, p Planned) error {
 	return err
 }
 
-const cureAlarm = "clear the alarm first. To see it, run etcdha alarm list"
+const clearAlarmHint = "clear the alarm first. To see it, run etcdha alarm list"
 
 // Remedy returns advice on how to make a refused step safe, or "" if no remedy is known.
 func (p Planned) Remedy() string {
@@ -28,7 +28,7 @@ func (p Planned) Remedy() string {
 	case p.Refusal != nil && len(p.Refusal.Remedy) > 0:
 		var words []string
 		for _, s := range p.Refusal.Remedy {
-			words = append(words, p.inWords(s))
+			words = append(words, p.describeRemedyStep(s))
 		}
 		return "first: " + strings.Join(words, "; then ")
 	case p.Refusal != nil:
@@ -36,13 +36,13 @@ func (p Planned) Remedy() string {
 	case p.Hazard != nil:
 		return p.Hazard.Remedy
 	case p.NoLock != nil:
-		return cureAlarm
+		return clearAlarmHint
 	}
 	return ""
 }
 
-func (p Planned) inWords(s quorum.Step) string {
-	m, there := p.Refusal.State.Member(s.ID)
+func (p Planned) describeRemedyStep(s quorum.Step) string {
+	m, exists := p.Refusal.State.Member(s.ID)
 	name := s.ID.String()
 	if m.Name != "" {
 		name = shellQuote(m.Name)
@@ -51,14 +51,14 @@ func (p Planned) inWords(s quorum.Step) string {
 	switch {
 	case s.Kind == quorum.AddLearner:
 		return "add another member"
-	case s.Kind == quorum.Heal && there:
+	case s.Kind == quorum.Heal && exists:
 		return "let " + name + " run and catch up"
 	case s.Kind == quorum.Heal:
 		return "let it run and catch up"
-	case !there:
+	case !exists:
 		return string(s.Kind) + " it"
 	case s.Kind == quorum.Remove && !m.Learner && !m.Corrupt && !m.Able():
-		return p.backOrOut(m, name)
+		return p.unhealthyVoterRemedy(m, name)
 	case s.Kind == quorum.Remove:
 		return p.layoutOf(m).Remove(cmp.Or(m.Name, name))
 	}
@@ -78,7 +78,7 @@ func (p Planned) layoutOf(m quorum.Member) advice.Layout {
 //
 // It first suggests starting the voter, which may only be rebooting and would lose its data in a removal. It never
 // suggests replacing a voter that answers, because the replace command would just wait for that voter.
-func (p Planned) backOrOut(m quorum.Member, name string) string {
+func (p Planned) unhealthyVoterRemedy(m quorum.Member, name string) string {
 	back := "start " + name
 	if m.Answers {
 		back = "let " + name + " catch up"
@@ -106,7 +106,7 @@ func warnings(p Planned, last bool) []string {
 		if p.restart && !last {
 			warning += ", and the next step cannot run until the member has restarted"
 		}
-		out = append(out, warning+": "+restartAt(p.Step.Name, p.Step.PeerURLs))
+		out = append(out, warning+": "+restartCommand(p.Step.Name, p.Step.PeerURLs))
 	}
 
 	return out

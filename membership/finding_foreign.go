@@ -10,35 +10,37 @@ import (
 
 // hasConflictingData reports whether any responding server belongs to another cluster or has a different history. Any
 // of the servers may hold the correct data, so other remedies are withheld until the conflict is resolved.
-func (o *Observation) torn() bool { return o.Conflict != "" || len(o.Foreign)+len(o.forked) > 0 }
+func (o *Observation) hasConflictingData() bool {
+	return o.Conflict != "" || len(o.Foreign)+len(o.diverged) > 0
+}
 
 // HasDiverged reports whether the members' revisions show that their data differs. This is the case if a member has
 // caught up with the leader, but lacks a revision that another member reached earlier. Writes during the observation
 // can hide a small difference; [AgreeHash] compares the content.
-func (o *Observation) HasDiverged() bool { return len(o.forked) > 0 }
+func (o *Observation) HasDiverged() bool { return len(o.diverged) > 0 }
 
 // Revision returns the leader's revision. It returns 0 if the revision is unknown, if quorum is lost, or if members
 // have different data.
 func (o *Observation) Revision() int64 {
-	if m := o.Member(o.Leader); m != nil && m.Status != nil && o.HasQuorum && !o.torn() {
+	if m := o.Member(o.Leader); m != nil && m.Status != nil && o.HasQuorum && !o.hasConflictingData() {
 		return m.Status.Revision
 	}
 	return 0
 }
 
-func (o *Observation) stopThere() string { return "on its host: " + o.commands.Stop() }
+func (o *Observation) stopAdvice() string { return "on its host: " + o.commands.Stop() }
 
 // findForeignServers returns findings for servers that belong to another cluster, have a different history, or run
 // although they were removed.
-func findStrangers(o *Observation) []Finding {
-	found := slices.Clone(o.forked)
+func findForeignServers(o *Observation) []Finding {
+	found := slices.Clone(o.diverged)
 
 	if o.Conflict != "" {
 		f := Finding{Severity: Critical, Code: finding.TwoClusters, Text: o.Conflict,
-			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + o.stopThere()}
-		if m := o.find(isStranger); m != nil {
+			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + o.stopAdvice()}
+		if m := o.find(hasForeignServer); m != nil {
 			f.Member = m.Label()
-			f.Remedy = o.stopFounder(m)
+			f.Remedy = o.bootstrappedRemedy(m)
 		} else if o.isSplit {
 			f.Remedy = splitRemedy
 		}
@@ -53,10 +55,10 @@ func findStrangers(o *Observation) []Finding {
 	}
 
 	for i := range o.Members {
-		if m := &o.Members[i]; m.Ghost && o.HasQuorum && !o.torn() {
+		if m := &o.Members[i]; m.Ghost && o.HasQuorum && !o.hasConflictingData() {
 			found = append(found, Finding{Severity: Warning, Code: finding.Ghost, Member: m.Label(),
 				Text:   fmt.Sprintf("%s is still running at %s, but is no longer a member", m.Label(), m.Endpoint),
-				Remedy: "stop its etcd, and remove its URL from your clients' endpoint lists\n" + o.stopThere()})
+				Remedy: "stop its etcd, and remove its URL from your clients' endpoint lists\n" + o.stopAdvice()})
 		}
 	}
 
@@ -66,7 +68,7 @@ func findStrangers(o *Observation) []Finding {
 // otherCluster returns the finding for an endpoint of another cluster. If the endpoint is a member's and has an older
 // revision than this cluster, the finding says that the member has bootstrapped its own cluster.
 func (o *Observation) otherCluster(f Foreign) Finding {
-	newest := o.newest()
+	newest := o.newestStatus()
 	found := Finding{Severity: Critical, Code: finding.OtherCluster,
 		Text: fmt.Sprintf("%s belongs to another cluster, %x, with revision %d in raft term %d. This cluster is %x", f.Endpoint,
 			f.ClusterID, f.Revision, f.RaftTerm, o.ClusterID),
@@ -78,12 +80,12 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 	found.Text += fmt.Sprintf(", with revision %d in raft term %d", newest.Revision, newest.RaftTerm)
 
 	m := o.find(func(m *Member) bool {
-		stranger, is := errors.AsType[*strangerError](m.Err)
-		return is && stranger.endpoint == f.Endpoint
+		foreign, is := errors.AsType[*foreignServerError](m.Err)
+		return is && foreign.endpoint == f.Endpoint
 	})
 	if m != nil && f.Revision < newest.Revision {
 		found.Member = m.Label()
-		found.Remedy = o.stopFounder(m)
+		found.Remedy = o.bootstrappedRemedy(m)
 		found.Text = m.Label() + " has bootstrapped a cluster of its own: " + found.Text
 	}
 
@@ -91,8 +93,8 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 }
 
 // bootstrappedRemedy returns the remedy for a member that has bootstrapped its own cluster.
-func (o *Observation) stopFounder(m *Member) string {
-	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), o.stopThere())
+func (o *Observation) bootstrappedRemedy(m *Member) string {
+	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), o.stopAdvice())
 	if o.HasQuorum {
 		remedy += "\nset its data aside there: etcdha host set-aside" // --ssh refuses a host with the data of another cluster
 		remedy += "\nthen, on the host of another member:\n" + o.Layout().Rebuild(m.Label(), m.PeerURLs)
@@ -101,7 +103,7 @@ func (o *Observation) stopFounder(m *Member) string {
 }
 
 // newestStatus returns the member status with the highest revision, or nil if no member answered.
-func (o *Observation) newest() *Status {
+func (o *Observation) newestStatus() *Status {
 	var newest *Status
 	for _, m := range o.Listed() {
 		if m.Status != nil && (newest == nil || m.Status.Revision > newest.Revision) {
