@@ -75,7 +75,12 @@ func (o *Observation) isUncompared(m *Member) bool {
 
 // allAgree reports whether all voters were compared and have the same data, and no alarm names a learner.
 func (o *Observation) allAgree() bool {
-	return !o.has(func(m *Member) bool { return m.Learner && o.isCorrupt(m) || !m.Learner && !o.matchesMajority(m) })
+	return !o.has(func(m *Member) bool {
+		if m.Learner {
+			return o.isCorrupt(m)
+		}
+		return !o.matchesMajority(m)
+	})
 }
 
 // corruptionHazard refuses a step that removes or copies data while it is unknown which members have the correct data.
@@ -101,7 +106,10 @@ func (o *Observation) corruptionHazard(s Step) *Hazard {
 // uncomparedLeaderHazard refuses to add a member if the leader's data could not be compared. The new member would copy that data.
 func (o *Observation) uncomparedLeaderHazard(s Step) *Hazard {
 	leader := o.member(o.Leader)
-	if s.Kind != quorum.AddLearner || leader == nil || o.matchesMajority(leader) || o.isCorrupt(leader) {
+	if s.Kind != quorum.AddLearner || leader == nil {
+		return nil
+	}
+	if o.matchesMajority(leader) || o.isCorrupt(leader) {
 		return nil
 	}
 

@@ -22,7 +22,11 @@ func (o *Observation) HasDiverged() bool { return len(o.diverged) > 0 }
 // Revision returns the leader's revision. It returns 0 if the revision is unknown, if quorum is lost, or if members
 // have different data.
 func (o *Observation) Revision() int64 {
-	if m := o.Member(o.Leader); m != nil && m.Status != nil && o.HasQuorum && !o.hasConflictingData() {
+	if !o.HasQuorum || o.hasConflictingData() {
+		return 0
+	}
+
+	if m := o.Member(o.Leader); m != nil && m.Status != nil {
 		return m.Status.Revision
 	}
 	return 0

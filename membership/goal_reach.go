@@ -162,7 +162,10 @@ func (v *match) remove(m *Member) (Step, bool, error) {
 // learner: each new voter joins as a learner, and etcd allows only one learner.
 func (v *match) removeLearner() (Step, bool, error) {
 	return v.remove(v.find(func(m *Member) bool {
-		return m.Learner && (v.needsRemoval(m) || v.wanted[m.ID].Learner && v.nextMissing(false) != nil)
+		if !m.Learner {
+			return false
+		}
+		return v.needsRemoval(m) || v.wanted[m.ID].Learner && v.nextMissing(false) != nil
 	}))
 }
 

@@ -137,6 +137,7 @@ func (r replacement) next(o *Observation) (Step, bool, error) {
 		return o.removalStep(old, stays), true, nil
 	}
 
+	isCatchingUp := func(m *Member) bool { return !o.isHealthy(m.ID) && !o.isDead(m) }
 	added := o.find(func(m *Member) bool { return stays(m) && sameURLs(m.PeerURLs, r.peerURLs) })
 	switch {
 	case added == nil:
@@ -145,7 +146,7 @@ func (r replacement) next(o *Observation) (Step, bool, error) {
 		return Step{}, false, o.checkFree(r.peerURLs, old)
 	case added.Learner:
 		return o.promotionStep(added, r.name), true, nil
-	case old == nil && o.Leader != 0 && !o.isHealthy(added.ID) && !o.isDead(added):
+	case old == nil && o.Leader != 0 && isCatchingUp(added):
 		return o.step(quorum.Heal, added), true, nil
 	case old != nil:
 		return o.removalStep(old, stays), true, nil

@@ -15,8 +15,15 @@ import (
 // hasBootstrapped reports whether member a has bootstrapped its own cluster. The evidence is a member b that lists a,
 // is missing from a's list, and has another leader and newer data.
 func hasBootstrapped(a, b *answer) bool {
-	return a.list != nil && b.list != nil && b.list.has(a.id) && !a.list.has(b.id) &&
-		a.status.Leader != 0 && a.status.Leader != b.status.Leader && a.status.Revision < b.status.Revision
+	if a.list == nil || b.list == nil {
+		return false
+	}
+	if !b.list.has(a.id) || a.list.has(b.id) {
+		return false
+	}
+
+	hasOtherLeader := a.status.Leader != 0 && a.status.Leader != b.status.Leader
+	return hasOtherLeader && a.status.Revision < b.status.Revision
 }
 
 // excludeBootstrapped removes the answers of members that have bootstrapped a cluster of their own.

@@ -48,6 +48,7 @@ func (p Planned) describeRemedyStep(s quorum.Step) string {
 		name = shellQuote(m.Name)
 	}
 
+	mayRecover := !m.Learner && !m.Corrupt && !m.Able()
 	switch {
 	case s.Kind == quorum.AddLearner:
 		return "add another member"
@@ -57,7 +58,7 @@ func (p Planned) describeRemedyStep(s quorum.Step) string {
 		return "let it run and catch up"
 	case !exists:
 		return string(s.Kind) + " it"
-	case s.Kind == quorum.Remove && !m.Learner && !m.Corrupt && !m.Able():
+	case s.Kind == quorum.Remove && mayRecover:
 		return p.unhealthyVoterRemedy(m, name)
 	case s.Kind == quorum.Remove:
 		return p.layoutOf(m).Remove(cmp.Or(m.Name, name))
