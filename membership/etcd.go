@@ -173,7 +173,6 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 	begin := c.now()
 	var server peer.Peer
 	r, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Peer(&server))
-
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrInvalidAuthToken) || err == nil && !r.IsLearner {
 		// Stop using another member's auth token. A learner forgets the token when it restarts, and a voter accepts its
 		// own logins.

@@ -26,7 +26,7 @@ type httpInfo struct {
 	clockAhead  *time.Duration // nil if unknown
 	version     string         // etcd version
 	quota       int64          // in bytes; 0 if unknown
-	flags       []string       // see [Status]
+	flags       []string       // see [Status.Flags]
 	commandLine []string
 	fsyncs      fsyncStats
 	peers       map[quorum.ID]bool // whether each peer is connected

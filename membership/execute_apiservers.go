@@ -112,7 +112,6 @@ func (r *run) withdraw(ctx context.Context, plan []Planned) (bool, error) {
 	return false, r.Sleep(ctx, retryInterval)
 }
 
-// downMembers returns the members that are down.
 func (o *Observation) downMembers(members []Listed) []quorum.ID {
 	var lost []quorum.ID
 	for _, listed := range members {

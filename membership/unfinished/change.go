@@ -47,7 +47,7 @@ type Place struct {
 	PeerURLs    []string           `json:"peerURLs"`
 	Destination remote.Destination `json:"ssh,omitzero"` // as typed by the user; has no host if --peer-urls was used
 	IsNode      bool               `json:"controlPlane,omitempty"`
-	ID          quorum.ID          `json:"id,omitzero"`    // id of a departing member; 0 if the host was only prepared
+	ID          quorum.ID          `json:"id,omitzero"`    // id of a departing member; 0 if its host was set up but never joined
 	IsGone      bool               `json:"gone,omitempty"` // the user has declared the host lost
 	IsKept      bool               `json:"kept,omitempty"` // an existing member whose removal was canceled
 }
@@ -123,7 +123,7 @@ func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work
 		return nil
 	}
 
-	// Drop the departure of a host that was only prepared, but has since joined by other means.
+	// A departure without an id is a host that was set up but never joined. Drop it if the host has since joined by other means.
 	c.Departures = slices.DeleteFunc(c.Departures, func(d Place) bool {
 		return d.ID == 0 && slices.ContainsFunc(members, func(m membership.Listed) bool { return slices.Equal(m.PeerURLs, d.PeerURLs) })
 	})
@@ -267,7 +267,7 @@ func (c change) names(places []Place) (names []string) {
 	return names
 }
 
-// format returns the advice to run a command. It adds the flags that the places need, and the flags of the original command.
+// format renders a command as advice. It adds the flags for nodes and lost hosts, and the flags of the original command.
 func (c change) format(command advice.Change, places []Place) string {
 	layout := advice.OfHost(slices.ContainsFunc(places, func(p Place) bool { return p.IsNode }))
 	for _, p := range filter(places, func(p Place) bool { return p.IsGone }) {
