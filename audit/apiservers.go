@@ -9,30 +9,34 @@ import (
 
 // APIServer is an apiserver of a control plane.
 type APIServer struct {
-	Node    string // "" if it is not known
-	Address string // HOST:PORT; "" if it is not known
+	Node    string // "" if unknown
+	Address string // HOST:PORT, or "" if unknown
 }
 
-// APIServers returns the apiservers of a control plane. It includes the apiservers of control-plane nodes that do not serve
-// at the moment. kubeconfig is as in [Options].
+// APIServers returns the apiservers of a control plane. It includes an entry for each control-plane node whose
+// apiserver is not serving at the moment. kubeconfig has the same meaning as in [Options].
 func APIServers(ctx context.Context, kubeconfig string) ([]APIServer, error) {
 	o := &observation{missing: make(map[part]string)}
 	if err := o.observeKubernetes(ctx, Options{Kubeconfig: kubeconfig, Log: slog.New(slog.DiscardHandler)}); err != nil {
 		return nil, err
 	}
+
 	var all []APIServer
 	for _, s := range o.servers {
 		all = append(all, APIServer{Node: s.node, Address: s.address})
 	}
+
 	for _, n := range o.controlPlane() {
-		if !o.serves(n.name) && !o.serves("") { // one without a node may be this one
+		// An apiserver whose node is unknown may already be the apiserver of this node.
+		if !o.serves(n.name) && !o.serves("") {
 			all = append(all, APIServer{Node: n.name, Address: o.advertised(n.name)})
 		}
 	}
+
 	return all, nil
 }
 
-// advertised returns the address of the apiserver on a node, from its command line, or "".
+// advertisedAddress returns the HOST:PORT on the command line of a node's apiserver, or "" if it is unknown.
 func (o *observation) advertised(node string) string {
 	for _, c := range o.components {
 		if host, ok := c.flag("advertise-address"); ok && c.name == apiserverName && c.node == node {

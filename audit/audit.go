@@ -1,8 +1,8 @@
 // Package audit judges whether a Kubernetes control plane is highly available: whether the API, the elected controllers,
 // etcd and the backups survive the loss of a node.
 //
-// It observes and changes nothing. The checks are pure functions of what was observed. A check whose facts were not
-// observed never passes: its verdict is [NotChecked], and it says what it needs.
+// An audit only observes, and changes nothing. The checks are pure functions of the observation. A check that lacks
+// information never passes: its verdict is [NotChecked], and its result names the missing information.
 package audit
 
 import (
@@ -13,16 +13,16 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Verdict is the result of a check. The worst one is the greatest.
+// Verdict is the result of a check. A greater value is worse.
 type Verdict int
 
-// Verdicts.
+// The verdicts, from best to worst.
 const (
 	Passed     Verdict = iota
-	Skipped            // by the caller, with a reason
-	NotChecked         // the facts were not observed
-	Warning            // it works, and a reserve is missing
-	Failed             // the loss of one node stops something, or something does not work now
+	Skipped            // the caller asked to skip the check
+	NotChecked         // information for the check is missing
+	Warning            // everything works, but a safety margin is missing
+	Failed             // something is broken now, or would stop if one node failed
 )
 
 var verdicts = [...]string{"ok", "skipped", "not-checked", "warn", "fail"}
@@ -30,43 +30,49 @@ var verdicts = [...]string{"ok", "skipped", "not-checked", "warn", "fail"}
 // String returns the verdict as one word.
 func (v Verdict) String() string { return verdicts[v] }
 
-// MarshalJSON encodes the verdict as its word.
+// MarshalJSON encodes the verdict as a JSON string, such as "ok".
 func (v Verdict) MarshalJSON() ([]byte, error) { return json.Marshal(v.String()) }
 
-// Check is something that has to be true of a highly available control plane.
+// Check is a requirement that a highly available control plane must meet.
 type Check struct {
 	ID    string `json:"id"`
 	Topic string `json:"topic"`
-	Title string `json:"title"` // what is true if the check passes
-	Why   string `json:"why"`   // why it matters
+	Title string `json:"title"` // the statement that is true if the check passes
+	Why   string `json:"why"`   // why the check matters
 
 	judge func(*observation, *Result)
 }
 
 // Finding is a reason why a check did not pass.
 type Finding struct {
-	Verdict Verdict `json:"verdict"`         // Warning or Failed
-	Text    string  `json:"text"`            // what was observed
-	Remedy  string  `json:"remedy"`          // what to do; may have several lines
-	Cause   string  `json:"cause,omitempty"` // id of the check with the cause of this finding; "": it has no other one
+	Verdict Verdict `json:"verdict"` // Warning or Failed
+	Text    string  `json:"text"`    // what was observed
+	Remedy  string  `json:"remedy"`  // how to fix the problem; may span several lines
 
-	*evidence // a pointer, so that findings can be compared
+	// Cause is the id of the check that reports the root cause of this finding. It is "" if no other finding explains
+	// this finding.
+	Cause string `json:"cause,omitempty"`
+
+	// evidence is a pointer so that Finding values can be compared with ==.
+	*evidence
 }
 
-// evidence is what orders the findings of a run.
+// evidence holds the private details that are needed to merge findings, link them to their causes, and sort them.
 type evidence struct {
 	sentence sentence
-	broken   bool     // something does not work now
-	hosts    []string // see on
-	causes   []string // see because
+	broken   bool     // true if something does not work right now
+	hosts    []string // the affected hosts; empty for the whole control plane
+	causes   []string // ids of the checks that may report the cause
 }
 
 // Result is the result of one check.
 type Result struct {
 	Check
 	Verdict  Verdict   `json:"verdict"`
-	Findings []Finding `json:"findings,omitempty"` // the most urgent first
-	Note     string    `json:"note,omitempty"`     // what a check that was not made needs, or why it was skipped
+	Findings []Finding `json:"findings,omitempty"` // sorted with the most urgent first
+
+	// Note names the information that the check is missing, or the reason why the check was skipped.
+	Note string `json:"note,omitempty"`
 }
 
 // Checks returns all checks, in the order of the documentation.
@@ -74,7 +80,8 @@ func Checks() []Check {
 	return slices.Concat(nodeChecks, accessChecks, endpointChecks, electionChecks, keyChecks, etcdChecks, upgradeChecks, backupChecks)
 }
 
-// run makes the checks, and puts the causes first. skip has the reasons of those to skip, by their ids.
+// run runs the checks and returns their results, with root causes first. skip maps the id of each check to skip to the
+// reason for skipping it.
 func run(o *observation, checks []Check, skip map[string]string) []Result {
 	var results []Result
 	for _, check := range checks {
@@ -87,11 +94,13 @@ func run(o *observation, checks []Check, skip map[string]string) []Result {
 		}
 		results = append(results, r)
 	}
+
 	causesFirst(results)
 	return results
 }
 
-// choose returns the checks with the ids in only, or all. Every id has to be that of a check.
+// selectChecks returns the checks whose ids are listed in only, or all checks if that list is empty. An unknown id in
+// either argument is a usage error.
 func choose(only []string, skip map[string]string) ([]Check, error) {
 	checks := Checks()
 	for _, id := range slices.Concat(only, sortedKeys(skip)) {
@@ -99,39 +108,43 @@ func choose(only []string, skip map[string]string) ([]Check, error) {
 			return nil, fail.WithHint(fail.Usagef("unknown check %q", id), "see all checks: etcdha audit explain")
 		}
 	}
+
 	if len(only) == 0 {
 		return checks, nil
 	}
 	return slices.DeleteFunc(checks, func(c Check) bool { return !slices.Contains(only, c.ID) }), nil
 }
 
-// needs ends a check that cannot be made.
+// needs marks the check as not checked, and records which information is missing. It has no effect if the result
+// already has a finding or an earlier note about missing information.
 func (r *Result) needs(format string, args ...any) {
 	if r.Verdict < NotChecked {
 		r.Verdict, r.Note = NotChecked, fmt.Sprintf(format, args...)
 	}
 }
 
-// warn reports a missing reserve.
+// warn adds a finding about a missing safety margin.
 func (r *Result) warn(remedy, format string, args ...any) *Finding {
 	return r.add(Warning, remedy, format, args...)
 }
 
-// fail reports that the loss of one node stops something, or will soon.
+// fail adds a finding about something that would stop if one node failed, or that will stop soon.
 func (r *Result) fail(remedy, format string, args ...any) *Finding {
 	return r.add(Failed, remedy, format, args...)
 }
 
-// down reports that something does not work now.
+// down adds a finding about something that is broken right now.
 func (r *Result) down(remedy, format string, args ...any) *Finding {
 	f := r.add(Failed, remedy, format, args...)
 	f.broken = true
 	return f
 }
 
-// add returns the finding until the next one is added.
+// add adds a finding to the result, or merges it into a similar finding. The returned pointer is valid only until the
+// next finding is added.
 func (r *Result) add(v Verdict, remedy, format string, args ...any) *Finding {
 	r.Verdict = max(r.Verdict, v)
+
 	said := sentence{format: format, args: args}
 	for i := range r.Findings {
 		if f := &r.Findings[i]; f.Verdict == v && f.Remedy == remedy && f.sentence.repeats(said) {
@@ -139,6 +152,7 @@ func (r *Result) add(v Verdict, remedy, format string, args ...any) *Finding {
 			return f
 		}
 	}
+
 	r.Findings = append(r.Findings, Finding{Verdict: v, Text: said.String(), Remedy: remedy, evidence: &evidence{sentence: said}})
 	return &r.Findings[len(r.Findings)-1]
 }

@@ -8,20 +8,21 @@ import (
 	"strings"
 )
 
-// sentence is what a finding is made of.
+// sentence is the text of a finding, kept as a format and its arguments so that similar findings can be merged.
 type sentence struct {
 	format string
 	args   []any
-	also   []string // further values of one of the args, of which the same is true
-	varies int      // index of this one
+	also   []string // further values of args[varies], taken from merged sentences
+	varies int      // index of the argument in which the merged sentences differ
 }
 
-// repeats reports whether next differs from s in one value only, and then adds this value to s: a line is enough for several
-// hosts, flags or files.
+// merge merges next into s if they differ in at most one argument, and reports whether it did. This lets one line of
+// the report cover several hosts, flags or files.
 func (s *sentence) repeats(next sentence) bool {
 	if s.format != next.format || s.format == "%s" {
 		return false
 	}
+
 	var differ []int
 	for i := range s.args {
 		if fmt.Sprint(s.args[i]) != fmt.Sprint(next.args[i]) {
@@ -31,6 +32,7 @@ func (s *sentence) repeats(next sentence) bool {
 	if len(differ) != 1 || len(s.also) > 0 && s.varies != differ[0] {
 		return len(differ) == 0
 	}
+
 	s.varies = differ[0]
 	if value := fmt.Sprint(next.args[s.varies]); !slices.Contains(s.also, value) {
 		s.also = append(s.also, value)
@@ -46,25 +48,27 @@ func (s *sentence) String() string {
 	return text
 }
 
-// on says which hosts a finding is about. Without any, it is about the whole control plane.
+// on records which hosts the finding affects. A finding without hosts affects the whole control plane.
 func (f *Finding) on(hosts ...string) *Finding {
 	f.hosts = append(f.hosts, hosts...)
 	return f
 }
 
-// because names the checks whose findings would explain this one, if they are about the same hosts. The first one counts.
+// because records the ids of the checks that may report the cause of f. The first of these checks that has a finding
+// about the same hosts becomes the cause.
 func (f *Finding) because(checks ...string) *Finding {
 	f.causes = checks
 	return f
 }
 
-// explains reports whether f can be the cause of another finding. What still works does not stop anything.
+// explains reports whether f can be the cause of another finding. A finding about something that still works cannot
+// explain an outage.
 func (f *Finding) explains(other *Finding) bool {
 	elsewhere := func(host string) bool { return !slices.Contains(f.hosts, host) }
 	return (f.broken || !other.broken) && (len(f.hosts) == 0 || !slices.ContainsFunc(other.hosts, elsewhere))
 }
 
-// urgency puts what does not work now before missing reserves.
+// urgency returns the rank of a finding for sorting. Current outages rank higher than missing safety margins.
 func (f *Finding) urgency() int {
 	if f.broken {
 		return int(Failed + f.Verdict)
@@ -72,14 +76,14 @@ func (f *Finding) urgency() int {
 	return int(f.Verdict)
 }
 
-// cause is a finding with its check.
+// cause is a finding that explains other findings, together with the result that contains it.
 type cause struct {
 	*Result
 	*Finding
 }
 
-// causesFirst names the cause of each finding that follows from another one, and sorts the results: the most urgent cause first, and
-// what follows from it behind it. A cause is as urgent as what follows from it.
+// rankByCause links each finding to its root cause, if it has one, and sorts the results. The most urgent cause comes
+// first, followed by its consequences. A cause is at least as urgent as its consequences.
 func causesFirst(results []Result) {
 	causes := make(map[*Finding]cause)
 	first := func(c cause) cause {
@@ -88,6 +92,8 @@ func causesFirst(results []Result) {
 		}
 		return c
 	}
+
+	// Link each finding to the first finding that explains it.
 	for i := range results {
 		for j := range results[i].Findings {
 			f := &results[i].Findings[j]
@@ -99,6 +105,8 @@ func causesFirst(results []Result) {
 			}
 		}
 	}
+
+	// Raise each root cause to the severity of its consequences.
 	for f := range causes {
 		c := first(causes[f])
 		f.Cause = c.ID
@@ -106,10 +114,11 @@ func causesFirst(results []Result) {
 		c.Finding.Verdict = max(c.Finding.Verdict, f.Verdict)
 		c.Result.Verdict = max(c.Result.Verdict, f.Verdict)
 	}
+
 	sortResults(results)
 }
 
-// explanations yields the findings that would explain f. A missing reserve explains nothing that does not work.
+// explanations yields the findings that could be the cause of f. A missing safety margin never explains an outage.
 func explanations(results []Result, f *Finding) iter.Seq[cause] {
 	return func(yield func(cause) bool) {
 		for _, id := range f.causes {
@@ -123,6 +132,7 @@ func explanations(results []Result, f *Finding) iter.Seq[cause] {
 	}
 }
 
+// sortResults groups the results by root cause, and sorts the groups by urgency. Within a group, the cause comes first.
 func sortResults(results []Result) {
 	place, urgency := make(map[string]int), make(map[string]int)
 	for i, r := range results {
@@ -132,16 +142,17 @@ func sortResults(results []Result) {
 			urgency[cmp.Or(f.Cause, r.ID)] = max(urgency[cmp.Or(f.Cause, r.ID)], f.urgency())
 		}
 	}
+
 	slices.SortStableFunc(results, func(a, b Result) int {
 		x, y := cmp.Or(a.cause(), a.ID), cmp.Or(b.cause(), b.ID)
 		return cmp.Or(urgency[y]-urgency[x], place[x]-place[y], len(a.cause())-len(b.cause()))
 	})
 }
 
-// cause returns the check that explains all findings, or "".
+// cause returns the id of a check that explains r. It returns "" unless r has findings and all of them have a cause.
 func (r *Result) cause() string {
 	if len(r.Findings) == 0 {
 		return ""
 	}
-	return r.Findings[0].Cause // those without one are first
+	return r.Findings[0].Cause // findings without a cause are sorted first
 }

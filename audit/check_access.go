@@ -38,7 +38,7 @@ var accessChecks = []Check{
 			"a year, and all expire on the same day."},
 }
 
-// stopsServers are the checks of what an apiserver needs.
+// serverCauses lists the checks whose findings can explain why an apiserver is down.
 var stopsServers = []string{"etcd-cluster", "nodes-ready", "ca-certificates", "encryption-keys", "apiserver-certificates", "client-certificates", "etcd-certificates", "etcd-certificate-names", "etcd-servers", "etcd-quorum", "etcd-alarms", "webhooks"}
 
 func judgeServersReady(o *observation, r *Result) {
@@ -50,10 +50,12 @@ func judgeServersReady(o *observation, r *Result) {
 	if o.lacks(r, kubernetes) {
 		return
 	}
+
 	const remedy = "check the kube-apiserver log on that node"
 	if len(o.controlPlane()) == 0 {
 		o.needsServers(r)
 	}
+
 	if o.distant() && len(o.servers) > 0 {
 		r.needs(direct)
 	} else {
@@ -63,7 +65,9 @@ func judgeServersReady(o *observation, r *Result) {
 			}
 		}
 	}
-	for _, n := range o.controlPlane() { // an apiserver that ends in order removes its address
+
+	// An apiserver that shuts down cleanly removes its address from the Service, so look for nodes that are not listed.
+	for _, n := range o.controlPlane() {
 		switch {
 		case o.serves(n.name):
 		case o.serves(""):
@@ -74,17 +78,17 @@ func judgeServersReady(o *observation, r *Result) {
 	}
 }
 
-// needsServers reports that no apiserver is known.
+// needsServers marks the check as not checked if no apiserver is known.
 func (o *observation) needsServers(r *Result) {
 	if len(o.servers) == 0 {
 		r.needs("the apiserver addresses: the Service default/kubernetes lists none")
 	}
 }
 
-// direct is what a check needs if the API answers, but no apiserver does without a proxy or a load balancer.
+// directConnection is the note for a check that cannot run because the API is reachable only through a proxy or a load balancer.
 const direct = "a direct connection to the apiservers: run etcdha on a control-plane node"
 
-// label returns the address, with the name of the node if it is known.
+// label returns the address of the apiserver, with the name of its node if that is known.
 func (s server) label() string {
 	if s.node == "" {
 		return s.address
@@ -92,19 +96,21 @@ func (s server) label() string {
 	return fmt.Sprintf("%s (%s)", s.address, s.node)
 }
 
-// local are the programs that rightly use the apiserver of their own control-plane node. The work of the elected ones
-// moves to another node when this apiserver fails.
+// localClients lists the programs that may safely use the apiserver on their own control-plane node. If that apiserver
+// fails, a controller manager and a scheduler on another node take over.
 var local = []string{kubeletName, controllerName, schedulerName}
 
 func judgeClients(o *observation, r *Result) {
 	if o.lacks(r, kubernetes) {
 		return
 	}
+
 	others := slices.DeleteFunc(slices.Clone(o.clients), client.isKubelet)
 	if len(others) == 0 {
 		r.needs("kubeconfigs: run etcdha on a node, or pass --kubeconfig")
 		return
 	}
+
 	o.judgeAddresses(r, others)
 }
 
@@ -112,26 +118,30 @@ func judgeKubelets(o *observation, r *Result) {
 	if o.lacks(r, kubernetes) {
 		return
 	}
+
 	o.judgeAddresses(r, slices.DeleteFunc(slices.Clone(o.clients), func(c client) bool { return !c.isKubelet() }))
 	o.needsKubelets(r)
 }
 
 func (c client) isKubelet() bool { return c.name == kubeletName }
 
-// judgeAddresses has a finding for each client that can reach one apiserver only, unless it is one of the [local] ones.
+// judgeAddresses adds a finding for each client that can reach only one apiserver. The [localClients] are exempt if
+// they use the apiserver of their own node.
 func (o *observation) judgeAddresses(r *Result, clients []client) {
 	for _, c := range clients {
 		at := o.onlyServer(c)
 		if at == "" || c.usesOwn(at) {
 			continue
 		}
+
 		if o.mayBalance() && at == o.servers[0].place() {
 			r.needs("proof that %s is a load balancer: the Service default/kubernetes lists only this address, "+
 				"and the address does not belong to any node", at)
 			continue
 		}
+
 		add := r.fail
-		if len(o.servers) == 1 { // no other address would help yet
+		if len(o.servers) == 1 { // with a single apiserver, no other address would help
 			add = r.warn
 		}
 		add(c.remedy(o), "%s uses https://%s, which reaches only the apiserver on %s", c.label(), c.server,
@@ -139,10 +149,11 @@ func (o *observation) judgeAddresses(r *Result, clients []client) {
 	}
 }
 
-// mayBalance reports whether the only apiserver may be a load balancer, as in managed clusters.
+// mayBeBalancer reports whether the only known apiserver address may belong to a load balancer, as in managed clusters.
 func (o *observation) mayBalance() bool { return len(o.servers) == 1 && o.servers[0].node == "" }
 
-// needsKubelets reports nodes whose kubelet has a kubeconfig that was not seen. Only the host itself shows it.
+// needsKubelets marks the check as not checked unless the kubeconfig of every kubelet was read. A kubelet's kubeconfig
+// can be read only on its own host.
 func (o *observation) needsKubelets(r *Result) {
 	var seen []string
 	for _, n := range o.nodes {
@@ -150,31 +161,34 @@ func (o *observation) needsKubelets(r *Result) {
 			seen = append(seen, n.name)
 		}
 	}
+
 	if len(seen) < len(o.nodes) {
 		r.needs("every kubelet's kubeconfig: run etcdha on each node. Nodes checked so far: %d of %d%s", len(seen),
 			len(o.nodes), strings.TrimSuffix(": "+strings.Join(seen, ", "), ": "))
 	}
 }
 
-// usesOwn reports whether a client is one of the [local] programs, and uses the apiserver of its own host.
+// usesOwnServer reports whether c is one of the [localClients] and uses the apiserver of its own node. The argument is
+// the host of the only apiserver that c can reach.
 func (c client) usesOwn(at string) bool { return at == c.node && slices.Contains(local, c.name) }
 
 // onlyServer returns the host of the only apiserver that a client can reach, or "" if there may be several.
 func (o *observation) onlyServer(c client) string {
-	if o.endpoint != nil && c.server == o.endpoint.address { // its name was resolved
+	if o.endpoint != nil && c.server == o.endpoint.address { // the shared API address was resolved to IP addresses
 		return o.endpointNode()
 	}
 	host, _, _ := net.SplitHostPort(c.server)
 	return o.serverAt(host)
 }
 
-// serverAt returns the host of the apiserver that has an address or a name for itself, or "" if it is that of no
-// single one. The host of an apiserver need not be a node.
+// serverAt returns the host of the apiserver that an IP address or host name points to. It returns "" if the address
+// does not belong to a single apiserver. The host need not be a Kubernetes node.
 func (o *observation) serverAt(host string) string {
 	name := o.nodeNamed(host)
 	if slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == name && (n.controlPlane || o.serves(name)) }) {
 		return name
 	}
+
 	for _, s := range o.servers {
 		if address, _, _ := net.SplitHostPort(s.address); address == host {
 			return s.place()
@@ -183,12 +197,12 @@ func (o *observation) serverAt(host string) string {
 	return ""
 }
 
-// serves reports whether an apiserver runs on a node; "" is an unknown one.
+// hasServer reports whether an apiserver is listed for a node. The empty name matches any apiserver whose node is unknown.
 func (o *observation) serves(node string) bool {
 	return slices.ContainsFunc(o.servers, func(s server) bool { return s.node == node })
 }
 
-// ready reports whether an apiserver on a node serves.
+// hasReadyServer reports whether a node has an apiserver that is ready.
 func (o *observation) ready(node string) bool {
 	return slices.ContainsFunc(o.servers, func(s server) bool { return s.node == node && s.err == nil })
 }
@@ -207,6 +221,7 @@ func (c client) remedy(o *observation) string {
 	if o.endpoint == nil || o.endpointNode() != "" {
 		return endpointRemedy + ", and use its address in " + c.file
 	}
+
 	change := fmt.Sprintf("in %s: server: https://%s", c.file, o.endpoint.address)
 	switch c.name {
 	case kubeletName:
@@ -223,6 +238,7 @@ func judgeServerCertificates(o *observation, r *Result) {
 	if o.lacks(r, kubernetes) {
 		return
 	}
+
 	o.needsServers(r)
 	for _, s := range o.servers {
 		if s.cert == nil {
@@ -233,9 +249,10 @@ func judgeServerCertificates(o *observation, r *Result) {
 	}
 }
 
-// judgeExpiry adds a finding for a certificate on a host that expires soon, with the limits of the daemon's alerts.
+// judgeExpiry adds a finding if a certificate has expired or expires soon. It uses the same thresholds as the daemon's alerts.
 func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate, name, remedy string) {
 	expires, remedy := cert.NotAfter, o.renewal(remedy)
+
 	var f *Finding
 	switch level := (status.Certificate{Name: name, Expires: expires}).Level(o.at); {
 	case !expires.After(o.at):
@@ -245,12 +262,13 @@ func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate,
 	case level == status.Warning:
 		f = r.warn(remedy, "%s expires on %s", name, status.Date(expires))
 	}
+
 	if f != nil {
 		f.on(host)
 	}
 }
 
-// renewalOfEtcd returns the remedy for a certificate of etcd, or of one of its clients.
+// renewalOfEtcd returns instructions for renewing a certificate of etcd or of an etcd client.
 func (o *observation) renewalOfEtcd(cert *x509.Certificate) string {
 	if own := o.commands().Renewal(); own != "" {
 		return own
@@ -261,11 +279,12 @@ func (o *observation) renewalOfEtcd(cert *x509.Certificate) string {
 	return installer.RenewExpired
 }
 
-// serverOf returns the address of a server URL, with its port.
+// serverOf returns the HOST:PORT of a server URL. The default port is 443.
 func serverOf(url string) string {
 	if _, rest, ok := strings.Cut(url, "://"); ok {
 		url = rest
 	}
+
 	address, _, _ := strings.Cut(url, "/")
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		return net.JoinHostPort(strings.Trim(cmp.Or(address, "localhost"), "[]"), "443")

@@ -10,17 +10,17 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// authorityFlags name files with CAs: for clients of the apiservers, its proxies, etcd, new certificates and Pods.
+// authorityFlags lists the flags that name CA files, such as the CAs for API clients, proxies, kubelets and etcd.
 var authorityFlags = []string{"client-ca-file", "requestheader-client-ca-file", "etcd-cafile", "kubelet-certificate-authority",
 	"root-ca-file", "cluster-signing-cert-file", "trusted-ca-file", "peer-trusted-ca-file"}
 
-// Limits for the remaining time of a CA. To replace one takes weeks: first every client has to trust the new one.
+// Thresholds for the remaining validity of a CA. Replacing a CA takes weeks, because every client must first trust the new CA.
 const (
 	authorityWarning = 180 * day
 	authorityDanger  = 30 * day
 )
 
-// readAuthorities reads the CAs in the files of a component. root is the directory that it sees as /.
+// readAuthorities reads the CA files of a component. root is the directory that the component sees as /.
 func (c component) readAuthorities(f *files, root string) (found []credential) {
 	var read []string
 	for _, flag := range authorityFlags {
@@ -29,10 +29,12 @@ func (c component) readAuthorities(f *files, root string) (found []credential) {
 			continue
 		}
 		read = append(read, file)
+
 		if data, err := f.read(root + file); err == nil {
 			found = append(found, newAuthorities(file, data)...)
 		}
 	}
+
 	return found
 }
 
@@ -52,7 +54,7 @@ func issuers(conn net.Conn) []*x509.Certificate {
 	return nil
 }
 
-// authorities returns all CAs that were seen: in files, and in what servers have sent.
+// authorities returns all CAs that were found in files or in the certificate chains of servers.
 func (o *observation) authorities() (all []credential) {
 	for _, c := range o.components {
 		all = append(all, c.authorities...)
@@ -60,6 +62,7 @@ func (o *observation) authorities() (all []credential) {
 	for _, c := range o.clients {
 		all = append(all, c.authorities...)
 	}
+
 	for _, s := range o.servers {
 		for _, cert := range s.issuers {
 			all = append(all, credential{"the certificate chain sent by the apiserver at " + s.label(), cert})
@@ -70,22 +73,26 @@ func (o *observation) authorities() (all []credential) {
 			all = append(all, credential{"the answer of " + p.member + " at " + p.url, cert})
 		}
 	}
+
 	return all
 }
 
-// judgeAuthorities also works without the Kubernetes API. The hosts have copies of the same CAs, and one of them can be old.
+// judgeAuthorities checks that no CA expires soon. It checks every copy of a CA, because one host may have an outdated
+// copy. It also works without the Kubernetes API.
 func judgeAuthorities(o *observation, r *Result) {
 	const remedy = "kubeadm certs renew does not renew CAs. Replace the CA: " +
 		"https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 	all := o.authorities()
+
 	for _, a := range all {
 		name, expires := a.cert.Subject.CommonName, a.cert.NotAfter
 		left := expires.Sub(o.at)
 		replaced := func(b credential) bool {
 			return b.file == a.file && b.cert.Subject.CommonName == name && b.cert.NotAfter.After(o.at)
 		}
+
 		switch {
-		case left <= 0 && slices.ContainsFunc(all, replaced): // nothing depends on it any more
+		case left <= 0 && slices.ContainsFunc(all, replaced): // the file also has a valid replacement for the expired CA
 		case left <= 0:
 			r.down(remedy, "the CA %s in %s expired on %s: no certificate that it has signed is valid", name, a.file, status.Date(expires))
 		case left <= authorityDanger:
@@ -96,6 +103,7 @@ func judgeAuthorities(o *observation, r *Result) {
 				status.Date(expires))
 		}
 	}
+
 	var seen []string
 	for _, c := range o.components {
 		if len(c.authorities) > 0 {

@@ -54,43 +54,46 @@ var backupChecks = []Check{
 			"decrypted, and certificates and tokens are invalid. To see the files in a backup, run etcdha restore files."},
 }
 
-// Limits for the age of the newest proven backup. They allow for a proof each week and each month, of a backup that was
-// up to a day old.
+// Age limits for the newest verified backup, the newest rehearsed backup and the last recovery dry run. The first two
+// allow for a weekly verification and a monthly rehearsal of a backup that is up to a day old.
 const (
 	verifiedLimit  = 8 * day
 	rehearsedLimit = 32 * day
 	triedLimit     = 100 * day
 )
 
-// lateness is how much older than the newest backup of all stores the newest one in a store may be to count as a current
-// copy. A daily backup may be a little late.
+// maxBackupLag is how much older than the newest backup another backup may be and still be considered current. The
+// extra hour allows a daily backup to be a little late.
 const lateness = day + time.Hour
 
-// newest returns the newest backup of all stores on the given rung or above, or nil.
+// newest returns the newest backup in any store that has reached at least the given level of verification, or nil.
 func (o *observation) newest(least status.Rung) *status.Backup {
 	return o.cluster(o.stores).Latest(least)
 }
 
-// cluster returns the members and some stores in the form that package status judges.
+// cluster converts the etcd members and the given stores to a [status.Cluster], so that package status can judge them.
 func (o *observation) cluster(stores []store) *status.Cluster {
 	c := new(status.Cluster)
 	if o.etcd != nil {
 		c.Observation = observed.Identity(o.etcd)
 		c.LacksKubeSystem = o.lacksKubeSystem
 	}
+
 	c.Observed, c.Remedies, c.Daemons = o.at, o.remedies(), o.daemons
 	c.Jobs = []status.Job{
 		{Name: jobname.Snapshot, Expected: o.expectedBackup()},
 		{Name: jobname.Verify, Expected: o.expected[jobname.Verify]},
 		{Name: jobname.Rehearse, Expected: o.expected[jobname.Rehearse]},
 	}
+
 	for _, s := range stores {
 		c.Stores = append(c.Stores, s.Store)
 	}
+
 	return c
 }
 
-// hasBackups reports whether there is a backup, or that the check cannot be made.
+// hasBackups reports whether there is a backup. If not, it marks the check as not checked.
 func (o *observation) hasBackups(r *Result) bool {
 	if o.lacks(r, backups) {
 		return false
@@ -106,6 +109,7 @@ func judgeRecent(o *observation, r *Result) {
 	if o.lacks(r, backups) {
 		return
 	}
+
 	const remedy = "etcdha snapshot save\nthen schedule backups: docs/backup.md"
 	for _, s := range o.stores {
 		if s.Err != "" {
@@ -115,6 +119,7 @@ func judgeRecent(o *observation, r *Result) {
 	if len(r.Findings) > 0 && o.newest(status.Failed) == nil { // a store that cannot be read may have backups
 		return
 	}
+
 	c := *o.cluster(o.stores)
 	c.Lost = o.findLost()
 	for _, reason := range status.JudgeData(c, o.at) {
@@ -124,39 +129,44 @@ func judgeRecent(o *observation, r *Result) {
 			r.warn(reason.Hint, "%s", reason.Text)
 		}
 	}
+
 	for _, reason := range status.JudgeJob(c, jobname.Snapshot, o.at) {
-		r.fail(remedy, "%s", reason.Text) // the hint of the reason needs a daemon
+		r.fail(remedy, "%s", reason.Text) // reason.Hint would apply only if a daemon is running
 	}
 }
 
-// findLost is [status.FindLost] for the backups from before the audit. A later one can be newer than what the members have said.
+// findLost uses [status.FindLost] to detect data that the backups have and the cluster has lost. It ignores backups
+// that finished after the audit began, because they can be newer than the observed state of the members.
 func (o *observation) findLost() *status.Lost {
 	c := o.cluster(o.stores)
 	if c.Revision == 0 {
 		return nil
 	}
+
 	for i, s := range c.Stores {
 		c.Stores[i].Backups = slices.DeleteFunc(slices.Clone(s.Backups), func(b status.Backup) bool { return b.Finished.After(o.at) })
 	}
 	return status.FindLost(&c.Observation, c.Stores)
 }
 
-// expectedBackup returns the time since which there should have been a backup. Without a schedule, they are expected daily.
+// expectedBackup returns the time since which a backup should have been taken. Without a schedule, backups are expected daily.
 func (o *observation) expectedBackup() time.Time {
 	return cmp.Or(o.expected[jobname.Snapshot], o.at.Add(-lateness))
 }
 
-// judgeProven returns the check that backups are proven in some way as often as job is scheduled, or else that a backup which
-// is not older than limit was.
+// judgeProven returns a check that backups are regularly verified or rehearsed. If job has a schedule, the check fails
+// when the job is overdue. Otherwise, it fails when the newest verified or rehearsed backup is older than limit.
 func judgeProven(how string, least status.Rung, job jobname.Name, limit time.Duration, remedy string) func(*observation, *Result) {
 	return func(o *observation, r *Result) {
 		if !o.hasBackups(r) {
 			return
 		}
+
 		remedy := remedy
 		if slices.ContainsFunc(o.stores, func(s store) bool { return s.sealed != nil }) {
 			remedy += " --identity FILE"
 		}
+
 		switch b := o.newest(least); {
 		case b == nil:
 			never := r.fail(remedy, "no backup was ever %s", how)
@@ -177,12 +187,14 @@ func judgeTried(o *observation, r *Result) {
 	if !o.hasBackups(r) {
 		return
 	}
+
 	var last time.Time
 	for _, s := range o.stores {
 		if s.tried.Passed && s.tried.Finished.After(last) {
 			last = s.tried.Finished
 		}
 	}
+
 	const remedy = "etcdha recover --dry-run"
 	switch {
 	case last.IsZero():
@@ -196,6 +208,7 @@ func judgeElsewhere(o *observation, r *Result) {
 	if !o.hasBackups(r) {
 		return
 	}
+
 	const remedy = "etcdha snapshot copy --all --to s3://BUCKET/PREFIX"
 	outside := slices.DeleteFunc(slices.Clone(o.stores), store.lostWithHost)
 	switch b := o.cluster(outside).Latest(status.Listed); {
@@ -210,7 +223,7 @@ func judgeElsewhere(o *observation, r *Result) {
 	}
 }
 
-// onVolume reports whether a store is on a volume of its own, which may be kept when its host is lost.
+// onVolume reports whether any store is on a separate volume, which may survive the loss of its host.
 func (o *observation) onVolume() bool {
 	return slices.ContainsFunc(o.stores, func(s store) bool { return s.volume })
 }
@@ -219,24 +232,26 @@ func judgeEncrypted(o *observation, r *Result) {
 	if !o.hasBackups(r) {
 		return
 	}
-	for _, s := range o.stores { // old backups have Secrets, too
+
+	// Check outdated stores too, because old backups also contain Secrets.
+	for _, s := range o.stores {
 		if s.Latest(status.Listed) != nil && !s.directory && s.sealed == nil {
 			r.fail("etcdha snapshot save --encrypt-to age1...\nsee docs/storage.md", "the newest backup in %s is not encrypted", s.URL)
 		}
 	}
 }
 
-// current reports whether a backup is about as new as the newest one of all stores, or as new as the schedule requires.
+// isCurrent reports whether b is about as recent as the newest backup in any store, or as recent as the schedule requires.
 func (o *observation) current(b *status.Backup) bool {
 	return b != nil && (o.newest(status.Listed).Started.Sub(b.Started) <= lateness || !b.Started.Before(o.expectedBackup()))
 }
 
-// holding returns the stores that have a current backup. One to which uploads have ended does not count.
+// currentStores returns the stores that have a current backup. This excludes stores that no longer receive uploads.
 func (o *observation) holding() []store {
 	return slices.DeleteFunc(slices.Clone(o.stores), func(s store) bool { return !o.current(s.Latest(status.Listed)) })
 }
 
-// locked reports whether a current backup is locked. One copy that stays is enough.
+// hasLockedBackup reports whether a current backup is locked against deletion in at least one store.
 func (o *observation) locked() bool {
 	return slices.ContainsFunc(o.holding(), func(s store) bool { return s.lock != "" })
 }
@@ -245,6 +260,7 @@ func judgeLocked(o *observation, r *Result) {
 	if !o.hasBackups(r) || o.locked() {
 		return
 	}
+
 	for _, s := range o.holding() {
 		switch {
 		case s.lockErr != nil:
@@ -254,25 +270,29 @@ func judgeLocked(o *observation, r *Result) {
 			r.warn("add to the store URL: "+kind.Help.Lock, "no deletion lock was found on the newest backup in %s", s.URL)
 		}
 	}
+
 	if r.Verdict == Passed {
 		r.warn("etcdha snapshot copy --all --to 's3://BUCKET/PREFIX?lock-mode=COMPLIANCE&lock-for=30d'",
 			"all current backups are in directories, where they cannot be locked against deletion")
 	}
 }
 
-// judgeWriter deletes nothing to find out. Only a lock proves that the writer cannot delete.
+// judgeWriter checks that the credentials that write backups cannot delete them. It never attempts a deletion, so it
+// passes only if a backup is locked.
 func judgeWriter(o *observation, r *Result) {
 	if !o.hasBackups(r) || o.locked() {
 		return
 	}
+
 	stores := o.holding()
 	for _, s := range stores {
-		if !s.directory && s.pruner == "" { // it may have the copy that stays
+		if !s.directory && s.pruner == "" { // it is unknown whether this store allows deletion
 			r.needs("the permissions of the backup credentials: run etcdha storage check '%s' with those credentials to see whether "+
 				"they can delete backups", s.URL)
 			return
 		}
 	}
+
 	const remedy = "lock the backups, or prune from another host with separate credentials: docs/storage.md"
 	for _, s := range stores {
 		if s.directory {

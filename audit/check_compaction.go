@@ -7,12 +7,13 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// idleCompaction is the longest time without a compaction that settings for small databases cause: etcd itself then keeps the
-// revisions of a day.
+// maxUncompacted is the longest time without a compaction that is considered normal. It allows for small databases,
+// where etcd may be configured to keep a day of revisions.
 const idleCompaction = 2 * day
 
-// judgeCompaction believes the backups first, since they show what was done, and not what was asked for. One apiserver or one
-// member that compacts is enough: it does so for all.
+// judgeCompaction checks that old revisions are removed. It trusts the backups over the flags, because backups show
+// what really happened. It is enough if one apiserver or member compacts, because a compaction applies to the whole
+// cluster.
 func judgeCompaction(o *observation, r *Result) {
 	const remedy = "remove --etcd-compaction-interval=0 from the apiservers"
 	switch {
@@ -26,11 +27,14 @@ func judgeCompaction(o *observation, r *Result) {
 	case o.lacks(r, etcdMembers):
 		return
 	}
+
+	// Nothing is known to compact. That is a failure only if the settings of all apiservers and members were read.
 	if need, isUnseen := o.missing[kubernetes]; isUnseen {
 		r.needs("%s; without Kubernetes, etcd never compacts unless --auto-compaction-retention is set", need)
 	}
 	o.named(r, apiserverName)
 	o.etcdProcesses(r)
+
 	if r.Verdict == Passed {
 		r.fail(remedy, "compaction is disabled, so etcd's database keeps growing: --etcd-compaction-interval is 0, and "+
 			"--auto-compaction-retention is not set")
@@ -43,7 +47,7 @@ func (c component) compacts() bool {
 	case apiserverName:
 		return c.duration("etcd-compaction-interval", 5*time.Minute) != 0
 	case etcdName:
-		_, file := c.setting("config-file") // etcd ignores all other settings beside a file
+		_, file := c.setting("config-file") // with a configuration file, etcd ignores all other settings
 		retention, _ := c.setting("auto-compaction-retention")
 		d, err := time.ParseDuration(retention)
 		return !file && retention != "" && retention != "0" && (err != nil || d != 0)

@@ -11,16 +11,17 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// credential is a client certificate in a file of a component.
+// credential is a client or CA certificate, together with the file that contains it.
 type credential struct {
 	file string
 	cert *x509.Certificate
 }
 
-// credentialFlags name the client certificates of an apiserver: for etcd, kubelets and extension apiservers.
+// credentialFlags lists the flags for the client certificates that an apiserver presents to etcd, kubelets and
+// extension apiservers.
 var credentialFlags = []string{"etcd-certfile", "kubelet-client-certificate", "proxy-client-cert-file"}
 
-// credential reads a client certificate. root is the directory that its user sees as /.
+// credential reads a client certificate from a file. root is the directory that the client process sees as /.
 func (f *files) credential(root, file string) (credential, bool) {
 	data, err := f.read(root + file)
 	if err != nil {
@@ -37,12 +38,13 @@ func newCredential(file string, data []byte) (credential, bool) {
 	return credential{file, chain[0]}, true
 }
 
-// credentialIn reads the client certificate in a kubeconfig, or the one that it names.
+// credentialIn returns the client certificate that a kubeconfig embeds or refers to.
 func (f *files) credentialIn(config *clientcmdapi.Config, root, file string) (credential, bool) {
 	current := config.Contexts[config.CurrentContext]
 	if current == nil || config.AuthInfos[current.AuthInfo] == nil {
 		return credential{}, false
 	}
+
 	user := config.AuthInfos[current.AuthInfo]
 	if len(user.ClientCertificateData) > 0 {
 		return newCredential(file, user.ClientCertificateData)
@@ -50,7 +52,8 @@ func (f *files) credentialIn(config *clientcmdapi.Config, root, file string) (cr
 	return f.credential(root, user.ClientCertificate)
 }
 
-// judgeCredentials also works without the Kubernetes API, which may be down because a certificate has expired.
+// judgeCredentials checks that no client certificate expires soon. It also works without the Kubernetes API, which may
+// be down because a certificate has expired.
 func judgeCredentials(o *observation, r *Result) {
 	var seen []string
 	judge := func(owner, host string, c credential) {
@@ -62,30 +65,36 @@ func judgeCredentials(o *observation, r *Result) {
 		if owner == kubeletName {
 			remedy = "find out why kubelet has not renewed this certificate: journalctl -u kubelet"
 		}
+
 		judgeExpiry(o, r, host, c.cert, "the client certificate of "+owner+" on "+host+", "+c.file+",", remedy)
 		seen = append(seen, host)
 	}
+
 	for _, c := range o.components {
 		for _, own := range c.credentials {
 			judge(c.name, c.node, own)
 		}
 	}
+
 	for _, c := range o.clients {
 		switch {
 		case c.credential.cert == nil:
-		case c.name == yourKubectl: // it can be on any host
+		case c.name == yourKubectl: // the user's kubeconfig can be on any host
 			judgeExpiry(o, r, yourKubectl, c.credential.cert, "the client certificate of "+c.name+", "+c.file+",",
 				"kubeadm certs renew admin.conf && etcdha host restart clients, or issue a certificate with your CA; then replace "+c.file)
 		default:
 			judge(c.name, c.node, c.credential)
 		}
 	}
+
 	o.needsFiles(r, "the client certificates", seen)
 }
 
-// needsFiles reports hosts of the control plane whose files were not read. seen are the others.
+// needsFiles marks the check as not checked unless files were read on every control-plane host. seen lists the hosts
+// whose files were read.
 func (o *observation) needsFiles(r *Result, what string, seen []string) {
-	o.lacks(r, kubernetes) // there may be more hosts
+	o.lacks(r, kubernetes) // without the API, the list of hosts may be incomplete
+
 	missing := slices.DeleteFunc(o.controlPlaneHosts(), func(host string) bool { return slices.Contains(seen, host) })
 	switch {
 	case len(missing) > 0:

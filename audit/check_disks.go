@@ -7,17 +7,19 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// slowWrite is the default of etcd's --heartbeat-interval. A leader whose disk takes longer is late with its heartbeats.
+// slowWrite is the latency at which a write is reported as slow. It equals etcd's default --heartbeat-interval, because
+// a leader with a slower disk sends its heartbeats late.
 const slowWrite = 100 * time.Millisecond
 
-// disk has the times of writes to a member of etcd.
+// disk holds the write latencies measured at one etcd member.
 type disk struct {
 	member string
-	answer time.Duration // of the whole cluster, through this member; 0: none
-	sync   time.Duration // of its own disk; 0: not known
+	answer time.Duration // latency of a write sent through this member; 0 if it did not respond
+	sync   time.Duration // latency of the member's own disk; 0 if unknown
 }
 
-// measureWrites needs a quorum: without one, no request is logged.
+// measureWrites measures the write latency of each responding member. It does nothing without quorum, because etcd then
+// writes no request to its log.
 func (o *observation) measureWrites(ctx context.Context, options Options) {
 	client, ok := options.Etcd.(interface {
 		WriteTimes(ctx context.Context, endpoints []string) (answers, disks map[string]time.Duration)
@@ -25,6 +27,7 @@ func (o *observation) measureWrites(ctx context.Context, options Options) {
 	if !ok || !o.etcd.HasQuorum {
 		return
 	}
+
 	var endpoints []string
 	var members []*membership.Member
 	for _, m := range o.etcd.Listed() {
@@ -32,6 +35,7 @@ func (o *observation) measureWrites(ctx context.Context, options Options) {
 			endpoints, members = append(endpoints, m.Endpoint), append(members, m)
 		}
 	}
+
 	answers, disks := client.WriteTimes(ctx, endpoints)
 	for i, m := range members {
 		o.disks = append(o.disks, disk{member: m.Label(), answer: answers[endpoints[i]], sync: disks[endpoints[i]]})
@@ -42,6 +46,7 @@ func judgeDisks(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	fastest := time.Duration(0)
 	for _, d := range o.disks {
 		if d.answer > 0 && (fastest == 0 || d.answer < fastest) {
@@ -52,6 +57,7 @@ func judgeDisks(o *observation, r *Result) {
 		r.needs("a successful test write: etcd has no quorum or is not responding")
 		return
 	}
+
 	const remedy = "check what else writes to this disk, and move etcd to a fast, dedicated disk: " +
 		"https://etcd.io/docs/latest/op-guide/hardware/#disks"
 	for _, d := range o.disks {
@@ -63,6 +69,7 @@ func judgeDisks(o *observation, r *Result) {
 				d.answer.Round(time.Millisecond), fastest.Round(time.Millisecond))
 		}
 	}
+
 	if fastest >= slowWrite && len(r.Findings) == 0 {
 		r.warn("check the disks of the members, and the network between them", "etcd is slow: each write takes %s",
 			fastest.Round(time.Millisecond))

@@ -33,7 +33,7 @@ var electionChecks = []Check{
 		Why:   "Frequent leader changes indicate a slow etcd or restarts. Each change pauses the component."},
 }
 
-// elected are the components that elect a leader. Their leases in kube-system have the same names.
+// electedComponents lists the components that elect a leader. Each has a lease of the same name in kube-system.
 var elected = []string{controllerName, schedulerName}
 
 func judgeElectionEnabled(o *observation, r *Result) {
@@ -41,6 +41,7 @@ func judgeElectionEnabled(o *observation, r *Result) {
 		for _, c := range o.named(r, name) {
 			value, ok := c.flag("leader-elect")
 			set, _ := c.setting("leader-elect")
+
 			switch {
 			case ok && value != "true":
 				r.down("remove --leader-elect="+value, "%s on %s runs with --leader-elect=%s", name, c.node, value).on(c.node)
@@ -58,14 +59,14 @@ func judgeElectionEnabled(o *observation, r *Result) {
 	}
 }
 
-// lock returns the lease by which a component is elected, as namespace/name.
+// leaseName returns the namespace/name of the lease that c uses for leader election.
 func (c component) lock() string {
 	namespace, _ := c.setting("leader-elect-resource-namespace")
 	name, _ := c.setting("leader-elect-resource-name")
 	return cmp.Or(namespace, systemNamespace) + "/" + cmp.Or(name, c.name)
 }
 
-// lock returns the lease that most instances of a component have.
+// leaseName returns the namespace/name of the lease that most instances of the named component use.
 func (o *observation) lock(name string) string {
 	usual := component{name: name}.lock()
 	count := map[string]int{}
@@ -74,6 +75,7 @@ func (o *observation) lock(name string) string {
 			count[c.lock()]++
 		}
 	}
+
 	for _, lock := range sortedKeys(count) {
 		if count[lock] > count[usual] {
 			usual = lock
@@ -82,7 +84,8 @@ func (o *observation) lock(name string) string {
 	return usual
 }
 
-// alone reports whether an instance leads whatever the others do: it is not elected, or not by the same lease.
+// leadsAlone reports whether c acts as leader regardless of the other instances. This happens if c has leader election
+// disabled, or uses a different lease.
 func (o *observation) alone(c *component) bool {
 	elected, _ := c.setting("leader-elect")
 	return elected == "false" || !c.unread() && c.lock() != o.lock(c.name)
@@ -90,25 +93,30 @@ func (o *observation) alone(c *component) bool {
 
 func judgeStandby(o *observation, r *Result) {
 	for l := range o.electedLeases(r) {
-		if l.holder == "" { // reported by election-holder
+		if l.holder == "" { // the election-holder check reports a lease without a holder
 			continue
 		}
-		if !slices.ContainsFunc(o.hosts(), func(p place) bool { return p.name == l.holder }) { // as in managed clusters
+		if !slices.ContainsFunc(o.hosts(), func(p place) bool { return p.name == l.holder }) { // managed clusters hide the leader's host
 			r.needs("the host that runs the %s leader: the lease holder %s does not match any node name", l.component, l.holder)
 			continue
 		}
+
+		// Simulate the loss of the leader's host.
 		var after Cost
 		(&failure{observation: o, lost: []string{l.holder}}).successor(&after, l)
+
 		add, broken := r.warn, false
 		if after.Effect == Stops {
 			add = r.fail
 		}
+
 		for _, c := range o.named(r, l.component) {
 			if c.state == Down && c.node != l.holder {
 				f := add("kubectl -n kube-system logs --prefix --tail 20 -l component="+c.name, "%s on %s is not ready to take over: %s", c.name, c.node, cmp.Or(c.trouble, "its Pod is not ready"))
 				f.on(c.node).because("nodes-ready").broken, broken = true, true
 			}
 		}
+
 		if after.Effect == Stops && !broken {
 			cause := "election-enabled"
 			if len(o.controlPlaneHosts()) == 1 {
@@ -120,7 +128,7 @@ func judgeStandby(o *observation, r *Result) {
 	}
 }
 
-// election has the times of an election: k8s.io/client-go/tools/leaderelection.
+// election holds the timeouts of a leader election. See k8s.io/client-go/tools/leaderelection.
 type election struct{ lease, renew, retry time.Duration }
 
 func (c component) election() election {
@@ -131,26 +139,28 @@ func (c component) election() election {
 	}
 }
 
-// longestRetry is the longest pause between two attempts, as a multiple of the retry period: client-go adds up to its
-// JitterFactor of 1.2.
+// longestRetry is the longest pause between two attempts to acquire a lease, as a multiple of the retry period.
+// client-go adds a jitter of up to 1.2 periods (its JitterFactor).
 const longestRetry = 2.2
 
-// takeover returns how many seconds it takes at most until another instance leads: it may have seen the last renewal one
-// pause late, then waits for the lease to end, and tries again up to one pause later.
+// takeover returns the longest time until another instance replaces a failed leader, rounded up to seconds.
+//
+// In the worst case, the instance sees the last renewal one retry late, waits for the lease to expire, and then needs
+// one more retry.
 func (e election) takeover() time.Duration {
 	exact := e.lease + time.Duration(2*longestRetry*float64(e.retry))
 	return (exact + time.Second - 1).Truncate(time.Second)
 }
 
-// takeover returns how long it takes at most until an instance takes over from the holder. Instances wait as long as the
-// lease says, and not as long as their own flags do.
+// takeover returns the longest time that the given instance needs to take over the lease. The duration stored in the
+// lease overrides the instance's own setting.
 func (l *lease) takeover(by component) time.Duration {
 	e := by.election()
 	e.lease = cmp.Or(l.duration, e.lease)
 	return e.takeover()
 }
 
-// slowTakeover is the limit of the check. The defaults need 24 s.
+// slowTakeover is the longest acceptable time to replace a failed leader. With default settings, a takeover needs up to 24 s.
 const slowTakeover = time.Minute
 
 func judgeElectionTimes(o *observation, r *Result) {
@@ -167,24 +177,30 @@ func judgeElectionTimes(o *observation, r *Result) {
 	}
 }
 
-// judgeElectionMargins judges times with which the components start. client-go itself refuses a renew deadline that is not
-// between the retry period and the lease duration.
+// judgeElectionMargins checks that the lease timeouts rule out two leaders at once and outlast an etcd election.
+//
+// It need not check that the renew deadline lies between the retry period and the lease duration, because client-go
+// refuses to start otherwise.
 func judgeElectionMargins(o *observation, r *Result) {
 	pause, assumed := o.electionPause()
-	pause /= 2 // without a tie, which is rare
+	pause /= 2 // assume a single round of voting, because ties are rare
+
 	for _, name := range elected {
 		for _, c := range o.named(r, name) {
 			if c.unread() {
 				r.needs("the --config file for %s on %s, which may set different timeouts: run etcdha there", name, c.node)
 				continue
 			}
+
 			e := c.election()
-			if last := e.retry + e.renew; last > e.lease { // the deadline begins with the next attempt to renew
+			// The renew deadline starts at the next attempt to renew, which is one retry period after the last success.
+			if last := e.retry + e.renew; last > e.lease {
 				r.warn(fmt.Sprintf("set --leader-elect-lease-duration to more than %s, or remove the --leader-elect-... flags", last),
 					"two leaders can be active at once: %s on %s may keep acting as leader for %s after it last renewed its lease, "+
 						"but another instance takes over after %s", name,
 					c.node, last, e.lease).on(c.node)
 			}
+
 			switch {
 			case assumed:
 				r.needs("etcd's --election-timeout, to compare it with --leader-elect-renew-deadline")
@@ -199,7 +215,7 @@ func judgeElectionMargins(o *observation, r *Result) {
 	}
 }
 
-// stopsLeaders are the checks of what a leader needs to renew its lease.
+// leaderCauses lists the checks whose findings can explain why a leader does not renew its lease.
 var stopsLeaders = []string{"etcd-quorum", "etcd-alarms", "webhooks", "nodes-ready", "apiservers-ready"}
 
 func judgeHolder(o *observation, r *Result) {
@@ -216,12 +232,14 @@ func judgeHolder(o *observation, r *Result) {
 	}
 }
 
-// electedLeases yields the leases of the elected components. It reports missing leases.
+// electedLeases yields the leases of the controller manager and the scheduler. If a lease is missing, it marks the
+// check as not checked.
 func (o *observation) electedLeases(r *Result) iter.Seq[*lease] {
 	return func(yield func(*lease) bool) {
 		if o.lacks(r, kubernetes) {
 			return
 		}
+
 		for _, name := range elected {
 			if l := o.lease(name); l == nil {
 				r.needs("the lease %s in kube-system", name)
@@ -251,10 +269,11 @@ func (o *observation) lease(component string) *lease {
 	return &o.leases[i]
 }
 
-// manyChanges is more than upgrades and reboots cause.
-const manyChanges = 1.0 // a day
+// changesPerDay is the tolerated number of leader changes per day. Upgrades and reboots cause fewer changes than this.
+const manyChanges = 1.0
 
-// newChanges is how often each node may lose the leader beside that: a new cluster has rolling restarts before it has days.
+// initialChanges is the number of leader changes per node that are tolerated in addition to changesPerDay. It allows
+// for rolling restarts in a new cluster.
 const newChanges = 2
 
 func judgeChanges(o *observation, r *Result) {

@@ -2,12 +2,14 @@ package audit
 
 import "slices"
 
-// judgeEncryption is a check of etcd: what is not encrypted there is readable in every backup. The files of other hosts
-// cannot be read. All apiservers need the same configuration, so one file is enough.
+// judgeEncryption checks that the apiservers encrypt Secrets, which would otherwise be readable in every etcd backup.
+//
+// It can read the encryption configuration only on this host. That is enough, because all apiservers need the same configuration.
 func judgeEncryption(o *observation, r *Result) {
 	const remedy = "https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/"
 	servers := o.named(r, apiserverName)
 	known := slices.ContainsFunc(servers, func(c component) bool { return c.encryption != "" })
+
 	for _, c := range servers {
 		switch value, _ := c.flag("encryption-provider-config"); {
 		case value == "":
