@@ -87,7 +87,8 @@ func run(o *observation, checks []Check, skip map[string]string) []Result {
 	for _, check := range checks {
 		r := Result{Check: check}
 		if reason, ok := skip[check.ID]; ok {
-			r.Verdict, r.Note = Skipped, reason
+			r.Verdict = Skipped
+			r.Note = reason
 		} else {
 			check.judge(o, &r)
 			o.adapt(&r)
@@ -119,7 +120,8 @@ func choose(only []string, skip map[string]string) ([]Check, error) {
 // already has a finding or an earlier note about missing information.
 func (r *Result) needs(format string, args ...any) {
 	if r.Verdict < NotChecked {
-		r.Verdict, r.Note = NotChecked, fmt.Sprintf(format, args...)
+		r.Verdict = NotChecked
+		r.Note = fmt.Sprintf(format, args...)
 	}
 }
 

@@ -98,7 +98,9 @@ func causesFirst(results []Result) {
 		for j := range results[i].Findings {
 			f := &results[i].Findings[j]
 			for c := range explanations(results, f) {
-				if c = first(c); c.Finding != f { // else they explain each other
+				// Two findings may explain each other. Do not link them in a cycle.
+				c = first(c)
+				if c.Finding != f {
 					causes[f] = c
 					break
 				}
@@ -134,7 +136,8 @@ func explanations(results []Result, f *Finding) iter.Seq[cause] {
 
 // sortResults groups the results by root cause, and sorts the groups by urgency. Within a group, the cause comes first.
 func sortResults(results []Result) {
-	place, urgency := make(map[string]int), make(map[string]int)
+	place := make(map[string]int)
+	urgency := make(map[string]int)
 	for i, r := range results {
 		place[r.ID] = i
 		slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Or(cmp.Compare(a.Cause, b.Cause), b.urgency()-a.urgency()) })

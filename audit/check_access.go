@@ -251,7 +251,8 @@ func judgeServerCertificates(o *observation, r *Result) {
 
 // judgeExpiry adds a finding if a certificate has expired or expires soon. It uses the same thresholds as the daemon's alerts.
 func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate, name, remedy string) {
-	expires, remedy := cert.NotAfter, o.renewal(remedy)
+	expires := cert.NotAfter
+	remedy = o.renewal(remedy)
 
 	var f *Finding
 	switch level := (status.Certificate{Name: name, Expires: expires}).Level(o.at); {

@@ -85,7 +85,8 @@ func judgeAuthorities(o *observation, r *Result) {
 	all := o.authorities()
 
 	for _, a := range all {
-		name, expires := a.cert.Subject.CommonName, a.cert.NotAfter
+		name := a.cert.Subject.CommonName
+		expires := a.cert.NotAfter
 		left := expires.Sub(o.at)
 		replaced := func(b credential) bool {
 			return b.file == a.file && b.cert.Subject.CommonName == name && b.cert.NotAfter.After(o.at)

@@ -79,7 +79,9 @@ func (o *observation) cluster(stores []store) *status.Cluster {
 		c.LacksKubeSystem = o.lacksKubeSystem
 	}
 
-	c.Observed, c.Remedies, c.Daemons = o.at, o.remedies(), o.daemons
+	c.Observed = o.at
+	c.Remedies = o.remedies()
+	c.Daemons = o.daemons
 	c.Jobs = []status.Job{
 		{Name: jobname.Snapshot, Expected: o.expectedBackup()},
 		{Name: jobname.Verify, Expected: o.expected[jobname.Verify]},

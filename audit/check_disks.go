@@ -32,7 +32,8 @@ func (o *observation) measureWrites(ctx context.Context, options Options) {
 	var members []*membership.Member
 	for _, m := range o.etcd.Listed() {
 		if m.Status != nil && m.Err == nil {
-			endpoints, members = append(endpoints, m.Endpoint), append(members, m)
+			endpoints = append(endpoints, m.Endpoint)
+			members = append(members, m)
 		}
 	}
 

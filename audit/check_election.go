@@ -105,7 +105,8 @@ func judgeStandby(o *observation, r *Result) {
 		var after Cost
 		(&failure{observation: o, lost: []string{l.holder}}).successor(&after, l)
 
-		add, broken := r.warn, false
+		add := r.warn
+		broken := false
 		if after.Effect == Stops {
 			add = r.fail
 		}
@@ -113,7 +114,9 @@ func judgeStandby(o *observation, r *Result) {
 		for _, c := range o.named(r, l.component) {
 			if c.state == Down && c.node != l.holder {
 				f := add("kubectl -n kube-system logs --prefix --tail 20 -l component="+c.name, "%s on %s is not ready to take over: %s", c.name, c.node, cmp.Or(c.trouble, "its Pod is not ready"))
-				f.on(c.node).because("nodes-ready").broken, broken = true, true
+				f.on(c.node).because("nodes-ready")
+				f.broken = true
+				broken = true
 			}
 		}
 
