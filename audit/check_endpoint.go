@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// endpointChecks are about the address that all clients are told to use.
+// endpointChecks are the checks of the shared API address, which all clients should use.
 var endpointChecks = []Check{
 	{ID: "endpoint-servers", Topic: topicAccess, judge: judgeEndpoint,
 		Title: "every apiserver is reachable through the shared API address",
@@ -26,7 +26,7 @@ var endpointChecks = []Check{
 			"selects that apiserver."},
 }
 
-// hasEndpoint reports whether there is an address for all clients, or that the check cannot be made.
+// hasEndpoint reports whether a shared API address is known. If not, it marks the check as not checked.
 func (o *observation) hasEndpoint(r *Result) bool {
 	if o.lacks(r, kubernetes) {
 		return false
@@ -42,14 +42,17 @@ func judgeEndpoint(o *observation, r *Result) {
 	if !o.hasEndpoint(r) {
 		return
 	}
+
 	e := o.endpoint
 	if node := o.endpointNode(); node != "" {
 		r.fail(endpointRemedy, "%s (from %s) points only to node %s: this address stops working if that node fails", e.address,
 			e.source, node).on(node)
 		return
 	}
-	reachable := 0 // a good load balancer leaves the others out
-	var hidden []server
+
+	// Count only working apiservers, because a good load balancer does not route to broken apiservers.
+	reachable := 0
+	var hidden []server // working apiservers that never answered at the shared address
 	for _, s := range o.servers {
 		if !o.works(s) {
 			continue
@@ -59,6 +62,7 @@ func judgeEndpoint(o *observation, r *Result) {
 			hidden = append(hidden, s)
 		}
 	}
+
 	switch {
 	case e.servers == 0 && o.distant():
 		r.needs(direct)
@@ -67,7 +71,9 @@ func judgeEndpoint(o *observation, r *Result) {
 			"no apiserver is responding at %s (from %s): %v", e.address,
 			e.source, e.err).on(e.address)
 	case reachable < 2 || e.servers >= reachable:
-	case e.servers == 1 && (len(hidden) != reachable-1 || o.endpointHost() == ""): // a host without an apiserver has a load balancer
+	// A single certificate is usually inconclusive. The exception is an address on a host without an apiserver, which
+	// must be a load balancer.
+	case e.servers == 1 && (len(hidden) != reachable-1 || o.endpointHost() == ""):
 		r.needs("a response from a second apiserver: all %d connections to %s showed the same certificate. This happens with a virtual "+
 			"IP, with a load balancer that has only one backend, or with a load balancer that terminates TLS", e.dialed, e.address)
 	case len(hidden) == reachable-e.servers:
@@ -75,36 +81,42 @@ func judgeEndpoint(o *observation, r *Result) {
 			r.warn("add this apiserver to the load balancer, or check why the load balancer cannot reach it",
 				"the apiserver at %s is not reachable through %s", s.label(), e.address).on(s.place())
 		}
-	default: // apiservers with the same certificate
+	default: // some apiservers share a certificate, so the missing apiservers cannot be named
 		r.warn("add the other apiservers to the load balancer", "%d of %d apiservers are reachable through %s", e.servers, reachable,
 			e.address)
 	}
 }
 
-// endpointNode returns the host to which the common address belongs, or "" if it is not that of one apiserver.
+// endpointNode returns the apiserver host that the shared API address points to. It returns "" if the address does not
+// belong to a single apiserver.
 func (o *observation) endpointNode() string { return o.endpointOf(o.serverAt) }
 
-// endpointHost returns the only known host that has the common address, or "". It may have no apiserver.
+// endpointHost returns the single known host that the shared API address points to, or "". The host need not run an apiserver.
 func (o *observation) endpointHost() string { return o.endpointOf(o.ownerOf) }
 
+// endpointOf returns the host that owns all IP addresses of the endpoint, according to hostAt. It returns "" if there
+// is no such host, or if an address is a virtual IP.
 func (o *observation) endpointOf(hostAt func(address string) string) string {
 	if o.endpoint == nil {
 		return ""
 	}
+
 	var found string
-	for i, address := range o.endpoint.addresses() { // a node may have an address of each family
+	for i, address := range o.endpoint.addresses() { // a node may have both an IPv4 and an IPv6 address
 		host := hostAt(address)
 		if host == "" || i > 0 && host != found || len(o.virtual[address]) > 0 {
 			return ""
 		}
 		found = host
 	}
+
 	return found
 }
 
-// addresses returns the IP addresses of the endpoint, or its name if it has none.
+// addresses returns the non-loopback IP addresses of the endpoint. If there are none, it returns the host name.
 func (e *endpoint) addresses() []string {
-	addresses := slices.DeleteFunc(slices.Clone(e.resolved), etcdclient.IsLoopback) // /etc/hosts may say so for this host
+	// On this host, /etc/hosts may map the endpoint's name to a loopback address.
+	addresses := slices.DeleteFunc(slices.Clone(e.resolved), etcdclient.IsLoopback)
 	if len(addresses) == 0 {
 		host, _, _ := net.SplitHostPort(e.address)
 		addresses = []string{host}
@@ -112,11 +124,12 @@ func (e *endpoint) addresses() []string {
 	return addresses
 }
 
-// ownerOf returns the host that has an address for itself, or "".
+// ownerOf returns the host that an address belongs to, or "" if it is unknown.
 func (o *observation) ownerOf(address string) string {
 	if host := o.serverAt(address); host != "" {
 		return host
 	}
+
 	if o.etcd != nil {
 		has := func(m membership.Member) bool {
 			return slices.Contains(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...), address)
@@ -125,6 +138,7 @@ func (o *observation) ownerOf(address string) string {
 			return o.placeOf(&o.etcd.Members[i])
 		}
 	}
+
 	return o.nodeAt(address)
 }
 
@@ -132,9 +146,10 @@ func judgeEndpointHealth(o *observation, r *Result) {
 	if !o.hasEndpoint(r) {
 		return
 	}
+
 	e := o.endpoint
 	switch {
-	case e.servers == 0: // reported by endpoint-servers
+	case e.servers == 0: // the endpoint-servers check reports this case
 		r.needs("a response from an apiserver at %s", e.address)
 	case e.unhealthy > 0:
 		r.down(loadbalancer.HealthRemedy, "%d of %d connections to %s failed or reached an apiserver that is not ready", e.unhealthy, e.dialed, e.address)
@@ -143,7 +158,8 @@ func judgeEndpointHealth(o *observation, r *Result) {
 	}
 }
 
-// lostServer reports whether an apiserver is down. One that has been down for some time is no longer in default/kubernetes.
+// anyServerDown reports whether any apiserver is down. This includes apiservers that have been down so long that the
+// Service default/kubernetes no longer lists them.
 func (o *observation) lostServer() bool {
 	return !o.distant() && slices.ContainsFunc(o.servers, func(s server) bool { return s.err != nil }) ||
 		!o.serves("") && slices.ContainsFunc(o.controlPlane(), func(n node) bool { return !o.serves(n.name) })
@@ -151,21 +167,23 @@ func (o *observation) lostServer() bool {
 
 const commonOnly = "a shared address for all apiservers"
 
-// judgeRedundant recognises a single host by its other addresses, and a virtual IP by the programs that move it.
+// judgeRedundant checks that the shared API address survives the loss of a host. It fails if the address belongs to a
+// single known host. It recognizes a virtual IP by the keepalived or kube-vip instances that manage it.
 func judgeRedundant(o *observation, r *Result) {
 	if !o.hasEndpoint(r) {
 		return
 	}
+
 	e, addresses := o.endpoint, o.endpoint.addresses()
 	movers := o.virtual[addresses[0]]
 	switch host := o.endpointHost(); {
-	case o.endpointNode() != "": // reported by endpoint-servers
+	case o.endpointNode() != "": // the endpoint-servers check reports this case
 		r.needs(commonOnly)
 	case host != "":
 		r.fail("run a second load balancer on another host, and share a virtual IP between them (for example, with keepalived): "+
 			"docs/loadbalancer.md",
 			"%s (from %s) points only to host %s: no client can connect if that host fails", e.address, e.source, host)
-	case len(addresses) > 1 || len(movers) > 1: // clients try all addresses
+	case len(addresses) > 1 || len(movers) > 1: // clients try the next address, or the virtual IP moves
 	case net.ParseIP(addresses[0]) == nil:
 		r.needs("the address that %s resolves to on other hosts: on this host, the name is unknown or resolves to a local address",
 			addresses[0])
@@ -181,16 +199,19 @@ func judgeEndpointCertificate(o *observation, r *Result) {
 	if !o.hasEndpoint(r) {
 		return
 	}
+
 	host, _, err := net.SplitHostPort(o.endpoint.address)
 	if err != nil {
 		r.needs("a shared API address of the form HOST:PORT (found %s)", o.endpoint.address)
 		return
 	}
-	if o.endpointNode() != "" { // reported by endpoint-servers
+	if o.endpointNode() != "" { // the endpoint-servers check reports this case
 		r.needs(commonOnly)
 		return
 	}
-	if o.endsTLS() { // clients see no other certificate
+
+	// If the load balancer terminates TLS, clients see only the load balancer's certificate.
+	if o.endsTLS() {
 		for _, cert := range o.endpoint.certs {
 			if cert.VerifyHostname(host) != nil {
 				r.fail("give the load balancer a certificate for "+host, "the load balancer's certificate is not valid for %s", host)
@@ -198,6 +219,7 @@ func judgeEndpointCertificate(o *observation, r *Result) {
 		}
 		return
 	}
+
 	for _, s := range o.servers {
 		if s.cert == nil {
 			r.needs("the certificate of the apiserver at %s", s.label())
@@ -207,7 +229,8 @@ func judgeEndpointCertificate(o *observation, r *Result) {
 	}
 }
 
-// endsTLS reports whether the common address shows certificates that no apiserver has.
+// terminatesTLS reports whether the load balancer terminates TLS, which is the case if none of its certificates belongs
+// to an apiserver.
 func (o *observation) endsTLS() bool {
 	shown := func(s server) bool { return s.cert != nil && slices.ContainsFunc(o.endpoint.certs, s.cert.Equal) }
 	return !o.distant() && len(o.endpoint.certs) > 0 && !slices.ContainsFunc(o.servers, shown)

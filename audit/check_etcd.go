@@ -74,8 +74,8 @@ var etcdChecks = []Check{
 		Why:   "Without encryption at rest, every copy of the database and every unencrypted backup contains all Secrets in plain text."},
 }
 
-// findingChecks assigns the findings of [membership.Findings] to checks, by the beginning of their codes. All others
-// belong to etcd-members.
+// findingChecks assigns the findings of [membership.Findings] to checks, by the prefix of their codes. Findings that
+// match no prefix belong to the etcd-members check.
 var findingChecks = []struct{ code, check string }{
 	{finding.QuorumPrefix, "etcd-quorum"}, {finding.ZoneQuorum, "etcd-quorum"}, {finding.EvenVoters, "etcd-voters"},
 	{finding.AlarmPrefix, "etcd-alarms"}, {finding.HashPrefix, "etcd-alarms"}, {finding.DBPrefix, "etcd-space"},
@@ -93,7 +93,8 @@ func findingCheck(code string) string {
 	return "etcd-members"
 }
 
-// needsStatus reports members whose status a check needs. Any up-to-date member knows all alarms.
+// needsStatus marks the check as not checked if it depends on the status of a member that did not respond. For alarms,
+// one status is enough, because any up-to-date member knows all alarms.
 func (o *observation) needsStatus(r *Result) {
 	var silent []string
 	members := 0
@@ -105,17 +106,20 @@ func (o *observation) needsStatus(r *Result) {
 			}
 		}
 	}
+
 	each := r.ID == "etcd-space" || r.ID == "etcd-versions"
 	if len(silent) > 0 && (each || r.ID == "etcd-alarms" && len(silent) == members) {
 		r.needs("the status of %s", strings.Join(silent, ", "))
 	}
 }
 
-// judgeVoters counts all voters. [membership.Findings] reports an even number only if nothing worse is wrong.
+// judgeVoters checks that the number of voters is odd. It does not rely on [membership.Findings], which reports an even
+// number only if there is no worse problem.
 func judgeVoters(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	if cost := o.etcd.State().Count().EvenCost(); cost != "" {
 		layout := o.etcd.Layout()
 		remedy := "add a voter: " + layout.Add(advice.NewHost) + "\nor remove one: " + layout.Remove(advice.AnyMember)
@@ -123,16 +127,17 @@ func judgeVoters(o *observation, r *Result) {
 	}
 }
 
-// judgeMembers has the findings of the members that belong to the check.
+// judgeMembers adds the findings of [membership.Findings] that belong to the check of r.
 func judgeMembers(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
 	o.needsStatus(r)
+
 	for _, f := range membership.Findings(o.etcd.WithCommands(o.commands())) {
 		switch {
 		case findingCheck(f.Code) != r.ID:
-		case f.Code == finding.QuorumNotSeen, f.Code == finding.ClientURLLoopback && f.ByChoice: // the others may be sound
+		case f.Code == finding.QuorumNotSeen, f.Code == finding.ClientURLLoopback && f.ByChoice: // unreachable voters may be healthy
 			r.needs("a connection to every voter: %s", f.Text)
 		case f.Planned:
 			r.needs("the end of a planned change: %s", f.Text)
@@ -155,12 +160,13 @@ func judgeMembers(o *observation, r *Result) {
 	}
 }
 
-// judgeQuorum also finds hosts with several voters.
+// judgeQuorum checks that etcd survives the failure of any member, and of any host that runs several members.
 func judgeQuorum(o *observation, r *Result) {
 	judgeMembers(o, r)
 	if r.Verdict != Passed {
 		return
 	}
+
 	for _, p := range o.hosts() {
 		f := failure{observation: o, lost: []string{p.name}}
 		f.findMembers()
@@ -176,12 +182,14 @@ func judgeVersions(o *observation, r *Result) {
 	if o.etcd == nil || len(r.Findings) > 0 {
 		return
 	}
-	members := make(map[string][]string) // by version
+
+	members := make(map[string][]string) // member names, keyed by version
 	for _, m := range o.etcd.Listed() {
 		if m.Status != nil {
 			members[m.Status.Version] = append(members[m.Status.Version], m.Label())
 		}
 	}
+
 	var versions []string
 	for _, v := range sortedKeys(members) {
 		versions = append(versions, v+" on "+strings.Join(members[v], ", "))
@@ -192,7 +200,7 @@ func judgeVersions(o *observation, r *Result) {
 	}
 }
 
-// voterHosts returns the hosts of all voters, or with sick, the hosts of the unhealthy voters.
+// voterHosts returns the hosts of the voters. If onlyDown is true, it omits the voters that are up.
 func (o *observation) voterHosts(sick bool) (hosts []string) {
 	for _, m := range o.etcd.Listed() {
 		if !m.Learner && (!sick || !o.etcd.Health(m).IsUp()) {
@@ -206,12 +214,14 @@ func judgePorts(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	for _, p := range o.etcdPorts {
 		auth, ca := "--client-cert-auth", "--trusted-ca-file"
 		if p.peer {
 			auth, ca = "--peer-client-cert-auth", "--peer-trusted-ca-file"
 		}
 		flags := auth + " and " + ca
+
 		switch {
 		case p.plain:
 			r.fail("configure "+p.member+" with https:// URLs, certificates, "+flags, "%s answers without TLS at %s", p.member, p.url)
@@ -232,9 +242,10 @@ func judgePortCertificates(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	for _, p := range o.etcdPorts {
 		switch {
-		case p.plain: // reported by etcd-tls
+		case p.plain: // the etcd-tls check reports ports without TLS
 		case p.cert == nil:
 			r.needs("the certificate of %s at %s", p.member, p.url)
 		default:
@@ -248,12 +259,14 @@ func judgeServers(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	var members []apiserver.Member
 	for _, m := range o.etcd.Listed() {
 		members = append(members, apiserver.Member{
 			ID: uint64(m.ID), Name: m.Name, ClientURLs: m.ClientURLs, Learner: m.Learner, Healthy: o.etcd.Health(m) == membership.Healthy,
 		})
 	}
+
 	for _, c := range o.named(r, apiserverName) {
 		value, _ := c.flag("etcd-servers")
 		_, secure := c.flag("etcd-cafile")
@@ -261,16 +274,18 @@ func judgeServers(o *observation, r *Result) {
 		choice, err := apiserver.Choose(apiserver.Wish{
 			Current: current, Members: members, Addresses: o.addressesOf(c.node), Secure: secure, Answers: o.loopbackMembers(c.node),
 		})
+
 		strange := slices.DeleteFunc(slices.Clone(current), func(url string) bool {
 			return !slices.ContainsFunc(choice.LeftOut, func(l apiserver.LeftOut) bool { return l.What == url })
 		})
 		named := func(url string) bool { return net.ParseIP(strings.Join(etcdclient.Hosts(url), "")) == nil }
+
 		switch known := len(current) - len(strange); {
 		case err != nil:
 			r.down("on that host:\netcdha apiserver show", "kube-apiserver on %s has --etcd-servers=%s: %v", c.node, value, err).on(c.node).because("etcd-cluster")
 		case slices.ContainsFunc(strange, named):
 			r.needs("to know which member each name in --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
-		case known == 0 && o.ready(c.node): // through a load balancer, or another network
+		case known == 0 && o.ready(c.node): // the apiserver reaches etcd through a load balancer or another network
 			r.needs("to know which members --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0:
 			r.down(rewire+" --endpoints="+strings.Join(choice.Servers, ","), "kube-apiserver on %s is not using any current etcd member: "+
@@ -286,13 +301,14 @@ func judgeServers(o *observation, r *Result) {
 	}
 }
 
-// rewire is how an apiserver gets the right members.
+// rewireRemedy is the remedy for an apiserver that lists the wrong etcd members.
 const rewire = "on that host:\netcdha apiserver rewire --from-members"
 
 func (o *observation) addressesOf(name string) []string {
 	if name == o.here.name && len(o.here.addresses) > 0 {
 		return o.here.addresses
 	}
+
 	for _, n := range o.nodes {
 		if n.name == name {
 			return n.addresses

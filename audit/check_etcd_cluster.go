@@ -8,9 +8,11 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// judgeCluster finds an etcd that has bootstrapped a cluster of its own. Everything on its host follows from that.
+// judgeCluster detects an etcd that has bootstrapped a separate cluster. Such an etcd is the cause of the other
+// findings on its host.
 func judgeCluster(o *observation, r *Result) {
 	judgeMembers(o, r)
+
 	if _, missing := o.missing[kubernetes]; !missing && len(o.nodes) == 0 && slices.ContainsFunc(o.clients, client.isKubelet) {
 		r.down("query each apiserver: kubectl get nodes --server https://ADDRESS:6443\nif an apiserver lists no nodes, "+
 			"stop the etcd that this apiserver uses: docs/disasters.md",
@@ -19,8 +21,10 @@ func judgeCluster(o *observation, r *Result) {
 	}
 }
 
-// observeElsewhere asks the members of etcd that Kubernetes knows, if the observed cluster does not list them. This host
-// may have bootstrapped a cluster of its own, or its apiserver may know removed members only.
+// observeOtherMembers observes etcd again if Kubernetes knows of etcd Pods that the observed cluster does not list. It
+// keeps the observation with more members.
+//
+// This is needed if this host has bootstrapped a separate cluster, or if its apiserver lists only removed members.
 func (o *observation) observeElsewhere(ctx context.Context, options Options) error {
 	var unknown []string
 	for _, c := range o.components {
@@ -33,14 +37,17 @@ func (o *observation) observeElsewhere(ctx context.Context, options Options) err
 			return slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool { return slices.Contains(m.ClientURLs, url) })
 		})
 	}
+
 	if options.Etcd == nil || len(unknown) == 0 {
 		return nil
 	}
+
 	other := observation{at: o.at, here: o.here, nodes: o.nodes}
 	options.Endpoints = append(unknown, options.Endpoints...) // the first answer decides which cluster is observed
 	if err := other.observeEtcd(ctx, options); err != nil {
 		return err
 	}
+
 	if o.etcd == nil || len(other.etcd.Members) > len(o.etcd.Members) {
 		o.etcd, o.etcdPorts = other.etcd, other.etcdPorts
 	}

@@ -10,30 +10,32 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// listener is a flag of etcd for its ports.
+// listener describes one of etcd's --listen-*-urls flags.
 type listener struct {
-	flag, unset string // with its default
+	flag, unset string // the flag's name and its default value
 	peer        bool
 }
 
-// listeners do not include --listen-metrics-urls: it serves only metrics and health, which installers rightly offer
-// without TLS.
+// listeners lists the etcd flags that judgeListen checks. It omits --listen-metrics-urls, because that port serves only
+// metrics and health, which installers may safely expose without TLS.
 var listeners = []listener{
 	{flag: "listen-client-urls", unset: "http://localhost:2379"},
 	{flag: "listen-client-http-urls"},
 	{flag: "listen-peer-urls", unset: "http://localhost:2380", peer: true},
 }
 
-// judgeListen reads the flags of etcd, because it may listen on more addresses than it advertises. The advertised ones are
-// tried by etcd-tls.
+// judgeListen checks the addresses that etcd listens on. It reads etcd's flags, because etcd may listen on more
+// addresses than it advertises. The etcd-tls check probes the advertised addresses.
 func judgeListen(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	for _, c := range o.etcdProcesses(r) {
-		if _, file := c.setting("config-file"); file { // etcd ignores all other settings beside a file
+		if _, file := c.setting("config-file"); file { // with a configuration file, etcd ignores all other settings
 			continue
 		}
+
 		for _, l := range listeners {
 			if value, set := c.setting(l.flag); set || c.config != nil {
 				l.judge(o, r, c.node, etcdservers.Split(cmp.Or(value, l.unset)))
@@ -46,19 +48,22 @@ func judgeListen(o *observation, r *Result) {
 
 func (l listener) judge(o *observation, r *Result, host string, urls []string) {
 	how := "\n" + o.commands().Set("MEMBER", l.flag+"=URLS")
+
 	exposed := slices.DeleteFunc(slices.Clone(urls), loopbackURL)
 	for _, u := range exposed {
 		if strings.HasPrefix(u, "http://") && !o.knownPlain(host, u) {
 			r.fail("use https:// in --"+l.flag+", or a loopback address"+how, "etcd on %s listens without TLS at %s", host, u)
 		}
 	}
+
 	if len(urls) == 0 || len(exposed) > 0 || !o.spread() || o.reachable(host, l.peer) {
 		return
 	}
+
 	remedy := "add an https:// URL with the host's address to --" + l.flag + how
 	if l.peer {
 		r.fail(remedy, "etcd on %s listens for peers at %s only: members on other hosts cannot connect", host, strings.Join(urls, ",")).on(host)
-	} else if !o.isManaged() { // k0s does so by design
+	} else if !o.isManaged() { // k0s deliberately serves clients on loopback only
 		r.warn(remedy, "etcd on %s listens for clients at %s only: other hosts cannot use this member", host, strings.Join(urls, ","))
 	}
 }
@@ -67,18 +72,20 @@ func loopbackURL(u string) bool {
 	return slices.ContainsFunc(etcdclient.Hosts(u), etcdclient.IsLoopback)
 }
 
-// etcdProcesses returns the processes of etcd, and reports settings that are not known.
+// etcdProcesses returns the known etcd processes. If the settings of any member are unknown, it marks the check as not checked.
 func (o *observation) etcdProcesses(r *Result) []component {
 	var found []component
 	for _, c := range o.components {
 		if c.name != etcdName {
 			continue
 		}
+
 		found = append(found, c)
 		if file, ok := c.setting("config-file"); ok {
 			r.needs("the settings in etcd's configuration file %s on %s", file, c.node)
 		}
 	}
+
 	if members := len(o.etcd.Listed()); len(found) < members {
 		r.needs("the etcd command line from every host (found %d of %d)", len(found), members)
 	}
@@ -99,7 +106,7 @@ func (o *observation) portsOn(host string) []port {
 	return found
 }
 
-// knownPlain reports whether etcd-tls has a finding for the port of a URL.
+// isReportedPlain reports whether the etcd-tls check already reports that the port of a listen URL lacks TLS.
 func (o *observation) knownPlain(host, listen string) bool {
 	return slices.ContainsFunc(o.portsOn(host), func(p port) bool { return p.plain && portOf(p.url) == portOf(listen) })
 }
@@ -112,7 +119,7 @@ func portOf(text string) string {
 	return u.Port()
 }
 
-// reachable reports whether a member on a host answers at an address for other hosts, as behind a proxy.
+// isReachable reports whether a member on host responds at a non-loopback address, for example through a proxy.
 func (o *observation) reachable(host string, peer bool) bool {
 	return slices.ContainsFunc(o.portsOn(host), func(p port) bool {
 		return p.peer == peer && (p.plain || p.cert != nil) && !loopbackURL(p.url)

@@ -8,12 +8,13 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// judgeCertificateNames checks the advertised addresses, which members and most clients use, and the addresses in the
-// flags of the apiservers, such as 127.0.0.1.
+// judgeCertificateNames checks that etcd's certificates are valid for every address in use. These are the advertised
+// addresses, and the addresses in each apiserver's --etcd-servers, such as 127.0.0.1.
 func judgeCertificateNames(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	var advertised []string
 	for _, p := range o.etcdPorts {
 		for _, host := range etcdclient.Hosts(p.url) {
@@ -23,6 +24,7 @@ func judgeCertificateNames(o *observation, r *Result) {
 			}
 		}
 	}
+
 	for _, c := range o.named(r, apiserverName) {
 		value, _ := c.flag("etcd-servers")
 		secure := slices.DeleteFunc(etcdservers.Split(value), func(u string) bool { return !strings.HasPrefix(u, "https://") })
@@ -30,29 +32,34 @@ func judgeCertificateNames(o *observation, r *Result) {
 			if slices.Contains(advertised, host) && !etcdclient.IsLoopback(host) {
 				continue
 			}
+
 			node := c.node
 			if !etcdclient.IsLoopback(host) {
 				node = o.nodeNamed(host)
 			}
+
 			ports := o.portsOn(node)
 			i := slices.IndexFunc(ports, func(p port) bool { return !p.peer }) // a member has one certificate for all clients
 			if i < 0 {
 				r.needs("to know which member has the address %s (used by kube-apiserver on %s)", host, c.node)
 				continue
 			}
+
 			ports[i].judgeName(o, r, host, ", which kube-apiserver on "+c.node+" uses")
 		}
 	}
 }
 
-// judgeName checks that the certificate of a port is valid for a host. user says who uses this name, if others do not.
+// judgeName checks that the certificate of p is valid for host. user is an optional suffix for the finding, which names
+// the client that uses this address.
 func (p port) judgeName(o *observation, r *Result, host, user string) {
 	names, file, phase := "serverCertSANs", "server", "etcd-server"
 	if p.peer {
 		names, file, phase = "peerCertSANs", "peer", "etcd-peer"
 	}
+
 	switch {
-	case p.plain: // reported by etcd-tls
+	case p.plain: // the etcd-tls check reports ports without TLS
 	case p.cert == nil:
 		r.needs("the certificate of %s at %s", p.member, p.url)
 	case p.cert.VerifyHostname(host) != nil:

@@ -7,29 +7,33 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// judgeEtcdSettings also reports members whose settings were not seen. Those on other hosts show only their command line, or the
-// manifest of their Pod.
+// judgeEtcdSettings checks that all members have the same settings. It does not pass if the settings of a member are
+// incomplete. For members on other hosts, only the command line or the Pod manifest is visible.
 func judgeEtcdSettings(o *observation, r *Result) {
 	judgeMembers(o, r)
 	if o.etcd == nil {
 		return
 	}
+
 	var unseen []string
 	for _, m := range o.etcd.Listed() {
 		if m.Status == nil || !etcdflags.Complete(m.Status.Flags) {
 			unseen = append(unseen, m.Label())
 		}
 	}
+
 	if len(unseen) > 0 {
 		r.needs("the settings of %s: run etcdha on each of their hosts, as root", strings.Join(unseen, ", "))
 	}
 }
 
-// judgeFounding finds each etcd that, if it has lost its data, bootstraps a new cluster, or votes again without its log.
+// judgeDiskLoss checks what each etcd would do after losing its data. It reports members that would bootstrap a new
+// cluster, or vote again without their raft log.
 func judgeFounding(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	const remedy = "on that host:\netcdha member guard"
 	var unseen []string
 	for _, m := range o.etcd.Listed() {
@@ -46,18 +50,22 @@ func judgeFounding(o *observation, r *Result) {
 				host).on(host)
 		}
 	}
+
 	if len(unseen) > 0 {
 		r.needs("the settings of %s: run etcdha on each of their hosts, as root", strings.Join(unseen, ", "))
 	}
 }
 
-// nextFlags returns the flags with which the etcd of a member starts the next time. If current is false, its host may have others by now: kubelet
-// restarts etcd after a change, and systemd does not.
+// nextFlags returns the flags that a member will use at its next start.
+//
+// current is false if the flags may be outdated. This can happen under systemd, which unlike kubelet does not restart
+// etcd when the flags change.
 func (o *observation) nextFlags(m *membership.Member) (flags []string, current bool) {
 	host := o.placeOf(m)
 	if host == o.here.name && len(o.starts) > 0 {
 		return o.starts, true
 	}
+
 	pod := o.componentOn(host, etcdName)
 	switch {
 	case m.Status != nil:

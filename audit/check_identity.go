@@ -9,26 +9,30 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// sealed is what is known of the private keys of an encrypted backup.
+// decryption records whether somebody can decrypt an encrypted backup.
 type sealed struct {
 	recipients []string // fingerprints of the public keys
-	given      bool     // private keys were given
-	opened     bool     // a private key has decrypted it, or another backup for the same public key
-	err        error    // why that is not known
+	given      bool     // true if the user provided private keys
+	opened     bool     // true if this backup, or another for the same public key, was decrypted
+	err        error    // error from trying the private keys
 }
 
-// newSealed tries the private keys of the catalog. Without any, the reports show whether somebody else has decrypted this backup or
-// another one for the same key. It returns nil for a backup that is not encrypted.
+// checkDecryption finds out whether the newest backup can be decrypted. It returns nil if the backup is not encrypted.
+//
+// It tries the private keys of the catalog. If there are none, it looks for a verified backup with the same public key,
+// which proves that somebody has the private key.
 func newSealed(ctx context.Context, c *snapshot.Catalog, newest *snapshot.Backup, backups []*snapshot.Backup, seen []status.Backup) *sealed {
 	if newest.Encryption == nil {
 		return nil
 	}
+
 	s := &sealed{recipients: newest.Encryption.Recipients}
 	if c.Identities != nil {
 		s.given = true
 		s.opened, s.err = c.Decrypts(ctx, newest)
 		return s
 	}
+
 	for i, b := range backups {
 		s.opened = s.opened || seen[i].Rung >= status.Verified && b.Encryption != nil &&
 			slices.ContainsFunc(b.Encryption.Recipients, func(key string) bool { return slices.Contains(s.recipients, key) })
@@ -45,10 +49,12 @@ func judgeIdentity(o *observation, r *Result) {
 	if !o.hasBackups(r) {
 		return
 	}
+
 	for _, s := range o.holding() {
 		if s.sealed == nil || s.sealed.opened {
 			continue
 		}
+
 		keys := strings.Join(s.sealed.recipients, ", ")
 		switch {
 		case s.sealed.err != nil:

@@ -21,7 +21,8 @@ var keyChecks = []Check{
 			"nothing renews them."},
 }
 
-// grouped returns the largest group of apiservers that have the same value, or the first one, and the other groups.
+// groupServers groups apiservers by the result of value. It returns the largest group and the remaining groups. In a
+// tie, the earlier group wins.
 func grouped(servers []server, value func(server) string) (usual []server, others [][]server) {
 	for _, s := range servers {
 		i := slices.IndexFunc(others, func(group []server) bool { return value(group[0]) == value(s) })
@@ -30,6 +31,7 @@ func grouped(servers []server, value func(server) string) (usual []server, other
 		}
 		others[i] = append(others[i], s)
 	}
+
 	slices.SortStableFunc(others, func(a, b []server) int { return len(b) - len(a) })
 	if len(others) == 0 {
 		return nil, nil
@@ -44,18 +46,21 @@ func places(servers []server) (hosts []string) {
 	return hosts
 }
 
-// telling returns the apiservers that have told about their keys, and reports the others.
+// serversWithKeys returns the apiservers that have provided information about their keys. If any apiserver has not, it
+// marks the check as not checked.
 func (o *observation) telling(r *Result, refused func(keyring) error) (servers []server) {
 	if o.lacks(r, kubernetes) {
 		return nil
 	}
 	o.needsServers(r)
+
 	all := slices.Clone(o.servers)
 	for _, s := range o.unlisted {
-		if s.cert != nil { // it runs, and is not ready
+		if s.cert != nil { // the apiserver is running, but not ready
 			all = append(all, s)
 		}
 	}
+
 	for _, s := range all {
 		if err := refused(s.keys); err != nil {
 			r.needs("information about the keys of the apiserver at %s: %v", s.label(), err)
@@ -66,10 +71,10 @@ func (o *observation) telling(r *Result, refused func(keyring) error) (servers [
 	return servers
 }
 
-// tellsEncryption is the first version of Kubernetes whose metrics have the hash of the encryption configuration.
+// encryptionHashSince is the first Kubernetes version whose metrics include the hash of the encryption configuration.
 const tellsEncryption = "1.34.0"
 
-// hidesEncryption reports whether an apiserver may have an encryption configuration although it tells no hash of one.
+// hidesEncryption reports whether an apiserver may be too old to publish the hash of its encryption configuration.
 func (s server) hidesEncryption() bool {
 	v := parseVersion(s.version)
 	return s.keys.encryption == "" && (v == nil || v.LessThan(*parseVersion(tellsEncryption)))
@@ -77,19 +82,23 @@ func (s server) hidesEncryption() bool {
 
 func judgeEncryptionKeys(o *observation, r *Result) {
 	servers := o.telling(r, func(k keyring) error { return k.encryptionErr })
+
 	fails := func(s server) string { return strings.Join(s.keys.unreadable, ", ") }
 	value := func(s server) string { return s.keys.encryption }
 	if slices.ContainsFunc(servers, server.hidesEncryption) {
-		value = fails // which ones cannot decrypt something is all that can be compared
+		value = fails // without hashes, only the decryption failures can be compared
 	}
+
 	usual, others := grouped(servers, value)
 	if len(others) == 1 && len(others[0]) == len(usual) && fails(others[0][0]) == "" {
-		usual, others[0] = others[0], usual // with two hosts, blame the failing one
+		usual, others[0] = others[0], usual // in a tie, blame the group that fails to decrypt
 	}
+
 	for _, own := range others {
 		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
 		remedy := fmt.Sprintf("collect the keys from all hosts in one --encryption-provider-config file. Put the keys from %s first. "+
 			"Copy the file to every host, then restart the kube-apiservers one at a time", usual[0].place())
+
 		if failed := fails(own[0]); failed != "" {
 			r.down(remedy, "the apiserver on %s cannot decrypt %s: its encryption configuration differs from the one on %s", hosts,
 				failed, theirs).on(places(own)...)
@@ -103,11 +112,13 @@ func judgeEncryptionKeys(o *observation, r *Result) {
 func judgeAccountKeys(o *observation, r *Result) {
 	servers := o.telling(r, func(k keyring) error { return k.accountsErr })
 	usual, others := grouped(servers, func(s server) string { return strings.Join(s.keys.accounts, " ") })
+
 	for _, own := range others {
 		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
 		remedy := fmt.Sprintf("copy the files named by --service-account-key-file and --service-account-signing-key-file from %s to %s "+
 			"(with kubeadm: sa.pub and sa.key in /etc/kubernetes/pki). Then restart kube-apiserver and kube-controller-manager there",
 			usual[0].place(), hosts)
+
 		if slices.ContainsFunc(own[0].keys.accounts, func(id string) bool { return slices.Contains(usual[0].keys.accounts, id) }) {
 			r.warn(remedy, "the apiservers on %s and on %s share only some service-account keys: some tokens may get 401 Unauthorized. "+
 				"The keys should differ only during a key rotation", hosts, theirs).on(places(own)...)

@@ -10,13 +10,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// keyFlags name the files without which a restored database is of little use.
+// keyFlags lists the flags for the key and CA files that a restored cluster needs.
 var keyFlags = []string{
 	"client-ca-file", "requestheader-client-ca-file", "etcd-cafile", "root-ca-file", "cluster-signing-cert-file", "cluster-signing-key-file",
 	"service-account-key-file", "service-account-signing-key-file", "service-account-private-key-file", "encryption-provider-config",
 }
 
-// keyFiles returns the files of [keyFlags] by their paths on the host.
+// keyFiles returns the host paths of the files that c names in its [keyFlags].
 func (c component) keyFiles() (files []string) {
 	for _, flag := range keyFlags {
 		for _, name := range c.values(flag) {
@@ -32,25 +32,29 @@ func judgeKeys(o *observation, r *Result) {
 	for _, reason := range status.JudgeEncryption(*c) {
 		r.fail(reason.Hint, "%s", reason.Text)
 	}
+
 	judgeKeptFiles(o, r)
+
 	if stage := c.Encryption(); stage.Verdict == string(snapshot.NotComparable) {
 		r.needs("your confirmation: pass --skip %s=WHERE if you have copies of all the keys that a replacement host needs: %s", r.ID,
 			stage.Detail)
 	}
 }
 
-// judgeKeptFiles passes if a backup outside of this host has the keys.
+// judgeKeptFiles checks that a backup outside of this host includes the keys of the control plane.
 // The audit cannot see other copies, so the operator has to confirm them.
 func judgeKeptFiles(o *observation, r *Result) {
 	if slices.ContainsFunc(o.stores, func(s store) bool { return s.files && !s.directory }) {
 		return
 	}
+
 	if i := o.installer; o.isManaged() && len(i.Keep) > 0 {
 		r.needs("a backup outside of this host that includes %s (etcdha snapshot save --with-files %s --encrypt-to age1...). If you "+
 			"have copies elsewhere, pass --skip "+
 			"%s=WHERE", strings.Join(i.Keep, ", "), i.Word(), r.ID)
 		return
 	}
+
 	var files []string
 	for _, c := range o.components {
 		if c.name != apiserverName && c.name != controllerName {
@@ -63,9 +67,11 @@ func judgeKeptFiles(o *observation, r *Result) {
 		r.needs("the %s command line, to locate its key files", apiserverName)
 		return
 	}
+
 	slices.Sort(files)
 	files = slices.Compact(files)
 	list := strings.Join(files, ", ")
+
 	const save = "etcdha snapshot save --with-files kubeadm --encrypt-to age1..."
 	mayHaveCopy := slices.ContainsFunc(o.stores, func(s store) bool { return s.anyFiles && !s.directory })
 	if hosts := o.controlPlaneHosts(); len(hosts) == 1 && !mayHaveCopy {
@@ -76,6 +82,7 @@ func judgeKeptFiles(o *observation, r *Result) {
 			"%s has the only known copy of the CA private keys and of these files: %s", hosts[0], list)
 		return
 	}
+
 	r.needs("a backup outside of this host with the private key of each CA and these files: %s (to take one: %s). "+
 		"If you have copies elsewhere, pass --skip %s=WHERE", list, save, r.ID)
 }

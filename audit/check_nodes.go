@@ -46,6 +46,7 @@ func judgeNodeCount(o *observation, r *Result) {
 	if o.etcd != nil && o.etcd.Layout() == advice.Nodes {
 		remedy += "\n" + advice.Nodes.Add(advice.NewHost)
 	}
+
 	switch len(hosts) {
 	case 0:
 		o.controlPlaneFor(r)
@@ -60,17 +61,21 @@ func judgeNodeCount(o *observation, r *Result) {
 	}
 }
 
-// controlPlaneHosts returns the names of the control-plane nodes. If no node has this label, it returns the hosts of the
-// apiservers. Those of a managed control plane do not count: there, neither etcd nor the processes are seen, and an address may
-// be that of a load balancer.
+// controlPlaneHosts returns the names of the control-plane nodes. If no node has the control-plane label, it returns
+// the hosts of the apiservers.
+//
+// It returns nothing for a managed control plane, where neither etcd nor the processes are visible. There, an apiserver
+// address may belong to a load balancer.
 func (o *observation) controlPlaneHosts() (hosts []string) {
 	for _, n := range o.controlPlane() {
 		hosts = append(hosts, n.name)
 	}
+
 	seen := slices.ContainsFunc(o.servers, func(s server) bool { return o.sees(s.place()) })
 	if len(hosts) > 0 || !seen && (o.etcd == nil || len(o.servers) < 2) {
 		return hosts
 	}
+
 	for _, s := range o.servers {
 		if !slices.Contains(hosts, s.place()) {
 			hosts = append(hosts, s.place())
@@ -85,22 +90,27 @@ func judgeNodesReady(o *observation, r *Result) {
 		if n.ready {
 			continue
 		}
+
 		remedy := "kubectl describe node " + n.name
 		if o.hasLostItsMember(n.name) {
 			remedy += "\nits etcd member was removed; if the host is lost for good: " + advice.Nodes.RemoveLost(n.name)
 		}
+
 		f := r.down(remedy, "%s is not ready: %s", n.name, cmp.Or(n.reason, "no reason is given")).on(n.name)
-		if !slices.ContainsFunc(nodes, func(n node) bool { return n.ready }) { // a webhook refuses the leases of all
+		// If no node is ready, a webhook may be rejecting the lease renewals of all nodes.
+		if !slices.ContainsFunc(nodes, func(n node) bool { return n.ready }) {
 			f.because("webhooks")
 		}
 	}
 }
 
-// hasLostItsMember reports whether Kubernetes still lists the etcd of a node whose member is gone. kubeadm upgrade then refuses.
+// hasLostItsMember reports whether Kubernetes still lists an etcd Pod on a node whose member was removed. In that
+// state, kubeadm upgrade refuses to run.
 func (o *observation) hasLostItsMember(node string) bool {
 	if o.etcd == nil || o.etcd.Layout() != advice.Nodes || !o.etcd.HasStackedPod(node) {
 		return false
 	}
+
 	mayBeOfNode := func(m *membership.Member) bool { return m.Name == node || !m.Started() } // a member gets its name when it starts
 	return !slices.ContainsFunc(o.etcd.Listed(), mayBeOfNode)
 }
@@ -115,6 +125,7 @@ func judgeZones(o *observation, r *Result) {
 		}
 		zones[n.zone] = append(zones[n.zone], n.name)
 	}
+
 	for _, zone := range sortedKeys(zones) {
 		if in := zones[zone]; len(in) > 1 && 2*len(in) >= len(nodes) {
 			r.warn("spread the control-plane nodes over three zones", "zone %s has %d of %d control-plane nodes: %s", zone, len(in), len(nodes), strings.Join(in, ", "))
@@ -125,11 +136,13 @@ func judgeZones(o *observation, r *Result) {
 func judgeWorkloads(o *observation, r *Result) {
 	nodes := o.controlPlaneFor(r)
 	o.lacks(r, pods)
+
 	for _, n := range nodes {
 		remedy := fmt.Sprintf("kubectl taint nodes %s %s:NoSchedule", n.name, controlPlaneLabel)
-		if n.tainted { // it keeps only new Pods away
+		if n.tainted { // a taint does not remove Pods that are already running
 			remedy = "delete these Pods, so that they start on other nodes"
 		}
+
 		switch {
 		case len(n.workloads) > 0:
 			r.warn(remedy, "%s is running user workloads in %s, such as %s", n.name, english.Plural(len(n.workloads), "Pod", ""),
@@ -150,6 +163,7 @@ func judgeSkew(o *observation, r *Result) {
 	if o.lacks(r, kubernetes) {
 		return
 	}
+
 	var oldest, newest *semver.Version
 	for _, text := range o.serverVersions(r) {
 		v := parseVersion(text)
@@ -167,11 +181,13 @@ func judgeSkew(o *observation, r *Result) {
 		r.needs("the version of an apiserver")
 		return
 	}
+
 	const remedy = "upgrade one minor version at a time: first all apiservers, then the other components, then the kubelets"
 	if newest.Minor-oldest.Minor > apiserverSkew {
 		r.fail(remedy, "the apiserver versions are too far apart: %s to %s", oldest, newest)
-		return // whatever the others run, it is wrong for one of them
+		return // no version of the other components could suit all apiservers
 	}
+
 	for _, n := range o.nodes {
 		switch v := parseVersion(n.kubelet); {
 		case v == nil:
@@ -181,6 +197,7 @@ func judgeSkew(o *observation, r *Result) {
 			r.fail(remedy, "kubelet on %s is version %s, which is not supported with apiserver version %s", n.name, v, newest)
 		}
 	}
+
 	for _, name := range []string{controllerName, schedulerName} {
 		for _, c := range o.components {
 			if v := parseVersion(c.version); c.name == name && v != nil && (v.Minor > oldest.Minor || newest.Minor-v.Minor > apiserverSkew) {
@@ -191,7 +208,7 @@ func judgeSkew(o *observation, r *Result) {
 	}
 }
 
-// serverVersions returns the versions of the apiservers. It reports each apiserver whose version is unknown.
+// serverVersions returns the versions of the apiservers. If a version is unknown, it marks the check as not checked.
 func (o *observation) serverVersions(r *Result) []string {
 	var versions []string
 	for _, c := range o.components {
@@ -199,16 +216,19 @@ func (o *observation) serverVersions(r *Result) []string {
 			versions = append(versions, c.version)
 		}
 	}
+
 	for _, s := range o.servers {
 		c := o.componentOn(s.place(), apiserverName)
 		switch {
 		case parseVersion(s.version) != nil:
 			versions = append(versions, s.version)
 		case c != nil && parseVersion(c.version) != nil:
-		case len(versions) < len(o.servers): // else it is one of those whose node is not known
+		// If there are enough versions, one of them came from this apiserver's Pod, even though its node is unknown.
+		case len(versions) < len(o.servers):
 			r.needs("the version of the apiserver at %s", s.label())
 		}
 	}
+
 	return versions
 }
 
@@ -220,7 +240,7 @@ func parseVersion(text string) *semver.Version {
 	return v
 }
 
-// ownSettings are flags that rightly differ from node to node: addresses, and files that have the name of the host.
+// perNodeFlags lists the flags that are expected to differ between nodes, such as addresses and files named after the host.
 var ownSettings = []string{"advertise-address", "bind-address", "etcd-servers", "hostname-override", "node-name",
 	"tls-cert-file", "tls-private-key-file", "etcd-certfile", "etcd-keyfile", "peer-advertise-ip"}
 
@@ -230,12 +250,15 @@ func judgeSettings(o *observation, r *Result) {
 		if len(components) == 0 {
 			return
 		}
-		usual := components[0] // more of them have the same settings than of any other kind
+
+		// Use the instance with the most common settings as the reference.
+		usual := components[0]
 		for _, c := range components {
 			if alike(components, c) > alike(components, usual) {
 				usual = c
 			}
 		}
+
 		for _, c := range components {
 			if other := differences(c, usual); len(other) > 0 {
 				r.warn("set the same values on both nodes", "%s has different settings on %s and on %s: %s", name, c.node, usual.node,
@@ -246,7 +269,7 @@ func judgeSettings(o *observation, r *Result) {
 	}
 }
 
-// alike returns how many components have the settings of c.
+// countAlike returns how many components have the same settings as c.
 func alike(components []component, c component) (n int) {
 	for _, other := range components {
 		if len(differences(other, c)) == 0 {
@@ -256,7 +279,7 @@ func alike(components []component, c component) (n int) {
 	return n
 }
 
-// differences returns the flags of c that have another value than those of usual, such as "--v=4 (2 there)".
+// differences describes each flag whose value differs between the two components, in the form "--v=4 (2 there)".
 func differences(c, usual component) (found []string) {
 	own, theirs := settings(c), settings(usual)
 	for _, flag := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(sortedKeys(own), sortedKeys(theirs))))) {

@@ -6,12 +6,15 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// judgeScheduled passes if anything is seen that takes backups regularly. Only its absence cannot be seen: any other host may
-// have it. A DaemonSet without a Pod never passes: the records in the store can be from before it lost its Pods.
+// judgeScheduled checks that something takes backups regularly. If it finds no schedule, the verdict is not checked,
+// because a schedule may exist on another host.
+//
+// A DaemonSet without a ready Pod always causes a warning. Its job records in the store may date from before it lost its Pods.
 func judgeScheduled(o *observation, r *Result) {
 	for _, reason := range status.JudgeDaemons(*o.cluster(o.stores), o.at) {
 		r.warn(reason.Hint, "%s", reason.Text)
 	}
+
 	all := slices.Concat(o.schedules, o.recorded())
 	if slices.ContainsFunc(all, func(s schedule) bool { return s.paused == "" }) {
 		if len(o.idle) == 0 {
@@ -19,23 +22,27 @@ func judgeScheduled(o *observation, r *Result) {
 		}
 		all = nil
 	}
+
 	all = append(all, o.idle...)
 	for _, s := range all {
 		r.warn(s.resume, "%s takes no backups: %s", s.name, s.paused)
 	}
+
 	if len(r.Findings) == 0 && !o.lacks(r, backups) {
 		r.needs("the backup schedule: the store shows no daemon activity, and no CronJob, cron job or systemd timer for backups was " +
 			"found. Run etcdha on the host that takes the backups")
 	}
 }
 
-// recorded returns the schedules of which the stores have records: those of daemons, and of CronJobs that run their jobs.
+// recordedSchedules returns the schedules that have left job records in the stores. Daemons write these records, and so
+// do CronJobs that run the daemon's jobs.
 func (o *observation) recorded() []schedule {
 	var all []schedule
 	for _, s := range o.stores {
 		if s.saved.Instance == "" {
 			continue
 		}
+
 		found := schedule{name: "the daemon on " + s.saved.Instance}
 		if s.saved.Slot.Before(o.expectedBackup()) {
 			found.paused = "its last run was " + status.Age(o.at.Sub(s.saved.Slot)) + " ago"
@@ -44,5 +51,6 @@ func (o *observation) recorded() []schedule {
 		}
 		all = append(all, found)
 	}
+
 	return all
 }
