@@ -174,7 +174,8 @@ func judgeRedundant(o *observation, r *Result) {
 		return
 	}
 
-	e, addresses := o.endpoint, o.endpoint.addresses()
+	e := o.endpoint
+	addresses := o.endpoint.addresses()
 	movers := o.virtual[addresses[0]]
 	switch host := o.endpointHost(); {
 	case o.endpointNode() != "": // the endpoint-servers check reports this case

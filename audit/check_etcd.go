@@ -144,9 +144,11 @@ func judgeMembers(o *observation, r *Result) {
 		case f.Severity == membership.Critical:
 			r.down(f.Remedy, "%s", f.Text)
 		case r.ID == "etcd-quorum": // the next failure stops all writes
-			hosts, cause := o.voterHosts(false), "nodes-count"
+			hosts := o.voterHosts(false)
+			cause := "nodes-count"
 			if sick := o.voterHosts(true); len(sick) > 0 {
-				hosts, cause = sick[:1], "etcd-members"
+				hosts = sick[:1]
+				cause = "etcd-members"
 			}
 			r.fail(f.Remedy, "%s", f.Text).on(hosts...).because(cause)
 		case !o.etcd.HasQuorum:
@@ -154,7 +156,9 @@ func judgeMembers(o *observation, r *Result) {
 		default:
 			warning := r.warn(f.Remedy, "%s", f.Text).because("etcd-cluster", "nodes-ready")
 			if i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return m.Label() == f.Member }); i >= 0 {
-				warning.on(o.placeOf(&o.etcd.Members[i])).broken = o.etcd.Health(&o.etcd.Members[i]) != membership.Healthy
+				m := &o.etcd.Members[i]
+				warning.on(o.placeOf(m))
+				warning.broken = o.etcd.Health(m) != membership.Healthy
 			}
 		}
 	}
@@ -216,9 +220,11 @@ func judgePorts(o *observation, r *Result) {
 	}
 
 	for _, p := range o.etcdPorts {
-		auth, ca := "--client-cert-auth", "--trusted-ca-file"
+		auth := "--client-cert-auth"
+		ca := "--trusted-ca-file"
 		if p.peer {
-			auth, ca = "--peer-client-cert-auth", "--peer-trusted-ca-file"
+			auth = "--peer-client-cert-auth"
+			ca = "--peer-trusted-ca-file"
 		}
 		flags := auth + " and " + ca
 
@@ -275,15 +281,18 @@ func judgeServers(o *observation, r *Result) {
 			Current: current, Members: members, Addresses: o.addressesOf(c.node), Secure: secure, Answers: o.loopbackMembers(c.node),
 		})
 
-		strange := slices.DeleteFunc(slices.Clone(current), func(url string) bool {
-			return !slices.ContainsFunc(choice.LeftOut, func(l apiserver.LeftOut) bool { return l.What == url })
-		})
+		var unmatched []string // URLs in --etcd-servers that Choose left out
+		for _, url := range current {
+			if slices.ContainsFunc(choice.LeftOut, func(l apiserver.LeftOut) bool { return l.What == url }) {
+				unmatched = append(unmatched, url)
+			}
+		}
 		named := func(url string) bool { return net.ParseIP(strings.Join(etcdclient.Hosts(url), "")) == nil }
 
-		switch known := len(current) - len(strange); {
+		switch known := len(current) - len(unmatched); {
 		case err != nil:
 			r.down("on that host:\netcdha apiserver show", "kube-apiserver on %s has --etcd-servers=%s: %v", c.node, value, err).on(c.node).because("etcd-cluster")
-		case slices.ContainsFunc(strange, named):
+		case slices.ContainsFunc(unmatched, named):
 			r.needs("to know which member each name in --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0 && o.ready(c.node): // the apiserver reaches etcd through a load balancer or another network
 			r.needs("to know which members --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)

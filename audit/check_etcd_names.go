@@ -53,9 +53,13 @@ func judgeCertificateNames(o *observation, r *Result) {
 // judgeName checks that the certificate of p is valid for host. user is an optional suffix for the finding, which names
 // the client that uses this address.
 func (p port) judgeName(o *observation, r *Result, host, user string) {
-	names, file, phase := "serverCertSANs", "server", "etcd-server"
+	names := "serverCertSANs"
+	file := "server"
+	phase := "etcd-server"
 	if p.peer {
-		names, file, phase = "peerCertSANs", "peer", "etcd-peer"
+		names = "peerCertSANs"
+		file = "peer"
+		phase = "etcd-peer"
 	}
 
 	switch {

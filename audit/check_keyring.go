@@ -27,7 +27,8 @@ func grouped(servers []server, value func(server) string) (usual []server, other
 	for _, s := range servers {
 		i := slices.IndexFunc(others, func(group []server) bool { return value(group[0]) == value(s) })
 		if i < 0 {
-			i, others = len(others), append(others, nil)
+			i = len(others)
+			others = append(others, nil)
 		}
 		others[i] = append(others[i], s)
 	}
@@ -95,7 +96,8 @@ func judgeEncryptionKeys(o *observation, r *Result) {
 	}
 
 	for _, own := range others {
-		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
+		theirs := strings.Join(places(usual), ", ")
+		hosts := strings.Join(places(own), ", ")
 		remedy := fmt.Sprintf("collect the keys from all hosts in one --encryption-provider-config file. Put the keys from %s first. "+
 			"Copy the file to every host, then restart the kube-apiservers one at a time", usual[0].place())
 
@@ -114,7 +116,8 @@ func judgeAccountKeys(o *observation, r *Result) {
 	usual, others := grouped(servers, func(s server) string { return strings.Join(s.keys.accounts, " ") })
 
 	for _, own := range others {
-		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
+		theirs := strings.Join(places(usual), ", ")
+		hosts := strings.Join(places(own), ", ")
 		remedy := fmt.Sprintf("copy the files named by --service-account-key-file and --service-account-signing-key-file from %s to %s "+
 			"(with kubeadm: sa.pub and sa.key in /etc/kubernetes/pki). Then restart kube-apiserver and kube-controller-manager there",
 			usual[0].place(), hosts)

@@ -38,10 +38,12 @@ var nodeChecks = []Check{
 }
 
 func judgeNodeCount(o *observation, r *Result) {
-	kind, remedy := "node", "join control-plane nodes until there are three: docs/control-plane-nodes.md"
+	kind := "node"
+	remedy := "join control-plane nodes until there are three: docs/control-plane-nodes.md"
 	hosts := o.controlPlaneHosts()
 	if len(o.controlPlane()) == 0 {
-		kind, remedy = "host", "set up apiservers and etcd members on more hosts until there are three of each"
+		kind = "host"
+		remedy = "set up apiservers and etcd members on more hosts until there are three of each"
 	}
 	if o.etcd != nil && o.etcd.Layout() == advice.Nodes {
 		remedy += "\n" + advice.Nodes.Add(advice.NewHost)
@@ -281,8 +283,14 @@ func alike(components []component, c component) (n int) {
 
 // differences describes each flag whose value differs between the two components, in the form "--v=4 (2 there)".
 func differences(c, usual component) (found []string) {
-	own, theirs := settings(c), settings(usual)
-	for _, flag := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(sortedKeys(own), sortedKeys(theirs))))) {
+	own := settings(c)
+	theirs := settings(usual)
+
+	flags := slices.Concat(sortedKeys(own), sortedKeys(theirs))
+	slices.Sort(flags)
+	flags = slices.Compact(flags)
+
+	for _, flag := range flags {
 		if !sameSetting(flag, own[flag], theirs[flag]) {
 			found = append(found, fmt.Sprintf("--%s=%s (%s there)", flag, cmp.Or(own[flag], "(unset)"), cmp.Or(theirs[flag], "unset")))
 		}
