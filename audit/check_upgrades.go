@@ -36,15 +36,18 @@ var upgradeChecks = []Check{
 			"during a downgrade resumes the downgrade."},
 }
 
-// upgrade is what a member needs before its next minor version.
+// upgrade describes the requirements for upgrading a member to the next minor version of etcd.
 type upgrade struct {
-	to       string         // the next minor version
-	release  string         // the first patch release from which the upgrade is supported
-	refused  *regexp.Regexp // matches NAME=VALUE of the flags that the next version refuses
-	twoLists bool           // the next version reads its members from another place, and no v2 keys
+	to      string         // the next minor version
+	release string         // the first patch release from which the upgrade is supported
+	refused *regexp.Regexp // matches NAME=VALUE of the flags that the next version refuses
+
+	// dropsV2Store is true if the next version no longer uses etcd's v2 store. That version reads the member list from
+	// the db, and refuses v2 keys.
+	twoLists bool
 }
 
-// upgrades has the requirements of etcd's upgrade guides, by the minor version of a member.
+// upgrades maps a member's minor version to the requirements in etcd's upgrade guide for the next version.
 var upgrades = map[string]upgrade{
 	"3.5": {to: "3.6", release: membership.ReleaseBefore36, refused: regexp.MustCompile(`^(enable-v2|experimental-enable-v2v3|proxy|v2-deprecation=not-yet$)`), twoLists: true},
 	"3.6": {to: "3.7", release: membership.ReleaseBefore37, refused: regexp.MustCompile(`^experimental-|^discovery(-proxy)?=`)},
@@ -54,16 +57,19 @@ func (u upgrade) guide() string {
 	return fmt.Sprintf("https://etcd.io/docs/v%s/upgrades/upgrade_%s/", u.to, strings.ReplaceAll(u.to, ".", "_"))
 }
 
-// upgradable calls judge for each member that has a next version. It reports members whose version is not known.
+// forEachUpgrade calls judge for each member whose version has an entry in upgrades. If a member's version is unknown,
+// it marks the check as not checked.
 func (o *observation) upgradable(r *Result, judge func(*membership.Member, upgrade)) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	for _, m := range o.etcd.Listed() {
 		if m.Status == nil || parseVersion(m.Status.Version) == nil {
 			r.needs("the version of member %s, which is not responding", m.Label())
 			continue
 		}
+
 		v := parseVersion(m.Status.Version)
 		if u, ok := upgrades[fmt.Sprintf("%d.%d", v.Major, v.Minor)]; ok {
 			judge(m, u)
@@ -72,12 +78,13 @@ func (o *observation) upgradable(r *Result, judge func(*membership.Member, upgra
 }
 
 func judgeUpgradeRelease(o *observation, r *Result) {
-	old := make(map[string][]string) // members by the next version
+	old := make(map[string][]string) // members that are too old, keyed by the next minor version
 	o.upgradable(r, func(m *membership.Member, u upgrade) {
 		if parseVersion(m.Status.Version).LessThan(*parseVersion(u.release)) {
 			old[u.to] = append(old[u.to], fmt.Sprintf("%s (%s)", m.Label(), m.Status.Version))
 		}
 	})
+
 	for _, u := range upgrades {
 		if who := old[u.to]; len(who) > 0 {
 			r.warn(fmt.Sprintf("upgrade every member to etcd %s or later before upgrading to %s: %s", u.release, u.to, u.guide()),
@@ -93,6 +100,7 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 			next = &u
 		}
 	})
+
 	if next == nil || o.lacks(r, backups) {
 		return
 	}
@@ -100,9 +108,11 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		r.needs("a new backup: the newest one does not record the member list stored in etcd's database")
 		return
 	}
+
 	upgradeFirst := fmt.Sprintf("unless you have already done so, upgrade every member to etcd %s or later before upgrading to %s",
 		next.release, next.to)
 	backup := status.Date(o.inDatabase.at)
+
 	for _, stored := range slices.Concat(o.inDatabase.members, o.inDatabase.stale) {
 		report, will, remedy := r.fail, "will", upgradeFirst
 		isStale := slices.Contains(o.inDatabase.stale, stored)
@@ -110,16 +120,17 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 			report, will = r.warn, "may"
 			remedy = "if the members have changed since that backup, take a new one: etcdha snapshot save\n" + remedy
 		}
+
 		i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return !m.Ghost && m.ID.String() == stored.ID })
 		wasPromoted := isStale && slices.ContainsFunc(o.inDatabase.members, func(m snapshot.StoredMember) bool { return m.ID == stored.ID })
 		switch {
-		case i < 0 && wasPromoted: // only its role was stale
+		case i < 0 && wasPromoted: // the entry was stale only because of its learner role
 		case i < 0:
 			report(remedy,
 				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it %s be a member "+
 					"again", stored.Name, stored.ID, backup, next.to, will)
 		case stored.Learner && !o.etcd.Members[i].Learner:
-			name := o.etcd.Members[i].Label() // the database lacks that, too
+			name := o.etcd.Members[i].Label() // the learner's entry in the database has no name
 			report(remedy,
 				"%s is a voter, but the database backed up on %s lists it as a learner: after an upgrade to %s it %s be a learner "+
 					"again", name, backup, next.to, will)
@@ -132,9 +143,10 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 		if !etcdflags.Complete(m.Status.Flags) {
 			r.needs("the settings of %s: run etcdha on its host, as root", m.Label())
 		}
+
 		for _, arg := range m.Status.Flags {
 			name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-			value, _ := etcdflags.Value(m.Status.Flags, name) // nonsense for a flag without one
+			value, _ := etcdflags.Value(m.Status.Flags, name) // meaningless for a flag that takes no value
 			if strings.HasPrefix(arg, "-") && u.refused.MatchString(name+"="+value) {
 				r.fail("replace the flag as the upgrade guide describes: "+u.guide()+"\nor remove it: "+o.commands().Restart(name+"="),
 					"%s has %s, which etcd %s refuses", m.Label(), arg, u.to)
@@ -143,7 +155,8 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 	})
 }
 
-// deleteV2Keys needs the second step because a member would repeat the deletion after its upgrade.
+// v2KeysRemedy returns instructions for deleting the v2 keys. The restart with --snapshot-count=1 keeps members from
+// replaying the deletion after the upgrade.
 func (o *observation) deleteV2Keys() string {
 	return "delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:\n" +
 		"ETCDCTL_API=2 etcdctl ls\n" +
@@ -152,7 +165,8 @@ func (o *observation) deleteV2Keys() string {
 		"a minute later: " + o.commands().Restart("snapshot-count=") + "\n"
 }
 
-// judgeV2Keys needs the files of one member: all have the same keys.
+// judgeV2Keys checks that etcd holds no v2 keys. The data directory of one member is enough, because all members have
+// the same keys.
 func judgeV2Keys(o *observation, r *Result) {
 	var next *upgrade
 	o.upgradable(r, func(_ *membership.Member, u upgrade) {
@@ -160,6 +174,7 @@ func judgeV2Keys(o *observation, r *Result) {
 			next = &u
 		}
 	})
+
 	switch {
 	case next == nil:
 	case o.v2Keys == nil:
@@ -173,18 +188,21 @@ func judgeDowngrade(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
+
 	answers := 0
 	for i := range o.etcd.Members {
 		s := o.etcd.Members[i].Status
 		if s == nil {
 			continue
 		}
+
 		answers++
 		if s.DowngradeTo != "" {
 			r.warn("finish the downgrade, or run: etcdctl downgrade cancel", "a downgrade to etcd %s is in progress", s.DowngradeTo)
 			return
 		}
 	}
+
 	if answers == 0 {
 		r.needs("a response from an etcd member")
 	}

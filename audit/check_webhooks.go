@@ -15,47 +15,52 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 )
 
-// webhook is an admission webhook with the failurePolicy Fail: while it does not answer, the changes that it reviews are
-// refused.
+// webhook is an admission webhook with failurePolicy Fail. While such a webhook is down, the apiserver rejects all
+// matching changes.
 type webhook struct {
 	name    string
-	config  string // of which it is a part, as kubectl names it: KIND/NAME
-	reviews string // resources
-	all     bool   // it reviews all resources
-	trouble string // why it does not answer; "": it may
+	config  string // KIND/NAME of the configuration object, for use with kubectl
+	reviews string // the resources that the webhook reviews, comma-separated
+	all     bool   // true if the webhook reviews all resources
+	trouble string // why the webhook is down; "" if no problem is known
 }
 
 func judgeWebhooks(o *observation, r *Result) {
 	if o.lacks(r, kubernetes) || o.lacks(r, webhooks) {
 		return
 	}
+
 	for _, w := range o.webhooks {
 		if w.trouble == "" {
 			continue
 		}
+
 		remedy := fmt.Sprintf("start the webhook's Pods. If the webhook blocks its own Pods, delete its configuration, and reapply it "+
 			"once the Pods are running:\n"+
 			"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
 		f := r.down(remedy, "changes to %s are being rejected because webhook %s is not responding: %s", w.reviews, w.name, w.trouble)
 		if !w.all {
-			f.on(w.config) // nodes and leases are still updated
+			// Nodes and leases can still be updated, so keep this finding from explaining findings about hosts.
+			f.on(w.config)
 		}
 	}
 }
 
-// readWebhooks finds the webhooks that do not answer. Not all of them can be reached from here, so it also asks the apiserver to
-// try a write, which stores nothing.
+// readWebhooks reads the admission webhooks and finds out which are down. Not every webhook is reachable from this
+// host, so it also sends a dry-run write to the apiserver.
 func (o *observation) readWebhooks(ctx context.Context, api *kube) error {
 	for _, kind := range []string{"validatingwebhookconfiguration", "mutatingwebhookconfiguration"} {
-		var list admissionv1.ValidatingWebhookConfigurationList // both kinds have these fields
+		var list admissionv1.ValidatingWebhookConfigurationList // also decodes the fields needed from mutating webhooks
 		if err := api.read(ctx, &list, "/apis/admissionregistration.k8s.io/v1/"+kind+"s", nil); err != nil {
 			return err
 		}
+
 		for _, config := range list.Items {
 			for _, w := range config.Webhooks {
 				if w.FailurePolicy != nil && *w.FailurePolicy == admissionv1.Ignore {
 					continue
 				}
+
 				seen := webhook{name: w.Name, config: kind + "/" + config.Name}
 				seen.reviews, seen.all = reviewed(w.Rules)
 				if s := w.ClientConfig.Service; s != nil {
@@ -67,11 +72,13 @@ func (o *observation) readWebhooks(ctx context.Context, api *kube) error {
 						seen.trouble = fmt.Sprintf("Service %s/%s has no ready Pods", s.Namespace, s.Name)
 					}
 				}
+
 				o.webhooks = append(o.webhooks, seen)
 			}
 		}
 	}
-	if len(o.webhooks) > 0 && !api.inPod { // the ServiceAccount has no right to write
+
+	if len(o.webhooks) > 0 && !api.inPod { // the Pod's ServiceAccount has no write permission
 		if name, why := api.refusedBy(ctx); name != "" {
 			i := slices.IndexFunc(o.webhooks, func(w webhook) bool { return w.name == name })
 			if i >= 0 && o.webhooks[i].trouble == "" {
@@ -79,10 +86,11 @@ func (o *observation) readWebhooks(ctx context.Context, api *kube) error {
 			}
 		}
 	}
+
 	return nil
 }
 
-// reviewed returns the resources in the rules of a webhook, and whether these are all.
+// reviewedResources lists the resources that the rules of a webhook match, and reports whether the rules match every resource.
 func reviewed(rules []admissionv1.RuleWithOperations) (resources string, all bool) {
 	var names []string
 	for _, r := range rules {
@@ -97,6 +105,7 @@ func reviewed(rules []admissionv1.RuleWithOperations) (resources string, all boo
 			}
 		}
 	}
+
 	slices.Sort(names)
 	return strings.Join(slices.Compact(names), ", "), false
 }
@@ -110,17 +119,19 @@ func (k *kube) serves(ctx context.Context, namespace, name string) (bool, error)
 	}), err
 }
 
-// webhookFailed matches the error of an apiserver: k8s.io/apiserver/pkg/util/webhook.
+// webhookFailed matches the apiserver's error for a failed webhook call. See k8s.io/apiserver/pkg/util/webhook.
 var webhookFailed = regexp.MustCompile(`failed calling webhook "([^"]+)"[:;] (.*)`)
 
-// refusedBy asks for a ConfigMap that is not stored, and returns the webhook that did not answer then, and why.
+// findFailingWebhook creates a ConfigMap as a dry run. If a webhook call fails, it returns the webhook's name and the reason.
 func (k *kube) refusedBy(ctx context.Context) (name, why string) {
-	query := url.Values{"dryRun": {"All"}, "timeout": {(answerTimeout * 4 / 5).String()}} // a webhook may take longer than this client waits
+	// Make the apiserver give up on a slow webhook before this client times out.
+	query := url.Values{"dryRun": {"All"}, "timeout": {(answerTimeout * 4 / 5).String()}}
 	r, err := k.send(ctx, http.MethodPost, "/api/v1/namespaces/default/configmaps", query, `{"metadata":{"name":"etcdha-audit"}}`)
 	var answer struct{ Message string }
 	if err != nil || json.Unmarshal(r.body, &answer) != nil {
 		return "", ""
 	}
+
 	if found := webhookFailed.FindStringSubmatch(answer.Message); found != nil {
 		return found[1], found[2]
 	}

@@ -13,16 +13,16 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// failure is the loss of some hosts.
+// failure simulates the loss of some hosts.
 type failure struct {
 	*observation
-	lost    []string
-	members []*membership.Member // of etcd that answer now, on these hosts
-	leader  bool                 // is one of them
-	stopped bool                 // etcd is
-	unsure  bool                 // whether etcd is
-	pause   time.Duration        // of requests from the remaining apiservers to etcd
-	assumed bool                 // pause is that of default settings
+	lost    []string             // names of the lost hosts
+	members []*membership.Member // the running etcd members on the lost hosts
+	leader  bool                 // true if the etcd leader is on a lost host
+	stopped bool                 // true if etcd stops without the lost hosts
+	unsure  bool                 // true if the effect of the loss cannot be determined
+	pause   time.Duration        // how long the remaining apiservers may be unable to use etcd
+	assumed bool                 // true if pause was computed from default settings
 }
 
 func (f *failure) hits(host string) bool { return slices.Contains(f.lost, host) }
@@ -31,6 +31,7 @@ func (f *failure) findMembers() {
 	if f.etcd == nil {
 		return
 	}
+
 	for i := range f.etcd.Members {
 		if m := &f.etcd.Members[i]; f.hits(f.placeOf(m)) && (m.Status != nil || f.etcd.Health(m).IsUp()) {
 			f.members = append(f.members, m)
@@ -44,9 +45,12 @@ func (f *failure) etcdCost() Cost {
 	if f.etcd == nil {
 		return c
 	}
+
 	state := f.etcd.Reported()
 	unseen := f.etcd.HasQuorum && state.Count().Tolerates() < 0 // unreachable members may be healthy
 	left := slices.ContainsFunc(f.etcd.Listed(), func(m *membership.Member) bool { return !f.hits(f.placeOf(m)) })
+
+	// Count the voters as if the lost members no longer responded.
 	state.Members = slices.Clone(state.Members)
 	for i := range state.Members {
 		if slices.ContainsFunc(f.members, func(m *membership.Member) bool { return m.ID == state.Members[i].ID }) {
@@ -57,6 +61,7 @@ func (f *failure) etcdCost() Cost {
 	if unseen && left {
 		return c
 	}
+
 	c.Effect, c.Left, c.Total = Stays, count.Able, count.Voters
 	switch {
 	case !left:
@@ -70,7 +75,7 @@ func (f *failure) etcdCost() Cost {
 	return c
 }
 
-// restorable says what a restore would bring back.
+// restoreNote describes how much data a restore from the remaining backups would lose.
 func (f *failure) restorable() string {
 	left := f.backupLeft()
 	switch effect := f.backupCost().Effect; {
@@ -82,30 +87,34 @@ func (f *failure) restorable() string {
 	return "a restore would lose the changes from the last " + status.Age(f.at.Sub(left.Started))
 }
 
-// electionPause returns how long the members need to elect a leader. A follower waits between one and two election
-// timeouts, counted in heartbeats, before it becomes a candidate: go.etcd.io/raft. Two that begin with the same heartbeat,
-// as one in ten elections does, can tie. Then each of them waits again.
+// electionPause returns how long etcd may need to elect a leader, and whether default settings were assumed.
+//
+// A follower waits between one and two election timeouts before it becomes a candidate (see go.etcd.io/raft). In about
+// one election in ten, two followers become candidates in the same heartbeat interval and can tie. The result therefore
+// allows for a second round.
 func (o *observation) electionPause() (pause time.Duration, assumed bool) {
 	longest := time.Duration(0)
 	for _, c := range o.components {
 		if c.name != etcdName {
 			continue
 		}
+
 		value, set := c.setting("election-timeout")
-		_, file := c.setting("config-file") // etcd ignores all other settings beside a file
+		_, file := c.setting("config-file") // with a configuration file, etcd ignores all other settings
 		assumed = assumed || file || !set && c.config == nil
 		if !file {
 			longest = max(longest, etcdflags.ElectionTimeout(value))
 		}
 	}
+
 	return 2 * 2 * cmp.Or(longest, etcdflags.ElectionTimeout("")), assumed || longest == 0
 }
 
-// deadConnection is how long a request of an apiserver can wait for a member whose host does not answer any more: the
-// timeout of its connections to etcd.
+// etcdConnectionTimeout is the timeout of an apiserver's connections to etcd. A request can wait this long for a member
+// whose host has died.
 const deadConnection = 10 * time.Second
 
-// storagePause returns how long requests of the remaining apiservers to etcd can fail or wait.
+// storagePause returns how long the remaining apiservers may see their etcd requests fail or hang.
 func (f *failure) storagePause(etcd Cost) (pause time.Duration, assumed bool) {
 	if etcd.Effect == Pauses {
 		pause, assumed = time.Duration(etcd.Seconds)*time.Second, etcd.Assumed
@@ -113,6 +122,7 @@ func (f *failure) storagePause(etcd Cost) (pause time.Duration, assumed bool) {
 	if len(f.members) == 0 {
 		return pause, assumed
 	}
+
 	for _, s := range f.servers {
 		if f.hits(s.place()) {
 			continue
@@ -122,43 +132,49 @@ func (f *failure) storagePause(etcd Cost) (pause time.Duration, assumed bool) {
 			return max(pause, deadConnection), assumed || c == nil
 		}
 	}
+
 	return pause, assumed
 }
 
-// etcdServers returns how many of the etcd servers of an apiserver are on the lost hosts.
+// etcdServers counts the entries in an apiserver's --etcd-servers. It returns the number on lost hosts, and the total.
 func (f *failure) etcdServers(c *component) (lost, all int) {
 	if c == nil {
 		return 0, 0
 	}
+
 	value, _ := c.flag("etcd-servers")
 	servers := etcdclient.Hosts(etcdservers.Split(value)...)
 	for _, host := range servers {
-		if etcdclient.IsLoopback(host) { // the member on its own host
+		if etcdclient.IsLoopback(host) { // this member runs on the apiserver's own host
 			continue
 		}
 		if slices.ContainsFunc(f.members, func(m *membership.Member) bool { return slices.Contains(etcdclient.Hosts(m.ClientURLs...), host) }) {
 			lost++
 		}
 	}
+
 	return lost, len(servers)
 }
 
-// stops reports whether an apiserver stops with the lost hosts: it runs there, or knows no other member of etcd.
+// stops reports whether the failure stops an apiserver, because its own host or all of its etcd members are lost.
 func (f *failure) stops(s server) bool {
 	lost, all := f.etcdServers(f.componentOn(s.place(), apiserverName))
 	return f.hits(s.place()) || lost > 0 && lost == all
 }
 
-// An apiserver that is lost stays in the Service default/kubernetes, through which Pods reach the API, until its lease in
-// etcd has ended and another apiserver has noticed: DefaultEndpointReconcilerTTL and -Interval of Kubernetes. etcd looks
-// for ended leases twice a second.
+// staleServerTime is how long the Service default/kubernetes keeps sending Pods to a lost apiserver.
+//
+// The apiserver's lease in etcd expires after 15 s (DefaultEndpointReconcilerTTL in Kubernetes). etcd notices within
+// 500 ms. Another apiserver updates the Service within 10 s (DefaultEndpointReconcilerInterval).
 const staleServer = 15*time.Second + 500*time.Millisecond + 10*time.Second
 
-// staleTime is [staleServer], or more if etcd loses its leader: the new one lets every lease begin anew.
+// staleTime returns how long a lost apiserver stays in the Service default/kubernetes. The time is longer if etcd loses
+// its leader, because the new leader restarts every lease.
 func (f *failure) staleTime() (stale time.Duration, assumed bool) {
 	if !f.leader {
 		return staleServer, false
 	}
+
 	election, assumed := f.electionPause()
 	return staleServer + election + election/4, assumed
 }
@@ -172,6 +188,7 @@ func (f *failure) apiCost() Cost {
 	if f.unsure || len(f.servers) == 0 || f.serves("") && slices.ContainsFunc(f.lost, f.mayServe) {
 		return c
 	}
+
 	lost := 0
 	for _, s := range f.servers {
 		switch {
@@ -183,10 +200,12 @@ func (f *failure) apiCost() Cost {
 		}
 	}
 	c.Total = len(f.servers)
+
 	pause, assumed := f.pause, f.assumed
 	if stale, guessed := f.staleTime(); lost > 0 && stale > pause {
 		pause, assumed = stale, guessed
 	}
+
 	switch host := f.endpointHost(); {
 	case c.Left == 0:
 		c.Effect = Stops
@@ -199,11 +218,12 @@ func (f *failure) apiCost() Cost {
 	default:
 		c.Effect = Stays
 	}
+
 	return c
 }
 
-// strands reports whether every client that is known uses one apiserver only, on the lost hosts. The [local] ones do not
-// count.
+// cutsOffClients reports whether every known client depends on a single apiserver on a lost host. It ignores
+// [localClients] that use the apiserver of their own node.
 func (f *failure) strands() bool {
 	found := false
 	for _, c := range f.clients {
@@ -216,13 +236,14 @@ func (f *failure) strands() bool {
 		}
 		found = true
 	}
+
 	return found
 }
 
-// works reports whether an apiserver works, as far as can be seen from here.
+// works reports whether an apiserver is ready. If this host cannot reach any apiserver directly, all are assumed to work.
 func (o *observation) works(s server) bool { return s.err == nil || o.distant() }
 
-// mayServe reports whether an apiserver whose node is not known may run on a host.
+// mayServe reports whether host could be running one of the apiservers whose node is unknown.
 func (o *observation) mayServe(host string) bool {
 	return !o.serves(host) && slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == host })
 }
@@ -232,6 +253,7 @@ func (f *failure) electedCost(part, name string) Cost {
 	c := Cost{Part: part, Effect: EffectUnknown}
 	serverLeft := slices.ContainsFunc(f.servers, func(s server) bool { return !f.stops(s) && f.works(s) })
 	l := f.lease(name)
+
 	switch {
 	case f.stopped || len(f.servers) > 0 && !serverLeft && !f.unsure: // nobody can hold a lease
 		c.Effect = Stops
@@ -246,14 +268,15 @@ func (f *failure) electedCost(part, name string) Cost {
 	return c
 }
 
-// successor finds out when another instance takes over from the holder of a lease.
+// estimateTakeover records in c whether another instance takes over the lease from its lost holder, and how soon.
 func (f *failure) successor(c *Cost, l *lease) {
 	var first time.Duration
-	unseen := false // there may be others
+	unseen := false // true if a host may run an instance whose settings were not read
 	for _, p := range f.hosts() {
 		if !p.controlPlane || f.hits(p.name) {
 			continue
 		}
+
 		other := f.componentOn(p.name, l.component)
 		switch {
 		case other == nil:
@@ -267,10 +290,12 @@ func (f *failure) successor(c *Cost, l *lease) {
 			}
 		}
 	}
+
 	if first == 0 && !unseen {
 		c.Effect, c.Note = Stops, "no other instance runs"
 		return
 	}
+
 	c.Effect, c.Assumed = Pauses, first == 0 || f.assumed
 	if first == 0 {
 		first = l.takeover(component{})
@@ -278,18 +303,19 @@ func (f *failure) successor(c *Cost, l *lease) {
 	c.Seconds = seconds(first + f.pause)
 }
 
-// backupLeft returns the newest backup that is not lost with the hosts, or nil.
+// backupLeft returns the newest backup that survives the failure, or nil.
 func (f *failure) backupLeft() *status.Backup {
 	lost := func(s store) bool { return s.lostWithHost() && f.hits(f.here.name) }
 	return f.cluster(slices.DeleteFunc(slices.Clone(f.stores), lost)).Latest(status.Listed)
 }
 
-// backupCost reports whether a current backup is left.
+// backupCost returns the effect of the failure on the backups, which depends on whether a current backup survives.
 func (f *failure) backupCost() Cost {
 	c := Cost{Part: PartBackups, Effect: EffectUnknown}
 	if _, missing := f.missing[backups]; missing {
 		return c
 	}
+
 	left := f.backupLeft()
 	if f.current(left) {
 		c.Effect = Stays
@@ -298,12 +324,14 @@ func (f *failure) backupCost() Cost {
 		}
 		return c
 	}
+
 	for _, s := range f.stores {
 		if s.Err != "" {
 			c.Note = s.URL + " cannot be read: " + s.Err
 			return c
 		}
 	}
+
 	c.Effect = Stops
 	switch {
 	case left == nil && f.onVolume():

@@ -10,32 +10,37 @@ import (
 
 // The checks write their remedies for kubeadm, and for an etcd that was set up by hand. This file adapts them to other installers.
 
-// Checks by what their remedies change.
+// Ids of checks, grouped by what their remedies change.
 var (
 	changeMembers  = []string{"nodes-count", "etcd-voters", "etcd-quorum", "etcd-members", "etcd-servers", "upgrade-members"}
 	changeSettings = []string{
 		"etcd-compaction", "election-enabled", "election-times", "election-margins", "encryption-at-rest", "settings-differ",
 	}
-	// restartEtcd change settings too, and take the line that does so from [observation.commands].
+
+	// restartEtcd lists the checks whose remedies change etcd's settings with a command from [observation.commands].
 	restartEtcd = []string{"etcd-space", "etcd-settings", "etcd-tls", "etcd-listen", "etcd-certificate-names", "upgrade-flags"}
-	// ownRecovery are about commands that etcdha refuses where an installer runs etcd.
+
+	// unmanagedOnly lists the checks that do not apply if an installer runs etcd, because etcdha then refuses the
+	// commands in their remedies.
 	ownRecovery = []string{"etcd-disk-loss", "recovery-tried"}
 )
 
 func (o *observation) isManaged() bool { return o.installer != nil && o.installer.RunsEtcd }
 
-// commands returns how etcd is restarted and repaired in this cluster.
+// commands returns the commands that restart and repair etcd in this cluster.
 func (o *observation) commands() installer.Commands { return o.installer.Commands() }
 
-// adapt gives a result the remedies of the installer.
+// adapt adjusts a result and its remedies to the installer of this host.
 func (o *observation) adapt(r *Result) {
 	i := o.installer
 	if i == nil {
 		return
 	}
+
 	if i.RunsEtcd && slices.Contains(ownRecovery, r.ID) {
 		r.Verdict, r.Findings, r.Note = Skipped, nil, "not applicable, because "+i.Name+" starts and restores etcd: see "+i.Page
 	}
+
 	for k := range r.Findings {
 		f := &r.Findings[k]
 		switch {
@@ -44,13 +49,14 @@ func (o *observation) adapt(r *Result) {
 		case !slices.Contains(changeMembers, r.ID):
 		case !i.RunsEtcd:
 			f.Remedy += "\n" + i.Members
-		case r.ID != "etcd-members": // package membership has adapted those
+		case r.ID != "etcd-members": // package membership already adapts the remedies of etcd-members
 			f.Remedy = i.MemberHint()
 		}
 	}
 }
 
-// renewal returns how to renew any certificate but a CA. An installer that runs etcd renews them all.
+// renewal returns instructions for renewing a certificate other than a CA. If an installer runs etcd, it renews all
+// such certificates, so its instructions replace the usual ones.
 func (o *observation) renewal(usual string) string {
 	if o.isManaged() {
 		return o.commands().Renewal()
@@ -58,7 +64,7 @@ func (o *observation) renewal(usual string) string {
 	return usual
 }
 
-// remedies returns the hints of the installer for the reasons of the verdict.
+// remedies returns the installer-specific hints that package status uses in its messages.
 func (o *observation) remedies() status.Remedies {
 	var remedies status.Remedies
 	if o.isManaged() {
@@ -75,8 +81,9 @@ func adminConfig() string {
 	return kubeadmConfig
 }
 
-// isExternalAddress reports whether an address in default/kubernetes was put there by another program than the apiserver of this
-// host. k0s does so with its externalAddress, which may be a virtual IP of all controllers.
+// isExternalAddress reports whether an address in the Service default/kubernetes was published by a program other than
+// this host's apiserver. For example, k0s publishes its externalAddress, which may be a virtual IP shared by all
+// controllers.
 func isExternalAddress(address string, processes []process) bool {
 	return slices.ContainsFunc(processes, func(p process) bool {
 		reconciler, _ := etcdflags.Value(p.args, "endpoint-reconciler-type")

@@ -4,31 +4,31 @@ import (
 	"fmt"
 )
 
-// Loss is what the failure of a host, or of all hosts in a zone, costs.
+// Loss describes what happens to the control plane if one host, or every host in a zone, fails.
 type Loss struct {
-	Of    string `json:"of"`    // "cp-1", "zone a"
-	Costs []Cost `json:"costs"` // one for each of [Parts]
+	Of    string `json:"of"`    // the host or zone, such as "cp-1" or "zone a"
+	Costs []Cost `json:"costs"` // one entry for each name in [Parts]
 }
 
-// Cost is what happens to a part of the control plane.
+// Cost describes how a failure affects one part of the control plane.
 type Cost struct {
 	Part    string `json:"part"`
 	Effect  Effect `json:"effect"`
-	Seconds int    `json:"seconds,omitempty"` // after which the part works again, at the latest
-	Assumed bool   `json:"assumed,omitempty"` // Seconds are those of default settings: the real ones were not observed
-	Left    int    `json:"left,omitempty"`    // apiservers or voters that still work, of Total
+	Seconds int    `json:"seconds,omitempty"` // longest time until the part works again
+	Assumed bool   `json:"assumed,omitempty"` // true if Seconds assumes defaults, because the real settings are unknown
+	Left    int    `json:"left,omitempty"`    // number of apiservers or voters that still work
 	Total   int    `json:"total,omitempty"`
-	Note    string `json:"note,omitempty"` // why, if it is not obvious
+	Note    string `json:"note,omitempty"` // an explanation, if the effect is not obvious
 }
 
 // Effect is what happens to a part of the control plane when a host fails.
 type Effect string
 
-// Effects.
+// The possible effects of a failure.
 const (
 	Stays         Effect = "stays"
-	Pauses        Effect = "pauses" // all requests or some of them fail for a time
-	Stops         Effect = "stops"  // until somebody repairs it
+	Pauses        Effect = "pauses" // some or all requests fail for a while
+	Stops         Effect = "stops"  // the part is down until somebody repairs it
 	EffectUnknown Effect = "unknown"
 )
 
@@ -41,12 +41,12 @@ const (
 	PartBackups     = "backups"
 )
 
-// Parts returns the names of all parts.
+// Parts returns the names of all parts of a control plane.
 func Parts() []string {
 	return []string{PartAPI, PartEtcd, PartControllers, PartScheduler, PartBackups}
 }
 
-// String returns the cost in a few characters, such as "26s 2/3".
+// String returns a short form of the cost. For example, "26s 2/3" means a pause of 26 seconds, with 2 of 3 instances left.
 func (c Cost) String() string {
 	var text string
 	switch c.Effect {
@@ -62,13 +62,14 @@ func (c Cost) String() string {
 	default:
 		return "?"
 	}
+
 	if c.Total > 0 {
 		text += fmt.Sprintf(" %d/%d", c.Left, c.Total)
 	}
 	return text
 }
 
-// losses returns the cost of losing each host, and each zone with several of them.
+// losses returns the effects of losing each host, and of losing each zone that has several hosts.
 func (o *observation) losses() []Loss {
 	var all []Loss
 	zones := make(map[string][]string)
@@ -78,20 +79,24 @@ func (o *observation) losses() []Loss {
 			zones[h.zone] = append(zones[h.zone], h.name)
 		}
 	}
+
 	for _, zone := range sortedKeys(zones) {
 		if len(zones[zone]) > 1 {
 			all = append(all, o.loss("zone "+zone, zones[zone]))
 		}
 	}
+
 	return all
 }
 
 func (o *observation) loss(of string, hosts []string) Loss {
 	f := &failure{observation: o, lost: hosts}
 	f.findMembers()
+
 	etcd := f.etcdCost()
 	f.stopped, f.unsure = etcd.Effect == Stops, etcd.Effect == EffectUnknown || o.mayBalance() && f.hits(o.servers[0].place())
 	f.pause, f.assumed = f.storagePause(etcd)
+
 	return Loss{Of: of, Costs: []Cost{
 		f.apiCost(), etcd, f.electedCost(PartControllers, controllerName), f.electedCost(PartScheduler, schedulerName), f.backupCost(),
 	}}

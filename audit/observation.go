@@ -15,41 +15,50 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// observation is everything that was observed of a control plane. A part that could not be observed is nil, and missing
-// says what it takes.
+// observation holds everything that is known about a control plane. The fields for a part that could not be observed
+// are nil, and the part has an entry in the missing map.
 type observation struct {
 	at       time.Time
-	expected map[jobname.Name]time.Time // see [Options]
+	expected map[jobname.Name]time.Time // copied from [Options]
 
-	installer  *installer.Installer // of this host, if it belongs to the cluster; may be nil
-	here       node                 // this host, with the name of its node if it is one
-	nodes      []node               // of the Kubernetes API; nil: not observed
-	components []component          // processes of the control plane, with their command lines
-	servers    []server             // from default/kubernetes; nil: not observed
-	unlisted   []server             // where one should be, on the other control-plane nodes: it is not listed until it is ready
-	endpoint   *endpoint            // the address for all clients; nil: none is known
-	clients    []client             // kubeconfigs
-	leases     []lease              // of the elected components; nil: not observed
-	webhooks   []webhook
-	schedules  []schedule // of backups
-	idle       []schedule // DaemonSets of the daemon without a Pod that runs
-	daemons    status.Daemons
+	// installer is the installer of this host. It is nil if there is none, or if this host does not belong to the cluster.
+	installer *installer.Installer
 
-	lacksKubeSystem bool // as in [status.Observation]
+	// thisHost is the host that runs the audit. If the host is a Kubernetes node, the name is the node's name.
+	here node
 
-	virtual map[string][]string // hosts that take an IP address over from each other, by this address
+	nodes      []node      // all Kubernetes nodes; nil if not observed
+	components []component // processes of the control plane, with their command lines
+	servers    []server    // apiservers in the Service default/kubernetes; nil if not observed
 
-	api    *kube        // for requests to one apiserver; nil: the API does not serve
-	silent *silentError // why the Kubernetes API does not serve; nil if it does, or if none is known
+	// unlisted holds the expected apiservers of the control-plane nodes that the Service default/kubernetes does not
+	// list. An apiserver is listed only once it is ready.
+	unlisted []server
 
-	etcd       *membership.Observation // nil: no member answered
-	starts     []string                // flags with which this host starts etcd; nil: not known
+	endpoint  *endpoint // the shared API address; nil if unknown
+	clients   []client  // programs whose kubeconfigs were read
+	leases    []lease   // leader election leases; nil if not observed
+	webhooks  []webhook
+	schedules []schedule // CronJobs, cron files and systemd timers that take backups
+	idle      []schedule // etcdha DaemonSets without a ready Pod
+	daemons   status.Daemons
+
+	lacksKubeSystem bool // true if etcd is known to have no kube-system namespace
+
+	virtual map[string][]string // maps each virtual IP to the hosts that can take it over
+
+	api    *kube        // the Kubernetes client; nil if the API could not be read
+	silent *silentError // why the Kubernetes API is down; nil if it is up or not configured
+
+	etcd       *membership.Observation // nil if no member responded
+	starts     []string                // flags with which this host starts etcd; nil if unknown
 	etcdPorts  []port
 	disks      []disk
-	v2Keys     *bool // etcd has keys of its v2 API; nil: not known
+	v2Keys     *bool // whether etcd holds v2 API keys; nil if unknown
 	stores     []store
 	inDatabase database
 
+	// missing has an entry for each part that could not be observed. The value says what the user must provide.
 	missing map[part]string
 }
 
@@ -60,11 +69,11 @@ const (
 	kubernetes part = iota
 	etcdMembers
 	backups
-	pods // of the nodes of the control plane
+	pods // the Pods on the control-plane nodes
 	webhooks
 )
 
-// lacks reports whether a part is missing, and then marks the check as not made.
+// lacks reports whether a part of the observation is missing. If so, it marks the check as not checked.
 func (o *observation) lacks(r *Result, p part) bool {
 	reason, missing := o.missing[p]
 	if missing {
@@ -77,12 +86,12 @@ type node struct {
 	name         string
 	addresses    []string
 	controlPlane bool
-	tainted      bool // Pods without a toleration stay away
+	tainted      bool // true if a taint keeps ordinary Pods off the node
 	ready        bool
-	reason       string // why it is not ready
+	reason       string // why the node is not ready
 	zone         string
-	kubelet      string   // version
-	workloads    []string // Pods of users, as namespace/name
+	kubelet      string   // the kubelet's version
+	workloads    []string // user Pods on the node, as namespace/name
 }
 
 // Components of a control plane.
@@ -99,23 +108,28 @@ const (
 	proxyName   = "kube-proxy"
 )
 
+// component is one instance of a control-plane program, such as the kube-scheduler of one node.
 type component struct {
 	name    string
 	node    string
 	version string
-	state   State  // of its process or Pod
-	trouble string // why its Pod is not ready
+	state   State  // state of the process or Pod
+	trouble string // why the Pod is not ready
 	args    []string
-	mounts  staticpod.Mounts // of its Pod; nil: not known
+	mounts  staticpod.Mounts // host paths that the Pod mounts; nil if unknown
 
-	config     []string // settings in the file of its --config, or in the environment of etcd, as flags; nil: not read
-	encryption string   // the provider that encrypts new Secrets, see [newEncryption]; "": not read
+	// config holds the settings from the --config file, or from etcd's environment, converted to flags. It is nil if
+	// they were not read.
+	config []string
 
-	credentials []credential // that an apiserver uses as a client; nil: not read
-	authorities []credential // CAs that it trusts or signs with; nil: not read
+	// encryption is the provider that encrypts new Secrets, or "" if the configuration was not read. See [newEncryption].
+	encryption string
+
+	credentials []credential // an apiserver's client certificates; nil if not read
+	authorities []credential // CAs that the component trusts or signs with; nil if not read
 }
 
-// setting returns the value of a flag, or else that of the configuration file.
+// setting returns the value of a setting from the command line, or else from the configuration file or environment.
 func (c component) setting(name string) (value string, ok bool) {
 	if value, ok = c.flag(name); ok {
 		return value, true
@@ -123,7 +137,7 @@ func (c component) setting(name string) (value string, ok bool) {
 	return component{args: c.config}.flag(name)
 }
 
-// kubeconfig returns the file with the address of its apiserver, or "". A --config file has priority over the flag.
+// kubeconfig returns the path of the component's kubeconfig, or "". A path in the --config file overrides the --kubeconfig flag.
 func (c component) kubeconfig() string {
 	if file, ok := (component{args: c.config}).flag("kubeconfig"); ok {
 		return file
@@ -138,7 +152,7 @@ func (c component) unread() bool {
 	return ok && c.config == nil
 }
 
-// flag returns the value of a flag. The last one counts, as with pflag.
+// flag returns the value of a flag. If the flag is repeated, the last value wins, as with pflag.
 func (c component) flag(name string) (value string, ok bool) {
 	all := c.values(name)
 	if len(all) == 0 {
@@ -151,9 +165,10 @@ func (c component) flag(name string) (value string, ok bool) {
 func (c component) values(name string) []string {
 	var all []string
 	for i, arg := range c.args {
-		if c.name == etcdName && strings.HasPrefix(arg, "-") && !strings.HasPrefix(arg, "--") { // it takes both forms
+		if c.name == etcdName && strings.HasPrefix(arg, "-") && !strings.HasPrefix(arg, "--") { // etcd accepts both -flag and --flag
 			arg = "-" + arg
 		}
+
 		switch {
 		case arg == "--"+name && i+1 < len(c.args) && !strings.HasPrefix(c.args[i+1], "--"):
 			all = append(all, c.args[i+1])
@@ -163,10 +178,11 @@ func (c component) values(name string) []string {
 			all = append(all, arg[len(name)+3:])
 		}
 	}
+
 	return all
 }
 
-// duration returns the value of a setting, or the default of the component.
+// duration returns a setting as a duration, or fallback if the setting is missing or invalid.
 func (c component) duration(name string, unset time.Duration) time.Duration {
 	value, ok := c.setting(name)
 	if d, err := time.ParseDuration(value); ok && err == nil {
@@ -175,46 +191,48 @@ func (c component) duration(name string, unset time.Duration) time.Duration {
 	return unset
 }
 
+// server is an apiserver, with the results of probing it.
 type server struct {
 	address string // host:port
-	node    string // or this host; "" if neither has the address
-	version string // "" if it does not tell
-	err     error  // why it is not ready; nil if it is
+	node    string // name of the apiserver's node or host; "" if unknown
+	version string // "" if unknown
+	err     error  // why the apiserver is not ready, or nil
 	cert    *x509.Certificate
-	issuers []*x509.Certificate // CAs that it sends with its certificate
+	issuers []*x509.Certificate // CAs in the certificate chain that the apiserver sends
 	keys    keyring
 }
 
-// endpoint is the address that clients are told to use.
+// endpoint is the shared API address that all clients should use, with the results of probing it.
 type endpoint struct {
 	address   string              // host:port
-	source    string              // where it was found
-	resolved  []string            // IP addresses of the host
-	err       error               // of a connection that failed
-	dialed    int                 // connections that were made
-	certs     []*x509.Certificate // different ones that were shown
-	servers   int                 // number of certs: each apiserver has its own
+	source    string              // where the address was found, for messages
+	resolved  []string            // IP addresses that the host name resolves to
+	err       error               // error from a failed connection, if any
+	dialed    int                 // number of connections attempted
+	certs     []*x509.Certificate // the distinct certificates presented at the address
+	servers   int                 // number of apiservers that responded, counted by certificate
 	unhealthy int                 // connections that failed or reached an apiserver that is not ready
 }
 
 // client is a program that has a kubeconfig.
 type client struct {
-	name   string // "kubelet"
+	name   string // for example "kubelet"
 	file   string // the kubeconfig, or the ConfigMap that contains it
-	node   string // "" if it runs on no known node
+	node   string // "" if the client runs on no known node
 	server string // host:port
 
-	credential  credential   // its certificate; zero: none, or not read
-	authorities []credential // CAs for the certificate of its server; nil: not read
+	credential  credential   // the client certificate; zero if absent or not read
+	authorities []credential // CAs that verify the apiserver; nil if not read
 }
 
+// lease is the leader election lease of a component.
 type lease struct {
 	component string
 	holder    string // name of a node, or of a Pod
 	renewed   time.Time
 	created   time.Time
-	changes   int           // of the holder
-	duration  time.Duration // without a renewal, after which others may take it; 0: not known
+	changes   int           // how often the holder has changed
+	duration  time.Duration // how long the lease lasts without a renewal; 0 if unknown
 }
 
 // port is a port of an etcd member.
@@ -222,46 +240,46 @@ type port struct {
 	member  string
 	url     string
 	peer    bool
-	plain   bool              // answers without TLS
-	open    bool              // answers clients without a certificate
-	refused bool              // refuses them, by a TLS alert
+	plain   bool              // true if the port responds without TLS
+	open    bool              // true if the port serves clients that have no certificate
+	refused bool              // true if clients without a certificate get a TLS alert
 	cert    *x509.Certificate // nil if there is none, or if the port did not answer
 	issuers []*x509.Certificate
 }
 
-// store is a store with what its newest backup shows.
+// store describes a backup store and its newest backup.
 type store struct {
 	status.Store
-	directory bool          // on this host
-	mounted   bool          // from another host
-	volume    bool          // a file system of its own, other than that of the host
-	sealed    *sealed       // nil: not encrypted
-	files     bool          // a backup has the keys of the control plane
-	lock      string        // how the store protects the backup from being deleted; "": not at all, as far as can be seen
-	lockErr   error         // why that cannot be seen
-	pruner    string        // the daemon that takes backups and also deletes them; "": none is known
-	saved     status.Record // of the last run of the job snapshot; zero: none is known
-	anyFiles  bool          // a backup has host files, which may not be the keys
-	tried     status.Record // of the last etcdha recover --dry-run; zero: none is known
+	directory bool          // true if the store is a directory on this host
+	mounted   bool          // true if the directory is mounted from another host
+	volume    bool          // true if the directory is on a local file system other than /
+	sealed    *sealed       // nil if the newest backup is not encrypted
+	files     bool          // true if a backup includes the keys of the control plane
+	lock      string        // how the newest backup is locked against deletion; "" if no lock was found
+	lockErr   error         // error from reading the lock status
+	pruner    string        // the daemon that both takes and deletes backups; "" if none is known
+	saved     status.Record // the last run of the snapshot job; zero if unknown
+	anyFiles  bool          // true if a backup includes host files, with or without the keys
+	tried     status.Record // the last run of etcdha recover --dry-run; zero if unknown
 }
 
 func (s store) lostWithHost() bool { return s.directory && !s.mounted }
 
-// database is what backups show of the database. All but compacts and idle is that of the newest one.
+// database describes etcd's database as the backups show it. The member lists come from the newest backup.
 type database struct {
-	at       time.Time // start of the backup
+	at       time.Time // when the newest backup started
 	members  []snapshot.StoredMember
-	stale    []snapshot.StoredMember // entries that raft contradicts in the same backup
-	compacts bool                    // old revisions were removed between two backups
-	idle     time.Duration           // for which none were removed since, although there were new ones
+	stale    []snapshot.StoredMember // outdated entries: removed members and promoted learners
+	compacts bool                    // true if a compaction happened between two backups
+	idle     time.Duration           // how long the revision has been growing without a compaction
 }
 
 // schedule is something that takes backups of etcd regularly.
 type schedule struct {
 	name   string // such as "CronJob kube-system/etcd-backup"
-	host   string // to which it belongs; "": none
-	paused string // why it takes none now; "": it does
-	resume string // what to do about it
+	host   string // the host of a cron file or systemd timer; otherwise ""
+	paused string // why no backups are being taken; "" if the schedule is active
+	resume string // instructions for resuming a paused schedule
 }
 
 // controlPlane returns the nodes of the control plane.
@@ -275,7 +293,7 @@ func (o *observation) controlPlane() []node {
 	return nodes
 }
 
-// controlPlaneFor returns the nodes of the control plane, or reports that the check cannot be made.
+// controlPlaneFor returns the control-plane nodes. If none are known, it marks the check as not checked.
 func (o *observation) controlPlaneFor(r *Result) []node {
 	nodes := o.controlPlane()
 	if !o.lacks(r, kubernetes) && len(nodes) == 0 {
@@ -284,7 +302,7 @@ func (o *observation) controlPlaneFor(r *Result) []node {
 	return nodes
 }
 
-// named returns the components of a name, or reports that the check cannot be made.
+// instancesOf returns the known instances of the named component. If some may be missing, it marks the check as not checked.
 func (o *observation) named(r *Result, name string) []component {
 	var found []component
 	for _, c := range o.components {
@@ -292,8 +310,9 @@ func (o *observation) named(r *Result, name string) []component {
 			found = append(found, c)
 		}
 	}
+
 	switch hosts := max(len(o.controlPlane()), len(o.servers)); {
-	case o.lacks(r, kubernetes): // other hosts may run more of them
+	case o.lacks(r, kubernetes): // without the API, instances on other hosts are not visible
 	case len(found) == 0:
 		r.needs("the %s command line: run etcdha on its host", name)
 	case len(found) < hosts:
@@ -302,7 +321,7 @@ func (o *observation) named(r *Result, name string) []component {
 	return found
 }
 
-// nodeAt returns the name of the node with an address, or "".
+// nodeAt returns the name of the node that has the given address, or "".
 func (o *observation) nodeAt(address string) string {
 	for _, n := range o.nodes {
 		if slices.Contains(n.addresses, address) {
@@ -312,14 +331,16 @@ func (o *observation) nodeAt(address string) string {
 	return ""
 }
 
-// nodeNamed returns the name of the node on a host, or "". The two names may differ in case and domain.
+// nodeNamed returns the name of the node that matches a host name or address, or "". The comparison ignores case. For
+// control-plane nodes, it also ignores the domain.
 func (o *observation) nodeNamed(host string) string {
 	for _, n := range o.nodes {
 		if strings.EqualFold(n.name, host) || slices.Contains(n.addresses, host) {
 			return n.name
 		}
 	}
-	if net.ParseIP(host) != nil { // it has no domain
+
+	if net.ParseIP(host) != nil { // an IP address has no domain to strip
 		return ""
 	}
 	short, _, _ := strings.Cut(host, ".")
@@ -331,13 +352,13 @@ func (o *observation) nodeNamed(host string) string {
 	return ""
 }
 
-// distant reports whether no apiserver can be reached directly. If the API answers nevertheless, this host is behind a
-// proxy or outside of the network of the nodes, and the apiservers may be sound.
+// noDirectAccess reports whether this host failed to connect to every apiserver's own address. The apiservers may still
+// be healthy, because this host may be behind a proxy or outside the nodes' network.
 func (o *observation) distant() bool {
 	return !slices.ContainsFunc(o.servers, func(s server) bool { return s.cert != nil })
 }
 
-// stacked reports whether a member of etcd runs on a node, or beside an apiserver.
+// isStacked reports whether any etcd member runs on a Kubernetes node or on the host of an apiserver.
 func (o *observation) stacked() bool {
 	return slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool {
 		return o.hostOf(&m) != "" || slices.ContainsFunc(o.servers, func(s server) bool { return s.place() == o.placeOf(&m) })

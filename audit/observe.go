@@ -17,35 +17,36 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Options say where to look. Everything is optional; checks that need a missing part are not made.
+// Options configure an audit. Every source of information is optional. A check that needs a missing source gets the
+// verdict [NotChecked].
 type Options struct {
-	// Kubeconfig is the file for the Kubernetes API. "" is $KUBECONFIG, ~/.kube/config, or kubeadm's admin.conf, the
-	// first one that exists.
+	// Kubeconfig is the path of the kubeconfig for the Kubernetes API. If it is "", the audit uses the first file that
+	// exists of $KUBECONFIG, ~/.kube/config and kubeadm's admin.conf.
 	Kubeconfig string
 
-	// Etcd is asked for the members, beginning at Endpoints. nil: not asked.
+	// Etcd is the client that queries the members, starting at Endpoints. If it is nil, etcd is not observed.
 	Etcd      membership.Reader
 	Endpoints []string
 
-	Stores []Store // with backups of the cluster
+	Stores []Store // the stores that hold the cluster's backups
 
-	// Expected has the times since which the jobs snapshot, verify and rehearse of a daemon should have run: see
-	// Expected of [status.Job]. They limit the age of backups and proofs. For a job without one, there is a fixed limit.
+	// Expected maps the daemon's snapshot, verify and rehearse jobs to the time since which each should have run. See
+	// the Expected field of [status.Job]. For a job without an entry, the audit uses a fixed age limit.
 	Expected map[jobname.Name]time.Time
 
-	Only []string          // ids of the checks to make; none: all
-	Skip map[string]string // reasons, by the ids of the checks to skip
+	Only []string          // ids of the checks to run; empty means all checks
+	Skip map[string]string // maps the id of each check to skip to the reason
 
-	Timeout time.Duration // for everything; default 30 s
+	Timeout time.Duration // limit for the whole observation; the default is 30 s
 	Now     func() time.Time
 	Log     *slog.Logger
 }
 
 // Report is the result of an audit.
 type Report struct {
-	Summary string   `json:"summary"` // the control plane in one line
+	Summary string   `json:"summary"` // a one-line description of the control plane
 	Results []Result `json:"results"`
-	Losses  []Loss   `json:"losses,omitempty"` // what the failure of each host and zone costs
+	Losses  []Loss   `json:"losses,omitempty"` // what happens if each host or zone fails
 }
 
 // Worst returns the worst verdict of all checks.
@@ -57,37 +58,43 @@ func (r *Report) Worst() Verdict {
 	return worst
 }
 
-// Run observes a control plane and makes every check. It changes nothing. What cannot be observed is not an error: the
-// checks say what they need. An unknown id in Only or Skip is a usage error.
+// Run observes a control plane and runs the checks. It changes nothing.
+//
+// An unreachable source is not an error. Instead, the affected checks report what they need. An unknown id in Only or
+// Skip is a usage error.
 func Run(ctx context.Context, o Options) (*Report, error) {
 	checks, err := choose(o.Only, o.Skip)
 	if err != nil {
 		return nil, err
 	}
+
 	seen, err := look(ctx, o)
 	if err != nil {
 		return nil, err
 	}
+
 	return &Report{Summary: seen.summary(), Results: run(seen, checks, o.Skip), Losses: seen.losses()}, nil
 }
 
-// look observes a control plane until Timeout. It returns an error only if ctx ends before.
+// observeWithTimeout observes a control plane for at most o.Timeout. It returns an error only if ctx itself is done.
 func look(ctx context.Context, o Options) (*observation, error) {
 	if o.Timeout == 0 {
 		o.Timeout = 30 * time.Second
 	}
 	limited, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
+
 	seen := observe(limited, o)
 	return seen, ctx.Err()
 }
 
-// observe asks all sources at the same time.
+// observe queries Kubernetes, etcd and the stores concurrently.
 func observe(ctx context.Context, o Options) *observation {
 	seen := &observation{at: o.Now(), expected: o.Expected, missing: make(map[part]string)}
 	sources := [...]func(context.Context, Options) error{
 		kubernetes: seen.observeAPI, etcdMembers: seen.observeEtcd, backups: seen.observeStores,
 	}
+
 	var errs [len(sources)]error
 	var all sync.WaitGroup
 	for i, source := range sources {
@@ -97,11 +104,14 @@ func observe(ctx context.Context, o Options) *observation {
 		})
 	}
 	all.Wait()
+
+	// These steps combine the results of several sources.
 	if err := seen.observeElsewhere(ctx, o); err == nil && seen.etcd != nil {
 		errs[etcdMembers] = nil
 	}
 	seen.dropStrangers()
 	seen.addFlags()
+
 	for i, err := range errs {
 		if err != nil {
 			seen.missing[part(i)] = err.Error()
@@ -110,25 +120,27 @@ func observe(ctx context.Context, o Options) *observation {
 	return seen
 }
 
-// observeAPI looks at Kubernetes, at this host, and at the apiservers. It does not wait for the other sources: a store
-// that hangs would leave no time for the apiservers.
+// observeAPI observes Kubernetes, this host and the apiservers. It does not wait for the other sources, because a
+// hanging store would leave no time to probe the apiservers.
 func (o *observation) observeAPI(ctx context.Context, options Options) error {
 	err := o.observeKubernetes(ctx, options)
 	o.observeHost(ctx, options)
 	if o.endpoint == nil {
 		o.endpoint = o.commonAddress()
 	}
+
 	o.knock(ctx)
 	return err
 }
 
-// knock tries all apiservers and the common address.
+// probeServers probes all apiservers and the shared API address concurrently.
 func (o *observation) knock(ctx context.Context) {
 	var all fail.Group
 	name := ""
 	if o.endpoint != nil {
 		name, _, _ = net.SplitHostPort(o.endpoint.address)
 	}
+
 	for _, servers := range [][]server{o.servers, o.unlisted} {
 		for i := range servers {
 			all.Go(func() {
@@ -140,6 +152,7 @@ func (o *observation) knock(ctx context.Context) {
 	if o.endpoint != nil {
 		all.Go(func() { o.endpoint.knock(ctx, samples*max(3, len(o.servers))) })
 	}
+
 	all.Wait()
 }
 
@@ -151,6 +164,7 @@ func (o *observation) summary() string {
 	} else if len(hosts) > 0 {
 		parts = append(parts, english.Plural(len(hosts), "control-plane host", ""))
 	}
+
 	if o.etcd != nil {
 		kind := "external etcd"
 		switch {
@@ -161,9 +175,11 @@ func (o *observation) summary() string {
 		}
 		parts = append(parts, kind+" with "+english.Plural(o.etcd.State().Count().Voters, "voter", ""))
 	}
+
 	if o.endpoint != nil {
 		parts = append(parts, "behind "+o.endpoint.address)
 	}
+
 	if len(parts) == 0 {
 		return "cannot inspect any part of the control plane"
 	}

@@ -19,24 +19,29 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// serviceName is in the certificate of every apiserver: Pods connect to it.
+// serviceName is the name by which Pods reach the API. Every apiserver's certificate is valid for this name.
 const serviceName = "kubernetes.default.svc"
 
-// elsewhere returns clients for other apiservers of the cluster that are ready. They have the credentials of the kubeconfig, and accept only
-// servers that its CA has signed. There are none if it accepts any server, or if it leads to a proxy for several clusters.
+// fallbacks returns clients for the other ready apiservers of the cluster. The clients use the credentials and the CA
+// of the kubeconfig.
+//
+// It returns nil if the kubeconfig does not verify the server, or points to a proxy for several clusters.
 func (k *kube) elsewhere(ctx context.Context, options Options) (all []*kube) {
 	if k.config == nil || k.config.Insecure || k.server.Scheme != "https" || strings.Trim(k.server.Path, "/") != "" {
 		return nil
 	}
+
 	addresses := slices.DeleteFunc(otherServers(ctx, options), func(address string) bool { return address == serverOf(k.server.Host) })
 	slices.Sort(addresses)
 	addresses = slices.Compact(addresses)
+
 	ready := make([]bool, len(addresses))
 	var knocking fail.Group
 	for i, address := range addresses {
 		knocking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 			defer cancel()
+
 			conn, _, err := anonymous.Dial(ctx, address, serviceName)
 			if err == nil {
 				err = anonymous.Ready(ctx, conn)
@@ -45,6 +50,7 @@ func (k *kube) elsewhere(ctx context.Context, options Options) (all []*kube) {
 		})
 	}
 	knocking.Wait()
+
 	for i, address := range addresses {
 		if !ready[i] {
 			continue
@@ -56,7 +62,7 @@ func (k *kube) elsewhere(ctx context.Context, options Options) (all []*kube) {
 	return all
 }
 
-// moved returns the same client for another apiserver.
+// withServer returns a copy of k that connects to the apiserver at address.
 func (k *kube) moved(address string) (*kube, error) {
 	config := rest.CopyConfig(k.config)
 	config.Host, config.ServerName = "https://"+address, serviceName
@@ -64,23 +70,26 @@ func (k *kube) moved(address string) (*kube, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	another := *k
 	another.server, another.http = &url.URL{Scheme: "https", Host: address}, client
 	return &another, nil
 }
 
-// otherServers returns the addresses of apiservers that etcd knows, and of those in the files of this host. Some may belong to another cluster.
+// otherServers returns the apiserver addresses found in etcd and in the files of this host. Some may belong to another cluster.
 func otherServers(ctx context.Context, options Options) (addresses []string) {
 	if etcd, ok := options.Etcd.(interface {
 		Conn(endpoint string) (*grpc.ClientConn, error)
 	}); ok {
-		known, _ := apiserver.NewRegistry(etcd.Conn, options.Endpoints, "").Endpoints(ctx) // without an answer, the files are left
+		// Ignore an error from etcd, because the local files may still provide addresses.
+		known, _ := apiserver.NewRegistry(etcd.Conn, options.Endpoints, "").Endpoints(ctx)
 		for _, e := range known {
 			if e.Address != "" && e.Port != 0 {
 				addresses = append(addresses, e.HostPort())
 			}
 		}
 	}
+
 	own, _ := timer.Within(ctx, options.Log, 0, func() (own []string, err error) {
 		root := os.DirFS("/")
 		manifests, err := etcdservers.Find(root)
@@ -92,11 +101,13 @@ func otherServers(ctx context.Context, options Options) (addresses []string) {
 		return own, err
 	})
 	addresses = append(addresses, own...)
+
 	files := &files{ctx, options.Log}
 	for _, name := range kubeadm.Kubeconfigs() {
 		for _, c := range files.clients(name, name, name, "") {
 			addresses = append(addresses, c.server)
 		}
 	}
+
 	return addresses
 }

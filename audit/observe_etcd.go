@@ -24,6 +24,7 @@ func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 	if err := o.observeMembers(ctx, options); err != nil {
 		return fmt.Errorf("a response from etcd: check --endpoints (%w)", err)
 	}
+
 	for _, m := range o.etcd.Members {
 		for _, u := range m.ClientURLs {
 			o.etcdPorts = append(o.etcdPorts, port{member: m.Label(), url: u})
@@ -32,31 +33,37 @@ func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 			o.etcdPorts = append(o.etcdPorts, port{member: m.Label(), url: u, peer: true})
 		}
 	}
+
 	if client, ok := options.Etcd.(observed.Connector); ok {
 		o.daemons = observed.Daemons(ctx, client, o.etcd, "")
 		o.lacksKubeSystem = observed.LacksKubeSystem(ctx, client, o.etcd)
 	}
+
 	o.knockEtcd(ctx)
 	o.measureWrites(ctx, options)
 	o.findV2Keys()
 	return nil
 }
 
-// findV2Keys looks into the files of a member on this host, before an upgrade from etcd 3.5.
+// findV2Keys searches the data directory of this host's member for v2 keys. It does so only if a member runs etcd 3.5,
+// because the keys would block its upgrade.
 func (o *observation) findV2Keys() {
 	if !slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool { return m.Status != nil && strings.HasPrefix(m.Status.Version, "3.5.") }) {
 		return
 	}
+
 	if found, known := datadir.RunningHasV2Keys(o.etcd.ClusterID); known {
 		o.v2Keys = &found
 	}
 }
 
-// addFlags adds the flags of members that serve only gRPC at their client URLs, from the manifests of their Pods.
+// addFlags fills in the missing flags of members from their Pod manifests. The flags are missing if a member serves
+// only gRPC at its client URLs.
 func (o *observation) addFlags() {
 	if o.etcd == nil {
 		return
 	}
+
 	for i := range o.etcd.Members {
 		m := &o.etcd.Members[i]
 		if c := o.componentOn(o.placeOf(m), etcdName); c != nil && m.Status != nil && m.Status.Flags == nil {
@@ -65,7 +72,7 @@ func (o *observation) addFlags() {
 	}
 }
 
-// knockEtcd tries all ports of the members.
+// probeEtcd probes the client and peer ports of all members concurrently.
 func (o *observation) knockEtcd(ctx context.Context) {
 	var all fail.Group
 	for i := range o.etcdPorts {
@@ -74,7 +81,8 @@ func (o *observation) knockEtcd(ctx context.Context) {
 	all.Wait()
 }
 
-// etcdSteps is the number of steps of an observation that may each take until the time limit for an answer.
+// etcdSteps is the number of consecutive steps in observing etcd that can each time out. The audit's timeout is divided
+// among them.
 const etcdSteps = 6
 
 func (o *observation) observeMembers(ctx context.Context, options Options) error {
@@ -86,34 +94,41 @@ func (o *observation) observeMembers(ctx context.Context, options Options) error
 	if err != nil {
 		return err
 	}
-	// etcd lists its members by id. Findings name hosts, which are easier to find in the order of their names.
+
+	// etcd lists its members by id. Sort them by name, so that hosts are easier to find in the report.
 	slices.SortStableFunc(o.etcd.Members, func(a, b membership.Member) int { return strings.Compare(a.Label(), b.Label()) })
+
 	if o.etcd.Alarmed(membership.Corrupt) {
-		// The alarm may name a sound member. Only root gets hashes; without them, the alarm is still a finding.
+		// Compare the hashes, because the alarm may name a healthy member. Only etcd's root user may request hashes. If
+		// that fails, the alarm is still reported.
 		_, _ = membership.AgreeHash(ctx, options.Etcd, o.etcd)
 	}
+
 	return nil
 }
 
-// answerTimeout bounds one short request.
+// answerTimeout is the time limit for one short request.
 const answerTimeout = 5 * time.Second
 
-// knock tries a port as a client without a certificate.
+// probe connects to the port without a client certificate, and records the outcome in p.
 func (p *port) knock(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+
 	u, err := url.Parse(p.url)
 	if err != nil {
 		return
 	}
+
 	if u.Scheme == "http" {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
 		if err == nil {
 			_, _, err = anonymous.Get(ctx, conn, "/version")
 		}
-		p.plain = err == nil // whatever the answer
+		p.plain = err == nil // any HTTP response proves that the port works without TLS
 		return
 	}
+
 	conn, cert, err := anonymous.Dial(ctx, u.Host, "")
 	p.cert, p.issuers = cert, issuers(conn)
 	if err == nil {
