@@ -114,10 +114,13 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 	backup := status.Date(o.inDatabase.at)
 
 	for _, stored := range slices.Concat(o.inDatabase.members, o.inDatabase.stale) {
-		report, will, remedy := r.fail, "will", upgradeFirst
+		report := r.fail
+		will := "will"
+		remedy := upgradeFirst
 		isStale := slices.Contains(o.inDatabase.stale, stored)
 		if !isStale { // the backup may be older than a planned change
-			report, will = r.warn, "may"
+			report = r.warn
+			will = "may"
 			remedy = "if the members have changed since that backup, take a new one: etcdha snapshot save\n" + remedy
 		}
 

@@ -62,15 +62,20 @@ func (f *failure) etcdCost() Cost {
 		return c
 	}
 
-	c.Effect, c.Left, c.Total = Stays, count.Able, count.Voters
+	c.Effect = Stays
+	c.Left = count.Able
+	c.Total = count.Voters
 	switch {
 	case !left:
-		c.Effect, c.Note = Stops, "no member is left; "+f.restorable()
+		c.Effect = Stops
+		c.Note = "no member is left; " + f.restorable()
 	case count.Tolerates() < 0:
 		c.Effect = Stops
 	case f.leader:
 		pause, assumed := f.electionPause()
-		c.Effect, c.Seconds, c.Assumed = Pauses, seconds(pause), assumed
+		c.Effect = Pauses
+		c.Seconds = seconds(pause)
+		c.Assumed = assumed
 	}
 	return c
 }
@@ -117,7 +122,8 @@ const deadConnection = 10 * time.Second
 // storagePause returns how long the remaining apiservers may see their etcd requests fail or hang.
 func (f *failure) storagePause(etcd Cost) (pause time.Duration, assumed bool) {
 	if etcd.Effect == Pauses {
-		pause, assumed = time.Duration(etcd.Seconds)*time.Second, etcd.Assumed
+		pause = time.Duration(etcd.Seconds) * time.Second
+		assumed = etcd.Assumed
 	}
 	if len(f.members) == 0 {
 		return pause, assumed
@@ -201,20 +207,26 @@ func (f *failure) apiCost() Cost {
 	}
 	c.Total = len(f.servers)
 
-	pause, assumed := f.pause, f.assumed
+	pause := f.pause
+	assumed := f.assumed
 	if stale, guessed := f.staleTime(); lost > 0 && stale > pause {
-		pause, assumed = stale, guessed
+		pause = stale
+		assumed = guessed
 	}
 
 	switch host := f.endpointHost(); {
 	case c.Left == 0:
 		c.Effect = Stops
 	case host != "" && f.hits(host):
-		c.Effect, c.Note = Stops, f.endpoint.address+" points only to this host"
+		c.Effect = Stops
+		c.Note = f.endpoint.address + " points only to this host"
 	case f.endpoint == nil && f.strands():
-		c.Effect, c.Note = Stops, "every known kubeconfig points only to this host"
+		c.Effect = Stops
+		c.Note = "every known kubeconfig points only to this host"
 	case pause > 0:
-		c.Effect, c.Seconds, c.Assumed = Pauses, seconds(pause), assumed
+		c.Effect = Pauses
+		c.Seconds = seconds(pause)
+		c.Assumed = assumed
 	default:
 		c.Effect = Stays
 	}
@@ -259,7 +271,8 @@ func (f *failure) electedCost(part, name string) Cost {
 		c.Effect = Stops
 	case l == nil || f.unsure:
 	case l.holder == "" || f.at.Sub(l.renewed) > f.longestTakeover(l):
-		c.Effect, c.Note = Stops, "nobody leads now"
+		c.Effect = Stops
+		c.Note = "nobody leads now"
 	case f.hits(l.holder):
 		f.successor(&c, l)
 	case slices.ContainsFunc(f.hosts(), func(p place) bool { return p.name == l.holder }):
@@ -292,11 +305,13 @@ func (f *failure) successor(c *Cost, l *lease) {
 	}
 
 	if first == 0 && !unseen {
-		c.Effect, c.Note = Stops, "no other instance runs"
+		c.Effect = Stops
+		c.Note = "no other instance runs"
 		return
 	}
 
-	c.Effect, c.Assumed = Pauses, first == 0 || f.assumed
+	c.Effect = Pauses
+	c.Assumed = first == 0 || f.assumed
 	if first == 0 {
 		first = l.takeover(component{})
 	}
@@ -335,7 +350,8 @@ func (f *failure) backupCost() Cost {
 	c.Effect = Stops
 	switch {
 	case left == nil && f.onVolume():
-		c.Effect, c.Note = EffectUnknown, "all backups are on this host, but their volume may survive the loss of the host"
+		c.Effect = EffectUnknown
+		c.Note = "all backups are on this host, but their volume may survive the loss of the host"
 	case left != nil:
 		c.Note = "the newest backup elsewhere is " + status.Age(f.at.Sub(left.Started)) + " old"
 	case f.newest(status.Listed) != nil:

@@ -38,7 +38,9 @@ func (o *observation) adapt(r *Result) {
 	}
 
 	if i.RunsEtcd && slices.Contains(ownRecovery, r.ID) {
-		r.Verdict, r.Findings, r.Note = Skipped, nil, "not applicable, because "+i.Name+" starts and restores etcd: see "+i.Page
+		r.Verdict = Skipped
+		r.Findings = nil
+		r.Note = "not applicable, because " + i.Name + " starts and restores etcd: see " + i.Page
 	}
 
 	for k := range r.Findings {

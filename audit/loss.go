@@ -94,7 +94,8 @@ func (o *observation) loss(of string, hosts []string) Loss {
 	f.findMembers()
 
 	etcd := f.etcdCost()
-	f.stopped, f.unsure = etcd.Effect == Stops, etcd.Effect == EffectUnknown || o.mayBalance() && f.hits(o.servers[0].place())
+	f.stopped = etcd.Effect == Stops
+	f.unsure = etcd.Effect == EffectUnknown || o.mayBalance() && f.hits(o.servers[0].place())
 	f.pause, f.assumed = f.storagePause(etcd)
 
 	return Loss{Of: of, Costs: []Cost{

@@ -65,14 +65,16 @@ func (k *kube) elsewhere(ctx context.Context, options Options) (all []*kube) {
 // withServer returns a copy of k that connects to the apiserver at address.
 func (k *kube) moved(address string) (*kube, error) {
 	config := rest.CopyConfig(k.config)
-	config.Host, config.ServerName = "https://"+address, serviceName
+	config.Host = "https://" + address
+	config.ServerName = serviceName
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, err
 	}
 
 	another := *k
-	another.server, another.http = &url.URL{Scheme: "https", Host: address}, client
+	another.server = &url.URL{Scheme: "https", Host: address}
+	another.http = client
 	return &another, nil
 }
 

@@ -130,7 +130,8 @@ func (p *port) knock(ctx context.Context) {
 	}
 
 	conn, cert, err := anonymous.Dial(ctx, u.Host, "")
-	p.cert, p.issuers = cert, issuers(conn)
+	p.cert = cert
+	p.issuers = issuers(conn)
 	if err == nil {
 		// With TLS 1.3, a server refuses a client without a certificate only after the handshake.
 		_, _, err = anonymous.Get(ctx, conn, "/version")
