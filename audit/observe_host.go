@@ -27,56 +27,65 @@ const (
 	// kubeadmConfig is the kubeconfig that kubeadm writes for administrators, on control-plane nodes.
 	kubeadmConfig = "/etc/kubernetes/admin.conf"
 
-	// yourKubectl is the client whose kubeconfig the audit uses itself.
+	// yourKubectl is the client name under which findings refer to the audit's own kubeconfig.
 	yourKubectl = "your kubectl"
 )
 
-// observeHost looks at the processes of this host: components that systemd runs, the files with their settings, and the
-// kubeconfigs that they use.
+// observeHost inspects the processes of this host, including components that systemd runs. It also reads their
+// configuration files and kubeconfigs.
 func (o *observation) observeHost(ctx context.Context, options Options) {
 	files := &files{ctx, options.Log}
 	processes := files.processes()
-	if processes == nil { // not Linux
+	if processes == nil { // processes can be listed only on Linux
 		return
 	}
+
 	o.here = o.thisHost()
 	o.readProcesses(files, processes)
 	o.readStarts(files)
 	o.schedules = append(o.schedules, files.schedules("/", o.here.name)...)
+
 	ours := slices.ContainsFunc(o.clients, func(c client) bool { return c.name == yourKubectl && files.same(c.file, kubeadmConfig) })
 	if !ours && o.belongs() {
 		o.clients = append(o.clients, files.clients("kubectl", kubeadmConfig, kubeadmConfig, o.here.name)...)
 	}
 }
 
-// belongs reports whether this host is a node or has an apiserver, as far as nodes are known. Another host may run the
-// control plane of another cluster, as a laptop does with kind.
+// hostInCluster reports whether this host is a node of the audited cluster or runs one of its apiservers. It assumes so
+// if no nodes are known.
+//
+// A host outside the cluster may run an unrelated control plane, such as a kind cluster on a laptop.
 func (o *observation) belongs() bool {
 	return len(o.nodes) == 0 || slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == o.here.name }) ||
 		slices.ContainsFunc(o.servers, func(s server) bool { return s.place() == o.here.name })
 }
 
-// readProcesses adds the components of this host, the kubeconfigs that they use, and the virtual IPs that it can take over.
+// readProcesses records the components that run on this host, their kubeconfigs, and the virtual IPs that this host can
+// take over.
 func (o *observation) readProcesses(files *files, processes []process) {
+	// Assign to this host each apiserver whose address is local but is not listed by any node.
 	for i := range o.servers {
 		s := &o.servers[i]
 		address, _, _ := net.SplitHostPort(s.address)
-		if s.node == "" && slices.Contains(o.here.addresses, address) && !isExternalAddress(address, processes) { // no node lists it
+		if s.node == "" && slices.Contains(o.here.addresses, address) && !isExternalAddress(address, processes) {
 			s.node = o.here.name
 		}
 	}
+
 	here, belongs := o.here.name, o.belongs()
 	for _, p := range processes {
 		name := path.Base(p.args[0])
 		if name == "keepalived" {
 			o.addVirtual(here, files.virtualIPs(p)...)
 		}
-		if !belongs && name != etcdName { // for etcd, see dropStrangers
+
+		if !belongs && name != etcdName { // dropUnrelated later removes an etcd of another cluster
 			continue
 		}
 		if !isComponent(name) && name != kubeletName && name != proxyName {
 			continue
 		}
+
 		own := component{name: name, node: here, state: Up, args: p.args[1:]}
 		if name == etcdName && p.environment != nil {
 			own.config = newEnvironmentFlags(p.environment)
@@ -85,14 +94,17 @@ func (o *observation) readProcesses(files *files, processes []process) {
 		if isComponent(name) {
 			o.addComponent(own)
 		}
-		published := func(c client) bool { return c.name == name && c.node == "" } // all nodes have the kubeconfig of the ConfigMap
+
+		// Skip a kubeconfig that was already read from a ConfigMap, because it is the same on all nodes.
+		published := func(c client) bool { return c.name == name && c.node == "" }
 		if file := own.kubeconfig(); file != "" && !slices.ContainsFunc(o.clients, published) {
 			o.clients = append(o.clients, files.clients(name, p.root+file, file, here)...)
 		}
 	}
 }
 
-// readStarts reads the manifest or the unit of etcd. Its process can have older settings.
+// readEtcdSetup records the installer of this host, and the flags in etcd's manifest or systemd unit. The running
+// process may still have older flags.
 func (o *observation) readStarts(files *files) {
 	setup, err := within(files, func() (*etcdflags.Setup, error) { return etcdflags.OfHost("/"), nil })
 	if err == nil && o.belongs() {
@@ -103,7 +115,8 @@ func (o *observation) readStarts(files *files) {
 	}
 }
 
-// addComponent adds a process, or the settings in its files to the Pod that has it.
+// addComponent records a local process as a component. If the component is already known from its Pod, it adds the
+// settings that were read from local files.
 func (o *observation) addComponent(own component) {
 	known := o.componentOn(own.node, own.name)
 	switch {
@@ -113,19 +126,23 @@ func (o *observation) addComponent(own component) {
 	case own.config != nil:
 		known.config = own.config
 	}
+
 	if known.state == Unknown {
 		known.state = own.state
 	}
 	known.encryption, known.credentials, known.authorities = own.encryption, own.credentials, own.authorities
 }
 
-// dropStrangers removes the etcd and the schedules of a host that neither belongs to the cluster nor has a member of its etcd: a laptop may
-// run one at the default endpoint. The members are known only when all sources have answered.
+// dropUnrelated discards this host's etcd and backup schedules if the host is unrelated to the audited cluster. For
+// example, a laptop may run its own etcd at the default endpoint.
+//
+// It needs the etcd members, so it must be called after all sources have responded.
 func (o *observation) dropStrangers() {
 	if o.etcd != nil && !o.belongs() && !slices.ContainsFunc(o.etcd.Members, remote) {
 		o.etcd, o.etcdPorts = nil, nil
 		o.missing[etcdMembers] = "etcd's client URLs: pass --endpoints (the etcd on this host does not belong to the cluster)"
 	}
+
 	member := o.etcd != nil && slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool { return o.placeOf(&m) == o.here.name })
 	if !member && !o.belongs() {
 		o.components = slices.DeleteFunc(o.components, func(c component) bool { return c.node == o.here.name })
@@ -133,18 +150,19 @@ func (o *observation) dropStrangers() {
 	}
 }
 
-// remote reports whether other hosts can reach a member of etcd.
+// hasRemoteURL reports whether a member advertises a non-loopback URL.
 func remote(m membership.Member) bool {
 	return slices.ContainsFunc(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...), func(host string) bool { return !etcdclient.IsLoopback(host) })
 }
 
-// readSettings reads the files that contain settings of a component. root is the directory that it sees as /.
+// readSettings reads the configuration files and certificates of a component. root is the directory that the component sees as /.
 func (c *component) readSettings(f *files, root string) {
 	if file, ok := c.flag("config"); ok {
 		if data, err := f.read(root + file); err == nil {
 			c.config = newFileFlags(data)
 		}
 	}
+
 	for _, flag := range credentialFlags {
 		if file, ok := c.flag(flag); ok && c.name == apiserverName {
 			if own, ok := f.credential(root, file); ok {
@@ -152,15 +170,18 @@ func (c *component) readSettings(f *files, root string) {
 			}
 		}
 	}
+
 	if file, ok := c.flag("encryption-provider-config"); ok {
 		if data, err := f.read(root + file); err == nil {
 			c.encryption = newEncryption(data)
 		}
 	}
+
 	c.authorities = c.readAuthorities(f, root)
 }
 
-// files reads files of this host. A file on a mount whose server is gone costs fileTimeout, and not the whole audit.
+// files reads files on this host. Each operation is limited to fileTimeout, so that a dead network mount cannot block
+// the whole audit.
 type files struct {
 	ctx context.Context
 	log *slog.Logger
@@ -169,17 +190,19 @@ type files struct {
 const (
 	fileTimeout = 2 * time.Second
 
-	// maxFile is more than a configuration file has.
+	// maxFileSize is the size limit for a configuration file, in bytes. Real files are smaller.
 	maxFile = 4 << 20
 )
 
+// within runs a file operation, and abandons it after fileTimeout.
 func within[T any](f *files, do func() (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(f.ctx, fileTimeout)
 	defer cancel()
 	return timer.Within(ctx, f.log, 0, do)
 }
 
-// read reads a regular file. Any process can be called kubelet and name a device, and opening one may already do harm.
+// read returns the contents of a regular file. It refuses other file types, because any process can call itself kubelet
+// and name a device in its flags. Merely opening a device can do harm.
 func (f *files) read(name string) ([]byte, error) {
 	return within(f, func() ([]byte, error) {
 		info, err := os.Stat(name)
@@ -189,11 +212,13 @@ func (f *files) read(name string) ([]byte, error) {
 		if !info.Mode().IsRegular() {
 			return nil, errors.New("not a regular file")
 		}
+
 		file, err := os.Open(name)
 		if err != nil {
 			return nil, err
 		}
 		defer file.Close()
+
 		data, err := io.ReadAll(io.LimitReader(file, maxFile+1))
 		if err == nil && len(data) > maxFile {
 			err = errors.New("the file is too large")
@@ -202,7 +227,7 @@ func (f *files) read(name string) ([]byte, error) {
 	})
 }
 
-// same reports whether two names are those of one file.
+// same reports whether two paths refer to the same file.
 func (f *files) same(a, b string) bool {
 	same, err := within(f, func() (bool, error) {
 		one, err := os.Stat(a)
@@ -215,7 +240,8 @@ func (f *files) same(a, b string) bool {
 	return err == nil && same
 }
 
-// clients returns the client of a kubeconfig, if it can be read: most hosts lack some of them. file is its name for people.
+// clients returns the client described by the kubeconfig at path. file is the name to show in messages. An unreadable
+// kubeconfig is not an error, because most hosts lack some kubeconfigs.
 func (f *files) clients(name, path, file, node string) []client {
 	data, err := f.read(path)
 	if err != nil {
@@ -225,6 +251,7 @@ func (f *files) clients(name, path, file, node string) []client {
 	if err != nil {
 		return nil
 	}
+
 	found := clientsOf(config, name, file, node)
 	for i := range found {
 		found[i].credential, _ = f.credentialIn(config, strings.TrimSuffix(path, file), file)
@@ -233,10 +260,11 @@ func (f *files) clients(name, path, file, node string) []client {
 }
 
 type process struct {
-	args []string // with the name of the program
-	root string   // the directory that it sees as /: a container has other files than the host
+	args []string // the command line, including the program name
+	root string   // the directory that the process sees as /, which differs in a container
 
-	environment []string // of etcd; nil: not read, as for another user
+	// environment is read only for etcd. It is nil if it cannot be read, for example because another user owns the process.
+	environment []string
 }
 
 // processes returns the processes of this host that have a command line.
@@ -244,9 +272,9 @@ func (f *files) processes() []process {
 	found, err := within(f, func() (found []process, err error) {
 		all, err := procfs.AllProcs()
 		for _, p := range all {
-			if args, err := p.CmdLine(); err == nil && len(args) > 0 { // it may have ended
+			if args, err := p.CmdLine(); err == nil && len(args) > 0 { // the process may have exited
 				seen := process{args: args, root: fmt.Sprintf("/proc/%d/root", p.PID)}
-				if path.Base(args[0]) == etcdName { // those of other programs may have any secret
+				if path.Base(args[0]) == etcdName { // the environment of other programs may contain secrets
 					if environment, err := p.Environ(); err == nil {
 						seen.environment = environment
 					}
@@ -262,16 +290,18 @@ func (f *files) processes() []process {
 	return found
 }
 
-// thisHost returns the name of this host, or that of its node, and its addresses.
+// identifyHost returns the name and addresses of this host. If the host is a Kubernetes node, the name is the node's name.
 func (o *observation) thisHost() node {
 	host, _ := os.Hostname()
 	here := node{name: o.nodeNamed(host)}
-	addresses, _ := net.InterfaceAddrs() // the sandbox of a systemd service may refuse them
+
+	addresses, _ := net.InterfaceAddrs() // may fail in the sandbox of a systemd service
 	for _, a := range addresses {
 		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLoopback() {
 			here.addresses = append(here.addresses, n.IP.String())
 		}
 	}
+
 	for _, address := range here.addresses {
 		here.name = cmp.Or(here.name, o.nodeAt(address))
 	}
@@ -279,12 +309,13 @@ func (o *observation) thisHost() node {
 	return here
 }
 
-// commonAddress returns the address of a client that is not that of one host, or nil. Only the nodes and the apiservers
-// tell these addresses apart.
+// findSharedAddress returns the first kubeconfig address that does not belong to a single host, or nil. It returns nil
+// if the nodes are unknown, because host addresses cannot be recognized then.
 func (o *observation) commonAddress() *endpoint {
 	if len(o.nodes) == 0 {
 		return nil
 	}
+
 	for _, c := range o.clients {
 		host, _, err := net.SplitHostPort(c.server)
 		if err == nil && !etcdclient.IsLoopback(host) && o.nodeAt(host) == "" && o.serverAt(host) == "" {

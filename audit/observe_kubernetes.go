@@ -24,25 +24,26 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// kube reads the Kubernetes API.
+// kube is a minimal client for the Kubernetes API.
 type kube struct {
 	server *url.URL
-	file   string // the kubeconfig
-	inPod  bool   // it uses the Service of the apiservers, as Pods do
+	file   string // path of the kubeconfig
+	inPod  bool   // true if the client uses a Pod's in-cluster configuration
 	http   *http.Client
 	config *rest.Config
 
-	credential  credential // of the kubeconfig; zero: none
+	credential  credential // the kubeconfig's client certificate; zero if there is none
 	authorities []credential
 
-	at  time.Time // of the last answer, by the clock of the apiserver; zero: not known
+	at  time.Time // the apiserver's clock at its last response; zero if unknown
 	log *slog.Logger
 }
 
-// podToken is the token of a Pod's ServiceAccount.
+// podToken is the path of the ServiceAccount token in a Pod.
 const podToken = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 
-// openKube returns a client for a kubeconfig. Without one, it uses that of kubectl or of the installer, or the ServiceAccount of its Pod.
+// openKube returns a client for a kubeconfig file. If file is "", it tries kubectl's kubeconfig, then the installer's
+// kubeconfig, and then the Pod's ServiceAccount.
 func openKube(file string) (*kube, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules() // $KUBECONFIG, ~/.kube/config
 	rules.ExplicitPath = file
@@ -54,13 +55,15 @@ func openKube(file string) (*kube, error) {
 			}
 		case 1:
 			file = files[0]
-		default: // kubectl merges them
+		default: // several kubeconfigs are merged, as in kubectl
 			file = "your kubeconfig"
 		}
 	}
+
 	if err := textfile.CheckSize(rules.GetLoadingPrecedence()...); err != nil {
 		return nil, fmt.Errorf("a working kubeconfig for the Kubernetes API (%w)", err)
 	}
+
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, nil).ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
 		return nil, errors.New("the Kubernetes API: --kubeconfig")
@@ -71,16 +74,19 @@ func openKube(file string) (*kube, error) {
 		}
 		return nil, fmt.Errorf("a working kubeconfig for the Kubernetes API (%w)", err)
 	}
+
 	config.Timeout = answerTimeout
 	httpproxy.NameInErrors(config)
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, fmt.Errorf("a usable kubeconfig: %w", err)
 	}
+
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
 		return nil, fmt.Errorf("a usable kubeconfig: %w", err)
 	}
+
 	k := &kube{server: server, file: file, inPod: config.BearerTokenFile == podToken, http: client, config: config}
 	if rest.LoadTLSFiles(config) == nil {
 		k.credential, _ = newCredential(file, config.CertData)
@@ -94,9 +100,9 @@ func missing(file string) bool {
 	return err != nil
 }
 
-// silentError is the error of a Kubernetes API that does not serve.
+// unavailableError means that the Kubernetes API is unreachable or responds with a server error.
 type silentError struct {
-	server string // URL
+	server string // the apiserver's URL
 	err    error
 }
 
@@ -106,18 +112,20 @@ func (e *silentError) Error() string {
 
 func (e *silentError) Unwrap() error { return e.err }
 
-// maxAnswer is more than a page of nodes or Pods: etcd accepts 1.5 MiB for one object.
+// maxResponseSize is the size limit for an API response, in bytes. It is enough for a page of nodes or Pods, given that
+// etcd limits one object to 1.5 MiB.
 const maxAnswer = 64 << 20
 
-// reply is the answer to a request.
+// reply is an HTTP response from an apiserver.
 type reply struct {
 	code int
-	text string // "403 Forbidden"
+	text string // the status text, such as "403 Forbidden"
 	date string
 	body []byte
 }
 
-// loginGrace is what a request gets beyond its own time limit. Only the login program of a kubeconfig takes longer.
+// loginGrace is how long fetch keeps waiting after a request has timed out. Only a kubeconfig's credential plugin can
+// hang for longer.
 const loginGrace = time.Second
 
 // read reads an object or a page of a list.
@@ -126,16 +134,18 @@ func (k *kube) read(ctx context.Context, object any, name string, query url.Valu
 	if err != nil {
 		return err
 	}
+
 	if err := json.Unmarshal(body, object); err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
 	}
 	return nil
 }
 
-// fetch returns the body of an answer. It abandons a login program that hangs.
+// fetch sends a GET request and returns the response body. It abandons a credential plugin that hangs.
 func (k *kube) fetch(ctx context.Context, name string, query url.Values) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+
 	r, err := timer.Within(ctx, k.log, loginGrace, func() (reply, error) { return k.send(ctx, http.MethodGet, name, query, "") })
 	if errors.Is(err, timer.ErrAbandoned) {
 		return nil, fmt.Errorf("log in with %s: %w", k.file, err)
@@ -143,11 +153,13 @@ func (k *kube) fetch(ctx context.Context, name string, query url.Values) ([]byte
 	if err != nil {
 		return nil, err
 	}
+
 	if at, err := http.ParseTime(r.date); err == nil {
 		k.at = at
 	}
+
 	switch {
-	case r.code >= http.StatusInternalServerError: // it cannot read etcd
+	case r.code >= http.StatusInternalServerError: // typically, the apiserver cannot read from etcd
 		return nil, &silentError{k.server.String(), errors.New(r.text)}
 	case r.code == http.StatusUnauthorized && k.credential.cert != nil && etcdclient.OutOfDate(k.credential.cert) != "":
 		return nil, fmt.Errorf("cannot authenticate with %s: its client certificate %s", k.file, etcdclient.OutOfDate(k.credential.cert))
@@ -163,15 +175,17 @@ func (k *kube) send(ctx context.Context, method, name string, query url.Values, 
 		return reply{}, err
 	}
 	request.Header.Set("Content-Type", "application/json")
-	request.Header.Set("Accept", "application/json, */*") // the public keys have a type of their own
+	request.Header.Set("Accept", "application/json, */*") // the service account keys are served with another media type
+
 	response, err := k.http.Do(request)
-	if failed, ok := errors.AsType[*url.Error](err); ok { // its text repeats the request
+	if failed, ok := errors.AsType[*url.Error](err); ok { // unwrap, because the text of a url.Error repeats the request
 		err = failed.Err
 	}
 	if err != nil {
 		return reply{}, &silentError{k.server.String(), err}
 	}
 	defer response.Body.Close()
+
 	data, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
 	if err != nil {
 		return reply{}, fmt.Errorf("read %s: %w", name, err)
@@ -190,6 +204,7 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 		return err
 	}
 	api.log = options.Log
+
 	own := api.server
 	err = o.readCluster(ctx, api)
 	if silent, ok := errors.AsType[*silentError](err); ok {
@@ -206,9 +221,11 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 		o.silent, _ = errors.AsType[*silentError](err) // nil for other errors
 		return fmt.Errorf("the Kubernetes API: %w", err)
 	}
-	if !api.inPod && strings.Trim(own.Path, "/") == "" { // a path belongs to a proxy for several clusters
+
+	if !api.inPod && strings.Trim(own.Path, "/") == "" { // a URL with a path points to a proxy for several clusters
 		o.clients = append(o.clients, client{name: yourKubectl, file: api.file, server: serverOf(own.Host), credential: api.credential, authorities: api.authorities})
 	}
+
 	o.readLeases(ctx, api)
 	o.readConfigMaps(ctx, api)
 	o.readCronJobs(ctx, api)
@@ -216,18 +233,20 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 	if err := o.readWebhooks(ctx, api); err != nil {
 		o.missing[webhooks] = fmt.Sprintf("the admission webhooks (%v)", err)
 	}
+
 	o.unlisted = o.missingServers()
 	o.api = api
 	return nil
 }
 
-// readCluster reads what the other observations need. After an error, it leaves nothing: the first nodes of a list would look like a small
-// control plane.
+// readCluster reads the nodes and the apiservers, on which the other observations depend. After an error, it discards
+// partial results, which would look like a small control plane.
 func (o *observation) readCluster(ctx context.Context, api *kube) error {
 	err := o.readNodes(ctx, api)
 	if err == nil {
 		err = o.readServers(ctx, api)
 	}
+
 	if err != nil {
 		o.nodes, o.components, o.servers = nil, nil, nil
 	}

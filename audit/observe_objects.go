@@ -29,7 +29,7 @@ const (
 	systemNamespace   = "kube-system"
 )
 
-// pageSize bounds the memory for large clusters.
+// pageSize is the number of objects requested per page of a list. It limits memory use in large clusters.
 const pageSize = "500"
 
 func (o *observation) readNodes(ctx context.Context, api *kube) error {
@@ -38,6 +38,7 @@ func (o *observation) readNodes(ctx context.Context, api *kube) error {
 		if err := api.read(ctx, &page, "/api/v1/nodes", url.Values{"limit": {pageSize}, "continue": {next}}); err != nil {
 			return err
 		}
+
 		for i := range page.Items {
 			n := newNode(&page.Items[i])
 			if n.controlPlane {
@@ -47,6 +48,7 @@ func (o *observation) readNodes(ctx context.Context, api *kube) error {
 			}
 			o.nodes = append(o.nodes, n)
 		}
+
 		if next = page.Continue; next == "" {
 			return nil
 		}
@@ -59,32 +61,38 @@ func newNode(n *corev1.Node) node {
 	for _, a := range n.Status.Addresses {
 		out.addresses = append(out.addresses, a.Address)
 	}
+
 	for _, t := range n.Spec.Taints {
-		passing := strings.HasPrefix(t.Key, "node.kubernetes.io/") // while the node is cordoned or in trouble
+		passing := strings.HasPrefix(t.Key, "node.kubernetes.io/") // set while a node is cordoned or unhealthy
 		out.tainted = out.tainted || !passing && (t.Effect == corev1.TaintEffectNoSchedule || t.Effect == corev1.TaintEffectNoExecute)
 	}
+
 	for _, c := range n.Status.Conditions {
 		if c.Type == corev1.NodeReady {
 			out.ready, out.reason = c.Status == corev1.ConditionTrue, c.Message
 		}
 	}
+
 	return out
 }
 
-// readPods reads the Pods of a control-plane node: its components, if kubelet runs them, and the workloads of users.
+// readPods reads the Pods of a control-plane node. It records the control-plane components and the user workloads among them.
 func (o *observation) readPods(ctx context.Context, api *kube, n *node) error {
 	var list corev1.PodList
 	if err := api.read(ctx, &list, "/api/v1/pods", url.Values{"fieldSelector": {"spec.nodeName=" + n.name}}); err != nil {
 		return err
 	}
+
 	for _, p := range list.Items {
 		if workload(&p) {
 			n.workloads = append(n.workloads, p.Namespace+"/"+p.Name)
 		}
+
 		for _, c := range p.Spec.Containers {
 			if strings.Contains(c.Image, "kube-vip") {
 				o.addVirtual(n.name, kubeVIP(&c)...)
 			}
+
 			args := slices.Concat(c.Command, c.Args)
 			if p.Namespace == systemNamespace && len(args) > 0 && isComponent(path.Base(args[0])) {
 				_, version, _ := strings.Cut(path.Base(c.Image), ":")
@@ -94,7 +102,7 @@ func (o *observation) readPods(ctx context.Context, api *kube, n *node) error {
 				if own.name == etcdName {
 					own.config = podEnvironment(&c)
 				}
-				if address, ok := own.flag("advertise-address"); ok { // kubelet may know other networks only
+				if address, ok := own.flag("advertise-address"); ok { // the Node object may not list this address
 					n.addresses = append(n.addresses, address)
 				}
 				o.components = append(o.components, own)
@@ -104,7 +112,8 @@ func (o *observation) readPods(ctx context.Context, api *kube, n *node) error {
 	return nil
 }
 
-// podEnvironment returns the settings in the environment of a container with etcd, or nil if other objects have a part of it.
+// podEnvironment returns the settings in the environment of an etcd container, as flags. It returns nil if some
+// settings may come from other objects, such as a ConfigMap.
 func podEnvironment(c *corev1.Container) []string {
 	var environment []string
 	for _, v := range c.Env {
@@ -113,6 +122,7 @@ func podEnvironment(c *corev1.Container) []string {
 		}
 		environment = append(environment, v.Name+"="+v.Value)
 	}
+
 	if len(c.EnvFrom) > 0 {
 		return nil
 	}
@@ -123,7 +133,7 @@ func isComponent(name string) bool {
 	return name == apiserverName || name == etcdName || slices.Contains(elected, name)
 }
 
-// podState returns how a Pod is, and why it is not ready.
+// podState returns the state of a Pod and, if the Pod is not ready, the reason.
 func podState(p *corev1.Pod) (State, string) {
 	for _, c := range p.Status.Conditions {
 		switch {
@@ -132,7 +142,7 @@ func podState(p *corev1.Pod) (State, string) {
 			return Up, ""
 		case c.Status == corev1.ConditionFalse:
 			for _, s := range p.Status.ContainerStatuses {
-				if s.State.Waiting != nil { // CrashLoopBackOff
+				if s.State.Waiting != nil { // for example, in CrashLoopBackOff
 					return Down, s.State.Waiting.Reason
 				}
 			}
@@ -142,26 +152,28 @@ func podState(p *corev1.Pod) (State, string) {
 	return Unknown, ""
 }
 
-// workload reports whether a Pod is that of a user. Pods of a DaemonSet run on every node on purpose, those of the
-// system have a priority class for it, and others tolerate the taint of the control plane.
+// isWorkload reports whether a Pod is an active user workload. It excludes Pods that are meant to run on control-plane
+// nodes: static Pods, DaemonSet Pods, system Pods, and Pods that tolerate the control-plane taint.
 func workload(p *corev1.Pod) bool {
 	for _, t := range p.Spec.Tolerations {
 		if t.Key == controlPlaneLabel || t.Key == "" && t.Operator == corev1.TolerationOpExists {
 			return false
 		}
 	}
+
 	owned := slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == "DaemonSet" || r.Kind == "Node" })
 	return !owned && p.Namespace != systemNamespace && !strings.HasPrefix(p.Spec.PriorityClassName, "system-") &&
 		p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed
 }
 
-// readServers reads where the apiservers are: each one adds its address to the Service default/kubernetes. They write only
-// this EndpointSlice. Others with the label of the Service are not theirs.
+// readServers reads the addresses that the apiservers publish in the Service default/kubernetes. It reads only the
+// EndpointSlice named kubernetes, because the apiservers write no other slice.
 func (o *observation) readServers(ctx context.Context, api *kube) error {
 	var written discoveryv1.EndpointSlice
 	if err := api.read(ctx, &written, "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes", nil); err != nil {
 		return err
 	}
+
 	for _, p := range written.Ports {
 		for _, e := range written.Endpoints {
 			for _, address := range e.Addresses {
@@ -171,10 +183,11 @@ func (o *observation) readServers(ctx context.Context, api *kube) error {
 			}
 		}
 	}
+
 	return nil
 }
 
-// readLeases reads the leases of the elected components. One that cannot be read stays unknown.
+// readLeases reads the leases of the controller manager and the scheduler. It skips a lease that cannot be read.
 func (o *observation) readLeases(ctx context.Context, api *kube) {
 	for _, name := range elected {
 		var l coordinationv1.Lease
@@ -182,15 +195,16 @@ func (o *observation) readLeases(ctx context.Context, api *kube) {
 		if err := api.read(ctx, &l, "/apis/coordination.k8s.io/v1/namespaces/"+namespace+"/leases/"+object, nil); err != nil {
 			continue
 		}
+
 		seen := lease{component: name, created: l.CreationTimestamp.Time}
 		if l.Spec.HolderIdentity != nil {
-			if host, _, _ := strings.Cut(*l.Spec.HolderIdentity, "_"); host != "" { // a random part follows
+			if host, _, _ := strings.Cut(*l.Spec.HolderIdentity, "_"); host != "" { // the identity has the form HOST_RANDOM
 				seen.holder = cmp.Or(o.nodeNamed(host), host)
 			}
 		}
 		if l.Spec.RenewTime != nil {
 			seen.renewed = l.Spec.RenewTime.Time
-			if !api.at.IsZero() { // to the clock of this host
+			if !api.at.IsZero() { // convert from the apiserver's clock to this host's clock
 				seen.renewed = seen.renewed.Add(o.at.Sub(api.at))
 			}
 		}
@@ -200,16 +214,19 @@ func (o *observation) readLeases(ctx context.Context, api *kube) {
 		if l.Spec.LeaseTransitions != nil {
 			seen.changes = int(*l.Spec.LeaseTransitions)
 		}
+
 		o.leases = append(o.leases, seen)
 	}
 }
 
-// readConfigMaps reads the address that kubeadm gives to all clients, and the kubeconfigs that the cluster publishes.
+// readConfigMaps reads the shared API address from kubeadm's configuration, and the kubeconfigs that the cluster
+// publishes in ConfigMaps.
 func (o *observation) readConfigMaps(ctx context.Context, api *kube) {
 	text := api.configMap(ctx, systemNamespace, "kubeadm-config", "ClusterConfiguration")
 	if address, err := kubeadm.Endpoint(text, defaultPort); err == nil && address != "" {
 		o.endpoint = &endpoint{address: address, source: "kubeadm's configuration"}
 	}
+
 	for _, published := range []struct{ namespace, name, key, client string }{
 		{"kube-public", "cluster-info", "kubeconfig", "kubeadm join"},
 		{systemNamespace, "kube-proxy", "kubeconfig.conf", "kube-proxy"},
@@ -222,7 +239,7 @@ func (o *observation) readConfigMaps(ctx context.Context, api *kube) {
 	}
 }
 
-// defaultPort is that of kubeadm's apiservers.
+// defaultPort is the default port of an apiserver set up by kubeadm.
 const defaultPort = "6443"
 
 // configMap returns a value of a ConfigMap, or "" if it cannot be read.
@@ -234,13 +251,14 @@ func (k *kube) configMap(ctx context.Context, namespace, name, key string) strin
 	return m.Data[key]
 }
 
-// clientsOf returns the client of a kubeconfig: a program uses the cluster of the current context. Without a context, as
-// in cluster-info, it uses the cluster without a name.
+// clientsOf returns a client for the cluster in a kubeconfig's current context, or nil. If there is no context, as in
+// the cluster-info ConfigMap, it uses the cluster with the empty name.
 func clientsOf(config *clientcmdapi.Config, name, file, node string) []client {
 	key := ""
 	if current := config.Contexts[config.CurrentContext]; current != nil {
 		key = current.Cluster
 	}
+
 	cluster := config.Clusters[key]
 	if cluster == nil {
 		return nil

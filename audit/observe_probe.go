@@ -11,11 +11,14 @@ import (
 	"github.com/etcdha/etcdha/internal/loadbalancer"
 )
 
-// knock asks an apiserver whether it is ready. If it does not tell, it serves at least. name is the one that clients use:
-// an apiserver may have a certificate for it alone.
+// probe records the readiness, certificate and version of an apiserver. An apiserver that hides its readiness from
+// anonymous clients is considered ready.
+//
+// name is the TLS server name that clients use, because an apiserver may have a separate certificate for that name.
 func (s *server) knock(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+
 	conn, cert, err := anonymous.Dial(ctx, s.address, name)
 	s.issuers = issuers(conn)
 	if err == nil {
@@ -24,12 +27,13 @@ func (s *server) knock(ctx context.Context, name string) {
 	if s.cert = cert; !errors.Is(err, anonymous.ErrSilent) {
 		s.err = err
 	}
+
 	if conn, _, err := anonymous.Dial(ctx, s.address, name); err == nil {
 		s.version = versionOf(ctx, conn)
 	}
 }
 
-// versionOf asks an apiserver for its version. By default everybody may ask; "" is the answer of one that refuses.
+// versionOf asks an apiserver for its version, which by default needs no credentials. It returns "" if the request fails.
 func versionOf(ctx context.Context, conn net.Conn) string {
 	var answer struct{ GitVersion string }
 	status, body, err := anonymous.Get(ctx, conn, "/version")
@@ -39,13 +43,16 @@ func versionOf(ctx context.Context, conn net.Conn) string {
 	return answer.GitVersion
 }
 
-// samples is the number of connections to the common address for each apiserver. Behind a load balancer that selects one
-// at random, one of three is missed about once in 1,700 audits, and one of five once in 500.
+// samples is the number of connections per apiserver that are made to the shared API address.
+//
+// If the load balancer picks at random, about 1 audit in 1,700 misses one of three apiservers. With five apiservers, it
+// is 1 audit in 500.
 const samples = 7
 
-// knock finds out which apiservers answer behind the common address.
+// probe finds out which apiservers respond at the shared API address.
 func (e *endpoint) knock(ctx context.Context, connections int) {
 	e.resolve(ctx)
+
 	seen := loadbalancer.Look(ctx, e.address, connections)
 	e.dialed, e.servers, e.unhealthy, e.err = seen.Connections, len(seen.Backends), seen.Unanswered, seen.Err
 	for _, b := range seen.Backends {
@@ -57,6 +64,7 @@ func (e *endpoint) knock(ctx context.Context, connections int) {
 func (e *endpoint) resolve(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+
 	host, _, _ := net.SplitHostPort(e.address)
-	e.resolved, _ = net.DefaultResolver.LookupHost(ctx, host) // the connections report the error
+	e.resolved, _ = net.DefaultResolver.LookupHost(ctx, host) // a lookup error shows up again when connecting
 }

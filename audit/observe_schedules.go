@@ -18,45 +18,49 @@ import (
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
-// Commands that back up etcd, and names that people give to jobs for it. Others, such as etcd-backup-cleanup, do something else.
+// Patterns for the commands and the usual names of jobs that back up etcd. The name pattern excludes jobs such as
+// etcd-backup-cleanup.
 var (
 	savingCommand = regexp.MustCompile(`\bsnapshot save\b|--once[= ]` + string(jobname.Snapshot) + `\b|bin/etcd[-_](backup|snapshot)\b`)
 	savingName    = regexp.MustCompile(`\betcd[-_](backup|snapshot)$`)
 )
 
-// savesEtcd reports whether a job backs up etcd, by its name and its commands.
+// savesEtcd reports whether a job backs up etcd, judging by its name and its commands.
 func savesEtcd(name, commands string) bool {
 	return savingName.MatchString(name) || savingCommand.MatchString(commands)
 }
 
-// readCronJobs reads which CronJobs back up etcd. If they cannot be read, none is known.
+// readCronJobs records the CronJobs that back up etcd. It ignores errors.
 func (o *observation) readCronJobs(ctx context.Context, api *kube) {
 	for next := ""; ; {
 		var page batchv1.CronJobList
 		if err := api.read(ctx, &page, "/apis/batch/v1/cronjobs", url.Values{"limit": {pageSize}, "continue": {next}}); err != nil {
 			return
 		}
+
 		for i := range page.Items {
 			if job := &page.Items[i]; savesEtcd(job.Name, commandsOf(job)) {
 				o.schedules = append(o.schedules, newSchedule(job))
 			}
 		}
+
 		if next = page.Continue; next == "" {
 			return
 		}
 	}
 }
 
-// readDaemonSets reads which DaemonSets of the daemon have no Pod that runs. If they cannot be read, none is known.
+// readDaemonSets records the etcdha DaemonSets that have no ready Pod. It ignores errors.
 func (o *observation) readDaemonSets(ctx context.Context, api *kube) {
 	var list appsv1.DaemonSetList
 	if err := api.read(ctx, &list, "/apis/apps/v1/daemonsets", url.Values{"labelSelector": {"app.kubernetes.io/name=etcdha,app.kubernetes.io/component=daemon"}}); err != nil {
 		return
 	}
+
 	for _, d := range list.Items {
 		s := schedule{name: "DaemonSet " + d.Namespace + "/" + d.Name}
 		switch {
-		case d.Status.ObservedGeneration == 0 || d.Status.NumberReady > 0: // the first: it was just created
+		case d.Status.ObservedGeneration == 0 || d.Status.NumberReady > 0: // the DaemonSet was just created, or is working
 			continue
 		case d.Status.DesiredNumberScheduled == 0:
 			s.paused = "it has no Pod, because no node is eligible to run one"
@@ -86,7 +90,7 @@ func newSchedule(job *batchv1.CronJob) schedule {
 	return s
 }
 
-// Files with the schedules of a host.
+// Glob patterns for the cron files and enabled systemd timers of a host.
 var (
 	cronFiles     = []string{"etc/crontab", "etc/cron.d/*", "var/spool/cron/*", "var/spool/cron/crontabs/*", "etc/cron.hourly/*", "etc/cron.daily/*"}
 	enabledTimers = "etc/systemd/system/*.wants/*.timer"
@@ -100,11 +104,13 @@ func (f *files) schedules(root, host string) []schedule {
 			all = append(all, schedule{name: kind + " " + filepath.Base(file) + " on " + host, host: host})
 		}
 	}
+
 	for _, pattern := range cronFiles {
 		for _, file := range f.glob(filepath.Join(root, pattern)) {
 			add("cron file", file, "", f.active(file))
 		}
 	}
+
 	for _, timer := range f.glob(filepath.Join(root, enabledTimers)) {
 		service, _ := within(f, func() (*systemdunit.Service, error) { return startedBy(root, filepath.Base(timer)), nil })
 		if service != nil {
@@ -112,10 +118,11 @@ func (f *files) schedules(root, host string) []schedule {
 			add("systemd timer", timer, strings.TrimSuffix(service.Name, ".service"), strings.Join(words, " "))
 		}
 	}
+
 	return all
 }
 
-// startedBy returns the service that a timer starts, or nil if one of the two is missing or masked.
+// startedBy returns the service that a systemd timer starts, or nil if either unit is missing or masked.
 func startedBy(root, name string) *systemdunit.Service {
 	units := systemdunit.Host{FS: os.DirFS(root)}
 	timer := units.Lookup(name)
@@ -133,7 +140,7 @@ func (f *files) glob(pattern string) []string {
 	return found
 }
 
-// comments matches the lines of a file that have no effect.
+// comments matches the lines that start with # or a semicolon.
 var comments = regexp.MustCompile(`(?m)^\s*[#;].*$`)
 
 // active returns the text of a file without its comments, or "" if it cannot be read.

@@ -23,24 +23,26 @@ import (
 type Store struct {
 	URL string
 
-	// Open opens the store, and chooses the cluster. It may hang, as on a mount whose server is gone.
+	// Open opens the store and returns the catalog of the cluster's backups. It may hang, for example on a dead network mount.
 	Open func(context.Context) (*snapshot.Catalog, error)
 }
 
-// observeStores reads all stores at the same time, and abandons those that hang.
+// observeStores reads all stores concurrently, and abandons any store that hangs.
 func (o *observation) observeStores(ctx context.Context, options Options) error {
 	if len(options.Stores) == 0 {
 		return errors.New("the backup store: pass --store")
 	}
+
 	all := make([]storeContents, len(options.Stores))
 	var reading fail.Group
 	for i, s := range options.Stores {
 		reading.Go(func() {
 			seen, err := timer.Within(ctx, options.Log, 0, func() (storeContents, error) { return s.read(ctx) })
-			if err != nil { // the first backups would look like all
+			if err != nil { // discard a partial list of backups, which would look complete
 				seen = storeContents{}
 				seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 			}
+
 			seen.Name, seen.URL, seen.Read, seen.directory = s.URL, s.URL, o.at, kinds.IsDirectory(s.URL)
 			if seen.directory {
 				seen.mounted, seen.volume = mounted(strings.TrimPrefix(s.URL, "file://"))
@@ -49,6 +51,7 @@ func (o *observation) observeStores(ctx context.Context, options Options) error 
 		})
 	}
 	reading.Wait()
+
 	for _, seen := range all {
 		o.stores = append(o.stores, seen.store)
 		if seen.inDatabase.at.After(o.inDatabase.at) {
@@ -58,68 +61,77 @@ func (o *observation) observeStores(ctx context.Context, options Options) error 
 	return nil
 }
 
-// remoteTypes are the types of file systems that are on other hosts.
+// remoteTypes lists the types of network file systems.
 var remoteTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "9p", "lustre", "fuse.glusterfs", "fuse.sshfs", "fuse.s3fs"}
 
-// mounted reports whether a directory is mounted from another host, or else on a volume of its own. It does not touch the directory,
-// whose server may be gone.
+// mountKind reports whether dir is on a network file system, or else on a separate local volume. It does not access the
+// directory, which could hang on a dead mount.
 func mounted(dir string) (remote, volume bool) {
 	dir, err := filepath.Abs(dir)
 	mounts, mountsErr := procfs.GetMounts()
-	if err != nil || mountsErr != nil { // not Linux
+	if err != nil || mountsErr != nil { // mounts can be listed only on Linux
 		return false, false
 	}
-	var at procfs.MountInfo // the deepest one, and of several the last
+
+	// Find the deepest mount that contains dir. If a mount point is used twice, the last mount wins.
+	var at procfs.MountInfo
 	for _, m := range mounts {
 		if within := m.MountPoint == "/" || dir == m.MountPoint || strings.HasPrefix(dir, m.MountPoint+"/"); within && len(m.MountPoint) >= len(at.MountPoint) {
 			at = *m
 		}
 	}
+
 	remote = slices.Contains(remoteTypes, at.FSType)
 	return remote, !remote && at.MountPoint != "/"
 }
 
-// storeContents is what was observed of a store.
+// storeContents is the result of reading one store.
 type storeContents struct {
 	store
-	inDatabase database // of the newest backup
+	inDatabase database // etcd's database as of the newest backup
 }
 
-// read reads the backups of a store, and looks closer at the newest one.
+// read lists the backups in a store, and reads the details of the newest backup.
 func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	c, err := s.Open(ctx)
 	if err != nil {
 		return seen, err
 	}
+
 	backups, own, err := ownBackups(ctx, c)
 	if err != nil {
 		return seen, err
 	}
+
 	for _, b := range backups {
 		seen.anyFiles = seen.anyFiles || b.Files.AreComplete() && b.Trusted()
 		hasKeys := b.Files.AreComplete() && clusterkeys.Set(b.Files.Keys).Lacks() == ""
 		seen.files = seen.files || hasKeys && b.Trusted()
 		seen.Backups = append(seen.Backups, observed.Backup(b))
 	}
+
 	newest, err := proveNewest(ctx, c, backups, seen.Backups)
 	if err != nil || newest == nil {
 		return seen, err
 	}
+
 	seen.inDatabase = newDatabase(backups, newest)
 	seen.lock, seen.lockErr = c.Locked(ctx, newest)
 	seen.saved = lastRun(ctx, c, own, jobname.Snapshot)
-	seen.tried = lastRun(ctx, c, new(snapshot.Ownership), status.RecoveryTried) // recover records it for the name
+	// etcdha recover records its dry runs under the cluster name alone, so do not filter them by owner.
+	seen.tried = lastRun(ctx, c, new(snapshot.Ownership), status.RecoveryTried)
 	seen.pruner = pruner(seen.saved, lastRun(ctx, c, own, jobname.Prune))
 	seen.sealed = newSealed(ctx, c, newest, backups, seen.Backups)
 	return seen, nil
 }
 
-// ownBackups returns the readable backups, without those of other clusters with the same name.
+// ownBackups returns the readable backups of this cluster. It omits backups of other clusters that use the same name.
 func ownBackups(ctx context.Context, c *snapshot.Catalog) ([]*snapshot.Backup, *snapshot.Ownership, error) {
 	all, _, err := c.List(ctx)
 	if err != nil || len(all) == 0 {
 		return nil, nil, err
 	}
+
 	own, err := c.WhoseLive(ctx, all)
 	if err != nil {
 		return nil, nil, err
@@ -127,8 +139,10 @@ func ownBackups(ctx context.Context, c *snapshot.Catalog) ([]*snapshot.Backup, *
 	return slices.DeleteFunc(all, func(b *snapshot.Backup) bool { return own.IsOther(b.Cluster.Lineage) }), own, nil
 }
 
-// proveNewest reads reports only as far back as the newest backup of each rung. It returns the newest trusted ordinary backup that
-// is not damaged, or nil.
+// proveNewest returns the newest backup that is trusted, ordinary and undamaged, or nil.
+//
+// It also records in seen how well the backups have been verified. It reads reports only until it has found the newest
+// verified and the newest rehearsed backup.
 func proveNewest(ctx context.Context, c *snapshot.Catalog, all []*snapshot.Backup, seen []status.Backup) (*snapshot.Backup, error) {
 	var newest *snapshot.Backup
 	best := status.Failed
@@ -138,6 +152,7 @@ func proveNewest(ctx context.Context, c *snapshot.Catalog, all []*snapshot.Backu
 		if seen[i].Emergency || !b.Trusted() || !mayBeBetter {
 			continue
 		}
+
 		err := observed.Prove(ctx, c, b, &seen[i])
 		if err == nil && seen[i].Rung > best {
 			err = observed.CheckObjects(ctx, c, b, &seen[i])
@@ -145,15 +160,18 @@ func proveNewest(ctx context.Context, c *snapshot.Catalog, all []*snapshot.Backu
 		if err != nil {
 			return nil, err
 		}
+
 		if newest == nil && seen[i].Rung > status.Failed {
 			newest = b
 		}
 		best = max(best, seen[i].Rung)
 	}
+
 	return newest, nil
 }
 
-// newDatabase compares the newest backup with earlier ones of the same lineage: compaction removes old revisions.
+// newDatabase describes etcd's database as of the newest backup. It detects compactions by comparing that backup with
+// earlier backups of the same lineage.
 func newDatabase(backups []*snapshot.Backup, newest *snapshot.Backup) database {
 	d := database{at: newest.Started, members: newest.Members, stale: newest.StaleMembers}
 	for _, b := range slices.Backward(backups) {
@@ -169,7 +187,7 @@ func newDatabase(backups []*snapshot.Backup, newest *snapshot.Backup) database {
 	return d
 }
 
-// lastRun returns the record of the last run of a job of the daemon, or a zero one.
+// lastRun returns the record of a job's last run, or the zero record if none can be read.
 func lastRun(ctx context.Context, c *snapshot.Catalog, own *snapshot.Ownership, job jobname.Name) (last status.Record) {
 	all, err := c.OwnJobRecords(ctx, own, string(job))
 	if err != nil || len(all) == 0 || c.ReadJobRecord(ctx, all[len(all)-1], &last) != nil {
@@ -178,8 +196,8 @@ func lastRun(ctx context.Context, c *snapshot.Catalog, own *snapshot.Ownership, 
 	return last
 }
 
-// pruner returns the name of the daemon that ran both the last snapshot and the last prune, or "" if none is known. It
-// uses the same credentials for both.
+// pruner returns the name of the daemon that ran both the last snapshot job and the last prune job, or "". Such a
+// daemon uses the same credentials to write and to delete backups.
 func pruner(saved, pruned status.Record) string {
 	if saved.Instance != pruned.Instance || !pruned.Passed {
 		return ""

@@ -11,11 +11,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// addVirtual adds IP addresses that a host takes over from others.
+// addVirtual records that host can take over the given virtual IPs.
 func (o *observation) addVirtual(host string, addresses ...string) {
 	if o.virtual == nil {
 		o.virtual = make(map[string][]string)
 	}
+
 	for _, a := range addresses {
 		if !slices.Contains(o.virtual[a], host) { // keepalived has several processes
 			o.virtual[a] = append(o.virtual[a], host)
@@ -23,30 +24,32 @@ func (o *observation) addVirtual(host string, addresses ...string) {
 	}
 }
 
-// kubeVIP returns the virtual IP of a container with kube-vip.
+// kubeVIP returns the virtual IPs that a kube-vip container manages.
 func kubeVIP(c *corev1.Container) []string {
 	for _, v := range c.Env {
-		if v.Name == "address" || v.Name == "vip_address" { // vip_address until 0.8
+		if v.Name == "address" || v.Name == "vip_address" { // kube-vip used vip_address until version 0.8
 			return newAddresses(v.Value)
 		}
 	}
 	return nil
 }
 
-// virtualBlock matches the blocks with virtual IPs in a configuration of keepalived.
+// virtualBlock matches the virtual_ipaddress blocks in a keepalived configuration.
 var virtualBlock = regexp.MustCompile(`\bvirtual_ipaddress(?:_excluded)?\s*\{([^}]*)\}`)
 
-// virtualIPs returns the virtual IPs in the configuration of a process of keepalived.
+// virtualIPs returns the virtual IPs in the configuration file of a keepalived process.
 func (f *files) virtualIPs(p process) []string {
 	flags := component{args: p.args[1:]}
 	file, _ := flags.flag("use-file")
 	if i := slices.Index(p.args, "-f"); i >= 0 && i+1 < len(p.args) {
 		file = p.args[i+1]
 	}
+
 	data, err := f.read(p.root + cmp.Or(file, "/etc/keepalived/keepalived.conf"))
 	if err != nil {
 		return nil
 	}
+
 	var all []string
 	for _, block := range virtualBlock.FindAllStringSubmatch(string(data), -1) {
 		all = append(all, newAddresses(block[1])...)
@@ -54,7 +57,7 @@ func (f *files) virtualIPs(p process) []string {
 	return all
 }
 
-// newAddresses returns the IP addresses in a text, between spaces or commas. They may have the lengths of their networks.
+// parseAddresses returns the IP addresses in a text, separated by spaces or commas. It drops prefix lengths such as /24.
 func newAddresses(text string) []string {
 	var all []string
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {

@@ -9,17 +9,17 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// place is a host of the control plane.
+// hostInfo describes a host that runs part of the control plane.
 type place struct {
-	name string // of its node; without one, its address
+	name string // the node name, or the address if the host is not a node
 	zone string
-	node *node // nil: it is no node, or not known
+	node *node // nil if the host is not a known Kubernetes node
 
-	controlPlane bool // an apiserver and the elected components belong here, or may run here
+	controlPlane bool // true if the host should or may run an apiserver, a controller manager and a scheduler
 }
 
-// hosts returns the control-plane nodes, and then the other hosts on which members of etcd, apiservers or the only load
-// balancer run.
+// hosts returns the control-plane nodes, followed by any other host that runs an apiserver, an etcd member or the only
+// load balancer.
 func (o *observation) hosts() []place {
 	var all []place
 	add := func(p place) {
@@ -27,6 +27,7 @@ func (o *observation) hosts() []place {
 			all = append(all, p)
 		}
 	}
+
 	for i := range o.nodes {
 		if n := &o.nodes[i]; n.controlPlane || o.serves(n.name) {
 			add(place{n.name, n.zone, n, true})
@@ -35,19 +36,22 @@ func (o *observation) hosts() []place {
 	for _, s := range o.servers {
 		add(place{name: s.place(), controlPlane: true})
 	}
+
 	if o.etcd != nil {
 		for i := range o.etcd.Members {
 			m := &o.etcd.Members[i]
 			add(o.placeNamed(place{name: o.placeOf(m), zone: m.Zone, controlPlane: o.missing[kubernetes] != ""}))
 		}
 	}
+
 	if host := o.endpointHost(); host != "" {
 		add(o.placeNamed(place{name: host}))
 	}
+
 	return all
 }
 
-// placeNamed adds what the Kubernetes API knows of a place, if it is a node.
+// withNode returns p with its node and zone filled in, if p is a Kubernetes node.
 func (o *observation) placeNamed(p place) place {
 	if i := slices.IndexFunc(o.nodes, func(n node) bool { return n.name == p.name }); i >= 0 {
 		p.zone, p.node = o.nodes[i].zone, &o.nodes[i]
@@ -66,6 +70,7 @@ func (o *observation) placeOf(m *membership.Member) string {
 	if node := o.hostOf(m); node != "" {
 		return node
 	}
+
 	hosts := etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...)
 	if len(hosts) == 0 {
 		return m.Label()
@@ -76,8 +81,8 @@ func (o *observation) placeOf(m *membership.Member) string {
 	return hosts[0]
 }
 
-// loopbackMembers returns the members of a host by the loopback URLs that they advertise, or nil. With k0s, only the peer URLs
-// show which member that is.
+// loopbackMembers maps the loopback client URLs of the members on host to their member ids. It returns nil if there are
+// no such URLs. With k0s, only the peer URL shows which host a member runs on.
 func (o *observation) loopbackMembers(host string) map[string]uint64 {
 	members := make(map[string]uint64)
 	for _, m := range o.etcd.Listed() {
@@ -87,6 +92,7 @@ func (o *observation) loopbackMembers(host string) map[string]uint64 {
 			}
 		}
 	}
+
 	if len(members) == 0 {
 		return nil
 	}
@@ -103,7 +109,7 @@ func (o *observation) hostOf(m *membership.Member) string {
 	return ""
 }
 
-// componentOn returns the process of a component on a node, or nil.
+// componentOn returns the instance of the named component on a node, or nil.
 func (o *observation) componentOn(node, name string) *component {
 	i := slices.IndexFunc(o.components, func(c component) bool { return c.node == node && c.name == name })
 	if i < 0 {
@@ -112,8 +118,8 @@ func (o *observation) componentOn(node, name string) *component {
 	return &o.components[i]
 }
 
-// sees reports whether the components on a node are known: those of Pods, and on this host the processes. If there are
-// none, they may be hidden, as in the sandbox of a systemd service.
+// knowsComponents reports whether any component was found on a node, as a Pod or as a local process. If none was found,
+// the components may just be hidden, for example by a systemd sandbox.
 func (o *observation) sees(node string) bool {
 	return slices.ContainsFunc(o.components, func(c component) bool { return c.node == node })
 }

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// defaults has the defaults that installers like to spell out. They are the same in all supported versions.
+// defaults holds the default values of flags that installers often set explicitly. They are the same in all supported versions.
 var defaults = map[string]string{
 	"profiling": "true", "v": "0",
 
@@ -30,16 +30,17 @@ var defaults = map[string]string{
 	"terminated-pod-gc-threshold": "12500", "use-service-account-credentials": "false",
 }
 
-// sameSetting reports whether two values of a flag mean the same. "" is that of a flag that is not set.
+// sameSetting reports whether two values of a flag are equivalent. An empty value stands for the flag's default.
 func sameSetting(flag, a, b string) bool {
 	a, b = cmp.Or(a, defaults[flag]), cmp.Or(b, defaults[flag])
+
 	one, err := time.ParseDuration(a)
 	other, otherErr := time.ParseDuration(b)
 	return a == b || err == nil && otherErr == nil && one == other
 }
 
-// newFileFlags returns settings of a KubeSchedulerConfiguration or a KubeProxyConfiguration as flags: the kubeconfig and the
-// election. It returns nil if the file cannot be parsed.
+// newFileFlags converts the kubeconfig and leader election settings of a KubeSchedulerConfiguration or
+// KubeProxyConfiguration to flags. It returns nil if the file cannot be parsed.
 func newFileFlags(data []byte) []string {
 	var file struct {
 		ClientConnection struct{ Kubeconfig string }
@@ -52,13 +53,16 @@ func newFileFlags(data []byte) []string {
 	if err := yaml.Unmarshal(data, &file); err != nil {
 		return nil
 	}
+
 	flags := []string{}
 	add := func(name, value string) {
 		if value != "" {
 			flags = append(flags, "--"+name+"="+value)
 		}
 	}
+
 	add("kubeconfig", file.ClientConnection.Kubeconfig)
+
 	e := file.LeaderElection
 	if e.LeaderElect != nil && !*e.LeaderElect {
 		add("leader-elect", "false")
@@ -68,15 +72,16 @@ func newFileFlags(data []byte) []string {
 	add("leader-elect-retry-period", e.RetryPeriod)
 	add("leader-elect-resource-namespace", e.ResourceNamespace)
 	add("leader-elect-resource-name", e.ResourceName)
+
 	return flags
 }
 
-// environmentFlags are the settings of etcd that the audit reads from its environment.
+// environmentFlags lists the settings that the audit reads from etcd's environment variables.
 var environmentFlags = []string{"auto-compaction-retention", "config-file", "election-timeout", "listen-client-http-urls", "listen-client-urls", "listen-peer-urls",
 	"peer-trusted-ca-file", "trusted-ca-file"}
 
-// newEnvironmentFlags returns the variables of etcd, such as ETCD_ELECTION_TIMEOUT=5000, as the flags that would override
-// them. Others may be secrets, so only those that the audit uses leave this function.
+// newEnvironmentFlags converts etcd's environment variables, such as ETCD_ELECTION_TIMEOUT=5000, to flags. It returns
+// only the [environmentFlags], because other variables may contain secrets.
 func newEnvironmentFlags(environment []string) []string {
 	flags := []string{}
 	for _, variable := range environment {
@@ -90,12 +95,13 @@ func newEnvironmentFlags(environment []string) []string {
 	return flags
 }
 
-// identity is the provider that stores plain text.
+// identity is the name of the Kubernetes encryption provider that leaves data unencrypted.
 const identity = "identity"
 
-// newEncryption returns the provider that encrypts new Secrets: the first one of the first rule for them in an
-// EncryptionConfiguration. Without a rule, it is identity. It returns "" if the file cannot be parsed. No key leaves this
-// function.
+// newEncryption parses an EncryptionConfiguration and returns the name of the provider that encrypts new Secrets. This
+// is the first provider of the first matching rule, or "identity" if no rule matches.
+//
+// It returns "" if the file cannot be parsed. It never returns key material.
 func newEncryption(data []byte) string {
 	var file struct {
 		Resources []struct {
@@ -106,12 +112,14 @@ func newEncryption(data []byte) string {
 	if err := yaml.Unmarshal(data, &file); err != nil {
 		return ""
 	}
+
 	for _, rule := range file.Resources {
 		covers := func(resource string) bool { return resource == "secrets" || resource == "*." || resource == "*.*" }
 		if !slices.ContainsFunc(rule.Resources, covers) || len(rule.Providers) == 0 {
 			continue
 		}
-		return strings.Join(sortedKeys(rule.Providers[0]), "") // each has one key
+		return strings.Join(sortedKeys(rule.Providers[0]), "") // the provider's name is the only key of its map
 	}
+
 	return identity
 }
