@@ -72,7 +72,8 @@ func (o *observation) readProcesses(files *files, processes []process) {
 		}
 	}
 
-	here, belongs := o.here.name, o.belongs()
+	here := o.here.name
+	belongs := o.belongs()
 	for _, p := range processes {
 		name := path.Base(p.args[0])
 		if name == "keepalived" {
@@ -130,7 +131,9 @@ func (o *observation) addComponent(own component) {
 	if known.state == Unknown {
 		known.state = own.state
 	}
-	known.encryption, known.credentials, known.authorities = own.encryption, own.credentials, own.authorities
+	known.encryption = own.encryption
+	known.credentials = own.credentials
+	known.authorities = own.authorities
 }
 
 // dropUnrelated discards this host's etcd and backup schedules if the host is unrelated to the audited cluster. For
@@ -139,7 +142,8 @@ func (o *observation) addComponent(own component) {
 // It needs the etcd members, so it must be called after all sources have responded.
 func (o *observation) dropStrangers() {
 	if o.etcd != nil && !o.belongs() && !slices.ContainsFunc(o.etcd.Members, remote) {
-		o.etcd, o.etcdPorts = nil, nil
+		o.etcd = nil
+		o.etcdPorts = nil
 		o.missing[etcdMembers] = "etcd's client URLs: pass --endpoints (the etcd on this host does not belong to the cluster)"
 	}
 

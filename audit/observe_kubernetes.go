@@ -48,13 +48,15 @@ func openKube(file string) (*kube, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules() // $KUBECONFIG, ~/.kube/config
 	rules.ExplicitPath = file
 	if file == "" {
-		switch files := slices.DeleteFunc(slices.Clone(rules.Precedence), missing); len(files) {
+		existing := slices.DeleteFunc(slices.Clone(rules.Precedence), missing)
+		switch len(existing) {
 		case 0:
 			if admin := adminConfig(); !missing(admin) {
-				file, rules.ExplicitPath = admin, admin
+				file = admin
+				rules.ExplicitPath = admin
 			}
 		case 1:
-			file = files[0]
+			file = existing[0]
 		default: // several kubeconfigs are merged, as in kubectl
 			file = "your kubeconfig"
 		}
@@ -212,7 +214,8 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 			if o.readCluster(ctx, another) == nil {
 				options.Log.Warn("the apiserver in the kubeconfig is unavailable: using another apiserver", "error", silent, "apiserver",
 					another.server.Host)
-				api, err = another, nil
+				api = another
+				err = nil
 				break
 			}
 		}
@@ -248,7 +251,9 @@ func (o *observation) readCluster(ctx context.Context, api *kube) error {
 	}
 
 	if err != nil {
-		o.nodes, o.components, o.servers = nil, nil, nil
+		o.nodes = nil
+		o.components = nil
+		o.servers = nil
 	}
 	return err
 }

@@ -49,7 +49,8 @@ func (o *observation) readNodes(ctx context.Context, api *kube) error {
 			o.nodes = append(o.nodes, n)
 		}
 
-		if next = page.Continue; next == "" {
+		next = page.Continue
+		if next == "" {
 			return nil
 		}
 	}
@@ -69,7 +70,8 @@ func newNode(n *corev1.Node) node {
 
 	for _, c := range n.Status.Conditions {
 		if c.Type == corev1.NodeReady {
-			out.ready, out.reason = c.Status == corev1.ConditionTrue, c.Message
+			out.ready = c.Status == corev1.ConditionTrue
+			out.reason = c.Message
 		}
 	}
 

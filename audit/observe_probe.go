@@ -24,7 +24,8 @@ func (s *server) knock(ctx context.Context, name string) {
 	if err == nil {
 		err = anonymous.Ready(ctx, conn)
 	}
-	if s.cert = cert; !errors.Is(err, anonymous.ErrSilent) {
+	s.cert = cert
+	if !errors.Is(err, anonymous.ErrSilent) {
 		s.err = err
 	}
 
@@ -54,7 +55,10 @@ func (e *endpoint) knock(ctx context.Context, connections int) {
 	e.resolve(ctx)
 
 	seen := loadbalancer.Look(ctx, e.address, connections)
-	e.dialed, e.servers, e.unhealthy, e.err = seen.Connections, len(seen.Backends), seen.Unanswered, seen.Err
+	e.dialed = seen.Connections
+	e.servers = len(seen.Backends)
+	e.unhealthy = seen.Unanswered
+	e.err = seen.Err
 	for _, b := range seen.Backends {
 		e.certs = append(e.certs, b.Cert)
 		e.unhealthy += b.NotReady

@@ -44,7 +44,8 @@ func (o *observation) readCronJobs(ctx context.Context, api *kube) {
 			}
 		}
 
-		if next = page.Continue; next == "" {
+		next = page.Continue
+		if next == "" {
 			return
 		}
 	}

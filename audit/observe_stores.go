@@ -40,10 +40,14 @@ func (o *observation) observeStores(ctx context.Context, options Options) error 
 			seen, err := timer.Within(ctx, options.Log, 0, func() (storeContents, error) { return s.read(ctx) })
 			if err != nil { // discard a partial list of backups, which would look complete
 				seen = storeContents{}
-				seen.Err, seen.Hint = err.Error(), fail.Hint(err)
+				seen.Err = err.Error()
+				seen.Hint = fail.Hint(err)
 			}
 
-			seen.Name, seen.URL, seen.Read, seen.directory = s.URL, s.URL, o.at, kinds.IsDirectory(s.URL)
+			seen.Name = s.URL
+			seen.URL = s.URL
+			seen.Read = o.at
+			seen.directory = kinds.IsDirectory(s.URL)
 			if seen.directory {
 				seen.mounted, seen.volume = mounted(strings.TrimPrefix(s.URL, "file://"))
 			}
@@ -76,7 +80,8 @@ func mounted(dir string) (remote, volume bool) {
 	// Find the deepest mount that contains dir. If a mount point is used twice, the last mount wins.
 	var at procfs.MountInfo
 	for _, m := range mounts {
-		if within := m.MountPoint == "/" || dir == m.MountPoint || strings.HasPrefix(dir, m.MountPoint+"/"); within && len(m.MountPoint) >= len(at.MountPoint) {
+		containsDir := m.MountPoint == "/" || dir == m.MountPoint || strings.HasPrefix(dir, m.MountPoint+"/")
+		if containsDir && len(m.MountPoint) >= len(at.MountPoint) {
 			at = *m
 		}
 	}

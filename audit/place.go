@@ -54,7 +54,8 @@ func (o *observation) hosts() []place {
 // withNode returns p with its node and zone filled in, if p is a Kubernetes node.
 func (o *observation) placeNamed(p place) place {
 	if i := slices.IndexFunc(o.nodes, func(n node) bool { return n.name == p.name }); i >= 0 {
-		p.zone, p.node = o.nodes[i].zone, &o.nodes[i]
+		p.zone = o.nodes[i].zone
+		p.node = &o.nodes[i]
 	}
 	return p
 }

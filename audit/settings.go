@@ -32,7 +32,8 @@ var defaults = map[string]string{
 
 // sameSetting reports whether two values of a flag are equivalent. An empty value stands for the flag's default.
 func sameSetting(flag, a, b string) bool {
-	a, b = cmp.Or(a, defaults[flag]), cmp.Or(b, defaults[flag])
+	a = cmp.Or(a, defaults[flag])
+	b = cmp.Or(b, defaults[flag])
 
 	one, err := time.ParseDuration(a)
 	other, otherErr := time.ParseDuration(b)
