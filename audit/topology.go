@@ -11,25 +11,25 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Topology describes where the parts of a control plane run, how they are, and what the failure of each host costs. A part
-// that could not be observed is [Unknown], and never looks sound.
+// Topology describes where the parts of a control plane run, their state, and what happens if each host fails. A part
+// that could not be observed is [Unknown], and is never shown as healthy.
 type Topology struct {
-	Summary  string    `json:"summary"`            // in one line
-	Quorum   string    `json:"quorum,omitempty"`   // which failures etcd survives now; "": not known
-	Endpoint *Endpoint `json:"endpoint,omitempty"` // the address for all clients; nil: none is known
+	Summary  string    `json:"summary"`            // a one-line description of the control plane
+	Quorum   string    `json:"quorum,omitempty"`   // which failures etcd can survive now; "" if unknown
+	Endpoint *Endpoint `json:"endpoint,omitempty"` // the shared API address; nil if unknown
 	Zones    []Zone    `json:"zones"`
 	Losses   []Loss    `json:"losses"`
-	Needs    []string  `json:"needs,omitempty"` // what it takes to see the unknown parts
+	Needs    []string  `json:"needs,omitempty"` // what the user must provide to observe the unknown parts
 }
 
-// Zone has the hosts in a zone.
+// Zone is a group of hosts in the same availability zone.
 type Zone struct {
-	Name    string `json:"name,omitempty"`    // "" for hosts without one
-	Outside bool   `json:"outside,omitempty"` // the hosts are no nodes of the cluster, or no node lists their addresses
+	Name    string `json:"name,omitempty"`    // "" for hosts without a zone
+	Outside bool   `json:"outside,omitempty"` // true if the hosts match no Kubernetes node
 	Hosts   []Host `json:"hosts"`
 }
 
-// Title returns the heading of a zone in a picture.
+// Title returns the heading under which a zone is displayed.
 func (t *Topology) Title(z Zone) string {
 	switch {
 	case z.Outside:
@@ -45,31 +45,31 @@ func (t *Topology) Title(z Zone) string {
 // Host is a control-plane node, or another host with a part of the control plane.
 type Host struct {
 	Name   string    `json:"name"`
-	State  State     `json:"state"` // of the node
+	State  State     `json:"state"` // state of the Kubernetes node
 	Reason string    `json:"reason,omitempty"`
 	Parts  []Process `json:"parts"`
 }
 
-// Process is a part of the control plane on a host.
+// Process is an instance of a control-plane component on a host.
 type Process struct {
 	Part   string `json:"part"`             // [PartAPI], [PartEtcd], [PartControllers] or [PartScheduler]
 	Member string `json:"member,omitempty"` // name of the etcd member
 	State  State  `json:"state"`
 	Role   Role   `json:"role,omitempty"`
-	Behind bool   `json:"behind,omitempty"` // an apiserver that answered at the common address
-	Reason string `json:"reason,omitempty"` // why it is not up
+	Behind bool   `json:"behind,omitempty"` // true if this apiserver responded at the shared API address
+	Reason string `json:"reason,omitempty"` // why the process is not up
 }
 
-// Endpoint is the address that all clients are told to use.
+// Endpoint is the shared API address that all clients should use.
 type Endpoint struct {
 	Address string `json:"address"` // host:port
 	State   State  `json:"state"`
 	Reason  string `json:"reason,omitempty"`
-	Host    string `json:"host,omitempty"` // the only one that has the address, if it is that of a host
-	Servers int    `json:"servers"`        // apiservers that answered there
+	Host    string `json:"host,omitempty"` // set if the address points to a single host
+	Servers int    `json:"servers"`        // number of apiservers that responded at the address
 }
 
-// Note says in one line what was seen at the address.
+// Note returns a one-line description of the endpoint's state.
 func (e *Endpoint) Note() string {
 	switch {
 	case e.Host != "":
@@ -84,28 +84,28 @@ func (e *Endpoint) Note() string {
 	return fmt.Sprintf("%d apiservers answer there", e.Servers)
 }
 
-// State is how a part was seen.
+// State is the observed health of a host, process or endpoint.
 type State string
 
-// States.
+// The possible states.
 const (
 	Up       State = "up"
-	Degraded State = "degraded" // it runs, and does not do all of its work
+	Degraded State = "degraded" // running, but not fully working
 	Down     State = "down"
 	Unknown  State = "unknown"
 )
 
-// Role is the role of a process among those of its kind.
+// Role is the role of a process in etcd or in a leader election.
 type Role string
 
-// Roles.
+// The possible roles.
 const (
-	Leader  Role = "leader"  // of etcd, or holder of the lease
-	Learner Role = "learner" // of etcd
-	Standby Role = "standby" // it would take over the lease
+	Leader  Role = "leader"  // the etcd leader, or the holder of a lease
+	Learner Role = "learner" // an etcd member that does not vote
+	Standby Role = "standby" // an instance that is ready to take over the lease
 )
 
-// Survey observes a control plane as [Run] does, and judges nothing.
+// Survey observes a control plane as [Run] does, and returns its topology. It runs no checks.
 func Survey(ctx context.Context, o Options) (*Topology, error) {
 	seen, err := look(ctx, o)
 	if err != nil {
@@ -119,6 +119,7 @@ func (o *observation) topology() *Topology {
 	if o.etcd != nil {
 		t.Quorum = o.etcd.Summary()
 	}
+
 	for _, p := range o.hosts() {
 		outside := p.node == nil && len(o.nodes) > 0
 		i := slices.IndexFunc(t.Zones, func(z Zone) bool { return z.Name == p.zone && z.Outside == outside })
@@ -129,6 +130,7 @@ func (o *observation) topology() *Topology {
 		t.Zones[i].Hosts = append(t.Zones[i].Hosts, o.host(p))
 	}
 	slices.SortStableFunc(t.Zones, func(a, b Zone) int { return cmp.Or(order(a)-order(b), cmp.Compare(a.Name, b.Name)) })
+
 	if o.distant() && len(o.servers) > 0 {
 		t.Needs = append(t.Needs, direct)
 	}
@@ -137,10 +139,11 @@ func (o *observation) topology() *Topology {
 			t.Needs = append(t.Needs, need)
 		}
 	}
+
 	return t
 }
 
-// order sorts zones: first those with a name, last the hosts outside of the cluster.
+// zoneRank returns the sort key of a zone. Named zones come first, and hosts outside the cluster come last.
 func order(z Zone) int {
 	switch {
 	case z.Outside:
@@ -159,6 +162,7 @@ func (o *observation) host(p place) Host {
 			h.State, h.Reason = Down, p.node.reason
 		}
 	}
+
 	h.Parts = append(h.Parts, o.serversOn(p)...)
 	h.Parts = append(h.Parts, o.membersOn(p)...)
 	if p.controlPlane {
@@ -173,16 +177,19 @@ func (o *observation) serversOn(p place) []Process {
 		if s.place() != p.name {
 			continue
 		}
+
 		seen := Process{Part: PartAPI, State: Up}
 		switch {
 		case s.err != nil && o.distant():
-			seen.State = Unknown // see Needs
+			seen.State = Unknown // Topology.Needs gives the reason
 		case s.err != nil:
 			seen.State, seen.Reason = Down, s.err.Error()
 		}
 		seen.Behind = o.endpoint != nil && s.cert != nil && slices.ContainsFunc(o.endpoint.certs, s.cert.Equal)
 		return []Process{seen}
 	}
+
+	// No apiserver is listed for this host.
 	switch {
 	case !p.controlPlane:
 		return nil
@@ -203,11 +210,13 @@ func (o *observation) membersOn(p place) (found []Process) {
 		}
 		return nil
 	}
+
 	for i := range o.etcd.Members {
 		m := &o.etcd.Members[i]
 		if o.placeOf(m) != p.name {
 			continue
 		}
+
 		seen := Process{Part: PartEtcd, Member: m.Label(), State: memberState(o.etcd.Health(m))}
 		switch {
 		case seen.State == Down && m.Err != nil:
@@ -215,14 +224,17 @@ func (o *observation) membersOn(p place) (found []Process) {
 		case seen.State != Up:
 			seen.Reason = string(o.etcd.Health(m))
 		}
+
 		switch {
 		case m.ID == o.etcd.Leader:
 			seen.Role = Leader
 		case m.Learner:
 			seen.Role = Learner
 		}
+
 		found = append(found, seen)
 	}
+
 	return found
 }
 
@@ -232,13 +244,13 @@ func memberState(h membership.Health) State {
 		return Up
 	case membership.Down, membership.NeverStarted:
 		return Down
-	case membership.WrongMember, membership.LeaderUnreachable, membership.LeaderUnseen: // its own state is not seen from here
+	case membership.WrongMember, membership.LeaderUnreachable, membership.LeaderUnseen: // this host cannot see the member's state
 		return Unknown
 	}
 	return Degraded
 }
 
-// electedOn returns the instance of an elected component on a node: at most one.
+// electedOn returns the instance of the controller manager or the scheduler on a host. The result has at most one element.
 func (o *observation) electedOn(part, name string, p place) []Process {
 	seen := Process{Part: part, State: Unknown}
 	c, l := o.componentOn(p.name, name), o.lease(name)
@@ -251,6 +263,7 @@ func (o *observation) electedOn(part, name string, p place) []Process {
 	if l == nil {
 		return []Process{seen}
 	}
+
 	age := o.at.Sub(l.renewed)
 	switch holds := l.holder == p.name; {
 	case holds && age <= o.longestTakeover(l):
@@ -265,15 +278,17 @@ func (o *observation) electedOn(part, name string, p place) []Process {
 	return []Process{seen}
 }
 
-// commonEndpoint describes the address for all clients, or returns nil if none is known.
+// describeEndpoint describes the shared API address, or returns nil if none is known.
 func (o *observation) commonEndpoint() *Endpoint {
 	e := o.endpoint
 	switch {
-	case o.silent != nil: // it may be that of one apiserver, but nobody can say now
+	// While the API is down, show the kubeconfig's address, even though it may belong to a single apiserver.
+	case o.silent != nil:
 		return &Endpoint{Address: serverOf(o.silent.server), State: Down, Reason: o.silent.err.Error()}
 	case e == nil:
 		return nil
 	}
+
 	seen := &Endpoint{Address: e.address, State: Up, Host: o.endpointHost(), Servers: e.servers}
 	switch {
 	case e.servers == 0 && o.distant():
@@ -283,6 +298,7 @@ func (o *observation) commonEndpoint() *Endpoint {
 	case e.unhealthy > 0:
 		seen.State, seen.Reason = Degraded, fmt.Sprintf("%d of %d connections failed or reached an apiserver that is not ready", e.unhealthy, e.dialed)
 	}
+
 	if e.servers == 0 && e.err != nil && seen.Reason == "" {
 		seen.Reason = e.err.Error()
 	}

@@ -11,23 +11,23 @@ const (
 	cardWidth  = 254
 	cardHead   = 34
 	lineHeight = 22
-	costWidth  = 82 // of the column with the costs
+	costWidth  = 82 // width of the "if it fails" column
 )
 
-// card is a host, with a line for each part.
+// card is the box that shows one host, with a line for each part of the control plane.
 type card struct {
 	host   audit.Host
 	lines  []line
-	server *audit.Process // its apiserver; nil: it has none
+	server *audit.Process // the host's apiserver, or nil
 }
 
-// line shows how a part is on the host, and what the failure of the host costs.
+// line is one line of a card. It shows the state of a part, and what happens to the part if the host fails.
 type line struct {
 	label string
-	state audit.State // "": the part does not run here
+	state audit.State // "" if the part does not run on this host
 	role  audit.Role
-	word  string      // for state and role
-	cost  *audit.Cost // nil: on another line
+	word  string      // the text shown for the state and role
+	cost  *audit.Cost // nil if the line shows no cost
 }
 
 // newCard returns the card of a host. The card of a node shows every part. The card of another host shows only the parts
@@ -35,8 +35,9 @@ type line struct {
 func newCard(h audit.Host, outside bool, losses []audit.Loss) card {
 	c := card{host: h}
 	if h.State == audit.Down {
-		c.lines = append(c.lines, line{label: "node", state: audit.Down, word: "NotReady"}) // as kubectl says it
+		c.lines = append(c.lines, line{label: "node", state: audit.Down, word: "NotReady"}) // the word that kubectl uses
 	}
+
 	for _, part := range audit.Parts() {
 		cost := costOf(h.Name, part, losses)
 		runs := false
@@ -45,16 +46,19 @@ func newCard(h audit.Host, outside bool, losses []audit.Loss) card {
 			if p.Part != part {
 				continue
 			}
+
 			c.lines = append(c.lines, line{label(p, h.Name), p.State, p.Role, word(p), cost})
 			cost, runs = nil, true
 			if part == audit.PartAPI {
 				c.server = p
 			}
 		}
+
 		if !runs && cost != nil && (!outside || cost.Effect == audit.Pauses || cost.Effect == audit.Stops) {
 			c.lines = append(c.lines, line{label: part, cost: cost})
 		}
 	}
+
 	return c
 }
 
@@ -70,7 +74,8 @@ func costOf(host, part string, losses []audit.Loss) *audit.Cost {
 	return nil
 }
 
-// label returns the part, with the name of the member if that says more. kubeadm gives members the names of their hosts.
+// label returns the name to show for a process. It includes the name of an etcd member, unless the member is named
+// after its host, as with kubeadm.
 func label(p *audit.Process, host string) string {
 	switch {
 	case p.Member == "" || p.Member == host:
@@ -81,7 +86,7 @@ func label(p *audit.Process, host string) string {
 	return p.Part + " " + p.Member
 }
 
-// word says how a process is.
+// statusWord returns the state or role of a process as one word.
 func word(p *audit.Process) string {
 	switch {
 	case p.State == audit.Up && p.Role != "":
@@ -101,16 +106,18 @@ func (c card) height() int { return cardHead + len(c.lines)*lineHeight + 8 }
 func (p *picture) card(c card, x, y int) {
 	p.add(`<rect class="card %s" x="%d" y="%d" width="%d" height="%d" rx="8"/>`, c.host.State, x, y, cardWidth, c.height())
 	p.text(x+12, y+22, "name", c.host.Name, 19)
+
 	if slices.ContainsFunc(c.lines, func(l line) bool { return l.cost != nil }) {
 		p.add(`<path class="edge" d="M%d %dv%d"/>`, x+cardWidth-costWidth, y+10, c.height()-20)
 		p.text(x+cardWidth-12, y+22, "end soft", "if it fails", 12)
 	}
+
 	for i, l := range c.lines {
 		p.line(l, x, y+cardHead+i*lineHeight+lineHeight/2)
 	}
 }
 
-// line draws a line whose middle is at y.
+// drawLine draws one line of a card, vertically centered at y.
 func (p *picture) line(l line, x, y int) {
 	class := "soft"
 	if l.state != "" {
@@ -119,12 +126,13 @@ func (p *picture) line(l line, x, y int) {
 		p.text(x+cardWidth-costWidth-10, y+4, "end "+string(l.state)+" "+string(l.role), l.word, 9)
 	}
 	p.text(x+30, y+4, class, l.label, 13)
+
 	if l.cost != nil {
 		p.text(x+cardWidth-12, y+4, "end "+string(l.cost.Effect), l.cost.String(), 9)
 	}
 }
 
-// mark draws a state as a form, which can be told apart without colours.
+// drawMark draws the symbol for a state. Each state has its own shape, so that the symbols are readable without colors.
 func (p *picture) mark(s audit.State, x, y int) {
 	switch s {
 	case audit.Up:

@@ -1,8 +1,8 @@
 // Package drawing draws the topology of a control plane as an SVG picture for documents.
 //
-// The picture is a pure function of the topology. It has its own background, in a light and a dark version that follow the
-// reader's setting, and so can be read on every page. It needs no fonts, scripts or other files. Names that others have
-// chosen stay text.
+// The picture is a pure function of the topology. It has its own background, light or dark according to the reader's
+// setting, so it is readable on any page. It needs no fonts, scripts or other files. Names from the cluster are escaped,
+// so they cannot inject markup.
 package drawing
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// style has the colours. In both versions, all text has a contrast of at least 4.5.
+// style is the style sheet of the picture. In both the light and the dark theme, all text has a contrast ratio of at least 4.5.
 //
 //go:embed style.css
 var style string
@@ -25,9 +25,9 @@ var style string
 // Sizes in pixels.
 const (
 	margin = 24
-	gap    = 16 // between groups, and between cards
+	gap    = 16 // space between groups, and between cards
 
-	frontWidth, frontHeight = 360, 46 // the common address
+	frontWidth, frontHeight = 360, 46 // size of the box for the shared API address
 )
 
 // SVG draws a topology.
@@ -37,11 +37,13 @@ func SVG(t *audit.Topology) []byte {
 	for _, row := range p.rows {
 		p.width = max(p.width, 2*margin+row.width())
 	}
+
 	y := p.front(margin)
 	for _, row := range p.rows {
 		y = p.row(row, y)
 	}
 	height := p.legend(y)
+
 	var out bytes.Buffer
 	fmt.Fprintf(&out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" role="img">`+"\n", p.width, height, p.width, height)
 	fmt.Fprintf(&out, "<title>%s</title>\n<style>\n%s</style>\n", escaped("Control plane: "+t.Summary), style)
@@ -56,14 +58,16 @@ type picture struct {
 	rows     []row
 	width    int
 	body     bytes.Buffer
-	trunk    point // from which the next row is connected with the common address; zero: there is none
+
+	// trunk is where the wire from the shared API address to the next row starts. It is zero if there is no shared address.
+	trunk point
 }
 
 type point struct{ x, y int }
 
 func (p *picture) add(format string, args ...any) { fmt.Fprintf(&p.body, format+"\n", args...) }
 
-// text adds a line of text. One that is longer than some characters is shortened, and shown in full at the pointer.
+// drawText draws a line of text. Text with more than maxLen characters is shortened, and a tooltip shows it in full.
 func (p *picture) text(x, y int, class, line string, longest int) {
 	shown, full := text.Fit(line, longest), ""
 	if shown != text.Line(line) {
@@ -78,7 +82,7 @@ func escaped(s string) string {
 	return b.String()
 }
 
-// front draws the common address, and returns where the hosts begin.
+// drawEndpoint draws the shared API address, and returns the y coordinate of the first row of hosts.
 func (p *picture) front(y int) int {
 	class, title, note := "unknown", "no shared API address found", "clients may depend on one apiserver"
 	if e := p.topology.Endpoint; e != nil {
@@ -88,6 +92,7 @@ func (p *picture) front(y int) int {
 		}
 		p.trunk = point{p.width / 2, y + frontHeight}
 	}
+
 	x := (p.width - frontWidth) / 2
 	p.add(`<rect class="front %s" x="%d" y="%d" width="%d" height="%d" rx="%d"/>`, class, x, y, frontWidth, frontHeight, frontHeight/2)
 	p.text(p.width/2, y+20, "name middle", title, 38)
@@ -95,13 +100,14 @@ func (p *picture) front(y int) int {
 	return y + frontHeight + gap
 }
 
-// row draws groups side by side, and returns where the next row begins.
+// drawRow draws groups side by side, and returns the y coordinate of the next row.
 func (p *picture) row(r row, y int) int {
-	const drop = 14 // from the line above the groups
+	const drop = 14 // distance from the horizontal wire down to the groups
 	top, x := y+drop, margin
 	if len(p.rows) == 1 {
 		x = (p.width - r.width()) / 2
 	}
+
 	var wires []wire
 	for _, g := range r {
 		p.group(g, x, top, r.height())
@@ -112,28 +118,33 @@ func (p *picture) row(r row, y int) int {
 		}
 		x += g.width() + gap
 	}
+
 	p.connect(wires, y, top+groupHead)
 	return top + r.height() + gap
 }
 
-// wire leads from the common address to an apiserver.
+// wire is a line that connects the shared API address to an apiserver.
 type wire struct {
 	x    int
-	seen bool // the apiserver has answered there
+	seen bool // true if the apiserver responded at the shared API address
 }
 
-// connect draws wires from a line at y to the cards at end. Each further row is connected along the left edge.
+// connect draws a horizontal wire at y, and vertical wires from there down to the cards at cardTop. Rows after the
+// first are connected along the left edge of the picture.
 func (p *picture) connect(wires []wire, y, end int) {
 	if p.trunk == (point{}) || len(wires) == 0 {
 		return
 	}
+
 	from := p.trunk.x
 	if p.trunk.y > margin+frontHeight {
 		from = margin / 2
 	}
+
 	left, right := min(from, wires[0].x), max(from, wires[len(wires)-1].x)
 	p.add(`<path class="wire" d="M%d %dH%dV%dM%d %dH%d"/>`, p.trunk.x, p.trunk.y, from, y, left, y, right)
 	p.trunk = point{left, y}
+
 	for _, w := range wires {
 		class := "wire"
 		if !w.seen {
@@ -143,7 +154,7 @@ func (p *picture) connect(wires []wire, y, end int) {
 	}
 }
 
-// legend explains the costs, and returns the height of the picture.
+// drawLegend draws the legend, and returns the total height of the picture.
 func (p *picture) legend(y int) int {
 	var lines []string
 	if p.topology.Quorum != "" {
@@ -156,8 +167,9 @@ func (p *picture) legend(y int) int {
 	if slices.ContainsFunc(p.topology.Losses, func(l audit.Loss) bool { return slices.ContainsFunc(l.Costs, assumed) }) {
 		lines = append(lines, "~: with default settings.")
 	}
+
 	for _, line := range lines {
-		const character = 6 // pixels
+		const character = 6 // width of a character, in pixels
 		p.text(margin, y+4, "soft", line, (p.width-2*margin)/character)
 		y += gap
 	}

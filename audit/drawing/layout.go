@@ -7,28 +7,28 @@ import (
 )
 
 const (
-	perRow    = 3  // cards: with more of them, a page would show the text too small
-	padding   = 12 // between the border of a group and its cards
-	groupHead = 30 // for the name of a group
-	groupFoot = 20 // for what its loss costs
+	perRow    = 3  // cards per row; more would make the text too small on a page
+	padding   = 12 // space between the border of a group and its cards
+	groupHead = 30 // height reserved for the title of a group
+	groupFoot = 20 // height reserved for the "if the zone fails" line
 
-	column = cardWidth + 2*padding + gap // from one card to the next: also those of other groups
+	column = cardWidth + 2*padding + gap // horizontal distance between cards, within and across groups
 )
 
 // group is a row of hosts in the same zone. A large zone has several rows.
 type group struct {
 	title string
 	cards []card
-	loss  string // what the loss of the zone costs; "" if it has one host
+	loss  string // what happens if the zone fails; "" if the zone has only one host
 }
 
-// row has the groups that are side by side.
+// row is a list of groups that are drawn side by side.
 type row []group
 
 // arrange distributes the zones of a topology over rows.
 func arrange(t *audit.Topology) []row {
 	var rows []row
-	free := 0
+	free := 0 // number of cards that still fit into the last row
 	for _, z := range t.Zones {
 		for first := 0; first < len(z.Hosts); first += perRow {
 			end := min(first+perRow, len(z.Hosts))
@@ -39,6 +39,7 @@ func arrange(t *audit.Topology) []row {
 			if end == len(z.Hosts) && z.Name != "" {
 				g.loss = lossOf(z.Name, t.Losses)
 			}
+
 			if len(g.cards) > free {
 				rows, free = append(rows, nil), perRow
 			}
@@ -46,21 +47,24 @@ func arrange(t *audit.Topology) []row {
 			free -= len(g.cards)
 		}
 	}
+
 	return rows
 }
 
-// lossOf says what the loss of a zone costs.
+// lossOf describes what happens if a zone fails. It returns "" if losses has no entry for the zone.
 func lossOf(zone string, losses []audit.Loss) string {
 	for _, l := range losses {
 		if l.Of != "zone "+zone {
 			continue
 		}
+
 		var costs []string
 		for _, c := range l.Costs {
 			if c.Effect != audit.Stays {
 				costs = append(costs, c.Part+" "+c.String())
 			}
 		}
+
 		if len(costs) == 0 {
 			return "if the zone fails, nothing stops"
 		}
@@ -95,9 +99,11 @@ func (g group) width() int { return len(g.cards)*column - gap }
 func (p *picture) group(g group, x, y, height int) {
 	p.add(`<rect class="zone" x="%d" y="%d" width="%d" height="%d" rx="10"/>`, x, y, g.width(), height)
 	p.text(x+padding, y+20, "soft", g.title, 16)
+
 	for i, c := range g.cards {
 		p.card(c, x+padding+i*column, y+groupHead)
 	}
+
 	if g.loss != "" {
 		p.text(x+padding, y+height-padding, "soft", g.loss, 40*len(g.cards))
 	}
