@@ -159,7 +159,8 @@ func (o *observation) host(p place) Host {
 	if p.node != nil {
 		h.State = Up
 		if !p.node.ready {
-			h.State, h.Reason = Down, p.node.reason
+			h.State = Down
+			h.Reason = p.node.reason
 		}
 	}
 
@@ -183,7 +184,8 @@ func (o *observation) serversOn(p place) []Process {
 		case s.err != nil && o.distant():
 			seen.State = Unknown // Topology.Needs gives the reason
 		case s.err != nil:
-			seen.State, seen.Reason = Down, s.err.Error()
+			seen.State = Down
+			seen.Reason = s.err.Error()
 		}
 		seen.Behind = o.endpoint != nil && s.cert != nil && slices.ContainsFunc(o.endpoint.certs, s.cert.Equal)
 		return []Process{seen}
@@ -253,7 +255,8 @@ func memberState(h membership.Health) State {
 // electedOn returns the instance of the controller manager or the scheduler on a host. The result has at most one element.
 func (o *observation) electedOn(part, name string, p place) []Process {
 	seen := Process{Part: part, State: Unknown}
-	c, l := o.componentOn(p.name, name), o.lease(name)
+	c := o.componentOn(p.name, name)
+	l := o.lease(name)
 	switch {
 	case c != nil:
 		seen.State = c.state
@@ -267,9 +270,12 @@ func (o *observation) electedOn(part, name string, p place) []Process {
 	age := o.at.Sub(l.renewed)
 	switch holds := l.holder == p.name; {
 	case holds && age <= o.longestTakeover(l):
-		seen.State, seen.Role = Up, Leader
+		seen.State = Up
+		seen.Role = Leader
 	case holds:
-		seen.State, seen.Role, seen.Reason = Down, Leader, "it has not renewed its lease for "+status.Age(age)
+		seen.State = Down
+		seen.Role = Leader
+		seen.Reason = "it has not renewed its lease for " + status.Age(age)
 	case seen.State == Up && o.alone(c):
 		seen.Role = Leader
 	case seen.State == Up:
@@ -292,11 +298,13 @@ func (o *observation) commonEndpoint() *Endpoint {
 	seen := &Endpoint{Address: e.address, State: Up, Host: o.endpointHost(), Servers: e.servers}
 	switch {
 	case e.servers == 0 && o.distant():
-		seen.State, seen.Reason = Unknown, direct
+		seen.State = Unknown
+		seen.Reason = direct
 	case e.servers == 0:
 		seen.State = Down
 	case e.unhealthy > 0:
-		seen.State, seen.Reason = Degraded, fmt.Sprintf("%d of %d connections failed or reached an apiserver that is not ready", e.unhealthy, e.dialed)
+		seen.State = Degraded
+		seen.Reason = fmt.Sprintf("%d of %d connections failed or reached an apiserver that is not ready", e.unhealthy, e.dialed)
 	}
 
 	if e.servers == 0 && e.err != nil && seen.Reason == "" {

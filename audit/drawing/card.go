@@ -48,7 +48,8 @@ func newCard(h audit.Host, outside bool, losses []audit.Loss) card {
 			}
 
 			c.lines = append(c.lines, line{label(p, h.Name), p.State, p.Role, word(p), cost})
-			cost, runs = nil, true
+			cost = nil
+			runs = true
 			if part == audit.PartAPI {
 				c.server = p
 			}

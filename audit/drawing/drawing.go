@@ -69,7 +69,8 @@ func (p *picture) add(format string, args ...any) { fmt.Fprintf(&p.body, format+
 
 // drawText draws a line of text. Text with more than maxLen characters is shortened, and a tooltip shows it in full.
 func (p *picture) text(x, y int, class, line string, longest int) {
-	shown, full := text.Fit(line, longest), ""
+	shown := text.Fit(line, longest)
+	full := ""
 	if shown != text.Line(line) {
 		full = "<title>" + escaped(line) + "</title>"
 	}
@@ -84,9 +85,13 @@ func escaped(s string) string {
 
 // drawEndpoint draws the shared API address, and returns the y coordinate of the first row of hosts.
 func (p *picture) front(y int) int {
-	class, title, note := "unknown", "no shared API address found", "clients may depend on one apiserver"
+	class := "unknown"
+	title := "no shared API address found"
+	note := "clients may depend on one apiserver"
 	if e := p.topology.Endpoint; e != nil {
-		class, title, note = string(e.State), e.Address, e.Note()
+		class = string(e.State)
+		title = e.Address
+		note = e.Note()
 		if e.Host != "" {
 			class = string(audit.Degraded)
 		}
@@ -103,7 +108,8 @@ func (p *picture) front(y int) int {
 // drawRow draws groups side by side, and returns the y coordinate of the next row.
 func (p *picture) row(r row, y int) int {
 	const drop = 14 // distance from the horizontal wire down to the groups
-	top, x := y+drop, margin
+	top := y + drop
+	x := margin
 	if len(p.rows) == 1 {
 		x = (p.width - r.width()) / 2
 	}

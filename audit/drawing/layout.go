@@ -41,7 +41,8 @@ func arrange(t *audit.Topology) []row {
 			}
 
 			if len(g.cards) > free {
-				rows, free = append(rows, nil), perRow
+				rows = append(rows, nil)
+				free = perRow
 			}
 			rows[len(rows)-1] = append(rows[len(rows)-1], g)
 			free -= len(g.cards)
@@ -82,7 +83,8 @@ func (r row) width() int {
 }
 
 func (r row) height() int {
-	highest, foot := 0, padding
+	highest := 0
+	foot := padding
 	for _, g := range r {
 		for _, c := range g.cards {
 			highest = max(highest, c.height())
