@@ -1,4 +1,4 @@
-// Package auditcmd has the commands that judge a control plane: audit, topology and loadbalancer.
+// Package auditcmd implements the commands that inspect a control plane: audit, topology and loadbalancer.
 package auditcmd
 
 import (
@@ -18,16 +18,16 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// auditOptions are the flags of audit.
+// auditOptions holds the flags of "etcdha audit".
 type auditOptions struct {
-	only, skip cli.StringSlice // ids; skip has ID=REASON
+	only, skip cli.StringSlice // values of --only (ID) and --skip (ID=REASON)
 	failOn     string
 	all        bool
 	form       option.Format
 	sources    auditSources
 }
 
-// Command returns etcdha audit.
+// Command returns the "etcdha audit" command.
 func Command() *cli.Command {
 	o := new(auditOptions)
 	return &cli.Command{
@@ -61,29 +61,34 @@ func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
 	if err != nil {
 		return err
 	}
+
 	options, done, err := o.sources.open(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer done()
 	options.Only, options.Skip = o.only.Value(), skip
+
 	waitForVerdict := daemoncmd.StartVerdict(ctx, c, o.sources.store.Settings, o.sources.timeout)
 	report, err := audit.Run(ctx, options)
 	if err != nil {
 		return err
 	}
+
 	for _, r := range report.Results {
 		for i := range r.Findings {
 			r.Findings[i].Remedy = option.AddTypedFlags(c, r.Findings[i].Remedy)
 		}
 	}
+
 	if err := printAudit(c, o, auditJSON{report, waitForVerdict()}); err != nil {
 		return err
 	}
+
 	return o.judge(report)
 }
 
-// skipped returns why each check is skipped, by its id.
+// skipReasons parses the --skip flags into a map from check id to reason.
 func (o *auditOptions) skipped() (map[string]string, error) {
 	reasons := make(map[string]string)
 	for _, skip := range o.skip.Value() {
@@ -96,7 +101,8 @@ func (o *auditOptions) skipped() (map[string]string, error) {
 	return reasons, nil
 }
 
-// judge returns an error if --fail-on asks for one.
+// checkFailOn applies --fail-on. If the flag is set, it returns an error when a verdict reaches that level, or when no
+// check could run.
 func (o *auditOptions) judge(report *audit.Report) error {
 	limit := audit.Failed
 	switch o.failOn {
@@ -105,6 +111,7 @@ func (o *auditOptions) judge(report *audit.Report) error {
 	case audit.Warning.String():
 		limit = audit.Warning
 	}
+
 	found, made := 0, 0
 	for _, r := range report.Results {
 		if r.Verdict >= limit {
@@ -114,8 +121,9 @@ func (o *auditOptions) judge(report *audit.Report) error {
 			made++
 		}
 	}
+
 	switch {
-	case made == 0 && report.Worst() == audit.NotChecked: // as with an expired token
+	case made == 0 && report.Worst() == audit.NotChecked: // for example, because a token has expired
 		return fail.As(fail.ErrFindings, errors.New("no check could be run"))
 	case found == 0:
 		return nil
@@ -143,14 +151,17 @@ func explain(_ context.Context, c *cmdline.Call, _ struct{}) error {
 		}
 		return tab.Flush()
 	}
+
 	id, err := c.OneArg("the ID of a check")
 	if err != nil {
 		return err
 	}
+
 	i := slices.IndexFunc(checks, func(check audit.Check) bool { return check.ID == id })
 	if i < 0 {
 		return fail.WithHint(fail.Usagef("unknown check %q", id), "etcdha audit explain")
 	}
+
 	fmt.Fprintf(c.Stdout, "%s (%s)\n\nPasses if %s.\n\n%s\n", id, checks[i].Topic, checks[i].Title, checks[i].Why)
 	return nil
 }

@@ -13,10 +13,11 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// printFailures says in sentences what stops if a host or a zone fails. Those that cost the same share a sentence.
+// printFailures prints sentences that describe what stops if a host or zone fails. Hosts and zones with the same
+// effects share one sentence.
 func printFailures(w io.Writer, losses []audit.Loss) {
 	var costs []string
-	of := make(map[string][]string) // hosts and zones, by cost
+	of := make(map[string][]string) // hosts and zones, keyed by the description of their failure
 	for _, l := range losses {
 		cost := costText(l.Costs)
 		if of[cost] == nil {
@@ -24,6 +25,7 @@ func printFailures(w io.Writer, losses []audit.Loss) {
 		}
 		of[cost] = append(of[cost], l.Of)
 	}
+
 	if len(costs) > 0 {
 		fmt.Fprintln(w)
 	}
@@ -36,16 +38,17 @@ func printFailures(w io.Writer, losses []audit.Loss) {
 
 const (
 	down      = "DOWN"
-	continued = "  " // begins the further lines of a sentence
+	continued = "  " // indents the continuation lines of a wrapped sentence
 )
 
-// costText says what happens to each part. Parts to which the same happens are named together.
+// costText describes how a failure affects each part of the control plane. Parts with the same outcome are listed together.
 func costText(costs []audit.Cost) string {
 	if !slices.ContainsFunc(costs, func(c audit.Cost) bool { return c.Effect != audit.EffectUnknown }) {
 		return `unknown: see the lines marked "?" for the missing information`
 	}
+
 	var fates []string
-	parts := make(map[string][]string) // by fate
+	parts := make(map[string][]string) // part names, keyed by outcome
 	for _, c := range costs {
 		fate := fateOf(c)
 		if parts[fate] == nil {
@@ -53,13 +56,14 @@ func costText(costs []audit.Cost) string {
 		}
 		parts[fate] = append(parts[fate], c.Part)
 	}
+
 	for i, fate := range fates {
 		fates[i] = english.WordSeries(parts[fate], "and") + " " + fate
 	}
 	return strings.Join(fates, "; ")
 }
 
-// fateOf says what happens to a part of the control plane.
+// outcomeOf describes how a failure affects one part of the control plane.
 func fateOf(c audit.Cost) string {
 	fate := map[audit.Effect]string{audit.Stays: "ok", audit.Stops: down + " until repaired", audit.EffectUnknown: "not known"}[c.Effect]
 	if c.Effect == audit.Pauses {
@@ -68,6 +72,7 @@ func fateOf(c audit.Cost) string {
 	if c.Assumed {
 		fate += " by default settings"
 	}
+
 	var details []string
 	if c.Effect != audit.Stops && c.Left < c.Total {
 		details = append(details, fmt.Sprintf("%d of %d left", c.Left, c.Total))
@@ -78,6 +83,7 @@ func fateOf(c audit.Cost) string {
 	if c.Note != "" {
 		details = append(details, c.Note)
 	}
+
 	if len(details) > 0 {
 		fate += " (" + strings.Join(details, ", ") + ")"
 	}

@@ -22,10 +22,10 @@ const (
 	formJUnit    option.Format = "junit"
 )
 
-// auditJSON is the output of audit.
+// auditJSON is the JSON and YAML output of "etcdha audit".
 type auditJSON struct {
 	*audit.Report
-	Verdict *daemoncmd.Verdict `json:"verdict,omitempty"` // of a configured cluster
+	Verdict *daemoncmd.Verdict `json:"verdict,omitempty"` // set only if the daemon's configuration has the cluster
 }
 
 func printAudit(c *cmdline.Call, o *auditOptions, out auditJSON) error {
@@ -35,9 +35,11 @@ func printAudit(c *cmdline.Call, o *auditOptions, out auditJSON) error {
 	case formJUnit:
 		return writeJUnit(console.DataWriter(c.Stdout), out.Report)
 	}
+
 	if done, err := o.form.Print(c.Stdout, out); done {
 		return err
 	}
+
 	if out.Verdict != nil {
 		fmt.Fprintln(c.Stdout, out.Verdict)
 	}
@@ -45,7 +47,7 @@ func printAudit(c *cmdline.Call, o *auditOptions, out auditJSON) error {
 	return nil
 }
 
-// auditMarks are what people see of a verdict, all with the same width.
+// auditMarks holds the label and color shown for each verdict. All labels have the same width.
 var auditMarks = map[audit.Verdict]struct{ text, colour string }{
 	audit.Failed:     {"FAIL", console.Red},
 	audit.Warning:    {"warn", console.Yellow},
@@ -56,6 +58,7 @@ var auditMarks = map[audit.Verdict]struct{ text, colour string }{
 
 func printReport(w io.Writer, report *audit.Report, all bool) {
 	fmt.Fprintf(w, "Control plane: %s\n\n", text.Line(report.Summary))
+
 	width := 0
 	for _, r := range report.Results {
 		if r.Verdict != audit.Passed || all {
@@ -66,7 +69,9 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 		mark := auditMarks[v]
 		fmt.Fprintf(w, "  %s  %-*s  %s\n", console.Paint(w, mark.colour, mark.text), width, name, text.Line(line))
 	}
-	for _, r := range report.Results { // the causes are first
+
+	// Print each root cause with its remedy, followed by its consequences. The results are already sorted that way.
+	for _, r := range report.Results {
 		name := r.ID
 		for i, f := range r.Findings {
 			if f.Cause != "" {
@@ -74,17 +79,21 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 			}
 			row(f.Verdict, name, f.Text)
 			name = ""
-			if i+1 < len(r.Findings) && r.Findings[i+1].Remedy == f.Remedy { // it follows the last one
+
+			// If consecutive findings share a remedy, print it only after the last finding.
+			if i+1 < len(r.Findings) && r.Findings[i+1].Remedy == f.Remedy {
 				continue
 			}
 			for line := range strings.Lines(f.Remedy) {
 				fmt.Fprintf(w, "        %-*s  %s\n", width, "", text.Line(strings.TrimSuffix(line, "\n")))
 			}
 		}
+
 		for _, c := range consequences(report, r.ID) {
 			fmt.Fprintf(w, "  %s  %-*s  %s\n", console.Paint(w, console.Faint, "so  "), width, c.ID, text.Line(c.Findings[0].Text))
 		}
 	}
+
 	passed := 0
 	for _, r := range report.Results {
 		switch {
@@ -96,6 +105,8 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 			row(r.Verdict, r.ID, r.Note)
 		}
 	}
+
+	// Unless --all is set, checks that are missing the same information share a row.
 	needs, ids := needsOf(report.Results)
 	for _, need := range needs {
 		if len(ids[need]) > 1 && !all {
@@ -106,16 +117,19 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 			row(audit.NotChecked, id, "needs "+need)
 		}
 	}
+
 	if passed > 0 {
 		row(audit.Passed, english.Plural(passed, "check", ""), "--all shows them")
 	}
+
 	printFailures(w, report.Losses)
 	if !anyMade(report) {
 		fmt.Fprintln(w, "\nRun etcdha as root on a control-plane host, or pass --kubeconfig, --endpoints or --store")
 	}
 }
 
-// consequences returns the checks with findings that follow from those of another check. They need no remedy of their own.
+// consequences returns the results that have findings caused by the check with the given id. Each result contains only
+// these findings, which need no remedy of their own.
 func consequences(report *audit.Report, id string) (found []audit.Result) {
 	for _, r := range report.Results {
 		r.Findings = slices.DeleteFunc(slices.Clone(r.Findings), func(f audit.Finding) bool { return f.Cause != id })
@@ -136,18 +150,20 @@ func remedyOf(f audit.Finding) string {
 	return f.Remedy
 }
 
-// anyMade reports whether any check was made, or skipped on purpose.
+// anyChecked reports whether any check was run, or skipped on purpose.
 func anyMade(report *audit.Report) bool {
 	return slices.ContainsFunc(report.Results, func(r audit.Result) bool { return r.Verdict != audit.NotChecked })
 }
 
-// needsOf returns what the checks need that were not made, and the ids of these checks.
+// needsOf groups the checks that could not run by the information they are missing. It returns the distinct needs in
+// order, and the check ids for each need.
 func needsOf(results []audit.Result) (needs []string, ids map[string][]string) {
 	ids = make(map[string][]string)
 	for _, r := range results {
 		if r.Verdict != audit.NotChecked {
 			continue
 		}
+
 		if ids[r.Note] == nil {
 			needs = append(needs, r.Note)
 		}
@@ -156,7 +172,7 @@ func needsOf(results []audit.Result) (needs []string, ids map[string][]string) {
 	return needs, ids
 }
 
-// noteOf returns why a check was not made.
+// noteOf returns the reason why a check was not run.
 func noteOf(r *audit.Result) string {
 	if r.Verdict == audit.NotChecked {
 		return "needs " + r.Note
@@ -166,7 +182,7 @@ func noteOf(r *audit.Result) string {
 
 var markdown = strings.NewReplacer(`\`, `\\`, "|", `\|`, "&", "&amp;", "<", "&lt;", "`", "\\`", "*", `\*`, "_", `\_`, "[", `\[`, "~", `\~`)
 
-// markdownCell escapes what would end a cell, start markup or control a terminal.
+// markdownCell escapes text for a Markdown table, so that it cannot end the cell, start markup or control a terminal.
 func markdownCell(s string) string {
 	return markdown.Replace(text.Line(strings.ReplaceAll(s, "\n", "; ")))
 }
@@ -177,6 +193,7 @@ func writeMarkdown(w io.Writer, report *audit.Report) error {
 	line := func(v audit.Verdict, r *audit.Result, observed, remedy string) {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", v, r.ID, markdownCell(observed), markdownCell(remedy))
 	}
+
 	for i := range report.Results {
 		r := &report.Results[i]
 		for _, f := range r.Findings {
@@ -190,6 +207,7 @@ func writeMarkdown(w io.Writer, report *audit.Report) error {
 			line(r.Verdict, r, observed, "")
 		}
 	}
+
 	if len(report.Losses) > 0 {
 		fmt.Fprintf(&b, "\n| if this fails | %s |\n|%s\n", strings.Join(audit.Parts(), " | "), strings.Repeat("---|", 1+len(audit.Parts())))
 	}
@@ -200,11 +218,12 @@ func writeMarkdown(w io.Writer, report *audit.Report) error {
 		}
 		b.WriteString(" |\n")
 	}
+
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
-// junitSuite is the form that CI systems read: https://github.com/testmoapp/junitxml
+// junitSuite is the root element of the JUnit XML format that CI systems read. See https://github.com/testmoapp/junitxml.
 type junitSuite struct {
 	XMLName  xml.Name    `xml:"testsuite"`
 	Name     string      `xml:"name,attr"`
@@ -219,7 +238,7 @@ type junitCase struct {
 	Name    string        `xml:"name,attr"`
 	Failure *junitMessage `xml:"failure"`
 	Skipped *junitMessage `xml:"skipped"`
-	Output  string        `xml:"system-out,omitempty"` // warnings
+	Output  string        `xml:"system-out,omitempty"` // the text of warnings
 }
 
 type junitMessage struct {
@@ -234,6 +253,7 @@ func writeJUnit(w io.Writer, report *audit.Report) error {
 		for _, f := range r.Findings {
 			found = append(found, f.Text+"\n"+remedyOf(f))
 		}
+
 		test := junitCase{Class: r.Topic, Name: r.ID}
 		switch text := strings.Join(found, "\n"); r.Verdict {
 		case audit.Failed:
@@ -247,6 +267,7 @@ func writeJUnit(w io.Writer, report *audit.Report) error {
 		}
 		suite.Cases = append(suite.Cases, test)
 	}
+
 	data, err := xml.MarshalIndent(suite, "", "  ")
 	if err != nil {
 		return err

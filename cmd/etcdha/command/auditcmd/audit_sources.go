@@ -15,14 +15,14 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// auditSources say where audit and topology look.
+// auditSources holds the flags that select the Kubernetes API, etcd and stores for the audit and topology commands.
 type auditSources struct {
 	kubeconfig string
 	timeout    time.Duration
 	etcd       option.Connection
 	store      option.Store
 
-	live snapshot.EtcdConfig // set by open
+	live snapshot.EtcdConfig // connection settings for the running cluster, set by the open method
 }
 
 func (o *auditSources) flags() []cli.Flag {
@@ -40,12 +40,15 @@ func (o *auditSources) flags() []cli.Flag {
 	}, o.store.Flags(), o.etcd.Flags())
 }
 
-// open returns the options of an observation. The caller has to call done after it.
+// open converts the flags to audit options. The caller must call done after the audit to close the etcd client.
 func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit.Options, done func(), err error) {
 	options = audit.Options{Kubeconfig: o.kubeconfig, Timeout: o.timeout, Now: cmdline.Now, Log: c.Log}
-	if s := o.store.Settings; s.Live != nil && s.Cluster == s.Live { // as for the verdict
+
+	// Use the daemon's schedules only if the backups belong to the running cluster. The daemon's verdict follows the same rule.
+	if s := o.store.Settings; s.Live != nil && s.Cluster == s.Live {
 		options.Expected = cronjobs.Expected(*s.Live, cmdline.Now())
 	}
+
 	for _, url := range o.store.URLs.Value() {
 		store, err := o.openStore(ctx, c, url)
 		if err != nil && o.store.IsImplied() {
@@ -57,34 +60,40 @@ func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit
 		}
 		options.Stores = append(options.Stores, store)
 	}
+
 	config, err := o.etcd.Config(ctx, c)
 	if err != nil {
 		return options, nil, err
 	}
 	o.live = config
+
 	members := option.ConnectMembers(config)
 	options.Etcd, options.Endpoints = members, config.Endpoints
 	return options, func() { members.Close() }, nil
 }
 
-// openStore returns a store. A malformed URL is an error here, and a store that cannot be read is a finding.
+// openStore returns a store that the audit opens later. A malformed URL is an error now, whereas an unreadable store
+// becomes a finding.
 func (o *auditSources) openStore(ctx context.Context, c *cmdline.Call, rawURL string) (audit.Store, error) {
 	catalog, err := o.store.NewCatalog(ctx)
 	if err != nil {
 		return audit.Store{}, err
 	}
 	catalog.Connect = func(ctx context.Context) (*snapshot.Cluster, error) { return option.ConnectBriefly(ctx, o.live) }
+
 	open := func(ctx context.Context) (_ *snapshot.Catalog, err error) {
 		if catalog.Store, err = o.store.Open(ctx, c, rawURL, false); err != nil {
 			return nil, err
 		}
 		return catalog, o.store.FindBackups(ctx, c, catalog)
 	}
+
 	kind, u, ok := kinds.Find(o.store.WithParams(rawURL))
-	if !ok { // opening it says why
+	if !ok { // the URL is invalid, and open returns the error that explains why
 		_, err := open(ctx)
 		return audit.Store{}, err
 	}
+
 	_, place, err := kind.Parse(u)
 	return audit.Store{URL: place, Open: open}, err
 }

@@ -24,15 +24,15 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// loadbalancerOptions are the flags of loadbalancer.
+// loadbalancerOptions holds the flags of "etcdha loadbalancer".
 type loadbalancerOptions struct {
-	render     string // a program
+	render     string // "haproxy" or "nginx"
 	listen     string
 	servers    cli.StringSlice
 	kubeconfig string
 }
 
-// LoadBalancerCommand returns etcdha loadbalancer.
+// LoadBalancerCommand returns the "etcdha loadbalancer" command.
 func LoadBalancerCommand() *cli.Command {
 	o := new(loadbalancerOptions)
 	return &cli.Command{
@@ -77,31 +77,36 @@ func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOpt
 	if err != nil {
 		return fail.As(fail.ErrUsage, fmt.Errorf("--listen: %w", err))
 	}
+
 	front := loadbalancer.Front{Listen: listen}
 	if front.Servers, err = o.findServers(ctx, c); err != nil {
 		return err
 	}
+
 	if o.render == loadbalancer.HAProxy { // nginx has no health check
 		front.Anonymous = loadbalancer.AskAnonymously(ctx, front.Servers)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	rendered, err := front.Render(o.render)
 	if err != nil {
 		return err
 	}
+
 	if o.render == loadbalancer.HAProxy && front.Anonymous == loadbalancer.Unknown {
 		c.Log.Warn("no apiserver answered, so etcdha cannot tell whether the apiservers accept anonymous health checks. "+
 			"If they do not, haproxy will mark them all as down",
 			"hint", `follow the "TO DO" comment in the file, or run this command on a host that can reach the apiservers`)
 	}
 	warnOfCollision(c, front)
+
 	_, err = console.DataWriter(c.Stdout).Write(rendered)
 	return err
 }
 
-// findServers returns the apiservers of --apiserver, or else the apiservers that Kubernetes lists.
+// findServers returns the apiservers given with --apiserver, or else the apiservers that Kubernetes lists.
 func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) ([]loadbalancer.Server, error) {
 	var servers []loadbalancer.Server
 	for _, typed := range cmdline.SplitLists(o.servers.Value()...) {
@@ -115,13 +120,15 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) 
 	if len(servers) > 0 {
 		return servers, nil
 	}
+
 	found, err := audit.APIServers(ctx, o.kubeconfig)
-	if err != nil && ctx.Err() == nil { // kubeconfigs lead to the load balancer, which may be down
+	if err != nil && ctx.Err() == nil { // the kubeconfig points to the load balancer, which may be down
 		found = serversInEtcd(ctx, c)
 	}
 	if err != nil && len(found) == 0 {
 		return nil, fail.WithHint(fmt.Errorf("find the apiservers: %w", err), "name each apiserver: --apiserver IP:PORT")
 	}
+
 	var names []string
 	for _, s := range found {
 		address, err := loadbalancer.ParseServer(s.Address)
@@ -137,22 +144,25 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) 
 		return nil, fail.WithHint(errors.New("the Kubernetes API lists no apiserver addresses"),
 			"name each apiserver: --apiserver IP:PORT")
 	}
-	// The API does not know an apiserver that is down and has no Node.
+
+	// Let the user check the list, because the API does not know about an apiserver that is down and has no Node.
 	console.Printf(c.Stderr, "%s found: %s. If one is missing, name each apiserver: --apiserver IP:PORT\n",
 		english.Plural(len(names), "apiserver", ""), strings.Join(names, ", "))
 	return servers, nil
 }
 
-// serversInEtcd returns the apiservers that the etcd of this host knows.
+// serversInEtcd returns the apiservers that are registered in this host's etcd.
 func serversInEtcd(ctx context.Context, c *cmdline.Call) (found []audit.APIServer) {
 	config := etcdclient.Config{Endpoints: []string{host.DefaultEndpoint}}
 	host.Connection(ctx, c.Log, &config)
 	client := option.ConnectMembers(config)
 	defer client.Close()
+
 	endpoints, err := client.Registry(config.Endpoints).Endpoints(ctx)
 	if err != nil {
 		return nil
 	}
+
 	for _, e := range endpoints {
 		if e.Address != "" {
 			found = append(found, audit.APIServer{Address: net.JoinHostPort(e.Address, strconv.Itoa(cmp.Or(e.Port, loadbalancer.Port)))})
@@ -161,12 +171,13 @@ func serversInEtcd(ctx context.Context, c *cmdline.Call) (found []audit.APIServe
 	return found
 }
 
-// warnOfCollision warns if an apiserver on this host has the port of the load balancer.
+// warnOfCollision warns if an apiserver on this host uses the same port as the load balancer.
 func warnOfCollision(c *cmdline.Call, front loadbalancer.Front) {
 	own, err := apiserver.NewHost().Addresses()
 	if err != nil {
 		return
 	}
+
 	for _, s := range front.Servers {
 		if s.Address.Port() == front.Listen.Port() && slices.Contains(own, s.Address.Addr().String()) {
 			c.Log.Warn("the load balancer cannot start on this host: an apiserver uses the same port", "port", front.Listen.Port(),

@@ -35,14 +35,14 @@ without credentials. It tells apiservers apart by their certificates.`,
 	}
 }
 
-// checkedFront is the output of loadbalancer check.
+// checkedFront is the output of "etcdha loadbalancer check".
 type checkedFront struct {
 	Address     string           `json:"address"`
 	Passed      bool             `json:"passed"`
 	Connections int              `json:"connections"`
 	Servers     []checkedBackend `json:"servers"`
 	Unanswered  int              `json:"unanswered"`      // connections that reached no apiserver
-	Error       string           `json:"error,omitempty"` // why the last one of them did not
+	Error       string           `json:"error,omitempty"` // error of the last unanswered connection
 }
 
 type checkedBackend struct {
@@ -53,8 +53,9 @@ type checkedBackend struct {
 	Error       string        `json:"error,omitempty"`
 }
 
-// checkConnections is enough to see each of three apiservers, unless one time in 1,700, and more of them if the load
-// balancer takes turns.
+// checkConnections is the number of connections made to test a load balancer. If the load balancer picks among three
+// apiservers at random, about 1 test in 1,700 misses an apiserver. With round robin, the number is also enough for more
+// apiservers.
 const checkConnections = 21
 
 func checkLoadbalancer(ctx context.Context, c *cmdline.Call, form *option.Format) error {
@@ -62,6 +63,7 @@ func checkLoadbalancer(ctx context.Context, c *cmdline.Call, form *option.Format
 	if err != nil {
 		return err
 	}
+
 	address := addressOf(typed)
 	host, _, _ := net.SplitHostPort(address)
 	checked, remedy := judgeFront(loadbalancer.Look(ctx, address, checkConnections), host)
@@ -69,37 +71,42 @@ func checkLoadbalancer(ctx context.Context, c *cmdline.Call, form *option.Format
 		return err
 	}
 	checked.Address = address
+
 	if done, err := form.Print(c.Stdout, checked); err != nil {
 		return err
 	} else if !done {
 		printFront(c, checked)
 	}
+
 	if !checked.Passed {
 		return fail.WithHint(fail.Verificationf("requests to %s fail", address), "%s", remedy)
 	}
 	return nil
 }
 
-// addressOf returns HOST:PORT for the address of a load balancer, or for its URL in a kubeconfig.
+// addressOf converts a load balancer address, given as HOST[:PORT] or as a kubeconfig URL, to HOST:PORT.
 func addressOf(typed string) string {
 	port := strconv.Itoa(loadbalancer.Port)
 	if rest, ok := strings.CutPrefix(typed, "https://"); ok {
 		typed, _, _ = strings.Cut(rest, "/")
 		port = "443"
 	}
+
 	if _, _, err := net.SplitHostPort(typed); err == nil {
 		return typed
 	}
 	return net.JoinHostPort(strings.Trim(typed, "[]"), port)
 }
 
-// judgeFront judges what clients find behind an address of a host, and returns what to do.
+// judgeFront evaluates the responses of a load balancer, and returns a remedy if something is wrong. host is the name
+// for which the certificates must be valid.
 func judgeFront(v *loadbalancer.View, host string) (checked checkedFront, remedy string) {
 	checked = checkedFront{Connections: v.Connections, Servers: []checkedBackend{}, Unanswered: v.Unanswered, Passed: v.Unanswered == 0}
 	if v.Err != nil {
 		checked.Error = v.Err.Error()
 		remedy = "check that the load balancer is running and can reach the apiservers"
 	}
+
 	for _, b := range v.Backends {
 		s := checkedBackend{Names: b.Names, Connections: b.Connections, NotReady: b.NotReady}
 		switch {
@@ -110,14 +117,17 @@ func judgeFront(v *loadbalancer.View, host string) (checked checkedFront, remedy
 		case errors.Is(b.Err, anonymous.ErrSilent):
 			s.Verdict, s.Error = audit.NotChecked, b.Err.Error()
 		}
+
 		checked.Passed = checked.Passed && s.Verdict != audit.Failed
 		checked.Servers = append(checked.Servers, s)
 	}
+
 	return checked, remedy
 }
 
 func printFront(c *cmdline.Call, f checkedFront) {
 	console.Printf(c.Stdout, "%s: %s answered\n\n", f.Address, english.Plural(len(f.Servers), "apiserver", ""))
+
 	width := 0
 	for _, s := range f.Servers {
 		width = max(width, len(strings.Join(s.Names, ", ")))
@@ -130,12 +140,14 @@ func printFront(c *cmdline.Call, f checkedFront) {
 		}
 		fmt.Fprintf(c.Stdout, "  %s  %s\n", console.Paint(c.Stdout, mark.colour, mark.text), text.Line(line))
 	}
+
 	for _, s := range f.Servers {
 		row(s.Verdict, strings.Join(s.Names, ", "), s.Connections, s.Error)
 	}
 	if f.Unanswered > 0 {
 		row(audit.Failed, "nobody", f.Unanswered, f.Error)
 	}
+
 	if len(f.Servers) == 1 {
 		fmt.Fprintln(c.Stdout, "\nAll connections showed the same certificate, so they count as one apiserver. There may be more:\n"+
 			"apiservers cannot be told apart if they share a certificate, or if the load balancer terminates TLS.")

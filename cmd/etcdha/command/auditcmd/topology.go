@@ -13,13 +13,13 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 )
 
-// topologyOptions are the flags of topology.
+// topologyOptions holds the flags of "etcdha topology".
 type topologyOptions struct {
 	form    option.Format
 	sources auditSources
 }
 
-// TopologyCommand returns etcdha topology.
+// TopologyCommand returns the "etcdha topology" command.
 func TopologyCommand() *cli.Command {
 	o := new(topologyOptions)
 	return &cli.Command{
@@ -42,10 +42,12 @@ func showTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) erro
 		return err
 	}
 	defer done()
+
 	t, err := audit.Survey(ctx, options)
 	if err != nil {
 		return err
 	}
+
 	return printTopology(c, o.form, t)
 }
 
@@ -54,9 +56,11 @@ func printTopology(c *cmdline.Call, form option.Format, t *audit.Topology) error
 		_, err := console.DataWriter(c.Stdout).Write(drawing.SVG(t))
 		return err
 	}
+
 	if done, err := form.Print(c.Stdout, t); done {
 		return err
 	}
+
 	drawTopology(c.Stdout, t)
 	return nil
 }

@@ -13,13 +13,14 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// drawTopology prints a topology for a terminal of 80 columns: what runs on each host, what is wrong, and what the failure
-// of each host costs. Both tables have the same columns.
+// drawTopology prints a topology for an 80-column terminal. It prints a table of hosts, a list of problems, and a table
+// of failure effects. Both tables use the same column widths.
 func drawTopology(w io.Writer, t *audit.Topology) {
 	fmt.Fprintf(w, "Control plane: %s\n\n%s\n", text.Line(t.Summary), endpointLine(w, t.Endpoint))
 	if t.Quorum != "" {
 		fmt.Fprintf(w, "etcd: %s\n", text.Line(t.Quorum))
 	}
+
 	domain := commonDomain(t)
 	hosts := console.Grid{console.Heading("HOST", audit.PartAPI, audit.PartEtcd, audit.PartControllers, audit.PartScheduler)}
 	for _, z := range t.Zones {
@@ -32,8 +33,10 @@ func drawTopology(w io.Writer, t *audit.Topology) {
 			hosts = append(hosts, hostRows(h, indent, domain)...)
 		}
 	}
+
 	losses := lossGrid(t.Losses, domain)
 	widths := slices.Concat(hosts, losses).Widths()
+
 	if len(t.Zones) > 0 {
 		fmt.Fprintln(w)
 		hosts.Print(w, widths)
@@ -46,6 +49,7 @@ func endpointLine(w io.Writer, e *audit.Endpoint) string {
 	if e == nil {
 		return console.Paint(w, console.Yellow, "no shared API address was found")
 	}
+
 	line := text.Line(e.Address + ": " + e.Note())
 	switch {
 	case e.State == audit.Down || e.State == audit.Degraded:
@@ -56,16 +60,18 @@ func endpointLine(w io.Writer, e *audit.Endpoint) string {
 	return line
 }
 
-// hostRows returns a row for a host, and another one for each further member of etcd on it.
+// hostRows returns the table rows for a host. A host with several etcd members gets one row per member.
 func hostRows(h audit.Host, indent, domain string) [][]console.Cell {
 	columns := make(map[string][]console.Cell)
 	for _, p := range h.Parts {
 		columns[p.Part] = append(columns[p.Part], processCell(p, h.Name))
 	}
+
 	name := console.Cell{Text: indent + shortName(h.Name, domain)}
 	if h.State == audit.Down {
-		name = console.Cell{Text: name.Text + " NotReady", Colour: console.Red} // as kubectl says it
+		name = console.Cell{Text: name.Text + " NotReady", Colour: console.Red} // the word that kubectl uses
 	}
+
 	var rows [][]console.Cell
 	for i := range max(1, len(columns[audit.PartEtcd])) {
 		row := []console.Cell{name}
@@ -78,27 +84,29 @@ func hostRows(h audit.Host, indent, domain string) [][]console.Cell {
 			}
 			row = append(row, c)
 		}
+
 		rows = append(rows, row)
 		name = console.Cell{}
 	}
 	return rows
 }
 
-// processCell shows a process in a word or two.
+// processCell returns a table cell with the state or role of a process.
 func processCell(p audit.Process, host string) console.Cell {
 	c := map[audit.State]console.Cell{
 		audit.Up: {Text: "ok", Colour: ""}, audit.Down: {Text: "DOWN", Colour: console.Red}, audit.Unknown: {Text: "?", Colour: console.Yellow}, audit.Degraded: {Text: p.Reason, Colour: console.Yellow},
 	}[p.State]
+
 	if p.State == audit.Up && p.Role != "" {
 		c.Text = string(p.Role)
 	}
-	if p.Member != "" && p.Member != host { // kubeadm gives both the same name
+	if p.Member != "" && p.Member != host { // kubeadm names each member after its host
 		c.Text = text.Fit(p.Member, 12) + " " + c.Text
 	}
 	return c
 }
 
-// printReasons prints why parts are not up, and what it takes to see the unknown ones.
+// printReasons prints why hosts and processes are not up, and which information is missing.
 func printReasons(w io.Writer, t *audit.Topology, domain string) {
 	var lines []string
 	add := func(state audit.State, who, reason string) {
@@ -107,6 +115,7 @@ func printReasons(w io.Writer, t *audit.Topology, domain string) {
 			lines = append(lines, text.Line(fmt.Sprintf("%s  %s: %s", cmp.Or(mark, "?   "), who, reason)))
 		}
 	}
+
 	for _, z := range t.Zones {
 		for _, h := range z.Hosts {
 			name := shortName(h.Name, domain)
@@ -119,12 +128,13 @@ func printReasons(w io.Writer, t *audit.Topology, domain string) {
 	for _, need := range t.Needs {
 		add(audit.Unknown, "missing", need)
 	}
+
 	if len(lines) > 0 {
 		fmt.Fprintf(w, "\n%s\n", strings.Join(lines, "\n"))
 	}
 }
 
-// commonDomain returns the domain that all hosts share, with its dot, or "".
+// commonDomain returns the domain that all hosts share, including the leading dot, or "".
 func commonDomain(t *audit.Topology) string {
 	common, first := "", true
 	for _, z := range t.Zones {
