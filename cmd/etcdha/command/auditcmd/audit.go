@@ -67,7 +67,8 @@ func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
 		return err
 	}
 	defer done()
-	options.Only, options.Skip = o.only.Value(), skip
+	options.Only = o.only.Value()
+	options.Skip = skip
 
 	waitForVerdict := daemoncmd.StartVerdict(ctx, c, o.sources.store.Settings, o.sources.timeout)
 	report, err := audit.Run(ctx, options)
@@ -112,7 +113,7 @@ func (o *auditOptions) judge(report *audit.Report) error {
 		limit = audit.Warning
 	}
 
-	found, made := 0, 0
+	var found, made int
 	for _, r := range report.Results {
 		if r.Verdict >= limit {
 			found++

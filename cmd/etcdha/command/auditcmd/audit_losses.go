@@ -65,9 +65,16 @@ func costText(costs []audit.Cost) string {
 
 // outcomeOf describes how a failure affects one part of the control plane.
 func fateOf(c audit.Cost) string {
-	fate := map[audit.Effect]string{audit.Stays: "ok", audit.Stops: down + " until repaired", audit.EffectUnknown: "not known"}[c.Effect]
-	if c.Effect == audit.Pauses {
+	var fate string
+	switch c.Effect {
+	case audit.Stays:
+		fate = "ok"
+	case audit.Pauses:
 		fate = fmt.Sprintf("back within %ds", c.Seconds)
+	case audit.Stops:
+		fate = down + " until repaired"
+	case audit.EffectUnknown:
+		fate = "not known"
 	}
 	if c.Assumed {
 		fate += " by default settings"

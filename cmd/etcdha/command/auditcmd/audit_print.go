@@ -133,12 +133,14 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 func consequences(report *audit.Report, id string) (found []audit.Result) {
 	for _, r := range report.Results {
 		r.Findings = slices.DeleteFunc(slices.Clone(r.Findings), func(f audit.Finding) bool { return f.Cause != id })
-		if more := len(r.Findings) - 1; more >= 0 {
-			if more > 0 {
-				r.Findings[0].Text += fmt.Sprintf(" (and %d more)", more)
-			}
-			found = append(found, r)
+		if len(r.Findings) == 0 {
+			continue
 		}
+
+		if more := len(r.Findings) - 1; more > 0 {
+			r.Findings[0].Text += fmt.Sprintf(" (and %d more)", more)
+		}
+		found = append(found, r)
 	}
 	return found
 }

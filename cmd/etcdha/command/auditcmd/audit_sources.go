@@ -68,7 +68,8 @@ func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit
 	o.live = config
 
 	members := option.ConnectMembers(config)
-	options.Etcd, options.Endpoints = members, config.Endpoints
+	options.Etcd = members
+	options.Endpoints = config.Endpoints
 	return options, func() { members.Close() }, nil
 }
 
@@ -82,7 +83,8 @@ func (o *auditSources) openStore(ctx context.Context, c *cmdline.Call, rawURL st
 	catalog.Connect = func(ctx context.Context) (*snapshot.Cluster, error) { return option.ConnectBriefly(ctx, o.live) }
 
 	open := func(ctx context.Context) (_ *snapshot.Catalog, err error) {
-		if catalog.Store, err = o.store.Open(ctx, c, rawURL, false); err != nil {
+		catalog.Store, err = o.store.Open(ctx, c, rawURL, false)
+		if err != nil {
 			return nil, err
 		}
 		return catalog, o.store.FindBackups(ctx, c, catalog)

@@ -79,7 +79,8 @@ func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOpt
 	}
 
 	front := loadbalancer.Front{Listen: listen}
-	if front.Servers, err = o.findServers(ctx, c); err != nil {
+	front.Servers, err = o.findServers(ctx, c)
+	if err != nil {
 		return err
 	}
 

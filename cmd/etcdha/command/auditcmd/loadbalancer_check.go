@@ -72,9 +72,11 @@ func checkLoadbalancer(ctx context.Context, c *cmdline.Call, form *option.Format
 	}
 	checked.Address = address
 
-	if done, err := form.Print(c.Stdout, checked); err != nil {
+	done, err := form.Print(c.Stdout, checked)
+	if err != nil {
 		return err
-	} else if !done {
+	}
+	if !done {
 		printFront(c, checked)
 	}
 
@@ -111,11 +113,16 @@ func judgeFront(v *loadbalancer.View, host string) (checked checkedFront, remedy
 		s := checkedBackend{Names: b.Names, Connections: b.Connections, NotReady: b.NotReady}
 		switch {
 		case b.NotReady > 0:
-			s.Verdict, s.Error, remedy = audit.Failed, b.Err.Error(), loadbalancer.HealthRemedy
+			s.Verdict = audit.Failed
+			s.Error = b.Err.Error()
+			remedy = loadbalancer.HealthRemedy
 		case b.Cert.VerifyHostname(host) != nil:
-			s.Verdict, s.Error, remedy = audit.Failed, "its certificate is not valid for "+host, loadbalancer.CertificateRemedy(host)
+			s.Verdict = audit.Failed
+			s.Error = "its certificate is not valid for " + host
+			remedy = loadbalancer.CertificateRemedy(host)
 		case errors.Is(b.Err, anonymous.ErrSilent):
-			s.Verdict, s.Error = audit.NotChecked, b.Err.Error()
+			s.Verdict = audit.NotChecked
+			s.Error = b.Err.Error()
 		}
 
 		checked.Passed = checked.Passed && s.Verdict != audit.Failed

@@ -94,7 +94,10 @@ func hostRows(h audit.Host, indent, domain string) [][]console.Cell {
 // processCell returns a table cell with the state or role of a process.
 func processCell(p audit.Process, host string) console.Cell {
 	c := map[audit.State]console.Cell{
-		audit.Up: {Text: "ok", Colour: ""}, audit.Down: {Text: "DOWN", Colour: console.Red}, audit.Unknown: {Text: "?", Colour: console.Yellow}, audit.Degraded: {Text: p.Reason, Colour: console.Yellow},
+		audit.Up:       {Text: "ok", Colour: ""},
+		audit.Down:     {Text: "DOWN", Colour: console.Red},
+		audit.Unknown:  {Text: "?", Colour: console.Yellow},
+		audit.Degraded: {Text: p.Reason, Colour: console.Yellow},
 	}[p.State]
 
 	if p.State == audit.Up && p.Role != "" {
@@ -136,14 +139,16 @@ func printReasons(w io.Writer, t *audit.Topology, domain string) {
 
 // commonDomain returns the domain that all hosts share, including the leading dot, or "".
 func commonDomain(t *audit.Topology) string {
-	common, first := "", true
+	common := ""
+	first := true
 	for _, z := range t.Zones {
 		for _, h := range z.Hosts {
 			i := strings.IndexByte(h.Name, '.')
 			if i < 0 || net.ParseIP(h.Name) != nil || !first && h.Name[i:] != common {
 				return ""
 			}
-			common, first = h.Name[i:], false
+			common = h.Name[i:]
+			first = false
 		}
 	}
 	return common
