@@ -9,8 +9,8 @@ import (
 	"github.com/etcdha/etcdha/restore/rehearsal"
 )
 
-// AddCheck adds the disasters of a runbook to a rehearsal, as its last stages. Each loses members of the temporary cluster,
-// and runs the commands of the runbook, with the names, addresses and directories of that cluster. etcdha is the program.
+// AddCheck appends stages to a rehearsal that test the runbook. Each stage destroys members of the temporary cluster,
+// and then runs the runbook's commands against that cluster. etcdha is the path of the executable to run.
 func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 	for _, d := range []struct {
 		name     string
@@ -24,6 +24,7 @@ func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 		if o.Members == 1 && d.name != "data lost" {
 			continue
 		}
+
 		o.Then = append(o.Then, rehearsal.Stage{Name: d.name, Run: func(ctx context.Context, temporary *throwaway.Cluster) (string, error) {
 			left := d.survive(len(temporary.Members))
 			t := &runner{runbook: c, cluster: temporary, etcdha: etcdha, left: temporary.Members[:left], lost: temporary.Members[left:]}
@@ -33,6 +34,7 @@ func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 					return "", err
 				}
 			}
+
 			start := o.Now()
 			if err := t.recover(ctx, d.disaster); err != nil {
 				return "", err
@@ -42,7 +44,7 @@ func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 	}
 }
 
-// recover runs the commands of each step on the hosts that it names, and waits until all members serve.
+// recover runs each step of a disaster's recovery on the step's hosts, and waits until all members are serving.
 func (t *runner) recover(ctx context.Context, disaster func(*Cluster) Disaster) error {
 	for i, step := range disaster(t.describe(t.cluster.Members[0])).Steps {
 		for _, m := range t.on(step.On) {
@@ -53,10 +55,11 @@ func (t *runner) recover(ctx context.Context, disaster func(*Cluster) Disaster) 
 			}
 		}
 	}
+
 	return t.cluster.WaitReady(ctx)
 }
 
-// on returns the members for whose hosts a step is run. It returns none for hosts of kube-apiservers.
+// membersOn returns the temporary members that stand in for the hosts of a step. It returns nil for kube-apiserver hosts.
 func (t *runner) on(hosts Hosts) []*throwaway.Server {
 	switch hosts {
 	case EveryMember, RunningMembers:

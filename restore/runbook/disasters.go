@@ -7,11 +7,12 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// Disasters returns the ways in which the cluster can be lost, the least loss first.
+// Disasters returns the disasters that apply to the cluster, with their recovery steps. The mildest disaster comes first.
 func (c *Cluster) Disasters() []Disaster {
 	if c.Installer != nil {
 		return c.installerDisasters()
 	}
+
 	all := []Disaster{c.stopped()}
 	if len(c.Members) > 2 {
 		all = append(all, c.memberLost(), c.corrupt())
@@ -20,12 +21,14 @@ func (c *Cluster) Disasters() []Disaster {
 	if c.Backup != nil {
 		all = append(all, c.dataLost(), c.withService(c.hostsLost()))
 	}
+
 	if c.Kubernetes {
 		all = append(all, c.namespaceDeleted(), c.changed())
 		if c.Backup != nil {
 			all = append(all, c.overwritten())
 		}
 	}
+
 	return all
 }
 
@@ -36,6 +39,7 @@ func (c *Cluster) stopped() Disaster {
 	if len(c.Members) > 2 {
 		when += ". Fix that cause. Treat the member as lost, and replace it, only if its data is damaged"
 	}
+
 	return Disaster{
 		Title: "No member answers, but the data directories still exist",
 		When:  when + ".",
@@ -54,8 +58,10 @@ func (c *Cluster) memberLost() Disaster {
 	}
 }
 
-// rejoin returns the steps with which hosts get the data of the cluster, whether or not their members are still in its list. On a host without data,
-// kubelet may have started an empty cluster, and a kube-apiserver of a stacked control plane would serve that: then every Pod seems to be deleted.
+// rejoin returns the steps that make hosts join the cluster again, whether or not the member list still includes them.
+//
+// On a stacked control plane, the steps stop the kube-apiserver first. kubelet may have started an empty etcd on the
+// host, and a kube-apiserver that used it would report every Pod as deleted.
 func (c *Cluster) rejoin(on Hosts) []Step {
 	if !c.Stacked {
 		return []Step{{On: on, Commands: []string{join}}}
@@ -74,6 +80,7 @@ func (c *Cluster) corrupt() Disaster {
 	replace := c.rejoin(LostMember)
 	replace[0].Note = "Replace the member that differs from the majority."
 	replace[0].Commands = slices.Insert(replace[0].Commands, len(replace[0].Commands)-1, "etcdha host set-aside")
+
 	return Disaster{
 		Title: "A CORRUPT alarm",
 		When:  "Members have different data, and the alarm may name the wrong member. Compare the members' hashes first.",
@@ -90,6 +97,7 @@ func (c *Cluster) quorumLost() Disaster {
 	if len(c.Members) == 1 {
 		when = "The data directory has newer data than any backup."
 	}
+
 	return Disaster{
 		Title: c.quorumLostTitle(),
 		When:  when + " Do not use --force-new-cluster, which loses acknowledged writes.",
@@ -103,23 +111,25 @@ func (c *Cluster) quorumLost() Disaster {
 	}
 }
 
-// stopAll returns the steps that stop everything.
+// stopAll returns the steps that stop all kube-apiservers and etcd members.
 func (c *Cluster) stopAll() []Step {
 	stopped := Step{Note: "Also stop any etcd that started with an empty data directory: it may have bootstrapped a separate cluster.",
 		On: RunningMembers, Commands: c.Etcd.Stop}
 	if len(c.Members) == 1 {
 		stopped.Note, stopped.On = "", OneMember
 	}
+
 	return []Step{{On: EveryAPIServer, Commands: stopAPIServer}, stopped}
 }
 
-// comeBack returns the steps with which the member that has restored data serves, and the others join it.
+// restartCluster returns the steps that start the restored member and the kube-apiservers, and then rejoin the other members.
 func (c *Cluster) comeBack(first Hosts) []Step {
 	steps := []Step{
-		// Without restored data, etcd would begin an empty cluster.
+		// Without restored data, etcd would bootstrap an empty cluster.
 		{Note: "Continue only when the restore has succeeded.", On: first, Commands: then(c.Etcd.Start, untilServes(""))},
 		c.startAPIServers(),
 	}
+
 	if len(c.Members) > 1 {
 		rejoin := c.rejoin(OtherMembers)
 		rejoin[0].Note = "This can wait until the other hosts are repaired."
@@ -155,20 +165,26 @@ func (c *Cluster) dataLost() Disaster {
 }
 
 const (
-	// newest names the end of the log, or the newest backup if nothing was captured. Only one host restores it, so that all get the same moment.
-	newest    = `now --cluster="$LINEAGE"`
+	// newest is the restore source that selects the end of the change log, or the newest backup if no changes were
+	// captured. Only one host runs the restore, so that all members get the same data.
+	newest = `now --cluster="$LINEAGE"`
+
 	ifDamaged = "If the change log is damaged, the restore prints a --rev flag for the newest verifiable moment. Add that flag to each " +
 		"command that uses `now`."
 )
 
-// lineage sets the lineage for the commands that follow. If the store has several, no live cluster is there to choose one.
+// lineageSetting returns the shell assignment of LINEAGE. The commands must name the lineage, because a store can have
+// several, and no running cluster is left to identify the right one.
 func (c *Cluster) lineage() string { return "LINEAGE=" + text.Quote(c.Name+"/"+c.Backup.Lineage) }
 
-// chosen sets the backup for the commands that follow. Its id is clear also if the store has backups of several lives of the cluster.
+// backupSetting returns the shell assignment of BACKUP. It uses the backup id, which is unambiguous even if the store
+// has several lineages.
 func (c *Cluster) chosen() string { return "BACKUP=" + c.Backup.ID }
 
-// untilServes returns a command that waits until etcd has a leader, or fails with the end of its log. It starts no other shell, because etcdha
-// is a function in that of a rehearsal.
+// waitCommand returns a command that waits until etcd has a leader. On timeout, the command prints the end of etcd's
+// log and fails.
+//
+// The command must not start another shell program, because a rehearsal defines etcdha as a shell function.
 func untilServes(flags string) string {
 	return "(for try in $(seq 90); do etcdha member status" + flags + " && exit; sleep 2; done; etcdha host log etcd; false)"
 }
@@ -190,15 +206,16 @@ func (c *Cluster) namespaceDeleted() Disaster {
 	}
 }
 
-// removeNow is a step of its own, because the pipe before it can hide a failure.
+// removeNow is the step that deletes now.db. It is a separate step, because the pipeline in the previous step can hide a failure.
 var removeNow = Step{
 	Note: "When the objects are restored, remove the file, because it contains every Secret.", On: OneAPIServer,
 	Commands: []string{"rm -f now.db"},
 }
 
 const (
-	// Not into the store, where it would not be encrypted.
-	saveNow      = "ETCDHA_STORE= etcdha snapshot save now.db"
+	// saveNow saves a snapshot to the local file now.db. It bypasses the store, where the snapshot would not be encrypted.
+	saveNow = "ETCDHA_STORE= etcdha snapshot save now.db"
+
 	aRevision    = "REVISION=48213100"
 	jobBeforeLog = "If the log does not reach back to the start of the job, " + fromStore
 	encrypted    = "If kube-apiserver encrypts Secrets, " +
@@ -209,7 +226,8 @@ const (
 		"This selects the last backup before that time."
 )
 
-// withKubectl returns commands that use kubectl. Root has to name the kubeconfig of the installer.
+// withKubectl prepends a command that sets KUBECONFIG to the installer's kubeconfig, which root's kubectl does not find
+// by itself.
 func (c *Cluster) withKubectl(commands ...string) []string {
 	file := "/etc/kubernetes/admin.conf"
 	if c.Installer != nil {
@@ -249,6 +267,7 @@ func (c *Cluster) overwritten() Disaster {
 		request, settings, flags := c.typedKeys()
 		when, commands, seal = when+" "+request, then(commands, settings...), flags
 	}
+
 	return Disaster{
 		Title: "The API no longer works after bad changes",
 		When:  when,
@@ -256,7 +275,8 @@ func (c *Cluster) overwritten() Disaster {
 	}
 }
 
-// typedKeys asks for each recipient of the backup, whose manifest has only their fingerprints.
+// askForRecipients returns the instruction, shell variables and flags with which the operator supplies the backup's
+// public keys. The runbook cannot fill them in, because the manifest has only their fingerprints.
 func (c *Cluster) typedKeys() (request string, commands []string, flags string) {
 	request, names := "Set RECIPIENT to the public key that encrypts your backups.", []string{"RECIPIENT"}
 	if n := len(c.Backup.Recipients); n > 1 {
@@ -265,6 +285,7 @@ func (c *Cluster) typedKeys() (request string, commands []string, flags string) 
 			names = append(names, fmt.Sprint("RECIPIENT", i+1))
 		}
 	}
+
 	for _, name := range names {
 		commands = append(commands, name+"=age1...")
 		flags += ` --encrypt-to="$` + name + `"`
@@ -272,6 +293,7 @@ func (c *Cluster) typedKeys() (request string, commands []string, flags string) 
 	return request, commands, flags
 }
 
+// appendCopy appends to a list of commands without modifying its backing array, which other steps may share.
 func then(first []string, more ...string) []string {
 	return append(first[:len(first):len(first)], more...)
 }

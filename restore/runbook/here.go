@@ -14,20 +14,24 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// AddHosts adds how the hosts run etcd, and how they connect to it. service is "static-pod", "systemd", or "" for what this
-// host does. dataDir is for a host on which no member is seen; "" is the usual one. Commands find the certificates of kubeadm
-// themselves.
+// AddHosts records how the hosts run etcd, and how commands connect to etcd.
+//
+// service is "static-pod", "systemd", or "" to detect it on this host. dataDir is used if no member is found on this
+// host; "" means the default directory. kubeadm's certificates are left out of the settings, because the commands find
+// them automatically.
 func (c *Cluster) AddHosts(service, dataDir string, config etcdclient.Config) {
 	c.Certificate = config.Cert
 	setup := c.ownSetup()
 	c.addService(service, setup)
 	c.addDirectories(setup, dataDir)
+
 	var urls []string
 	for _, m := range c.Members {
 		urls = append(urls, m.ClientURLs...)
 	}
 	slices.Sort(urls)
 	c.Connection = []string{"ETCDCTL_ENDPOINTS=" + strings.Join(slices.Compact(urls), ",")}
+
 	if config.User != "" || !slices.Contains(etcdclient.KubeadmCertificates(kubeadm.PKI), config.Cert) {
 		for _, file := range [][2]string{{"ETCDCTL_CACERT", config.CACert}, {"ETCDCTL_CERT", config.Cert}, {"ETCDCTL_KEY", config.Key}} {
 			if file[1] != "" {
@@ -40,7 +44,7 @@ func (c *Cluster) AddHosts(service, dataDir string, config etcdclient.Config) {
 	}
 }
 
-// ownSetup returns the etcd of this host that has the data of the cluster, or else the main one.
+// ownSetup returns the setup of the local etcd that holds this cluster's data, or else the setup of this host's main etcd.
 func (c *Cluster) ownSetup() *etcdflags.Setup {
 	for _, s := range etcdflags.All("/") {
 		if s.Owner().Cluster == c.ID {
@@ -66,12 +70,14 @@ func (c *Cluster) addService(named string, s *etcdflags.Setup) {
 	default:
 		c.Etcd, c.Assumed = unit, append(c.Assumed, "that systemd runs etcd (if not, regenerate this runbook with --service=static-pod)")
 	}
+
 	if s.Name == etcdflags.Events {
 		c.Etcd.Stop, c.Etcd.Start = []string{"etcdha host stop events"}, []string{"etcdha host start events"}
 	}
 }
 
-// addDirectories adds those of the cluster's member on this host: from its setup, or else from its process.
+// addDirectories records the data and WAL directories of the member on this host. It takes them from the member's
+// setup, or else from its running process. Without a local member, the data directory is fallback or the default.
 func (c *Cluster) addDirectories(s *etcdflags.Setup, other string) {
 	if s.Owner().Cluster == c.ID || c.Installer != nil {
 		c.DataDir = s.DataDir()
@@ -81,25 +87,28 @@ func (c *Cluster) addDirectories(s *etcdflags.Setup, other string) {
 		}
 		return
 	}
+
 	for _, files := range datadir.Running() {
 		dir, isMember := strings.CutSuffix(onHost(files.DB), "/member/snap/db")
 		if owner, err := files.Owner(); err != nil || owner.Cluster != c.ID || !isMember {
 			continue
 		}
+
 		c.DataDir = dir
 		if wal := onHost(files.WAL); wal != dir+"/member/wal" {
 			c.WALDir = wal
 		}
 		return
 	}
+
 	c.DataDir = cmp.Or(other, datadir.Default)
 	if other == "" {
 		c.Assumed = append(c.Assumed, "the data directories")
 	}
 }
 
-// onHost returns a path in the root directory of a process, below /proc, as the process sees it. It returns "" if the host has
-// another file there, as for a container.
+// onHost converts /proc/PID/root/PATH to /PATH. It returns "" if the two are not the same file, which can happen if the
+// process runs in a container.
 func onHost(file string) string {
 	_, inside, _ := strings.Cut(file, "/root/")
 	theirs, _ := os.Stat(file)

@@ -12,7 +12,8 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// hostsLost restores the newest backup on hosts that the runbook cannot know. They set their names and addresses first.
+// hostsLost returns the recovery that restores the newest backup on new hosts. Their names and addresses are not known
+// yet, so the steps begin by setting them as shell variables.
 func (c *Cluster) hostsLost() Disaster {
 	d := Disaster{
 		Title: "All etcd hosts are lost, and you have new hosts",
@@ -23,10 +24,12 @@ func (c *Cluster) hostsLost() Disaster {
 			"Each host needs etcdha, and the store settings above. " +
 			"Set ADDRESS and FIRST to the address of the first host.",
 	}
+
 	firstAddress := "10.0.0.11"
 	if strings.Contains(hostOf(c.Members[0]), ":") {
 		firstAddress = "[fd00::11]"
 	}
+
 	first := []string{"ADDRESS=" + firstAddress, "MEMBER=$(hostname)", "PEER_URL=" + urlLike(c.Members[0].PeerURLs, "$ADDRESS", "2380")}
 	if c.severalPeerURLs() {
 		first = append(first, "ALONE=$MEMBER=$PEER_URL")
@@ -35,12 +38,15 @@ func (c *Cluster) hostsLost() Disaster {
 	if c.Backup.Files {
 		first = append(first, `etcdha restore files "$BACKUP" --apply`+c.storeFlags)
 	}
-	if c.Kubernetes && c.Stacked && c.Etcd.Form == staticPod { // kubeadm writes no manifest for another etcd
+
+	// kubeadm can rebuild the hosts only if etcd is stacked and runs as a static pod. It writes no manifest for any other etcd.
+	if c.Kubernetes && c.Stacked && c.Etcd.Form == staticPod {
 		if !c.Backup.Files || c.Backup.lacksKeys {
 			d.When += " The backup does not include the cluster's keys. First copy the old CAs, sa.key and sa.pub to the certificatesDir " +
 				"(by default " + kubeadm.PKI + ") of the first new host. Also copy the encryption-at-rest configuration to its old " +
 				"path. With new keys, nodes and service accounts are refused, and encrypted Secrets cannot be read."
 		}
+
 		d.Steps = []Step{
 			{On: FirstNew, Commands: append(first, c.restore(newest))},
 			{
@@ -61,6 +67,7 @@ func (c *Cluster) hostsLost() Disaster {
 		}
 		return d
 	}
+
 	d.When += " Each host also needs etcd, and certificates from the same CA in " + kubeadm.PKI + "/etcd. Use that path even if " +
 		"your certificatesDir is another directory, because the restore writes that path into " + c.Etcd.File + ". " +
 		"If your certificates are elsewhere, copy them to " + kubeadm.PKI + "/etcd as " +
@@ -69,6 +76,7 @@ func (c *Cluster) hostsLost() Disaster {
 		d.When += " The kube-apiservers on the lost hosts must be replaced too. First install a manifest or unit and certificates for " +
 			"each new kube-apiserver."
 	}
+
 	restore := c.restore(newest, flag("render", c.Etcd.Form), "--out="+c.Etcd.File)
 	firstURL := c.clientURL("$FIRST")
 	d.Steps = []Step{
@@ -82,7 +90,8 @@ func (c *Cluster) hostsLost() Disaster {
 	return d
 }
 
-// withService ends a recovery on new hosts with the service of etcdha. It is a note, because the daemon may run elsewhere.
+// withService adds instructions for reinstalling the etcdha service on new hosts. They are a note and not a step,
+// because the daemon may run elsewhere.
 func (c *Cluster) withService(d Disaster) Disaster {
 	line := "etcdha init"
 	if len(c.valuesOf("STORE")) > 1 {
@@ -91,15 +100,16 @@ func (c *Cluster) withService(d Disaster) Disaster {
 	if len(c.Backup.Recipients) > 0 {
 		line += " --recovery-key=FILE"
 	}
+
 	d.When += " If the etcdha service was lost too, finish by running this on the first new host " +
 		"(replace OTHERS with the other hosts, comma separated): " + line + " --hosts=OTHERS"
 	return d
 }
 
-// printJoin prints the command that adds a control-plane node.
+// printJoin is a shell command that prints the "kubeadm join" command for a new control-plane node.
 const printJoin = `kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs --config=kubeadm.yaml | tail -n 1)"`
 
-// kubeadmConfig returns the command that writes kubeadm.yaml for its host. The arguments are words of a shell.
+// kubeadmConfig returns the command that writes kubeadm.yaml. The arguments must already be quoted for the shell.
 func kubeadmConfig(arguments ...string) string {
 	return "etcdha restore kubeadm-config " + strings.Join(arguments, " ") + " > kubeadm.yaml"
 }
@@ -107,18 +117,19 @@ func kubeadmConfig(arguments ...string) string {
 // startNew returns the commands that start a member whose unit or manifest was just written.
 func (c *Cluster) startNew() []string {
 	wait := untilServes(" --endpoints=" + c.clientURL("$ADDRESS"))
-	if c.Etcd.Form == staticPod { // kubelet has started it
+	if c.Etcd.Form == staticPod { // kubelet starts etcd as soon as the manifest exists
 		return []string{wait}
 	}
 	return then(c.Etcd.Start, wait)
 }
 
-// clientURL returns the client URL of a new member, as a word of a shell. New members use the port and the scheme of the old ones.
+// clientURL returns the client URL of a new member, quoted for the shell. New members use the same scheme and port as
+// the old members.
 func (c *Cluster) clientURL(host string) string {
 	return `"` + urlLike(c.Members[0].ClientURLs, host, "2379") + `"`
 }
 
-// urlLike returns a URL like the first one, with another host. port is for one without a port.
+// urlLike returns a URL for host with the scheme and port of urls[0]. The defaults are https and the given port.
 func urlLike(urls []string, host, port string) string {
 	scheme := "https"
 	if len(urls) > 0 {

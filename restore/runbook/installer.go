@@ -8,18 +8,21 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// installerDisasters is [Cluster.Disasters] where an installer runs etcd. etcdha makes the snapshot, and the installer restores it.
+// installerDisasters returns the disasters for a cluster whose etcd is run by an installer. In their steps, etcdha
+// produces a snapshot, and the installer restores it.
 func (c *Cluster) installerDisasters() []Disaster {
 	r := c.Installer.Recovery
 	if r == nil {
 		return []Disaster{{Title: "Members or data are lost",
 			When: c.Installer.Name + " has its own procedure: see " + c.Installer.Page + " in the etcdha repository."}}
 	}
+
 	all := []Disaster{{
 		Title: "No member answers, but the data directories still exist",
 		When:  "As soon as a majority is running, the cluster is back, and nothing is lost.",
 		Steps: []Step{{On: EveryMember, Commands: r.Start}},
 	}}
+
 	if len(c.Members) > 2 {
 		all = append(all, Disaster{
 			Title: "A member is lost, but the others are working",
@@ -27,12 +30,14 @@ func (c *Cluster) installerDisasters() []Disaster {
 			Steps: []Step{{Note: r.RejoinNote, On: LostMember, Commands: slices.Concat(r.Stop, r.Rejoin)}},
 		})
 	}
+
 	salvage := "etcdha restore salvage " + text.Quote(c.DataDir) + " --out=salvaged.db"
 	all = append(all, Disaster{
 		Title: "Quorum is lost for good, but some data remains", When: "Use the host with the newest data, as shown by etcdha member " +
 			"status. Writes that reached only the lost members cannot be recovered.",
 		Steps: c.installerRestore(NewestMember, salvage, getSnapshot("salvaged.db"), "rm salvaged.db"),
 	})
+
 	if c.Backup != nil {
 		all = append(all, c.installerDataLost())
 	}
@@ -49,18 +54,21 @@ func (c *Cluster) installerDataLost() Disaster {
 			"On new hosts, first install " +
 			c.Installer.Name + " as before, and do not start it. " + installer.SetUpAgain + ".",
 	}
+
 	ofLineage := ` --cluster="$LINEAGE"` + c.storeFlags
 	steps := c.installerRestore(OneMember, getSnapshot("now")+ofLineage)
 	if c.Backup.Files {
-		steps = slices.Insert(steps, 1, c.installerFiles(ofLineage)) // after the stop
+		steps = slices.Insert(steps, 1, c.installerFiles(ofLineage)) // step 0 stops the members
 	} else {
 		d.When += " **The backups lack files that new hosts need**: " + plain(strings.Join(c.Installer.Keep, ", ")) + "."
 	}
+
 	d.Steps = append(c.chooseLineage(), steps...)
 	return d
 }
 
-// installerFiles returns the step that brings back the kept files. It moves no key before it has seen that the backup has one.
+// installerFiles returns the step that restores the installer's files from the backup. The step checks that the backup
+// contains the old key before it moves any new key aside.
 func (c *Cluster) installerFiles(flags string) Step {
 	const restore = "etcdha restore files latest"
 	key := text.Quote(c.Installer.Keep[0])
@@ -68,6 +76,7 @@ func (c *Cluster) installerFiles(flags string) Step {
 	for _, name := range c.Installer.Recovery.Generated {
 		commands = append(commands, installer.SetAside(name))
 	}
+
 	return Step{
 		Note: "Skip this step if the host still has all its old files. If " + c.Installer.Name + " has started on a new host, " +
 			"it has generated new keys. These commands replace the new keys with the old keys from the backup.",
@@ -79,7 +88,8 @@ func getSnapshot(from string) string {
 	return "etcdha snapshot get " + from + " " + installer.SnapshotFile + " --kubernetes"
 }
 
-// installerRestore returns the steps around the commands that make the snapshot. No data are moved before that exists.
+// installerRestore returns the steps that stop the members, restore a snapshot, and rejoin the other hosts. The
+// commands in get produce the snapshot file. No data is moved until that file exists.
 func (c *Cluster) installerRestore(on Hosts, get ...string) []Step {
 	r := c.Installer.Recovery
 	restore := []string{"etcdha host restore " + installer.SnapshotFile, "rm " + installer.SnapshotFile, r.StartRestored}
@@ -87,6 +97,7 @@ func (c *Cluster) installerRestore(on Hosts, get ...string) []Step {
 		{On: RunningMembers, Commands: r.Stop},
 		{Note: r.RestoreNote, On: on, Commands: slices.Concat(get, restore)},
 	}
+
 	if len(c.Members) > 1 {
 		steps = append(steps, Step{Note: r.RejoinNote, On: OtherMembers, Commands: r.Rejoin})
 	}

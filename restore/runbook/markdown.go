@@ -22,6 +22,7 @@ func (c *Cluster) Write(to io.Writer) error {
 	fmt.Fprintf(w, "Written on %s by etcdha %s. Regenerate this runbook when members, addresses or stores change.\n\n",
 		c.Written.UTC().Format("2006-01-02 15:04 MST"), plain(c.Version))
 	c.writeFacts(w)
+
 	disasters := c.Disasters()
 	if c.Installer == nil {
 		fmt.Fprint(w, "\nIf members, the quorum or all data are lost, first run `etcdha recover` as root on a host of the cluster. "+
@@ -32,13 +33,16 @@ func (c *Cluster) Write(to io.Writer) error {
 	for _, d := range disasters {
 		fmt.Fprintf(w, "- [%s](#%s)\n", d.Title, anchor(d.Title))
 	}
+
 	c.writeSettings(w)
+
 	for _, d := range disasters {
 		fmt.Fprintf(w, "\n## %s\n\n%s\n", d.Title, d.When)
 		for _, s := range d.Steps {
 			c.writeStep(w, s)
 		}
 	}
+
 	_, err := io.WriteString(to, w.String())
 	return err
 }
@@ -48,6 +52,7 @@ func (c *Cluster) writeFacts(w io.Writer) {
 	for _, m := range c.Members {
 		fmt.Fprintf(w, "| %s | %s | %s |\n", plain(m.Name), plain(strings.Join(m.PeerURLs, ", ")), plain(strings.Join(m.ClientURLs, ", ")))
 	}
+
 	fmt.Fprintf(w, "\n- cluster id: %x\n- data directories: %s\n", c.ID, plain(c.DataDir))
 	if c.WALDir != "" {
 		fmt.Fprintf(w, "- WAL directories: %s\n", plain(c.WALDir))
@@ -61,11 +66,13 @@ func (c *Cluster) writeFacts(w io.Writer) {
 	if len(c.APIServers) > 0 {
 		fmt.Fprintf(w, "- kube-apiservers: %s\n", plain(strings.Join(c.APIServers, ", ")))
 	}
+
 	b := c.Backup
 	if b == nil {
 		fmt.Fprint(w, "- **no backup found**\n")
 		return
 	}
+
 	fmt.Fprintf(w, "- newest backup: %s, revision %d\n", plain(b.ID), b.Revision)
 	if limit := etcdversion.Limit(b.storage); limit != "" {
 		fmt.Fprintf(w, "- %s\n", limit)
@@ -90,11 +97,13 @@ func (c *Cluster) writeSettings(w io.Writer) {
 		fmt.Fprint(w, "If the file named by `ETCDHA_IDENTITY` is missing on a host (for example, on a new host), "+
 			"set the variable to the path of the recovery key file.\n\n")
 	}
+
 	fmt.Fprint(w, "On each host, as root:\n\n")
 	for _, setting := range slices.Concat(c.Connection, c.Store) {
 		name, value, _ := strings.Cut(setting, "=")
 		fmt.Fprintf(w, "    export %s=%s\n", name, text.Quote(value))
 	}
+
 	if c.Backup != nil && len(c.Backup.Recipients) > 0 && len(c.valuesOf("IDENTITY")) == 0 {
 		fmt.Fprint(w, "    export ETCDHA_IDENTITY=key.txt # a file with one of the keys above\n")
 	}
@@ -111,7 +120,8 @@ func (c *Cluster) writeSettings(w io.Writer) {
 	if slices.ContainsFunc(c.Connection, func(s string) bool { return strings.HasPrefix(s, "ETCDCTL_USER=") }) {
 		fmt.Fprint(w, "    # and the password of this user: ETCDHA_PASSWORD\n")
 	}
-	if c.Installer != nil { // its commands name no member
+
+	if c.Installer != nil { // an installer's commands need no per-member variables
 		return
 	}
 	for _, m := range c.Members {
@@ -119,7 +129,7 @@ func (c *Cluster) writeSettings(w io.Writer) {
 	}
 }
 
-// Settings returns the variables that commands on the host of a member need.
+// Settings returns the shell variable assignments that the commands need on a member's host.
 func (c *Cluster) Settings(m membership.Listed) string {
 	settings := "MEMBER=" + text.Quote(m.Name) + " PEER_URL=" + text.Quote(strings.Join(m.PeerURLs, ","))
 	if c.severalPeerURLs() {
@@ -142,21 +152,23 @@ func (c *Cluster) writeStep(w io.Writer, s Step) {
 			return
 		}
 		if s.On != ServingAPIServers && len(c.APIServers) > 0 {
-			names = " (found when this runbook was written: " + plain(strings.Join(c.APIServers, ", ")) + ")" // a stopped one is not seen
+			// The list may be incomplete, because a stopped kube-apiserver is not detected.
+			names = " (found when this runbook was written: " + plain(strings.Join(c.APIServers, ", ")) + ")"
 		}
 	}
+
 	if s.Note != "" {
 		fmt.Fprintf(w, "\n%s\n", s.Note)
 	}
 	fmt.Fprintf(w, "\nOn %s%s:\n\n%s", s.On, names, shell.Block(s.Commands...))
 }
 
-// plain escapes what Markdown would interpret.
+// escape escapes the characters that Markdown would interpret.
 func plain(s string) string { return special.ReplaceAllString(text.Line(s), `\$0`) }
 
 var special = regexp.MustCompile("[\\\\`*_\\[\\]<>|#&]")
 
-// anchor returns the link to a heading, as GitHub and GitLab make it.
+// anchor returns the URL fragment that GitHub and GitLab generate for a heading.
 func anchor(title string) string {
 	return strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(title), ""), " ", "-")
 }

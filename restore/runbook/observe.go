@@ -15,8 +15,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// Observe returns the members of a cluster and its kube-apiservers. The caller adds how its hosts connect to etcd and to the
-// store.
+// Observe returns a Cluster with the voting members and the kube-apiservers filled in. The caller adds the connection
+// settings with [Cluster.AddHosts] and [Cluster.AddStores].
 func Observe(ctx context.Context, o *membership.Observation, registry apiserver.Registry) (*Cluster, error) {
 	c := &Cluster{ID: o.ClusterID, DataDir: datadir.Default}
 	for _, m := range o.Listed() {
@@ -28,15 +28,18 @@ func Observe(ctx context.Context, o *membership.Observation, registry apiserver.
 		return nil, errors.New("cannot determine the cluster's members")
 	}
 	slices.SortFunc(c.Members, func(a, b membership.Listed) int { return strings.Compare(a.Name, b.Name) })
+
 	var err error
 	if c.Kubernetes, err = registry.Kubernetes(ctx); err != nil {
 		return nil, fmt.Errorf("look for Kubernetes objects: %w", err)
 	}
+
 	endpoints, err := registry.Endpoints(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("find the kube-apiservers: %w", err)
 	}
 	c.addAPIServers(endpoints)
+
 	return c, nil
 }
 
@@ -51,14 +54,15 @@ func (c *Cluster) addAPIServers(endpoints []apiserver.Endpoint) {
 			c.Stacked = c.Stacked && report.Topology == apiserver.Stacked
 		}
 		c.Stacked = c.Stacked && slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return m.Name == host })
+
 		if !slices.Contains(c.APIServers, host) {
 			c.APIServers = append(c.APIServers, host)
 		}
 	}
 }
 
-// AddBackup adds the newest backup, and the newest one of the same life of the cluster that was restored in a rehearsal.
-// catalogs are the stores that have the newest backup.
+// AddBackup records the newest backup, and the newest rehearsed backup of the same lineage. catalogs are the stores
+// that hold the newest backup.
 func (c *Cluster) AddBackup(ctx context.Context, newest *snapshot.Backup, catalogs ...*snapshot.Catalog) error {
 	c.Backup = &Backup{ID: newest.ID, Lineage: newest.Cluster.Lineage, Revision: newest.Revision, Files: newest.Files != nil}
 	if f := newest.Files; f != nil && f.Keys != "" {
@@ -68,6 +72,7 @@ func (c *Cluster) AddBackup(ctx context.Context, newest *snapshot.Backup, catalo
 	if newest.Encryption != nil {
 		c.Backup.Recipients = newest.Encryption.Recipients
 	}
+
 	for _, catalog := range catalogs {
 		if err := c.addRehearsed(ctx, catalog, newest); err != nil {
 			return err
@@ -76,17 +81,18 @@ func (c *Cluster) AddBackup(ctx context.Context, newest *snapshot.Backup, catalo
 	return nil
 }
 
-// addRehearsed adds the newest rehearsed backup of a store, unless another store has a later rehearsal.
+// addRehearsed records the newest rehearsed backup in a store, unless a later rehearsal is already recorded.
 func (c *Cluster) addRehearsed(ctx context.Context, catalog *snapshot.Catalog, newest *snapshot.Backup) error {
 	found, err := catalog.Find(ctx, snapshot.Search{Ref: snapshot.LatestRehearsed, Skip: func(l snapshot.Listing) bool {
 		return l.Lineage != newest.Cluster.Lineage || l.ReportedAt(snapshot.ReportRehearsal).IsZero()
 	}})
-	if errors.Is(err, fail.ErrUsage) { // there is none
+	if errors.Is(err, fail.ErrUsage) { // the store has no rehearsed backup
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+
 	report, err := catalog.LatestReport(ctx, found.Backup, snapshot.ReportRehearsal)
 	if report != nil && report.Time.After(c.Backup.RehearsedAt) {
 		c.Backup.Rehearsed, c.Backup.RehearsedAt = found.Backup.ID, report.Time

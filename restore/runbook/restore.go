@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// join is run on the host of a member that has lost its data, or whose data are old.
+// join is the command that rejoins a member whose data is lost or outdated.
 const join = "etcdha member join --set-aside"
 
-// restoreOver is [Cluster.restore] for a host that can have old data. They stay in place if the restore fails.
+// restoreOver returns the restore command for a host that may still have old data. If the restore fails, the old data
+// stays in place.
 func (c *Cluster) restoreOver(source string) []string {
 	return []string{c.restore(source, "--set-aside")}
 }
@@ -19,9 +20,11 @@ func (c *Cluster) restore(source string, flags ...string) string {
 	if c.severalPeerURLs() {
 		alone = `"$ALONE"`
 	}
+
 	words := append([]string{"etcdha restore " + source}, flags...)
 	words = append(words, strings.Fields(c.storeFlags)...)
 	words = append(words, `--name="$MEMBER"`, "--initial-cluster="+alone, `--initial-advertise-peer-urls="$PEER_URL"`, flag("data-dir", c.DataDir))
+
 	if c.WALDir != "" {
 		words = append(words, flag("wal-dir", c.WALDir))
 	}
@@ -31,10 +34,12 @@ func (c *Cluster) restore(source string, flags ...string) string {
 	if c.Kubernetes {
 		words = append(words, "--kubernetes")
 	}
+
 	return command(words...)
 }
 
-// tryRestore returns the step that compares the versions of etcd before anything stops.
+// tryRestore returns a step with a dry run of the restore. The dry run detects an etcd that is too old before anything
+// is stopped.
 func (c *Cluster) tryRestore(source string) Step {
 	line := "etcdha restore " + source + c.storeFlags + " " + flag("data-dir", c.DataDir) + " --dry-run"
 	if c.Kubernetes {

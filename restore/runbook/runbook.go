@@ -1,5 +1,5 @@
-// Package runbook writes down how to recover one cluster: for each disaster, what to run on which host, in order. The
-// commands have the names, addresses and stores of that cluster, so that nothing has to be looked up while it is down.
+// Package runbook generates a recovery guide for one cluster. For each disaster, the guide lists the commands to run on
+// each host. The commands contain the cluster's names, addresses and stores, so nothing has to be looked up during an outage.
 //
 // It is not offered to other programs: see docs/testing.md.
 package runbook
@@ -16,68 +16,68 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Cluster is what the commands have to name.
+// Cluster holds the facts about a cluster that its runbook needs.
 type Cluster struct {
-	Name    string // in the store
+	Name    string // the cluster's name in the store
 	ID      uint64
 	Written time.Time
-	Version string // of etcdha
+	Version string // the version of etcdha that wrote the runbook
 
-	Members []membership.Listed // at least one
-	DataDir string              // of each
-	WALDir  string              // of each, if it is not in the data directory
-	Etcd    Service             // how their hosts run etcd
-	Assumed []string            // what of this was not seen
+	Members []membership.Listed // must not be empty
+	DataDir string              // the data directory of every member
+	WALDir  string              // the WAL directory; "" if it is inside the data directory
+	Etcd    Service             // how the hosts run etcd
+	Assumed []string            // facts that etcdha had to assume, as text for the reader
 
-	Installer *installer.Installer // runs etcd in place of the Service; nil: none does
+	Installer *installer.Installer // the installer that runs etcd, or nil; replaces the Etcd field
 
-	Kubernetes bool     // etcd stores Kubernetes objects
+	Kubernetes bool     // true if etcd stores Kubernetes objects
 	APIServers []string // hosts that run a kube-apiserver
-	Stacked    bool     // each kube-apiserver uses the member on its own host
+	Stacked    bool     // true if each kube-apiserver uses the member on its own host
 
-	Certificate string // file with which commands connect to etcd; "": none
+	Certificate string // path of the client certificate for etcd, or ""
 
-	Connection []string // NAME=VALUE: how commands connect to etcd
-	Store      []string // NAME=VALUE: the store, and how to open it
-	Backup     *Backup  // the newest one; nil: there is none
+	Connection []string // NAME=VALUE variables for connecting to etcd
+	Store      []string // NAME=VALUE variables for opening the store
+	Backup     *Backup  // the newest backup, or nil
 
-	storeFlags string // that commands need in addition to Store
-	sealFlags  string // that encrypt a new backup as the configuration does
+	storeFlags string // flags that commands need in addition to the Store variables
+	sealFlags  string // flags that encrypt a new backup to the configured recipients
 }
 
-// Backup is what the runbook says about the newest backup.
+// Backup describes the newest backup of the cluster.
 type Backup struct {
 	ID         string
 	Lineage    string
 	Revision   int64
-	Recipients []string // fingerprints of the keys that open it; none: it is not encrypted
-	Files      bool     // it has files of a host
+	Recipients []string // fingerprints of the public keys; empty if the backup is not encrypted
+	Files      bool     // true if the backup includes host files
 
-	Rehearsed   string    // id of the newest one that was restored in a rehearsal; "": none
-	RehearsedAt time.Time // zero: none
+	Rehearsed   string    // id of the newest backup that was restored in a rehearsal, or ""
+	RehearsedAt time.Time // time of the rehearsal; zero if there was none
 
-	lacksKeys bool   // its files are known not to have the CAs
-	storage   string // the storage version of its db
+	lacksKeys bool   // true if the host files are known to lack the cluster's keys
+	storage   string // the storage version of the backup's db
 }
 
-// Disaster is what can happen to a cluster, and the way out.
+// Disaster is a failure scenario, with the steps to recover from it.
 type Disaster struct {
 	Title string
-	When  string // what to know first
+	When  string // introductory text shown before the steps
 	Steps []Step
 }
 
-// Step is what to run on some hosts.
+// Step is a list of commands to run on some hosts.
 type Step struct {
-	Note     string // before the commands; may be ""
+	Note     string // optional text shown before the commands
 	On       Hosts
-	Commands []string // for a shell; each runs only if the previous one has succeeded
+	Commands []string // shell commands; each runs only if the previous command succeeded
 }
 
-// Hosts are where commands are run.
+// Hosts describes the hosts on which a step runs.
 type Hosts string
 
-// Hosts of a step. The step is done on all of them before the next one begins.
+// The hosts on which a step can run. A step must finish on all of its hosts before the next step begins.
 const (
 	EveryMember       Hosts = "every etcd host"
 	RunningMembers    Hosts = "every host where etcd is running, with or without data"
@@ -93,29 +93,29 @@ const (
 	OtherNew          Hosts = "each of the other new hosts, one at a time"
 )
 
-// Service is how the hosts run etcd.
+// Service describes how the hosts run etcd.
 type Service struct {
-	Stop  []string // commands that end it and wait for that
+	Stop  []string // commands that stop etcd and wait until it has exited
 	Start []string
-	File  string // that makes the host run it
-	Form  string // of --render, for the content of File
+	File  string // path of etcd's manifest or systemd unit
+	Form  string // the --render value that generates File
 }
 
 const staticPod, unit = membership.RenderStaticPod, membership.RenderSystemd
 
-// StaticPod is an etcd that kubelet runs from a manifest, as with kubeadm.
+// StaticPod returns the Service for an etcd that kubelet runs from a manifest, as with kubeadm.
 func StaticPod() Service {
 	return Service{Stop: stopEtcdLines, Start: startEtcdLines, File: "/etc/kubernetes/manifests/etcd.yaml", Form: staticPod}
 }
 
-// Unit is an etcd that systemd runs.
+// Unit returns the Service for an etcd that systemd runs.
 func Unit() Service {
 	return Service{Stop: stopEtcdLines, Start: startEtcdLines, File: "/etc/systemd/system/etcd.service", Form: unit}
 }
 
 var stopEtcdLines, startEtcdLines = []string{"etcdha host stop etcd"}, []string{"etcdha host start etcd"}
 
-// hostOf returns the host in the peer URLs of the member.
+// hostOf returns the host in the first valid peer URL of a member, or "".
 func hostOf(m membership.Listed) string {
 	for _, s := range m.PeerURLs {
 		if u, err := url.Parse(s); err == nil {
@@ -125,7 +125,7 @@ func hostOf(m membership.Listed) string {
 	return ""
 }
 
-// hostAt returns the name of the member on the host with an address, or else the address.
+// hostAt returns the name of the member at address. If there is no such member, it returns the address itself.
 func (c *Cluster) hostAt(address string) string {
 	ip := net.ParseIP(address)
 	i := slices.IndexFunc(c.Members, func(m membership.Listed) bool {
@@ -137,7 +137,7 @@ func (c *Cluster) hostAt(address string) string {
 	return c.Members[i].Name
 }
 
-// initialCluster returns the value of etcd's flag for a cluster of these members.
+// initialCluster returns the value of etcd's --initial-cluster flag for the given members.
 func initialCluster(members ...membership.Listed) string {
 	var all []string
 	for _, m := range members {
@@ -153,7 +153,7 @@ func (c *Cluster) severalPeerURLs() bool {
 	return slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return len(m.PeerURLs) > 1 })
 }
 
-// command returns a command line, with its flags on lines of their own if it is long.
+// command joins words into a shell command. If the command is long, each word gets its own line.
 func command(words ...string) string {
 	line := strings.Join(words, " ")
 	if len(line) <= 110 {
@@ -162,5 +162,5 @@ func command(words ...string) string {
 	return strings.Join(words, " \\\n    ")
 }
 
-// flag returns --name=value for a shell.
+// flag returns --name=value, with the value quoted for the shell.
 func flag(name, value string) string { return "--" + name + "=" + text.Quote(value) }

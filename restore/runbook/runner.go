@@ -27,39 +27,42 @@ type runner struct {
 	runbook    *Cluster
 	cluster    *throwaway.Cluster
 	etcdha     string
-	left, lost []*throwaway.Server // by the disaster; the first of left has the newest data
-	ran        int                 // commands
-	variables  []string            // NAME=VALUE, that were exported
+	left, lost []*throwaway.Server // the surviving and the destroyed members; left[0] has the newest data
+	ran        int                 // number of commands run so far
+	variables  []string            // NAME=VALUE assignments made by earlier commands
 }
 
-// What the service manager of a host does, the runner does.
+// Pseudo-commands that the runner handles itself, in place of a host's service manager.
 const (
 	stopEtcd  = "stop etcd"
 	startEtcd = "start etcd"
 )
 
-// describe returns the temporary cluster, as the host of a member sees it.
+// describe returns a Cluster for the temporary cluster, with the data directory of member m.
 func (t *runner) describe(m *throwaway.Server) *Cluster {
 	config := t.cluster.Config()
 	c := *t.runbook
+
 	c.Members, c.DataDir, c.WALDir = nil, m.DataDir, ""
 	for _, m := range t.cluster.Members {
 		c.Members = append(c.Members, membership.Listed{Name: m.Name, PeerURLs: []string{m.PeerURL}, ClientURLs: []string{m.ClientURL}})
 	}
 	c.Etcd = Service{Stop: []string{stopEtcd}, Start: []string{startEtcd}}
+
 	c.APIServers, c.Stacked = nil, false // those of this host belong to the real cluster
+
 	c.Connection = []string{
 		"ETCDCTL_ENDPOINTS=" + strings.Join(config.Endpoints, ","), "ETCDCTL_CACERT=" + config.CACert, "ETCDCTL_CERT=" + config.Cert, "ETCDCTL_KEY=" + config.Key,
 	}
 	return &c
 }
 
-// startFile returns the file that gets how to start a member.
+// startFile returns the path to which "etcdha member join" writes the etcd flags for m.
 func (t *runner) startFile(m *throwaway.Server) string {
 	return filepath.Join(t.cluster.Dir, m.Name+".start")
 }
 
-// do runs a command on the host of a member.
+// run runs one command of the runbook as if on the host of member m.
 func (t *runner) do(ctx context.Context, m *throwaway.Server, command string) error {
 	t.ran++
 	switch command {
@@ -69,10 +72,13 @@ func (t *runner) do(ctx context.Context, m *throwaway.Server, command string) er
 	case startEtcd:
 		return t.cluster.StartMember(m)
 	}
-	if assignment.MatchString(command) { // each command has a shell of its own
+
+	// Each command runs in a new shell, so remember assignments for the later commands.
+	if assignment.MatchString(command) {
 		t.variables = append(t.variables, command)
 		return nil
 	}
+
 	cmd, output := t.shell(ctx, m, command)
 	ended, err := tied.Start(cmd)
 	if err != nil {
@@ -81,21 +87,23 @@ func (t *runner) do(ctx context.Context, m *throwaway.Server, command string) er
 	if err := t.startWhenTold(ctx, m, ended); err != nil {
 		return err
 	}
+
 	if !cmd.ProcessState.Success() && ctx.Err() == nil {
 		return fail.As(fail.ErrVerification, fmt.Errorf("%s: %s: %s", oneLine(command), cmd.ProcessState, oneLine(output.String())))
 	}
 	return ctx.Err()
 }
 
-// oneLine returns a command or its output for the line of a check.
+// oneLine joins the lines of a command or its output, for use in a one-line error message.
 func oneLine(s string) string {
 	return strings.Join(strings.FieldsFunc(strings.ReplaceAll(s, " \\\n    ", " "), func(r rune) bool { return r == '\n' }), "; ")
 }
 
-// shell returns a command line for sh, with the settings of the runbook.
+// shell prepares an sh process that runs command with the runbook's settings. The returned buffer receives its output.
 func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string) (*exec.Cmd, *bytes.Buffer) {
-	// A kube-apiserver that runs on this host belongs to another cluster.
-	// Nothing on it shows how a temporary member runs, and its configuration is that of the real members.
+	// This shell function adapts etcdha to the temporary cluster. It passes --apiserver-stopped, because a
+	// kube-apiserver on this host belongs to another cluster. It gives "member join" explicit flags, because the files
+	// on this host describe only the real members.
 	const wrapped = `etcdha() {
   case "$*" in
   *--apiserver-stopped*) ;;
@@ -107,20 +115,23 @@ func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string)
   "$ETCDHA" "$@"
 }
 `
+
 	cmd := exec.CommandContext(ctx, "sh", "-c", wrapped+command)
 	cmd.Dir = t.cluster.Dir
 	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), isOwn), t.describe(m).Connection, t.runbook.Store, []string{
 		"ETCDHA=" + t.etcdha, "MEMBER=" + m.Name, "PEER_URL=" + m.PeerURL, "DATA_DIR=" + m.DataDir, "START_FILE=" + t.startFile(m),
 	}, t.variables)
-	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) } // with what the shell has started
+
+	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) } // also kills the shell's children
 	cmd.WaitDelay = time.Second
+
 	output := new(bytes.Buffer)
 	cmd.Stdout, cmd.Stderr = output, output
 	return cmd, output
 }
 
-// isOwn reports whether a variable is one of etcdha or etcdctl. Those of the user connect to the real cluster, and some have
-// priority over the ones of the runbook.
+// isUserSetting reports whether an environment variable configures etcdha or etcdctl, and so must be removed. Such
+// variables point to the real cluster, and some would override the runbook's settings. ETCDHA_SPOOL_DIR is kept.
 func isOwn(variable string) bool {
 	return strings.HasPrefix(variable, "ETCDCTL_") || strings.HasPrefix(variable, "ETCDHA_") && !strings.HasPrefix(variable, "ETCDHA_SPOOL_DIR=")
 }
@@ -129,16 +140,19 @@ var assignment = regexp.MustCompile(`^[A-Z]+=\S*$`)
 
 var initialClusterFlag = regexp.MustCompile(`--initial-cluster=(\S+)`)
 
-// startWhenTold waits until a command has ended. If the command has written how to start the member, it starts it.
+// waitAndStartMember waits until a command has ended. If the command writes the start file of m in the meantime, it
+// starts that member.
 func (t *runner) startWhenTold(ctx context.Context, m *throwaway.Server, ended <-chan struct{}) error {
 	file := t.startFile(m)
-	defer func() { _ = os.Remove(file) }() // a later command writes it again
+	defer func() { _ = os.Remove(file) }() // a later command must not find the old file
+
 	for started := false; ; {
 		select {
 		case <-ended:
 			return nil
 		default:
 		}
+
 		written, _ := textfile.Read(file)
 		if flag := initialClusterFlag.FindSubmatch(written); flag != nil && !started {
 			if err := t.cluster.Join(m, string(flag[1])); err != nil {
@@ -146,6 +160,7 @@ func (t *runner) startWhenTold(ctx context.Context, m *throwaway.Server, ended <
 			}
 			started = true
 		}
+
 		if err := timer.Sleep(ctx, 100*time.Millisecond); err != nil {
 			<-ended
 			return err

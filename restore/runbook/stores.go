@@ -8,23 +8,29 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// Stores says where the backups of a cluster are, and which files open and verify them.
+// Stores describes where the backups of a cluster are, and which key files decrypt and verify them.
 type Stores struct {
 	Cluster    string
 	URLs       []string
 	Identities []string
 	VerifyKeys []string
-	Config     string // a file with their credentials that commands do not find themselves; "" for none
 
-	// These are for new backups.
+	// Config is the path of a configuration file with the stores' credentials. It is "" if there is no such file, or if
+	// the commands find it by default.
+	Config string
+
+	// The keys that encrypt and sign new backups.
 	Recipients, RecipientsFiles []string
 	SignKey                     string
 }
 
-// AddStores adds the settings for the backups. A variable of etcdha holds one value, so that several get numbered variables,
-// and a flag each.
+// AddStores records the settings that commands need to access the backups.
+//
+// An ETCDHA_ variable holds only one value. A setting with several values therefore becomes numbered variables, such as
+// STORE1 and STORE2, which the commands pass as flags.
 func (c *Cluster) AddStores(s Stores) (err error) {
 	c.Name, c.Store, c.storeFlags = s.Cluster, []string{"ETCDHA_CLUSTER=" + s.Cluster}, ""
+
 	c.sealFlags = ""
 	for _, recipient := range s.Recipients {
 		c.sealFlags += " --encrypt-to=" + text.Quote(recipient)
@@ -35,6 +41,7 @@ func (c *Cluster) AddStores(s Stores) (err error) {
 		}
 		c.sealFlags += " --recipients-file=" + text.Quote(file)
 	}
+
 	for _, setting := range []struct {
 		flag   string
 		values []string
@@ -47,11 +54,13 @@ func (c *Cluster) AddStores(s Stores) (err error) {
 			if value == "" {
 				continue
 			}
-			if !strings.Contains(value, "://") { // commands run in other directories
+
+			if !strings.Contains(value, "://") { // make paths absolute, because the commands run in other directories
 				if value, err = filepath.Abs(value); err != nil {
 					return err
 				}
 			}
+
 			variable := "ETCDHA_" + name
 			if len(setting.values) > 1 {
 				variable = fmt.Sprint(name, i+1)
@@ -60,10 +69,11 @@ func (c *Cluster) AddStores(s Stores) (err error) {
 			c.Store = append(c.Store, variable+"="+value)
 		}
 	}
+
 	return nil
 }
 
-// valuesOf returns the values of the settings for a name such as STORE.
+// valuesOf returns all values of a store setting. For example, the name STORE matches ETCDHA_STORE, STORE1 and STORE2.
 func (c *Cluster) valuesOf(name string) (values []string) {
 	for _, setting := range c.Store {
 		if variable, value, _ := strings.Cut(setting, "="); strings.HasPrefix(strings.TrimPrefix(variable, "ETCDHA_"), name) {
@@ -73,7 +83,8 @@ func (c *Cluster) valuesOf(name string) (values []string) {
 	return values
 }
 
-// judge returns the command that shows what a data directory has. Without --dry-run, a typed store would get a backup.
+// inspectCommand returns the command that shows the state of a data directory. If the command has store flags, it also
+// needs --dry-run, or it would save a backup to the store.
 func (c *Cluster) judge() string {
 	salvage := "etcdha restore salvage " + text.Quote(c.DataDir)
 	if c.storeFlags == "" {
