@@ -116,7 +116,8 @@ func (c *Cluster) stopAll() []Step {
 	stopped := Step{Note: "Also stop any etcd that started with an empty data directory: it may have bootstrapped a separate cluster.",
 		On: RunningMembers, Commands: c.Etcd.Stop}
 	if len(c.Members) == 1 {
-		stopped.Note, stopped.On = "", OneMember
+		stopped.Note = ""
+		stopped.On = OneMember
 	}
 
 	return []Step{{On: EveryAPIServer, Commands: stopAPIServer}, stopped}
@@ -262,10 +263,13 @@ func (c *Cluster) overwritten() Disaster {
 		"The command needs ssh to the other hosts. It shows what will change, asks for confirmation, " +
 		"and prints a command that undoes the rollback. " +
 		"Without ssh, take a backup, and use restore --at as described in etcdha's docs/restore.md."
-	commands, seal := []string{"AT=2026-11-20T23:52:11Z"}, c.sealFlags
+	commands := []string{"AT=2026-11-20T23:52:11Z"}
+	seal := c.sealFlags
 	if len(c.Backup.Recipients) > 0 && seal == "" {
 		request, settings, flags := c.typedKeys()
-		when, commands, seal = when+" "+request, then(commands, settings...), flags
+		when = when + " " + request
+		commands = then(commands, settings...)
+		seal = flags
 	}
 
 	return Disaster{
@@ -278,9 +282,11 @@ func (c *Cluster) overwritten() Disaster {
 // askForRecipients returns the instruction, shell variables and flags with which the operator supplies the backup's
 // public keys. The runbook cannot fill them in, because the manifest has only their fingerprints.
 func (c *Cluster) typedKeys() (request string, commands []string, flags string) {
-	request, names := "Set RECIPIENT to the public key that encrypts your backups.", []string{"RECIPIENT"}
+	request = "Set RECIPIENT to the public key that encrypts your backups."
+	names := []string{"RECIPIENT"}
 	if n := len(c.Backup.Recipients); n > 1 {
-		request, names = fmt.Sprintf("Your backups have %d public keys: put each into one of the RECIPIENT variables.", n), nil
+		request = fmt.Sprintf("Your backups have %d public keys: put each into one of the RECIPIENT variables.", n)
+		names = nil
 		for i := range n {
 			names = append(names, fmt.Sprint("RECIPIENT", i+1))
 		}

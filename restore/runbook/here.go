@@ -55,7 +55,8 @@ func (c *Cluster) ownSetup() *etcdflags.Setup {
 }
 
 func (c *Cluster) addService(named string, s *etcdflags.Setup) {
-	pod, unit := StaticPod(), Unit()
+	pod := StaticPod()
+	unit := Unit()
 	switch own := s.Owner().Cluster; {
 	case named == "" && s.IsManaged() && !s.UsesSQLite() && (own == 0 || own == c.ID):
 		c.Installer = s.Installer
@@ -65,14 +66,17 @@ func (c *Cluster) addService(named string, s *etcdflags.Setup) {
 		c.Etcd = unit
 		c.Etcd.File = filepath.Join(filepath.Dir(unit.File), s.Name+".service")
 	case c.Stacked, strings.HasPrefix(c.Certificate, kubeadm.PKI+"/"):
-		c.Etcd, c.Assumed = pod, append(c.Assumed,
+		c.Etcd = pod
+		c.Assumed = append(c.Assumed,
 			"that kubelet runs etcd as a static pod (if not, regenerate this runbook with --service=systemd)")
 	default:
-		c.Etcd, c.Assumed = unit, append(c.Assumed, "that systemd runs etcd (if not, regenerate this runbook with --service=static-pod)")
+		c.Etcd = unit
+		c.Assumed = append(c.Assumed, "that systemd runs etcd (if not, regenerate this runbook with --service=static-pod)")
 	}
 
 	if s.Name == etcdflags.Events {
-		c.Etcd.Stop, c.Etcd.Start = []string{"etcdha host stop events"}, []string{"etcdha host start events"}
+		c.Etcd.Stop = []string{"etcdha host stop events"}
+		c.Etcd.Start = []string{"etcdha host start events"}
 	}
 }
 

@@ -134,7 +134,8 @@ func urlLike(urls []string, host, port string) string {
 	scheme := "https"
 	if len(urls) > 0 {
 		if u, err := url.Parse(urls[0]); err == nil {
-			scheme, port = u.Scheme, cmp.Or(u.Port(), port)
+			scheme = u.Scheme
+			port = cmp.Or(u.Port(), port)
 		}
 	}
 	return scheme + "://" + host + ":" + port

@@ -30,7 +30,8 @@ func Observe(ctx context.Context, o *membership.Observation, registry apiserver.
 	slices.SortFunc(c.Members, func(a, b membership.Listed) int { return strings.Compare(a.Name, b.Name) })
 
 	var err error
-	if c.Kubernetes, err = registry.Kubernetes(ctx); err != nil {
+	c.Kubernetes, err = registry.Kubernetes(ctx)
+	if err != nil {
 		return nil, fmt.Errorf("look for Kubernetes objects: %w", err)
 	}
 
@@ -95,7 +96,8 @@ func (c *Cluster) addRehearsed(ctx context.Context, catalog *snapshot.Catalog, n
 
 	report, err := catalog.LatestReport(ctx, found.Backup, snapshot.ReportRehearsal)
 	if report != nil && report.Time.After(c.Backup.RehearsedAt) {
-		c.Backup.Rehearsed, c.Backup.RehearsedAt = found.Backup.ID, report.Time
+		c.Backup.Rehearsed = found.Backup.ID
+		c.Backup.RehearsedAt = report.Time
 	}
 	return err
 }

@@ -101,7 +101,10 @@ type Service struct {
 	Form  string // the --render value that generates File
 }
 
-const staticPod, unit = membership.RenderStaticPod, membership.RenderSystemd
+const (
+	staticPod = membership.RenderStaticPod
+	unit      = membership.RenderSystemd
+)
 
 // StaticPod returns the Service for an etcd that kubelet runs from a manifest, as with kubeadm.
 func StaticPod() Service {
@@ -113,7 +116,10 @@ func Unit() Service {
 	return Service{Stop: stopEtcdLines, Start: startEtcdLines, File: "/etc/systemd/system/etcd.service", Form: unit}
 }
 
-var stopEtcdLines, startEtcdLines = []string{"etcdha host stop etcd"}, []string{"etcdha host start etcd"}
+var (
+	stopEtcdLines  = []string{"etcdha host stop etcd"}
+	startEtcdLines = []string{"etcdha host start etcd"}
+)
 
 // hostOf returns the host in the first valid peer URL of a member, or "".
 func hostOf(m membership.Listed) string {

@@ -43,13 +43,17 @@ func (t *runner) describe(m *throwaway.Server) *Cluster {
 	config := t.cluster.Config()
 	c := *t.runbook
 
-	c.Members, c.DataDir, c.WALDir = nil, m.DataDir, ""
+	c.Members = nil
+	c.DataDir = m.DataDir
+	c.WALDir = ""
 	for _, m := range t.cluster.Members {
 		c.Members = append(c.Members, membership.Listed{Name: m.Name, PeerURLs: []string{m.PeerURL}, ClientURLs: []string{m.ClientURL}})
 	}
 	c.Etcd = Service{Stop: []string{stopEtcd}, Start: []string{startEtcd}}
 
-	c.APIServers, c.Stacked = nil, false // those of this host belong to the real cluster
+	// Any kube-apiserver on this host belongs to the real cluster, so leave it alone.
+	c.APIServers = nil
+	c.Stacked = false
 
 	c.Connection = []string{
 		"ETCDCTL_ENDPOINTS=" + strings.Join(config.Endpoints, ","), "ETCDCTL_CACERT=" + config.CACert, "ETCDCTL_CERT=" + config.Cert, "ETCDCTL_KEY=" + config.Key,
@@ -126,7 +130,8 @@ func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string)
 	cmd.WaitDelay = time.Second
 
 	output := new(bytes.Buffer)
-	cmd.Stdout, cmd.Stderr = output, output
+	cmd.Stdout = output
+	cmd.Stderr = output
 	return cmd, output
 }
 

@@ -29,14 +29,17 @@ type Stores struct {
 // An ETCDHA_ variable holds only one value. A setting with several values therefore becomes numbered variables, such as
 // STORE1 and STORE2, which the commands pass as flags.
 func (c *Cluster) AddStores(s Stores) (err error) {
-	c.Name, c.Store, c.storeFlags = s.Cluster, []string{"ETCDHA_CLUSTER=" + s.Cluster}, ""
+	c.Name = s.Cluster
+	c.Store = []string{"ETCDHA_CLUSTER=" + s.Cluster}
+	c.storeFlags = ""
 
 	c.sealFlags = ""
 	for _, recipient := range s.Recipients {
 		c.sealFlags += " --encrypt-to=" + text.Quote(recipient)
 	}
 	for _, file := range s.RecipientsFiles {
-		if file, err = filepath.Abs(file); err != nil {
+		file, err = filepath.Abs(file)
+		if err != nil {
 			return err
 		}
 		c.sealFlags += " --recipients-file=" + text.Quote(file)
@@ -56,7 +59,8 @@ func (c *Cluster) AddStores(s Stores) (err error) {
 			}
 
 			if !strings.Contains(value, "://") { // make paths absolute, because the commands run in other directories
-				if value, err = filepath.Abs(value); err != nil {
+				value, err = filepath.Abs(value)
+				if err != nil {
 					return err
 				}
 			}
