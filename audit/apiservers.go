@@ -28,8 +28,8 @@ func APIServers(ctx context.Context, kubeconfig string) ([]APIServer, error) {
 
 	for _, n := range o.controlPlane() {
 		// An apiserver whose node is unknown may already be the apiserver of this node.
-		if !o.serves(n.name) && !o.serves("") {
-			all = append(all, APIServer{Node: n.name, Address: o.advertised(n.name)})
+		if !o.hasServer(n.name) && !o.hasServer("") {
+			all = append(all, APIServer{Node: n.name, Address: o.advertisedAddress(n.name)})
 		}
 	}
 
@@ -37,7 +37,7 @@ func APIServers(ctx context.Context, kubeconfig string) ([]APIServer, error) {
 }
 
 // advertisedAddress returns the HOST:PORT on the command line of a node's apiserver, or "" if it is unknown.
-func (o *observation) advertised(node string) string {
+func (o *observation) advertisedAddress(node string) string {
 	for _, c := range o.components {
 		if host, ok := c.flag("advertise-address"); ok && c.name == apiserverName && c.node == node {
 			port, _ := c.flag("secure-port")

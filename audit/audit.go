@@ -96,13 +96,13 @@ func run(o *observation, checks []Check, skip map[string]string) []Result {
 		results = append(results, r)
 	}
 
-	causesFirst(results)
+	rankByCause(results)
 	return results
 }
 
 // selectChecks returns the checks whose ids are listed in only, or all checks if that list is empty. An unknown id in
 // either argument is a usage error.
-func choose(only []string, skip map[string]string) ([]Check, error) {
+func selectChecks(only []string, skip map[string]string) ([]Check, error) {
 	checks := Checks()
 	for _, id := range slices.Concat(only, sortedKeys(skip)) {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return c.ID == id }) {
@@ -147,14 +147,14 @@ func (r *Result) down(remedy, format string, args ...any) *Finding {
 func (r *Result) add(v Verdict, remedy, format string, args ...any) *Finding {
 	r.Verdict = max(r.Verdict, v)
 
-	said := sentence{format: format, args: args}
+	text := sentence{format: format, args: args}
 	for i := range r.Findings {
-		if f := &r.Findings[i]; f.Verdict == v && f.Remedy == remedy && f.sentence.repeats(said) {
+		if f := &r.Findings[i]; f.Verdict == v && f.Remedy == remedy && f.sentence.merge(text) {
 			f.Text = f.sentence.String()
 			return f
 		}
 	}
 
-	r.Findings = append(r.Findings, Finding{Verdict: v, Text: said.String(), Remedy: remedy, evidence: &evidence{sentence: said}})
+	r.Findings = append(r.Findings, Finding{Verdict: v, Text: text.String(), Remedy: remedy, evidence: &evidence{sentence: text}})
 	return &r.Findings[len(r.Findings)-1]
 }

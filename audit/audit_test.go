@@ -44,13 +44,13 @@ func sound(t *testing.T) *observation {
 	o.clients = append(o.clients, client{name: "kubelet", file: "/etc/kubernetes/kubelet.conf", node: "worker-1", server: "api.example.com:6443"},
 		client{name: yourKubectl, file: "/root/.kube/config", server: "api.example.com:6443"})
 	o.endpoint = &endpoint{address: "api.example.com:6443", source: "kubeadm's configuration", resolved: []string{"192.0.2.100"}, dialed: 20, servers: 3}
-	o.virtual = map[string][]string{"192.0.2.100": {"cp-1", "cp-2", "cp-3"}}
+	o.virtualIPs = map[string][]string{"192.0.2.100": {"cp-1", "cp-2", "cp-3"}}
 	o.schedules = []schedule{{name: "CronJob kube-system/etcd-backup"}}
 	for i := 0; i < 9; i += 3 {
 		o.components[i].credentials = []credential{{"/pki/apiserver-etcd-client.crt", certificate(365*day, "")}}
 		o.components[i].authorities = []credential{authority("kubernetes", 3650*day), authority("etcd-ca", 3650*day)}
 	}
-	for _, name := range elected {
+	for _, name := range electedComponents {
 		o.leases = append(o.leases, lease{component: name, holder: "cp-1", renewed: now.Add(-time.Second), created: now.Add(-100 * day), changes: 7, duration: 15 * time.Second})
 	}
 	for _, n := range o.nodes[:3] {
@@ -62,8 +62,8 @@ func sound(t *testing.T) *observation {
 	o.watch(t, "m1 leader\nm2\nm3")
 	o.disks = []disk{{"m1", 4 * time.Millisecond, 2 * time.Millisecond}, {"m2", 4 * time.Millisecond, 2 * time.Millisecond}, {"m3", 5 * time.Millisecond, 0}}
 	o.stores = []store{bucket(status.Backup{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Rehearsed})}
-	o.stores[0].tried = status.Record{Passed: true, Finished: now.Add(-9 * day)}
-	o.stores[0].sealed, o.stores[0].files, o.stores[0].lock = &sealed{recipients: []string{"SHA256:1"}, opened: true}, true, "COMPLIANCE until 2027-01-20T01:00:00Z"
+	o.stores[0].lastDryRun = status.Record{Passed: true, Finished: now.Add(-9 * day)}
+	o.stores[0].decryption, o.stores[0].hasKeys, o.stores[0].lock = &decryption{recipients: []string{"SHA256:1"}, decrypted: true}, true, "COMPLIANCE until 2027-01-20T01:00:00Z"
 	return o
 }
 
@@ -189,7 +189,7 @@ var troubles = []trouble{
 			o.servers[i].node = ""
 		}
 		o.clients[0].server, o.clients[1].server = "192.0.2.1:6443", "192.0.2.1:6443"
-		o.endpoint = o.commonAddress()
+		o.endpoint = o.findSharedAddress()
 	}},
 	{"a scheduler uses the apiserver of another node", func(_ *testing.T, o *observation) {
 		o.clients = append(o.clients, client{name: schedulerName, file: "/etc/kubernetes/scheduler.conf", node: "cp-1", server: "192.0.2.1:6443"},
@@ -197,17 +197,17 @@ var troubles = []trouble{
 	}},
 	{"the only load balancer runs on a worker", func(_ *testing.T, o *observation) { o.endpoint.resolved = []string{"192.0.2.9"} }},
 	{"one host is known to take over the common address", func(_ *testing.T, o *observation) {
-		o.virtual = map[string][]string{"192.0.2.100": {"cp-1"}}
+		o.virtualIPs = map[string][]string{"192.0.2.100": {"cp-1"}}
 	}},
-	{"nothing is known to move the common address", func(_ *testing.T, o *observation) { o.virtual = nil }},
+	{"nothing is known to move the common address", func(_ *testing.T, o *observation) { o.virtualIPs = nil }},
 	{"the common address is several ones", func(_ *testing.T, o *observation) {
-		o.virtual, o.endpoint.resolved = nil, []string{"192.0.2.100", "192.0.2.101"}
+		o.virtualIPs, o.endpoint.resolved = nil, []string{"192.0.2.100", "192.0.2.101"}
 	}},
 	{"a worker uses the name of a node", func(_ *testing.T, o *observation) { o.clients[3].server = "cp-1.example.com:6443" }},
 	{"the only apiserver has an address that no node lists", func(_ *testing.T, o *observation) {
 		o.nodes, o.components, o.clients, o.servers = o.nodes[3:], nil, o.clients[3:], o.servers[:1]
 		o.servers[0].node, o.clients[0].server, o.clients[1].server = "", "192.0.2.1:6443", "192.0.2.1:6443"
-		o.endpoint = o.commonAddress()
+		o.endpoint = o.findSharedAddress()
 	}},
 	{"the common address is that of a node", func(_ *testing.T, o *observation) {
 		o.endpoint.resolved, o.endpoint.servers = []string{"192.0.2.1"}, 1
@@ -243,8 +243,8 @@ var troubles = []trouble{
 		}
 	}},
 	{"standby schedulers cannot start", func(_ *testing.T, o *observation) {
-		o.components[5].state, o.components[5].trouble = Down, "CrashLoopBackOff"
-		o.components[8].state, o.components[8].trouble = Down, "CrashLoopBackOff"
+		o.components[5].state, o.components[5].problem = Down, "CrashLoopBackOff"
+		o.components[8].state, o.components[8].problem = Down, "CrashLoopBackOff"
 	}},
 	{"one standby scheduler cannot start", func(_ *testing.T, o *observation) { o.components[5].state = Down }},
 	{"two schedulers lead, because one has its lease in another namespace", func(_ *testing.T, o *observation) {
@@ -265,13 +265,13 @@ var troubles = []trouble{
 		o.components[5].args, o.components[8].args = []string{"--config=/etc/scheduler.yaml"}, []string{"--config=/etc/scheduler.yaml"}
 	}},
 	{"all backups are on a volume of the host", func(_ *testing.T, o *observation) {
-		o.here.name, o.stores[0].directory, o.stores[0].volume = "cp-1", true, true
+		o.thisHost.name, o.stores[0].directory, o.stores[0].volume = "cp-1", true, true
 	}},
 	{"a webhook for all objects does not answer, and nothing renews its lease", func(_ *testing.T, o *observation) {
 		o.webhooks = []webhook{
 			{name: "sound.example.com", config: "mutatingwebhookconfiguration/sound", reviews: "pods"},
 			{name: "guard.example.com", config: "validatingwebhookconfiguration/guard", reviews: "all objects", all: true,
-				trouble: "Service ops/guard has no ready Pods"},
+				problem: "Service ops/guard has no ready Pods"},
 		}
 		for i := range o.nodes {
 			o.nodes[i].ready, o.nodes[i].reason = false, "Kubelet stopped posting node status."
@@ -390,12 +390,12 @@ var troubles = []trouble{
 		o.clients[4].authorities = []credential{authority("kubernetes", -day)}
 	}},
 	{"the disk of a member of etcd is slow", func(_ *testing.T, o *observation) {
-		o.disks[1].answer, o.disks[1].sync = 410*time.Millisecond, 402*time.Millisecond
+		o.disks[1].latency, o.disks[1].sync = 410*time.Millisecond, 402*time.Millisecond
 	}},
-	{"a member whose metrics do not answer is slow", func(_ *testing.T, o *observation) { o.disks[2].answer = 410 * time.Millisecond }},
+	{"a member whose metrics do not answer is slow", func(_ *testing.T, o *observation) { o.disks[2].latency = 410 * time.Millisecond }},
 	{"the members of etcd are far from each other", func(_ *testing.T, o *observation) {
 		for i := range o.disks {
-			o.disks[i].answer = 150 * time.Millisecond
+			o.disks[i].latency = 150 * time.Millisecond
 		}
 	}},
 	{"etcd logs no write", func(_ *testing.T, o *observation) { o.disks = nil }},
@@ -434,7 +434,7 @@ var troubles = []trouble{
 		o.components = slices.DeleteFunc(o.components, func(c component) bool { return c.name == apiserverName && c.node != "cp-1" })
 	}},
 	{"backups show that old revisions are not removed", func(_ *testing.T, o *observation) {
-		o.inDatabase = database{at: now.Add(-time.Hour), idle: 5 * day}
+		o.inDatabase = database{at: now.Add(-time.Hour), uncompactedFor: 5 * day}
 	}},
 	{"a member of etcd has the default quota", func(t *testing.T, o *observation) { o.watch(t, "m1 leader quota=8GiB\nm2 quota=8GiB\nm3") }},
 	{"two members of etcd are configured by their environment", func(t *testing.T, o *observation) { o.watch(t, "m1 leader\nm2 configured\nm3 configured") }},
@@ -449,7 +449,7 @@ var troubles = []trouble{
 		}
 	}},
 	{"systemd runs two members of etcd, and the unit of one was changed on this host", func(_ *testing.T, o *observation) {
-		o.here.name, o.starts = "cp-1", []string{"--name=m1", "--initial-cluster-state=existing"}
+		o.thisHost.name, o.etcdStartFlags = "cp-1", []string{"--name=m1", "--initial-cluster-state=existing"}
 		o.etcd.Members[0].Status.Flags, o.etcd.Members[1].Status.Flags = []string{"--name=m1"}, []string{"--name=m2"}
 		o.components = slices.DeleteFunc(o.components, func(c component) bool { return c.name == etcdName && c.node == "cp-2" })
 	}},
@@ -518,23 +518,23 @@ var troubles = []trouble{
 		o.stores[0] = store{Store: status.Store{URL: "/var/backups", Read: now, Backups: []status.Backup{{ID: "b1", Started: now.Add(-5 * day), Rung: status.Listed}}}, directory: true}
 	}},
 	{"the directory with the backups is mounted from another host", func(_ *testing.T, o *observation) {
-		o.here.name, o.stores[0].directory, o.stores[0].mounted = "cp-1", true, true
+		o.thisHost.name, o.stores[0].directory, o.stores[0].mounted = "cp-1", true, true
 	}},
 	{"an unencrypted backup in a bucket, and an old one that was proven", func(_ *testing.T, o *observation) {
 		o.stores[0] = bucket(status.Backup{ID: "b1", Started: now.Add(-40 * day), Rung: status.Rehearsed}, status.Backup{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Listed})
 	}},
-	{"nobody has decrypted a backup", func(_ *testing.T, o *observation) { o.stores[0].sealed.opened = false }},
+	{"nobody has decrypted a backup", func(_ *testing.T, o *observation) { o.stores[0].decryption.decrypted = false }},
 	{"the newest backup is encrypted to a key that was lost", func(_ *testing.T, o *observation) {
-		o.stores[0].sealed = &sealed{recipients: []string{"SHA256:1", "SHA256:2"}, given: true}
+		o.stores[0].decryption = &decryption{recipients: []string{"SHA256:1", "SHA256:2"}, keysGiven: true}
 		o.stores[0].Backups[0].Rung = status.Listed
 	}},
 	{"the daemon prunes what it saves", func(_ *testing.T, o *observation) { o.stores[0].lock, o.stores[0].pruner = "", "cp-1" }},
 	{"one node, whose backups go on in a directory with its keys, and uploads to the bucket ended long ago", func(t *testing.T, o *observation) {
 		o.nodes, o.servers, o.components, o.clients = o.nodes[:1], o.servers[:1], o.components[:3], o.clients[:1]
 		o.watch(t, "m1 leader")
-		o.here.name = "cp-1"
-		o.stores[0].Backups[0].Started, o.stores[0].files = now.Add(-200*day), false
-		o.stores = append(o.stores, store{Store: status.Store{URL: "/var/backups", Read: now, Backups: []status.Backup{{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Rehearsed}}}, directory: true, files: true})
+		o.thisHost.name = "cp-1"
+		o.stores[0].Backups[0].Started, o.stores[0].hasKeys = now.Add(-200*day), false
+		o.stores = append(o.stores, store{Store: status.Store{URL: "/var/backups", Read: now, Backups: []status.Backup{{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Rehearsed}}}, directory: true, hasKeys: true})
 	}},
 	{"the kept files lack a key of Secrets", func(_ *testing.T, o *observation) {
 		o.stores[0].Backups[0].Encryption = status.Stage{Verdict: "not-comparable", Detail: "the kept files lack a key", LacksKeys: true}
@@ -543,7 +543,7 @@ var troubles = []trouble{
 		o.stores[0].Backups[0].Encryption = status.Stage{Verdict: "not-comparable", Detail: "a backup cannot hold the key of the KMS"}
 	}},
 	{"no backup has the keys of kubeadm", func(_ *testing.T, o *observation) {
-		o.stores[0].files = false
+		o.stores[0].hasKeys = false
 		const pki = "/etc/kubernetes/pki/"
 		for i := 0; i < 9; i += 3 {
 			o.components[i].args = append(o.components[i].args, "--client-ca-file="+pki+"ca.crt", "--service-account-key-file="+pki+"old.pub", "--service-account-key-file="+pki+"sa.pub")
@@ -552,28 +552,28 @@ var troubles = []trouble{
 	}},
 	{"the CronJob with the backups is suspended, and the daemon has stopped", func(_ *testing.T, o *observation) {
 		o.schedules = []schedule{newSchedule(&batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: "ops", Name: "etcd-backup"}, Spec: batchv1.CronJobSpec{Suspend: new(true)}})}
-		o.stores[0].saved = status.Record{Instance: "cp-1", Slot: now.Add(-9 * day)}
+		o.stores[0].lastSave = status.Record{Instance: "cp-1", Slot: now.Add(-9 * day)}
 	}},
 	{"the daemon takes the backups", func(_ *testing.T, o *observation) {
-		o.schedules, o.stores[0].saved = nil, status.Record{Instance: "cp-1", Slot: now.Add(-time.Hour)}
+		o.schedules, o.stores[0].lastSave = nil, status.Record{Instance: "cp-1", Slot: now.Add(-time.Hour)}
 	}},
 	{"the daemon takes backups each week, and proves them each month", func(_ *testing.T, o *observation) {
 		o.expected = map[jobname.Name]time.Time{jobname.Snapshot: now.Add(-13 * day), jobname.Verify: now.Add(-59 * day), jobname.Rehearse: now.Add(-59 * day)}
-		o.schedules, o.stores[0].saved = nil, status.Record{Instance: "cp-1", Slot: now.Add(-6 * day)}
+		o.schedules, o.stores[0].lastSave = nil, status.Record{Instance: "cp-1", Slot: now.Add(-6 * day)}
 		o.stores[0].Backups = []status.Backup{
 			{ID: "b1", Started: now.Add(-48 * day), Rung: status.Rehearsed, Verified: now.Add(-45 * day), Rehearsed: now.Add(-45 * day)}, {ID: "b2", Started: now.Add(-6 * day), Rung: status.Listed},
 		}
 	}},
 	{"the daemon should have taken and proven backups each hour", func(_ *testing.T, o *observation) {
 		o.expected = map[jobname.Name]time.Time{jobname.Snapshot: now.Add(-time.Hour), jobname.Verify: now.Add(-time.Hour), jobname.Rehearse: now.Add(-time.Hour)}
-		o.schedules, o.stores[0].saved = nil, status.Record{Instance: "cp-1", Slot: now.Add(-2 * time.Hour)}
+		o.schedules, o.stores[0].lastSave = nil, status.Record{Instance: "cp-1", Slot: now.Add(-2 * time.Hour)}
 		o.stores[0].Backups[0].Verified, o.stores[0].Backups[0].Rehearsed = now.Add(-80*time.Minute), now.Add(-90*time.Minute)
 	}},
 	{"only one host has a daemon", func(_ *testing.T, o *observation) {
 		o.schedules, o.daemons = nil, status.Daemons{{Name: "cp-1", Host: "cp-1"}}
 	}},
 	{"nobody knows what takes the backups", func(_ *testing.T, o *observation) { o.schedules = nil }},
-	{"no backup", func(_ *testing.T, o *observation) { o.stores[0].Backups, o.stores[0].files = nil, false }},
+	{"no backup", func(_ *testing.T, o *observation) { o.stores[0].Backups, o.stores[0].hasKeys = nil, false }},
 	{"a store that cannot be read", func(_ *testing.T, o *observation) {
 		o.stores = append(o.stores, store{Store: status.Store{URL: "s3://other", Err: "connection refused"}})
 	}},
@@ -583,10 +583,10 @@ var troubles = []trouble{
 	}},
 	{"the Kubernetes API refuses the kubeconfig, and the processes of one host are known", func(_ *testing.T, o *observation) {
 		*o = observation{at: o.at, etcd: o.etcd, etcdPorts: o.etcdPorts, components: o.components[:3],
-			here: node{name: "cp-1", addresses: []string{"192.0.2.1"}}, stores: o.stores,
+			thisHost: node{name: "cp-1", addresses: []string{"192.0.2.1"}}, stores: o.stores,
 			missing: map[part]string{kubernetes: "the Kubernetes API: read /api/v1/nodes with admin.conf: 403 Forbidden"}}
 	}},
-	{"nobody has tried a recovery for long", func(_ *testing.T, o *observation) { o.stores[0].tried.Finished = o.at.Add(-101 * day) }},
+	{"nobody has tried a recovery for long", func(_ *testing.T, o *observation) { o.stores[0].lastDryRun.Finished = o.at.Add(-101 * day) }},
 	{"nothing is known of etcd", func(_ *testing.T, o *observation) {
 		o.etcd, o.etcdPorts, o.missing[etcdMembers] = nil, nil, "etcd's client URLs: pass --endpoints"
 	}},
@@ -610,7 +610,7 @@ func TestChecks(t *testing.T) {
 		for _, r := range run(o, Checks(), nil) {
 			seen[r.ID][min(r.Verdict, Warning)] = true
 			for _, f := range r.Findings {
-				if _, err := choose(f.causes, nil); err != nil {
+				if _, err := selectChecks(f.causes, nil); err != nil {
 					t.Errorf("a cause of %s: %v", r.ID, err)
 				}
 			}

@@ -40,9 +40,9 @@ func byHand(t *testing.T, o *observation) {
 	for i := range o.leases {
 		o.leases[i].holder = "controller-1"
 	}
-	o.here = node{name: "controller-1", addresses: []string{"192.0.2.1"}}
+	o.thisHost = node{name: "controller-1", addresses: []string{"192.0.2.1"}}
 	o.readProcesses(&files{t.Context(), slog.New(slog.DiscardHandler)}, processes)
-	o.dropStrangers()
+	o.dropUnrelated()
 }
 
 // write writes files below a directory.

@@ -18,7 +18,7 @@ type sentence struct {
 
 // merge merges next into s if they differ in at most one argument, and reports whether it did. This lets one line of
 // the report cover several hosts, flags or files.
-func (s *sentence) repeats(next sentence) bool {
+func (s *sentence) merge(next sentence) bool {
 	if s.format != next.format || s.format == "%s" {
 		return false
 	}
@@ -84,9 +84,9 @@ type cause struct {
 
 // rankByCause links each finding to its root cause, if it has one, and sorts the results. The most urgent cause comes
 // first, followed by its consequences. A cause is at least as urgent as its consequences.
-func causesFirst(results []Result) {
+func rankByCause(results []Result) {
 	causes := make(map[*Finding]cause)
-	first := func(c cause) cause {
+	rootOf := func(c cause) cause {
 		for next, ok := causes[c.Finding]; ok; next, ok = causes[c.Finding] {
 			c = next
 		}
@@ -99,7 +99,7 @@ func causesFirst(results []Result) {
 			f := &results[i].Findings[j]
 			for c := range explanations(results, f) {
 				// Two findings may explain each other. Do not link them in a cycle.
-				c = first(c)
+				c = rootOf(c)
 				if c.Finding != f {
 					causes[f] = c
 					break
@@ -110,7 +110,7 @@ func causesFirst(results []Result) {
 
 	// Raise each root cause to the severity of its consequences.
 	for f := range causes {
-		c := first(causes[f])
+		c := rootOf(causes[f])
 		f.Cause = c.ID
 		c.broken = c.broken || f.broken
 		c.Finding.Verdict = max(c.Finding.Verdict, f.Verdict)
@@ -136,10 +136,10 @@ func explanations(results []Result, f *Finding) iter.Seq[cause] {
 
 // sortResults groups the results by root cause, and sorts the groups by urgency. Within a group, the cause comes first.
 func sortResults(results []Result) {
-	place := make(map[string]int)
+	position := make(map[string]int)
 	urgency := make(map[string]int)
 	for i, r := range results {
-		place[r.ID] = i
+		position[r.ID] = i
 		slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Or(cmp.Compare(a.Cause, b.Cause), b.urgency()-a.urgency()) })
 		for _, f := range r.Findings {
 			urgency[cmp.Or(f.Cause, r.ID)] = max(urgency[cmp.Or(f.Cause, r.ID)], f.urgency())
@@ -148,7 +148,7 @@ func sortResults(results []Result) {
 
 	slices.SortStableFunc(results, func(a, b Result) int {
 		x, y := cmp.Or(a.cause(), a.ID), cmp.Or(b.cause(), b.ID)
-		return cmp.Or(urgency[y]-urgency[x], place[x]-place[y], len(a.cause())-len(b.cause()))
+		return cmp.Or(urgency[y]-urgency[x], position[x]-position[y], len(a.cause())-len(b.cause()))
 	})
 }
 

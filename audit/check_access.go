@@ -39,12 +39,12 @@ var accessChecks = []Check{
 }
 
 // serverCauses lists the checks whose findings can explain why an apiserver is down.
-var stopsServers = []string{"etcd-cluster", "nodes-ready", "ca-certificates", "encryption-keys", "apiserver-certificates", "client-certificates", "etcd-certificates", "etcd-certificate-names", "etcd-servers", "etcd-quorum", "etcd-alarms", "webhooks"}
+var serverCauses = []string{"etcd-cluster", "nodes-ready", "ca-certificates", "encryption-keys", "apiserver-certificates", "client-certificates", "etcd-certificates", "etcd-certificate-names", "etcd-servers", "etcd-quorum", "etcd-alarms", "webhooks"}
 
 func judgeServersReady(o *observation, r *Result) {
-	if o.silent != nil {
+	if o.apiErr != nil {
 		r.down("check that kube-apiserver is running on the control-plane nodes, and that this host can reach it", "%v",
-			o.silent).because(stopsServers...)
+			o.apiErr).because(serverCauses...)
 		return
 	}
 	if o.lacks(r, kubernetes) {
@@ -56,12 +56,12 @@ func judgeServersReady(o *observation, r *Result) {
 		o.needsServers(r)
 	}
 
-	if o.distant() && len(o.servers) > 0 {
-		r.needs(direct)
+	if o.noDirectAccess() && len(o.servers) > 0 {
+		r.needs(directConnection)
 	} else {
 		for _, s := range o.servers {
 			if s.err != nil {
-				r.down(remedy, "the apiserver at %s is not ready: %v", s.label(), s.err).on(s.place()).because(stopsServers...)
+				r.down(remedy, "the apiserver at %s is not ready: %v", s.label(), s.err).on(s.host()).because(serverCauses...)
 			}
 		}
 	}
@@ -69,11 +69,11 @@ func judgeServersReady(o *observation, r *Result) {
 	// An apiserver that shuts down cleanly removes its address from the Service, so look for nodes that are not listed.
 	for _, n := range o.controlPlane() {
 		switch {
-		case o.serves(n.name):
-		case o.serves(""):
+		case o.hasServer(n.name):
+		case o.hasServer(""):
 			r.needs("the address of the apiserver on %s: the Service default/kubernetes lists an address that matches no Node", n.name)
 		default:
-			r.down(remedy, "the Service default/kubernetes lists no apiserver on %s", n.name).on(n.name).because(stopsServers...)
+			r.down(remedy, "the Service default/kubernetes lists no apiserver on %s", n.name).on(n.name).because(serverCauses...)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (o *observation) needsServers(r *Result) {
 }
 
 // directConnection is the note for a check that cannot run because the API is reachable only through a proxy or a load balancer.
-const direct = "a direct connection to the apiservers: run etcdha on a control-plane node"
+const directConnection = "a direct connection to the apiservers: run etcdha on a control-plane node"
 
 // label returns the address of the apiserver, with the name of its node if that is known.
 func (s server) label() string {
@@ -98,7 +98,7 @@ func (s server) label() string {
 
 // localClients lists the programs that may safely use the apiserver on their own control-plane node. If that apiserver
 // fails, a controller manager and a scheduler on another node take over.
-var local = []string{kubeletName, controllerName, schedulerName}
+var localClients = []string{kubeletName, controllerName, schedulerName}
 
 func judgeClients(o *observation, r *Result) {
 	if o.lacks(r, kubernetes) {
@@ -130,11 +130,11 @@ func (c client) isKubelet() bool { return c.name == kubeletName }
 func (o *observation) judgeAddresses(r *Result, clients []client) {
 	for _, c := range clients {
 		at := o.onlyServer(c)
-		if at == "" || c.usesOwn(at) {
+		if at == "" || c.usesOwnServer(at) {
 			continue
 		}
 
-		if o.mayBalance() && at == o.servers[0].place() {
+		if o.mayBeBalancer() && at == o.servers[0].host() {
 			r.needs("proof that %s is a load balancer: the Service default/kubernetes lists only this address, "+
 				"and the address does not belong to any node", at)
 			continue
@@ -150,7 +150,7 @@ func (o *observation) judgeAddresses(r *Result, clients []client) {
 }
 
 // mayBeBalancer reports whether the only known apiserver address may belong to a load balancer, as in managed clusters.
-func (o *observation) mayBalance() bool { return len(o.servers) == 1 && o.servers[0].node == "" }
+func (o *observation) mayBeBalancer() bool { return len(o.servers) == 1 && o.servers[0].node == "" }
 
 // needsKubelets marks the check as not checked unless the kubeconfig of every kubelet was read. A kubelet's kubeconfig
 // can be read only on its own host.
@@ -170,7 +170,9 @@ func (o *observation) needsKubelets(r *Result) {
 
 // usesOwnServer reports whether c is one of the [localClients] and uses the apiserver of its own node. The argument is
 // the host of the only apiserver that c can reach.
-func (c client) usesOwn(at string) bool { return at == c.node && slices.Contains(local, c.name) }
+func (c client) usesOwnServer(at string) bool {
+	return at == c.node && slices.Contains(localClients, c.name)
+}
 
 // onlyServer returns the host of the only apiserver that a client can reach, or "" if there may be several.
 func (o *observation) onlyServer(c client) string {
@@ -185,25 +187,25 @@ func (o *observation) onlyServer(c client) string {
 // does not belong to a single apiserver. The host need not be a Kubernetes node.
 func (o *observation) serverAt(host string) string {
 	name := o.nodeNamed(host)
-	if slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == name && (n.controlPlane || o.serves(name)) }) {
+	if slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == name && (n.controlPlane || o.hasServer(name)) }) {
 		return name
 	}
 
 	for _, s := range o.servers {
 		if address, _, _ := net.SplitHostPort(s.address); address == host {
-			return s.place()
+			return s.host()
 		}
 	}
 	return ""
 }
 
 // hasServer reports whether an apiserver is listed for a node. The empty name matches any apiserver whose node is unknown.
-func (o *observation) serves(node string) bool {
+func (o *observation) hasServer(node string) bool {
 	return slices.ContainsFunc(o.servers, func(s server) bool { return s.node == node })
 }
 
 // hasReadyServer reports whether a node has an apiserver that is ready.
-func (o *observation) ready(node string) bool {
+func (o *observation) hasReadyServer(node string) bool {
 	return slices.ContainsFunc(o.servers, func(s server) bool { return s.node == node && s.err == nil })
 }
 
@@ -245,7 +247,7 @@ func judgeServerCertificates(o *observation, r *Result) {
 			r.needs("the certificate of the apiserver at %s", s.label())
 			continue
 		}
-		judgeExpiry(o, r, s.place(), s.cert, "the certificate of the apiserver at "+s.label(), "kubeadm certs renew apiserver, then restart kube-apiserver")
+		judgeExpiry(o, r, s.host(), s.cert, "the certificate of the apiserver at "+s.label(), "kubeadm certs renew apiserver, then restart kube-apiserver")
 	}
 }
 

@@ -64,7 +64,7 @@ const (
 
 // maxBackupLag is how much older than the newest backup another backup may be and still be considered current. The
 // extra hour allows a daily backup to be a little late.
-const lateness = day + time.Hour
+const maxBackupLag = day + time.Hour
 
 // newest returns the newest backup in any store that has reached at least the given level of verification, or nil.
 func (o *observation) newest(least status.Rung) *status.Backup {
@@ -153,7 +153,7 @@ func (o *observation) findLost() *status.Lost {
 
 // expectedBackup returns the time since which a backup should have been taken. Without a schedule, backups are expected daily.
 func (o *observation) expectedBackup() time.Time {
-	return cmp.Or(o.expected[jobname.Snapshot], o.at.Add(-lateness))
+	return cmp.Or(o.expected[jobname.Snapshot], o.at.Add(-maxBackupLag))
 }
 
 // judgeProven returns a check that backups are regularly verified or rehearsed. If job has a schedule, the check fails
@@ -165,7 +165,7 @@ func judgeProven(how string, least status.Rung, job jobname.Name, limit time.Dur
 		}
 
 		remedy := remedy
-		if slices.ContainsFunc(o.stores, func(s store) bool { return s.sealed != nil }) {
+		if slices.ContainsFunc(o.stores, func(s store) bool { return s.decryption != nil }) {
 			remedy += " --identity FILE"
 		}
 
@@ -192,8 +192,8 @@ func judgeTried(o *observation, r *Result) {
 
 	var last time.Time
 	for _, s := range o.stores {
-		if s.tried.Passed && s.tried.Finished.After(last) {
-			last = s.tried.Finished
+		if s.lastDryRun.Passed && s.lastDryRun.Finished.After(last) {
+			last = s.lastDryRun.Finished
 		}
 	}
 
@@ -219,7 +219,7 @@ func judgeElsewhere(o *observation, r *Result) {
 			"unless they are on a volume that survives the host")
 	case b == nil:
 		r.fail(remedy, "all backups are stored on this host: they will be lost with the host")
-	case !o.current(b):
+	case !o.isCurrent(b):
 		r.fail(remedy, "the newest backup outside of this host is %s old, and newer backups exist only on this host",
 			status.Age(o.at.Sub(b.Started)))
 	}
@@ -237,33 +237,33 @@ func judgeEncrypted(o *observation, r *Result) {
 
 	// Check outdated stores too, because old backups also contain Secrets.
 	for _, s := range o.stores {
-		if s.Latest(status.Listed) != nil && !s.directory && s.sealed == nil {
+		if s.Latest(status.Listed) != nil && !s.directory && s.decryption == nil {
 			r.fail("etcdha snapshot save --encrypt-to age1...\nsee docs/storage.md", "the newest backup in %s is not encrypted", s.URL)
 		}
 	}
 }
 
 // isCurrent reports whether b is about as recent as the newest backup in any store, or as recent as the schedule requires.
-func (o *observation) current(b *status.Backup) bool {
-	return b != nil && (o.newest(status.Listed).Started.Sub(b.Started) <= lateness || !b.Started.Before(o.expectedBackup()))
+func (o *observation) isCurrent(b *status.Backup) bool {
+	return b != nil && (o.newest(status.Listed).Started.Sub(b.Started) <= maxBackupLag || !b.Started.Before(o.expectedBackup()))
 }
 
 // currentStores returns the stores that have a current backup. This excludes stores that no longer receive uploads.
-func (o *observation) holding() []store {
-	return slices.DeleteFunc(slices.Clone(o.stores), func(s store) bool { return !o.current(s.Latest(status.Listed)) })
+func (o *observation) currentStores() []store {
+	return slices.DeleteFunc(slices.Clone(o.stores), func(s store) bool { return !o.isCurrent(s.Latest(status.Listed)) })
 }
 
 // hasLockedBackup reports whether a current backup is locked against deletion in at least one store.
-func (o *observation) locked() bool {
-	return slices.ContainsFunc(o.holding(), func(s store) bool { return s.lock != "" })
+func (o *observation) hasLockedBackup() bool {
+	return slices.ContainsFunc(o.currentStores(), func(s store) bool { return s.lock != "" })
 }
 
 func judgeLocked(o *observation, r *Result) {
-	if !o.hasBackups(r) || o.locked() {
+	if !o.hasBackups(r) || o.hasLockedBackup() {
 		return
 	}
 
-	for _, s := range o.holding() {
+	for _, s := range o.currentStores() {
 		switch {
 		case s.lockErr != nil:
 			r.needs("the lock status of the newest backup in %s (%v)", s.URL, s.lockErr)
@@ -282,11 +282,11 @@ func judgeLocked(o *observation, r *Result) {
 // judgeWriter checks that the credentials that write backups cannot delete them. It never attempts a deletion, so it
 // passes only if a backup is locked.
 func judgeWriter(o *observation, r *Result) {
-	if !o.hasBackups(r) || o.locked() {
+	if !o.hasBackups(r) || o.hasLockedBackup() {
 		return
 	}
 
-	stores := o.holding()
+	stores := o.currentStores()
 	for _, s := range stores {
 		if !s.directory && s.pruner == "" { // it is unknown whether this store allows deletion
 			r.needs("the permissions of the backup credentials: run etcdha storage check '%s' with those credentials to see whether "+

@@ -9,7 +9,7 @@ import (
 
 // maxUncompacted is the longest time without a compaction that is considered normal. It allows for small databases,
 // where etcd may be configured to keep a day of revisions.
-const idleCompaction = 2 * day
+const maxUncompacted = 2 * day
 
 // judgeCompaction checks that old revisions are removed. It trusts the backups over the flags, because backups show
 // what really happened. It is enough if one apiserver or member compacts, because a compaction applies to the whole
@@ -17,10 +17,10 @@ const idleCompaction = 2 * day
 func judgeCompaction(o *observation, r *Result) {
 	const remedy = "remove --etcd-compaction-interval=0 from the apiservers"
 	switch {
-	case o.inDatabase.idle > idleCompaction:
+	case o.inDatabase.uncompactedFor > maxUncompacted:
 		r.fail(remedy+", and check their logs for failed compactions"+o.commands().NeverCompacted(),
 			"etcd had not been compacted for %s when the newest backup was taken on %s",
-			status.Age(o.inDatabase.idle), status.Date(o.inDatabase.at))
+			status.Age(o.inDatabase.uncompactedFor), status.Date(o.inDatabase.at))
 		return
 	case o.inDatabase.compacts || slices.ContainsFunc(o.components, component.compacts):
 		return
@@ -32,7 +32,7 @@ func judgeCompaction(o *observation, r *Result) {
 	if need, isUnseen := o.missing[kubernetes]; isUnseen {
 		r.needs("%s; without Kubernetes, etcd never compacts unless --auto-compaction-retention is set", need)
 	}
-	o.named(r, apiserverName)
+	o.instancesOf(r, apiserverName)
 	o.etcdProcesses(r)
 
 	if r.Verdict == Passed {

@@ -32,7 +32,7 @@ func TestClientCertificates(t *testing.T) {
 	} {
 		processes = append(processes, process{args: args, root: root})
 	}
-	o := &observation{here: node{name: "cp-1"}}
+	o := &observation{thisHost: node{name: "cp-1"}}
 	o.readProcesses(&files{t.Context(), slog.New(slog.DiscardHandler)}, processes)
 	var found []string
 	add := func(user string, c credential) {

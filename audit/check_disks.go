@@ -13,9 +13,9 @@ const slowWrite = 100 * time.Millisecond
 
 // disk holds the write latencies measured at one etcd member.
 type disk struct {
-	member string
-	answer time.Duration // latency of a write sent through this member; 0 if it did not respond
-	sync   time.Duration // latency of the member's own disk; 0 if unknown
+	member  string
+	latency time.Duration // latency of a write sent through this member; 0 if it did not respond
+	sync    time.Duration // latency of the member's own disk; 0 if unknown
 }
 
 // measureWrites measures the write latency of each responding member. It does nothing without quorum, because etcd then
@@ -39,7 +39,7 @@ func (o *observation) measureWrites(ctx context.Context, options Options) {
 
 	answers, disks := client.WriteTimes(ctx, endpoints)
 	for i, m := range members {
-		o.disks = append(o.disks, disk{member: m.Label(), answer: answers[endpoints[i]], sync: disks[endpoints[i]]})
+		o.disks = append(o.disks, disk{member: m.Label(), latency: answers[endpoints[i]], sync: disks[endpoints[i]]})
 	}
 }
 
@@ -50,8 +50,8 @@ func judgeDisks(o *observation, r *Result) {
 
 	fastest := time.Duration(0)
 	for _, d := range o.disks {
-		if d.answer > 0 && (fastest == 0 || d.answer < fastest) {
-			fastest = d.answer
+		if d.latency > 0 && (fastest == 0 || d.latency < fastest) {
+			fastest = d.latency
 		}
 	}
 	if fastest == 0 {
@@ -65,9 +65,9 @@ func judgeDisks(o *observation, r *Result) {
 		switch {
 		case d.sync >= slowWrite:
 			r.warn(remedy, "member %s has a slow disk: each write takes %s", d.member, d.sync.Round(time.Millisecond))
-		case d.sync == 0 && d.answer >= slowWrite && fastest < slowWrite:
+		case d.sync == 0 && d.latency >= slowWrite && fastest < slowWrite:
 			r.warn(remedy, "member %s has a slow disk or network: each write takes %s, compared with %s on another member", d.member,
-				d.answer.Round(time.Millisecond), fastest.Round(time.Millisecond))
+				d.latency.Round(time.Millisecond), fastest.Round(time.Millisecond))
 		}
 	}
 

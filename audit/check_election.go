@@ -34,45 +34,45 @@ var electionChecks = []Check{
 }
 
 // electedComponents lists the components that elect a leader. Each has a lease of the same name in kube-system.
-var elected = []string{controllerName, schedulerName}
+var electedComponents = []string{controllerName, schedulerName}
 
 func judgeElectionEnabled(o *observation, r *Result) {
-	for _, name := range elected {
-		for _, c := range o.named(r, name) {
+	for _, name := range electedComponents {
+		for _, c := range o.instancesOf(r, name) {
 			value, ok := c.flag("leader-elect")
 			set, _ := c.setting("leader-elect")
 
 			switch {
 			case ok && value != "true":
 				r.down("remove --leader-elect="+value, "%s on %s runs with --leader-elect=%s", name, c.node, value).on(c.node)
-			case !ok && c.unread():
+			case !ok && c.hasUnreadConfig():
 				r.needs("the configuration file of %s on %s, because that file may disable leader election: run etcdha there", name, c.node)
 			case !ok && set == "false":
 				r.down("remove leaderElection.leaderElect from its --config", "the --config file for %s on %s has leaderElect: false",
 					name, c.node).on(c.node)
-			case o.alone(&c):
+			case o.leadsAlone(&c):
 				r.down("remove --leader-elect-resource-namespace and --leader-elect-resource-name, or set the same values on all instances",
 					"two %s instances are both acting as leader: the instance on %s uses the lease %s, but the others use %s", name, c.node,
-					c.lock(), o.lock(name)).on(c.node)
+					c.leaseName(), o.leaseName(name)).on(c.node)
 			}
 		}
 	}
 }
 
 // leaseName returns the namespace/name of the lease that c uses for leader election.
-func (c component) lock() string {
+func (c component) leaseName() string {
 	namespace, _ := c.setting("leader-elect-resource-namespace")
 	name, _ := c.setting("leader-elect-resource-name")
 	return cmp.Or(namespace, systemNamespace) + "/" + cmp.Or(name, c.name)
 }
 
 // leaseName returns the namespace/name of the lease that most instances of the named component use.
-func (o *observation) lock(name string) string {
-	usual := component{name: name}.lock()
+func (o *observation) leaseName(name string) string {
+	usual := component{name: name}.leaseName()
 	count := map[string]int{}
 	for _, c := range o.components {
-		if c.name == name && !c.unread() {
-			count[c.lock()]++
+		if c.name == name && !c.hasUnreadConfig() {
+			count[c.leaseName()]++
 		}
 	}
 
@@ -86,9 +86,9 @@ func (o *observation) lock(name string) string {
 
 // leadsAlone reports whether c acts as leader regardless of the other instances. This happens if c has leader election
 // disabled, or uses a different lease.
-func (o *observation) alone(c *component) bool {
+func (o *observation) leadsAlone(c *component) bool {
 	elected, _ := c.setting("leader-elect")
-	return elected == "false" || !c.unread() && c.lock() != o.lock(c.name)
+	return elected == "false" || !c.hasUnreadConfig() && c.leaseName() != o.leaseName(c.name)
 }
 
 func judgeStandby(o *observation, r *Result) {
@@ -96,14 +96,14 @@ func judgeStandby(o *observation, r *Result) {
 		if l.holder == "" { // the election-holder check reports a lease without a holder
 			continue
 		}
-		if !slices.ContainsFunc(o.hosts(), func(p place) bool { return p.name == l.holder }) { // managed clusters hide the leader's host
+		if !slices.ContainsFunc(o.hosts(), func(p hostInfo) bool { return p.name == l.holder }) { // managed clusters hide the leader's host
 			r.needs("the host that runs the %s leader: the lease holder %s does not match any node name", l.component, l.holder)
 			continue
 		}
 
 		// Simulate the loss of the leader's host.
 		var after Cost
-		(&failure{observation: o, lost: []string{l.holder}}).successor(&after, l)
+		(&failure{observation: o, lost: []string{l.holder}}).estimateTakeover(&after, l)
 
 		add := r.warn
 		broken := false
@@ -111,9 +111,9 @@ func judgeStandby(o *observation, r *Result) {
 			add = r.fail
 		}
 
-		for _, c := range o.named(r, l.component) {
+		for _, c := range o.instancesOf(r, l.component) {
 			if c.state == Down && c.node != l.holder {
-				f := add("kubectl -n kube-system logs --prefix --tail 20 -l component="+c.name, "%s on %s is not ready to take over: %s", c.name, c.node, cmp.Or(c.trouble, "its Pod is not ready"))
+				f := add("kubectl -n kube-system logs --prefix --tail 20 -l component="+c.name, "%s on %s is not ready to take over: %s", c.name, c.node, cmp.Or(c.problem, "its Pod is not ready"))
 				f.on(c.node).because("nodes-ready")
 				f.broken = true
 				broken = true
@@ -167,9 +167,9 @@ func (l *lease) takeover(by component) time.Duration {
 const slowTakeover = time.Minute
 
 func judgeElectionTimes(o *observation, r *Result) {
-	for _, name := range elected {
-		for _, c := range o.named(r, name) {
-			if c.unread() {
+	for _, name := range electedComponents {
+		for _, c := range o.instancesOf(r, name) {
+			if c.hasUnreadConfig() {
 				r.needs("the --config file for %s on %s, which may set different timeouts: run etcdha there", name, c.node)
 			} else if e := c.election(); e.takeover() > slowTakeover {
 				r.warn("remove the --leader-elect-... flags: the defaults are 15s, 10s and 2s",
@@ -188,9 +188,9 @@ func judgeElectionMargins(o *observation, r *Result) {
 	pause, assumed := o.electionPause()
 	pause /= 2 // assume a single round of voting, because ties are rare
 
-	for _, name := range elected {
-		for _, c := range o.named(r, name) {
-			if c.unread() {
+	for _, name := range electedComponents {
+		for _, c := range o.instancesOf(r, name) {
+			if c.hasUnreadConfig() {
 				r.needs("the --config file for %s on %s, which may set different timeouts: run etcdha there", name, c.node)
 				continue
 			}
@@ -219,16 +219,16 @@ func judgeElectionMargins(o *observation, r *Result) {
 }
 
 // leaderCauses lists the checks whose findings can explain why a leader does not renew its lease.
-var stopsLeaders = []string{"etcd-quorum", "etcd-alarms", "webhooks", "nodes-ready", "apiservers-ready"}
+var leaderCauses = []string{"etcd-quorum", "etcd-alarms", "webhooks", "nodes-ready", "apiservers-ready"}
 
 func judgeHolder(o *observation, r *Result) {
 	for l := range o.electedLeases(r) {
 		remedy := fmt.Sprintf("check the %s log on each control-plane node", l.component)
 		switch age := o.at.Sub(l.renewed); {
 		case l.holder == "":
-			r.down(remedy, "%s has no leader: no instance holds its lease", l.component).because(stopsLeaders...)
+			r.down(remedy, "%s has no leader: no instance holds its lease", l.component).because(leaderCauses...)
 		case age > o.longestTakeover(l):
-			r.down(remedy, "%s on %s has not renewed its lease for %s", l.component, l.holder, status.Age(age)).on(l.holder).because(stopsLeaders...)
+			r.down(remedy, "%s on %s has not renewed its lease for %s", l.component, l.holder, status.Age(age)).on(l.holder).because(leaderCauses...)
 		case len(o.controlPlane()) > 0 && !slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == l.holder }):
 			r.warn(remedy, "%s holds the %s lease, but is not a known node", l.holder, l.component)
 		}
@@ -243,7 +243,7 @@ func (o *observation) electedLeases(r *Result) iter.Seq[*lease] {
 			return
 		}
 
-		for _, name := range elected {
+		for _, name := range electedComponents {
 			if l := o.lease(name); l == nil {
 				r.needs("the lease %s in kube-system", name)
 			} else if !yield(l) {
@@ -273,15 +273,15 @@ func (o *observation) lease(component string) *lease {
 }
 
 // changesPerDay is the tolerated number of leader changes per day. Upgrades and reboots cause fewer changes than this.
-const manyChanges = 1.0
+const changesPerDay = 1.0
 
 // initialChanges is the number of leader changes per node that are tolerated in addition to changesPerDay. It allows
 // for rolling restarts in a new cluster.
-const newChanges = 2
+const initialChanges = 2
 
 func judgeChanges(o *observation, r *Result) {
 	for l := range o.electedLeases(r) {
-		usual := newChanges*float64(len(o.controlPlaneHosts())) + manyChanges*o.at.Sub(l.created).Hours()/24
+		usual := initialChanges*float64(len(o.controlPlaneHosts())) + changesPerDay*o.at.Sub(l.created).Hours()/24
 		if float64(l.changes) > usual {
 			r.warn("check for restarts and for slow etcd disks (etcd_disk_wal_fsync_duration_seconds)",
 				"the %s leader has changed %d times in %s", l.component, l.changes, status.Age(o.at.Sub(l.created)))

@@ -7,7 +7,7 @@ import "slices"
 // It can read the encryption configuration only on this host. That is enough, because all apiservers need the same configuration.
 func judgeEncryption(o *observation, r *Result) {
 	const remedy = "https://kubernetes.io/docs/tasks/administer-cluster/encrypt-data/"
-	servers := o.named(r, apiserverName)
+	servers := o.instancesOf(r, apiserverName)
 	known := slices.ContainsFunc(servers, func(c component) bool { return c.encryption != "" })
 
 	for _, c := range servers {

@@ -64,8 +64,8 @@ func judgeEndpoint(o *observation, r *Result) {
 	}
 
 	switch {
-	case e.servers == 0 && o.distant():
-		r.needs(direct)
+	case e.servers == 0 && o.noDirectAccess():
+		r.needs(directConnection)
 	case e.servers == 0:
 		r.down("check that the load balancer is running and can reach the apiservers",
 			"no apiserver is responding at %s (from %s): %v", e.address,
@@ -79,7 +79,7 @@ func judgeEndpoint(o *observation, r *Result) {
 	case len(hidden) == reachable-e.servers:
 		for _, s := range hidden {
 			r.warn("add this apiserver to the load balancer, or check why the load balancer cannot reach it",
-				"the apiserver at %s is not reachable through %s", s.label(), e.address).on(s.place())
+				"the apiserver at %s is not reachable through %s", s.label(), e.address).on(s.host())
 		}
 	default: // some apiservers share a certificate, so the missing apiservers cannot be named
 		r.warn("add the other apiservers to the load balancer", "%d of %d apiservers are reachable through %s", e.servers, reachable,
@@ -104,7 +104,7 @@ func (o *observation) endpointOf(hostAt func(address string) string) string {
 	var found string
 	for i, address := range o.endpoint.addresses() { // a node may have both an IPv4 and an IPv6 address
 		host := hostAt(address)
-		if host == "" || i > 0 && host != found || len(o.virtual[address]) > 0 {
+		if host == "" || i > 0 && host != found || len(o.virtualIPs[address]) > 0 {
 			return ""
 		}
 		found = host
@@ -135,7 +135,7 @@ func (o *observation) ownerOf(address string) string {
 			return slices.Contains(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...), address)
 		}
 		if i := slices.IndexFunc(o.etcd.Members, has); i >= 0 && !etcdclient.IsLoopback(address) {
-			return o.placeOf(&o.etcd.Members[i])
+			return o.hostOf(&o.etcd.Members[i])
 		}
 	}
 
@@ -153,19 +153,19 @@ func judgeEndpointHealth(o *observation, r *Result) {
 		r.needs("a response from an apiserver at %s", e.address)
 	case e.unhealthy > 0:
 		r.down(loadbalancer.HealthRemedy, "%d of %d connections to %s failed or reached an apiserver that is not ready", e.unhealthy, e.dialed, e.address)
-	case !o.lostServer():
+	case !o.anyServerDown():
 		r.needs("a failed apiserver: the load balancer's health check cannot be tested while all apiservers are ready")
 	}
 }
 
 // anyServerDown reports whether any apiserver is down. This includes apiservers that have been down so long that the
 // Service default/kubernetes no longer lists them.
-func (o *observation) lostServer() bool {
-	return !o.distant() && slices.ContainsFunc(o.servers, func(s server) bool { return s.err != nil }) ||
-		!o.serves("") && slices.ContainsFunc(o.controlPlane(), func(n node) bool { return !o.serves(n.name) })
+func (o *observation) anyServerDown() bool {
+	return !o.noDirectAccess() && slices.ContainsFunc(o.servers, func(s server) bool { return s.err != nil }) ||
+		!o.hasServer("") && slices.ContainsFunc(o.controlPlane(), func(n node) bool { return !o.hasServer(n.name) })
 }
 
-const commonOnly = "a shared address for all apiservers"
+const sharedAddressNote = "a shared address for all apiservers"
 
 // judgeRedundant checks that the shared API address survives the loss of a host. It fails if the address belongs to a
 // single known host. It recognizes a virtual IP by the keepalived or kube-vip instances that manage it.
@@ -176,21 +176,21 @@ func judgeRedundant(o *observation, r *Result) {
 
 	e := o.endpoint
 	addresses := o.endpoint.addresses()
-	movers := o.virtual[addresses[0]]
+	vipHosts := o.virtualIPs[addresses[0]]
 	switch host := o.endpointHost(); {
 	case o.endpointNode() != "": // the endpoint-servers check reports this case
-		r.needs(commonOnly)
+		r.needs(sharedAddressNote)
 	case host != "":
 		r.fail("run a second load balancer on another host, and share a virtual IP between them (for example, with keepalived): "+
 			"docs/loadbalancer.md",
 			"%s (from %s) points only to host %s: no client can connect if that host fails", e.address, e.source, host)
-	case len(addresses) > 1 || len(movers) > 1: // clients try the next address, or the virtual IP moves
+	case len(addresses) > 1 || len(vipHosts) > 1: // clients try the next address, or the virtual IP moves
 	case net.ParseIP(addresses[0]) == nil:
 		r.needs("the address that %s resolves to on other hosts: on this host, the name is unknown or resolves to a local address",
 			addresses[0])
-	case len(movers) == 1:
+	case len(vipHosts) == 1:
 		r.needs("a second host that can take over %s: only %s is known to manage this address. Run etcdha on the other hosts",
-			addresses[0], movers[0])
+			addresses[0], vipHosts[0])
 	default:
 		r.needs("your confirmation: pass --skip %s=REASON if another host can take over the address %s", r.ID, e.address)
 	}
@@ -207,12 +207,12 @@ func judgeEndpointCertificate(o *observation, r *Result) {
 		return
 	}
 	if o.endpointNode() != "" { // the endpoint-servers check reports this case
-		r.needs(commonOnly)
+		r.needs(sharedAddressNote)
 		return
 	}
 
 	// If the load balancer terminates TLS, clients see only the load balancer's certificate.
-	if o.endsTLS() {
+	if o.terminatesTLS() {
 		for _, cert := range o.endpoint.certs {
 			if cert.VerifyHostname(host) != nil {
 				r.fail("give the load balancer a certificate for "+host, "the load balancer's certificate is not valid for %s", host)
@@ -232,7 +232,7 @@ func judgeEndpointCertificate(o *observation, r *Result) {
 
 // terminatesTLS reports whether the load balancer terminates TLS, which is the case if none of its certificates belongs
 // to an apiserver.
-func (o *observation) endsTLS() bool {
+func (o *observation) terminatesTLS() bool {
 	shown := func(s server) bool { return s.cert != nil && slices.ContainsFunc(o.endpoint.certs, s.cert.Equal) }
-	return !o.distant() && len(o.endpoint.certs) > 0 && !slices.ContainsFunc(o.servers, shown)
+	return !o.noDirectAccess() && len(o.endpoint.certs) > 0 && !slices.ContainsFunc(o.servers, shown)
 }

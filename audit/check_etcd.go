@@ -29,7 +29,7 @@ var etcdChecks = []Check{
 	{ID: "etcd-members", Topic: topicEtcd, judge: judgeMembers,
 		Title: "all members are healthy and agree with each other",
 		Why:   "A member that is lagging, unreachable or no longer running cannot help maintain quorum when another member fails."},
-	{ID: "etcd-disk-loss", Topic: topicEtcd, judge: judgeFounding,
+	{ID: "etcd-disk-loss", Topic: topicEtcd, judge: judgeDiskLoss,
 		Title: "etcd does not start automatically after losing its data",
 		Why: "On an empty disk, etcd can bootstrap a new, empty cluster that has the old cluster's ids, so Kubernetes looks empty. If " +
 			"--initial-cluster lists the other members (as after kubeadm join), the member can vote although it has lost its raft log."},
@@ -96,20 +96,20 @@ func findingCheck(code string) string {
 // needsStatus marks the check as not checked if it depends on the status of a member that did not respond. For alarms,
 // one status is enough, because any up-to-date member knows all alarms.
 func (o *observation) needsStatus(r *Result) {
-	var silent []string
+	var unresponsive []string
 	members := 0
 	for i := range o.etcd.Members {
 		if m := &o.etcd.Members[i]; !m.Ghost {
 			members++
 			if m.Status == nil {
-				silent = append(silent, m.Label())
+				unresponsive = append(unresponsive, m.Label())
 			}
 		}
 	}
 
-	each := r.ID == "etcd-space" || r.ID == "etcd-versions"
-	if len(silent) > 0 && (each || r.ID == "etcd-alarms" && len(silent) == members) {
-		r.needs("the status of %s", strings.Join(silent, ", "))
+	needsAll := r.ID == "etcd-space" || r.ID == "etcd-versions"
+	if len(unresponsive) > 0 && (needsAll || r.ID == "etcd-alarms" && len(unresponsive) == members) {
+		r.needs("the status of %s", strings.Join(unresponsive, ", "))
 	}
 }
 
@@ -146,8 +146,8 @@ func judgeMembers(o *observation, r *Result) {
 		case r.ID == "etcd-quorum": // the next failure stops all writes
 			hosts := o.voterHosts(false)
 			cause := "nodes-count"
-			if sick := o.voterHosts(true); len(sick) > 0 {
-				hosts = sick[:1]
+			if down := o.voterHosts(true); len(down) > 0 {
+				hosts = down[:1]
 				cause = "etcd-members"
 			}
 			r.fail(f.Remedy, "%s", f.Text).on(hosts...).because(cause)
@@ -157,7 +157,7 @@ func judgeMembers(o *observation, r *Result) {
 			warning := r.warn(f.Remedy, "%s", f.Text).because("etcd-cluster", "nodes-ready")
 			if i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return m.Label() == f.Member }); i >= 0 {
 				m := &o.etcd.Members[i]
-				warning.on(o.placeOf(m))
+				warning.on(o.hostOf(m))
 				warning.broken = o.etcd.Health(m) != membership.Healthy
 			}
 		}
@@ -205,10 +205,10 @@ func judgeVersions(o *observation, r *Result) {
 }
 
 // voterHosts returns the hosts of the voters. If onlyDown is true, it omits the voters that are up.
-func (o *observation) voterHosts(sick bool) (hosts []string) {
+func (o *observation) voterHosts(onlyDown bool) (hosts []string) {
 	for _, m := range o.etcd.Listed() {
-		if !m.Learner && (!sick || !o.etcd.Health(m).IsUp()) {
-			hosts = append(hosts, o.placeOf(m))
+		if !m.Learner && (!onlyDown || !o.etcd.Health(m).IsUp()) {
+			hosts = append(hosts, o.hostOf(m))
 		}
 	}
 	return hosts
@@ -255,7 +255,7 @@ func judgePortCertificates(o *observation, r *Result) {
 		case p.cert == nil:
 			r.needs("the certificate of %s at %s", p.member, p.url)
 		default:
-			judgeExpiry(o, r, o.placeOf(&membership.Member{Listed: membership.Listed{ClientURLs: []string{p.url}}}), p.cert,
+			judgeExpiry(o, r, o.hostOf(&membership.Member{Listed: membership.Listed{ClientURLs: []string{p.url}}}), p.cert,
 				"the certificate of "+p.member+" at "+p.url, o.renewalOfEtcd(p.cert))
 		}
 	}
@@ -273,7 +273,7 @@ func judgeServers(o *observation, r *Result) {
 		})
 	}
 
-	for _, c := range o.named(r, apiserverName) {
+	for _, c := range o.instancesOf(r, apiserverName) {
 		value, _ := c.flag("etcd-servers")
 		_, secure := c.flag("etcd-cafile")
 		current := etcdservers.Split(value)
@@ -287,35 +287,35 @@ func judgeServers(o *observation, r *Result) {
 				unmatched = append(unmatched, url)
 			}
 		}
-		named := func(url string) bool { return net.ParseIP(strings.Join(etcdclient.Hosts(url), "")) == nil }
+		hasHostName := func(url string) bool { return net.ParseIP(strings.Join(etcdclient.Hosts(url), "")) == nil }
 
 		switch known := len(current) - len(unmatched); {
 		case err != nil:
 			r.down("on that host:\netcdha apiserver show", "kube-apiserver on %s has --etcd-servers=%s: %v", c.node, value, err).on(c.node).because("etcd-cluster")
-		case slices.ContainsFunc(unmatched, named):
+		case slices.ContainsFunc(unmatched, hasHostName):
 			r.needs("to know which member each name in --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
-		case known == 0 && o.ready(c.node): // the apiserver reaches etcd through a load balancer or another network
+		case known == 0 && o.hasReadyServer(c.node): // the apiserver reaches etcd through a load balancer or another network
 			r.needs("to know which members --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0:
-			r.down(rewire+" --endpoints="+strings.Join(choice.Servers, ","), "kube-apiserver on %s is not using any current etcd member: "+
+			r.down(rewireRemedy+" --endpoints="+strings.Join(choice.Servers, ","), "kube-apiserver on %s is not using any current etcd member: "+
 				"--etcd-servers=%s lists only removed or unknown members", c.node, value).on(c.node)
 		case apiserver.SameServers(current, choice.Servers):
 		case known == 1:
-			r.fail(rewire, "kube-apiserver on %s depends on a single etcd member: it has --etcd-servers=%s, but should have %s",
+			r.fail(rewireRemedy, "kube-apiserver on %s depends on a single etcd member: it has --etcd-servers=%s, but should have %s",
 				c.node, value, strings.Join(choice.Servers, ",")).on(c.node)
 		default:
-			r.warn(rewire, "kube-apiserver on %s has --etcd-servers=%s, but should have %s", c.node, value,
+			r.warn(rewireRemedy, "kube-apiserver on %s has --etcd-servers=%s, but should have %s", c.node, value,
 				strings.Join(choice.Servers, ",")).on(c.node)
 		}
 	}
 }
 
 // rewireRemedy is the remedy for an apiserver that lists the wrong etcd members.
-const rewire = "on that host:\netcdha apiserver rewire --from-members"
+const rewireRemedy = "on that host:\netcdha apiserver rewire --from-members"
 
 func (o *observation) addressesOf(name string) []string {
-	if name == o.here.name && len(o.here.addresses) > 0 {
-		return o.here.addresses
+	if name == o.thisHost.name && len(o.thisHost.addresses) > 0 {
+		return o.thisHost.addresses
 	}
 
 	for _, n := range o.nodes {

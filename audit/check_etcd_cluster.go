@@ -25,11 +25,11 @@ func judgeCluster(o *observation, r *Result) {
 // keeps the observation with more members.
 //
 // This is needed if this host has bootstrapped a separate cluster, or if its apiserver lists only removed members.
-func (o *observation) observeElsewhere(ctx context.Context, options Options) error {
+func (o *observation) observeOtherMembers(ctx context.Context, options Options) error {
 	var unknown []string
 	for _, c := range o.components {
-		if value, _ := c.setting("advertise-client-urls"); c.name == etcdName && c.node != o.here.name {
-			unknown = append(unknown, slices.DeleteFunc(etcdservers.Split(value), loopbackURL)...)
+		if value, _ := c.setting("advertise-client-urls"); c.name == etcdName && c.node != o.thisHost.name {
+			unknown = append(unknown, slices.DeleteFunc(etcdservers.Split(value), isLoopbackURL)...)
 		}
 	}
 	if o.etcd != nil {
@@ -42,7 +42,7 @@ func (o *observation) observeElsewhere(ctx context.Context, options Options) err
 		return nil
 	}
 
-	other := observation{at: o.at, here: o.here, nodes: o.nodes}
+	other := observation{at: o.at, thisHost: o.thisHost, nodes: o.nodes}
 	options.Endpoints = append(unknown, options.Endpoints...) // the first answer decides which cluster is observed
 	if err := other.observeEtcd(ctx, options); err != nil {
 		return err

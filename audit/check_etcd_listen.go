@@ -12,16 +12,16 @@ import (
 
 // listener describes one of etcd's --listen-*-urls flags.
 type listener struct {
-	flag, unset string // the flag's name and its default value
-	peer        bool
+	flag, defaultURL string // the flag's name and its default value
+	peer             bool
 }
 
 // listeners lists the etcd flags that judgeListen checks. It omits --listen-metrics-urls, because that port serves only
 // metrics and health, which installers may safely expose without TLS.
 var listeners = []listener{
-	{flag: "listen-client-urls", unset: "http://localhost:2379"},
+	{flag: "listen-client-urls", defaultURL: "http://localhost:2379"},
 	{flag: "listen-client-http-urls"},
-	{flag: "listen-peer-urls", unset: "http://localhost:2380", peer: true},
+	{flag: "listen-peer-urls", defaultURL: "http://localhost:2380", peer: true},
 }
 
 // judgeListen checks the addresses that etcd listens on. It reads etcd's flags, because etcd may listen on more
@@ -38,7 +38,7 @@ func judgeListen(o *observation, r *Result) {
 
 		for _, l := range listeners {
 			if value, set := c.setting(l.flag); set || c.config != nil {
-				l.judge(o, r, c.node, etcdservers.Split(cmp.Or(value, l.unset)))
+				l.judge(o, r, c.node, etcdservers.Split(cmp.Or(value, l.defaultURL)))
 			} else {
 				r.needs("etcd's environment variables on %s, which may set --%s: run etcdha there, as root", c.node, l.flag)
 			}
@@ -49,14 +49,14 @@ func judgeListen(o *observation, r *Result) {
 func (l listener) judge(o *observation, r *Result, host string, urls []string) {
 	how := "\n" + o.commands().Set("MEMBER", l.flag+"=URLS")
 
-	exposed := slices.DeleteFunc(slices.Clone(urls), loopbackURL)
+	exposed := slices.DeleteFunc(slices.Clone(urls), isLoopbackURL)
 	for _, u := range exposed {
-		if strings.HasPrefix(u, "http://") && !o.knownPlain(host, u) {
+		if strings.HasPrefix(u, "http://") && !o.isReportedPlain(host, u) {
 			r.fail("use https:// in --"+l.flag+", or a loopback address"+how, "etcd on %s listens without TLS at %s", host, u)
 		}
 	}
 
-	if len(urls) == 0 || len(exposed) > 0 || !o.spread() || o.reachable(host, l.peer) {
+	if len(urls) == 0 || len(exposed) > 0 || !o.etcdSpansHosts() || o.isReachable(host, l.peer) {
 		return
 	}
 
@@ -68,7 +68,7 @@ func (l listener) judge(o *observation, r *Result, host string, urls []string) {
 	}
 }
 
-func loopbackURL(u string) bool {
+func isLoopbackURL(u string) bool {
 	return slices.ContainsFunc(etcdclient.Hosts(u), etcdclient.IsLoopback)
 }
 
@@ -98,7 +98,7 @@ func (o *observation) portsOn(host string) []port {
 	for i := range o.etcd.Members {
 		m := &o.etcd.Members[i]
 		for _, p := range o.etcdPorts {
-			if p.member == m.Label() && o.placeOf(m) == host {
+			if p.member == m.Label() && o.hostOf(m) == host {
 				found = append(found, p)
 			}
 		}
@@ -107,7 +107,7 @@ func (o *observation) portsOn(host string) []port {
 }
 
 // isReportedPlain reports whether the etcd-tls check already reports that the port of a listen URL lacks TLS.
-func (o *observation) knownPlain(host, listen string) bool {
+func (o *observation) isReportedPlain(host, listen string) bool {
 	return slices.ContainsFunc(o.portsOn(host), func(p port) bool { return p.plain && portOf(p.url) == portOf(listen) })
 }
 
@@ -120,17 +120,17 @@ func portOf(text string) string {
 }
 
 // isReachable reports whether a member on host responds at a non-loopback address, for example through a proxy.
-func (o *observation) reachable(host string, peer bool) bool {
+func (o *observation) isReachable(host string, peer bool) bool {
 	return slices.ContainsFunc(o.portsOn(host), func(p port) bool {
-		return p.peer == peer && (p.plain || p.cert != nil) && !loopbackURL(p.url)
+		return p.peer == peer && (p.plain || p.cert != nil) && !isLoopbackURL(p.url)
 	})
 }
 
-// spread reports whether the members of etcd run on several hosts.
-func (o *observation) spread() bool {
+// etcdSpansHosts reports whether the members of etcd run on several hosts.
+func (o *observation) etcdSpansHosts() bool {
 	members := o.etcd.Members
 	for i := range members {
-		if o.placeOf(&members[i]) != o.placeOf(&members[0]) {
+		if o.hostOf(&members[i]) != o.hostOf(&members[0]) {
 			return true
 		}
 	}

@@ -25,7 +25,7 @@ func judgeCertificateNames(o *observation, r *Result) {
 		}
 	}
 
-	for _, c := range o.named(r, apiserverName) {
+	for _, c := range o.instancesOf(r, apiserverName) {
 		value, _ := c.flag("etcd-servers")
 		secure := slices.DeleteFunc(etcdservers.Split(value), func(u string) bool { return !strings.HasPrefix(u, "https://") })
 		for _, host := range etcdclient.Hosts(secure...) {

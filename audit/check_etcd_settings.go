@@ -29,7 +29,7 @@ func judgeEtcdSettings(o *observation, r *Result) {
 
 // judgeDiskLoss checks what each etcd would do after losing its data. It reports members that would bootstrap a new
 // cluster, or vote again without their raft log.
-func judgeFounding(o *observation, r *Result) {
+func judgeDiskLoss(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
@@ -39,7 +39,7 @@ func judgeFounding(o *observation, r *Result) {
 	for _, m := range o.etcd.Listed() {
 		flags, current := o.nextFlags(m)
 		bootstraps, known := etcdflags.Bootstraps(flags)
-		switch host := o.placeOf(m); {
+		switch host := o.hostOf(m); {
 		case etcdflags.IsGuarded(flags, m.Name):
 		case !known || !current:
 			unseen = append(unseen, m.Label())
@@ -61,9 +61,9 @@ func judgeFounding(o *observation, r *Result) {
 // current is false if the flags may be outdated. This can happen under systemd, which unlike kubelet does not restart
 // etcd when the flags change.
 func (o *observation) nextFlags(m *membership.Member) (flags []string, current bool) {
-	host := o.placeOf(m)
-	if host == o.here.name && len(o.starts) > 0 {
-		return o.starts, true
+	host := o.hostOf(m)
+	if host == o.thisHost.name && len(o.etcdStartFlags) > 0 {
+		return o.etcdStartFlags, true
 	}
 
 	pod := o.componentOn(host, etcdName)

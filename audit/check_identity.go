@@ -10,10 +10,10 @@ import (
 )
 
 // decryption records whether somebody can decrypt an encrypted backup.
-type sealed struct {
+type decryption struct {
 	recipients []string // fingerprints of the public keys
-	given      bool     // true if the user provided private keys
-	opened     bool     // true if this backup, or another for the same public key, was decrypted
+	keysGiven  bool     // true if the user provided private keys
+	decrypted  bool     // true if this backup, or another for the same public key, was decrypted
 	err        error    // error from trying the private keys
 }
 
@@ -21,20 +21,20 @@ type sealed struct {
 //
 // It tries the private keys of the catalog. If there are none, it looks for a verified backup with the same public key,
 // which proves that somebody has the private key.
-func newSealed(ctx context.Context, c *snapshot.Catalog, newest *snapshot.Backup, backups []*snapshot.Backup, seen []status.Backup) *sealed {
+func checkDecryption(ctx context.Context, c *snapshot.Catalog, newest *snapshot.Backup, backups []*snapshot.Backup, seen []status.Backup) *decryption {
 	if newest.Encryption == nil {
 		return nil
 	}
 
-	s := &sealed{recipients: newest.Encryption.Recipients}
+	s := &decryption{recipients: newest.Encryption.Recipients}
 	if c.Identities != nil {
-		s.given = true
-		s.opened, s.err = c.Decrypts(ctx, newest)
+		s.keysGiven = true
+		s.decrypted, s.err = c.Decrypts(ctx, newest)
 		return s
 	}
 
 	for i, b := range backups {
-		s.opened = s.opened || seen[i].Rung >= status.Verified && b.Encryption != nil &&
+		s.decrypted = s.decrypted || seen[i].Rung >= status.Verified && b.Encryption != nil &&
 			slices.ContainsFunc(b.Encryption.Recipients, func(key string) bool { return slices.Contains(s.recipients, key) })
 	}
 	return s
@@ -42,7 +42,7 @@ func newSealed(ctx context.Context, c *snapshot.Catalog, newest *snapshot.Backup
 
 // lockedOut reports whether private keys were given, and none of them decrypts the newest backup.
 func (s store) lockedOut() bool {
-	return s.sealed != nil && s.sealed.given && !s.sealed.opened && s.sealed.err == nil
+	return s.decryption != nil && s.decryption.keysGiven && !s.decryption.decrypted && s.decryption.err == nil
 }
 
 func judgeIdentity(o *observation, r *Result) {
@@ -50,15 +50,15 @@ func judgeIdentity(o *observation, r *Result) {
 		return
 	}
 
-	for _, s := range o.holding() {
-		if s.sealed == nil || s.sealed.opened {
+	for _, s := range o.currentStores() {
+		if s.decryption == nil || s.decryption.decrypted {
 			continue
 		}
 
-		keys := strings.Join(s.sealed.recipients, ", ")
+		keys := strings.Join(s.decryption.recipients, ", ")
 		switch {
-		case s.sealed.err != nil:
-			r.needs("the newest backup in %s: %v", s.URL, s.sealed.err)
+		case s.decryption.err != nil:
+			r.needs("the newest backup in %s: %v", s.URL, s.decryption.err)
 		case s.lockedOut():
 			r.fail("find the private key for one of these public keys, or encrypt new backups to a key that you have:\n"+
 				"etcdha snapshot save --encrypt-to age1...",

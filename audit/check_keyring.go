@@ -23,7 +23,7 @@ var keyChecks = []Check{
 
 // groupServers groups apiservers by the result of value. It returns the largest group and the remaining groups. In a
 // tie, the earlier group wins.
-func grouped(servers []server, value func(server) string) (usual []server, others [][]server) {
+func groupServers(servers []server, value func(server) string) (usual []server, others [][]server) {
 	for _, s := range servers {
 		i := slices.IndexFunc(others, func(group []server) bool { return value(group[0]) == value(s) })
 		if i < 0 {
@@ -40,16 +40,16 @@ func grouped(servers []server, value func(server) string) (usual []server, other
 	return others[0], others[1:]
 }
 
-func places(servers []server) (hosts []string) {
+func hostsOf(servers []server) (hosts []string) {
 	for _, s := range servers {
-		hosts = append(hosts, s.place())
+		hosts = append(hosts, s.host())
 	}
 	return hosts
 }
 
 // serversWithKeys returns the apiservers that have provided information about their keys. If any apiserver has not, it
 // marks the check as not checked.
-func (o *observation) telling(r *Result, refused func(keyring) error) (servers []server) {
+func (o *observation) serversWithKeys(r *Result, errOf func(keyring) error) (servers []server) {
 	if o.lacks(r, kubernetes) {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (o *observation) telling(r *Result, refused func(keyring) error) (servers [
 	}
 
 	for _, s := range all {
-		if err := refused(s.keys); err != nil {
+		if err := errOf(s.keys); err != nil {
 			r.needs("information about the keys of the apiserver at %s: %v", s.label(), err)
 		} else {
 			servers = append(servers, s)
@@ -73,16 +73,16 @@ func (o *observation) telling(r *Result, refused func(keyring) error) (servers [
 }
 
 // encryptionHashSince is the first Kubernetes version whose metrics include the hash of the encryption configuration.
-const tellsEncryption = "1.34.0"
+const encryptionHashSince = "1.34.0"
 
 // hidesEncryption reports whether an apiserver may be too old to publish the hash of its encryption configuration.
 func (s server) hidesEncryption() bool {
 	v := parseVersion(s.version)
-	return s.keys.encryption == "" && (v == nil || v.LessThan(*parseVersion(tellsEncryption)))
+	return s.keys.encryption == "" && (v == nil || v.LessThan(*parseVersion(encryptionHashSince)))
 }
 
 func judgeEncryptionKeys(o *observation, r *Result) {
-	servers := o.telling(r, func(k keyring) error { return k.encryptionErr })
+	servers := o.serversWithKeys(r, func(k keyring) error { return k.encryptionErr })
 
 	fails := func(s server) string { return strings.Join(s.keys.unreadable, ", ") }
 	value := func(s server) string { return s.keys.encryption }
@@ -90,44 +90,44 @@ func judgeEncryptionKeys(o *observation, r *Result) {
 		value = fails // without hashes, only the decryption failures can be compared
 	}
 
-	usual, others := grouped(servers, value)
+	usual, others := groupServers(servers, value)
 	if len(others) == 1 && len(others[0]) == len(usual) && fails(others[0][0]) == "" {
 		usual, others[0] = others[0], usual // in a tie, blame the group that fails to decrypt
 	}
 
 	for _, own := range others {
-		theirs := strings.Join(places(usual), ", ")
-		hosts := strings.Join(places(own), ", ")
+		theirs := strings.Join(hostsOf(usual), ", ")
+		hosts := strings.Join(hostsOf(own), ", ")
 		remedy := fmt.Sprintf("collect the keys from all hosts in one --encryption-provider-config file. Put the keys from %s first. "+
-			"Copy the file to every host, then restart the kube-apiservers one at a time", usual[0].place())
+			"Copy the file to every host, then restart the kube-apiservers one at a time", usual[0].host())
 
 		if failed := fails(own[0]); failed != "" {
 			r.down(remedy, "the apiserver on %s cannot decrypt %s: its encryption configuration differs from the one on %s", hosts,
-				failed, theirs).on(places(own)...)
+				failed, theirs).on(hostsOf(own)...)
 		} else {
 			r.warn(remedy, "the apiservers on %s and on %s have different encryption configurations: they may be unable to read each "+
-				"other's data", hosts, theirs).on(places(own)...)
+				"other's data", hosts, theirs).on(hostsOf(own)...)
 		}
 	}
 }
 
 func judgeAccountKeys(o *observation, r *Result) {
-	servers := o.telling(r, func(k keyring) error { return k.accountsErr })
-	usual, others := grouped(servers, func(s server) string { return strings.Join(s.keys.accounts, " ") })
+	servers := o.serversWithKeys(r, func(k keyring) error { return k.accountsErr })
+	usual, others := groupServers(servers, func(s server) string { return strings.Join(s.keys.accounts, " ") })
 
 	for _, own := range others {
-		theirs := strings.Join(places(usual), ", ")
-		hosts := strings.Join(places(own), ", ")
+		theirs := strings.Join(hostsOf(usual), ", ")
+		hosts := strings.Join(hostsOf(own), ", ")
 		remedy := fmt.Sprintf("copy the files named by --service-account-key-file and --service-account-signing-key-file from %s to %s "+
 			"(with kubeadm: sa.pub and sa.key in /etc/kubernetes/pki). Then restart kube-apiserver and kube-controller-manager there",
-			usual[0].place(), hosts)
+			usual[0].host(), hosts)
 
 		if slices.ContainsFunc(own[0].keys.accounts, func(id string) bool { return slices.Contains(usual[0].keys.accounts, id) }) {
 			r.warn(remedy, "the apiservers on %s and on %s share only some service-account keys: some tokens may get 401 Unauthorized. "+
-				"The keys should differ only during a key rotation", hosts, theirs).on(places(own)...)
+				"The keys should differ only during a key rotation", hosts, theirs).on(hostsOf(own)...)
 		} else {
 			r.down(remedy, "the apiservers on %s and on %s have different service-account keys: they reject each other's tokens with "+
-				"401 Unauthorized", hosts, theirs).on(places(own)...)
+				"401 Unauthorized", hosts, theirs).on(hostsOf(own)...)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func judgeKeys(o *observation, r *Result) {
 // judgeKeptFiles checks that a backup outside of this host includes the keys of the control plane.
 // The audit cannot see other copies, so the operator has to confirm them.
 func judgeKeptFiles(o *observation, r *Result) {
-	if slices.ContainsFunc(o.stores, func(s store) bool { return s.files && !s.directory }) {
+	if slices.ContainsFunc(o.stores, func(s store) bool { return s.hasKeys && !s.directory }) {
 		return
 	}
 
@@ -63,7 +63,7 @@ func judgeKeptFiles(o *observation, r *Result) {
 		files = append(files, c.keyFiles()...)
 	}
 	if len(files) == 0 {
-		o.named(r, apiserverName)
+		o.instancesOf(r, apiserverName)
 		r.needs("the %s command line, to locate its key files", apiserverName)
 		return
 	}
@@ -73,7 +73,7 @@ func judgeKeptFiles(o *observation, r *Result) {
 	list := strings.Join(files, ", ")
 
 	const save = "etcdha snapshot save --with-files kubeadm --encrypt-to age1..."
-	mayHaveCopy := slices.ContainsFunc(o.stores, func(s store) bool { return s.anyFiles && !s.directory })
+	mayHaveCopy := slices.ContainsFunc(o.stores, func(s store) bool { return s.hasFiles && !s.directory })
 	if hosts := o.controlPlaneHosts(); len(hosts) == 1 && !mayHaveCopy {
 		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\n"+
 			"for scheduled backups, add 'files: kubeadm' to the daemon's configuration. "+

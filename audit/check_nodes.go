@@ -55,7 +55,7 @@ func judgeNodeCount(o *observation, r *Result) {
 	case 1:
 		r.fail(remedy, "%s is the only control-plane %s: if it fails, the whole control plane stops", hosts[0], kind).on(hosts...)
 	case 2:
-		if o.etcd != nil && !o.stacked() {
+		if o.etcd != nil && !o.isStacked() {
 			r.warn(remedy, "there are two control-plane %ss: the control plane stops if one fails while the other is being upgraded", kind)
 			return
 		}
@@ -73,14 +73,14 @@ func (o *observation) controlPlaneHosts() (hosts []string) {
 		hosts = append(hosts, n.name)
 	}
 
-	seen := slices.ContainsFunc(o.servers, func(s server) bool { return o.sees(s.place()) })
+	seen := slices.ContainsFunc(o.servers, func(s server) bool { return o.knowsComponents(s.host()) })
 	if len(hosts) > 0 || !seen && (o.etcd == nil || len(o.servers) < 2) {
 		return hosts
 	}
 
 	for _, s := range o.servers {
-		if !slices.Contains(hosts, s.place()) {
-			hosts = append(hosts, s.place())
+		if !slices.Contains(hosts, s.host()) {
+			hosts = append(hosts, s.host())
 		}
 	}
 	return hosts
@@ -220,7 +220,7 @@ func (o *observation) serverVersions(r *Result) []string {
 	}
 
 	for _, s := range o.servers {
-		c := o.componentOn(s.place(), apiserverName)
+		c := o.componentOn(s.host(), apiserverName)
 		switch {
 		case parseVersion(s.version) != nil:
 			versions = append(versions, s.version)
@@ -243,12 +243,12 @@ func parseVersion(text string) *semver.Version {
 }
 
 // perNodeFlags lists the flags that are expected to differ between nodes, such as addresses and files named after the host.
-var ownSettings = []string{"advertise-address", "bind-address", "etcd-servers", "hostname-override", "node-name",
+var perNodeFlags = []string{"advertise-address", "bind-address", "etcd-servers", "hostname-override", "node-name",
 	"tls-cert-file", "tls-private-key-file", "etcd-certfile", "etcd-keyfile", "peer-advertise-ip"}
 
 func judgeSettings(o *observation, r *Result) {
 	for _, name := range []string{apiserverName, controllerName, schedulerName} {
-		components := o.named(r, name)
+		components := o.instancesOf(r, name)
 		if len(components) == 0 {
 			return
 		}
@@ -256,7 +256,7 @@ func judgeSettings(o *observation, r *Result) {
 		// Use the instance with the most common settings as the reference.
 		usual := components[0]
 		for _, c := range components {
-			if alike(components, c) > alike(components, usual) {
+			if countAlike(components, c) > countAlike(components, usual) {
 				usual = c
 			}
 		}
@@ -272,7 +272,7 @@ func judgeSettings(o *observation, r *Result) {
 }
 
 // countAlike returns how many components have the same settings as c.
-func alike(components []component, c component) (n int) {
+func countAlike(components []component, c component) (n int) {
 	for _, other := range components {
 		if len(differences(other, c)) == 0 {
 			n++
@@ -303,7 +303,7 @@ func settings(c component) map[string]string {
 	all := make(map[string]string)
 	for _, arg := range c.args {
 		name, _, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
-		if strings.HasPrefix(arg, "--") && !slices.Contains(ownSettings, name) {
+		if strings.HasPrefix(arg, "--") && !slices.Contains(perNodeFlags, name) {
 			all[name], _ = c.flag(name)
 		}
 	}

@@ -15,15 +15,15 @@ func judgeScheduled(o *observation, r *Result) {
 		r.warn(reason.Hint, "%s", reason.Text)
 	}
 
-	all := slices.Concat(o.schedules, o.recorded())
+	all := slices.Concat(o.schedules, o.recordedSchedules())
 	if slices.ContainsFunc(all, func(s schedule) bool { return s.paused == "" }) {
-		if len(o.idle) == 0 {
+		if len(o.idleDaemonSets) == 0 {
 			return
 		}
 		all = nil
 	}
 
-	all = append(all, o.idle...)
+	all = append(all, o.idleDaemonSets...)
 	for _, s := range all {
 		r.warn(s.resume, "%s takes no backups: %s", s.name, s.paused)
 	}
@@ -36,16 +36,16 @@ func judgeScheduled(o *observation, r *Result) {
 
 // recordedSchedules returns the schedules that have left job records in the stores. Daemons write these records, and so
 // do CronJobs that run the daemon's jobs.
-func (o *observation) recorded() []schedule {
+func (o *observation) recordedSchedules() []schedule {
 	var all []schedule
 	for _, s := range o.stores {
-		if s.saved.Instance == "" {
+		if s.lastSave.Instance == "" {
 			continue
 		}
 
-		found := schedule{name: "the daemon on " + s.saved.Instance}
-		if s.saved.Slot.Before(o.expectedBackup()) {
-			found.paused = "its last run was " + status.Age(o.at.Sub(s.saved.Slot)) + " ago"
+		found := schedule{name: "the daemon on " + s.lastSave.Instance}
+		if s.lastSave.Slot.Before(o.expectedBackup()) {
+			found.paused = "its last run was " + status.Age(o.at.Sub(s.lastSave.Slot)) + " ago"
 			found.resume = "make sure that the daemon is running, and check its schedule: etcdha daemon check --config " +
 				"/etc/etcdha/config.yaml"
 		}

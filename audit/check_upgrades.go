@@ -44,12 +44,12 @@ type upgrade struct {
 
 	// dropsV2Store is true if the next version no longer uses etcd's v2 store. That version reads the member list from
 	// the db, and refuses v2 keys.
-	twoLists bool
+	dropsV2Store bool
 }
 
 // upgrades maps a member's minor version to the requirements in etcd's upgrade guide for the next version.
 var upgrades = map[string]upgrade{
-	"3.5": {to: "3.6", release: membership.ReleaseBefore36, refused: regexp.MustCompile(`^(enable-v2|experimental-enable-v2v3|proxy|v2-deprecation=not-yet$)`), twoLists: true},
+	"3.5": {to: "3.6", release: membership.ReleaseBefore36, refused: regexp.MustCompile(`^(enable-v2|experimental-enable-v2v3|proxy|v2-deprecation=not-yet$)`), dropsV2Store: true},
 	"3.6": {to: "3.7", release: membership.ReleaseBefore37, refused: regexp.MustCompile(`^experimental-|^discovery(-proxy)?=`)},
 }
 
@@ -59,7 +59,7 @@ func (u upgrade) guide() string {
 
 // forEachUpgrade calls judge for each member whose version has an entry in upgrades. If a member's version is unknown,
 // it marks the check as not checked.
-func (o *observation) upgradable(r *Result, judge func(*membership.Member, upgrade)) {
+func (o *observation) forEachUpgrade(r *Result, judge func(*membership.Member, upgrade)) {
 	if o.lacks(r, etcdMembers) {
 		return
 	}
@@ -79,7 +79,7 @@ func (o *observation) upgradable(r *Result, judge func(*membership.Member, upgra
 
 func judgeUpgradeRelease(o *observation, r *Result) {
 	old := make(map[string][]string) // members that are too old, keyed by the next minor version
-	o.upgradable(r, func(m *membership.Member, u upgrade) {
+	o.forEachUpgrade(r, func(m *membership.Member, u upgrade) {
 		if parseVersion(m.Status.Version).LessThan(*parseVersion(u.release)) {
 			old[u.to] = append(old[u.to], fmt.Sprintf("%s (%s)", m.Label(), m.Status.Version))
 		}
@@ -95,8 +95,8 @@ func judgeUpgradeRelease(o *observation, r *Result) {
 
 func judgeUpgradeMembers(o *observation, r *Result) {
 	var next *upgrade
-	o.upgradable(r, func(_ *membership.Member, u upgrade) {
-		if u.twoLists {
+	o.forEachUpgrade(r, func(_ *membership.Member, u upgrade) {
+		if u.dropsV2Store {
 			next = &u
 		}
 	})
@@ -142,7 +142,7 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 }
 
 func judgeUpgradeFlags(o *observation, r *Result) {
-	o.upgradable(r, func(m *membership.Member, u upgrade) {
+	o.forEachUpgrade(r, func(m *membership.Member, u upgrade) {
 		if !etcdflags.Complete(m.Status.Flags) {
 			r.needs("the settings of %s: run etcdha on its host, as root", m.Label())
 		}
@@ -160,7 +160,7 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 
 // v2KeysRemedy returns instructions for deleting the v2 keys. The restart with --snapshot-count=1 keeps members from
 // replaying the deletion after the upgrade.
-func (o *observation) deleteV2Keys() string {
+func (o *observation) v2KeysRemedy() string {
 	return "delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:\n" +
 		"ETCDCTL_API=2 etcdctl ls\n" +
 		"ETCDCTL_API=2 etcdctl rm --recursive KEY\n" +
@@ -172,8 +172,8 @@ func (o *observation) deleteV2Keys() string {
 // the same keys.
 func judgeV2Keys(o *observation, r *Result) {
 	var next *upgrade
-	o.upgradable(r, func(_ *membership.Member, u upgrade) {
-		if u.twoLists {
+	o.forEachUpgrade(r, func(_ *membership.Member, u upgrade) {
+		if u.dropsV2Store {
 			next = &u
 		}
 	})
@@ -183,7 +183,7 @@ func judgeV2Keys(o *observation, r *Result) {
 	case o.v2Keys == nil:
 		r.needs("a member's data directory: run etcdha on its host, as root")
 	case *o.v2Keys:
-		r.fail(o.deleteV2Keys()+next.guide(), "etcd still has v2 API keys, which will prevent etcd %s from starting", next.to)
+		r.fail(o.v2KeysRemedy()+next.guide(), "etcd still has v2 API keys, which will prevent etcd %s from starting", next.to)
 	}
 }
 

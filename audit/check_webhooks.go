@@ -22,7 +22,7 @@ type webhook struct {
 	config  string // KIND/NAME of the configuration object, for use with kubectl
 	reviews string // the resources that the webhook reviews, comma-separated
 	all     bool   // true if the webhook reviews all resources
-	trouble string // why the webhook is down; "" if no problem is known
+	problem string // why the webhook is down; "" if no problem is known
 }
 
 func judgeWebhooks(o *observation, r *Result) {
@@ -31,14 +31,14 @@ func judgeWebhooks(o *observation, r *Result) {
 	}
 
 	for _, w := range o.webhooks {
-		if w.trouble == "" {
+		if w.problem == "" {
 			continue
 		}
 
 		remedy := fmt.Sprintf("start the webhook's Pods. If the webhook blocks its own Pods, delete its configuration, and reapply it "+
 			"once the Pods are running:\n"+
 			"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
-		f := r.down(remedy, "changes to %s are being rejected because webhook %s is not responding: %s", w.reviews, w.name, w.trouble)
+		f := r.down(remedy, "changes to %s are being rejected because webhook %s is not responding: %s", w.reviews, w.name, w.problem)
 		if !w.all {
 			// Nodes and leases can still be updated, so keep this finding from explaining findings about hosts.
 			f.on(w.config)
@@ -62,14 +62,14 @@ func (o *observation) readWebhooks(ctx context.Context, api *kube) error {
 				}
 
 				seen := webhook{name: w.Name, config: kind + "/" + config.Name}
-				seen.reviews, seen.all = reviewed(w.Rules)
+				seen.reviews, seen.all = reviewedResources(w.Rules)
 				if s := w.ClientConfig.Service; s != nil {
-					served, err := api.serves(ctx, s.Namespace, s.Name)
+					served, err := api.hasReadyPod(ctx, s.Namespace, s.Name)
 					if err != nil {
 						return err
 					}
 					if !served {
-						seen.trouble = fmt.Sprintf("Service %s/%s has no ready Pods", s.Namespace, s.Name)
+						seen.problem = fmt.Sprintf("Service %s/%s has no ready Pods", s.Namespace, s.Name)
 					}
 				}
 
@@ -79,10 +79,10 @@ func (o *observation) readWebhooks(ctx context.Context, api *kube) error {
 	}
 
 	if len(o.webhooks) > 0 && !api.inPod { // the Pod's ServiceAccount has no write permission
-		if name, why := api.refusedBy(ctx); name != "" {
+		if name, why := api.findFailingWebhook(ctx); name != "" {
 			i := slices.IndexFunc(o.webhooks, func(w webhook) bool { return w.name == name })
-			if i >= 0 && o.webhooks[i].trouble == "" {
-				o.webhooks[i].trouble = why
+			if i >= 0 && o.webhooks[i].problem == "" {
+				o.webhooks[i].problem = why
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func (o *observation) readWebhooks(ctx context.Context, api *kube) error {
 }
 
 // reviewedResources lists the resources that the rules of a webhook match, and reports whether the rules match every resource.
-func reviewed(rules []admissionv1.RuleWithOperations) (resources string, all bool) {
+func reviewedResources(rules []admissionv1.RuleWithOperations) (resources string, all bool) {
 	var names []string
 	for _, r := range rules {
 		switch {
@@ -110,8 +110,8 @@ func reviewed(rules []admissionv1.RuleWithOperations) (resources string, all boo
 	return strings.Join(slices.Compact(names), ", "), false
 }
 
-// serves reports whether a Service has a Pod that is ready.
-func (k *kube) serves(ctx context.Context, namespace, name string) (bool, error) {
+// hasReadyPod reports whether a Service has a Pod that is ready.
+func (k *kube) hasReadyPod(ctx context.Context, namespace, name string) (bool, error) {
 	var list discoveryv1.EndpointSliceList
 	err := k.read(ctx, &list, "/apis/discovery.k8s.io/v1/namespaces/"+namespace+"/endpointslices", url.Values{"labelSelector": {discoveryv1.LabelServiceName + "=" + name}})
 	return slices.ContainsFunc(list.Items, func(s discoveryv1.EndpointSlice) bool {
@@ -123,7 +123,7 @@ func (k *kube) serves(ctx context.Context, namespace, name string) (bool, error)
 var webhookFailed = regexp.MustCompile(`failed calling webhook "([^"]+)"[:;] (.*)`)
 
 // findFailingWebhook creates a ConfigMap as a dry run. If a webhook call fails, it returns the webhook's name and the reason.
-func (k *kube) refusedBy(ctx context.Context) (name, why string) {
+func (k *kube) findFailingWebhook(ctx context.Context) (name, why string) {
 	// Make the apiserver give up on a slow webhook before this client times out.
 	query := url.Values{"dryRun": {"All"}, "timeout": {(answerTimeout * 4 / 5).String()}}
 	r, err := k.send(ctx, http.MethodPost, "/api/v1/namespaces/default/configmaps", query, `{"metadata":{"name":"etcdha-audit"}}`)

@@ -25,8 +25,8 @@ func TestTimesInTheDocs(t *testing.T) {
 	election, _ := o.electionPause()
 	takeover := component{}.election().takeover()
 	for part, times := range map[string][]time.Duration{
-		"API":                                   {staleServer},
-		"API, if a host of external etcd fails": {deadConnection},
+		"API":                                   {staleServerTime},
+		"API, if a host of external etcd fails": {etcdConnectionTimeout},
 		"etcd, if its leader fails":             {election},
 		"controllers, scheduler, if their leader fails": {takeover, takeover + election},
 	} {
@@ -70,7 +70,7 @@ func TestReport(t *testing.T) {
 
 // seenFrom removes what only the files on other hosts show.
 func (o *observation) seenFrom(host string) {
-	o.here = node{name: host}
+	o.thisHost = node{name: host}
 	o.clients = slices.DeleteFunc(o.clients, func(c client) bool { return c.node != host && c.node != "" })
 	for i := range o.components {
 		if c := &o.components[i]; c.node != host {

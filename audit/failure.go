@@ -16,16 +16,16 @@ import (
 // failure simulates the loss of some hosts.
 type failure struct {
 	*observation
-	lost    []string             // names of the lost hosts
-	members []*membership.Member // the running etcd members on the lost hosts
-	leader  bool                 // true if the etcd leader is on a lost host
-	stopped bool                 // true if etcd stops without the lost hosts
-	unsure  bool                 // true if the effect of the loss cannot be determined
-	pause   time.Duration        // how long the remaining apiservers may be unable to use etcd
-	assumed bool                 // true if pause was computed from default settings
+	lost        []string             // names of the lost hosts
+	members     []*membership.Member // the running etcd members on the lost hosts
+	leaderLost  bool                 // true if the etcd leader is on a lost host
+	etcdStopped bool                 // true if etcd stops without the lost hosts
+	uncertain   bool                 // true if the effect of the loss cannot be determined
+	pause       time.Duration        // how long the remaining apiservers may be unable to use etcd
+	assumed     bool                 // true if pause was computed from default settings
 }
 
-func (f *failure) hits(host string) bool { return slices.Contains(f.lost, host) }
+func (f *failure) isLost(host string) bool { return slices.Contains(f.lost, host) }
 
 func (f *failure) findMembers() {
 	if f.etcd == nil {
@@ -33,9 +33,9 @@ func (f *failure) findMembers() {
 	}
 
 	for i := range f.etcd.Members {
-		if m := &f.etcd.Members[i]; f.hits(f.placeOf(m)) && (m.Status != nil || f.etcd.Health(m).IsUp()) {
+		if m := &f.etcd.Members[i]; f.isLost(f.hostOf(m)) && (m.Status != nil || f.etcd.Health(m).IsUp()) {
 			f.members = append(f.members, m)
-			f.leader = f.leader || m.ID == f.etcd.Leader
+			f.leaderLost = f.leaderLost || m.ID == f.etcd.Leader
 		}
 	}
 }
@@ -48,7 +48,7 @@ func (f *failure) etcdCost() Cost {
 
 	state := f.etcd.Reported()
 	unseen := f.etcd.HasQuorum && state.Count().Tolerates() < 0 // unreachable members may be healthy
-	left := slices.ContainsFunc(f.etcd.Listed(), func(m *membership.Member) bool { return !f.hits(f.placeOf(m)) })
+	left := slices.ContainsFunc(f.etcd.Listed(), func(m *membership.Member) bool { return !f.isLost(f.hostOf(m)) })
 
 	// Count the voters as if the lost members no longer responded.
 	state.Members = slices.Clone(state.Members)
@@ -68,10 +68,10 @@ func (f *failure) etcdCost() Cost {
 	switch {
 	case !left:
 		c.Effect = Stops
-		c.Note = "no member is left; " + f.restorable()
+		c.Note = "no member is left; " + f.restoreNote()
 	case count.Tolerates() < 0:
 		c.Effect = Stops
-	case f.leader:
+	case f.leaderLost:
 		pause, assumed := f.electionPause()
 		c.Effect = Pauses
 		c.Seconds = seconds(pause)
@@ -81,7 +81,7 @@ func (f *failure) etcdCost() Cost {
 }
 
 // restoreNote describes how much data a restore from the remaining backups would lose.
-func (f *failure) restorable() string {
+func (f *failure) restoreNote() string {
 	left := f.backupLeft()
 	switch effect := f.backupCost().Effect; {
 	case effect == EffectUnknown:
@@ -117,7 +117,7 @@ func (o *observation) electionPause() (pause time.Duration, assumed bool) {
 
 // etcdConnectionTimeout is the timeout of an apiserver's connections to etcd. A request can wait this long for a member
 // whose host has died.
-const deadConnection = 10 * time.Second
+const etcdConnectionTimeout = 10 * time.Second
 
 // storagePause returns how long the remaining apiservers may see their etcd requests fail or hang.
 func (f *failure) storagePause(etcd Cost) (pause time.Duration, assumed bool) {
@@ -130,12 +130,12 @@ func (f *failure) storagePause(etcd Cost) (pause time.Duration, assumed bool) {
 	}
 
 	for _, s := range f.servers {
-		if f.hits(s.place()) {
+		if f.isLost(s.host()) {
 			continue
 		}
-		c := f.componentOn(s.place(), apiserverName)
+		c := f.componentOn(s.host(), apiserverName)
 		if lost, _ := f.etcdServers(c); c == nil || lost > 0 {
-			return max(pause, deadConnection), assumed || c == nil
+			return max(pause, etcdConnectionTimeout), assumed || c == nil
 		}
 	}
 
@@ -164,34 +164,34 @@ func (f *failure) etcdServers(c *component) (lost, all int) {
 
 // stops reports whether the failure stops an apiserver, because its own host or all of its etcd members are lost.
 func (f *failure) stops(s server) bool {
-	lost, all := f.etcdServers(f.componentOn(s.place(), apiserverName))
-	return f.hits(s.place()) || lost > 0 && lost == all
+	lost, all := f.etcdServers(f.componentOn(s.host(), apiserverName))
+	return f.isLost(s.host()) || lost > 0 && lost == all
 }
 
 // staleServerTime is how long the Service default/kubernetes keeps sending Pods to a lost apiserver.
 //
 // The apiserver's lease in etcd expires after 15 s (DefaultEndpointReconcilerTTL in Kubernetes). etcd notices within
 // 500 ms. Another apiserver updates the Service within 10 s (DefaultEndpointReconcilerInterval).
-const staleServer = 15*time.Second + 500*time.Millisecond + 10*time.Second
+const staleServerTime = 15*time.Second + 500*time.Millisecond + 10*time.Second
 
 // staleTime returns how long a lost apiserver stays in the Service default/kubernetes. The time is longer if etcd loses
 // its leader, because the new leader restarts every lease.
 func (f *failure) staleTime() (stale time.Duration, assumed bool) {
-	if !f.leader {
-		return staleServer, false
+	if !f.leaderLost {
+		return staleServerTime, false
 	}
 
 	election, assumed := f.electionPause()
-	return staleServer + election + election/4, assumed
+	return staleServerTime + election + election/4, assumed
 }
 
 func (f *failure) apiCost() Cost {
 	c := Cost{Part: PartAPI, Effect: EffectUnknown}
-	if f.stopped { // the apiservers cannot read or write without etcd
+	if f.etcdStopped { // the apiservers cannot read or write without etcd
 		c.Effect = Stops
 		return c
 	}
-	if f.unsure || len(f.servers) == 0 || f.serves("") && slices.ContainsFunc(f.lost, f.mayServe) {
+	if f.uncertain || len(f.servers) == 0 || f.hasServer("") && slices.ContainsFunc(f.lost, f.mayServe) {
 		return c
 	}
 
@@ -217,10 +217,10 @@ func (f *failure) apiCost() Cost {
 	switch host := f.endpointHost(); {
 	case c.Left == 0:
 		c.Effect = Stops
-	case host != "" && f.hits(host):
+	case host != "" && f.isLost(host):
 		c.Effect = Stops
 		c.Note = f.endpoint.address + " points only to this host"
-	case f.endpoint == nil && f.strands():
+	case f.endpoint == nil && f.cutsOffClients():
 		c.Effect = Stops
 		c.Note = "every known kubeconfig points only to this host"
 	case pause > 0:
@@ -236,14 +236,14 @@ func (f *failure) apiCost() Cost {
 
 // cutsOffClients reports whether every known client depends on a single apiserver on a lost host. It ignores
 // [localClients] that use the apiserver of their own node.
-func (f *failure) strands() bool {
+func (f *failure) cutsOffClients() bool {
 	found := false
 	for _, c := range f.clients {
 		at := f.onlyServer(c)
-		if c.usesOwn(at) {
+		if c.usesOwnServer(at) {
 			continue
 		}
-		if !f.hits(at) {
+		if !f.isLost(at) {
 			return false
 		}
 		found = true
@@ -253,11 +253,11 @@ func (f *failure) strands() bool {
 }
 
 // works reports whether an apiserver is ready. If this host cannot reach any apiserver directly, all are assumed to work.
-func (o *observation) works(s server) bool { return s.err == nil || o.distant() }
+func (o *observation) works(s server) bool { return s.err == nil || o.noDirectAccess() }
 
 // mayServe reports whether host could be running one of the apiservers whose node is unknown.
 func (o *observation) mayServe(host string) bool {
-	return !o.serves(host) && slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == host })
+	return !o.hasServer(host) && slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == host })
 }
 
 // electedCost returns what happens to a component that elects a leader.
@@ -267,35 +267,35 @@ func (f *failure) electedCost(part, name string) Cost {
 	l := f.lease(name)
 
 	switch {
-	case f.stopped || len(f.servers) > 0 && !serverLeft && !f.unsure: // nobody can hold a lease
+	case f.etcdStopped || len(f.servers) > 0 && !serverLeft && !f.uncertain: // nobody can hold a lease
 		c.Effect = Stops
-	case l == nil || f.unsure:
+	case l == nil || f.uncertain:
 	case l.holder == "" || f.at.Sub(l.renewed) > f.longestTakeover(l):
 		c.Effect = Stops
 		c.Note = "nobody leads now"
-	case f.hits(l.holder):
-		f.successor(&c, l)
-	case slices.ContainsFunc(f.hosts(), func(p place) bool { return p.name == l.holder }):
+	case f.isLost(l.holder):
+		f.estimateTakeover(&c, l)
+	case slices.ContainsFunc(f.hosts(), func(p hostInfo) bool { return p.name == l.holder }):
 		c.Effect = Stays
 	}
 	return c
 }
 
 // estimateTakeover records in c whether another instance takes over the lease from its lost holder, and how soon.
-func (f *failure) successor(c *Cost, l *lease) {
+func (f *failure) estimateTakeover(c *Cost, l *lease) {
 	var first time.Duration
 	unseen := false // true if a host may run an instance whose settings were not read
 	for _, p := range f.hosts() {
-		if !p.controlPlane || f.hits(p.name) {
+		if !p.controlPlane || f.isLost(p.name) {
 			continue
 		}
 
 		other := f.componentOn(p.name, l.component)
 		switch {
 		case other == nil:
-			unseen = unseen || !f.sees(p.name)
-		case other.state == Down || f.alone(other):
-		case other.unread():
+			unseen = unseen || !f.knowsComponents(p.name)
+		case other.state == Down || f.leadsAlone(other):
+		case other.hasUnreadConfig():
 			unseen = true
 		default:
 			if at := l.takeover(*other); first == 0 || at < first {
@@ -320,7 +320,7 @@ func (f *failure) successor(c *Cost, l *lease) {
 
 // backupLeft returns the newest backup that survives the failure, or nil.
 func (f *failure) backupLeft() *status.Backup {
-	lost := func(s store) bool { return s.lostWithHost() && f.hits(f.here.name) }
+	lost := func(s store) bool { return s.lostWithHost() && f.isLost(f.thisHost.name) }
 	return f.cluster(slices.DeleteFunc(slices.Clone(f.stores), lost)).Latest(status.Listed)
 }
 
@@ -332,9 +332,9 @@ func (f *failure) backupCost() Cost {
 	}
 
 	left := f.backupLeft()
-	if f.current(left) {
+	if f.isCurrent(left) {
 		c.Effect = Stays
-		if host := f.daemons.OnlyHost(); host != "" && f.hits(host) {
+		if host := f.daemons.OnlyHost(); host != "" && f.isLost(host) {
 			c.Note = "existing backups remain, but no daemon is left to take new ones"
 		}
 		return c

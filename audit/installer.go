@@ -22,7 +22,7 @@ var (
 
 	// unmanagedOnly lists the checks that do not apply if an installer runs etcd, because etcdha then refuses the
 	// commands in their remedies.
-	ownRecovery = []string{"etcd-disk-loss", "recovery-tried"}
+	unmanagedOnly = []string{"etcd-disk-loss", "recovery-tried"}
 )
 
 func (o *observation) isManaged() bool { return o.installer != nil && o.installer.RunsEtcd }
@@ -37,7 +37,7 @@ func (o *observation) adapt(r *Result) {
 		return
 	}
 
-	if i.RunsEtcd && slices.Contains(ownRecovery, r.ID) {
+	if i.RunsEtcd && slices.Contains(unmanagedOnly, r.ID) {
 		r.Verdict = Skipped
 		r.Findings = nil
 		r.Note = "not applicable, because " + i.Name + " starts and restores etcd: see " + i.Page

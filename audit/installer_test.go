@@ -20,7 +20,7 @@ func TestHealthyK0sHasNoFinding(t *testing.T) {
 	} {
 		o := sound(t)
 		o.nodes, o.components, o.etcdPorts, o.servers = nil, nil, nil, servers
-		o.here = node{name: "controller-1", addresses: []string{"192.0.2.1", "192.0.2.100"}}
+		o.thisHost = node{name: "controller-1", addresses: []string{"192.0.2.1", "192.0.2.100"}}
 		o.installer = &installer.Installer{Name: "k0s", RunsEtcd: true}
 		for i := range o.etcd.Members {
 			o.etcd.Members[i].ClientURLs = []string{loopback}
@@ -29,7 +29,7 @@ func TestHealthyK0sHasNoFinding(t *testing.T) {
 			{args: strings.Fields("etcd --listen-peer-urls=https://192.0.2.1:2380 --listen-client-urls=" + loopback)},
 			{args: strings.Fields("kube-apiserver --advertise-address=192.0.2.1 --etcd-servers=" + loopback + " " + flag)},
 		})
-		checks, err := choose([]string{"nodes-count", "etcd-servers", "etcd-listen"}, nil)
+		checks, err := selectChecks([]string{"nodes-count", "etcd-servers", "etcd-listen"}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +42,7 @@ func TestHealthyK0sHasNoFinding(t *testing.T) {
 }
 
 func TestRemediesOfInstallers(t *testing.T) {
-	checks, err := choose([]string{"etcd-certificates", "etcd-tls"}, nil)
+	checks, err := selectChecks([]string{"etcd-certificates", "etcd-tls"}, nil)
 	expect.NoError(t, err)
 
 	for _, row := range installer.Table {

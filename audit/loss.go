@@ -94,8 +94,8 @@ func (o *observation) loss(of string, hosts []string) Loss {
 	f.findMembers()
 
 	etcd := f.etcdCost()
-	f.stopped = etcd.Effect == Stops
-	f.unsure = etcd.Effect == EffectUnknown || o.mayBalance() && f.hits(o.servers[0].place())
+	f.etcdStopped = etcd.Effect == Stops
+	f.uncertain = etcd.Effect == EffectUnknown || o.mayBeBalancer() && f.isLost(o.servers[0].host())
 	f.pause, f.assumed = f.storagePause(etcd)
 
 	return Loss{Of: of, Costs: []Cost{

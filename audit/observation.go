@@ -25,7 +25,7 @@ type observation struct {
 	installer *installer.Installer
 
 	// thisHost is the host that runs the audit. If the host is a Kubernetes node, the name is the node's name.
-	here node
+	thisHost node
 
 	nodes      []node      // all Kubernetes nodes; nil if not observed
 	components []component // processes of the control plane, with their command lines
@@ -35,28 +35,28 @@ type observation struct {
 	// list. An apiserver is listed only once it is ready.
 	unlisted []server
 
-	endpoint  *endpoint // the shared API address; nil if unknown
-	clients   []client  // programs whose kubeconfigs were read
-	leases    []lease   // leader election leases; nil if not observed
-	webhooks  []webhook
-	schedules []schedule // CronJobs, cron files and systemd timers that take backups
-	idle      []schedule // etcdha DaemonSets without a ready Pod
-	daemons   status.Daemons
+	endpoint       *endpoint // the shared API address; nil if unknown
+	clients        []client  // programs whose kubeconfigs were read
+	leases         []lease   // leader election leases; nil if not observed
+	webhooks       []webhook
+	schedules      []schedule // CronJobs, cron files and systemd timers that take backups
+	idleDaemonSets []schedule // etcdha DaemonSets without a ready Pod
+	daemons        status.Daemons
 
 	lacksKubeSystem bool // true if etcd is known to have no kube-system namespace
 
-	virtual map[string][]string // maps each virtual IP to the hosts that can take it over
+	virtualIPs map[string][]string // maps each virtual IP to the hosts that can take it over
 
-	api    *kube        // the Kubernetes client; nil if the API could not be read
-	silent *silentError // why the Kubernetes API is down; nil if it is up or not configured
+	api    *kube             // the Kubernetes client; nil if the API could not be read
+	apiErr *unavailableError // why the Kubernetes API is down; nil if it is up or not configured
 
-	etcd       *membership.Observation // nil if no member responded
-	starts     []string                // flags with which this host starts etcd; nil if unknown
-	etcdPorts  []port
-	disks      []disk
-	v2Keys     *bool // whether etcd holds v2 API keys; nil if unknown
-	stores     []store
-	inDatabase database
+	etcd           *membership.Observation // nil if no member responded
+	etcdStartFlags []string                // flags with which this host starts etcd; nil if unknown
+	etcdPorts      []port
+	disks          []disk
+	v2Keys         *bool // whether etcd holds v2 API keys; nil if unknown
+	stores         []store
+	inDatabase     database
 
 	// missing has an entry for each part that could not be observed. The value says what the user must provide.
 	missing map[part]string
@@ -114,7 +114,7 @@ type component struct {
 	node    string
 	version string
 	state   State  // state of the process or Pod
-	trouble string // why the Pod is not ready
+	problem string // why the Pod is not ready
 	args    []string
 	mounts  staticpod.Mounts // host paths that the Pod mounts; nil if unknown
 
@@ -146,8 +146,8 @@ func (c component) kubeconfig() string {
 	return file
 }
 
-// unread reports whether a component has a configuration file that was not read.
-func (c component) unread() bool {
+// hasUnreadConfig reports whether a component has a configuration file that was not read.
+func (c component) hasUnreadConfig() bool {
 	_, ok := c.flag("config")
 	return ok && c.config == nil
 }
@@ -183,12 +183,12 @@ func (c component) values(name string) []string {
 }
 
 // duration returns a setting as a duration, or fallback if the setting is missing or invalid.
-func (c component) duration(name string, unset time.Duration) time.Duration {
+func (c component) duration(name string, fallback time.Duration) time.Duration {
 	value, ok := c.setting(name)
 	if d, err := time.ParseDuration(value); ok && err == nil {
 		return d
 	}
-	return unset
+	return fallback
 }
 
 // server is an apiserver, with the results of probing it.
@@ -250,28 +250,28 @@ type port struct {
 // store describes a backup store and its newest backup.
 type store struct {
 	status.Store
-	directory bool          // true if the store is a directory on this host
-	mounted   bool          // true if the directory is mounted from another host
-	volume    bool          // true if the directory is on a local file system other than /
-	sealed    *sealed       // nil if the newest backup is not encrypted
-	files     bool          // true if a backup includes the keys of the control plane
-	lock      string        // how the newest backup is locked against deletion; "" if no lock was found
-	lockErr   error         // error from reading the lock status
-	pruner    string        // the daemon that both takes and deletes backups; "" if none is known
-	saved     status.Record // the last run of the snapshot job; zero if unknown
-	anyFiles  bool          // true if a backup includes host files, with or without the keys
-	tried     status.Record // the last run of etcdha recover --dry-run; zero if unknown
+	directory  bool          // true if the store is a directory on this host
+	mounted    bool          // true if the directory is mounted from another host
+	volume     bool          // true if the directory is on a local file system other than /
+	decryption *decryption   // nil if the newest backup is not encrypted
+	hasKeys    bool          // true if a backup includes the keys of the control plane
+	lock       string        // how the newest backup is locked against deletion; "" if no lock was found
+	lockErr    error         // error from reading the lock status
+	pruner     string        // the daemon that both takes and deletes backups; "" if none is known
+	lastSave   status.Record // the last run of the snapshot job; zero if unknown
+	hasFiles   bool          // true if a backup includes host files, with or without the keys
+	lastDryRun status.Record // the last run of etcdha recover --dry-run; zero if unknown
 }
 
 func (s store) lostWithHost() bool { return s.directory && !s.mounted }
 
 // database describes etcd's database as the backups show it. The member lists come from the newest backup.
 type database struct {
-	at       time.Time // when the newest backup started
-	members  []snapshot.StoredMember
-	stale    []snapshot.StoredMember // outdated entries: removed members and promoted learners
-	compacts bool                    // true if a compaction happened between two backups
-	idle     time.Duration           // how long the revision has been growing without a compaction
+	at             time.Time // when the newest backup started
+	members        []snapshot.StoredMember
+	stale          []snapshot.StoredMember // outdated entries: removed members and promoted learners
+	compacts       bool                    // true if a compaction happened between two backups
+	uncompactedFor time.Duration           // how long the revision has been growing without a compaction
 }
 
 // schedule is something that takes backups of etcd regularly.
@@ -303,7 +303,7 @@ func (o *observation) controlPlaneFor(r *Result) []node {
 }
 
 // instancesOf returns the known instances of the named component. If some may be missing, it marks the check as not checked.
-func (o *observation) named(r *Result, name string) []component {
+func (o *observation) instancesOf(r *Result, name string) []component {
 	var found []component
 	for _, c := range o.components {
 		if c.name == name {
@@ -354,13 +354,13 @@ func (o *observation) nodeNamed(host string) string {
 
 // noDirectAccess reports whether this host failed to connect to every apiserver's own address. The apiservers may still
 // be healthy, because this host may be behind a proxy or outside the nodes' network.
-func (o *observation) distant() bool {
+func (o *observation) noDirectAccess() bool {
 	return !slices.ContainsFunc(o.servers, func(s server) bool { return s.cert != nil })
 }
 
 // isStacked reports whether any etcd member runs on a Kubernetes node or on the host of an apiserver.
-func (o *observation) stacked() bool {
+func (o *observation) isStacked() bool {
 	return slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool {
-		return o.hostOf(&m) != "" || slices.ContainsFunc(o.servers, func(s server) bool { return s.place() == o.placeOf(&m) })
+		return o.nodeOf(&m) != "" || slices.ContainsFunc(o.servers, func(s server) bool { return s.host() == o.hostOf(&m) })
 	})
 }

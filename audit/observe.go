@@ -63,12 +63,12 @@ func (r *Report) Worst() Verdict {
 // An unreachable source is not an error. Instead, the affected checks report what they need. An unknown id in Only or
 // Skip is a usage error.
 func Run(ctx context.Context, o Options) (*Report, error) {
-	checks, err := choose(o.Only, o.Skip)
+	checks, err := selectChecks(o.Only, o.Skip)
 	if err != nil {
 		return nil, err
 	}
 
-	seen, err := look(ctx, o)
+	seen, err := observeWithTimeout(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 }
 
 // observeWithTimeout observes a control plane for at most o.Timeout. It returns an error only if ctx itself is done.
-func look(ctx context.Context, o Options) (*observation, error) {
+func observeWithTimeout(ctx context.Context, o Options) (*observation, error) {
 	if o.Timeout == 0 {
 		o.Timeout = 30 * time.Second
 	}
@@ -106,10 +106,10 @@ func observe(ctx context.Context, o Options) *observation {
 	all.Wait()
 
 	// These steps combine the results of several sources.
-	if err := seen.observeElsewhere(ctx, o); err == nil && seen.etcd != nil {
+	if err := seen.observeOtherMembers(ctx, o); err == nil && seen.etcd != nil {
 		errs[etcdMembers] = nil
 	}
-	seen.dropStrangers()
+	seen.dropUnrelated()
 	seen.addFlags()
 
 	for i, err := range errs {
@@ -126,15 +126,15 @@ func (o *observation) observeAPI(ctx context.Context, options Options) error {
 	err := o.observeKubernetes(ctx, options)
 	o.observeHost(ctx, options)
 	if o.endpoint == nil {
-		o.endpoint = o.commonAddress()
+		o.endpoint = o.findSharedAddress()
 	}
 
-	o.knock(ctx)
+	o.probeServers(ctx)
 	return err
 }
 
 // probeServers probes all apiservers and the shared API address concurrently.
-func (o *observation) knock(ctx context.Context) {
+func (o *observation) probeServers(ctx context.Context) {
 	var all fail.Group
 	name := ""
 	if o.endpoint != nil {
@@ -144,13 +144,13 @@ func (o *observation) knock(ctx context.Context) {
 	for _, servers := range [][]server{o.servers, o.unlisted} {
 		for i := range servers {
 			all.Go(func() {
-				servers[i].knock(ctx, name)
+				servers[i].probe(ctx, name)
 				servers[i].readKeys(ctx, o.api)
 			})
 		}
 	}
 	if o.endpoint != nil {
-		all.Go(func() { o.endpoint.knock(ctx, samples*max(3, len(o.servers))) })
+		all.Go(func() { o.endpoint.probe(ctx, samples*max(3, len(o.servers))) })
 	}
 
 	all.Wait()
@@ -170,7 +170,7 @@ func (o *observation) summary() string {
 		switch {
 		case len(o.nodes) == 0:
 			kind = "etcd"
-		case o.stacked():
+		case o.isStacked():
 			kind = "stacked etcd"
 		}
 		parts = append(parts, kind+" with "+english.Plural(o.etcd.State().Count().Voters, "voter", ""))

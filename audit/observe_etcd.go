@@ -39,7 +39,7 @@ func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 		o.lacksKubeSystem = observed.LacksKubeSystem(ctx, client, o.etcd)
 	}
 
-	o.knockEtcd(ctx)
+	o.probeEtcd(ctx)
 	o.measureWrites(ctx, options)
 	o.findV2Keys()
 	return nil
@@ -66,17 +66,17 @@ func (o *observation) addFlags() {
 
 	for i := range o.etcd.Members {
 		m := &o.etcd.Members[i]
-		if c := o.componentOn(o.placeOf(m), etcdName); c != nil && m.Status != nil && m.Status.Flags == nil {
+		if c := o.componentOn(o.hostOf(m), etcdName); c != nil && m.Status != nil && m.Status.Flags == nil {
 			m.Status.Flags = c.args
 		}
 	}
 }
 
 // probeEtcd probes the client and peer ports of all members concurrently.
-func (o *observation) knockEtcd(ctx context.Context) {
+func (o *observation) probeEtcd(ctx context.Context) {
 	var all fail.Group
 	for i := range o.etcdPorts {
-		all.Go(func() { o.etcdPorts[i].knock(ctx) })
+		all.Go(func() { o.etcdPorts[i].probe(ctx) })
 	}
 	all.Wait()
 }
@@ -111,7 +111,7 @@ func (o *observation) observeMembers(ctx context.Context, options Options) error
 const answerTimeout = 5 * time.Second
 
 // probe connects to the port without a client certificate, and records the outcome in p.
-func (p *port) knock(ctx context.Context) {
+func (p *port) probe(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 

@@ -86,7 +86,7 @@ func TestPortsWithoutCertificate(t *testing.T) {
 		{"only gRPC", "https://" + listener.Addr().String(), false, false},
 	} {
 		p := port{url: c.url}
-		p.knock(t.Context())
+		p.probe(t.Context())
 		if p.cert == nil || p.open != c.open || p.refused != c.refused {
 			t.Errorf("%s: %+v", c.name, p)
 		}

@@ -40,14 +40,14 @@ func (o *observation) observeHost(ctx context.Context, options Options) {
 		return
 	}
 
-	o.here = o.thisHost()
+	o.thisHost = o.identifyHost()
 	o.readProcesses(files, processes)
-	o.readStarts(files)
-	o.schedules = append(o.schedules, files.schedules("/", o.here.name)...)
+	o.readEtcdSetup(files)
+	o.schedules = append(o.schedules, files.schedules("/", o.thisHost.name)...)
 
-	ours := slices.ContainsFunc(o.clients, func(c client) bool { return c.name == yourKubectl && files.same(c.file, kubeadmConfig) })
-	if !ours && o.belongs() {
-		o.clients = append(o.clients, files.clients("kubectl", kubeadmConfig, kubeadmConfig, o.here.name)...)
+	alreadyRead := slices.ContainsFunc(o.clients, func(c client) bool { return c.name == yourKubectl && files.same(c.file, kubeadmConfig) })
+	if !alreadyRead && o.hostInCluster() {
+		o.clients = append(o.clients, files.clients("kubectl", kubeadmConfig, kubeadmConfig, o.thisHost.name)...)
 	}
 }
 
@@ -55,9 +55,9 @@ func (o *observation) observeHost(ctx context.Context, options Options) {
 // if no nodes are known.
 //
 // A host outside the cluster may run an unrelated control plane, such as a kind cluster on a laptop.
-func (o *observation) belongs() bool {
-	return len(o.nodes) == 0 || slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == o.here.name }) ||
-		slices.ContainsFunc(o.servers, func(s server) bool { return s.place() == o.here.name })
+func (o *observation) hostInCluster() bool {
+	return len(o.nodes) == 0 || slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == o.thisHost.name }) ||
+		slices.ContainsFunc(o.servers, func(s server) bool { return s.host() == o.thisHost.name })
 }
 
 // readProcesses records the components that run on this host, their kubeconfigs, and the virtual IPs that this host can
@@ -67,27 +67,27 @@ func (o *observation) readProcesses(files *files, processes []process) {
 	for i := range o.servers {
 		s := &o.servers[i]
 		address, _, _ := net.SplitHostPort(s.address)
-		if s.node == "" && slices.Contains(o.here.addresses, address) && !isExternalAddress(address, processes) {
-			s.node = o.here.name
+		if s.node == "" && slices.Contains(o.thisHost.addresses, address) && !isExternalAddress(address, processes) {
+			s.node = o.thisHost.name
 		}
 	}
 
-	here := o.here.name
-	belongs := o.belongs()
+	host := o.thisHost.name
+	inCluster := o.hostInCluster()
 	for _, p := range processes {
 		name := path.Base(p.args[0])
 		if name == "keepalived" {
-			o.addVirtual(here, files.virtualIPs(p)...)
+			o.addVirtual(host, files.virtualIPs(p)...)
 		}
 
-		if !belongs && name != etcdName { // dropUnrelated later removes an etcd of another cluster
+		if !inCluster && name != etcdName { // dropUnrelated later removes an etcd of another cluster
 			continue
 		}
 		if !isComponent(name) && name != kubeletName && name != proxyName {
 			continue
 		}
 
-		own := component{name: name, node: here, state: Up, args: p.args[1:]}
+		own := component{name: name, node: host, state: Up, args: p.args[1:]}
 		if name == etcdName && p.environment != nil {
 			own.config = newEnvironmentFlags(p.environment)
 		}
@@ -99,20 +99,20 @@ func (o *observation) readProcesses(files *files, processes []process) {
 		// Skip a kubeconfig that was already read from a ConfigMap, because it is the same on all nodes.
 		published := func(c client) bool { return c.name == name && c.node == "" }
 		if file := own.kubeconfig(); file != "" && !slices.ContainsFunc(o.clients, published) {
-			o.clients = append(o.clients, files.clients(name, p.root+file, file, here)...)
+			o.clients = append(o.clients, files.clients(name, p.root+file, file, host)...)
 		}
 	}
 }
 
 // readEtcdSetup records the installer of this host, and the flags in etcd's manifest or systemd unit. The running
 // process may still have older flags.
-func (o *observation) readStarts(files *files) {
+func (o *observation) readEtcdSetup(files *files) {
 	setup, err := within(files, func() (*etcdflags.Setup, error) { return etcdflags.OfHost("/"), nil })
-	if err == nil && o.belongs() {
+	if err == nil && o.hostInCluster() {
 		o.installer = setup.Installer
 	}
 	if err == nil && setup.Path != "" && setup.Unknown == nil {
-		o.starts = append([]string{"--name=default"}, setup.Flags...)
+		o.etcdStartFlags = append([]string{"--name=default"}, setup.Flags...)
 	}
 }
 
@@ -140,22 +140,22 @@ func (o *observation) addComponent(own component) {
 // example, a laptop may run its own etcd at the default endpoint.
 //
 // It needs the etcd members, so it must be called after all sources have responded.
-func (o *observation) dropStrangers() {
-	if o.etcd != nil && !o.belongs() && !slices.ContainsFunc(o.etcd.Members, remote) {
+func (o *observation) dropUnrelated() {
+	if o.etcd != nil && !o.hostInCluster() && !slices.ContainsFunc(o.etcd.Members, hasRemoteURL) {
 		o.etcd = nil
 		o.etcdPorts = nil
 		o.missing[etcdMembers] = "etcd's client URLs: pass --endpoints (the etcd on this host does not belong to the cluster)"
 	}
 
-	member := o.etcd != nil && slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool { return o.placeOf(&m) == o.here.name })
-	if !member && !o.belongs() {
-		o.components = slices.DeleteFunc(o.components, func(c component) bool { return c.node == o.here.name })
-		o.schedules = slices.DeleteFunc(o.schedules, func(s schedule) bool { return s.host == o.here.name })
+	member := o.etcd != nil && slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool { return o.hostOf(&m) == o.thisHost.name })
+	if !member && !o.hostInCluster() {
+		o.components = slices.DeleteFunc(o.components, func(c component) bool { return c.node == o.thisHost.name })
+		o.schedules = slices.DeleteFunc(o.schedules, func(s schedule) bool { return s.host == o.thisHost.name })
 	}
 }
 
 // hasRemoteURL reports whether a member advertises a non-loopback URL.
-func remote(m membership.Member) bool {
+func hasRemoteURL(m membership.Member) bool {
 	return slices.ContainsFunc(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...), func(host string) bool { return !etcdclient.IsLoopback(host) })
 }
 
@@ -195,7 +195,7 @@ const (
 	fileTimeout = 2 * time.Second
 
 	// maxFileSize is the size limit for a configuration file, in bytes. Real files are smaller.
-	maxFile = 4 << 20
+	maxFileSize = 4 << 20
 )
 
 // within runs a file operation, and abandons it after fileTimeout.
@@ -223,8 +223,8 @@ func (f *files) read(name string) ([]byte, error) {
 		}
 		defer file.Close()
 
-		data, err := io.ReadAll(io.LimitReader(file, maxFile+1))
-		if err == nil && len(data) > maxFile {
+		data, err := io.ReadAll(io.LimitReader(file, maxFileSize+1))
+		if err == nil && len(data) > maxFileSize {
 			err = errors.New("the file is too large")
 		}
 		return data, err
@@ -295,27 +295,27 @@ func (f *files) processes() []process {
 }
 
 // identifyHost returns the name and addresses of this host. If the host is a Kubernetes node, the name is the node's name.
-func (o *observation) thisHost() node {
+func (o *observation) identifyHost() node {
 	host, _ := os.Hostname()
-	here := node{name: o.nodeNamed(host)}
+	self := node{name: o.nodeNamed(host)}
 
 	addresses, _ := net.InterfaceAddrs() // may fail in the sandbox of a systemd service
 	for _, a := range addresses {
 		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLoopback() {
-			here.addresses = append(here.addresses, n.IP.String())
+			self.addresses = append(self.addresses, n.IP.String())
 		}
 	}
 
-	for _, address := range here.addresses {
-		here.name = cmp.Or(here.name, o.nodeAt(address))
+	for _, address := range self.addresses {
+		self.name = cmp.Or(self.name, o.nodeAt(address))
 	}
-	here.name = cmp.Or(here.name, host)
-	return here
+	self.name = cmp.Or(self.name, host)
+	return self
 }
 
 // findSharedAddress returns the first kubeconfig address that does not belong to a single host, or nil. It returns nil
 // if the nodes are unknown, because host addresses cannot be recognized then.
-func (o *observation) commonAddress() *endpoint {
+func (o *observation) findSharedAddress() *endpoint {
 	if len(o.nodes) == 0 {
 		return nil
 	}

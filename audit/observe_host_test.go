@@ -28,11 +28,11 @@ func TestSettingsInFiles(t *testing.T) {
 	}
 	f := &files{t.Context(), slog.New(slog.DiscardHandler)}
 	scheduler := component{name: schedulerName, args: []string{"--config=/scheduler.yaml", "--leader-elect-retry-period=1s"}}
-	if !scheduler.unread() {
+	if !scheduler.hasUnreadConfig() {
 		t.Error("the configuration was not read, and does not count as unknown")
 	}
 	scheduler.readSettings(f, root)
-	if e := scheduler.election(); scheduler.unread() || e.lease.String() != "40s" || e.retry.String() != "1s" {
+	if e := scheduler.election(); scheduler.hasUnreadConfig() || e.lease.String() != "40s" || e.retry.String() != "1s" {
 		t.Errorf("election %+v", e)
 	}
 	for file, want := range map[string]string{"/enc.yaml": "secretbox", "/broken.yaml": "", "/missing.yaml": ""} {
@@ -91,7 +91,7 @@ func TestServerVersion(t *testing.T) {
 	c := newCluster(t)
 	c.objects["/version"] = `{"gitVersion":"v1.36.3"}`
 	s := server{address: c.Listener.Addr().String()}
-	s.knock(t.Context(), "")
+	s.probe(t.Context(), "")
 	if s.err != nil || s.version != "v1.36.3" {
 		t.Errorf("version %q, %v", s.version, s.err)
 	}
@@ -123,9 +123,9 @@ func TestProcessesOfAnotherCluster(t *testing.T) {
 	} {
 		o := sound(t)
 		o.nodes, o.servers, o.components, o.clients = o.nodes[:2], []server{{address: "198.51.100.1:6443"}}, nil, nil
-		o.here = c.here
+		o.thisHost = c.here
 		o.readProcesses(f, processes)
-		o.dropStrangers()
+		o.dropUnrelated()
 		if len(o.components) != c.components || len(o.clients) != c.clients {
 			t.Errorf("%s: %+v, %+v", c.name, o.components, o.clients)
 		}
@@ -140,10 +140,10 @@ func TestEtcdOfAnotherCluster(t *testing.T) {
 		{"cp-1", "http://localhost:2379", ""},
 	} {
 		o := sound(t)
-		o.here.name = c.here
+		o.thisHost.name = c.here
 		o.watch(t, "m1 leader")
 		o.etcd.Members[0].ClientURLs, o.etcd.Members[0].PeerURLs = []string{c.url}, []string{"http://localhost:2380"}
-		o.dropStrangers()
+		o.dropUnrelated()
 		if o.missing[etcdMembers] != c.needs || (o.etcd == nil) != (c.needs != "") {
 			t.Errorf("%s at %s: %+v, needs %q", c.here, c.url, o.etcd, o.missing[etcdMembers])
 		}
@@ -159,11 +159,11 @@ func TestSandbox(t *testing.T) {
 	o := sound(t)
 	short, _, _ := strings.Cut(host, ".")
 	o.nodes[1].name = strings.ToUpper(short) + ".cluster.example.com"
-	if o.here = o.thisHost(); o.here.name != o.nodes[1].name {
-		t.Errorf("this host is %s, expected the node %s", o.here.name, o.nodes[1].name)
+	if o.thisHost = o.identifyHost(); o.thisHost.name != o.nodes[1].name {
+		t.Errorf("this host is %s, expected the node %s", o.thisHost.name, o.nodes[1].name)
 	}
 	o.components = nil
-	parts := o.electedOn(PartScheduler, schedulerName, place{name: o.here.name, node: &o.nodes[1], controlPlane: true})
+	parts := o.electedOn(PartScheduler, schedulerName, hostInfo{name: o.thisHost.name, node: &o.nodes[1], controlPlane: true})
 	if len(parts) != 1 || parts[0].State != Unknown {
 		t.Errorf("the scheduler of this host: %+v", parts)
 	}

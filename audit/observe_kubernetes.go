@@ -48,10 +48,10 @@ func openKube(file string) (*kube, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules() // $KUBECONFIG, ~/.kube/config
 	rules.ExplicitPath = file
 	if file == "" {
-		existing := slices.DeleteFunc(slices.Clone(rules.Precedence), missing)
+		existing := slices.DeleteFunc(slices.Clone(rules.Precedence), isMissing)
 		switch len(existing) {
 		case 0:
-			if admin := adminConfig(); !missing(admin) {
+			if admin := adminConfig(); !isMissing(admin) {
 				file = admin
 				rules.ExplicitPath = admin
 			}
@@ -97,26 +97,26 @@ func openKube(file string) (*kube, error) {
 	return k, nil
 }
 
-func missing(file string) bool {
+func isMissing(file string) bool {
 	_, err := os.Stat(file)
 	return err != nil
 }
 
 // unavailableError means that the Kubernetes API is unreachable or responds with a server error.
-type silentError struct {
+type unavailableError struct {
 	server string // the apiserver's URL
 	err    error
 }
 
-func (e *silentError) Error() string {
+func (e *unavailableError) Error() string {
 	return fmt.Sprintf("%s does not serve requests: %v", e.server, e.err)
 }
 
-func (e *silentError) Unwrap() error { return e.err }
+func (e *unavailableError) Unwrap() error { return e.err }
 
 // maxResponseSize is the size limit for an API response, in bytes. It is enough for a page of nodes or Pods, given that
 // etcd limits one object to 1.5 MiB.
-const maxAnswer = 64 << 20
+const maxResponseSize = 64 << 20
 
 // reply is an HTTP response from an apiserver.
 type reply struct {
@@ -162,7 +162,7 @@ func (k *kube) fetch(ctx context.Context, name string, query url.Values) ([]byte
 
 	switch {
 	case r.code >= http.StatusInternalServerError: // typically, the apiserver cannot read from etcd
-		return nil, &silentError{k.server.String(), errors.New(r.text)}
+		return nil, &unavailableError{k.server.String(), errors.New(r.text)}
 	case r.code == http.StatusUnauthorized && k.credential.cert != nil && etcdclient.OutOfDate(k.credential.cert) != "":
 		return nil, fmt.Errorf("cannot authenticate with %s: its client certificate %s", k.file, etcdclient.OutOfDate(k.credential.cert))
 	case r.code != http.StatusOK:
@@ -184,11 +184,11 @@ func (k *kube) send(ctx context.Context, method, name string, query url.Values, 
 		err = failed.Err
 	}
 	if err != nil {
-		return reply{}, &silentError{k.server.String(), err}
+		return reply{}, &unavailableError{k.server.String(), err}
 	}
 	defer response.Body.Close()
 
-	data, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponseSize))
 	if err != nil {
 		return reply{}, fmt.Errorf("read %s: %w", name, err)
 	}
@@ -209,10 +209,10 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 
 	own := api.server
 	err = o.readCluster(ctx, api)
-	if silent, ok := errors.AsType[*silentError](err); ok {
-		for _, another := range api.elsewhere(ctx, options) {
+	if unavailable, ok := errors.AsType[*unavailableError](err); ok {
+		for _, another := range api.fallbacks(ctx, options) {
 			if o.readCluster(ctx, another) == nil {
-				options.Log.Warn("the apiserver in the kubeconfig is unavailable: using another apiserver", "error", silent, "apiserver",
+				options.Log.Warn("the apiserver in the kubeconfig is unavailable: using another apiserver", "error", unavailable, "apiserver",
 					another.server.Host)
 				api = another
 				err = nil
@@ -221,7 +221,7 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 		}
 	}
 	if err != nil {
-		o.silent, _ = errors.AsType[*silentError](err) // nil for other errors
+		o.apiErr, _ = errors.AsType[*unavailableError](err) // nil for other errors
 		return fmt.Errorf("the Kubernetes API: %w", err)
 	}
 

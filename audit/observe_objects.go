@@ -64,8 +64,8 @@ func newNode(n *corev1.Node) node {
 	}
 
 	for _, t := range n.Spec.Taints {
-		passing := strings.HasPrefix(t.Key, "node.kubernetes.io/") // set while a node is cordoned or unhealthy
-		out.tainted = out.tainted || !passing && (t.Effect == corev1.TaintEffectNoSchedule || t.Effect == corev1.TaintEffectNoExecute)
+		transient := strings.HasPrefix(t.Key, "node.kubernetes.io/") // set while a node is cordoned or unhealthy
+		out.tainted = out.tainted || !transient && (t.Effect == corev1.TaintEffectNoSchedule || t.Effect == corev1.TaintEffectNoExecute)
 	}
 
 	for _, c := range n.Status.Conditions {
@@ -86,7 +86,7 @@ func (o *observation) readPods(ctx context.Context, api *kube, n *node) error {
 	}
 
 	for _, p := range list.Items {
-		if workload(&p) {
+		if isWorkload(&p) {
 			n.workloads = append(n.workloads, p.Namespace+"/"+p.Name)
 		}
 
@@ -100,7 +100,7 @@ func (o *observation) readPods(ctx context.Context, api *kube, n *node) error {
 				_, version, _ := strings.Cut(path.Base(c.Image), ":")
 				version, _, _ = strings.Cut(version, "@")
 				own := component{name: path.Base(args[0]), node: n.name, version: version, args: args[1:], mounts: mountsOf(&p, &c)}
-				own.state, own.trouble = podState(&p)
+				own.state, own.problem = podState(&p)
 				if own.name == etcdName {
 					own.config = podEnvironment(&c)
 				}
@@ -132,7 +132,7 @@ func podEnvironment(c *corev1.Container) []string {
 }
 
 func isComponent(name string) bool {
-	return name == apiserverName || name == etcdName || slices.Contains(elected, name)
+	return name == apiserverName || name == etcdName || slices.Contains(electedComponents, name)
 }
 
 // podState returns the state of a Pod and, if the Pod is not ready, the reason.
@@ -156,7 +156,7 @@ func podState(p *corev1.Pod) (State, string) {
 
 // isWorkload reports whether a Pod is an active user workload. It excludes Pods that are meant to run on control-plane
 // nodes: static Pods, DaemonSet Pods, system Pods, and Pods that tolerate the control-plane taint.
-func workload(p *corev1.Pod) bool {
+func isWorkload(p *corev1.Pod) bool {
 	for _, t := range p.Spec.Tolerations {
 		if t.Key == controlPlaneLabel || t.Key == "" && t.Operator == corev1.TolerationOpExists {
 			return false
@@ -191,9 +191,9 @@ func (o *observation) readServers(ctx context.Context, api *kube) error {
 
 // readLeases reads the leases of the controller manager and the scheduler. It skips a lease that cannot be read.
 func (o *observation) readLeases(ctx context.Context, api *kube) {
-	for _, name := range elected {
+	for _, name := range electedComponents {
 		var l coordinationv1.Lease
-		namespace, object, _ := strings.Cut(o.lock(name), "/")
+		namespace, object, _ := strings.Cut(o.leaseName(name), "/")
 		if err := api.read(ctx, &l, "/apis/coordination.k8s.io/v1/namespaces/"+namespace+"/leases/"+object, nil); err != nil {
 			continue
 		}

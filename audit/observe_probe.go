@@ -15,7 +15,7 @@ import (
 // anonymous clients is considered ready.
 //
 // name is the TLS server name that clients use, because an apiserver may have a separate certificate for that name.
-func (s *server) knock(ctx context.Context, name string) {
+func (s *server) probe(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 
@@ -51,7 +51,7 @@ func versionOf(ctx context.Context, conn net.Conn) string {
 const samples = 7
 
 // probe finds out which apiservers respond at the shared API address.
-func (e *endpoint) knock(ctx context.Context, connections int) {
+func (e *endpoint) probe(ctx context.Context, connections int) {
 	e.resolve(ctx)
 
 	seen := loadbalancer.Look(ctx, e.address, connections)

@@ -70,7 +70,7 @@ func (o *observation) readDaemonSets(ctx context.Context, api *kube) {
 			s.paused = "none of its Pods is ready"
 			s.resume = fmt.Sprintf("kubectl -n %s describe daemonset %s", d.Namespace, d.Name)
 		}
-		o.idle = append(o.idle, s)
+		o.idleDaemonSets = append(o.idleDaemonSets, s)
 	}
 }
 
@@ -108,7 +108,7 @@ func (f *files) schedules(root, host string) []schedule {
 
 	for _, pattern := range cronFiles {
 		for _, file := range f.glob(filepath.Join(root, pattern)) {
-			add("cron file", file, "", f.active(file))
+			add("cron file", file, "", f.readUncommented(file))
 		}
 	}
 
@@ -144,8 +144,8 @@ func (f *files) glob(pattern string) []string {
 // comments matches the lines that start with # or a semicolon.
 var comments = regexp.MustCompile(`(?m)^\s*[#;].*$`)
 
-// active returns the text of a file without its comments, or "" if it cannot be read.
-func (f *files) active(file string) string {
+// readUncommented returns the text of a file without its comments, or "" if it cannot be read.
+func (f *files) readUncommented(file string) string {
 	data, _ := f.read(file)
 	return comments.ReplaceAllString(string(data), "")
 }

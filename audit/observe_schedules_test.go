@@ -48,7 +48,7 @@ func TestDaemonSetWithoutPods(t *testing.T) {
 	} {
 		c := newCluster(t)
 		c.objects["/apis/apps/v1/daemonsets"] = `{"items":[{"metadata":{"namespace":"ops","name":"etcdha"},"status":` + state + `}]}`
-		seen := &observation{at: now, missing: make(map[part]string), stores: []store{{saved: status.Record{Instance: "cp-1", Slot: now.Add(-time.Hour)}}}}
+		seen := &observation{at: now, missing: make(map[part]string), stores: []store{{lastSave: status.Record{Instance: "cp-1", Slot: now.Add(-time.Hour)}}}}
 		if err := seen.observeKubernetes(t.Context(), Options{Kubeconfig: c.kubeconfig(t)}); err != nil {
 			t.Fatal(err)
 		}
@@ -149,8 +149,8 @@ func TestVirtualIPs(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, address := range []string{"2001:db8::100", "192.0.2.100"} {
-		if got := seen.virtual[address]; !slices.Equal(got, []string{"cp-1.example.com"}) {
-			t.Errorf("kube-vip: %v", seen.virtual)
+		if got := seen.virtualIPs[address]; !slices.Equal(got, []string{"cp-1.example.com"}) {
+			t.Errorf("kube-vip: %v", seen.virtualIPs)
 		}
 	}
 }
@@ -172,7 +172,7 @@ func TestCompactionInBackups(t *testing.T) {
 		{"nobody writes", []*snapshot.Backup{backup(0, 100, 50), backup(72, 100, 50)}, "false 0s"},
 	} {
 		d := newDatabase(c.backups, c.backups[len(c.backups)-1])
-		if got := fmt.Sprint(d.compacts, d.idle); got != c.want {
+		if got := fmt.Sprint(d.compacts, d.uncompactedFor); got != c.want {
 			t.Errorf("%s: %s, expected %s", c.name, got, c.want)
 		}
 	}

@@ -49,7 +49,7 @@ func (o *observation) observeStores(ctx context.Context, options Options) error 
 			seen.Read = o.at
 			seen.directory = kinds.IsDirectory(s.URL)
 			if seen.directory {
-				seen.mounted, seen.volume = mounted(strings.TrimPrefix(s.URL, "file://"))
+				seen.mounted, seen.volume = mountKind(strings.TrimPrefix(s.URL, "file://"))
 			}
 			all[i] = seen
 		})
@@ -70,7 +70,7 @@ var remoteTypes = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "9p", "lustre"
 
 // mountKind reports whether dir is on a network file system, or else on a separate local volume. It does not access the
 // directory, which could hang on a dead mount.
-func mounted(dir string) (remote, volume bool) {
+func mountKind(dir string) (remote, volume bool) {
 	dir, err := filepath.Abs(dir)
 	mounts, mountsErr := procfs.GetMounts()
 	if err != nil || mountsErr != nil { // mounts can be listed only on Linux
@@ -109,9 +109,9 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	}
 
 	for _, b := range backups {
-		seen.anyFiles = seen.anyFiles || b.Files.AreComplete() && b.Trusted()
+		seen.hasFiles = seen.hasFiles || b.Files.AreComplete() && b.Trusted()
 		hasKeys := b.Files.AreComplete() && clusterkeys.Set(b.Files.Keys).Lacks() == ""
-		seen.files = seen.files || hasKeys && b.Trusted()
+		seen.hasKeys = seen.hasKeys || hasKeys && b.Trusted()
 		seen.Backups = append(seen.Backups, observed.Backup(b))
 	}
 
@@ -122,11 +122,11 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 
 	seen.inDatabase = newDatabase(backups, newest)
 	seen.lock, seen.lockErr = c.Locked(ctx, newest)
-	seen.saved = lastRun(ctx, c, own, jobname.Snapshot)
+	seen.lastSave = lastRun(ctx, c, own, jobname.Snapshot)
 	// etcdha recover records its dry runs under the cluster name alone, so do not filter them by owner.
-	seen.tried = lastRun(ctx, c, new(snapshot.Ownership), status.RecoveryTried)
-	seen.pruner = pruner(seen.saved, lastRun(ctx, c, own, jobname.Prune))
-	seen.sealed = newSealed(ctx, c, newest, backups, seen.Backups)
+	seen.lastDryRun = lastRun(ctx, c, new(snapshot.Ownership), status.RecoveryTried)
+	seen.pruner = pruner(seen.lastSave, lastRun(ctx, c, own, jobname.Prune))
+	seen.decryption = checkDecryption(ctx, c, newest, backups, seen.Backups)
 	return seen, nil
 }
 
@@ -186,7 +186,7 @@ func newDatabase(backups []*snapshot.Backup, newest *snapshot.Backup) database {
 			d.compacts = true
 			return d
 		default:
-			d.idle = newest.Started.Sub(b.Started)
+			d.uncompactedFor = newest.Started.Sub(b.Started)
 		}
 	}
 	return d

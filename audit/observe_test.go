@@ -13,7 +13,7 @@ func TestPanicOfAKnock(t *testing.T) {
 	c := newCluster(t)
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{ConnectStart: func(string, string) { panic("a bug") }})
 	seen := &observation{servers: []server{{address: c.Listener.Addr().String()}}, etcdPorts: []port{{url: c.URL}}}
-	for what, knock := range map[string]func(context.Context){"apiservers": seen.knock, "etcd": seen.knockEtcd} {
+	for what, knock := range map[string]func(context.Context){"apiservers": seen.probeServers, "etcd": seen.probeEtcd} {
 		err := func() (err error) {
 			defer fail.Catch(&err)
 			knock(ctx)

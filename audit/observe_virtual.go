@@ -13,13 +13,13 @@ import (
 
 // addVirtual records that host can take over the given virtual IPs.
 func (o *observation) addVirtual(host string, addresses ...string) {
-	if o.virtual == nil {
-		o.virtual = make(map[string][]string)
+	if o.virtualIPs == nil {
+		o.virtualIPs = make(map[string][]string)
 	}
 
 	for _, a := range addresses {
-		if !slices.Contains(o.virtual[a], host) { // keepalived has several processes
-			o.virtual[a] = append(o.virtual[a], host)
+		if !slices.Contains(o.virtualIPs[a], host) { // keepalived has several processes
+			o.virtualIPs[a] = append(o.virtualIPs[a], host)
 		}
 	}
 }
@@ -28,7 +28,7 @@ func (o *observation) addVirtual(host string, addresses ...string) {
 func kubeVIP(c *corev1.Container) []string {
 	for _, v := range c.Env {
 		if v.Name == "address" || v.Name == "vip_address" { // kube-vip used vip_address until version 0.8
-			return newAddresses(v.Value)
+			return parseAddresses(v.Value)
 		}
 	}
 	return nil
@@ -52,13 +52,13 @@ func (f *files) virtualIPs(p process) []string {
 
 	var all []string
 	for _, block := range virtualBlock.FindAllStringSubmatch(string(data), -1) {
-		all = append(all, newAddresses(block[1])...)
+		all = append(all, parseAddresses(block[1])...)
 	}
 	return all
 }
 
 // parseAddresses returns the IP addresses in a text, separated by spaces or commas. It drops prefix lengths such as /24.
-func newAddresses(text string) []string {
+func parseAddresses(text string) []string {
 	var all []string
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
 		word, _, _ = strings.Cut(word, "/")

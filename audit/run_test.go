@@ -216,7 +216,7 @@ func TestForbiddenPods(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, want := range map[string]Verdict{"nodes-count": Failed, "nodes-workloads": NotChecked, "election-enabled": NotChecked} {
-		checks, err := choose([]string{id}, nil)
+		checks, err := selectChecks([]string{id}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -265,7 +265,7 @@ func TestNodes(t *testing.T) {
 	}
 	m := o.etcd.Members[1]
 	m.PeerURLs, m.ClientURLs = []string{"https://CP-2.example.com:2380"}, nil
-	if got := o.hostOf(&m); got != "cp-2" {
+	if got := o.nodeOf(&m); got != "cp-2" {
 		t.Errorf("the member of cp-2 runs on %q", got)
 	}
 	o.nodes, o.servers, o.endpoint = nil, nil, nil

@@ -93,8 +93,8 @@ func TestKeptFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen, err := Store{Open: func(context.Context) (*snapshot.Catalog, error) { return c, nil }}.read(t.Context())
-		if err != nil || seen.files != save.want || len(seen.Backups) != i+1 {
-			t.Errorf("after %d backups: files %t, expected %t; %v", i+1, seen.files, save.want, err)
+		if err != nil || seen.hasKeys != save.want || len(seen.Backups) != i+1 {
+			t.Errorf("after %d backups: files %t, expected %t; %v", i+1, seen.hasKeys, save.want, err)
 		}
 	}
 	backups, _, err := c.List(t.Context())

@@ -107,7 +107,7 @@ const (
 
 // Survey observes a control plane as [Run] does, and returns its topology. It runs no checks.
 func Survey(ctx context.Context, o Options) (*Topology, error) {
-	seen, err := look(ctx, o)
+	seen, err := observeWithTimeout(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func Survey(ctx context.Context, o Options) (*Topology, error) {
 }
 
 func (o *observation) topology() *Topology {
-	t := &Topology{Summary: o.summary(), Endpoint: o.commonEndpoint(), Zones: []Zone{}, Losses: o.losses()}
+	t := &Topology{Summary: o.summary(), Endpoint: o.describeEndpoint(), Zones: []Zone{}, Losses: o.losses()}
 	if o.etcd != nil {
 		t.Quorum = o.etcd.Summary()
 	}
@@ -129,10 +129,10 @@ func (o *observation) topology() *Topology {
 		}
 		t.Zones[i].Hosts = append(t.Zones[i].Hosts, o.host(p))
 	}
-	slices.SortStableFunc(t.Zones, func(a, b Zone) int { return cmp.Or(order(a)-order(b), cmp.Compare(a.Name, b.Name)) })
+	slices.SortStableFunc(t.Zones, func(a, b Zone) int { return cmp.Or(zoneRank(a)-zoneRank(b), cmp.Compare(a.Name, b.Name)) })
 
-	if o.distant() && len(o.servers) > 0 {
-		t.Needs = append(t.Needs, direct)
+	if o.noDirectAccess() && len(o.servers) > 0 {
+		t.Needs = append(t.Needs, directConnection)
 	}
 	for _, p := range []part{kubernetes, etcdMembers, backups, pods} {
 		if need, ok := o.missing[p]; ok {
@@ -144,7 +144,7 @@ func (o *observation) topology() *Topology {
 }
 
 // zoneRank returns the sort key of a zone. Named zones come first, and hosts outside the cluster come last.
-func order(z Zone) int {
+func zoneRank(z Zone) int {
 	switch {
 	case z.Outside:
 		return 2
@@ -154,7 +154,7 @@ func order(z Zone) int {
 	return 0
 }
 
-func (o *observation) host(p place) Host {
+func (o *observation) host(p hostInfo) Host {
 	h := Host{Name: p.name, State: Unknown, Parts: []Process{}}
 	if p.node != nil {
 		h.State = Up
@@ -173,15 +173,15 @@ func (o *observation) host(p place) Host {
 	return h
 }
 
-func (o *observation) serversOn(p place) []Process {
+func (o *observation) serversOn(p hostInfo) []Process {
 	for _, s := range o.servers {
-		if s.place() != p.name {
+		if s.host() != p.name {
 			continue
 		}
 
 		seen := Process{Part: PartAPI, State: Up}
 		switch {
-		case s.err != nil && o.distant():
+		case s.err != nil && o.noDirectAccess():
 			seen.State = Unknown // Topology.Needs gives the reason
 		case s.err != nil:
 			seen.State = Down
@@ -195,19 +195,19 @@ func (o *observation) serversOn(p place) []Process {
 	switch {
 	case !p.controlPlane:
 		return nil
-	case o.missing[kubernetes] != "" && o.sees(p.name) && o.componentOn(p.name, apiserverName) == nil:
+	case o.missing[kubernetes] != "" && o.knowsComponents(p.name) && o.componentOn(p.name, apiserverName) == nil:
 		return nil
 	case o.missing[kubernetes] != "":
 		return []Process{{Part: PartAPI, State: Unknown}}
-	case o.serves(""):
+	case o.hasServer(""):
 		return []Process{{Part: PartAPI, State: Unknown, Reason: "its apiserver's address is unknown"}}
 	}
 	return []Process{{Part: PartAPI, State: Down, Reason: "not listed in the Service default/kubernetes"}}
 }
 
-func (o *observation) membersOn(p place) (found []Process) {
+func (o *observation) membersOn(p hostInfo) (found []Process) {
 	if o.etcd == nil {
-		if p.controlPlane && (o.componentOn(p.name, etcdName) != nil || !o.sees(p.name)) {
+		if p.controlPlane && (o.componentOn(p.name, etcdName) != nil || !o.knowsComponents(p.name)) {
 			return []Process{{Part: PartEtcd, State: Unknown}}
 		}
 		return nil
@@ -215,7 +215,7 @@ func (o *observation) membersOn(p place) (found []Process) {
 
 	for i := range o.etcd.Members {
 		m := &o.etcd.Members[i]
-		if o.placeOf(m) != p.name {
+		if o.hostOf(m) != p.name {
 			continue
 		}
 
@@ -253,14 +253,14 @@ func memberState(h membership.Health) State {
 }
 
 // electedOn returns the instance of the controller manager or the scheduler on a host. The result has at most one element.
-func (o *observation) electedOn(part, name string, p place) []Process {
+func (o *observation) electedOn(part, name string, p hostInfo) []Process {
 	seen := Process{Part: part, State: Unknown}
 	c := o.componentOn(p.name, name)
 	l := o.lease(name)
 	switch {
 	case c != nil:
 		seen.State = c.state
-	case o.sees(p.name) && (l == nil || l.holder != p.name):
+	case o.knowsComponents(p.name) && (l == nil || l.holder != p.name):
 		return nil
 	}
 	if l == nil {
@@ -276,7 +276,7 @@ func (o *observation) electedOn(part, name string, p place) []Process {
 		seen.State = Down
 		seen.Role = Leader
 		seen.Reason = "it has not renewed its lease for " + status.Age(age)
-	case seen.State == Up && o.alone(c):
+	case seen.State == Up && o.leadsAlone(c):
 		seen.Role = Leader
 	case seen.State == Up:
 		seen.Role = Standby
@@ -285,21 +285,21 @@ func (o *observation) electedOn(part, name string, p place) []Process {
 }
 
 // describeEndpoint describes the shared API address, or returns nil if none is known.
-func (o *observation) commonEndpoint() *Endpoint {
+func (o *observation) describeEndpoint() *Endpoint {
 	e := o.endpoint
 	switch {
 	// While the API is down, show the kubeconfig's address, even though it may belong to a single apiserver.
-	case o.silent != nil:
-		return &Endpoint{Address: serverOf(o.silent.server), State: Down, Reason: o.silent.err.Error()}
+	case o.apiErr != nil:
+		return &Endpoint{Address: serverOf(o.apiErr.server), State: Down, Reason: o.apiErr.err.Error()}
 	case e == nil:
 		return nil
 	}
 
 	seen := &Endpoint{Address: e.address, State: Up, Host: o.endpointHost(), Servers: e.servers}
 	switch {
-	case e.servers == 0 && o.distant():
+	case e.servers == 0 && o.noDirectAccess():
 		seen.State = Unknown
-		seen.Reason = direct
+		seen.Reason = directConnection
 	case e.servers == 0:
 		seen.State = Down
 	case e.unhealthy > 0:

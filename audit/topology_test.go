@@ -53,7 +53,7 @@ var topologies = []trouble{
 		o.endpoint.resolved = []string{"192.0.2.1"}
 		o.watch(t, "cp-1 leader")
 		o.stores[0] = store{Store: status.Store{URL: "/var/backups", Read: now, Backups: []status.Backup{{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Listed}}}, directory: true}
-		o.here.name = "cp-1"
+		o.thisHost.name = "cp-1"
 	}},
 	{"node-down", func(t *testing.T, o *observation) {
 		o.nodes[1].ready, o.nodes[1].reason = false, "Kubelet stopped posting node status."
@@ -99,8 +99,8 @@ var topologies = []trouble{
 		o.watch(t, "m1 leader\nm2 stopped\nm3")
 	}},
 	{"api-down", func(t *testing.T, o *observation) {
-		silent := &silentError{"https://api.example.com:6443", errors.New("connection refused")}
-		*o = observation{at: o.at, silent: silent, missing: map[part]string{kubernetes: "the Kubernetes API: " + silent.Error(),
+		silent := &unavailableError{"https://api.example.com:6443", errors.New("connection refused")}
+		*o = observation{at: o.at, apiErr: silent, missing: map[part]string{kubernetes: "the Kubernetes API: " + silent.Error(),
 			backups: "the backup store: pass --store"}}
 		o.watch(t, "m1 stopped\nm2 stopped\nm3")
 	}},

@@ -47,7 +47,7 @@ func newCard(h audit.Host, outside bool, losses []audit.Loss) card {
 				continue
 			}
 
-			c.lines = append(c.lines, line{label(p, h.Name), p.State, p.Role, word(p), cost})
+			c.lines = append(c.lines, line{label(p, h.Name), p.State, p.Role, statusWord(p), cost})
 			cost = nil
 			runs = true
 			if part == audit.PartAPI {
@@ -88,7 +88,7 @@ func label(p *audit.Process, host string) string {
 }
 
 // statusWord returns the state or role of a process as one word.
-func word(p *audit.Process) string {
+func statusWord(p *audit.Process) string {
 	switch {
 	case p.State == audit.Up && p.Role != "":
 		return string(p.Role)
@@ -104,37 +104,37 @@ func word(p *audit.Process) string {
 
 func (c card) height() int { return cardHead + len(c.lines)*lineHeight + 8 }
 
-func (p *picture) card(c card, x, y int) {
+func (p *picture) drawCard(c card, x, y int) {
 	p.add(`<rect class="card %s" x="%d" y="%d" width="%d" height="%d" rx="8"/>`, c.host.State, x, y, cardWidth, c.height())
-	p.text(x+12, y+22, "name", c.host.Name, 19)
+	p.drawText(x+12, y+22, "name", c.host.Name, 19)
 
 	if slices.ContainsFunc(c.lines, func(l line) bool { return l.cost != nil }) {
 		p.add(`<path class="edge" d="M%d %dv%d"/>`, x+cardWidth-costWidth, y+10, c.height()-20)
-		p.text(x+cardWidth-12, y+22, "end soft", "if it fails", 12)
+		p.drawText(x+cardWidth-12, y+22, "end soft", "if it fails", 12)
 	}
 
 	for i, l := range c.lines {
-		p.line(l, x, y+cardHead+i*lineHeight+lineHeight/2)
+		p.drawLine(l, x, y+cardHead+i*lineHeight+lineHeight/2)
 	}
 }
 
 // drawLine draws one line of a card, vertically centered at y.
-func (p *picture) line(l line, x, y int) {
+func (p *picture) drawLine(l line, x, y int) {
 	class := "soft"
 	if l.state != "" {
 		class = "part"
-		p.mark(l.state, x+18, y)
-		p.text(x+cardWidth-costWidth-10, y+4, "end "+string(l.state)+" "+string(l.role), l.word, 9)
+		p.drawMark(l.state, x+18, y)
+		p.drawText(x+cardWidth-costWidth-10, y+4, "end "+string(l.state)+" "+string(l.role), l.word, 9)
 	}
-	p.text(x+30, y+4, class, l.label, 13)
+	p.drawText(x+30, y+4, class, l.label, 13)
 
 	if l.cost != nil {
-		p.text(x+cardWidth-12, y+4, "end "+string(l.cost.Effect), l.cost.String(), 9)
+		p.drawText(x+cardWidth-12, y+4, "end "+string(l.cost.Effect), l.cost.String(), 9)
 	}
 }
 
 // drawMark draws the symbol for a state. Each state has its own shape, so that the symbols are readable without colors.
-func (p *picture) mark(s audit.State, x, y int) {
+func (p *picture) drawMark(s audit.State, x, y int) {
 	switch s {
 	case audit.Up:
 		p.add(`<circle class="mark up" cx="%d" cy="%d" r="4"/>`, x, y)

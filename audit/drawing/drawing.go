@@ -38,11 +38,11 @@ func SVG(t *audit.Topology) []byte {
 		p.width = max(p.width, 2*margin+row.width())
 	}
 
-	y := p.front(margin)
+	y := p.drawEndpoint(margin)
 	for _, row := range p.rows {
-		y = p.row(row, y)
+		y = p.drawRow(row, y)
 	}
-	height := p.legend(y)
+	height := p.drawLegend(y)
 
 	var out bytes.Buffer
 	fmt.Fprintf(&out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d" height="%d" role="img">`+"\n", p.width, height, p.width, height)
@@ -68,8 +68,8 @@ type point struct{ x, y int }
 func (p *picture) add(format string, args ...any) { fmt.Fprintf(&p.body, format+"\n", args...) }
 
 // drawText draws a line of text. Text with more than maxLen characters is shortened, and a tooltip shows it in full.
-func (p *picture) text(x, y int, class, line string, longest int) {
-	shown := text.Fit(line, longest)
+func (p *picture) drawText(x, y int, class, line string, maxLen int) {
+	shown := text.Fit(line, maxLen)
 	full := ""
 	if shown != text.Line(line) {
 		full = "<title>" + escaped(line) + "</title>"
@@ -84,7 +84,7 @@ func escaped(s string) string {
 }
 
 // drawEndpoint draws the shared API address, and returns the y coordinate of the first row of hosts.
-func (p *picture) front(y int) int {
+func (p *picture) drawEndpoint(y int) int {
 	class := "unknown"
 	title := "no shared API address found"
 	note := "clients may depend on one apiserver"
@@ -100,13 +100,13 @@ func (p *picture) front(y int) int {
 
 	x := (p.width - frontWidth) / 2
 	p.add(`<rect class="front %s" x="%d" y="%d" width="%d" height="%d" rx="%d"/>`, class, x, y, frontWidth, frontHeight, frontHeight/2)
-	p.text(p.width/2, y+20, "name middle", title, 38)
-	p.text(p.width/2, y+36, "soft middle "+class, note, 52)
+	p.drawText(p.width/2, y+20, "name middle", title, 38)
+	p.drawText(p.width/2, y+36, "soft middle "+class, note, 52)
 	return y + frontHeight + gap
 }
 
 // drawRow draws groups side by side, and returns the y coordinate of the next row.
-func (p *picture) row(r row, y int) int {
+func (p *picture) drawRow(r row, y int) int {
 	const drop = 14 // distance from the horizontal wire down to the groups
 	top := y + drop
 	x := margin
@@ -116,7 +116,7 @@ func (p *picture) row(r row, y int) int {
 
 	var wires []wire
 	for _, g := range r {
-		p.group(g, x, top, r.height())
+		p.drawGroup(g, x, top, r.height())
 		for i, c := range g.cards {
 			if c.server != nil {
 				wires = append(wires, wire{x + padding + i*column + cardWidth/2, c.server.Behind})
@@ -131,13 +131,13 @@ func (p *picture) row(r row, y int) int {
 
 // wire is a line that connects the shared API address to an apiserver.
 type wire struct {
-	x    int
-	seen bool // true if the apiserver responded at the shared API address
+	x         int
+	responded bool // true if the apiserver responded at the shared API address
 }
 
 // connect draws a horizontal wire at y, and vertical wires from there down to the cards at cardTop. Rows after the
 // first are connected along the left edge of the picture.
-func (p *picture) connect(wires []wire, y, end int) {
+func (p *picture) connect(wires []wire, y, cardTop int) {
 	if p.trunk == (point{}) || len(wires) == 0 {
 		return
 	}
@@ -153,15 +153,15 @@ func (p *picture) connect(wires []wire, y, end int) {
 
 	for _, w := range wires {
 		class := "wire"
-		if !w.seen {
+		if !w.responded {
 			class = "wire unseen"
 		}
-		p.add(`<path class="%s" d="M%d %dV%d"/>`, class, w.x, y, end)
+		p.add(`<path class="%s" d="M%d %dV%d"/>`, class, w.x, y, cardTop)
 	}
 }
 
 // drawLegend draws the legend, and returns the total height of the picture.
-func (p *picture) legend(y int) int {
+func (p *picture) drawLegend(y int) int {
 	var lines []string
 	if p.topology.Quorum != "" {
 		lines = append(lines, "etcd: "+p.topology.Quorum)
@@ -176,7 +176,7 @@ func (p *picture) legend(y int) int {
 
 	for _, line := range lines {
 		const character = 6 // width of a character, in pixels
-		p.text(margin, y+4, "soft", line, (p.width-2*margin)/character)
+		p.drawText(margin, y+4, "soft", line, (p.width-2*margin)/character)
 		y += gap
 	}
 	return y + margin/2

@@ -98,15 +98,15 @@ func (r row) height() int {
 
 func (g group) width() int { return len(g.cards)*column - gap }
 
-func (p *picture) group(g group, x, y, height int) {
+func (p *picture) drawGroup(g group, x, y, height int) {
 	p.add(`<rect class="zone" x="%d" y="%d" width="%d" height="%d" rx="10"/>`, x, y, g.width(), height)
-	p.text(x+padding, y+20, "soft", g.title, 16)
+	p.drawText(x+padding, y+20, "soft", g.title, 16)
 
 	for i, c := range g.cards {
-		p.card(c, x+padding+i*column, y+groupHead)
+		p.drawCard(c, x+padding+i*column, y+groupHead)
 	}
 
 	if g.loss != "" {
-		p.text(x+padding, y+height-padding, "soft", g.loss, 40*len(g.cards))
+		p.drawText(x+padding, y+height-padding, "soft", g.loss, 40*len(g.cards))
 	}
 }

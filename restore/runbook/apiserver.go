@@ -14,6 +14,6 @@ const apiServerFile = `"$(ls /etc/kubernetes/kube-apiserver.yaml 2>/dev/null || 
 
 // rewireCommand returns the command that sets the etcd servers of a stopped kube-apiserver. The arguments must already
 // be quoted for the shell.
-func rewire(servers ...string) string {
+func rewireCommand(servers ...string) string {
 	return command("etcdha apiserver rewire --offline", "--file="+apiServerFile, "--etcd-servers="+strings.Join(servers, ","))
 }

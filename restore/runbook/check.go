@@ -47,9 +47,9 @@ func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 // recover runs each step of a disaster's recovery on the step's hosts, and waits until all members are serving.
 func (t *runner) recover(ctx context.Context, disaster func(*Cluster) Disaster) error {
 	for i, step := range disaster(t.describe(t.cluster.Members[0])).Steps {
-		for _, m := range t.on(step.On) {
+		for _, m := range t.membersOn(step.On) {
 			for _, command := range disaster(t.describe(m)).Steps[i].Commands {
-				if err := t.do(ctx, m, command); err != nil {
+				if err := t.run(ctx, m, command); err != nil {
 					return err
 				}
 			}
@@ -60,7 +60,7 @@ func (t *runner) recover(ctx context.Context, disaster func(*Cluster) Disaster) 
 }
 
 // membersOn returns the temporary members that stand in for the hosts of a step. It returns nil for kube-apiserver hosts.
-func (t *runner) on(hosts Hosts) []*throwaway.Server {
+func (t *runner) membersOn(hosts Hosts) []*throwaway.Server {
 	switch hosts {
 	case EveryMember, RunningMembers:
 		return t.cluster.Members

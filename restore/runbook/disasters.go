@@ -13,7 +13,7 @@ func (c *Cluster) Disasters() []Disaster {
 		return c.installerDisasters()
 	}
 
-	all := []Disaster{c.stopped()}
+	all := []Disaster{c.membersStopped()}
 	if len(c.Members) > 2 {
 		all = append(all, c.memberLost(), c.corrupt())
 	}
@@ -23,7 +23,7 @@ func (c *Cluster) Disasters() []Disaster {
 	}
 
 	if c.Kubernetes {
-		all = append(all, c.namespaceDeleted(), c.changed())
+		all = append(all, c.namespaceDeleted(), c.objectsChanged())
 		if c.Backup != nil {
 			all = append(all, c.overwritten())
 		}
@@ -32,7 +32,7 @@ func (c *Cluster) Disasters() []Disaster {
 	return all
 }
 
-func (c *Cluster) stopped() Disaster {
+func (c *Cluster) membersStopped() Disaster {
 	when := "Start every etcd. As soon as a majority is running, the cluster is back, and nothing is lost. " +
 		"If etcdha member status reports an expired certificate, first follow its instructions to renew the certificate. " +
 		"If a member does not start, its log says why"
@@ -45,7 +45,7 @@ func (c *Cluster) stopped() Disaster {
 		When:  when + ".",
 		Steps: []Step{
 			{On: EveryMember, Commands: c.Etcd.Start},
-			{On: OneMember, Commands: []string{untilServes("")}},
+			{On: OneMember, Commands: []string{waitCommand("")}},
 		},
 	}
 }
@@ -66,7 +66,7 @@ func (c *Cluster) rejoin(on Hosts) []Step {
 	if !c.Stacked {
 		return []Step{{On: on, Commands: []string{join}}}
 	}
-	return []Step{{On: on, Commands: then(stopAPIServer, join)}, c.startAPIServers()}
+	return []Step{{On: on, Commands: appendCopy(stopAPIServer, join)}, c.startAPIServers()}
 }
 
 func (c *Cluster) startAPIServers() Step {
@@ -102,12 +102,12 @@ func (c *Cluster) quorumLost() Disaster {
 		Title: c.quorumLostTitle(),
 		When:  when + " Do not use --force-new-cluster, which loses acknowledged writes.",
 		Steps: slices.Concat(c.stopAll(), []Step{
-			{On: LeftMembers, Commands: []string{c.judge()}},
+			{On: LeftMembers, Commands: []string{c.inspectCommand()}},
 			{
 				Note: "Choose the member with the highest TERM. If several are equal, choose the highest LAST ENTRY.",
 				On:   NewestMember, Commands: c.restoreOver(text.Quote(c.DataDir)),
 			},
-		}, c.comeBack(NewestMember)),
+		}, c.restartCluster(NewestMember)),
 	}
 }
 
@@ -124,10 +124,10 @@ func (c *Cluster) stopAll() []Step {
 }
 
 // restartCluster returns the steps that start the restored member and the kube-apiservers, and then rejoin the other members.
-func (c *Cluster) comeBack(first Hosts) []Step {
+func (c *Cluster) restartCluster(first Hosts) []Step {
 	steps := []Step{
 		// Without restored data, etcd would bootstrap an empty cluster.
-		{Note: "Continue only when the restore has succeeded.", On: first, Commands: then(c.Etcd.Start, untilServes(""))},
+		{Note: "Continue only when the restore has succeeded.", On: first, Commands: appendCopy(c.Etcd.Start, waitCommand(""))},
 		c.startAPIServers(),
 	}
 
@@ -159,7 +159,7 @@ func (c *Cluster) dataLost() Disaster {
 			[]Step{c.tryRestore(newest)},
 			c.stopAll(),
 			[]Step{{On: OneMember, Commands: c.restoreOver(newest)}},
-			c.comeBack(OneMember),
+			c.restartCluster(OneMember),
 			[]Step{{On: OneMember, Commands: []string{"etcdha restore check " + newest + c.storeFlags}}},
 		),
 	}
@@ -176,17 +176,19 @@ const (
 
 // lineageSetting returns the shell assignment of LINEAGE. The commands must name the lineage, because a store can have
 // several, and no running cluster is left to identify the right one.
-func (c *Cluster) lineage() string { return "LINEAGE=" + text.Quote(c.Name+"/"+c.Backup.Lineage) }
+func (c *Cluster) lineageSetting() string {
+	return "LINEAGE=" + text.Quote(c.Name+"/"+c.Backup.Lineage)
+}
 
 // backupSetting returns the shell assignment of BACKUP. It uses the backup id, which is unambiguous even if the store
 // has several lineages.
-func (c *Cluster) chosen() string { return "BACKUP=" + c.Backup.ID }
+func (c *Cluster) backupSetting() string { return "BACKUP=" + c.Backup.ID }
 
 // waitCommand returns a command that waits until etcd has a leader. On timeout, the command prints the end of etcd's
 // log and fails.
 //
 // The command must not start another shell program, because a rehearsal defines etcdha as a shell function.
-func untilServes(flags string) string {
+func waitCommand(flags string) string {
 	return "(for try in $(seq 90); do etcdha member status" + flags + " && exit; sleep 2; done; etcdha host log etcd; false)"
 }
 
@@ -198,7 +200,7 @@ func (c *Cluster) namespaceDeleted() Disaster {
 		Steps: []Step{
 			{On: OneAPIServer, Commands: []string{"NAMESPACE=shop", saveNow, `etcdha snapshot log now.db -n "$NAMESPACE"` + c.storeFlags}},
 			{Note: "Use the revision of the line marked `deleted`.", On: OneAPIServer, Commands: c.withKubectl(
-				aRevision,
+				exampleRevision,
 				`kubectl wait --for=delete "namespace/$NAMESPACE" --timeout=5m`,
 				`etcdha snapshot extract now.db --before "$REVISION" -n "$NAMESPACE"`+c.storeFlags+` | kubectl apply --server-side -f -`,
 			)},
@@ -217,9 +219,9 @@ const (
 	// saveNow saves a snapshot to the local file now.db. It bypasses the store, where the snapshot would not be encrypted.
 	saveNow = "ETCDHA_STORE= etcdha snapshot save now.db"
 
-	aRevision    = "REVISION=48213100"
-	jobBeforeLog = "If the log does not reach back to the start of the job, " + fromStore
-	encrypted    = "If kube-apiserver encrypts Secrets, " +
+	exampleRevision = "REVISION=48213100"
+	jobBeforeLog    = "If the log does not reach back to the start of the job, " + fromStore
+	encrypted       = "If kube-apiserver encrypts Secrets, " +
 		"first export ETCDHA_ENCRYPTION_CONFIG with the path of its --encryption-provider-config file."
 
 	fromStore = `replace now.db --before "$REVISION" with a time before the change, such as --at 2026-11-20T02:40:00Z. ` +
@@ -237,7 +239,7 @@ func (c *Cluster) withKubectl(commands ...string) []string {
 	return append([]string{`[ ! -e ` + file + ` ] || export KUBECONFIG="${KUBECONFIG:-` + file + `}"`}, commands...)
 }
 
-func (c *Cluster) changed() Disaster {
+func (c *Cluster) objectsChanged() Disaster {
 	return Disaster{
 		Title: "A batch job has changed or deleted many objects",
 		When:  "Stop the job first. Objects that the job created are kept. " + encrypted,
@@ -245,7 +247,7 @@ func (c *Cluster) changed() Disaster {
 			{On: OneAPIServer, Commands: []string{saveNow, "etcdha snapshot log now.db --since 15m"}},
 			{Note: "Use the revision of the job's first change. Legitimate changes after that revision are also undone. " + jobBeforeLog,
 				On: OneAPIServer, Commands: c.withKubectl(
-					aRevision,
+					exampleRevision,
 				)},
 			{Note: "Skip this if the job has deleted nothing.", On: OneAPIServer, Commands: []string{
 				`etcdha snapshot extract now.db --before "$REVISION" --missing` + c.storeFlags + ` | kubectl apply --server-side -f -`,
@@ -264,24 +266,24 @@ func (c *Cluster) overwritten() Disaster {
 		"and prints a command that undoes the rollback. " +
 		"Without ssh, take a backup, and use restore --at as described in etcdha's docs/restore.md."
 	commands := []string{"AT=2026-11-20T23:52:11Z"}
-	seal := c.sealFlags
+	seal := c.encryptFlags
 	if len(c.Backup.Recipients) > 0 && seal == "" {
-		request, settings, flags := c.typedKeys()
+		request, settings, flags := c.askForRecipients()
 		when = when + " " + request
-		commands = then(commands, settings...)
+		commands = appendCopy(commands, settings...)
 		seal = flags
 	}
 
 	return Disaster{
 		Title: "The API no longer works after bad changes",
 		When:  when,
-		Steps: []Step{{On: OneMember, Commands: then(commands, `etcdha recover --at "$AT"`+seal+c.storeFlags)}},
+		Steps: []Step{{On: OneMember, Commands: appendCopy(commands, `etcdha recover --at "$AT"`+seal+c.storeFlags)}},
 	}
 }
 
 // askForRecipients returns the instruction, shell variables and flags with which the operator supplies the backup's
 // public keys. The runbook cannot fill them in, because the manifest has only their fingerprints.
-func (c *Cluster) typedKeys() (request string, commands []string, flags string) {
+func (c *Cluster) askForRecipients() (request string, commands []string, flags string) {
 	request = "Set RECIPIENT to the public key that encrypts your backups."
 	names := []string{"RECIPIENT"}
 	if n := len(c.Backup.Recipients); n > 1 {
@@ -300,6 +302,6 @@ func (c *Cluster) typedKeys() (request string, commands []string, flags string) 
 }
 
 // appendCopy appends to a list of commands without modifying its backing array, which other steps may share.
-func then(first []string, more ...string) []string {
+func appendCopy(first []string, more ...string) []string {
 	return append(first[:len(first):len(first)], more...)
 }

@@ -31,10 +31,10 @@ func (c *Cluster) hostsLost() Disaster {
 	}
 
 	first := []string{"ADDRESS=" + firstAddress, "MEMBER=$(hostname)", "PEER_URL=" + urlLike(c.Members[0].PeerURLs, "$ADDRESS", "2380")}
-	if c.severalPeerURLs() {
+	if c.hasSeveralPeerURLs() {
 		first = append(first, "ALONE=$MEMBER=$PEER_URL")
 	}
-	first = append(first, c.chosen(), c.lineage())
+	first = append(first, c.backupSetting(), c.lineageSetting())
 	if c.Backup.Files {
 		first = append(first, `etcdha restore files "$BACKUP" --apply`+c.storeFlags)
 	}
@@ -81,8 +81,8 @@ func (c *Cluster) hostsLost() Disaster {
 	firstURL := c.clientURL("$FIRST")
 	d.Steps = []Step{
 		{On: EveryAPIServer, Commands: stopAPIServer},
-		{On: FirstNew, Commands: then(append(first, restore), c.startNew()...)},
-		{On: EveryAPIServer, Commands: then([]string{"FIRST=" + firstAddress, rewire(firstURL)}, startAPIServer...)},
+		{On: FirstNew, Commands: appendCopy(append(first, restore), c.startNew()...)},
+		{On: EveryAPIServer, Commands: appendCopy([]string{"FIRST=" + firstAddress, rewireCommand(firstURL)}, startAPIServer...)},
 		{On: OtherNew, Commands: []string{"FIRST=" + firstAddress, "etcdha member join --endpoints=" + firstURL}},
 		{Note: "Continue when every kube-apiserver is ready.", On: EveryAPIServer,
 			Commands: []string{"etcdha apiserver rewire --from-members --topology external --yes"}},
@@ -116,11 +116,11 @@ func kubeadmConfig(arguments ...string) string {
 
 // startNew returns the commands that start a member whose unit or manifest was just written.
 func (c *Cluster) startNew() []string {
-	wait := untilServes(" --endpoints=" + c.clientURL("$ADDRESS"))
+	wait := waitCommand(" --endpoints=" + c.clientURL("$ADDRESS"))
 	if c.Etcd.Form == staticPod { // kubelet starts etcd as soon as the manifest exists
 		return []string{wait}
 	}
-	return then(c.Etcd.Start, wait)
+	return appendCopy(c.Etcd.Start, wait)
 }
 
 // clientURL returns the client URL of a new member, quoted for the shell. New members use the same scheme and port as

@@ -26,7 +26,7 @@ func (c *Cluster) installerDisasters() []Disaster {
 	if len(c.Members) > 2 {
 		all = append(all, Disaster{
 			Title: "A member is lost, but the others are working",
-			When:  "First remove the lost member from the cluster. Note: " + plain(c.Installer.Members) + ".",
+			When:  "First remove the lost member from the cluster. Note: " + escape(c.Installer.Members) + ".",
 			Steps: []Step{{Note: r.RejoinNote, On: LostMember, Commands: slices.Concat(r.Stop, r.Rejoin)}},
 		})
 	}
@@ -42,7 +42,7 @@ func (c *Cluster) installerDisasters() []Disaster {
 		all = append(all, c.installerDataLost())
 	}
 	if c.Kubernetes {
-		all = append(all, c.namespaceDeleted(), c.changed())
+		all = append(all, c.namespaceDeleted(), c.objectsChanged())
 	}
 	return all
 }
@@ -60,7 +60,7 @@ func (c *Cluster) installerDataLost() Disaster {
 	if c.Backup.Files {
 		steps = slices.Insert(steps, 1, c.installerFiles(ofLineage)) // step 0 stops the members
 	} else {
-		d.When += " **The backups lack files that new hosts need**: " + plain(strings.Join(c.Installer.Keep, ", ")) + "."
+		d.When += " **The backups lack files that new hosts need**: " + escape(strings.Join(c.Installer.Keep, ", ")) + "."
 	}
 
 	d.Steps = append(c.chooseLineage(), steps...)

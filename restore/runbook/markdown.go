@@ -18,9 +18,9 @@ import (
 // Write writes the runbook as Markdown.
 func (c *Cluster) Write(to io.Writer) error {
 	w := new(strings.Builder)
-	fmt.Fprintf(w, "# Recovery of the cluster %s\n\n", plain(c.Name))
+	fmt.Fprintf(w, "# Recovery of the cluster %s\n\n", escape(c.Name))
 	fmt.Fprintf(w, "Written on %s by etcdha %s. Regenerate this runbook when members, addresses or stores change.\n\n",
-		c.Written.UTC().Format("2006-01-02 15:04 MST"), plain(c.Version))
+		c.Written.UTC().Format("2006-01-02 15:04 MST"), escape(c.Version))
 	c.writeFacts(w)
 
 	disasters := c.Disasters()
@@ -50,21 +50,21 @@ func (c *Cluster) Write(to io.Writer) error {
 func (c *Cluster) writeFacts(w io.Writer) {
 	fmt.Fprint(w, "| member | peer URL | client URL |\n|---|---|---|\n")
 	for _, m := range c.Members {
-		fmt.Fprintf(w, "| %s | %s | %s |\n", plain(m.Name), plain(strings.Join(m.PeerURLs, ", ")), plain(strings.Join(m.ClientURLs, ", ")))
+		fmt.Fprintf(w, "| %s | %s | %s |\n", escape(m.Name), escape(strings.Join(m.PeerURLs, ", ")), escape(strings.Join(m.ClientURLs, ", ")))
 	}
 
-	fmt.Fprintf(w, "\n- cluster id: %x\n- data directories: %s\n", c.ID, plain(c.DataDir))
+	fmt.Fprintf(w, "\n- cluster id: %x\n- data directories: %s\n", c.ID, escape(c.DataDir))
 	if c.WALDir != "" {
-		fmt.Fprintf(w, "- WAL directories: %s\n", plain(c.WALDir))
+		fmt.Fprintf(w, "- WAL directories: %s\n", escape(c.WALDir))
 	}
 	if len(c.Assumed) > 0 {
 		fmt.Fprintf(w, "- **assumed, because etcdha could not check it**: %s\n", strings.Join(c.Assumed, ", and "))
 	}
 	if c.Certificate != "" {
-		fmt.Fprintf(w, "- client certificate: %s\n", plain(c.Certificate))
+		fmt.Fprintf(w, "- client certificate: %s\n", escape(c.Certificate))
 	}
 	if len(c.APIServers) > 0 {
-		fmt.Fprintf(w, "- kube-apiservers: %s\n", plain(strings.Join(c.APIServers, ", ")))
+		fmt.Fprintf(w, "- kube-apiservers: %s\n", escape(strings.Join(c.APIServers, ", ")))
 	}
 
 	b := c.Backup
@@ -73,17 +73,17 @@ func (c *Cluster) writeFacts(w io.Writer) {
 		return
 	}
 
-	fmt.Fprintf(w, "- newest backup: %s, revision %d\n", plain(b.ID), b.Revision)
+	fmt.Fprintf(w, "- newest backup: %s, revision %d\n", escape(b.ID), b.Revision)
 	if limit := etcdversion.Limit(b.storage); limit != "" {
 		fmt.Fprintf(w, "- %s\n", limit)
 	}
 	if b.Rehearsed == "" {
 		fmt.Fprint(w, "- **no backup has ever been restored in a rehearsal**\n")
 	} else {
-		fmt.Fprintf(w, "- newest backup that was restored in a rehearsal: %s, on %s\n", plain(b.Rehearsed), b.RehearsedAt.UTC().Format(time.DateOnly))
+		fmt.Fprintf(w, "- newest backup that was restored in a rehearsal: %s, on %s\n", escape(b.Rehearsed), b.RehearsedAt.UTC().Format(time.DateOnly))
 	}
 	if len(b.Recipients) > 0 {
-		fmt.Fprintf(w, "- backups are encrypted; any one of these keys decrypts them: %s\n", plain(strings.Join(b.Recipients, ", ")))
+		fmt.Fprintf(w, "- backups are encrypted; any one of these keys decrypts them: %s\n", escape(strings.Join(b.Recipients, ", ")))
 	}
 }
 
@@ -125,14 +125,14 @@ func (c *Cluster) writeSettings(w io.Writer) {
 		return
 	}
 	for _, m := range c.Members {
-		fmt.Fprintf(w, "\nOn %s:\n\n    %s\n", plain(m.Name), c.Settings(m))
+		fmt.Fprintf(w, "\nOn %s:\n\n    %s\n", escape(m.Name), c.Settings(m))
 	}
 }
 
 // Settings returns the shell variable assignments that the commands need on a member's host.
 func (c *Cluster) Settings(m membership.Listed) string {
 	settings := "MEMBER=" + text.Quote(m.Name) + " PEER_URL=" + text.Quote(strings.Join(m.PeerURLs, ","))
-	if c.severalPeerURLs() {
+	if c.hasSeveralPeerURLs() {
 		settings += " ALONE=" + text.Quote(initialCluster(m))
 	}
 	return settings
@@ -153,7 +153,7 @@ func (c *Cluster) writeStep(w io.Writer, s Step) {
 		}
 		if s.On != ServingAPIServers && len(c.APIServers) > 0 {
 			// The list may be incomplete, because a stopped kube-apiserver is not detected.
-			names = " (found when this runbook was written: " + plain(strings.Join(c.APIServers, ", ")) + ")"
+			names = " (found when this runbook was written: " + escape(strings.Join(c.APIServers, ", ")) + ")"
 		}
 	}
 
@@ -164,7 +164,7 @@ func (c *Cluster) writeStep(w io.Writer, s Step) {
 }
 
 // escape escapes the characters that Markdown would interpret.
-func plain(s string) string { return special.ReplaceAllString(text.Line(s), `\$0`) }
+func escape(s string) string { return special.ReplaceAllString(text.Line(s), `\$0`) }
 
 var special = regexp.MustCompile("[\\\\`*_\\[\\]<>|#&]")
 

@@ -17,7 +17,7 @@ func (c *Cluster) restoreOver(source string) []string {
 // restore returns the command that restores a cluster of one member.
 func (c *Cluster) restore(source string, flags ...string) string {
 	alone := `"$MEMBER=$PEER_URL"`
-	if c.severalPeerURLs() {
+	if c.hasSeveralPeerURLs() {
 		alone = `"$ALONE"`
 	}
 

@@ -41,8 +41,8 @@ type Cluster struct {
 	Store      []string // NAME=VALUE variables for opening the store
 	Backup     *Backup  // the newest backup, or nil
 
-	storeFlags string // flags that commands need in addition to the Store variables
-	sealFlags  string // flags that encrypt a new backup to the configured recipients
+	storeFlags   string // flags that commands need in addition to the Store variables
+	encryptFlags string // flags that encrypt a new backup to the configured recipients
 }
 
 // Backup describes the newest backup of the cluster.
@@ -108,17 +108,17 @@ const (
 
 // StaticPod returns the Service for an etcd that kubelet runs from a manifest, as with kubeadm.
 func StaticPod() Service {
-	return Service{Stop: stopEtcdLines, Start: startEtcdLines, File: "/etc/kubernetes/manifests/etcd.yaml", Form: staticPod}
+	return Service{Stop: stopEtcdCommands, Start: startEtcdCommands, File: "/etc/kubernetes/manifests/etcd.yaml", Form: staticPod}
 }
 
 // Unit returns the Service for an etcd that systemd runs.
 func Unit() Service {
-	return Service{Stop: stopEtcdLines, Start: startEtcdLines, File: "/etc/systemd/system/etcd.service", Form: unit}
+	return Service{Stop: stopEtcdCommands, Start: startEtcdCommands, File: "/etc/systemd/system/etcd.service", Form: unit}
 }
 
 var (
-	stopEtcdLines  = []string{"etcdha host stop etcd"}
-	startEtcdLines = []string{"etcdha host start etcd"}
+	stopEtcdCommands  = []string{"etcdha host stop etcd"}
+	startEtcdCommands = []string{"etcdha host start etcd"}
 )
 
 // hostOf returns the host in the first valid peer URL of a member, or "".
@@ -154,8 +154,8 @@ func initialCluster(members ...membership.Listed) string {
 	return strings.Join(all, ",")
 }
 
-// severalPeerURLs reports whether any member has more than one peer URL.
-func (c *Cluster) severalPeerURLs() bool {
+// hasSeveralPeerURLs reports whether any member has more than one peer URL.
+func (c *Cluster) hasSeveralPeerURLs() bool {
 	return slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return len(m.PeerURLs) > 1 })
 }
 

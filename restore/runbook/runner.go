@@ -67,7 +67,7 @@ func (t *runner) startFile(m *throwaway.Server) string {
 }
 
 // run runs one command of the runbook as if on the host of member m.
-func (t *runner) do(ctx context.Context, m *throwaway.Server, command string) error {
+func (t *runner) run(ctx context.Context, m *throwaway.Server, command string) error {
 	t.ran++
 	switch command {
 	case stopEtcd:
@@ -88,7 +88,7 @@ func (t *runner) do(ctx context.Context, m *throwaway.Server, command string) er
 	if err != nil {
 		return err
 	}
-	if err := t.startWhenTold(ctx, m, ended); err != nil {
+	if err := t.waitAndStartMember(ctx, m, ended); err != nil {
 		return err
 	}
 
@@ -122,7 +122,7 @@ func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string)
 
 	cmd := exec.CommandContext(ctx, "sh", "-c", wrapped+command)
 	cmd.Dir = t.cluster.Dir
-	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), isOwn), t.describe(m).Connection, t.runbook.Store, []string{
+	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), isUserSetting), t.describe(m).Connection, t.runbook.Store, []string{
 		"ETCDHA=" + t.etcdha, "MEMBER=" + m.Name, "PEER_URL=" + m.PeerURL, "DATA_DIR=" + m.DataDir, "START_FILE=" + t.startFile(m),
 	}, t.variables)
 
@@ -137,7 +137,7 @@ func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string)
 
 // isUserSetting reports whether an environment variable configures etcdha or etcdctl, and so must be removed. Such
 // variables point to the real cluster, and some would override the runbook's settings. ETCDHA_SPOOL_DIR is kept.
-func isOwn(variable string) bool {
+func isUserSetting(variable string) bool {
 	return strings.HasPrefix(variable, "ETCDCTL_") || strings.HasPrefix(variable, "ETCDHA_") && !strings.HasPrefix(variable, "ETCDHA_SPOOL_DIR=")
 }
 
@@ -147,7 +147,7 @@ var initialClusterFlag = regexp.MustCompile(`--initial-cluster=(\S+)`)
 
 // waitAndStartMember waits until a command has ended. If the command writes the start file of m in the meantime, it
 // starts that member.
-func (t *runner) startWhenTold(ctx context.Context, m *throwaway.Server, ended <-chan struct{}) error {
+func (t *runner) waitAndStartMember(ctx context.Context, m *throwaway.Server, ended <-chan struct{}) error {
 	file := t.startFile(m)
 	defer func() { _ = os.Remove(file) }() // a later command must not find the old file
 

@@ -33,16 +33,16 @@ func (c *Cluster) AddStores(s Stores) (err error) {
 	c.Store = []string{"ETCDHA_CLUSTER=" + s.Cluster}
 	c.storeFlags = ""
 
-	c.sealFlags = ""
+	c.encryptFlags = ""
 	for _, recipient := range s.Recipients {
-		c.sealFlags += " --encrypt-to=" + text.Quote(recipient)
+		c.encryptFlags += " --encrypt-to=" + text.Quote(recipient)
 	}
 	for _, file := range s.RecipientsFiles {
 		file, err = filepath.Abs(file)
 		if err != nil {
 			return err
 		}
-		c.sealFlags += " --recipients-file=" + text.Quote(file)
+		c.encryptFlags += " --recipients-file=" + text.Quote(file)
 	}
 
 	for _, setting := range []struct {
@@ -89,7 +89,7 @@ func (c *Cluster) valuesOf(name string) (values []string) {
 
 // inspectCommand returns the command that shows the state of a data directory. If the command has store flags, it also
 // needs --dry-run, or it would save a backup to the store.
-func (c *Cluster) judge() string {
+func (c *Cluster) inspectCommand() string {
 	salvage := "etcdha restore salvage " + text.Quote(c.DataDir)
 	if c.storeFlags == "" {
 		return salvage
@@ -103,6 +103,6 @@ func (c *Cluster) chooseLineage() []Step {
 		"runbook was written, the lineage was:"
 	return []Step{
 		{On: OneMember, Commands: []string{"etcdha snapshot list" + c.storeFlags}},
-		{Note: note, On: OneMember, Commands: []string{c.lineage()}},
+		{Note: note, On: OneMember, Commands: []string{c.lineageSetting()}},
 	}
 }

@@ -57,7 +57,7 @@ what is missing. The audit also shows what stops if a node fails.`,
 }
 
 func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
-	skip, err := o.skipped()
+	skip, err := o.skipReasons()
 	if err != nil {
 		return err
 	}
@@ -86,11 +86,11 @@ func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
 		return err
 	}
 
-	return o.judge(report)
+	return o.checkFailOn(report)
 }
 
 // skipReasons parses the --skip flags into a map from check id to reason.
-func (o *auditOptions) skipped() (map[string]string, error) {
+func (o *auditOptions) skipReasons() (map[string]string, error) {
 	reasons := make(map[string]string)
 	for _, skip := range o.skip.Value() {
 		id, reason, _ := strings.Cut(skip, "=")
@@ -104,7 +104,7 @@ func (o *auditOptions) skipped() (map[string]string, error) {
 
 // checkFailOn applies --fail-on. If the flag is set, it returns an error when a verdict reaches that level, or when no
 // check could run.
-func (o *auditOptions) judge(report *audit.Report) error {
+func (o *auditOptions) checkFailOn(report *audit.Report) error {
 	limit := audit.Failed
 	switch o.failOn {
 	case "":
@@ -113,18 +113,18 @@ func (o *auditOptions) judge(report *audit.Report) error {
 		limit = audit.Warning
 	}
 
-	var found, made int
+	var found, checked int
 	for _, r := range report.Results {
 		if r.Verdict >= limit {
 			found++
 		}
 		if r.Verdict != audit.Skipped && r.Verdict != audit.NotChecked {
-			made++
+			checked++
 		}
 	}
 
 	switch {
-	case made == 0 && report.Worst() == audit.NotChecked: // for example, because a token has expired
+	case checked == 0 && report.Worst() == audit.NotChecked: // for example, because a token has expired
 		return fail.As(fail.ErrFindings, errors.New("no check could be run"))
 	case found == 0:
 		return nil

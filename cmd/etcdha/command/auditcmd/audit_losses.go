@@ -17,28 +17,28 @@ import (
 // effects share one sentence.
 func printFailures(w io.Writer, losses []audit.Loss) {
 	var costs []string
-	of := make(map[string][]string) // hosts and zones, keyed by the description of their failure
+	namesByCost := make(map[string][]string) // hosts and zones, keyed by the description of their failure
 	for _, l := range losses {
 		cost := costText(l.Costs)
-		if of[cost] == nil {
+		if namesByCost[cost] == nil {
 			costs = append(costs, cost)
 		}
-		of[cost] = append(of[cost], l.Of)
+		namesByCost[cost] = append(namesByCost[cost], l.Of)
 	}
 
 	if len(costs) > 0 {
 		fmt.Fprintln(w)
 	}
 	for _, cost := range costs {
-		sentence := text.Line(fmt.Sprintf("If %s fails: %s", english.WordSeries(of[cost], "or"), cost))
-		lines := strings.TrimPrefix(console.Wrap(continued, sentence, console.Width(w)), continued)
+		sentence := text.Line(fmt.Sprintf("If %s fails: %s", english.WordSeries(namesByCost[cost], "or"), cost))
+		lines := strings.TrimPrefix(console.Wrap(hangingIndent, sentence, console.Width(w)), hangingIndent)
 		fmt.Fprintln(w, strings.ReplaceAll(lines, down, console.Paint(w, console.Red, down)))
 	}
 }
 
 const (
-	down      = "DOWN"
-	continued = "  " // indents the continuation lines of a wrapped sentence
+	down          = "DOWN"
+	hangingIndent = "  " // indents the continuation lines of a wrapped sentence
 )
 
 // costText describes how a failure affects each part of the control plane. Parts with the same outcome are listed together.
@@ -47,37 +47,37 @@ func costText(costs []audit.Cost) string {
 		return `unknown: see the lines marked "?" for the missing information`
 	}
 
-	var fates []string
+	var outcomes []string
 	parts := make(map[string][]string) // part names, keyed by outcome
 	for _, c := range costs {
-		fate := fateOf(c)
-		if parts[fate] == nil {
-			fates = append(fates, fate)
+		outcome := outcomeOf(c)
+		if parts[outcome] == nil {
+			outcomes = append(outcomes, outcome)
 		}
-		parts[fate] = append(parts[fate], c.Part)
+		parts[outcome] = append(parts[outcome], c.Part)
 	}
 
-	for i, fate := range fates {
-		fates[i] = english.WordSeries(parts[fate], "and") + " " + fate
+	for i, outcome := range outcomes {
+		outcomes[i] = english.WordSeries(parts[outcome], "and") + " " + outcome
 	}
-	return strings.Join(fates, "; ")
+	return strings.Join(outcomes, "; ")
 }
 
 // outcomeOf describes how a failure affects one part of the control plane.
-func fateOf(c audit.Cost) string {
-	var fate string
+func outcomeOf(c audit.Cost) string {
+	var outcome string
 	switch c.Effect {
 	case audit.Stays:
-		fate = "ok"
+		outcome = "ok"
 	case audit.Pauses:
-		fate = fmt.Sprintf("back within %ds", c.Seconds)
+		outcome = fmt.Sprintf("back within %ds", c.Seconds)
 	case audit.Stops:
-		fate = down + " until repaired"
+		outcome = down + " until repaired"
 	case audit.EffectUnknown:
-		fate = "not known"
+		outcome = "not known"
 	}
 	if c.Assumed {
-		fate += " by default settings"
+		outcome += " by default settings"
 	}
 
 	var details []string
@@ -92,7 +92,7 @@ func fateOf(c audit.Cost) string {
 	}
 
 	if len(details) > 0 {
-		fate += " (" + strings.Join(details, ", ") + ")"
+		outcome += " (" + strings.Join(details, ", ") + ")"
 	}
-	return fate
+	return outcome
 }

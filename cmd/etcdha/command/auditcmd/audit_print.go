@@ -123,7 +123,7 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 	}
 
 	printFailures(w, report.Losses)
-	if !anyMade(report) {
+	if !anyChecked(report) {
 		fmt.Fprintln(w, "\nRun etcdha as root on a control-plane host, or pass --kubeconfig, --endpoints or --store")
 	}
 }
@@ -153,7 +153,7 @@ func remedyOf(f audit.Finding) string {
 }
 
 // anyChecked reports whether any check was run, or skipped on purpose.
-func anyMade(report *audit.Report) bool {
+func anyChecked(report *audit.Report) bool {
 	return slices.ContainsFunc(report.Results, func(r audit.Result) bool { return r.Verdict != audit.NotChecked })
 }
 

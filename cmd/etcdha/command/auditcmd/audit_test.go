@@ -110,7 +110,7 @@ func TestAuditFailOn(t *testing.T) {
 		for _, v := range c.verdicts {
 			report.Results = append(report.Results, audit.Result{Verdict: v})
 		}
-		if err := (&auditOptions{failOn: "fail"}).judge(report); errors.Is(err, fail.ErrFindings) != c.fails {
+		if err := (&auditOptions{failOn: "fail"}).checkFailOn(report); errors.Is(err, fail.ErrFindings) != c.fails {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

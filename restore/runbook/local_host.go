@@ -82,7 +82,7 @@ func (c *Cluster) addService(named string, s *etcdflags.Setup) {
 
 // addDirectories records the data and WAL directories of the member on this host. It takes them from the member's
 // setup, or else from its running process. Without a local member, the data directory is fallback or the default.
-func (c *Cluster) addDirectories(s *etcdflags.Setup, other string) {
+func (c *Cluster) addDirectories(s *etcdflags.Setup, fallback string) {
 	if s.Owner().Cluster == c.ID || c.Installer != nil {
 		c.DataDir = s.DataDir()
 		c.WALDir, _ = s.WALDir()
@@ -105,8 +105,8 @@ func (c *Cluster) addDirectories(s *etcdflags.Setup, other string) {
 		return
 	}
 
-	c.DataDir = cmp.Or(other, datadir.Default)
-	if other == "" {
+	c.DataDir = cmp.Or(fallback, datadir.Default)
+	if fallback == "" {
 		c.Assumed = append(c.Assumed, "the data directories")
 	}
 }

@@ -26,7 +26,7 @@ const serviceName = "kubernetes.default.svc"
 // of the kubeconfig.
 //
 // It returns nil if the kubeconfig does not verify the server, or points to a proxy for several clusters.
-func (k *kube) elsewhere(ctx context.Context, options Options) (all []*kube) {
+func (k *kube) fallbacks(ctx context.Context, options Options) (all []*kube) {
 	if k.config == nil || k.config.Insecure || k.server.Scheme != "https" || strings.Trim(k.server.Path, "/") != "" {
 		return nil
 	}
@@ -36,9 +36,9 @@ func (k *kube) elsewhere(ctx context.Context, options Options) (all []*kube) {
 	addresses = slices.Compact(addresses)
 
 	ready := make([]bool, len(addresses))
-	var knocking fail.Group
+	var probes fail.Group
 	for i, address := range addresses {
-		knocking.Go(func() {
+		probes.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 			defer cancel()
 
@@ -49,13 +49,13 @@ func (k *kube) elsewhere(ctx context.Context, options Options) (all []*kube) {
 			ready[i] = err == nil || errors.Is(err, anonymous.ErrSilent)
 		})
 	}
-	knocking.Wait()
+	probes.Wait()
 
 	for i, address := range addresses {
 		if !ready[i] {
 			continue
 		}
-		if another, err := k.moved(address); err == nil {
+		if another, err := k.withServer(address); err == nil {
 			all = append(all, another)
 		}
 	}
@@ -63,7 +63,7 @@ func (k *kube) elsewhere(ctx context.Context, options Options) (all []*kube) {
 }
 
 // withServer returns a copy of k that connects to the apiserver at address.
-func (k *kube) moved(address string) (*kube, error) {
+func (k *kube) withServer(address string) (*kube, error) {
 	config := rest.CopyConfig(k.config)
 	config.Host = "https://" + address
 	config.ServerName = serviceName

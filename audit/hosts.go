@@ -10,7 +10,7 @@ import (
 )
 
 // hostInfo describes a host that runs part of the control plane.
-type place struct {
+type hostInfo struct {
 	name string // the node name, or the address if the host is not a node
 	zone string
 	node *node // nil if the host is not a known Kubernetes node
@@ -20,39 +20,39 @@ type place struct {
 
 // hosts returns the control-plane nodes, followed by any other host that runs an apiserver, an etcd member or the only
 // load balancer.
-func (o *observation) hosts() []place {
-	var all []place
-	add := func(p place) {
-		if !slices.ContainsFunc(all, func(other place) bool { return other.name == p.name }) {
+func (o *observation) hosts() []hostInfo {
+	var all []hostInfo
+	add := func(p hostInfo) {
+		if !slices.ContainsFunc(all, func(other hostInfo) bool { return other.name == p.name }) {
 			all = append(all, p)
 		}
 	}
 
 	for i := range o.nodes {
-		if n := &o.nodes[i]; n.controlPlane || o.serves(n.name) {
-			add(place{n.name, n.zone, n, true})
+		if n := &o.nodes[i]; n.controlPlane || o.hasServer(n.name) {
+			add(hostInfo{n.name, n.zone, n, true})
 		}
 	}
 	for _, s := range o.servers {
-		add(place{name: s.place(), controlPlane: true})
+		add(hostInfo{name: s.host(), controlPlane: true})
 	}
 
 	if o.etcd != nil {
 		for i := range o.etcd.Members {
 			m := &o.etcd.Members[i]
-			add(o.placeNamed(place{name: o.placeOf(m), zone: m.Zone, controlPlane: o.missing[kubernetes] != ""}))
+			add(o.withNode(hostInfo{name: o.hostOf(m), zone: m.Zone, controlPlane: o.missing[kubernetes] != ""}))
 		}
 	}
 
 	if host := o.endpointHost(); host != "" {
-		add(o.placeNamed(place{name: host}))
+		add(o.withNode(hostInfo{name: host}))
 	}
 
 	return all
 }
 
 // withNode returns p with its node and zone filled in, if p is a Kubernetes node.
-func (o *observation) placeNamed(p place) place {
+func (o *observation) withNode(p hostInfo) hostInfo {
 	if i := slices.IndexFunc(o.nodes, func(n node) bool { return n.name == p.name }); i >= 0 {
 		p.zone = o.nodes[i].zone
 		p.node = &o.nodes[i]
@@ -60,15 +60,15 @@ func (o *observation) placeNamed(p place) place {
 	return p
 }
 
-// place returns the host that an apiserver runs on.
-func (s server) place() string {
+// host returns the host that an apiserver runs on.
+func (s server) host() string {
 	host, _, _ := net.SplitHostPort(s.address)
 	return cmp.Or(s.node, host)
 }
 
-// placeOf returns the host that a member of etcd runs on.
-func (o *observation) placeOf(m *membership.Member) string {
-	if node := o.hostOf(m); node != "" {
+// hostOf returns the host that a member of etcd runs on.
+func (o *observation) hostOf(m *membership.Member) string {
+	if node := o.nodeOf(m); node != "" {
 		return node
 	}
 
@@ -76,8 +76,8 @@ func (o *observation) placeOf(m *membership.Member) string {
 	if len(hosts) == 0 {
 		return m.Label()
 	}
-	if o.here.name != "" && (etcdclient.IsLoopback(hosts[0]) || slices.Contains(o.here.addresses, hosts[0])) {
-		return o.here.name
+	if o.thisHost.name != "" && (etcdclient.IsLoopback(hosts[0]) || slices.Contains(o.thisHost.addresses, hosts[0])) {
+		return o.thisHost.name
 	}
 	return hosts[0]
 }
@@ -88,7 +88,7 @@ func (o *observation) loopbackMembers(host string) map[string]uint64 {
 	members := make(map[string]uint64)
 	for _, m := range o.etcd.Listed() {
 		for _, url := range m.ClientURLs {
-			if loopbackURL(url) && o.placeOf(m) == host {
+			if isLoopbackURL(url) && o.hostOf(m) == host {
 				members[url] = uint64(m.ID)
 			}
 		}
@@ -100,8 +100,8 @@ func (o *observation) loopbackMembers(host string) map[string]uint64 {
 	return members
 }
 
-// hostOf returns the node that a member of etcd runs on, or "".
-func (o *observation) hostOf(m *membership.Member) string {
+// nodeOf returns the node that a member of etcd runs on, or "".
+func (o *observation) nodeOf(m *membership.Member) string {
 	for _, host := range etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...) {
 		if node := o.nodeNamed(host); node != "" {
 			return node
@@ -121,6 +121,6 @@ func (o *observation) componentOn(node, name string) *component {
 
 // knowsComponents reports whether any component was found on a node, as a Pod or as a local process. If none was found,
 // the components may just be hidden, for example by a systemd sandbox.
-func (o *observation) sees(node string) bool {
+func (o *observation) knowsComponents(node string) bool {
 	return slices.ContainsFunc(o.components, func(c component) bool { return c.node == node })
 }
