@@ -63,7 +63,9 @@ func sound(t *testing.T) *observation {
 	o.disks = []disk{{"m1", 4 * time.Millisecond, 2 * time.Millisecond}, {"m2", 4 * time.Millisecond, 2 * time.Millisecond}, {"m3", 5 * time.Millisecond, 0}}
 	o.stores = []store{bucket(status.Backup{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Rehearsed})}
 	o.stores[0].lastDryRun = status.Record{Passed: true, Finished: now.Add(-9 * day)}
-	o.stores[0].decryption, o.stores[0].hasKeys, o.stores[0].lock = &decryption{recipients: []string{"SHA256:1"}, decrypted: true}, true, "COMPLIANCE until 2027-01-20T01:00:00Z"
+	o.stores[0].decryption = &decryption{recipients: []string{"SHA256:1"}, decrypted: true}
+	o.stores[0].hasKeys = true
+	o.stores[0].lock = "COMPLIANCE until 2027-01-20T01:00:00Z"
 	return o
 }
 
@@ -534,7 +536,9 @@ var troubles = []trouble{
 		o.watch(t, "m1 leader")
 		o.thisHost.name = "cp-1"
 		o.stores[0].Backups[0].Started, o.stores[0].hasKeys = now.Add(-200*day), false
-		o.stores = append(o.stores, store{Store: status.Store{URL: "/var/backups", Read: now, Backups: []status.Backup{{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Rehearsed}}}, directory: true, hasKeys: true})
+		o.stores = append(o.stores, store{Store: status.Store{URL: "/var/backups", Read: now,
+			Backups: []status.Backup{{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Rehearsed}}},
+			directory: true, hasKeys: true})
 	}},
 	{"the kept files lack a key of Secrets", func(_ *testing.T, o *observation) {
 		o.stores[0].Backups[0].Encryption = status.Stage{Verdict: "not-comparable", Detail: "the kept files lack a key", LacksKeys: true}

@@ -39,7 +39,10 @@ var accessChecks = []Check{
 }
 
 // serverCauses lists the checks whose findings can explain why an apiserver is down.
-var serverCauses = []string{"etcd-cluster", "nodes-ready", "ca-certificates", "encryption-keys", "apiserver-certificates", "client-certificates", "etcd-certificates", "etcd-certificate-names", "etcd-servers", "etcd-quorum", "etcd-alarms", "webhooks"}
+var serverCauses = []string{
+	"etcd-cluster", "nodes-ready", "ca-certificates", "encryption-keys", "apiserver-certificates", "client-certificates",
+	"etcd-certificates", "etcd-certificate-names", "etcd-servers", "etcd-quorum", "etcd-alarms", "webhooks",
+}
 
 func judgeServersReady(o *observation, r *Result) {
 	if o.apiErr != nil {
@@ -247,7 +250,8 @@ func judgeServerCertificates(o *observation, r *Result) {
 			r.needs("the certificate of the apiserver at %s", s.label())
 			continue
 		}
-		judgeExpiry(o, r, s.host(), s.cert, "the certificate of the apiserver at "+s.label(), "kubeadm certs renew apiserver, then restart kube-apiserver")
+		judgeExpiry(o, r, s.host(), s.cert, "the certificate of the apiserver at "+s.label(),
+			"kubeadm certs renew apiserver, then restart kube-apiserver")
 	}
 }
 

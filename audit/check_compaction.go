@@ -28,7 +28,7 @@ func judgeCompaction(o *observation, r *Result) {
 		return
 	}
 
-	// Nothing is known to compact. That is a failure only if the settings of all apiservers and members were read.
+	// No sign of compaction was found. The check fails only if the settings of all apiservers and members were read.
 	if need, isUnseen := o.missing[kubernetes]; isUnseen {
 		r.needs("%s; without Kubernetes, etcd never compacts unless --auto-compaction-retention is set", need)
 	}

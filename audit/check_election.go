@@ -113,7 +113,8 @@ func judgeStandby(o *observation, r *Result) {
 
 		for _, c := range o.instancesOf(r, l.component) {
 			if c.state == Down && c.node != l.holder {
-				f := add("kubectl -n kube-system logs --prefix --tail 20 -l component="+c.name, "%s on %s is not ready to take over: %s", c.name, c.node, cmp.Or(c.problem, "its Pod is not ready"))
+				f := add("kubectl -n kube-system logs --prefix --tail 20 -l component="+c.name,
+					"%s on %s is not ready to take over: %s", c.name, c.node, cmp.Or(c.problem, "its Pod is not ready"))
 				f.on(c.node).because("nodes-ready")
 				f.broken = true
 				broken = true

@@ -104,7 +104,8 @@ func (o *observation) endpointOf(hostAt func(address string) string) string {
 	var found string
 	for i, address := range o.endpoint.addresses() { // a node may have both an IPv4 and an IPv6 address
 		host := hostAt(address)
-		if host == "" || i > 0 && host != found || len(o.virtualIPs[address]) > 0 {
+		differs := i > 0 && host != found
+		if host == "" || differs || len(o.virtualIPs[address]) > 0 {
 			return ""
 		}
 		found = host
@@ -161,8 +162,10 @@ func judgeEndpointHealth(o *observation, r *Result) {
 // anyServerDown reports whether any apiserver is down. This includes apiservers that have been down so long that the
 // Service default/kubernetes no longer lists them.
 func (o *observation) anyServerDown() bool {
-	return !o.noDirectAccess() && slices.ContainsFunc(o.servers, func(s server) bool { return s.err != nil }) ||
-		!o.hasServer("") && slices.ContainsFunc(o.controlPlane(), func(n node) bool { return !o.hasServer(n.name) })
+	if !o.noDirectAccess() && slices.ContainsFunc(o.servers, func(s server) bool { return s.err != nil }) {
+		return true
+	}
+	return !o.hasServer("") && slices.ContainsFunc(o.controlPlane(), func(n node) bool { return !o.hasServer(n.name) })
 }
 
 const sharedAddressNote = "a shared address for all apiservers"

@@ -108,7 +108,8 @@ func (o *observation) needsStatus(r *Result) {
 	}
 
 	needsAll := r.ID == "etcd-space" || r.ID == "etcd-versions"
-	if len(unresponsive) > 0 && (needsAll || r.ID == "etcd-alarms" && len(unresponsive) == members) {
+	alarmsUnknown := r.ID == "etcd-alarms" && len(unresponsive) == members
+	if len(unresponsive) > 0 && (needsAll || alarmsUnknown) {
 		r.needs("the status of %s", strings.Join(unresponsive, ", "))
 	}
 }

@@ -56,7 +56,8 @@ func (l listener) judge(o *observation, r *Result, host string, urls []string) {
 		}
 	}
 
-	if len(urls) == 0 || len(exposed) > 0 || !o.etcdSpansHosts() || o.isReachable(host, l.peer) {
+	loopbackOnly := len(urls) > 0 && len(exposed) == 0
+	if !loopbackOnly || !o.etcdSpansHosts() || o.isReachable(host, l.peer) {
 		return
 	}
 
@@ -122,7 +123,8 @@ func portOf(text string) string {
 // isReachable reports whether a member on host responds at a non-loopback address, for example through a proxy.
 func (o *observation) isReachable(host string, peer bool) bool {
 	return slices.ContainsFunc(o.portsOn(host), func(p port) bool {
-		return p.peer == peer && (p.plain || p.cert != nil) && !isLoopbackURL(p.url)
+		responded := p.plain || p.cert != nil
+		return p.peer == peer && responded && !isLoopbackURL(p.url)
 	})
 }
 

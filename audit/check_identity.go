@@ -21,7 +21,9 @@ type decryption struct {
 //
 // It tries the private keys of the catalog. If there are none, it looks for a verified backup with the same public key,
 // which proves that somebody has the private key.
-func checkDecryption(ctx context.Context, c *snapshot.Catalog, newest *snapshot.Backup, backups []*snapshot.Backup, seen []status.Backup) *decryption {
+func checkDecryption(
+	ctx context.Context, c *snapshot.Catalog, newest *snapshot.Backup, backups []*snapshot.Backup, seen []status.Backup,
+) *decryption {
 	if newest.Encryption == nil {
 		return nil
 	}
@@ -33,16 +35,20 @@ func checkDecryption(ctx context.Context, c *snapshot.Catalog, newest *snapshot.
 		return s
 	}
 
+	isRecipient := func(key string) bool { return slices.Contains(s.recipients, key) }
 	for i, b := range backups {
-		s.decrypted = s.decrypted || seen[i].Rung >= status.Verified && b.Encryption != nil &&
-			slices.ContainsFunc(b.Encryption.Recipients, func(key string) bool { return slices.Contains(s.recipients, key) })
+		if seen[i].Rung >= status.Verified && b.Encryption != nil && slices.ContainsFunc(b.Encryption.Recipients, isRecipient) {
+			s.decrypted = true
+			break
+		}
 	}
 	return s
 }
 
 // lockedOut reports whether private keys were given, and none of them decrypts the newest backup.
 func (s store) lockedOut() bool {
-	return s.decryption != nil && s.decryption.keysGiven && !s.decryption.decrypted && s.decryption.err == nil
+	keysGiven := s.decryption != nil && s.decryption.keysGiven
+	return keysGiven && !s.decryption.decrypted && s.decryption.err == nil
 }
 
 func judgeIdentity(o *observation, r *Result) {

@@ -49,7 +49,8 @@ type upgrade struct {
 
 // upgrades maps a member's minor version to the requirements in etcd's upgrade guide for the next version.
 var upgrades = map[string]upgrade{
-	"3.5": {to: "3.6", release: membership.ReleaseBefore36, refused: regexp.MustCompile(`^(enable-v2|experimental-enable-v2v3|proxy|v2-deprecation=not-yet$)`), dropsV2Store: true},
+	"3.5": {to: "3.6", release: membership.ReleaseBefore36,
+		refused: regexp.MustCompile(`^(enable-v2|experimental-enable-v2v3|proxy|v2-deprecation=not-yet$)`), dropsV2Store: true},
 	"3.6": {to: "3.7", release: membership.ReleaseBefore37, refused: regexp.MustCompile(`^experimental-|^discovery(-proxy)?=`)},
 }
 

@@ -191,7 +191,10 @@ func (f *failure) apiCost() Cost {
 		c.Effect = Stops
 		return c
 	}
-	if f.uncertain || len(f.servers) == 0 || f.hasServer("") && slices.ContainsFunc(f.lost, f.mayServe) {
+	if f.uncertain || len(f.servers) == 0 {
+		return c
+	}
+	if f.hasServer("") && slices.ContainsFunc(f.lost, f.mayServe) {
 		return c
 	}
 
@@ -264,10 +267,11 @@ func (o *observation) mayServe(host string) bool {
 func (f *failure) electedCost(part, name string) Cost {
 	c := Cost{Part: part, Effect: EffectUnknown}
 	serverLeft := slices.ContainsFunc(f.servers, func(s server) bool { return !f.stops(s) && f.works(s) })
+	allServersLost := len(f.servers) > 0 && !serverLeft
 	l := f.lease(name)
 
 	switch {
-	case f.etcdStopped || len(f.servers) > 0 && !serverLeft && !f.uncertain: // nobody can hold a lease
+	case f.etcdStopped || allServersLost && !f.uncertain: // nobody can hold a lease
 		c.Effect = Stops
 	case l == nil || f.uncertain:
 	case l.holder == "" || f.at.Sub(l.renewed) > f.longestTakeover(l):

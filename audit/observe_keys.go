@@ -49,7 +49,8 @@ func (k *kube) readKeys(ctx context.Context) (keys keyring) {
 // list. It assumes that all apiservers use the same port.
 func (o *observation) missingServers() (missing []server) {
 	for _, n := range o.controlPlane() {
-		if len(o.servers) > 0 && len(n.addresses) > 0 && !o.hasServer(n.name) && !o.hasServer("") {
+		canGuessAddress := len(o.servers) > 0 && len(n.addresses) > 0
+		if canGuessAddress && !o.hasServer(n.name) && !o.hasServer("") {
 			_, port, _ := net.SplitHostPort(o.servers[0].address)
 			missing = append(missing, server{address: net.JoinHostPort(n.addresses[0], port), node: n.name})
 		}

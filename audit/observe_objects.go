@@ -65,7 +65,10 @@ func newNode(n *corev1.Node) node {
 
 	for _, t := range n.Spec.Taints {
 		transient := strings.HasPrefix(t.Key, "node.kubernetes.io/") // set while a node is cordoned or unhealthy
-		out.tainted = out.tainted || !transient && (t.Effect == corev1.TaintEffectNoSchedule || t.Effect == corev1.TaintEffectNoExecute)
+		repelsPods := t.Effect == corev1.TaintEffectNoSchedule || t.Effect == corev1.TaintEffectNoExecute
+		if repelsPods && !transient {
+			out.tainted = true
+		}
 	}
 
 	for _, c := range n.Status.Conditions {

@@ -48,7 +48,8 @@ func TestDaemonSetWithoutPods(t *testing.T) {
 	} {
 		c := newCluster(t)
 		c.objects["/apis/apps/v1/daemonsets"] = `{"items":[{"metadata":{"namespace":"ops","name":"etcdha"},"status":` + state + `}]}`
-		seen := &observation{at: now, missing: make(map[part]string), stores: []store{{lastSave: status.Record{Instance: "cp-1", Slot: now.Add(-time.Hour)}}}}
+		seen := &observation{at: now, missing: make(map[part]string),
+			stores: []store{{lastSave: status.Record{Instance: "cp-1", Slot: now.Add(-time.Hour)}}}}
 		if err := seen.observeKubernetes(t.Context(), Options{Kubeconfig: c.kubeconfig(t)}); err != nil {
 			t.Fatal(err)
 		}

@@ -80,7 +80,8 @@ func (c *Cluster) writeFacts(w io.Writer) {
 	if b.Rehearsed == "" {
 		fmt.Fprint(w, "- **no backup has ever been restored in a rehearsal**\n")
 	} else {
-		fmt.Fprintf(w, "- newest backup that was restored in a rehearsal: %s, on %s\n", escape(b.Rehearsed), b.RehearsedAt.UTC().Format(time.DateOnly))
+		fmt.Fprintf(w, "- newest backup that was restored in a rehearsal: %s, on %s\n",
+			escape(b.Rehearsed), b.RehearsedAt.UTC().Format(time.DateOnly))
 	}
 	if len(b.Recipients) > 0 {
 		fmt.Fprintf(w, "- backups are encrypted; any one of these keys decrypts them: %s\n", escape(strings.Join(b.Recipients, ", ")))
