@@ -9,17 +9,19 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// absence records that this instance sees no active instance for the cluster, or cannot start the cluster itself.
-// Then no run fails, and no active instance can report the problem. So each instance that sees it reports it.
+// inactivity tracks a period in which this instance sees no active instance for the cluster, or cannot start the cluster.
+//
+// No run fails in such a period, and no active instance can report the problem. Every instance therefore reports it.
 type absence struct {
-	since time.Time // zero: an instance is active
-	told  time.Time // when the last event was sent, zero: none was
+	since time.Time // zero if an instance is active
+	told  time.Time // when the last event was sent; zero if none was sent
 }
 
-// checkActive checks which instance is active. It sends an event if none was for too long, another one each day, and one
-// when an instance is active again.
+// checkActive sends a failure event if no instance has been active for too long, and repeats the event daily. It sends
+// a recovery event when an instance is active again.
 func (c *cluster) checkActive() {
 	who, now := c.active(), c.o.Now()
+
 	c.mu.Lock()
 	before := c.absence
 	switch {
@@ -32,13 +34,14 @@ func (c *cluster) checkActive() {
 	}
 	told := c.absence.told
 	c.mu.Unlock()
+
 	switch {
 	case who != "" && !before.told.IsZero():
 		c.send(notify.Event{Kind: notify.Recovery, Subject: notify.Election, Since: before.since,
 			Text: fmt.Sprintf("%s: %s runs the jobs", c.config.Name, who)})
 	case !told.Equal(before.told):
 		why, what := c.whyInactive(), "no instance runs the jobs"
-		if !c.isOpen() { // other instances may run them
+		if !c.isOpen() { // other instances may still run the jobs
 			what = c.o.Instance + " cannot start the jobs"
 		}
 		c.send(notify.Event{Kind: notify.Failure, Subject: notify.Election, Error: why.Err, Hint: why.Hint,
@@ -46,7 +49,7 @@ func (c *cluster) checkActive() {
 	}
 }
 
-// whyInactive returns why no instance is active, as far as this one knows it.
+// whyInactive returns the reason why no instance is active, as far as this instance knows.
 func (c *cluster) whyInactive() status.Trouble {
 	if c.lostQuorum() {
 		return status.Trouble{Err: c.remedies().Outage(), Hint: c.remedies().Quorum()}
@@ -54,6 +57,7 @@ func (c *cluster) whyInactive() status.Trouble {
 	if t := c.electing(); len(t) > 0 {
 		return t[0]
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return status.Trouble{Err: cmp.Or(c.observed.Err, "no instance holds the election lock"), Hint: c.observed.Hint}

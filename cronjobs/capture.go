@@ -12,37 +12,44 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Capturer is a [Worker] that can keep every change of its cluster.
+// Capturer is a [Worker] that can write every change in its cluster to a store.
 type Capturer interface {
-	// Capture captures into one store, and returns soon after ctx ends. It tries again after failures of the cluster or the
-	// store. If it returns before, it is called again after a pause.
+	// Capture writes the cluster's changes to one store, and returns soon after ctx ends. It retries after failures of
+	// the cluster or the store. If Capture returns before ctx ends, the daemon calls it again after a pause.
 	Capture(ctx context.Context, run CaptureRun) error
 }
 
-// CaptureRun is the capture into one store, for one term.
+// CaptureRun holds the parameters of a capture into one store. The capture lasts as long as this instance is active.
 type CaptureRun struct {
 	Store  string
-	MayAct func() error // see [Run]
-	// InTurn calls save like an attempt of the job snapshot: with its deadline, and never beside an exclusive job.
+	MayAct func() error // see [Run.MayAct]
+	// InTurn calls save under the rules of the snapshot job: save gets that job's deadline, and never runs at the same
+	// time as an exclusive job.
 	InTurn func(ctx context.Context, save func(context.Context) error) error
-	// Report takes the time before which the store has every change, why nothing is captured now, and the newest damage
-	// that the capture has found in the log. All may be zero.
+	// Report receives the state of the capture. The store has every change made before the time complete. err is the
+	// reason why nothing is being captured. damage is the newest damage found in the change log. Each argument may be
+	// zero.
 	Report func(complete time.Time, err, damage error)
 }
 
-// capturePause follows a capture that has ended with an error. It is far shorter than the five minutes of history that
-// Kubernetes keeps, so that a passing failure leaves no hole.
+// capturePause is the wait before a failed capture is restarted. It is far shorter than the five minutes of history
+// that Kubernetes keeps, so a brief failure leaves no hole in the change log.
 const capturePause = 30 * time.Second
 
-// capture captures into a store until the term ends. That is after the grace period of the jobs.
+// capture writes the cluster's changes to a store until the term ends. At shutdown, it keeps running during the jobs'
+// grace period.
 func (t *term) capture(ctx context.Context, worker Capturer, store string) {
 	c := t.opened.cluster
-	state := &status.Capture{Store: store} // an abandoned capture of an earlier term reports to its own
+
+	// Each capture gets a new state, so that an abandoned capture from an earlier term cannot overwrite it.
+	state := &status.Capture{Store: store}
 	c.mu.Lock()
 	c.captures[store] = state
 	c.mu.Unlock()
+
 	run := CaptureRun{Store: store, MayAct: t.lock.MayAct, InTurn: c.saveInTurn}
 	run.Report = func(complete time.Time, err, damage error) { c.captured(state, complete, err, damage) }
+
 	for logged := ""; ; {
 		err := func() (err error) {
 			defer fail.Recover(c.log, &err)
@@ -51,18 +58,20 @@ func (t *term) capture(ctx context.Context, worker Capturer, store string) {
 		if ctx.Err() != nil {
 			return
 		}
+
 		run.Report(time.Time{}, err, nil)
 		if text := fmt.Sprint(err); text != logged {
 			logged = text
 			c.log.Error("changes are not captured", "store", store, "error", err, "hint", fail.Hint(err), "pause", capturePause)
 		}
+
 		if !c.sleep(ctx, capturePause) {
 			return
 		}
 	}
 }
 
-// captured takes the report of a capture.
+// updateCapture stores the state that a capture has reported.
 func (c *cluster) captured(state *status.Capture, complete time.Time, err, damage error) {
 	c.mu.Lock()
 	before := *state
@@ -77,12 +86,15 @@ func (c *cluster) captured(state *status.Capture, complete time.Time, err, damag
 		state.Err, state.Hint = err.Error(), fail.Hint(err)
 	}
 	c.mu.Unlock()
+
 	if err != nil {
 		c.trouble("capture", fmt.Errorf("store %s: %w", before.Store, err))
 	}
+
 	hasBegun := before.Complete.IsZero() && !complete.IsZero()
 	if hasChanged := (err != nil) != (before.Err != ""); hasChanged || hasBegun {
-		signal(c.look) // the log may have a new period, or may have lost its backup
+		// Observe the stores again: the change log may cover a new period, or may have lost its base backup.
+		signal(c.look)
 	}
 }
 
@@ -93,18 +105,20 @@ func (c *cluster) saveInTurn(ctx context.Context, save func(context.Context) err
 		return fmt.Errorf("%w before it began", errInterrupted)
 	}
 	defer leave()
+
 	deadline := jobname.Snapshot.Traits().Deadline
 	if j := c.job(jobname.Snapshot); j != nil {
 		deadline = j.Deadline
 	}
 	ctx, cancel := context.WithTimeout(ctx, deadline)
 	defer cancel()
+
 	err := save(ctx)
 	c.noteSave(err)
 	return err
 }
 
-// captureStatus returns the state of each capture of the configuration. c.mu is held.
+// captureStatus returns the state of each configured capture. c.mu must be held.
 func (c *cluster) captureStatus() (all []status.Capture) {
 	for _, store := range c.config.Capture {
 		capture := status.Capture{Store: store}
@@ -116,20 +130,23 @@ func (c *cluster) captureStatus() (all []status.Capture) {
 	return all
 }
 
-// tellHoles sends an event for each new hole in the changes of a store.
+// notifyHoles sends an event for each store whose change log has a new hole since the previous observation.
 func (c *cluster) tellHoles(seen status.Cluster) {
 	c.mu.Lock()
 	stores, here := c.observed.Stores, c.here
 	c.mu.Unlock()
+
 	for i, s := range stores {
 		before, holes := seen.Stores[i].Log, s.Log.Holes
 		if !here || before.Read.IsZero() || len(holes) == 0 {
 			continue
 		}
+
 		hole := holes[len(holes)-1]
 		if n := len(before.Holes); n > 0 && !hole.Since.After(before.Holes[n-1].Since) {
 			continue
 		}
+
 		c.log.Warn("the change log is missing the changes of a period, so the cluster cannot be restored to a moment in that period",
 			"store", s.Name, "since", hole.Since, "until", hole.Until)
 		c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Hint: "etcdha snapshot list --history shows which moments can be restored",

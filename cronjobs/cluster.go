@@ -16,17 +16,17 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// Pauses between attempts after a failure. Each is twice the one before.
+// The pause before a retry starts at firstPause, and doubles with each failure up to maxPause.
 const (
 	firstPause = 10 * time.Second
 	maxPause   = 5 * time.Minute
 )
 
-// cluster is a cluster of the configuration. When its configuration changes, a new one replaces it.
+// cluster holds the runtime state of a configured cluster. It is replaced when the cluster's configuration changes.
 type cluster struct {
 	o       *Options
-	gate    *gate         // of the daemon
-	retries *rate.Limiter // of the daemon
+	gate    *gate         // shared by all clusters of the daemon
+	retries *rate.Limiter // shared by all clusters of the daemon
 	file    *config.File
 	config  config.Cluster
 	since   time.Time // when this configuration of the cluster came into use
@@ -34,10 +34,10 @@ type cluster struct {
 
 	lifecycle
 
-	look      chan struct{} // observe at once
-	exclusive chan struct{} // has room for one exclusive job, see [jobname.Traits]
+	look      chan struct{} // requests an immediate observation
+	exclusive chan struct{} // semaphore that admits one exclusive job at a time; see [jobname.Traits]
 
-	vigil vigil // state of the watcher of the member on this host
+	vigil vigil // used by the watcher of the local member
 
 	// mu guards the fields below, and lifecycle.started.
 	mu sync.Mutex
@@ -49,51 +49,62 @@ type cluster struct {
 // lifecycle starts and stops the goroutines of a cluster.
 type lifecycle struct {
 	started bool
-	again   chan struct{} // open the worker again at once
+	again   chan struct{} // requests an immediate retry of opening the worker
 
-	accepting context.Context // ends first: no attempt starts after that
-	refuse    context.CancelFunc
-	working   context.Context // ends after the grace period, and interrupts what still runs
-	abort     context.CancelFunc
+	// accepting is canceled when the cluster begins to stop. No new attempt of a job starts afterward.
+	accepting context.Context
 
-	going sync.WaitGroup // current attempts and emergency backups; added to under cluster.mu
-	done  chan struct{}  // closed when everything has ended
+	refuse context.CancelFunc
+
+	// working is canceled at the end of the grace period, which interrupts the jobs that are still running.
+	working context.Context
+
+	abort context.CancelFunc
+
+	// inFlight counts the running attempts and emergency backups. cluster.mu must be held to call Add.
+	going sync.WaitGroup
+
+	done chan struct{} // closed when the cluster has stopped completely
 }
 
-// activity records which instance is active for a cluster, and the work of this instance.
+// activity records which instance is active for a cluster, and what this instance is running.
 type activity struct {
 	elector Elector
-	here    bool // this instance is active
+	here    bool // whether this instance is the active instance
 	absence absence
 
 	jobs     []*job                     // in the order of the configuration
-	trying   int                        // current attempts, without those of a watch
-	saving   int                        // attempts to take a backup that run now
-	captures map[string]*status.Capture // by store; empty unless this instance is active
+	trying   int                        // number of running attempts, excluding watch jobs such as health
+	saving   int                        // number of running attempts to take a backup
+	captures map[string]*status.Capture // by store name; empty unless this instance is active
 }
 
-// observations holds what this instance has last seen of a cluster and its stores.
+// observations holds the last observed state of a cluster and its stores.
 type observations struct {
-	observed status.Observation // has exactly the stores of the configuration
+	observed status.Observation // lists exactly the configured stores
 	troubles []status.Trouble
 	change   voterChange
 
 	emergency *status.Emergency
-	led       bool // the member on this host has a leader
+	led       bool
 
-	lostSince time.Time // since when this instance has told that the cluster has lost its data; zero: it has not
-	lostTold  time.Time // when the last event about it was sent
+	lostSince time.Time // when this instance first reported the current data loss; zero if it has reported none
+	lostTold  time.Time // when the last event about the data loss was sent
 }
 
 // fitness records the failures that decide whether this instance should leave a cluster to another instance.
 type fitness struct {
-	impaired lapse // the members or a store cannot be reached
-	cutOff   lapse // no backup is possible for that reason
+	impaired lapse // checks in which the members or a store were unreachable
+	cutOff   lapse // checks in which all members or all stores were unreachable
 
-	failed     time.Time // first of the latest failed snapshots in a row of this instance; zero: the last one passed
-	unfit      time.Time // until then another instance should take snapshots
-	saveFailed bool      // the last attempt of this instance has failed
-	failedPeer string    // the other instance on which the last snapshot has failed
+	// failingSince is when this instance's snapshots began to fail. It is zero if the last snapshot passed.
+	failed time.Time
+
+	// unfitUntil is the time until which this instance should leave the snapshots to another instance.
+	unfit time.Time
+
+	saveFailed bool   // whether this instance's last attempt to take a backup failed
+	failedPeer string // name of the other instance on which the last snapshot failed, if any
 }
 
 func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
@@ -113,6 +124,7 @@ func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
 
 	c.accepting, c.refuse = context.WithCancel(context.Background())
 	c.working, c.abort = context.WithCancel(context.Background())
+
 	c.observed.Stores = c.stores(nil)
 	for _, j := range cc.Jobs {
 		c.jobs = append(c.jobs, newJob(cc.Name, j, c.since))
@@ -120,7 +132,7 @@ func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
 	return c
 }
 
-// start starts the cluster once. It does nothing after stop.
+// start runs the cluster in the background. It does nothing if the cluster was already started or stopped.
 func (c *cluster) start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,14 +146,17 @@ func (c *cluster) start() {
 // after a pause.
 func (c *cluster) run() {
 	defer close(c.done)
+
 	for pause := firstPause; c.accepting.Err() == nil; pause = min(2*pause, maxPause) {
 		what, err := c.runOnce()
 		if err == nil {
 			return
 		}
+
 		c.log.Error("the cluster's jobs are not running", "error", err, "pause", pause)
 		c.unseen(what, err)
 		c.checkActive()
+
 		select {
 		case <-time.After(pause):
 		case <-c.again:
@@ -150,21 +165,23 @@ func (c *cluster) run() {
 	}
 }
 
-// runOnce opens the worker, and returns a nil error when the cluster was stopped. Otherwise it returns what
-// failed as well, for [status.Trouble].
+// runOnce opens the worker and runs the cluster until it is stopped. On failure, it returns the error and the name of
+// the failed part, for [status.Trouble].
 func (c *cluster) runOnce() (what string, err error) {
 	defer fail.Recover(c.log, &err)
-	what = "cluster" // also after a panic
+	what = "cluster" // set early, so that it is also returned after a panic
+
 	o, err := c.openOnce()
 	if err != nil {
 		return "configuration", err
 	}
 	defer o.worker.Close()
+
 	o.run()
 	return what, nil
 }
 
-// contain calls f. A panic is logged, and shown as a problem of this cluster.
+// contain calls f and recovers from a panic in it. The panic is logged, and shown as a problem of this cluster.
 func (c *cluster) contain(what string, f func()) {
 	err := func() (err error) {
 		defer fail.Recover(c.log, &err)
@@ -178,6 +195,7 @@ func (c *cluster) contain(what string, f func()) {
 
 func (c *cluster) openOnce() (o *opened, err error) {
 	defer fail.Recover(c.log, &err)
+
 	w, err := c.o.Open(c.file, c.config)
 	if err != nil {
 		return nil, err
@@ -185,10 +203,10 @@ func (c *cluster) openOnce() (o *opened, err error) {
 	return newOpened(c, w), nil
 }
 
-// hurry makes run try again at once.
+// retryNow ends the pause after a failure, so that run reopens the worker immediately.
 func (c *cluster) hurry() { signal(c.again) }
 
-// signal never blocks: one pending signal is enough.
+// signal sends on ch without blocking. If a signal is already pending, the new signal is dropped.
 func signal(ch chan struct{}) {
 	select {
 	case ch <- struct{}{}:
@@ -201,11 +219,12 @@ func signal(ch chan struct{}) {
 func (c *cluster) stop(grace time.Duration) {
 	c.mu.Lock()
 	c.refuse()
-	if !c.started { // start does nothing from now on
+	if !c.started { // prevent a later start
 		c.started = true
 		close(c.done)
 	}
 	c.mu.Unlock()
+
 	idle := make(chan struct{})
 	go func() {
 		c.going.Wait()
@@ -216,15 +235,17 @@ func (c *cluster) stop(grace time.Duration) {
 	case <-time.After(grace):
 		c.log.Warn("interrupting the jobs that are still running", "grace", grace)
 	}
+
 	c.abort()
 	<-c.done
 	<-idle
 }
 
-// accept adds one to going, for which stop waits. It returns false if the cluster is being stopped.
+// accept registers new work in c.inFlight, so that stop waits for the work. It returns false if the cluster is stopping.
 func (c *cluster) accept() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.accepting.Err() != nil {
 		return false
 	}
@@ -232,13 +253,16 @@ func (c *cluster) accept() bool {
 	return true
 }
 
-// idle reports whether this instance can hand the cluster over to another one. It cannot while a run
-// would be interrupted, or while a new record waits for a store: without the record, the other instance
-// would run the slot again. It can between two attempts, and when a record has waited for long, since
-// the other instance may reach the store. An instance that is not fit can, unless it is taking a backup.
+// isIdle reports whether this instance can hand the cluster over to another instance.
+//
+// A running attempt prevents a handover, but the pause between two attempts does not. An unsaved record also prevents a
+// handover, because the other instance would run the slot again. After maxRecordWait, the record is disregarded,
+// because the other instance may be able to reach the store. An unfit instance may interrupt any attempt except a
+// backup that is expected to succeed.
 func (c *cluster) idle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now := c.o.Now()
 	if c.isSaving() {
 		return false
@@ -246,27 +270,35 @@ func (c *cluster) idle() bool {
 	if c.impaired.isLasting(now) {
 		return true
 	}
+
 	return (c.trying == 0 || now.Before(c.unfit)) && !slices.ContainsFunc(c.jobs, func(j *job) bool { return len(j.unsaved) > 0 && !j.stuck(now) })
 }
 
-// isSaving reports whether a backup runs that is expected to succeed. Failed checks do not end it: its own load may be their
-// cause, and would be on the next host as well. c.mu is held.
+// isSaving reports whether a backup is running and is expected to succeed. c.mu must be held.
+//
+// Failed reachability checks are ignored here. The load of the backup may be their cause, and would affect the next host too.
 func (c *cluster) isSaving() bool { return c.saving > 0 && !c.saveFailed }
 
-// standIn is longer than it takes until other instances see a new backup.
+// takeoverMargin is the time that an instance gets for a backup in addition to the job's deadline. It is longer than
+// other instances need to see a new backup in the stores.
 const standIn = 15 * time.Minute
 
-// due returns how many instances, one after the other, had enough time to take the backup that is due and that no
-// store has. It looks at backups, not at records: a record is about one instance, and several may act.
+// overdueTurns returns how long the next backup has been overdue, in turns. A turn is the time that one instance gets
+// to take the backup.
+//
+// The result is based on the backups in the stores. A job record covers only one instance, and several instances may be acting.
 func (c *cluster) due() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now := c.o.Now()
 	j := c.job(jobname.Snapshot)
 	if j == nil || !slices.ContainsFunc(c.observed.Stores, func(s status.Store) bool { return s.InSight(now) }) {
 		return 0
 	}
-	from := j.since // others may have started then as well, as after an update of all
+
+	// Count from the start of this instance at the earliest. All instances may have started together, as after an update.
+	from := j.since
 	if b := c.seen().Newest(); b != nil {
 		slot := j.Schedule.Next(b.Started)
 		if slot.IsZero() {
@@ -276,6 +308,7 @@ func (c *cluster) due() int {
 			from = at
 		}
 	}
+
 	return max(0, int(now.Sub(from)/(j.Deadline+standIn)))
 }
 
@@ -284,21 +317,24 @@ func (c *cluster) active() string {
 	c.mu.Lock()
 	e := c.elector
 	c.mu.Unlock()
+
 	if e == nil {
 		return ""
 	}
 	return e.Active()
 }
 
-// inherit takes over the state of old, which was stopped: the last observation, shown until there is a
-// new one, records that no store has accepted yet, and a current outage.
+// inherit copies the state of the stopped cluster old: its last observation, its unsaved records, and any ongoing
+// outage. The observation is shown until a new observation replaces it.
 func (c *cluster) inherit(old *cluster) {
 	old.mu.Lock()
 	defer old.mu.Unlock()
+
 	c.observed, c.troubles, c.absence = old.observed, old.troubles, old.absence
 	c.observed.Stores = c.stores(slices.DeleteFunc(slices.Clone(old.observed.Stores), func(s status.Store) bool {
 		return c.urlOf(s.Name) != old.urlOf(s.Name) // another store has the name now
 	}))
+
 	for _, j := range c.jobs {
 		if before := old.job(j.Name); before != nil {
 			j.last, j.failing, j.unsaved, j.told, j.life = before.last, before.failing, before.unsaved, before.told, before.life
@@ -307,12 +343,13 @@ func (c *cluster) inherit(old *cluster) {
 			}
 		}
 	}
+
 	if c.config.Local == old.config.Local {
 		c.vigil, c.emergency, c.led = old.vigil, old.emergency, old.led
 	}
 }
 
-// job returns the job with a name, or nil if it is not scheduled.
+// job returns the job with the given name, or nil if the job is not scheduled.
 func (c *cluster) job(name jobname.Name) *job {
 	for _, j := range c.jobs {
 		if j.Name == name {
@@ -322,7 +359,7 @@ func (c *cluster) job(name jobname.Name) *job {
 	return nil
 }
 
-// untilRefused returns a context that ends with ctx, or when the cluster accepts no more attempts.
+// untilStopping returns a context that ends when ctx ends or the cluster begins to stop.
 func (c *cluster) untilRefused(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(c.accepting, cancel)
@@ -336,6 +373,6 @@ func (c *cluster) untilRefused(ctx context.Context) (context.Context, context.Ca
 func (c *cluster) sleep(ctx context.Context, d time.Duration) bool {
 	waiting, cancel := c.untilRefused(ctx)
 	defer cancel()
-	_ = timer.Sleep(waiting, d) // the contexts below say why it ended
+	_ = timer.Sleep(waiting, d) // the contexts are checked below
 	return ctx.Err() == nil && c.accepting.Err() == nil
 }

@@ -22,56 +22,72 @@ const DefaultGrace = 30 * time.Second
 
 // Options configure a [Daemon].
 type Options struct {
-	Instance string // name of this instance, unique among all of them
+	Instance string // unique name of this instance
 	Version  string
-	// Load reads the configuration. It is called at the start, where its error is returned by New, and
-	// when the configuration may have changed, where its error keeps the current one in use.
+	// Load reads the configuration. [New] calls it and returns its error. Each reload calls it again, and keeps the
+	// current configuration if it fails.
 	Load func() (*config.File, error)
 	// Use is called with each accepted configuration, before it takes effect. May be nil.
 	Use func(*config.File)
-	// Try checks a cluster that is new or changed in a reloaded configuration. Its error rejects the whole
-	// configuration. It is not called at the start: there, an error affects one cluster only. May be nil.
+	// Try checks a cluster that is new or changed in a reloaded configuration. An error rejects the whole
+	// configuration. Try is not called at startup, when a faulty cluster does not affect the other clusters. May be
+	// nil.
 	Try func(*config.File, config.Cluster) error
-	// Open returns the worker of a cluster. It is called again when the configuration of the cluster has
-	// changed, after the old worker was closed. Its error affects only that cluster. After an error it is
-	// called again, after growing pauses and with each reload.
+	// Open returns the worker of a cluster. When the cluster's configuration changes, the old worker is closed and Open
+	// is called again. An error affects only that cluster. A failed Open is retried after growing pauses, and on each
+	// reload.
 	Open func(*config.File, config.Cluster) (Worker, error)
 	// Elect returns the elector, which decides when this instance is active for the cluster. If it is nil,
 	// this instance is always active.
 	Elect func(config.Cluster, Candidate) Elector
-	Grace time.Duration // for current runs at the end; 0: they are interrupted at once
-	Now   func() time.Time
-	Log   *slog.Logger
-	// Ran is called with the record of each completed run, for metrics. This includes the runs of health
-	// whose record is not stored. May be nil.
+
+	// Grace is how long running jobs may continue when a cluster is stopped. If it is 0, they are interrupted immediately.
+	Grace time.Duration
+
+	Now func() time.Time
+	Log *slog.Logger
+	// Ran is called with the record of each completed run, for metrics. This includes runs of the health job whose
+	// records are not stored. May be nil.
 	Ran func(status.Record)
 	// Tell is called with each event for webhooks: failures, recoveries and emergencies. May be nil.
 	Tell func(notify.Event)
-	// Deliver takes the place of Tell for the failure of a job, if the caller uses only [Daemon.Once]. It waits, and reports
-	// whether the event was delivered. May be nil.
+	// Deliver sends the event for a failed job, waits, and reports whether the event was delivered. If set, it replaces
+	// Tell for such events. It is meant for callers that use only [Daemon.Once]. May be nil.
 	Deliver func(notify.Event) bool
 	// Passed is called after each successful run. May be nil.
 	Passed func(cluster string, job config.Job)
 }
 
-// Candidate is what an [Elector] may ask this instance, and report to it.
+// Candidate holds the callbacks with which an [Elector] queries and notifies this instance.
 type Candidate struct {
-	Idle    func() bool      // no job runs that a handover would interrupt
-	Fit     func() bool      // it reaches the members and all stores, and its backups do not keep failing
-	Due     func() int       // see [election.Options]
-	Taken   func(who string) // called each time that another instance is seen to be active
-	Alarmed func()           // called each time that the lock is free, and an alarm forbids it; may be nil
-	CutOff  func() bool      // see [election.Options]; may be nil
+	// Idle reports whether the cluster can be handed over without interrupting a job.
+	Idle func() bool
+
+	// Fit reports whether this instance reaches the members and all stores, and its backups do not keep failing.
+	Fit func() bool
+
+	// Due implements [election.Options.Due].
+	Due func() int
+
+	// Taken is called each time the elector sees that another instance is active.
+	Taken func(who string)
+
+	// Alarmed is called each time the lock is free, but an etcd alarm prevents taking it. May be nil.
+	Alarmed func()
+
+	// CutOff implements [election.Options.CutOff]. May be nil.
+	CutOff func() bool
 }
 
-// Elector decides when this instance is active for one cluster. An [election.Elector] is one.
+// Elector decides when this instance is active for one cluster. [election.Elector] implements it.
 type Elector interface {
 	// Run takes part in the election until ctx ends. It calls lead for each term, with a context that ends
 	// with the term. The lock is released only after lead has returned.
 	Run(ctx context.Context, lead func(context.Context, election.Term))
 	// Active returns the name of the active instance, or "" if it is not known.
 	Active() string
-	// Trouble returns why this instance cannot take part, and since when. The error is nil if it can.
+	// Trouble returns the error that keeps this instance out of the election, and when the error began. The error is
+	// nil if the instance can take part.
 	Trouble() (since time.Time, err error)
 }
 
@@ -81,18 +97,18 @@ type Daemon struct {
 	gate    gate
 	retries *rate.Limiter
 
-	reloading sync.Mutex // held by a reload
+	reloading sync.Mutex // held during a reload
 
 	mu       sync.Mutex
 	running  bool
-	ended    bool // no cluster may start any more
+	ended    bool // set at shutdown, after which no cluster may start
 	file     *config.File
 	loaded   time.Time
 	fault    string // why the newest configuration was rejected
 	clusters []*cluster
 }
 
-// New reads the configuration. It starts nothing.
+// New reads the configuration and returns a daemon that is not yet running.
 func New(o Options) (*Daemon, error) {
 	if o.Elect == nil {
 		o.Elect = func(config.Cluster, Candidate) Elector { return always{o.Instance} }
@@ -112,11 +128,13 @@ func New(o Options) (*Daemon, error) {
 	if o.Try == nil {
 		o.Try = func(*config.File, config.Cluster) error { return nil }
 	}
+
 	d := &Daemon{o: o, retries: newRetryBudget()}
 	file, err := o.Load()
 	if err != nil {
-		return nil, err // it names file and lines
+		return nil, err // the error already names the file and lines
 	}
+
 	o.Use(file)
 	d.file, d.loaded = file, o.Now()
 	d.gate.resize(file.Concurrency)
@@ -126,7 +144,7 @@ func New(o Options) (*Daemon, error) {
 	return d, nil
 }
 
-// always is the elector of an instance that has no others beside it.
+// alwaysActive is an [Elector] that makes this instance active without an election.
 type always struct{ instance string }
 
 func (a always) Active() string { return a.instance }
@@ -137,8 +155,8 @@ func (a always) Run(ctx context.Context, lead func(context.Context, election.Ter
 	lead(ctx, election.Term{MayAct: ctx.Err})
 }
 
-// Run runs jobs until ctx ends, and then returns nil. Current runs may finish within [Options.Grace], and are
-// interrupted after it. Run returns when all have ended. It is called once.
+// Run runs jobs until ctx ends. Running jobs then get [Options.Grace] to finish before they are interrupted. Run
+// returns nil when all jobs have ended. It must be called only once.
 func (d *Daemon) Run(ctx context.Context) error {
 	d.mu.Lock()
 	d.running = true
@@ -146,6 +164,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		c.start()
 	}
 	d.mu.Unlock()
+
 	d.o.Log.Info("the daemon has started", "instance", d.o.Instance, "version", d.o.Version)
 	<-ctx.Done()
 
@@ -154,8 +173,11 @@ func (d *Daemon) Run(ctx context.Context) error {
 	clusters := d.clusters
 	d.mu.Unlock()
 	stopAll(clusters, d.o.Grace)
-	d.reloading.Lock() // a reload may still wait for clusters of the old configuration
+
+	// Wait for a reload that may still be stopping clusters of the old configuration.
+	d.reloading.Lock()
 	defer d.reloading.Unlock()
+
 	d.o.Log.Info("the daemon has ended", "instance", d.o.Instance)
 	return nil
 }
@@ -174,24 +196,27 @@ func stopAll(clusters []*cluster, grace time.Duration) {
 func (d *Daemon) Ready() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	switch {
 	case d.ended:
 		return errors.New("ending")
 	case !d.running:
 		return errors.New("not started yet")
 	}
+
 	for _, c := range d.clusters {
 		if c.isOpen() {
 			return nil
 		}
 	}
+
 	if len(d.clusters) == 0 {
 		return nil
 	}
 	return fmt.Errorf("cannot start the jobs of any of the %d clusters", len(d.clusters))
 }
 
-// isOpen reports whether the worker is open. Then there is an elector, too.
+// isOpen reports whether the cluster's worker is open. The cluster has an elector only while its worker is open.
 func (c *cluster) isOpen() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

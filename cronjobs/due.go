@@ -9,33 +9,43 @@ import (
 	"github.com/etcdha/etcdha/internal/duration"
 )
 
-// MaxMissed limits how many missed slots are counted after a long time.
+// MaxMissed is the largest number of missed slots that a record reports.
 const MaxMissed = 10_000
 
-// past is what is known of the earlier runs of a job.
+// pastRuns summarizes the earlier runs of a job, for planning the next run.
 type past struct {
-	last  *status.Record // the newest run, nil: none is known
-	never bool           // the records say that the job never ran
-	anew  bool           // last was for an earlier lineage of the cluster, or failed on another instance: run again at once
-	from  time.Time      // slots count from here if last is nil
-	since time.Time      // earlier slots do not count, since last was for another schedule; zero: it was for the same one
+	last  *status.Record // the newest run; nil if unknown
+	never bool           // whether the records confirm that the job never ran
+
+	// needsRerun requests an immediate run, because the last run failed on another instance or backed up an earlier lineage.
+	anew bool
+
+	// from is the time from which slots are considered if no last run is known.
+	from time.Time
+
+	// since is when the current schedule took effect. Earlier slots are ignored. It is zero if the last run had the
+	// same schedule.
+	since time.Time
 }
 
-// plan is the next run of a job. The zero value is none.
+// plan describes the next run of a job. The zero value means that no run is planned.
 type plan struct {
 	slot   time.Time
-	at     time.Time // when the run begins; at once if that is past
-	missed int       // earlier slots without a run
+	at     time.Time // when the run begins; a time in the past means immediately
+	missed int       // number of earlier slots that were not run
 
-	isExtra bool // it repeats a failed run; see [recheck]
+	isExtra bool // whether the run repeats a failed run outside the schedule; see [recheck]
 }
 
-// due decides which slot of a job is run next. Of several past slots, the newest is run and the
-// others are missed. If the last run passed, all slots that passed during it are missed. If it
-// failed, the newest of them is run.
+// planNext decides which slot of a job runs next.
+//
+// If several slots have elapsed, the newest slot runs and the others are missed. All slots that elapsed during a
+// successful run are missed. After a failed run, the newest elapsed slot still runs.
 func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 	base, busy := p.from.Add(-jitter), time.Time{}
-	if l := p.last; l != nil && !duration.IsFuture(l.Slot, now) { // else it would hold up the job until then
+
+	// Ignore a last run that is dated in the future. It would block the job until that date.
+	if l := p.last; l != nil && !duration.IsFuture(l.Slot, now) {
 		base = l.Slot
 		if since := p.since.Add(-jitter); since.After(base) {
 			base = since
@@ -44,6 +54,7 @@ func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 			busy = l.Finished
 		}
 	}
+
 	switch {
 	case j.Name != jobname.Snapshot:
 	case p.never:
@@ -51,6 +62,7 @@ func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 	case p.anew:
 		return onceFor(j, p.last, now)
 	}
+
 	slot := j.Schedule.Next(base)
 	if slot.IsZero() {
 		return plan{}
@@ -58,7 +70,8 @@ func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 	if at := slot.Add(jitter); at.After(now) {
 		return plan{slot: slot, at: at}
 	}
-	if newest := j.Schedule.Latest(now.Add(-jitter)); newest.After(slot) { // zero after years
+
+	if newest := j.Schedule.Latest(now.Add(-jitter)); newest.After(slot) { // Latest returns zero if the last slot was years ago
 		slot = newest
 	}
 	if slot.Add(jitter).Before(busy) {
@@ -66,10 +79,11 @@ func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 			return plan{}
 		}
 	}
+
 	return plan{slot: slot, at: slot.Add(jitter), missed: j.Schedule.Between(base, slot, MaxMissed)}
 }
 
-// firstBackup returns a run for the last past slot, so that a new cluster is backed up at once.
+// planFirstBackup plans a run for the most recent slot, so that a new cluster is backed up immediately.
 func firstBackup(j config.Job, jitter time.Duration, base, now time.Time) plan {
 	slot := j.Schedule.Latest(now.Add(-jitter))
 	if slot.IsZero() {
@@ -78,13 +92,14 @@ func firstBackup(j config.Job, jitter time.Duration, base, now time.Time) plan {
 	return plan{slot: slot, at: slot.Add(jitter), missed: j.Schedule.Between(base, slot, MaxMissed)}
 }
 
-// onceFor decides for which slot a run counts that was requested now: the last slot of the schedule,
-// so that a CronJob fills the same slots as a daemon. If that slot was run, the run gets its own slot.
+// planNow plans an immediate run. The run takes the most recent slot of the schedule, so that a CronJob fills the same
+// slots as a daemon. If that slot has already run, the run gets a slot outside the schedule.
 func onceFor(j config.Job, last *status.Record, now time.Time) plan {
 	latest := j.Schedule.Latest(now)
 	if latest.IsZero() || last != nil && !last.Slot.Before(latest) {
 		return ownSlot(last, now)
 	}
+
 	p := plan{slot: latest, at: now}
 	if last != nil {
 		p.missed = j.Schedule.Between(last.Slot, latest, MaxMissed)
@@ -92,29 +107,32 @@ func onceFor(j config.Job, last *status.Record, now time.Time) plan {
 	return p
 }
 
-// ownSlot returns a slot outside the schedule: the current second, or the first second after the last
-// run if that is later. Two runs must not share a slot: a slot has one record, and everything done since
-// it began, such as a backup, counts for it. The run waits for that second. Otherwise its backup would be
-// older than its slot.
+// planUnscheduled plans a run with a slot outside the schedule. The slot is the current second, or the first second
+// after the last run if that is later.
+//
+// Two runs must not share a slot: a slot has only one record, and all work done since the slot began is attributed to
+// it. The run waits for its slot to begin, so that its backup is not older than the slot.
 func ownSlot(last *status.Record, now time.Time) plan {
 	p := plan{slot: now.Truncate(time.Second).UTC(), at: now}
 	if last == nil {
 		return p
 	}
+
 	ran := last.Slot
 	if last.Finished.After(ran) {
 		ran = last.Finished
 	}
+
 	free := ran.Truncate(time.Second).Add(time.Second).UTC()
-	if free.After(p.slot) && !duration.IsFuture(free, now) { // else a clock was wrong
+	if free.After(p.slot) && !duration.IsFuture(free, now) { // a time far in the future comes from a wrong clock
 		p = plan{slot: free, at: free}
 	}
 	return p
 }
 
-// around has the slots before and after a moment, for the page and the metrics.
+// nearbySlots caches a job's slots before and after the current time, for the status page and the metrics.
 type around struct {
-	expected time.Time // see [status.Job]
+	expected time.Time // see [status.Job.Expected]
 	next     time.Time // when the next run begins
 	from, to time.Time // the period in which these values are valid
 }
@@ -122,6 +140,7 @@ type around struct {
 func slotsAround(j config.Job, jitter time.Duration, now time.Time) around {
 	latest := j.Schedule.Latest(now.Add(-jitter))
 	next := j.Schedule.Next(now.Add(-jitter))
+
 	a := around{next: next, from: now, to: now.Add(24 * time.Hour)}
 	if !latest.IsZero() {
 		a.expected = j.Schedule.Latest(latest.Add(-time.Second))

@@ -13,19 +13,21 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// figure matches a number with an optional unit, but no address and no name of a member.
+// numberWord matches a number with an optional unit. It does not match addresses or member names.
 var figure = regexp.MustCompile(`^\(?[0-9]+(\.[0-9]+)?[a-z%]{0,3}[),;:]?$`)
 
-// alike reports whether two errors are equal except for their figures, which change each time.
+// isSameError reports whether two error messages are equal apart from their numbers, which change with each occurrence.
 func alike(a, b string) bool {
 	return a == b || slices.Equal(slices.DeleteFunc(strings.Fields(a), figure.MatchString), slices.DeleteFunc(strings.Fields(b), figure.MatchString))
 }
 
-// trouble adds an error to those that the page shows. The same error is shown once, with its latest time.
+// addTrouble adds an error to the list on the status page. A repeated error is listed once, with its latest time.
 func (c *cluster) trouble(what string, err error) {
 	t := status.Trouble{Time: c.o.Now(), What: what, Err: err.Error(), Hint: fail.Hint(err)}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	newest := []status.Trouble{t}
 	for _, old := range c.troubles {
 		if (old.What != t.What || !alike(old.Err, t.Err)) && len(newest) < status.MaxTroubles {
@@ -35,16 +37,18 @@ func (c *cluster) trouble(what string, err error) {
 	c.troubles = newest
 }
 
-// againAfter is the time after which another event is sent for a job that keeps failing: the one before may
-// have been lost or forgotten. For jobs, it is counted from slot to slot: the runs of a daily job do not end exactly a day apart.
+// reminderPeriod is how often the event for an ongoing failure is repeated, in case the earlier event was lost or
+// forgotten. For jobs, the period is measured between slots, because the runs of a daily job do not end exactly a day
+// apart.
 const againAfter = 24 * time.Hour
 
-// logRun logs a run. A watch that passes, or fails as before, is logged as debug only.
+// logRun logs the result of a run. A watch job, such as health, is logged at debug level unless it has a new failure.
 func (c *cluster) logRun(r status.Record, news bool) {
 	log := c.log.With("job", r.Job, "slot", r.Slot, "attempts", r.Attempts)
 	if r.Missed > 0 {
 		log = log.With("missed", r.Missed)
 	}
+
 	switch {
 	case !r.Passed && !news:
 		log.Debug("a job still fails", "kind", r.Kind, "error", r.Error)
@@ -59,14 +63,15 @@ func (c *cluster) logRun(r status.Record, news bool) {
 	}
 }
 
-// tell sends an event when a job begins to fail, and when it passes again. While the job keeps failing, it sends
-// one each day, and one from each instance that becomes active. before is the record of the previous run, or
-// nil if none is known. The service of package daemon replaces these events by alerts that its instances share.
+// notifyRun sends an event when a job begins to fail, and when it passes again. An ongoing failure is reported daily,
+// and by each instance that becomes active. before is the record of the previous run, or nil if unknown. The result
+// reports whether a failure event could not be delivered.
 //
-// tell reports whether a failure was sent and not delivered.
+// The service in package daemon replaces these events with alerts that all instances share.
 func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r status.Record) (undelivered bool) {
 	failed := before != nil && !before.Passed
 	e := notify.Event{Cluster: c.config.Name, Job: string(r.Job)}
+
 	switch {
 	case r.Passed && failed:
 		j.told = time.Time{}
@@ -88,12 +93,13 @@ func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r statu
 	default:
 		return false
 	}
+
 	return !c.sendFailure(e)
 }
 
 func (c *cluster) send(e notify.Event) { c.o.Tell(c.stamped(e)) }
 
-// sendFailure returns false if the event is known not to have been delivered.
+// sendFailure sends a failure event. It returns false only if the delivery is known to have failed.
 func (c *cluster) sendFailure(e notify.Event) bool {
 	if c.o.Deliver == nil {
 		c.send(e)
@@ -102,7 +108,7 @@ func (c *cluster) sendFailure(e notify.Event) bool {
 	return c.o.Deliver(c.stamped(e))
 }
 
-// stamped adds the time and the sender to an event.
+// stamp returns e with the current time and the names of the instance and the cluster.
 func (c *cluster) stamped(e notify.Event) notify.Event {
 	e.Time = c.o.Now()
 	e.Instance = c.o.Instance

@@ -10,15 +10,17 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Fleet returns what this instance knows of all clusters. The result never changes. It shares data
-// with the daemon, so callers must not change it either.
+// Fleet returns the state of all clusters as this instance knows it. The result never changes. It shares data with the
+// daemon, so callers must not change it either.
 func (d *Daemon) Fleet() status.Fleet {
 	now := d.o.Now()
+
 	d.mu.Lock()
 	f := status.Fleet{Instance: d.o.Instance, Version: d.o.Version, Now: now,
 		Config: status.Config{File: d.file.Path, Loaded: d.loaded, Err: d.fault}}
 	clusters := slices.Clone(d.clusters)
 	d.mu.Unlock()
+
 	for _, c := range clusters {
 		s := status.Cluster{Name: c.config.Name}
 		c.contain("status", func() { s = c.status(now) })
@@ -27,21 +29,25 @@ func (d *Daemon) Fleet() status.Fleet {
 	return f
 }
 
-// status returns what is known of the cluster.
+// status returns the last known state of the cluster.
 func (c *cluster) status(now time.Time) status.Cluster {
 	active, troubles := c.active(), c.electing()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	s := status.Cluster{Name: c.config.Name, Active: active, Here: c.here, Offline: c.config.IsOffline(), Since: c.since, Captures: c.captureStatus(), Observation: c.observed}
-	if c.elector != nil { // without one, this instance cannot see which one is active
+	if c.elector != nil { // only an elector can see which instance is active
 		s.Inactive = c.absence.since
 	}
+
 	s.Troubles = append(troubles, c.troubles...)
 	s.Troubles = s.Troubles[:min(len(s.Troubles), status.MaxTroubles)]
 	if c.emergency != nil && !c.led {
 		e := *c.emergency
 		s.Emergency = &e
 	}
+
 	for _, j := range c.jobs {
 		s.Jobs = append(s.Jobs, j.status(now))
 	}
@@ -56,6 +62,7 @@ func (c *cluster) electing() []status.Trouble {
 	if e == nil {
 		return nil
 	}
+
 	since, err := e.Trouble()
 	if err == nil {
 		return nil
@@ -63,23 +70,28 @@ func (c *cluster) electing() []status.Trouble {
 	return []status.Trouble{{Time: since, What: "election", Err: err.Error(), Hint: fail.Hint(err)}}
 }
 
-// status returns what is known of the job. c.mu is held.
+// status returns the last known state of the job. The cluster's mu must be held.
 func (j *job) status(now time.Time) status.Job {
-	now = now.Round(0)                                         // slots follow the wall clock
-	if now.Before(j.around.from) || !now.Before(j.around.to) { // also after a clock was set back
+	now = now.Round(0) // drop the monotonic reading: slots follow the wall clock
+
+	// Recompute the cached slots if they have expired, or if the clock was set back.
+	if now.Before(j.around.from) || !now.Before(j.around.to) {
 		j.around = slotsAround(j.Job, j.jitter, now)
 	}
+
 	s := status.Job{Name: j.Name, Schedule: j.Spec, Slots: j.Schedule, Next: j.around.next, Expected: j.around.expected,
 		Running: j.running, Attempt: j.attempt, Rescheduled: j.rescheduled()}
 	if zone := j.Schedule.Zone(); zone != nil {
 		s.Zone = zone.String()
 	}
+
 	if j.running.IsZero() && !j.plan.at.IsZero() {
 		s.Next = j.plan.at
-		if s.Next.Before(now) { // it is waiting for its turn
+		if s.Next.Before(now) { // the run is due, but has not started yet
 			s.Next = now
 		}
 	}
+
 	if j.last != nil {
 		last := *j.last
 		s.Last = &last
@@ -87,7 +99,7 @@ func (j *job) status(now time.Time) status.Job {
 	return s
 }
 
-// Expected returns [status.Job.Expected] for each job of a cluster that has it.
+// Expected returns [status.Job.Expected] for each job of a cluster. Jobs for which that time is zero are omitted.
 func Expected(c config.Cluster, now time.Time) map[jobname.Name]time.Time {
 	slots := make(map[jobname.Name]time.Time)
 	for _, job := range c.Jobs {

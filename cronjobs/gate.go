@@ -14,10 +14,10 @@ type gate struct {
 	snapshots, others line
 }
 
-// line has the current and the waiting runs, either of snapshots or of the other jobs.
+// lane tracks the running and waiting runs of one priority class: either snapshots or all other jobs.
 type line struct {
 	inside int
-	queue  []chan struct{} // each is closed when its owner may enter
+	queue  []chan struct{} // one channel per waiting run, closed when the run may start
 }
 
 func (g *gate) line(snapshot bool) *line {
@@ -27,30 +27,33 @@ func (g *gate) line(snapshot bool) *line {
 	return &g.others
 }
 
-// enter waits for a place. It returns the error of ctx if that ends first.
+// enter blocks until the gate admits the run. It returns ctx.Err() if ctx ends first.
 func (g *gate) enter(ctx context.Context, snapshot bool) error {
 	g.mu.Lock()
 	l, in := g.line(snapshot), make(chan struct{})
 	l.queue = append(l.queue, in)
 	g.admit()
 	g.mu.Unlock()
+
 	select {
 	case <-in:
 		return nil
 	case <-ctx.Done():
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if i := slices.Index(l.queue, in); i >= 0 {
 		l.queue = slices.Delete(l.queue, i, i+1)
-	} else { // it has got a place meanwhile
+	} else { // the run was admitted just as ctx ended
 		l.inside--
 		g.admit()
 	}
 	return ctx.Err()
 }
 
-// leave gives the place back.
+// leave frees the place of a finished run, and admits a waiting run if possible.
 func (g *gate) leave(snapshot bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -71,7 +74,7 @@ func (g *gate) admit() {
 	g.others.admit(min(g.limit-g.snapshots.inside, max(g.limit-1, 1)))
 }
 
-// admit lets runs enter until there are most of them inside.
+// admit lets waiting runs start until limit runs are running.
 func (l *line) admit(most int) {
 	for l.inside < most && len(l.queue) > 0 {
 		close(l.queue[0])

@@ -9,8 +9,10 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Inspect observes each cluster once, in place of [Daemon.Run]. It changes nothing and sends no event. The result is what an
-// instance would know that has stood by since the first backup, without the name of the active one.
+// Inspect observes each cluster once and returns the state of all clusters. Call it instead of [Daemon.Run]. It changes
+// nothing and sends no event.
+//
+// The result matches the view of a passive instance that has run since the first backup, but does not name the active instance.
 func (d *Daemon) Inspect(ctx context.Context) status.Fleet {
 	var all errgroup.Group
 	all.SetLimit(d.file.Concurrency)
@@ -20,11 +22,14 @@ func (d *Daemon) Inspect(ctx context.Context) status.Fleet {
 			return nil
 		})
 	}
-	_ = all.Wait() // errors are a part of the state
+	_ = all.Wait() // errors are recorded in each cluster's state
+
 	fleet := d.Fleet()
 	for i := range fleet.Clusters {
 		c := &fleet.Clusters[i]
-		c.Since = c.Since.Add(-status.Stale) // what was not seen now will not be seen later
+
+		// Backdate the start, so that missing data is reported now. No later observation will supply the data.
+		c.Since = c.Since.Add(-status.Stale)
 		for _, s := range c.Stores {
 			if len(s.Backups) > 0 && s.Backups[0].Started.Before(c.Since) {
 				c.Since = s.Backups[0].Started
@@ -37,17 +42,20 @@ func (d *Daemon) Inspect(ctx context.Context) status.Fleet {
 func (c *cluster) inspect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, observePeriod)
 	defer cancel()
+
 	w, err := c.o.Open(c.file, c.config)
 	if err != nil {
 		c.unseen("cluster", err)
 		return
 	}
 	defer w.Close()
+
 	o := newOpened(c, w)
 	var asking fail.Group
 	for _, j := range c.jobs {
-		asking.Go(func() { _ = o.ask(ctx, j) }) // the stores show the error
+		asking.Go(func() { _ = o.ask(ctx, j) }) // the observation of the stores reports the error
 	}
+
 	c.saw(w.Observe(ctx))
 	asking.Wait()
 }

@@ -14,26 +14,30 @@ import (
 // lastTimeout limits how long reading the records of a job may take.
 const lastTimeout = time.Minute
 
-// job is a job of a cluster. The cluster's mu guards every field that changes.
+// job holds the runtime state of a scheduled job. The cluster's mu guards every field that changes.
 type job struct {
 	config.Job
 	jitter time.Duration
 
 	last    *status.Record // the newest known run; the record itself never changes
-	failing time.Time      // when it began to fail, as far as is known; zero: it does not fail
+	failing time.Time      // when the job began to fail, as far as is known; zero if it is not failing
 	unsaved []unsaved      // records that no store has accepted, oldest first
 	asked   time.Time      // when the records were last read
-	told    time.Time      // slot of the run for which webhooks were last told that it fails; only its runs use this, one after the other
-	since   time.Time      // when this process first had the job with this schedule
-	life    string         // id of the cluster when a run of this process last ended
 
-	// In a term of this instance:
-	known bool      // the records were read in this term
+	// notifiedSlot is the slot of the last run whose failure was sent to the webhooks. Only the job's own runs use this
+	// field, and they never overlap.
+	told time.Time
+
+	since time.Time // when this process first loaded the job with its current schedule
+	life  string    // etcd's cluster id when this process last finished a run of the job
+
+	// The next four fields apply only while this instance is active.
+	known bool      // whether the job's records were read in the current term
 	from  time.Time // start of the term
-	clock time.Time // time of the last decision
+	clock time.Time // when the next run was last planned
 	plan  plan
 
-	running time.Time // start of the current run, zero: none
+	running time.Time // start of the current run; zero if the job is not running
 	attempt int
 	around  around
 	recheck recheck
@@ -43,20 +47,22 @@ func newJob(cluster string, j config.Job, now time.Time) *job {
 	return &job{Job: j, jitter: schedule.Jitter(j.Jitter, cluster+"/"+string(j.Name)), since: now.Round(0)}
 }
 
-// past returns the earlier runs that a decision considers. c.mu is held.
+// pastRuns returns the history from which the job's next run is planned. The cluster's mu must be held.
 //
-// Runs from before the term count only if the records confirm them, since other instances may have
-// run the job meanwhile. Those of a watch never count, since it writes no record while nothing
-// changes. If a job never ran, its run may have been interrupted in an earlier term.
+// A run from before this term is used only after the records were read, because other instances may have run the job
+// since. For a watch job, such a run is never used, because the job writes no record while its result stays the same.
 func (j *job) past() past {
 	p := past{last: j.last, from: j.from, never: j.known && j.last == nil}
 	if p.never && !j.Name.Traits().Watch {
+		// Include the slots before this term, because the job's first run may have been interrupted in an earlier term.
 		p.from = j.since
 	}
+
 	own := j.last != nil && !j.last.Slot.Add(j.jitter).Before(j.from)
 	if !own && (!j.known || j.Name.Traits().Watch) {
 		p.last = nil
 	}
+
 	if p.last != nil && j.rescheduled() {
 		p.since = j.since
 	}
@@ -71,21 +77,24 @@ func (j *job) schedule() string {
 	return j.Spec
 }
 
-// rescheduled reports whether the job waits for its next slot, because its last run had another schedule: members must not be
-// defragmented at noon because their new schedule had a slot last night. Other jobs disturb nobody. c.mu is held.
+// isRescheduled reports whether j is a defrag job whose schedule has changed since its last run. The cluster's mu must be held.
+//
+// Such a job waits for its next slot: members must not be defragmented at noon because the new schedule had a slot last
+// night. Other jobs do not disturb the cluster, so they need not wait.
 func (j *job) rescheduled() bool {
 	return j.Name == jobname.Defrag && j.last != nil && j.last.Schedule != "" && j.last.Schedule != j.schedule()
 }
 
-// learned takes over the last record, and a newer run found without a record; see [Records]. c.mu is held.
+// mergeRecords updates the job with the results of [Records.Last] and [Records.Unrecorded]. The cluster's mu must be held.
 //
-// The missed slots of unsaved records are counted again, since some of these runs began before the
-// last record was known. An unsaved record stays even if its backup was found: it says more.
+// It recounts the missed slots of unsaved records, because those runs may have begun before the last record was known.
+// If found has the slot of an unsaved record, the unsaved record is kept, because it has more detail.
 func (j *job) learned(last, found *status.Record) {
 	newest := last
 	if last != nil {
 		j.taken(last.Slot)
 	}
+
 	var runs []*status.Record
 	for i := range j.unsaved {
 		runs = append(runs, &j.unsaved[i].record)
@@ -96,14 +105,16 @@ func (j *job) learned(last, found *status.Record) {
 		runs = append(runs, newest)
 		slices.SortFunc(runs, func(a, b *status.Record) int { return a.Slot.Compare(b.Slot) })
 	}
+
 	j.recount(last, found, runs)
 	if newest != nil && replaces(newest, j.last) {
 		j.note(newest)
 	}
 }
 
-// replaces reports whether r tells more than the last known run: it is a later one, or the record of a run of which
-// only the backup was found. Such a record counts its missed slots itself; see [unreported].
+// replaces reports whether r should replace last as the job's last run. This is the case if r has a later slot, or if
+// last was derived from a backup and r is the real record of the same run. A real record already includes its missed
+// slots; see [unreportedMisses].
 func replaces(r, last *status.Record) bool {
 	if last == nil || r.Slot.After(last.Slot) {
 		return true
@@ -112,13 +123,14 @@ func replaces(r, last *status.Record) bool {
 	return last.Instance == "" && r.Instance != "" && (r.Slot.Equal(last.Slot) || during)
 }
 
-// recount counts the missed slots before each of runs, which follow last in order. Up to the
-// run that was found, the total is limited to the slots without a backup.
+// recount sets the number of missed slots in each of runs. The runs are sorted, and follow last. For the runs up to and
+// including found, the total is capped at found.Missed, the number of slots without a backup.
 func (j *job) recount(last, found *status.Record, runs []*status.Record) {
 	before, left := last, 0
 	if found != nil {
 		left = found.Missed
 	}
+
 	for _, r := range runs {
 		if before != nil {
 			r.Missed = min(j.Schedule.Between(before.Slot, r.Slot, MaxMissed)+unreported(before), MaxMissed)
@@ -131,19 +143,21 @@ func (j *job) recount(last, found *status.Record, runs []*status.Record) {
 	}
 }
 
-// tick updates the clock of the job. If the clock was set back, slots count from now on. c.mu is held.
+// tick records the current time in the job. If the clock was set back, planning restarts from now. The cluster's mu must be held.
 func (j *job) tick(now time.Time) {
 	now = now.Round(0)
+
 	if now.Before(j.from) || now.Add(status.MaxSkew).Before(j.clock) {
 		j.from = now
 	}
 	if now.Before(j.since) {
 		j.since = now
 	}
+
 	j.clock = now
 }
 
-// note makes r the last run. c.mu is held.
+// setLast makes r the job's last run. The cluster's mu must be held.
 func (j *job) note(r *status.Record) {
 	j.last = r
 	switch {
@@ -154,19 +168,23 @@ func (j *job) note(r *status.Record) {
 	}
 }
 
-// ask reads the last record of a job.
+// readLast reads the last record of a job from the stores, and merges it into j.
 func (o *opened) ask(ctx context.Context, j *job) error {
 	ctx, cancel := context.WithTimeout(ctx, lastTimeout)
 	defer cancel()
+
 	last, err := o.worker.Last(ctx, j.Name)
 	var found *status.Record
 	if err == nil && j.Name == jobname.Snapshot {
 		found, err = o.worker.Unrecorded(ctx, last)
 	}
+
 	o.cluster.mu.Lock()
 	defer o.cluster.mu.Unlock()
 	j.asked = o.cluster.o.Now()
-	if err == nil && j.running.IsZero() { // the records have no run that began meanwhile, but may have its backup
+
+	// Discard the result if a run has started in the meantime. The stores may have that run's backup, but not yet its record.
+	if err == nil && j.running.IsZero() {
 		j.learned(last, found)
 	}
 	return err

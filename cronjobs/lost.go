@@ -10,8 +10,8 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// tellLost sends an event when the cluster has lost its data, and when that is over. As with failures of jobs, only the
-// active instance sends it. It is sent again each day, and by a new active instance.
+// notifyDataLoss sends an event when the cluster has lost its data, and when the loss is resolved. Only the active
+// instance sends these events. An ongoing loss is reported again daily, and by each instance that becomes active.
 func (c *cluster) tellLost() {
 	c.mu.Lock()
 	lost, here, since := c.observed.Lost, c.here, c.lostSince
@@ -24,8 +24,9 @@ func (c *cluster) tellLost() {
 		c.lostTold, since = c.o.Now(), time.Time{} // as if it were new
 	}
 	c.mu.Unlock()
+
 	switch {
-	case !here || (lost == nil) == since.IsZero(): // nothing new
+	case !here || (lost == nil) == since.IsZero(): // nothing to report
 	case lost == nil:
 		c.log.Info("the data loss is resolved: the data was restored, or someone accepted the current data (etcdha snapshot accept)",
 			"since", since)
@@ -40,15 +41,17 @@ func (c *cluster) tellLost() {
 	}
 }
 
-// tellSuspicious sends an event when the newest backup in a store becomes suspicious, unless the cluster has lost its data,
-// which is told as such.
+// notifySuspicious sends an event when the newest backup in a store becomes suspicious. It sends nothing if the cluster
+// has lost its data, which notifyDataLoss reports.
 func (c *cluster) tellSuspicious(seen status.Cluster) {
 	c.mu.Lock()
 	now, here, lost := c.seen(), c.here, c.observed.Lost != nil
 	c.mu.Unlock()
+
 	if !here || lost || seen.Newest() == nil || slices.ContainsFunc(seen.Stores, func(s status.Store) bool { return s.Suspicious() != nil }) {
 		return
 	}
+
 	for i := range now.Stores {
 		if b := now.Stores[i].Suspicious(); b != nil {
 			c.sendSuspicious(now.Stores[i].Name, b)
@@ -63,20 +66,23 @@ func (c *cluster) sendSuspicious(store string, b *status.Backup) {
 			c.config.Name, b.ID, b.Suspicious)})
 }
 
-// tellLineage sends an event when the newest trusted backup begins another lineage than the one before. Each store may begin its
-// own, so only the first store with backups counts.
+// notifyNewLineage sends an event when the newest trusted backup begins a new lineage. It checks only the first store
+// that has backups, because each store may begin a separate lineage.
 func (c *cluster) tellLineage(seen status.Cluster) {
 	i := slices.IndexFunc(seen.Stores, func(s status.Store) bool { return s.Err == "" && s.Latest(status.Failed) != nil })
+
 	c.mu.Lock()
 	stores, here := c.observed.Stores, c.here
 	c.mu.Unlock()
 	if !here || i < 0 {
 		return
 	}
+
 	before, now := seen.Stores[i].Latest(status.Failed), stores[i].Latest(status.Failed)
 	if now == nil || now.Lineage == before.Lineage || !now.Started.After(before.Started) {
 		return
 	}
+
 	c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Text: fmt.Sprintf(
 		"%s: backup %s begins a new lineage (history): the cluster was restored or recreated, or another cluster uses the same name",
 		c.config.Name, now.ID)})

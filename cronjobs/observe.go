@@ -11,18 +11,20 @@ import (
 )
 
 const (
-	// observePeriod is the time between two observations of a cluster, and the longest that one may take.
+	// observePeriod is the time between two observations of a cluster. It is also the timeout of an observation.
 	observePeriod = time.Minute
-	// troubledPeriod takes its place for the members while one is not healthy, so that the page does not advise against a problem that is over.
+	// troubledPeriod is how often the members are observed while a member is unhealthy. It is short, so that the status
+	// page does not keep showing a resolved problem.
 	troubledPeriod = 10 * time.Second
-	// activePeriod takes its place for the members on the active instance, which has to report a dead one within 90 seconds.
+	// activePeriod is how often the active instance observes the members. It must report a dead member within 90 seconds.
 	activePeriod = 20 * time.Second
-	// askPeriod is the shortest time between two reads of the records of a job that does not fail, to learn what others have run.
+	// rereadPeriod is the shortest time between two reads of a job's records, unless the job is failing. The records
+	// show what other instances have run.
 	askPeriod = 5 * time.Minute
 )
 
-// observe observes the cluster at once, each minute, and after each run; the members more often if one is not healthy,
-// or if this instance is active. It returns when ctx ends or the cluster is stopped.
+// observe observes the cluster immediately, then every minute and after each run. It observes the members more often if
+// a member is unhealthy or this instance is active. It returns when ctx ends or the cluster is stopped.
 func (o *opened) observe(ctx context.Context) {
 	c := o.cluster
 	look := o.worker.Observe
@@ -32,6 +34,8 @@ func (o *opened) observe(ctx context.Context) {
 			o.observeOnce(look)
 			o.catchUp()
 		})
+
+		// Choose the scope and the time of the next observation.
 		look = o.worker.Observe
 		pause := c.untilTurn(observePeriod)
 		switch w, ok := o.worker.(memberObserver); {
@@ -41,6 +45,7 @@ func (o *opened) observe(ctx context.Context) {
 		case pause > activePeriod && c.reportsHealth() && c.hasSpareRetry():
 			look, pause = w.ObserveMembers, activePeriod
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-c.look:
@@ -59,10 +64,12 @@ type memberObserver interface {
 func (o *opened) observeOnce(look func(context.Context) status.Observation) {
 	ctx, cancel := context.WithTimeout(o.cluster.accepting, observePeriod)
 	defer cancel()
+
 	seen := look(ctx)
-	if o.cluster.accepting.Err() != nil { // it was interrupted
+	if o.cluster.accepting.Err() != nil { // the observation was interrupted
 		return
 	}
+
 	before := o.cluster.saw(seen)
 	o.cluster.noteVoters()
 	o.cluster.tellLost()
@@ -85,41 +92,47 @@ func (c *cluster) reportsHealth() bool {
 	return c.here && c.config.Has(jobname.Health)
 }
 
-// saw stores an observation, and returns the one before. Parts that could not be observed keep their earlier state.
+// storeObservation stores a new observation and returns the previous observation. Parts that could not be observed keep
+// their earlier state.
 func (c *cluster) saw(seen status.Observation) (before status.Cluster) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if seen.Observed.IsZero() {
 		seen.Observed = c.observed.Observed
 	}
 	if seen.Revision == 0 {
-		seen.Lost = c.observed.Lost // whether it is over is not known
+		seen.Lost = c.observed.Lost // without a revision, it is unknown whether the data loss is resolved
 	}
-	if seen.Stores == nil { // see memberObserver
+	if seen.Stores == nil { // only the members were observed
 		seen.Stores, seen.Restore = c.observed.Stores, c.observed.Restore
 		seen.ForeignStore = c.observed.ForeignStore
 	}
+
 	seen.Stores = c.stores(seen.Stores)
 	for i, s := range seen.Stores {
-		if s.Read.IsZero() { // not since the worker was opened
+		if s.Read.IsZero() { // the store has not been read since the worker was opened
 			seen.Stores[i] = c.observed.Stores[i]
 			seen.Stores[i].Err, seen.Stores[i].Hint = s.Err, s.Hint
 		}
 	}
+
 	before = *c.seen()
 	c.observed = seen
 	return before
 }
 
-// seen returns the last observation as a [status.Cluster], for its methods. c.mu is held.
+// lastSeen wraps the last observation in a [status.Cluster], so that callers can use that type's methods. c.mu must be held.
 func (c *cluster) seen() *status.Cluster { return &status.Cluster{Observation: c.observed} }
 
-// unseen records why this instance does not run the cluster, and so does not observe it. The earlier observation stays: its backups become
-// overdue with time, and its stores are not reported as gone.
+// markNotRunning records the error that keeps this instance from running and observing the cluster. The last
+// observation is kept, so that its backups eventually become overdue, and its stores are not reported as gone.
 func (c *cluster) unseen(what string, err error) {
 	c.trouble(what, err)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.elector, c.here = nil, false
 	c.observed.Err, c.observed.Hint, c.observed.IsDown = err.Error(), fail.Hint(err), false
 }
@@ -146,21 +159,22 @@ func (c *cluster) urlOf(store string) string {
 	return ""
 }
 
-// catchUp reads the records of what others have run. A passive instance reads the record of a job only when the job should have run
-// since, so that this costs no more than the runs do. Every instance also reads it while the last run is a failure.
+// catchUp reads the records of runs by other instances. To limit requests, a passive instance reads a job's record only
+// when a new run is expected. While a job's last run is a failure, every instance reads the record regularly.
 func (o *opened) catchUp() {
 	for _, j := range o.cluster.jobs {
 		if o.cluster.behind(j) {
-			_ = o.ask(o.cluster.accepting, j) // the active instance reports the error, and the stores show it
+			_ = o.ask(o.cluster.accepting, j) // the active instance and the observation of the stores report the error
 		}
 	}
 }
 
-// behind reports whether this instance may not know the last run of a job: the active instance has run it since, or somebody has
-// repeated a failed run by hand.
+// mayBeBehind reports whether the stores may have a newer record of a job than this instance has. The active instance
+// may have run the job, or an operator may have repeated a failed run.
 func (c *cluster) behind(j *job) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now := c.o.Now()
 	switch {
 	case j.last != nil && !j.last.Passed && j.running.IsZero():
@@ -170,6 +184,7 @@ func (c *cluster) behind(j *job) bool {
 	case j.last == nil:
 		return true
 	}
+
 	next := j.Schedule.Next(j.last.Slot)
 	return !next.IsZero() && !next.Add(j.jitter).After(now)
 }
