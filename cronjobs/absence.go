@@ -20,7 +20,8 @@ type absence struct {
 // checkActive sends a failure event if no instance has been active for too long, and repeats the event daily. It sends
 // a recovery event when an instance is active again.
 func (c *cluster) checkActive() {
-	who, now := c.active(), c.o.Now()
+	who := c.active()
+	now := c.o.Now()
 
 	c.mu.Lock()
 	before := c.absence
@@ -40,7 +41,8 @@ func (c *cluster) checkActive() {
 		c.send(notify.Event{Kind: notify.Recovery, Subject: notify.Election, Since: before.since,
 			Text: fmt.Sprintf("%s: %s runs the jobs", c.config.Name, who)})
 	case !told.Equal(before.told):
-		why, what := c.whyInactive(), "no instance runs the jobs"
+		why := c.whyInactive()
+		what := "no instance runs the jobs"
 		if !c.isOpen() { // other instances may still run the jobs
 			what = c.o.Instance + " cannot start the jobs"
 		}

@@ -78,7 +78,9 @@ func (c *cluster) captured(state *status.Capture, complete time.Time, err, damag
 	if !complete.IsZero() {
 		state.Complete = complete
 	}
-	state.Err, state.Hint, state.Damage, state.Refused = "", "", "", errors.Is(err, fail.ErrUsage)
+	state.Err, state.Hint = "", ""
+	state.Damage = ""
+	state.Refused = errors.Is(err, fail.ErrUsage)
 	if damage != nil {
 		state.Damage = damage.Error()
 	}
@@ -133,11 +135,13 @@ func (c *cluster) captureStatus() (all []status.Capture) {
 // notifyHoles sends an event for each store whose change log has a new hole since the previous observation.
 func (c *cluster) tellHoles(seen status.Cluster) {
 	c.mu.Lock()
-	stores, here := c.observed.Stores, c.here
+	stores := c.observed.Stores
+	here := c.here
 	c.mu.Unlock()
 
 	for i, s := range stores {
-		before, holes := seen.Stores[i].Log, s.Log.Holes
+		before := seen.Stores[i].Log
+		holes := s.Log.Holes
 		if !here || before.Read.IsZero() || len(holes) == 0 {
 			continue
 		}

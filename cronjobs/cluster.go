@@ -271,7 +271,9 @@ func (c *cluster) idle() bool {
 		return true
 	}
 
-	return (c.trying == 0 || now.Before(c.unfit)) && !slices.ContainsFunc(c.jobs, func(j *job) bool { return len(j.unsaved) > 0 && !j.stuck(now) })
+	mayInterrupt := c.trying == 0 || now.Before(c.unfit)
+	awaitsStore := func(j *job) bool { return len(j.unsaved) > 0 && !j.stuck(now) }
+	return mayInterrupt && !slices.ContainsFunc(c.jobs, awaitsStore)
 }
 
 // isSaving reports whether a backup is running and is expected to succeed. c.mu must be held.
@@ -330,14 +332,22 @@ func (c *cluster) inherit(old *cluster) {
 	old.mu.Lock()
 	defer old.mu.Unlock()
 
-	c.observed, c.troubles, c.absence = old.observed, old.troubles, old.absence
-	c.observed.Stores = c.stores(slices.DeleteFunc(slices.Clone(old.observed.Stores), func(s status.Store) bool {
-		return c.urlOf(s.Name) != old.urlOf(s.Name) // another store has the name now
-	}))
+	c.observed = old.observed
+	c.troubles = old.troubles
+	c.absence = old.absence
+
+	// Forget the state of a store whose name now refers to another URL.
+	hasMoved := func(s status.Store) bool { return c.urlOf(s.Name) != old.urlOf(s.Name) }
+	unmoved := slices.DeleteFunc(slices.Clone(old.observed.Stores), hasMoved)
+	c.observed.Stores = c.stores(unmoved)
 
 	for _, j := range c.jobs {
 		if before := old.job(j.Name); before != nil {
-			j.last, j.failing, j.unsaved, j.told, j.life = before.last, before.failing, before.unsaved, before.told, before.life
+			j.last = before.last
+			j.failing = before.failing
+			j.unsaved = before.unsaved
+			j.told = before.told
+			j.life = before.life
 			if j.schedule() == before.schedule() {
 				j.since = before.since
 			}
@@ -345,7 +355,9 @@ func (c *cluster) inherit(old *cluster) {
 	}
 
 	if c.config.Local == old.config.Local {
-		c.vigil, c.emergency, c.led = old.vigil, old.emergency, old.led
+		c.vigil = old.vigil
+		c.emergency = old.emergency
+		c.led = old.led
 	}
 }
 

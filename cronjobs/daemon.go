@@ -136,7 +136,8 @@ func New(o Options) (*Daemon, error) {
 	}
 
 	o.Use(file)
-	d.file, d.loaded = file, o.Now()
+	d.file = file
+	d.loaded = o.Now()
 	d.gate.resize(file.Concurrency)
 	for _, c := range file.Clusters {
 		d.clusters = append(d.clusters, newCluster(d, file, c))

@@ -42,7 +42,8 @@ type plan struct {
 // If several slots have elapsed, the newest slot runs and the others are missed. All slots that elapsed during a
 // successful run are missed. After a failed run, the newest elapsed slot still runs.
 func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
-	base, busy := p.from.Add(-jitter), time.Time{}
+	base := p.from.Add(-jitter)
+	var busy time.Time
 
 	// Ignore a last run that is dated in the future. It would block the job until that date.
 	if l := p.last; l != nil && !duration.IsFuture(l.Slot, now) {
@@ -75,7 +76,8 @@ func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 		slot = newest
 	}
 	if slot.Add(jitter).Before(busy) {
-		if slot = j.Schedule.Next(slot); slot.IsZero() {
+		slot = j.Schedule.Next(slot)
+		if slot.IsZero() {
 			return plan{}
 		}
 	}

@@ -18,7 +18,8 @@ var figure = regexp.MustCompile(`^\(?[0-9]+(\.[0-9]+)?[a-z%]{0,3}[),;:]?$`)
 
 // isSameError reports whether two error messages are equal apart from their numbers, which change with each occurrence.
 func alike(a, b string) bool {
-	return a == b || slices.Equal(slices.DeleteFunc(strings.Fields(a), figure.MatchString), slices.DeleteFunc(strings.Fields(b), figure.MatchString))
+	words := func(text string) []string { return slices.DeleteFunc(strings.Fields(text), figure.MatchString) }
+	return a == b || slices.Equal(words(a), words(b))
 }
 
 // addTrouble adds an error to the list on the status page. A repeated error is listed once, with its latest time.
@@ -75,7 +76,8 @@ func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r statu
 	switch {
 	case r.Passed && failed:
 		j.told = time.Time{}
-		e.Kind, e.Since = notify.Recovery, failing
+		e.Kind = notify.Recovery
+		e.Since = failing
 		e.Text = fmt.Sprintf("%s: %s succeeds again (was: %s)", e.Cluster, e.Job, before.Error)
 		if r.Job == jobname.Health {
 			e.Text = fmt.Sprintf("%s: the members are healthy again (was: %s)", e.Cluster, before.Error)
@@ -84,11 +86,13 @@ func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r statu
 		return false
 	case !r.Passed && !failed:
 		j.told = r.Slot
-		e.Kind, e.Error, e.Hint = notify.Failure, r.Error, r.Hint
+		e.Kind = notify.Failure
+		e.Error, e.Hint = r.Error, r.Hint
 		e.Text = fmt.Sprintf("%s: %s failed: %s", e.Cluster, e.Job, r.Error)
 	case !r.Passed && r.Slot.Sub(j.told) >= againAfter:
 		j.told = r.Slot
-		e.Kind, e.Error, e.Hint = notify.Failure, r.Error, r.Hint
+		e.Kind = notify.Failure
+		e.Error, e.Hint = r.Error, r.Hint
 		e.Text = fmt.Sprintf("%s: %s still fails: %s", e.Cluster, e.Job, r.Error)
 	default:
 		return false

@@ -31,12 +31,21 @@ func (d *Daemon) Fleet() status.Fleet {
 
 // status returns the last known state of the cluster.
 func (c *cluster) status(now time.Time) status.Cluster {
-	active, troubles := c.active(), c.electing()
+	active := c.active()
+	troubles := c.electing()
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	s := status.Cluster{Name: c.config.Name, Active: active, Here: c.here, Offline: c.config.IsOffline(), Since: c.since, Captures: c.captureStatus(), Observation: c.observed}
+	s := status.Cluster{
+		Name:        c.config.Name,
+		Active:      active,
+		Here:        c.here,
+		Offline:     c.config.IsOffline(),
+		Since:       c.since,
+		Captures:    c.captureStatus(),
+		Observation: c.observed,
+	}
 	if c.elector != nil { // only an elector can see which instance is active
 		s.Inactive = c.absence.since
 	}

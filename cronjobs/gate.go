@@ -30,7 +30,8 @@ func (g *gate) line(snapshot bool) *line {
 // enter blocks until the gate admits the run. It returns ctx.Err() if ctx ends first.
 func (g *gate) enter(ctx context.Context, snapshot bool) error {
 	g.mu.Lock()
-	l, in := g.line(snapshot), make(chan struct{})
+	l := g.line(snapshot)
+	in := make(chan struct{})
 	l.queue = append(l.queue, in)
 	g.admit()
 	g.mu.Unlock()

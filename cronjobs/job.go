@@ -126,7 +126,8 @@ func replaces(r, last *status.Record) bool {
 // recount sets the number of missed slots in each of runs. The runs are sorted, and follow last. For the runs up to and
 // including found, the total is capped at found.Missed, the number of slots without a backup.
 func (j *job) recount(last, found *status.Record, runs []*status.Record) {
-	before, left := last, 0
+	before := last
+	left := 0
 	if found != nil {
 		left = found.Missed
 	}

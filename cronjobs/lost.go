@@ -14,14 +14,18 @@ import (
 // instance sends these events. An ongoing loss is reported again daily, and by each instance that becomes active.
 func (c *cluster) tellLost() {
 	c.mu.Lock()
-	lost, here, since := c.observed.Lost, c.here, c.lostSince
+	lost := c.observed.Lost
+	here := c.here
+	since := c.lostSince
 	switch {
 	case lost == nil || !here:
 		c.lostSince = time.Time{}
 	case since.IsZero():
-		c.lostSince, c.lostTold = c.o.Now(), c.o.Now()
+		c.lostSince = c.o.Now()
+		c.lostTold = c.o.Now()
 	case c.o.Now().Sub(c.lostTold) >= againAfter:
-		c.lostTold, since = c.o.Now(), time.Time{} // as if it were new
+		c.lostTold = c.o.Now()
+		since = time.Time{} // makes the code below report the loss again
 	}
 	c.mu.Unlock()
 
@@ -45,10 +49,16 @@ func (c *cluster) tellLost() {
 // has lost its data, which notifyDataLoss reports.
 func (c *cluster) tellSuspicious(seen status.Cluster) {
 	c.mu.Lock()
-	now, here, lost := c.seen(), c.here, c.observed.Lost != nil
+	now := c.seen()
+	here := c.here
+	lost := c.observed.Lost != nil
 	c.mu.Unlock()
 
-	if !here || lost || seen.Newest() == nil || slices.ContainsFunc(seen.Stores, func(s status.Store) bool { return s.Suspicious() != nil }) {
+	if !here || lost || seen.Newest() == nil {
+		return
+	}
+	wasSuspicious := slices.ContainsFunc(seen.Stores, func(s status.Store) bool { return s.Suspicious() != nil })
+	if wasSuspicious {
 		return
 	}
 
@@ -72,13 +82,15 @@ func (c *cluster) tellLineage(seen status.Cluster) {
 	i := slices.IndexFunc(seen.Stores, func(s status.Store) bool { return s.Err == "" && s.Latest(status.Failed) != nil })
 
 	c.mu.Lock()
-	stores, here := c.observed.Stores, c.here
+	stores := c.observed.Stores
+	here := c.here
 	c.mu.Unlock()
 	if !here || i < 0 {
 		return
 	}
 
-	before, now := seen.Stores[i].Latest(status.Failed), stores[i].Latest(status.Failed)
+	before := seen.Stores[i].Latest(status.Failed)
+	now := stores[i].Latest(status.Failed)
 	if now == nil || now.Lineage == before.Lineage || !now.Started.After(before.Started) {
 		return
 	}

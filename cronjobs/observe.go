@@ -41,9 +41,11 @@ func (o *opened) observe(ctx context.Context) {
 		switch w, ok := o.worker.(memberObserver); {
 		case !ok:
 		case pause > troubledPeriod && c.troubled() && c.mayRetry():
-			look, pause = w.ObserveMembers, troubledPeriod
+			look = w.ObserveMembers
+			pause = troubledPeriod
 		case pause > activePeriod && c.reportsHealth() && c.hasSpareRetry():
-			look, pause = w.ObserveMembers, activePeriod
+			look = w.ObserveMembers
+			pause = activePeriod
 		}
 
 		select {
@@ -105,7 +107,8 @@ func (c *cluster) saw(seen status.Observation) (before status.Cluster) {
 		seen.Lost = c.observed.Lost // without a revision, it is unknown whether the data loss is resolved
 	}
 	if seen.Stores == nil { // only the members were observed
-		seen.Stores, seen.Restore = c.observed.Stores, c.observed.Restore
+		seen.Stores = c.observed.Stores
+		seen.Restore = c.observed.Restore
 		seen.ForeignStore = c.observed.ForeignStore
 	}
 
@@ -133,8 +136,10 @@ func (c *cluster) unseen(what string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.elector, c.here = nil, false
-	c.observed.Err, c.observed.Hint, c.observed.IsDown = err.Error(), fail.Hint(err), false
+	c.elector = nil
+	c.here = false
+	c.observed.Err, c.observed.Hint = err.Error(), fail.Hint(err)
+	c.observed.IsDown = false
 }
 
 // stores returns the stores of the configuration, with their observed state.
