@@ -17,26 +17,27 @@ import (
 
 // Once runs one job of one cluster now, with all its attempts, records it, and returns its error.
 //
-//   - Jobs that verify, rehearse or watch take no lock. A lock held for hours would keep a daemon that is
-//     started meanwhile from taking backups.
-//   - A snapshot takes the lock of the cluster's election. If another instance has it, or nobody can tell who
-//     has it, the snapshot is taken without the lock.
+//   - Jobs that verify, rehearse or watch take no lock. They can run for hours, and the lock would keep a
+//     newly started daemon from taking backups.
+//   - A snapshot takes the cluster's election lock. If another instance holds the lock, or the holder is
+//     unknown, the snapshot is taken without the lock.
 //   - A job that needs the lock waits for another run of Once, at most for the deadline of the job. If a daemon
-//     has the lock, Once returns an error, since the daemon runs the job itself. It also returns an error if an alarm forbids
-//     the lock, since then nobody runs the job.
+//     holds the lock, Once returns an error, because the daemon runs the job itself. Once also returns an error if an
+//     etcd alarm blocks the lock, because no instance can run the job.
 //
-// A run under the lock counts for the last slot of the schedule, unless that slot was run. Any other run has
+// A run that holds the lock takes the most recent slot of the schedule, unless that slot has already run. Any other run gets
 // its own slot: a second that begins after the last run has ended. The run waits for that second, so that two
 // runs never share a slot.
 //
-// A job that keeps failing sends one event a day. A run whose event was not delivered does not count for that.
+// A job that keeps failing sends one event a day. If the event is not delivered, the next failed run sends it again.
 //
-// A run that is interrupted, by the end of ctx or of the lock, leaves no record. There is no grace period.
+// A run leaves no record if ctx ends or the lock is lost. There is no grace period.
 func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (status.Record, error) {
 	c, j, err := d.find(cluster, job)
 	if err != nil {
 		return status.Record{}, err
 	}
+
 	r, err := d.once(ctx, c, j)
 	if err != nil && r.Finished.IsZero() && ctx.Err() == nil && !errors.Is(err, errLeft) { // otherwise the run has sent its event
 		c.sendFailure(notify.NotRun(cluster, string(job), err))
@@ -49,12 +50,14 @@ var errLeft = errors.New("the active daemon runs this job itself")
 
 func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Record, err error) {
 	defer fail.Recover(c.log, &err)
+
 	job := j.Name
 	o, err := c.openOnce()
 	if err != nil {
 		return status.Record{}, fmt.Errorf("open cluster %s: %w", c.config.Name, err)
 	}
 	defer o.worker.Close()
+
 	unlocked := election.Term{MayAct: ctx.Err}
 	patience := j.Deadline
 	switch {
@@ -63,11 +66,13 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 	case !job.Traits().NeedsLock:
 		return o.once(ctx, unlocked, j, false)
 	}
+
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	wait := time.AfterFunc(patience, stop)
 	defer wait.Stop()
-	var other string // who has the lock
+
+	var other string // name of the instance that holds the lock
 	ran, alarmed := false, false
 	e := d.o.Elect(c.config, Candidate{Idle: c.idle, Fit: c.fit, Due: c.due, Taken: func(who string) {
 		other = who
@@ -80,16 +85,19 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 			stop()
 		}
 	}})
+
 	go c.contain("election", func() { giveUp(waiting, e, stop) })
 	e.Run(waiting, func(ctx context.Context, lock election.Term) {
 		if wait.Stop() {
 			record, err = o.once(ctx, lock, j, true)
 			ran = true
 		}
-		stop() // one term is enough
+		stop() // leave the election after the first term
 	})
+
 	switch why := whyNot(e, other, j); {
-	case ran && !job.Traits().NeedsLock && errors.Is(err, errInterrupted) && ctx.Err() == nil: // the lock is lost, but etcd may still answer
+	case ran && !job.Traits().NeedsLock && errors.Is(err, errInterrupted) && ctx.Err() == nil:
+		// The lock was lost during the run, but etcd may still respond. Retry without the lock.
 		return o.once(ctx, unlocked, j, false)
 	case ran:
 		return record, err
@@ -105,10 +113,10 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 	return record, fmt.Errorf("run %s of cluster %s: %w", job, c.config.Name, err)
 }
 
-// lockTimeout limits how long a snapshot waits for the lock: without quorum nobody gets it.
+// lockTimeout limits how long a snapshot waits for the election lock, which is unavailable while etcd has no quorum.
 const lockTimeout = 2 * time.Minute
 
-// giveUp ends the wait for a lock that can never be taken, for example because a file is missing.
+// stopIfHopeless calls stop if the election lock can never be taken, for example because a file is missing.
 func giveUp(ctx context.Context, e Elector, stop func()) {
 	for timer.Sleep(ctx, time.Second) == nil {
 		if _, err := e.Trouble(); isHopeless(err) {
@@ -117,13 +125,14 @@ func giveUp(ctx context.Context, e Elector, stop func()) {
 	}
 }
 
-// isHopeless reports whether waiting cannot end the trouble of an election. Like a snapshot, it outlasts what is only unsafe.
+// isHopeless reports whether an election error is permanent. As in the snapshot job, a [fail.ErrUnsafe] is considered temporary.
 func isHopeless(trouble error) bool { return final(jobname.Snapshot, trouble) }
 
-// whyNot returns why a job did not get the lock.
+// lockError returns an error that explains why a job did not get the election lock.
 func whyNot(e Elector, other string, j *job) error {
 	_, trouble := e.Trouble()
 	late := fmt.Errorf("this instance did not get the lock for running jobs within %s", j.Deadline)
+
 	switch {
 	case isHopeless(trouble):
 		return trouble
@@ -137,21 +146,23 @@ func whyNot(e Elector, other string, j *job) error {
 	return fail.WithHint(fmt.Errorf("%s is active: %w", other, errLeft), "while that daemon is active, %s", status.ByHand(j.Name))
 }
 
-// forbidden returns the error of a job that needs the lock while an alarm forbids it.
+// alarmError returns the error for a job that cannot run because an etcd alarm blocks the election lock.
 func (c *cluster) forbidden(job jobname.Name) error {
 	return fail.WithHint(fail.Unsafef("cannot run the %s job for cluster %s: the job needs a lock in etcd, "+
 		"but etcd grants no locks while an alarm is active", job, c.config.Name),
 		"%s; etcdha alarm list shows how to clear the alarm", status.ByHand(job))
 }
 
-// find returns a new cluster for the configuration of that name, and a job of it.
+// find looks up a cluster and a job by name in the configuration. It creates new runtime state for both.
 func (d *Daemon) find(name string, wanted jobname.Name) (*cluster, *job, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for _, cc := range d.file.Clusters {
 		if cc.Name != name {
 			continue
 		}
+
 		c := newCluster(d, d.file, cc)
 		if j := c.job(wanted); j != nil {
 			return c, j, nil
@@ -159,10 +170,12 @@ func (d *Daemon) find(name string, wanted jobname.Name) (*cluster, *job, error) 
 		return nil, nil, fail.WithHint(fail.Usagef("cluster %s has no job %s", name, wanted), "add a schedule for the job in %s",
 			d.file.Path)
 	}
+
 	return nil, nil, fail.Usagef("no cluster %s in %s", name, d.file.Path)
 }
 
-// once runs a job in a term. If it is not locked, another instance may be about to run the last slot.
+// once runs a job one time. If locked is false, the run gets a slot outside the schedule, because another instance may
+// be about to run the most recent slot.
 func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bool) (status.Record, error) {
 	slot := func(now time.Time) plan {
 		if locked {
@@ -170,6 +183,7 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 		}
 		return ownSlot(j.last, now)
 	}
+
 	c, t := o.cluster, &term{opened: o, lock: lock, beside: !locked, suspicious: o.cluster.sendSuspicious}
 	if !t.allows(j.Name) {
 		return status.Record{}, c.forbidden(j.Name)
@@ -178,14 +192,17 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 		c.log.Warn("--once ignores the capture setting: changes between backups are not saved", "hint",
 			"run etcdha daemon without --once, or remove the capture setting from the configuration")
 	}
+
 	err := t.load(ctx, j)
 	if err != nil && !j.Name.Traits().Urgent {
 		return status.Record{}, fmt.Errorf("cannot read the history of the %s job: %w", j.Name, err)
 	}
+
 	now := c.o.Now()
 	if j.last == nil || wasReportedToday(j.last, now) {
 		j.told = now
 	}
+
 	if err == nil && !c.awaitSlot(ctx, j, slot(now)) {
 		return status.Record{}, fmt.Errorf("%w before it began", errInterrupted)
 	}
@@ -194,22 +211,24 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 		return status.Record{}, fmt.Errorf("%w before it began", errInterrupted)
 	}
 	defer leave()
+
 	p := slot(c.o.Now())
-	if err != nil { // the last slot may have been run
+	if err != nil { // without the records, it is unknown whether the most recent slot has run
 		p = plan{slot: c.o.Now().Truncate(time.Second).UTC()}
-		j.known = true // this process ends: it has no later chance to write the record
+		// Write the record anyway, because this process exits after the run.
+		j.known = true
 	}
 	return t.complete(ctx, j, p, leave)
 }
 
-// wasReportedToday reports whether a job that keeps failing needs no further event on the day of now, in UTC.
+// wasReportedToday reports whether the last run finished today (in UTC) and left no undelivered event. If so, a job
+// that keeps failing needs no further event today.
 func wasReportedToday(last *status.Record, now time.Time) bool {
 	return !last.Undelivered && !now.Truncate(againAfter).After(last.Finished)
 }
 
-// awaitSlot waits until the slot of a requested run begins. It takes no turn, so that other jobs can run
-// meanwhile. The wait exceeds a second only if the clock of another host is ahead. It returns false if ctx
-// ends before.
+// awaitSlot waits until the planned run may begin, without blocking other jobs. The wait exceeds a second only if
+// another host's clock is ahead. It returns false if ctx ends first.
 func (c *cluster) awaitSlot(ctx context.Context, j *job, p plan) bool {
 	now := c.o.Now()
 	if p.at.After(now) {
@@ -217,5 +236,6 @@ func (c *cluster) awaitSlot(ctx context.Context, j *job, p plan) bool {
 			"last",
 			j.last.Slot, "instance", j.last.Instance)
 	}
+
 	return c.sleep(ctx, p.at.Sub(now))
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// opened is a cluster with its worker.
+// openCluster is a cluster whose worker is open.
 type opened struct {
 	cluster  *cluster
 	worker   Worker
@@ -21,14 +21,15 @@ func newOpened(c *cluster, w Worker) *opened {
 	return o
 }
 
-// run observes the cluster, watches its member on this host, and takes part in its election. It returns
-// when all of this has ended. A panic in one part ends the others, and run panics with it.
+// run observes the cluster, watches the local member, and takes part in the election, all concurrently. It returns when
+// all these tasks have ended. If a task panics, run stops the other tasks and passes the panic on.
 func (o *opened) run() {
 	c := o.cluster
 	var e Elector = always{c.o.Instance}
-	if !c.config.IsOffline() { // the lock is in etcd
+	if !c.config.IsOffline() { // the election needs access to etcd
 		e = c.o.Elect(c.config, Candidate{Idle: c.idle, Fit: c.fit, CutOff: c.isCutOff, Due: c.due, Taken: func(string) {}})
 	}
+
 	c.mu.Lock()
 	c.elector = e
 	c.mu.Unlock()
@@ -36,6 +37,8 @@ func (o *opened) run() {
 	ctx, end := context.WithCancel(c.working)
 	defer end()
 	var wg fail.Group
+
+	// startTask runs f in a goroutine, and cancels the other tasks if f panics.
 	part := func(f func()) {
 		wg.Go(func() {
 			returned := false
@@ -48,6 +51,7 @@ func (o *opened) run() {
 			returned = true
 		})
 	}
+
 	part(func() { o.observe(ctx) })
 	if o.survivor != nil {
 		part(func() { (&watcher{cluster: c, survivor: o.survivor, vigil: &c.vigil}).watch(ctx) })
@@ -57,5 +61,6 @@ func (o *opened) run() {
 		part(func() { c.watchReach(ctx, w) })
 	}
 	part(func() { e.Run(ctx, o.lead) })
+
 	wg.Wait()
 }

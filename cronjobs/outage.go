@@ -14,39 +14,40 @@ import (
 const (
 	// localPeriod is the time between two requests to the member on this host.
 	localPeriod = 5 * time.Second
-	// localTimeout is how long an answer may take.
+	// localTimeout limits a request to the member on this host.
 	localTimeout = 4 * time.Second
-	// outageAfter is how long the member has no leader before an outage begins, and how long it has
-	// a leader again before the outage ends. Elections and restarts are shorter.
+	// outageAfter is how long the member must be without a leader before an outage begins. The outage ends when the
+	// member has had a leader for equally long. Leader elections and restarts take less time.
 	outageAfter = time.Minute
-	// emergencyPeriod is the time between two emergency backups of one outage.
+	// emergencyPeriod is the time between two emergency backups during an outage.
 	emergencyPeriod = time.Hour
 	// emergencyDeadline limits the time of one emergency backup.
 	emergencyDeadline = time.Hour
-	// maxSilence is how long answers may be missing before the count begins again: several requests, and
-	// less than outageAfter.
+	// maxSilence is how long the member may fail to respond before the wait for outageAfter restarts. It spans several
+	// requests, and is shorter than outageAfter.
 	maxSilence = outageAfter / 2
 )
 
-// outage detects an outage from the answers of a member. A missing answer says nothing about the
-// leader. After a long silence, the count begins again.
+// outage detects from a member's status responses when the member has been without a leader for too long. A missing
+// response says nothing about the leader. After maxSilence without a response, the measurement restarts.
 type outage struct {
 	member uint64
-	heard  time.Time // time of the last answer
-	since  time.Time // first of the latest answers in a row without a leader, zero: it has a leader
-	led    time.Time // first of the latest answers in a row with a leader, zero: it has none
-	begun  bool      // there is an outage
-	// fresh means that there was a leader for some time before, so that existing emergency backups
-	// belong to an earlier outage.
+	heard  time.Time // when the member last responded
+	since  time.Time // when the member began to report no leader; zero if it has a leader
+	led    time.Time // when the member began to report a leader; zero if it has no leader
+	begun  bool      // whether an outage is in progress
+	// hadStableLeader reports that the member was seen with a leader for at least outageAfter. If so, existing
+	// emergency backups belong to an earlier outage.
 	fresh bool
 }
 
-// see takes an answer, and reports whether an outage began or ended with it.
+// update processes a response from the member, and reports whether an outage has just begun or ended.
 func (o *outage) see(m *LocalMember, now time.Time) (began, ended bool) {
 	if m.ID != o.member { // the member was replaced
 		ended = o.begun
 		*o = outage{member: m.ID}
 	}
+
 	if now.Sub(o.heard) > maxSilence {
 		o.led = time.Time{}
 		if !o.begun {
@@ -54,6 +55,7 @@ func (o *outage) see(m *LocalMember, now time.Time) (began, ended bool) {
 		}
 	}
 	o.heard = now
+
 	if m.Leader == 0 {
 		o.led = time.Time{}
 		if o.since.IsZero() {
@@ -63,6 +65,7 @@ func (o *outage) see(m *LocalMember, now time.Time) (began, ended bool) {
 		o.begun = o.begun || began
 		return began, ended
 	}
+
 	if o.led.IsZero() {
 		o.led = now
 	}
@@ -71,17 +74,18 @@ func (o *outage) see(m *LocalMember, now time.Time) (began, ended bool) {
 	if o.begun && !lasting {
 		return false, false
 	}
+
 	ended = ended || o.begun
 	o.begun, o.since = false, time.Time{}
 	return false, ended
 }
 
-// vigil is the state of a watcher, which outlives a change of the configuration.
+// watcherState is the part of a watcher's state that is kept when the configuration changes.
 type vigil struct {
 	outage outage
-	due    time.Time // of the next emergency backup
-	pause  time.Duration
-	told   bool // an event was sent for its failure
+	due    time.Time     // when the next emergency backup is due
+	pause  time.Duration // wait before retrying a failed emergency backup
+	told   bool          // whether an event was sent for the failed emergency backup
 }
 
 // watcher watches the member on this host, and backs it up while it has no leader.
@@ -91,21 +95,23 @@ type watcher struct {
 	vigil    *vigil
 }
 
-// watch watches until ctx ends or the cluster is stopped.
+// watch polls the local member until ctx ends or the cluster is stopped.
 func (w *watcher) watch(ctx context.Context) {
 	for more := true; more; more = w.cluster.sleep(ctx, localPeriod) {
 		w.cluster.contain("emergency", w.tick)
 	}
 }
 
-// tick asks the member once, and acts on the answer.
+// poll queries the local member once. It reports the start or end of an outage, and takes an emergency backup if one is due.
 func (w *watcher) tick() {
 	ctx, cancel := context.WithTimeout(w.cluster.accepting, localTimeout)
 	defer cancel()
+
 	m, err := w.survivor.Local(ctx)
 	now := w.cluster.o.Now()
-	if err != nil || m == nil { // the page shows from the observation that the member does not answer
-		// It is over if the host has no member of the cluster any more, or if the other members have a quorum: this one was replaced, or is down.
+	if err != nil || m == nil { // the regular observation reports an unresponsive member
+		// End the outage if this host no longer has a member of the cluster. Also end it if the other members have
+		// quorum, which means that the local member was replaced or is down.
 		v := w.vigil
 		if v.outage.begun && (err == nil || now.Sub(v.outage.heard) > status.Stale && w.cluster.hasQuorum(now)) {
 			v.outage = outage{}
@@ -113,18 +119,21 @@ func (w *watcher) tick() {
 		}
 		return
 	}
+
 	before := w.vigil.outage
 	began, ended := w.vigil.outage.see(m, now)
 	if !before.heard.IsZero() && before.led.IsZero() != w.vigil.outage.led.IsZero() {
-		signal(w.cluster.look) // the last observation is of another state
+		signal(w.cluster.look) // the member has gained or lost its leader
 	}
 	w.cluster.setLed(m.Leader != 0)
+
 	switch {
 	case began:
 		w.begin(m, now)
 	case ended:
 		w.end()
 	}
+
 	if w.vigil.outage.begun && m.Leader == 0 && !now.Before(w.vigil.due) {
 		w.save(m, now)
 	}
@@ -138,7 +147,7 @@ func (c *cluster) hasQuorum(now time.Time) bool {
 	return seen.Err == "" && seen.Quorum && seen.InSight(now)
 }
 
-// leaderless says what is wrong while the member on this host has no leader: mostly, the cluster has lost its quorum.
+// describeOutage returns a message for a local member that has no leader. The usual cause is a loss of quorum.
 func (c *cluster) leaderless(m *LocalMember) string {
 	if c.lostQuorum() {
 		return c.remedies().Outage()
@@ -153,11 +162,12 @@ func (c *cluster) lostQuorum() bool {
 	return c.seen().QuorumLost(c.o.Now())
 }
 
-// begin reports an outage, and decides when its first backup is due: at once, unless this process
-// was started during the outage and the last backup is recent.
+// begin reports an outage and schedules its first emergency backup. The backup is due immediately, unless this process
+// started during the outage and a recent emergency backup exists.
 func (w *watcher) begin(m *LocalMember, now time.Time) {
 	c, v := w.cluster, w.vigil
 	v.due, v.pause, v.told = now, firstPause, false
+
 	e := &status.Emergency{Member: m.Name, Since: v.outage.since}
 	if !v.outage.fresh {
 		ctx, cancel := context.WithTimeout(c.accepting, lastTimeout)
@@ -167,6 +177,7 @@ func (w *watcher) begin(m *LocalMember, now time.Time) {
 		}
 	}
 	c.setEmergency(e)
+
 	what := c.leaderless(m)
 	c.log.Error("the member on this host has no leader", "member", m.Name, "since", v.outage.since)
 	c.trouble("emergency", errors.New(what))
@@ -182,14 +193,15 @@ func (w *watcher) end() {
 		Text: fmt.Sprintf("%s: the outage of member %s is over", c.config.Name, e.Member)})
 }
 
-// setLed sets whether the member on this host has a leader. Until that has lasted, the emergency goes on, but is not shown.
+// setLocalHasLeader records whether the local member has a leader. While it has a leader, the status hides the
+// emergency, even if the outage has not formally ended yet.
 func (c *cluster) setLed(led bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.led = led
 }
 
-// setEmergency sets the current emergency, and returns the one before.
+// setEmergency sets the current emergency and returns the previous value.
 func (c *cluster) setEmergency(e *status.Emergency) (before *status.Emergency) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -197,13 +209,15 @@ func (c *cluster) setEmergency(e *status.Emergency) (before *status.Emergency) {
 	return before
 }
 
-// save takes an emergency backup. It does not wait for a turn, and may finish within the grace period.
+// save takes an emergency backup. The backup ignores the limit on concurrent runs. At shutdown, it gets the grace
+// period to finish.
 func (w *watcher) save(m *LocalMember, now time.Time) {
 	c, v := w.cluster, w.vigil
 	if !c.accept() {
 		return
 	}
 	defer c.going.Done()
+
 	ctx, cancel := context.WithTimeout(c.working, emergencyDeadline)
 	defer cancel()
 	id, err := w.survivor.SaveEmergency(ctx)
@@ -211,24 +225,27 @@ func (w *watcher) save(m *LocalMember, now time.Time) {
 		w.failed(m, err)
 		return
 	}
+
 	v.due, v.pause, v.told = now.Add(emergencyPeriod), firstPause, false
 	before := c.setEmergency(&status.Emergency{Member: m.Name, Since: v.outage.since, Backup: id})
+
 	c.log.Error("an emergency backup was taken", "member", m.Name, "backup", id)
 	what := fmt.Sprintf("%s; %s was backed up as %s", c.leaderless(m), m.Name, id)
 	c.trouble("emergency", errors.New(what))
-	if before.Backup == "" { // without a leader, later backups have the same data
+	if before.Backup == "" { // report only the first backup: without a leader, the data does not change
 		c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups,
 			Text: fmt.Sprintf("%s: saved an emergency backup from %s: %s", c.config.Name, m.Name, id)})
 	}
 	signal(c.look)
 }
 
-// failed sends one event for failed backups, and schedules the next attempt.
+// handleFailure logs a failed emergency backup and schedules a retry. It sends only one event for consecutive failures.
 func (w *watcher) failed(m *LocalMember, err error) {
 	c, v := w.cluster, w.vigil
 	if c.working.Err() != nil {
-		return // it was interrupted
+		return // the backup was interrupted
 	}
+
 	err = fmt.Errorf("back up member %s: %w", m.Name, err)
 	c.log.Error("the emergency backup has failed", "error", err, "hint", fail.Hint(err))
 	c.trouble("emergency", err)
@@ -237,6 +254,7 @@ func (w *watcher) failed(m *LocalMember, err error) {
 		c.send(notify.Event{Kind: notify.Emergency, Subject: notify.Member, Error: err.Error(), Hint: fail.Hint(err),
 			Text: fmt.Sprintf("%s: %s, and the emergency backup from %s failed", c.config.Name, c.leaderless(m), m.Name)})
 	}
+
 	v.due = c.o.Now().Add(v.pause)
 	v.pause = min(2*v.pause, maxPause)
 }

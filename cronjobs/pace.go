@@ -10,18 +10,21 @@ import (
 
 const retryBurst = 10
 
-// newRetryBudget limits the early checks of all clusters of a daemon together. Checks also fail because the host is overloaded, and
-// without a limit their retries would keep it so. Three clusters in trouble stay within the budget.
+// newRetryBudget returns the rate limiter that all clusters share for extra checks between their regular checks.
+//
+// Checks can fail because the host is overloaded, and unlimited retries would prolong the overload. The budget is
+// enough for three clusters in trouble.
 func newRetryBudget() *rate.Limiter { return rate.NewLimiter(rate.Every(time.Second), retryBurst) }
 
-// untilTurn returns the time until the next regular check. The clusters of a fleet have their turns at different times of the period.
+// untilNextCheck returns the time until the next regular check. Each cluster has its own offset within the period.
 func (c *cluster) untilTurn(period time.Duration) time.Duration {
 	now := c.o.Now().Add(-schedule.Jitter(period, c.config.Name))
 	return period - now.Sub(now.Truncate(period))
 }
 
-// mayRetry takes one early check from the budget. If it reports false, the cluster waits for its turn.
+// mayRetry takes a token for an extra check from the retry budget. If it returns false, the cluster must wait for its
+// regular check.
 func (c *cluster) mayRetry() bool { return c.retries.Allow() }
 
-// hasSpareRetry is [cluster.mayRetry] for a healthy cluster. It leaves half of the budget to clusters in trouble.
+// hasSpareRetry is like [cluster.mayRetry], but for a healthy cluster. It leaves half of the budget to clusters in trouble.
 func (c *cluster) hasSpareRetry() bool { return c.retries.Tokens() > retryBurst/2 && c.mayRetry() }

@@ -9,32 +9,36 @@ import (
 )
 
 const (
-	// reachPeriod is the time between two checks whether this instance reaches the members and the stores.
+	// reachPeriod is how often this instance checks that it can reach the members and the stores.
 	reachPeriod = 15 * time.Second
-	// reachRetry takes its place after a failure.
+	// reachRetry is the time until the next reachability check after a failed check.
 	reachRetry = 5 * time.Second
-	// reachGrace is how long the active instance keeps the cluster after a failed check. Passive instances with the same problem
-	// have left the attendance list by then, so an outage for all causes no handover.
+	// reachGrace is how long the active instance keeps the cluster after a failed check. Within this time, passive
+	// instances with the same problem withdraw from the election. An outage that affects all instances therefore causes
+	// no handover.
 	reachGrace = reachPeriod + 10*time.Second
-	// reachCalm is how long a passive instance waits after such an outage, so that the active one notices its end first.
+	// reachBackoff is how long a passive instance stays out of the election after an outage longer than reachGrace. The
+	// delay lets the active instance notice the end of the outage first.
 	reachCalm = 3 * reachRetry
-	// relapseWithin is how soon after its wait a new failure doubles the next wait of an instance, up to maxCalm. Under an overload,
-	// the checks of all instances fail now and then, and an instance whose last check has passed is not better off.
+	// relapseWithin is the period after a backoff in which a new failure doubles the next backoff. Under overload, the
+	// checks of all instances fail intermittently, so one successful check does not make an instance a better choice.
 	relapseWithin = 2 * time.Minute
-	maxCalm       = 10 * time.Minute
+
+	// maxBackoff is the longest time that an instance stays out of the election after its checks pass again.
+	maxCalm = 10 * time.Minute
 )
 
-// reacher is a [Worker] with a check of its access that costs much less than an observation.
+// reacher is a [Worker] that can check its access to the members and stores. The check is much cheaper than an observation.
 type reacher interface {
 	// Reach returns an error if no member answers, or if a store cannot be read. canSave means that a backup is still possible.
 	Reach(ctx context.Context) (canSave bool, err error)
 }
 
-// lapse is the latest series of failed checks.
+// failureStreak tracks the latest series of consecutive failed checks.
 type lapse struct {
-	began time.Time     // zero: the last check has passed
-	calm  time.Time     // see [reachCalm]
-	wait  time.Duration // from the end of the last lapse until calm
+	began time.Time     // zero if the last check passed
+	calm  time.Time     // when a passive instance may rejoin the election; see [reachBackoff]
+	wait  time.Duration // length of the last backoff
 }
 
 func (l *lapse) note(hasFailed bool, now time.Time) {
@@ -47,7 +51,7 @@ func (l *lapse) note(hasFailed bool, now time.Time) {
 	}
 }
 
-// nextWait returns how long a passive instance stands aside after a lapse that ends now.
+// nextBackoff returns how long a passive instance stays out of the election if the failures end now.
 func (l *lapse) nextWait(now time.Time) time.Duration {
 	switch {
 	case l.began.Sub(l.calm) < relapseWithin:
@@ -70,21 +74,27 @@ func (l *lapse) disqualifies(isActive bool, now time.Time) bool {
 	return !l.began.IsZero() || now.Before(l.calm)
 }
 
-// watchReach checks the access of this instance until ctx ends or the cluster is stopped. The lock does not show a loss of access:
-// it needs no store, and its connection outlives the certificates.
+// watchReach periodically checks that this instance can reach the members and the stores, until ctx ends or the cluster
+// is stopped.
+//
+// Holding the election lock does not prove access. The lock needs no store, and its connection stays open after
+// certificates expire.
 func (c *cluster) watchReach(ctx context.Context, w reacher) {
 	ctx, cancel := c.untilRefused(ctx)
 	defer cancel()
+
 	for pause := time.Duration(0); c.sleep(ctx, pause); {
 		canSave, err := w.Reach(ctx)
 		if ctx.Err() != nil {
 			return
 		}
+
 		hasChanged := c.noteReach(canSave, err != nil)
 		pause = c.untilTurn(reachPeriod)
 		if err != nil && c.mayRetry() {
 			pause = reachRetry
 		}
+
 		if hasChanged && err != nil {
 			c.log.Warn("either no member answers, or one of the stores cannot be read", "error", err, "hint", fail.Hint(err))
 		} else if hasChanged {
@@ -99,24 +109,31 @@ func (c *cluster) watchReach(ctx context.Context, w reacher) {
 func (c *cluster) noteReach(canSave, hasFailed bool) (hasChanged bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now := c.o.Now()
 	hasChanged = hasFailed == c.impaired.began.IsZero()
+
 	isRepaired := !hasFailed && c.impaired.isLasting(now)
-	if isRepaired || c.sawCommonFailureEnd() { // its snapshots have failed for that reason
+	if isRepaired || c.sawCommonFailureEnd() {
+		// The cause of this instance's failed snapshots is gone.
 		c.failed, c.unfit = time.Time{}, time.Time{}
 	}
+
 	c.impaired.note(hasFailed, now)
 	c.cutOff.note(!canSave, now)
 	return hasChanged
 }
 
-// sawCommonFailureEnd reports whether the snapshots of another instance have failed too, and pass again there. c.mu is held.
+// sawCommonFailureEnd reports whether another instance has just recovered from failed snapshots. This suggests that a
+// cause common to all instances is gone. It updates c.failedPeer. c.mu must be held.
 func (c *cluster) sawCommonFailureEnd() bool {
 	j := c.job(jobname.Snapshot)
 	if j == nil || j.last == nil {
 		return false
 	}
+
 	hasEnded := j.last.Passed && c.failedPeer != "" && c.failedPeer == j.last.Instance
+
 	c.failedPeer = ""
 	if c.failedElsewhere(j.last) {
 		c.failedPeer = j.last.Instance
@@ -124,8 +141,8 @@ func (c *cluster) sawCommonFailureEnd() bool {
 	return hasEnded
 }
 
-// fit reports whether this instance is expected to take backups into all stores. If not, such as with a mount
-// that is broken on its host only, it leaves the cluster to another instance.
+// isFit reports whether this instance is expected to save backups to all stores. An unfit instance leaves the cluster
+// to another instance, because the cause may be local, such as a broken mount.
 func (c *cluster) fit() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

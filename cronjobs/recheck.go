@@ -10,31 +10,33 @@ import (
 )
 
 const (
-	// recheckPeriod is the time between two comparisons of the verdict. They take no requests.
+	// recheckPeriod is how often a failed job checks whether the cluster's verdict has improved. The check makes no requests.
 	recheckPeriod = 10 * time.Second
 	// probePeriod is the time between two calls of MayPass for a failed job.
 	probePeriod = time.Minute
-	// warningPeriod takes its place for an audit with only warnings. They raise no alert, and many clusters keep some.
+	// warningPeriod is the time between two calls of MayPass for an audit that has only warnings. Warnings raise no
+	// alert, and many clusters have them permanently.
 	warningPeriod = 10 * time.Minute
-	// putOffFor is the time after which a job that was put off looks for room again.
+	// putOffFor is the wait before retrying a job that was put off for lack of disk space or memory.
 	putOffFor = time.Hour
-	// nearSlot is how near its next slot has to be, so that a failed job waits for it.
+	// nearSlot is the period before a job's next slot in which no extra run is started.
 	nearSlot = time.Minute
 )
 
-// rechecker is a [Worker] whose failed jobs run again before their next slots, when the cause may be gone.
+// rechecker is a [Worker] that can check whether a failed job is worth repeating before its next slot.
 type rechecker interface {
-	// MayPass reports whether a cause that no observation shows is gone. It costs much less than a run.
+	// MayPass reports whether the cause of a failed run seems to be gone. It covers causes that observations do not
+	// show, and is much cheaper than a run.
 	MayPass(ctx context.Context, last status.Record) bool
 }
 
-// recheck is the state of the extra runs of a failed job. Only the loop of the job uses it.
+// recheck holds the state for scheduling extra runs of a failed job. Only the job's own goroutine uses it.
 type recheck struct {
-	reasons  []string // the kinds in the last verdict
+	reasons  []string // kinds of the problems in the cluster's last verdict
 	isWanted bool
 	probed   time.Time
-	slot     time.Time     // of the last extra run
-	pause    time.Duration // after it; doubles with each one, which limits their cost
+	slot     time.Time     // slot of the last run
+	pause    time.Duration // minimum wait before the next extra run; doubles with each extra run, to limit the cost
 }
 
 // recheck decides whether a failed job, or an audit with warnings, gets an extra run.
@@ -43,26 +45,30 @@ func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 	c.mu.Lock()
 	last, termStart := j.last, j.from
 	c.mu.Unlock()
+
 	now := c.o.Now()
 	probe := func(period time.Duration) bool {
 		if now.Sub(r.probed) < period || now.Sub(last.Finished) < period {
 			return false
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, probePeriod)
 		defer cancel()
 		r.probed = now
 		return w.MayPass(ctx, *last)
 	}
+
 	switch {
 	case last == nil || last.Passed && !hasWarnings(last):
 		*r = recheck{}
 	case last.Passed:
 		r.isWanted = probe(warningPeriod)
-	case j.Name == jobname.Defrag: // it disturbs the members, unless a probe has just found nothing to do
+	case j.Name == jobname.Defrag:
+		// Defragmentation disturbs the members, so repeat the job only if the probe has just found nothing to defragment.
 		r.isWanted = probe(probePeriod)
 	case c.hasImproved(j):
 		r.isWanted = true
-	case last.Finished.Before(termStart): // with another configuration, or on another host
+	case last.Finished.Before(termStart): // the run may have failed with another configuration or on another host
 		r.isWanted = true
 	case last.Kind == status.KindPutOff:
 		r.isWanted = r.isWanted || now.Sub(last.Finished) >= putOffFor
@@ -74,23 +80,24 @@ func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 
 func hasWarnings(r *status.Record) bool { return r.Audit != nil && r.Audit.Count("warn") > 0 }
 
-// hasImproved reports whether the verdict has lost a reason since the last call for a job.
+// hasImproved reports whether a problem has disappeared from the cluster's verdict since the previous call for j.
 func (c *cluster) hasImproved(j *job) bool {
 	now, before := c.o.Now(), j.recheck.reasons
 	j.recheck.reasons = nil
 	for _, r := range status.Judge(c.status(now), now).Reasons {
 		j.recheck.reasons = append(j.recheck.reasons, r.Kind)
 	}
+
 	return slices.ContainsFunc(before, func(kind string) bool { return !slices.Contains(j.recheck.reasons, kind) })
 }
 
-// isExtraDue reports whether an extra run comes before the planned one. c.mu is held.
+// isExtraDue reports whether an extra run should start now, ahead of the planned run. The cluster's mu must be held.
 func (j *job) isExtraDue(planned plan, now time.Time) bool {
 	r := &j.recheck
 	return r.isWanted && planned.slot.Sub(now) > nearSlot && now.Sub(r.slot) >= r.pause
 }
 
-// begin notes the start of a run.
+// begin records the start of a run, and sets the pause before the next extra run.
 func (r *recheck) begin(p plan) {
 	r.isWanted, r.slot, r.pause = false, p.slot, max(2*r.pause, firstPause)
 	if !p.isExtra {
@@ -98,13 +105,14 @@ func (r *recheck) begin(p plan) {
 	}
 }
 
-// pause waits before the next attempt of a run. It ends early if the verdict has improved.
+// pause waits before the next attempt of a run. It returns early if the cluster's verdict improves.
 func (r *run) pause(ctx context.Context, d time.Duration) {
 	c := r.term.opened.cluster
 	if _, ok := r.term.opened.worker.(rechecker); !ok {
 		c.sleep(ctx, d)
 		return
 	}
+
 	for left := d; left > 0; left -= recheckPeriod {
 		if !c.sleep(ctx, min(left, recheckPeriod)) || c.hasImproved(r.job) {
 			return

@@ -13,24 +13,25 @@ import (
 )
 
 const (
-	// recordTimeout limits the time to write a record, also at the end of a term, whose lease
-	// is not renewed any more.
+	// recordTimeout limits the time to write a record. It also applies after a term has ended, when the lease is no
+	// longer renewed.
 	recordTimeout = 10 * time.Second
-	// maxUnsaved limits the records of a job that wait for a store. A store keeps no more of them either.
+	// maxUnsaved is the maximum number of unsaved records per job. A store retains the same number of records.
 	maxUnsaved = 100
-	// maxHold is how long an unsaved record keeps this instance from handing the cluster over. It is longer
-	// than the restart of a store takes.
+	// maxRecordWait is how long an unsaved record keeps this instance from handing the cluster over. It is long enough
+	// for a store to restart.
 	maxHold = 10 * time.Minute
 )
 
-// kind returns the kind of an error for its record.
+// errorKind classifies an error for the Kind field of a [status.Record].
 func kind(err error) string {
 	_, late := errors.AsType[*lateError](err)
 	own, known := errors.AsType[KindError](err)
+
 	switch {
 	case late:
 		return status.KindDeadline
-	case known && own.Kind() == status.KindChanges: // a good backup does not end this failure
+	case known && own.Kind() == status.KindChanges: // kept distinct, because a good backup does not resolve a change log failure
 		return status.KindChanges
 	case known && own.Kind() == status.KindPutOff:
 		return status.KindPutOff
@@ -46,9 +47,11 @@ func kind(err error) string {
 	return status.KindOther
 }
 
-// final reports whether another attempt would fail as well. Of joined errors, all have to be final: a store
-// that was unavailable for a while gets another attempt. Usage errors, permanent failures and the findings of an
-// audit are always final. What a snapshot finds unsafe or damaged is not: it may pass, as when a new leader is elected.
+// isFinal reports whether retrying the job after err is pointless.
+//
+// Usage errors, permanent failures and audit findings are always final. Failed verifications and safety checks are final
+// except in the snapshot job, where they can clear up, for example when a new leader is elected. A joined error is final only
+// if all its parts are final, so a store that was briefly unavailable gets another attempt.
 //
 //nolint:errorlint // each error of the tree is checked by itself
 func final(job jobname.Name, err error) bool {
@@ -60,6 +63,7 @@ func final(job jobname.Name, err error) bool {
 				return true
 			}
 		}
+
 		if several, ok := err.(interface{ Unwrap() []error }); ok {
 			return !slices.ContainsFunc(several.Unwrap(), func(err error) bool { return !final(job, err) })
 		}
@@ -80,35 +84,40 @@ func (e *lateError) Unwrap() error { return e.err }
 // unsaved is a record that no store has accepted yet.
 type unsaved struct {
 	record  status.Record
-	offered bool // a store may have accepted it without an answer
+	offered bool // whether a write was attempted; it may have succeeded even if no response arrived
 }
 
 // ended logs a completed run, sends its event, and writes its record.
 func (o *opened) ended(ctx context.Context, j *job, r status.Record) {
 	c := o.cluster
 	before, failing := c.noteRun(j, &r)
+
 	news := !r.Job.Traits().Watch || before == nil || before.Passed != r.Passed || !alike(before.Error, r.Error)
 	c.logRun(r, news)
-	if news && r.Job.Traits().Watch && !r.Passed { // the verdict decides which alert this is
+	if news && r.Job.Traits().Watch && !r.Passed {
+		// Refresh the cluster's verdict, which determines the alert for this failure.
 		signal(c.look)
 	}
+
 	c.o.Ran(r)
-	stored := r // the job points to r, which must not change
+	stored := r // copy r, because j.last points to it
 	stored.Undelivered = c.tell(j, before, failing, r)
 	if r.Passed {
 		c.o.Passed(c.config.Name, j.Job)
 	}
+
 	deliveryHasChanged := before != nil && before.Undelivered != stored.Undelivered
 	if news || deliveryHasChanged {
 		o.keep(ctx, j, stored)
 	}
 }
 
-// noteRun completes the record of a run with what is known of the run before. It returns the record of
-// that one, and since when the job has failed.
+// noteRun completes r with data from the previous run, and makes r the job's last run. It returns the previous run's
+// record, and the time when the job began to fail.
 func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, failing time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	before, failing = j.last, j.failing
 	r.Missed = min(r.Missed+unreported(before), MaxMissed)
 	if before != nil && !r.Passed {
@@ -117,6 +126,7 @@ func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, fail
 			r.LastSuccess = before.Finished
 		}
 	}
+
 	j.note(r)
 	j.life = c.observed.ID
 	if r.Job == jobname.Snapshot {
@@ -126,14 +136,16 @@ func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, fail
 }
 
 const (
-	// hopeless is how long all snapshots have to fail before another instance should try. A single one may fail for
-	// any reason. So may all within a few seconds, as on a host that is cut off and about to lose the lock.
+	// unfitAfter is how long snapshots must keep failing before another instance should take over. A single failure can
+	// have any cause. Several failures within seconds also prove little: the host may be cut off and about to lose the
+	// lock.
 	hopeless = 30 * time.Second
-	// unfitFor is how long the other instance keeps the cluster. It is longer than the pauses of most schedules.
+	// unfitFor is how long an instance with failing snapshots leaves the cluster to other instances. It is longer than
+	// the interval of most schedules.
 	unfitFor = 24 * time.Hour
 )
 
-// judge updates whether this instance is fit to take backups. c.mu is held.
+// updateFitness uses the result of a snapshot run to decide whether this instance is fit to take backups. c.mu must be held.
 func (c *cluster) judge(passed bool) {
 	now := c.o.Now()
 	switch {
@@ -146,8 +158,8 @@ func (c *cluster) judge(passed bool) {
 	}
 }
 
-// unreported returns the slots that were missed before the last run, if that run has no record: its
-// instance was killed after the backup, and no other record counts these slots.
+// unreportedMisses returns the number of slots missed before last that no stored record reports. This happens if an
+// instance was killed after taking a backup, but before writing its record.
 func unreported(last *status.Record) int {
 	if last == nil || last.Instance != "" {
 		return 0
@@ -155,8 +167,8 @@ func unreported(last *status.Record) int {
 	return last.Missed
 }
 
-// keep writes a record, also if the term has just ended: the run did happen. If no store accepts the
-// record, it waits in memory, and so do all later ones.
+// saveRecord writes the record of a run, even if the term has just ended. If no store accepts the record, it is queued
+// in memory, and later records queue behind it.
 func (o *opened) keep(ctx context.Context, j *job, r status.Record) {
 	c := o.cluster
 	c.mu.Lock()
@@ -164,64 +176,69 @@ func (o *opened) keep(ctx context.Context, j *job, r status.Record) {
 	j.unsaved = j.unsaved[max(0, len(j.unsaved)-maxUnsaved):]
 	known := j.known
 	c.mu.Unlock()
+
 	if !known {
 		c.log.Warn("cannot save this job's result yet, because the job history cannot be read", "job", r.Job, "slot", r.Slot)
 		return
 	}
+
 	if err := o.offer(context.WithoutCancel(ctx), j); err != nil {
 		c.log.Error("cannot save this job's result to any store yet", "job", r.Job, "slot", r.Slot, "error", err)
 	}
 }
 
-// offer writes the unsaved records, oldest first. It stops at the first one that is still not accepted,
-// and returns its error.
+// flushRecords writes the unsaved records, oldest first. It stops at the first failed write and returns the error.
 //
-// The last record of the job has to be known before: another instance may have counted the slots of
-// unsaved records as missed.
+// The job's last record must have been read first, because another instance may have reported the unsaved slots as missed.
 func (o *opened) offer(ctx context.Context, j *job) error {
 	c := o.cluster
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
+
 	for {
 		u, ok := c.offering(j)
 		if !ok {
 			return nil
 		}
+
 		err := o.worker.Add(ctx, u.record)
 		switch {
 		case errors.Is(err, ErrRecorded) && !u.offered:
 			c.log.Error("another instance also ran this scheduled job", "job", j.Name, "slot", u.record.Slot)
 			c.trouble(string(j.Name), fmt.Errorf("the job scheduled for %s was run twice: %w", u.record.Slot.Format(time.RFC3339), err))
-		case errors.Is(err, ErrRecorded): // it was accepted before, and the answer was lost
+		case errors.Is(err, ErrRecorded): // an earlier write succeeded, but its response was lost
 		case err != nil:
 			c.trouble(string(j.Name), fmt.Errorf("write the record: %w", err))
 			return err
 		}
+
 		c.mu.Lock()
 		j.taken(u.record.Slot)
 		c.mu.Unlock()
 	}
 }
 
-// offering returns the next record to write, and marks it as offered. It returns false if there is none.
+// nextUnsaved returns the oldest unsaved record, and notes that a write was attempted. It returns false if all records are saved.
 func (c *cluster) offering(j *job) (u unsaved, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if len(j.unsaved) == 0 {
 		return unsaved{}, false
 	}
+
 	u = j.unsaved[0]
 	j.unsaved[0].offered = true
 	return u, true
 }
 
-// stuck reports whether a record has waited for so long that another instance should try, since it may reach
-// the stores. The mount of a store may be broken on this host only. c.mu is held.
+// hasStuckRecord reports whether a record has been unsaved for maxRecordWait. Another instance should then take over,
+// because a store's mount may be broken only on this host. The cluster's mu must be held.
 func (j *job) stuck(now time.Time) bool {
 	return len(j.unsaved) > 0 && now.Sub(j.unsaved[0].record.Finished) >= maxHold
 }
 
-// taken removes the unsaved records up to a slot. c.mu is held.
+// dropUnsaved removes the unsaved records up to and including slot. The cluster's mu must be held.
 func (j *job) taken(slot time.Time) {
 	j.unsaved = slices.DeleteFunc(j.unsaved, func(u unsaved) bool { return !u.record.Slot.After(slot) })
 }

@@ -9,15 +9,16 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Reload reads the configuration again. Clusters that did not change are not affected. After an error,
-// which Fleet shows as well, the old configuration stays in use.
+// Reload reads the configuration again. Unchanged clusters are not affected. On error, the old configuration
+// stays in use, and [Daemon.Fleet] shows the error.
 //
-// Reload returns when the new configuration is in use for all clusters. Before that, the runs of each changed or
-// removed cluster may finish within [Options.Grace]. Other clusters do not wait for them.
+// Reload returns when all clusters use the new configuration. The running jobs of changed or removed clusters
+// get [Options.Grace] to finish. Other clusters do not wait for these jobs.
 func (d *Daemon) Reload() (err error) {
 	d.reloading.Lock()
 	defer d.reloading.Unlock()
 	defer fail.Recover(d.o.Log, &err)
+
 	file, err := d.load()
 	if err == nil {
 		err = d.try(file)
@@ -27,13 +28,15 @@ func (d *Daemon) Reload() (err error) {
 		d.fault = err.Error()
 		d.mu.Unlock()
 		d.o.Log.Error("the new configuration was rejected", "error", err)
-		return err // it names the file and lines, or a cluster
+		return err // the error already names the file and lines, or the cluster
 	}
+
 	d.o.Use(file)
 	gone, replaced := d.use(file)
 	d.gate.resize(file.Concurrency)
 	d.o.Log.Info("the configuration was reloaded", "file", file.Path,
 		"clusters", len(file.Clusters), "changed", len(replaced), "gone", len(gone))
+
 	var ends fail.Group
 	for _, c := range gone {
 		ends.Go(func() { c.stop(d.o.Grace) })
@@ -53,8 +56,7 @@ func (d *Daemon) load() (file *config.File, err error) {
 	return d.o.Load()
 }
 
-// try checks all clusters that file changes, so that a configuration that works is never replaced by one
-// that does not.
+// checkChanged checks each new or changed cluster in file, so that a broken configuration never replaces a working configuration.
 func (d *Daemon) try(file *config.File) error {
 	d.mu.Lock()
 	old := make(map[string]*cluster)
@@ -62,6 +64,7 @@ func (d *Daemon) try(file *config.File) error {
 		old[c.config.Name] = c
 	}
 	d.mu.Unlock()
+
 	wrong := make(config.Errors, len(file.Clusters))
 	var trying fail.Group
 	for i, wanted := range file.Clusters {
@@ -76,6 +79,7 @@ func (d *Daemon) try(file *config.File) error {
 		})
 	}
 	trying.Wait()
+
 	if wrong = slices.DeleteFunc(wrong, func(e *config.Error) bool { return e == nil }); len(wrong) > 0 {
 		return wrong
 	}
@@ -87,15 +91,17 @@ func (d *Daemon) tryOne(file *config.File, c config.Cluster) (err error) {
 	return d.o.Try(file, c)
 }
 
-// use makes file the configuration, and starts its new clusters. It returns the clusters to stop: those
-// that were removed, and those that have changed.
+// use makes file the current configuration and starts its new clusters. It returns the removed and the changed
+// clusters, which the caller must stop.
 func (d *Daemon) use(file *config.File) (gone, replaced []*cluster) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	old := make(map[string]*cluster)
 	for _, c := range d.clusters {
 		old[c.config.Name] = c
 	}
+
 	d.clusters = nil
 	for _, wanted := range file.Clusters {
 		c := old[wanted.Name]
@@ -111,21 +117,25 @@ func (d *Daemon) use(file *config.File) (gone, replaced []*cluster) {
 		}
 		d.clusters = append(d.clusters, c)
 	}
+
 	for _, c := range old {
 		gone = append(gone, c)
 	}
+
 	d.file, d.loaded, d.fault = file, d.o.Now(), ""
 	return gone, replaced
 }
 
-// replace starts a cluster with its new configuration, after the old one was stopped.
+// replace replaces the stopped cluster old with a cluster that uses the new configuration, and starts the new cluster.
 func (d *Daemon) replace(file *config.File, old *cluster) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	i := slices.Index(d.clusters, old)
 	c := newCluster(d, file, file.Clusters[i])
 	c.inherit(old)
-	d.clusters = slices.Clone(d.clusters) // Run may be stopping the old slice
+
+	d.clusters = slices.Clone(d.clusters) // Run may be iterating over the old slice
 	d.clusters[i] = c
 	d.launch(c)
 }
@@ -142,7 +152,7 @@ func same(c *cluster, file *config.File, wanted config.Cluster) bool {
 	return c.file.SpoolDir == file.SpoolDir && reflect.DeepEqual(unlined(c.config), unlined(wanted))
 }
 
-// unlined removes the line numbers, which change with every line above.
+// withoutLines returns a copy of c without line numbers, which shift when other parts of the configuration file are edited.
 func unlined(c config.Cluster) config.Cluster {
 	c.Line, c.Jobs = 0, slices.Clone(c.Jobs)
 	for i := range c.Jobs {

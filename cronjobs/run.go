@@ -24,13 +24,12 @@ type run struct {
 	job    *job
 	record status.Record
 	ends   time.Time                    // the deadline
-	window time.Time                    // when the next slot is due; zero: never
-	audit  atomic.Pointer[status.Audit] // of the last try; one that hangs may still set it
-	backup atomic.Value                 // its id, a string
+	window time.Time                    // when the next slot is due; zero if there is no next slot
+	audit  atomic.Pointer[status.Audit] // result of the last audit attempt; atomic because a hung attempt may still set it
+	backup atomic.Value                 // id of the saved backup, as a string
 }
 
-// run waits for its turn, runs the slot that is due then, and records it. It returns false if
-// no run was completed.
+// run waits until the job may start, runs the slot that is due, and records the result. It returns false if no run was completed.
 func (t *term) run(ctx context.Context, j *job) bool {
 	c := t.opened.cluster
 	leave, ok := c.enter(ctx, j.Name)
@@ -38,17 +37,19 @@ func (t *term) run(ctx context.Context, j *job) bool {
 		return false
 	}
 	defer leave()
-	p, _ := c.decide(j, c.o.Now()) // slots may have passed meanwhile
+
+	p, _ := c.decide(j, c.o.Now()) // plan again, because slots may have elapsed during the wait
 	if p.slot.IsZero() || p.at.After(c.o.Now()) {
 		return false
 	}
+
 	j.recheck.begin(p)
 	_, err := t.complete(ctx, j, p, leave)
 	return !errors.Is(err, errInterrupted)
 }
 
-// complete runs a slot, and records it unless it was interrupted. The caller has taken the turn of the
-// first attempt; leave ends it. complete returns the error of the run.
+// runSlot runs a planned slot, and records the result unless the run was interrupted. It returns the run's record and
+// error. The caller must call [cluster.enter] first, and pass the resulting leave function.
 func (t *term) complete(ctx context.Context, j *job, p plan, leave func()) (status.Record, error) {
 	c := t.opened.cluster
 	now := c.o.Now()
@@ -58,22 +59,25 @@ func (t *term) complete(ctx context.Context, j *job, p plan, leave func()) (stat
 	if next := j.Schedule.Next(p.slot); !next.IsZero() {
 		r.window = next.Add(j.jitter)
 	}
+
 	summary, err := r.tries(ctx, leave)
 	c.show(j, time.Time{}, 0)
 	if errors.Is(err, errInterrupted) {
 		c.log.Warn("a run was interrupted", "job", j.Name, "slot", p.slot, "error", err)
 		return r.record, err
 	}
+
 	r.record.Finished, r.record.Passed, r.record.Summary, r.record.Audit = plain(c.o.Now()), err == nil, summary, r.audit.Load()
 	r.record.Backup, _ = r.backup.Load().(string)
 	if err != nil {
 		r.record.Error, r.record.Hint, r.record.Kind = err.Error(), fail.Hint(err), kind(err)
 	}
+
 	t.opened.ended(ctx, j, r.record)
 	if err != nil {
 		c.trouble(string(j.Name), err)
 	}
-	if !j.Name.Traits().Watch { // a watch changes nothing
+	if !j.Name.Traits().Watch { // a watch job only reads, so there is nothing new to observe
 		signal(c.look)
 	}
 	return r.record, err
@@ -84,17 +88,21 @@ func (r *run) tries(ctx context.Context, leave func()) (string, error) {
 	c := r.term.opened.cluster
 	limited, cancel := context.WithTimeout(ctx, r.job.Deadline)
 	defer cancel()
+
+	// Release the current attempt's place at the gate, even after a panic.
 	defer func() {
-		if leave != nil { // also after a panic
+		if leave != nil {
 			leave()
 		}
 	}()
+
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		summary, err := r.try(limited)
 		if r.job.Name == jobname.Snapshot {
 			c.noteSave(err)
 		}
 		leave()
+
 		switch {
 		case err == nil:
 			return summary, nil
@@ -105,9 +113,11 @@ func (r *run) tries(ctx context.Context, leave func()) (string, error) {
 		case final(r.job.Name, err) || !r.hasTime(pause):
 			return summary, err
 		}
+
 		r.logRetry(ctx, pause, err)
 		c.trouble(string(r.job.Name), err)
 		r.pause(limited, pause)
+
 		var ok bool
 		leave, ok = c.enter(limited, r.job.Name)
 		switch {
@@ -117,7 +127,7 @@ func (r *run) tries(ctx context.Context, leave func()) (string, error) {
 			}
 			return "", fmt.Errorf("%w: %w", errInterrupted, err)
 		case !ok:
-			return summary, err // the deadline passed while it waited for its turn
+			return summary, err // the deadline passed while the run waited for other jobs
 		case !r.hasTime(0):
 			leave()
 			return summary, err
@@ -125,8 +135,8 @@ func (r *run) tries(ctx context.Context, leave func()) (string, error) {
 	}
 }
 
-// logRetry logs that an attempt failed and another one follows. For a watch whose last run failed too,
-// the end of the run decides whether this is news.
+// logRetry logs that an attempt failed and will be retried. A watch job that was already failing is logged at debug
+// level, because logRun reports a changed error at the end of the run.
 func (r *run) logRetry(ctx context.Context, pause time.Duration, err error) {
 	c, level := r.term.opened.cluster, slog.LevelWarn
 	c.mu.Lock()
@@ -134,17 +144,21 @@ func (r *run) logRetry(ctx context.Context, pause time.Duration, err error) {
 		level = slog.LevelDebug
 	}
 	c.mu.Unlock()
+
 	c.log.Log(ctx, level, "a job failed and will be retried", "job", r.job.Name, "attempt", r.record.Attempts, "in", pause, "error", err,
 		"hint", fail.Hint(err))
 }
 
-// try makes one attempt. One that panics has failed like any other: it is repeated, recorded and reported.
+// try makes one attempt to run the job. A panic is returned as an error, so it is retried, recorded and reported like
+// any failure.
 func (r *run) try(ctx context.Context) (summary string, err error) {
 	o, lock := r.term.opened, r.term.lock
 	defer fail.Recover(o.cluster.log, &err)
+
 	if err := lock.MayAct(); err != nil {
 		return "", err
 	}
+
 	r.record.Attempts++
 	o.cluster.show(r.job, r.record.Started, r.record.Attempts)
 	return o.worker.Do(ctx, Run{Job: r.job.Name, Slot: r.record.Slot, Attempt: r.record.Attempts,
@@ -158,15 +172,18 @@ func (r *run) hasTime(pause time.Duration) bool {
 	return begin.Before(r.ends) && (r.window.IsZero() || begin.Before(r.window))
 }
 
-// show updates the current run that the page shows. A zero time means none.
+// setRunning sets the start time and attempt number that the status page shows for a job. A zero time means that the
+// job is not running.
 func (c *cluster) show(j *job, running time.Time, attempt int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	j.running, j.attempt = running, attempt
 }
 
-// enter waits for the turn of an attempt: until no conflicting job runs, and the instance is below its
-// limit of concurrent runs. A watch never waits. leave ends the turn, and may be called again; if ok is false, there is no turn.
+// enter waits until an attempt may start: no conflicting job is running, and the instance is below its limit of
+// concurrent runs. Watch jobs, such as health, never wait.
+//
+// If ok is true, the caller must call leave when the attempt ends. Calling leave more than once is safe.
 func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), ok bool) {
 	if name.Traits().Watch {
 		if !c.accept() {
@@ -174,6 +191,7 @@ func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), o
 		}
 		return sync.OnceFunc(c.going.Done), true
 	}
+
 	if !c.room(ctx, name) {
 		return nil, false
 	}
@@ -181,6 +199,7 @@ func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), o
 		c.leave(name)
 		return nil, false
 	}
+
 	c.count(name, 1)
 	return sync.OnceFunc(func() {
 		c.count(name, -1)
@@ -189,24 +208,27 @@ func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), o
 	}), true
 }
 
-// room waits for a place among the concurrent runs and, for an exclusive job, for the cluster's only exclusive
-// place. It returns false if ctx ends or the cluster is stopped. While a job waits for one of the places, it
-// does not hold the other.
+// acquire waits for a place at the daemon's gate. For an exclusive job, it also takes the cluster's exclusive
+// semaphore. It never holds either while waiting for the other. It returns false if ctx ends or the cluster is stopped.
 func (c *cluster) room(ctx context.Context, name jobname.Name) bool {
 	ctx, cancel := c.untilRefused(ctx)
 	defer cancel()
+
 	for c.gate.enter(ctx, name == jobname.Snapshot) == nil {
 		if !name.Traits().Exclusive {
 			return true
 		}
+
 		select {
 		case c.exclusive <- struct{}{}:
 			return true
 		default:
 		}
+
+		// Another exclusive job is running. Wait for it outside the gate.
 		c.gate.leave(name == jobname.Snapshot)
 		select {
-		case c.exclusive <- struct{}{}: // it is free; start again with the other place
+		case c.exclusive <- struct{}{}: // the other job has finished; queue at the gate again
 			<-c.exclusive
 		case <-ctx.Done():
 			return false
@@ -215,7 +237,7 @@ func (c *cluster) room(ctx context.Context, name jobname.Name) bool {
 	return false
 }
 
-// leave releases what room took.
+// release frees the gate place and the semaphore that acquire took.
 func (c *cluster) leave(name jobname.Name) {
 	if name.Traits().Exclusive {
 		<-c.exclusive
@@ -238,5 +260,5 @@ func (c *cluster) noteSave(err error) {
 	c.saveFailed = err != nil
 }
 
-// plain drops the monotonic clock, so that the time equals one that was read from a record.
+// wallTime returns t in UTC without its monotonic reading, so that it compares equal to the same time read from a record.
 func plain(t time.Time) time.Time { return t.UTC().Round(0) }

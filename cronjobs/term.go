@@ -12,22 +12,23 @@ import (
 )
 
 const (
-	// maxSleep bounds how late a slot is noticed after the clock was set, or the host
-	// was suspended.
+	// maxSleep is the longest sleep of a job's loop. It limits how late a slot is noticed after a clock change or a
+	// suspend of the host.
 	maxSleep = time.Minute
 	// offerPause is the time between two attempts to write records that no store has accepted.
 	offerPause = time.Minute
-	// doubtPause is the pause after a run that did not complete: its term is probably over.
+	// interruptedPause is the pause after a run that did not complete, which usually means that the term is ending.
 	doubtPause = time.Second
 )
 
-// term is the time for which this instance is active for the cluster.
+// term is a period during which this instance is active for the cluster.
 type term struct {
 	opened *opened
-	lock   election.Term // its Unlocked is set if there is no lock
-	beside bool          // a single run, beside the term of another instance
+	lock   election.Term // lock.Unlocked is set if an etcd alarm blocks the lock
+	beside bool          // set for a run of [Daemon.Once] during which another instance may be active
 
-	// suspicious is for a single run. A daemon finds such backups when it observes the stores.
+	// onSuspicious reports a suspicious backup. It is set only by [Daemon.Once]. A running daemon finds suspicious
+	// backups when it observes the stores.
 	suspicious func(store string, b *status.Backup)
 }
 
@@ -35,27 +36,35 @@ type term struct {
 // run concurrently, except the exclusive ones.
 func (o *opened) lead(ctx context.Context, lock election.Term) {
 	c, t := o.cluster, &term{opened: o, lock: lock}
+
 	c.mu.Lock()
 	c.here, c.saveFailed = true, false
-	now := c.o.Now().Round(0) // slots follow the wall clock
+	now := c.o.Now().Round(0) // drop the monotonic reading: slots follow the wall clock
 	for _, j := range c.jobs {
 		j.known, j.from = false, now
 	}
 	c.mu.Unlock()
-	signal(c.look) // the last active instance may have died with its member
+
+	// Observe the cluster now, because the previous active instance may have died together with its etcd member.
+	signal(c.look)
+
 	var wg fail.Group
 	for _, j := range c.jobs {
 		if t.allows(j.Name) {
 			wg.Go(func() { t.loop(ctx, j) })
 		}
 	}
-	if w, ok := o.worker.(Capturer); ok { // also without the lock: a conditional write refuses the segment of a second capture
+
+	// Captures run even without the lock. If two instances capture at once, a conditional write rejects the duplicate segment.
+	if w, ok := o.worker.(Capturer); ok {
 		for _, store := range c.config.Capture {
 			wg.Go(func() { t.capture(ctx, w, store) })
 		}
 	}
+
 	wg.Wait()
 	<-ctx.Done() // if lead returned early, the elector would call it again
+
 	c.mu.Lock()
 	c.here = false
 	clear(c.captures)
@@ -69,9 +78,10 @@ func (t *term) allows(name jobname.Name) bool { return !t.lock.Unlocked || name.
 func (t *term) loop(ctx context.Context, j *job) {
 	c := t.opened.cluster
 	defer c.planned(j, plan{})
+
 	h := history{term: t, job: j, pause: firstPause}
 	for ctx.Err() == nil && c.accepting.Err() == nil {
-		wait := maxSleep // also after a panic
+		wait := maxSleep // used if step panics
 		c.contain(string(j.Name), func() { wait = t.step(ctx, j, &h) })
 		if !c.sleep(ctx, wait) {
 			return
@@ -84,11 +94,13 @@ func (t *term) step(ctx context.Context, j *job, h *history) time.Duration {
 	c := t.opened.cluster
 	h.load(ctx)
 	h.save(ctx)
+
 	period := maxSleep
 	if w, ok := t.opened.worker.(rechecker); ok {
 		period = recheckPeriod
 		t.recheck(ctx, j, w)
 	}
+
 	now := c.o.Now()
 	p, ready := c.decide(j, now)
 	wait := min(period, h.next.Sub(now))
@@ -103,11 +115,12 @@ func (t *term) step(ctx context.Context, j *job, h *history) time.Duration {
 	return doubtPause
 }
 
-// load reads the last record of a job, which is known from then on in this term.
+// load reads the last record of a job, and marks the job's records as loaded for this term.
 func (t *term) load(ctx context.Context, j *job) error {
 	if err := t.opened.ask(ctx, j); err != nil {
 		return err
 	}
+
 	c := t.opened.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,16 +128,18 @@ func (t *term) load(ctx context.Context, j *job) error {
 	return nil
 }
 
-// decide returns the next run, and whether the job may run at all now.
+// decide plans the next run of a job. ready is false if the job must wait until its records have been read.
 func (c *cluster) decide(j *job, now time.Time) (p plan, ready bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	j.tick(now)
 	past := j.past()
 	if j.known && past.last != nil {
 		isUnsaved := j.life != c.observed.ID && c.seen().Unsaved()
 		past.anew = c.failedElsewhere(past.last) || isUnsaved || c.lacksLineage(past.last)
 	}
+
 	j.plan = due(j.Job, j.jitter, past, now)
 	if j.isExtraDue(j.plan, now) {
 		j.plan = ownSlot(j.last, now)
@@ -132,6 +147,7 @@ func (c *cluster) decide(j *job, now time.Time) (p plan, ready bool) {
 	} else if c.isChangeDue(j, now) {
 		j.plan = ownSlot(j.last, now)
 	}
+
 	return j.plan, j.known || j.Name.Traits().Urgent
 }
 
@@ -153,16 +169,17 @@ type history struct {
 	job    *job
 	pause  time.Duration
 	next   time.Time // when to read or write again
-	failed string    // the last error, logged once
+	failed string    // the last logged error, to avoid logging it again
 }
 
-// load reads the last record, unless it is known in this term or the pause after a failure is not over.
+// load reads the job's last record once per term. After a failure, it does nothing until the retry pause has elapsed.
 func (h *history) load(ctx context.Context) {
 	c := h.term.opened.cluster
 	now := c.o.Now()
 	if c.knows(h.job) || now.Before(h.next) {
 		return
 	}
+
 	err := h.term.load(ctx, h.job)
 	if err == nil {
 		h.next = now
@@ -171,11 +188,13 @@ func (h *history) load(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
+
 	if err.Error() != h.failed {
 		h.failed = err.Error()
 		c.log.Error("cannot read the job history", "job", h.job.Name, "error", err)
 	}
 	c.trouble(string(h.job.Name), err)
+
 	h.next = c.o.Now().Add(h.pause)
 	h.pause = min(2*h.pause, maxPause)
 }
@@ -185,7 +204,7 @@ func (h *history) save(ctx context.Context) {
 	c := h.term.opened.cluster
 	if now := c.o.Now(); c.knows(h.job) && !now.Before(h.next) {
 		h.next = now.Add(offerPause)
-		_ = h.term.opened.offer(ctx, h.job) // logged when the record was new, and shown on the page
+		_ = h.term.opened.offer(ctx, h.job) // saveRecord logged the first failure, and the status page shows the error
 	}
 }
 
@@ -195,13 +214,15 @@ func (c *cluster) knows(j *job) bool {
 	return j.known
 }
 
-// lacksLineage reports whether a backup was taken since a run, and a store has only those of an earlier lineage. After a restore, a
-// capture takes a backup only into its own store. c.mu is held.
+// lacksLineage reports whether a backup was taken after the run last, while some store still has only backups of an
+// earlier lineage. This happens after a restore, because a capture saves its base backup only to its own store. c.mu
+// must be held.
 func (c *cluster) lacksLineage(last *status.Record) bool {
 	latest := c.seen().Latest(status.Listed)
 	if latest == nil || !latest.Started.After(last.Finished) || latest.Started.After(c.o.Now()) {
 		return false
 	}
+
 	return slices.ContainsFunc(c.observed.Stores, func(s status.Store) bool {
 		b := s.Latest(status.Listed)
 		return b != nil && b.Lineage != latest.Lineage && b.Started.Before(latest.Started)

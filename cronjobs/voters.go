@@ -8,13 +8,14 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// voterChange is a set of voters that the newest backup in a store lacks. A recovery from that backup would rebuild the wrong members.
+// voterChange records that the cluster's voters differ from the voters in a store's newest backup. A recovery from that
+// backup would rebuild the wrong members.
 type voterChange struct {
 	voters  []string
 	noticed time.Time
 }
 
-// noteVoters compares the voters of the last observation with the backups.
+// noteVoters records in c.change whether the observed voters differ from the voters in the newest backups.
 func (c *cluster) noteVoters() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -26,13 +27,14 @@ func (c *cluster) noteVoters() {
 		c.change = voterChange{}
 	case !slices.Equal(voters, c.change.voters):
 		c.change = voterChange{voters: voters, noticed: plain(c.o.Now())}
-		signal(c.look) // the command that made the change may have taken a backup since the stores were read
+		// Read the stores again. The command that changed the voters may already have taken a backup.
+		signal(c.look)
 	}
 }
 
-// isChangeDue reports whether a job has to run before its next slot, to back up a change of the voters. c.mu is held.
+// isChangeDue reports whether the snapshot job must run before its next slot because the voters have changed. c.mu must be held.
 //
-// Each change gets one run, whatever its result. A run that fails is repeated like any other; see [recheck].
+// Each change triggers one run, whatever its result. A failed run is repeated in the usual way; see [recheck].
 func (c *cluster) isChangeDue(j *job, now time.Time) bool {
 	if j.Name != jobname.Snapshot || !j.known || j.last == nil {
 		return false

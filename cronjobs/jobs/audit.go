@@ -19,18 +19,19 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// ErrFindings is the kind of error of an audit in which a check has failed, or which could make no check.
+// ErrFindings matches the error of an audit in which a check failed, or in which no check could run.
 var ErrFindings = fail.ErrFindings
 
-// auditTimeout is enough for a store with thousands of backups.
+// auditTimeout is the timeout of an audit. It is long enough for a store with thousands of backups.
 const auditTimeout = 2 * time.Minute
 
 var _ = does(jobname.Audit, (*Worker).audit)
 
-// audit judges whether the control plane is highly available. It fails if a check does.
+// audit checks whether the control plane is highly available. It returns an error if any check fails.
 func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
 	members := membership.Connect(w.etcd, w.Now)
 	defer members.Close()
+
 	o := audit.Options{
 		Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: w.finder.Complete(ctx, w.etcd), Skip: w.cluster.Audit.Skip,
 		Expected: cronjobs.Expected(w.cluster, w.Now()), Timeout: auditTimeout, Now: w.Now, Log: w.Log,
@@ -44,10 +45,12 @@ func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
 			return v.Catalog, nil
 		}})
 	}
+
 	report, err := audit.Run(ctx, o)
 	if err != nil {
 		return "", err
 	}
+
 	seen := auditOf(report)
 	if run.Audited != nil {
 		run.Audited(seen)
@@ -64,6 +67,7 @@ func auditOf(report *audit.Report) *status.Audit {
 		}
 		seen.Results = append(seen.Results, result)
 	}
+
 	for _, l := range report.Losses {
 		loss := status.AuditLoss{Of: l.Of}
 		for _, c := range l.Costs {
@@ -74,11 +78,11 @@ func auditOf(report *audit.Report) *status.Audit {
 	return seen
 }
 
-// concludeAudit logs each finding, since a CronJob has no page. The error has the first failure. An audit that could make no
-// check has failed, too.
+// concludeAudit returns the summary of an audit, or an error with its first failure. An audit in which no check could
+// run also fails. Each finding is logged, because a CronJob has no status page.
 func (w *Worker) concludeAudit(seen *status.Audit) (string, error) {
 	var first *status.AuditFinding
-	need := "" // of the first check that was not made
+	need := "" // the missing prerequisite of the first check that could not run
 	for _, r := range seen.Results {
 		if r.Verdict == audit.NotChecked.String() {
 			need = cmp.Or(need, r.Note)
@@ -90,11 +94,13 @@ func (w *Worker) concludeAudit(seen *status.Audit) (string, error) {
 			}
 		}
 	}
+
 	failed := seen.Count(audit.Failed.String())
 	passed, warned := seen.Count(audit.Passed.String()), seen.Count(audit.Warning.String())
 	if failed+passed+warned == 0 && need != "" {
 		return "", fail.As(fail.ErrFindings, fmt.Errorf("none of the audit checks could run; for example, one check needs %s", need))
 	}
+
 	if failed == 0 {
 		summary := english.Plural(passed, "check", "") + " passed"
 		for _, v := range []struct {
@@ -107,6 +113,7 @@ func (w *Worker) concludeAudit(seen *status.Audit) (string, error) {
 		}
 		return summary, nil
 	}
+
 	text := first.Text
 	if failed > 1 {
 		text += fmt.Sprintf(" (and %s)", english.Plural(failed-1, "other failed check", ""))
