@@ -39,7 +39,8 @@ func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (st
 	}
 
 	r, err := d.once(ctx, c, j)
-	if err != nil && r.Finished.IsZero() && ctx.Err() == nil && !errors.Is(err, errLeft) { // otherwise the run has sent its event
+	isUnreported := err != nil && r.Finished.IsZero() // a finished run sends its own event
+	if isUnreported && ctx.Err() == nil && !errors.Is(err, errLeft) {
 		c.sendFailure(notify.NotRun(cluster, string(job), err))
 	}
 	return r, err
@@ -73,7 +74,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 	defer wait.Stop()
 
 	var other string // name of the instance that holds the lock
-	ran, alarmed := false, false
+	var ran, alarmed bool
 	e := d.o.Elect(c.config, Candidate{Idle: c.idle, Fit: c.fit, Due: c.due, Taken: func(who string) {
 		other = who
 		if !job.Traits().NeedsLock || !strings.HasSuffix(who, election.OnceSuffix) {
@@ -184,7 +185,8 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 		return ownSlot(j.last, now)
 	}
 
-	c, t := o.cluster, &term{opened: o, lock: lock, beside: !locked, suspicious: o.cluster.sendSuspicious}
+	c := o.cluster
+	t := &term{opened: o, lock: lock, beside: !locked, suspicious: o.cluster.sendSuspicious}
 	if !t.allows(j.Name) {
 		return status.Record{}, c.forbidden(j.Name)
 	}

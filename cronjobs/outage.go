@@ -76,7 +76,8 @@ func (o *outage) see(m *LocalMember, now time.Time) (began, ended bool) {
 	}
 
 	ended = ended || o.begun
-	o.begun, o.since = false, time.Time{}
+	o.begun = false
+	o.since = time.Time{}
 	return false, ended
 }
 
@@ -113,7 +114,9 @@ func (w *watcher) tick() {
 		// End the outage if this host no longer has a member of the cluster. Also end it if the other members have
 		// quorum, which means that the local member was replaced or is down.
 		v := w.vigil
-		if v.outage.begun && (err == nil || now.Sub(v.outage.heard) > status.Stale && w.cluster.hasQuorum(now)) {
+		isSilent := now.Sub(v.outage.heard) > status.Stale
+		isOver := v.outage.begun && (err == nil || isSilent && w.cluster.hasQuorum(now))
+		if isOver {
 			v.outage = outage{}
 			w.end()
 		}
@@ -165,15 +168,19 @@ func (c *cluster) lostQuorum() bool {
 // begin reports an outage and schedules its first emergency backup. The backup is due immediately, unless this process
 // started during the outage and a recent emergency backup exists.
 func (w *watcher) begin(m *LocalMember, now time.Time) {
-	c, v := w.cluster, w.vigil
-	v.due, v.pause, v.told = now, firstPause, false
+	c := w.cluster
+	v := w.vigil
+	v.due = now
+	v.pause = firstPause
+	v.told = false
 
 	e := &status.Emergency{Member: m.Name, Since: v.outage.since}
 	if !v.outage.fresh {
 		ctx, cancel := context.WithTimeout(c.accepting, lastTimeout)
 		defer cancel()
 		if last, err := w.survivor.LastEmergency(ctx, m.ID); err == nil && last != nil && now.Sub(last.Started) < emergencyPeriod {
-			v.due, e.Backup = last.Started.Add(emergencyPeriod), last.ID
+			v.due = last.Started.Add(emergencyPeriod)
+			e.Backup = last.ID
 		}
 	}
 	c.setEmergency(e)
@@ -205,14 +212,16 @@ func (c *cluster) setLed(led bool) {
 func (c *cluster) setEmergency(e *status.Emergency) (before *status.Emergency) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before, c.emergency = c.emergency, e
+	before = c.emergency
+	c.emergency = e
 	return before
 }
 
 // save takes an emergency backup. The backup ignores the limit on concurrent runs. At shutdown, it gets the grace
 // period to finish.
 func (w *watcher) save(m *LocalMember, now time.Time) {
-	c, v := w.cluster, w.vigil
+	c := w.cluster
+	v := w.vigil
 	if !c.accept() {
 		return
 	}
@@ -226,7 +235,9 @@ func (w *watcher) save(m *LocalMember, now time.Time) {
 		return
 	}
 
-	v.due, v.pause, v.told = now.Add(emergencyPeriod), firstPause, false
+	v.due = now.Add(emergencyPeriod)
+	v.pause = firstPause
+	v.told = false
 	before := c.setEmergency(&status.Emergency{Member: m.Name, Since: v.outage.since, Backup: id})
 
 	c.log.Error("an emergency backup was taken", "member", m.Name, "backup", id)
@@ -241,7 +252,8 @@ func (w *watcher) save(m *LocalMember, now time.Time) {
 
 // handleFailure logs a failed emergency backup and schedules a retry. It sends only one event for consecutive failures.
 func (w *watcher) failed(m *LocalMember, err error) {
-	c, v := w.cluster, w.vigil
+	c := w.cluster
+	v := w.vigil
 	if c.working.Err() != nil {
 		return // the backup was interrupted
 	}

@@ -116,7 +116,8 @@ func (c *cluster) noteReach(canSave, hasFailed bool) (hasChanged bool) {
 	isRepaired := !hasFailed && c.impaired.isLasting(now)
 	if isRepaired || c.sawCommonFailureEnd() {
 		// The cause of this instance's failed snapshots is gone.
-		c.failed, c.unfit = time.Time{}, time.Time{}
+		c.failed = time.Time{}
+		c.unfit = time.Time{}
 	}
 
 	c.impaired.note(hasFailed, now)

@@ -41,9 +41,11 @@ type recheck struct {
 
 // recheck decides whether a failed job, or an audit with warnings, gets an extra run.
 func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
-	c, r := t.opened.cluster, &j.recheck
+	c := t.opened.cluster
+	r := &j.recheck
 	c.mu.Lock()
-	last, termStart := j.last, j.from
+	last := j.last
+	termStart := j.from
 	c.mu.Unlock()
 
 	now := c.o.Now()
@@ -82,7 +84,8 @@ func hasWarnings(r *status.Record) bool { return r.Audit != nil && r.Audit.Count
 
 // hasImproved reports whether a problem has disappeared from the cluster's verdict since the previous call for j.
 func (c *cluster) hasImproved(j *job) bool {
-	now, before := c.o.Now(), j.recheck.reasons
+	now := c.o.Now()
+	before := j.recheck.reasons
 	j.recheck.reasons = nil
 	for _, r := range status.Judge(c.status(now), now).Reasons {
 		j.recheck.reasons = append(j.recheck.reasons, r.Kind)
@@ -99,7 +102,9 @@ func (j *job) isExtraDue(planned plan, now time.Time) bool {
 
 // begin records the start of a run, and sets the pause before the next extra run.
 func (r *recheck) begin(p plan) {
-	r.isWanted, r.slot, r.pause = false, p.slot, max(2*r.pause, firstPause)
+	r.isWanted = false
+	r.slot = p.slot
+	r.pause = max(2*r.pause, firstPause)
 	if !p.isExtra {
 		r.pause = 0
 	}

@@ -92,7 +92,8 @@ func (o *opened) ended(ctx context.Context, j *job, r status.Record) {
 	c := o.cluster
 	before, failing := c.noteRun(j, &r)
 
-	news := !r.Job.Traits().Watch || before == nil || before.Passed != r.Passed || !alike(before.Error, r.Error)
+	hasChanged := before == nil || before.Passed != r.Passed || !alike(before.Error, r.Error)
+	news := !r.Job.Traits().Watch || hasChanged
 	c.logRun(r, news)
 	if news && r.Job.Traits().Watch && !r.Passed {
 		// Refresh the cluster's verdict, which determines the alert for this failure.
@@ -118,7 +119,8 @@ func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, fail
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	before, failing = j.last, j.failing
+	before = j.last
+	failing = j.failing
 	r.Missed = min(r.Missed+unreported(before), MaxMissed)
 	if before != nil && !r.Passed {
 		r.LastSuccess = before.LastSuccess
@@ -150,7 +152,8 @@ func (c *cluster) judge(passed bool) {
 	now := c.o.Now()
 	switch {
 	case passed:
-		c.failed, c.unfit = time.Time{}, time.Time{}
+		c.failed = time.Time{}
+		c.unfit = time.Time{}
 	case c.failed.IsZero():
 		c.failed = now
 	case now.Sub(c.failed) >= hopeless:

@@ -80,7 +80,8 @@ func (d *Daemon) try(file *config.File) error {
 	}
 	trying.Wait()
 
-	if wrong = slices.DeleteFunc(wrong, func(e *config.Error) bool { return e == nil }); len(wrong) > 0 {
+	wrong = slices.DeleteFunc(wrong, func(e *config.Error) bool { return e == nil })
+	if len(wrong) > 0 {
 		return wrong
 	}
 	return nil
@@ -122,7 +123,9 @@ func (d *Daemon) use(file *config.File) (gone, replaced []*cluster) {
 		gone = append(gone, c)
 	}
 
-	d.file, d.loaded, d.fault = file, d.o.Now(), ""
+	d.file = file
+	d.loaded = d.o.Now()
+	d.fault = ""
 	return gone, replaced
 }
 
@@ -154,7 +157,8 @@ func same(c *cluster, file *config.File, wanted config.Cluster) bool {
 
 // withoutLines returns a copy of c without line numbers, which shift when other parts of the configuration file are edited.
 func unlined(c config.Cluster) config.Cluster {
-	c.Line, c.Jobs = 0, slices.Clone(c.Jobs)
+	c.Line = 0
+	c.Jobs = slices.Clone(c.Jobs)
 	for i := range c.Jobs {
 		c.Jobs[i].Line = 0
 	}

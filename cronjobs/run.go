@@ -67,10 +67,14 @@ func (t *term) complete(ctx context.Context, j *job, p plan, leave func()) (stat
 		return r.record, err
 	}
 
-	r.record.Finished, r.record.Passed, r.record.Summary, r.record.Audit = plain(c.o.Now()), err == nil, summary, r.audit.Load()
+	r.record.Finished = plain(c.o.Now())
+	r.record.Passed = err == nil
+	r.record.Summary = summary
+	r.record.Audit = r.audit.Load()
 	r.record.Backup, _ = r.backup.Load().(string)
 	if err != nil {
-		r.record.Error, r.record.Hint, r.record.Kind = err.Error(), fail.Hint(err), kind(err)
+		r.record.Error, r.record.Hint = err.Error(), fail.Hint(err)
+		r.record.Kind = kind(err)
 	}
 
 	t.opened.ended(ctx, j, r.record)
@@ -138,7 +142,8 @@ func (r *run) tries(ctx context.Context, leave func()) (string, error) {
 // logRetry logs that an attempt failed and will be retried. A watch job that was already failing is logged at debug
 // level, because logRun reports a changed error at the end of the run.
 func (r *run) logRetry(ctx context.Context, pause time.Duration, err error) {
-	c, level := r.term.opened.cluster, slog.LevelWarn
+	c := r.term.opened.cluster
+	level := slog.LevelWarn
 	c.mu.Lock()
 	if last := r.job.last; r.job.Name.Traits().Watch && last != nil && !last.Passed {
 		level = slog.LevelDebug
@@ -152,7 +157,8 @@ func (r *run) logRetry(ctx context.Context, pause time.Duration, err error) {
 // try makes one attempt to run the job. A panic is returned as an error, so it is retried, recorded and reported like
 // any failure.
 func (r *run) try(ctx context.Context) (summary string, err error) {
-	o, lock := r.term.opened, r.term.lock
+	o := r.term.opened
+	lock := r.term.lock
 	defer fail.Recover(o.cluster.log, &err)
 
 	if err := lock.MayAct(); err != nil {
@@ -177,7 +183,8 @@ func (r *run) hasTime(pause time.Duration) bool {
 func (c *cluster) show(j *job, running time.Time, attempt int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	j.running, j.attempt = running, attempt
+	j.running = running
+	j.attempt = attempt
 }
 
 // enter waits until an attempt may start: no conflicting job is running, and the instance is below its limit of

@@ -35,13 +35,16 @@ type term struct {
 // lead runs the jobs and the captures until the term ends, and returns when all have stopped. Jobs of a cluster
 // run concurrently, except the exclusive ones.
 func (o *opened) lead(ctx context.Context, lock election.Term) {
-	c, t := o.cluster, &term{opened: o, lock: lock}
+	c := o.cluster
+	t := &term{opened: o, lock: lock}
 
 	c.mu.Lock()
-	c.here, c.saveFailed = true, false
+	c.here = true
+	c.saveFailed = false
 	now := c.o.Now().Round(0) // drop the monotonic reading: slots follow the wall clock
 	for _, j := range c.jobs {
-		j.known, j.from = false, now
+		j.known = false
+		j.from = now
 	}
 	c.mu.Unlock()
 

@@ -40,7 +40,8 @@ func (c *cluster) isChangeDue(j *job, now time.Time) bool {
 		return false
 	}
 
-	voters, noticed := c.seen().SettledVoters(), c.change.noticed
+	voters := c.seen().SettledVoters()
+	noticed := c.change.noticed
 	isCurrent := voters != nil && slices.Equal(voters, c.change.voters)
 	awaitsRun := j.last.Started.Before(noticed) && !noticed.After(now) // the clock may have been set back
 	if !isCurrent || !awaitsRun || !j.plan.at.After(now) {

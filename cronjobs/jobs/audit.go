@@ -96,7 +96,8 @@ func (w *Worker) concludeAudit(seen *status.Audit) (string, error) {
 	}
 
 	failed := seen.Count(audit.Failed.String())
-	passed, warned := seen.Count(audit.Passed.String()), seen.Count(audit.Warning.String())
+	passed := seen.Count(audit.Passed.String())
+	warned := seen.Count(audit.Warning.String())
 	if failed+passed+warned == 0 && need != "" {
 		return "", fail.As(fail.ErrFindings, fmt.Errorf("none of the audit checks could run; for example, one check needs %s", need))
 	}
