@@ -10,9 +10,11 @@ import (
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
-// inTurn returns the backups that a run with a budget reads: the newest backup, and the least recently read backups.
-// Backups that were read since the slot count as chosen by an earlier attempt.
-// Doubtful backups come on top, so that the job fails for as long as they are damaged.
+// chooseWithinBudget returns the backups to verify when a verification budget is set: the newest backup, and the least
+// recently read backups.
+//
+// Backups that an earlier attempt read for this slot use up the budget first. Backups that may be damaged are included
+// regardless of the budget, so that the job keeps failing while the damage remains.
 func (e *examination) inTurn(ctx context.Context, all []*snapshot.Backup, run cronjobs.Run) (chosen []*snapshot.Backup) {
 	newest := e.newestOf(all)
 	var read, waiting []*snapshot.Backup
@@ -26,8 +28,10 @@ func (e *examination) inTurn(ctx context.Context, all []*snapshot.Backup, run cr
 			read = append(read, b)
 		}
 	}
+
 	slices.SortStableFunc(waiting, func(a, b *snapshot.Backup) int { return e.lastRead(a).Compare(e.lastRead(b)) })
 	kept, passing := e.splitByKeep(all, waiting)
+
 	for i, b := range slices.Concat(read, kept, passing) {
 		if i < e.cluster.Budget.Verify || e.isDoubtful(ctx, b) {
 			chosen = append(chosen, b)
@@ -36,18 +40,20 @@ func (e *examination) inTurn(ctx context.Context, all []*snapshot.Backup, run cr
 	return chosen
 }
 
-// isDoubtful reports whether the last verification of a backup has failed, or the listing shows that an object is missing or cut.
+// isDoubtful reports whether a backup failed its last verification, or the listing shows a missing or truncated object.
 func (e *examination) isDoubtful(ctx context.Context, b *snapshot.Backup) bool {
 	l, isListed := e.listed[b.ID]
 	return isListed && !l.HasObjectsOf(b.Manifest) || e.damaged(ctx, b, cronjobs.Run{})
 }
 
-// splitByKeep separates the backups that only their locks keep. They are often the least recently read, but are about to be
-// pruned, and would use up every budget.
+// splitByKeep splits waiting into backups that the retention rules keep, and expired backups that remain only because
+// they are locked. Expired backups are about to be pruned. They are often the least recently read, and would otherwise
+// use up every budget.
 func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, passing []*snapshot.Backup) {
 	if !e.vault.locks {
 		return waiting, nil
 	}
+
 	var inputs []retention.Backup
 	for _, b := range all {
 		inputs = append(inputs, retention.Backup{ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Held: b.Held()})
@@ -56,6 +62,7 @@ func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, passin
 	for _, d := range retention.Plan(inputs, e.cluster.KeepIn(e.vault.name), e.Now()) {
 		stays[d.ID] = d.Keep
 	}
+
 	for _, b := range waiting {
 		if stays[b.ID] {
 			kept = append(kept, b)
@@ -76,7 +83,8 @@ func (w *Worker) newestOf(backups []*snapshot.Backup) *snapshot.Backup {
 	return nil
 }
 
-// lastRead counts the read-back of the save. Otherwise new backups would use up every budget, and old ones never have a turn.
+// lastRead returns when a backup was last read, including the read-back when it was saved. If new backups were treated
+// as unread, they would use up every budget, and old backups would never be verified.
 func (e *examination) lastRead(b *snapshot.Backup) time.Time {
 	if e.examined[b].IsZero() && !e.future(b.Finished) {
 		return b.Finished
@@ -84,24 +92,28 @@ func (e *examination) lastRead(b *snapshot.Backup) time.Time {
 	return e.examined[b]
 }
 
-// promisedBases returns the backups after which a run with a budget verifies the changes. In each lineage with a chosen backup,
-// it returns the backups that keep.moments needs, and at least the newest two. A lock can keep many more.
+// replayBases returns the backups from which the change log is replayed when a verification budget is set. For each
+// lineage with a chosen backup, these are the backups that keep.moments requires, and at least the newest two. Object
+// locks can keep many more backups, which are skipped.
 func (e *examination) promisedBases(all, chosen []*snapshot.Backup) (bases []*snapshot.Backup) {
-	isOpen := make(map[string]bool) // the lineage needs an older backup
+	isOpen := make(map[string]bool) // by lineage: whether an older backup is still needed
 	for _, b := range chosen {
 		isOpen[b.Cluster.Lineage] = true
 	}
+
 	since := make(map[string]time.Time)
 	for _, b := range slices.Backward(all) {
 		lineage := b.Cluster.Lineage
 		if !isOpen[lineage] || b.Kind != snapshot.KindOrdinary || e.future(b.Started) {
 			continue
 		}
+
 		if since[lineage].IsZero() {
 			since[lineage] = b.Started.Add(-e.cluster.KeepIn(e.vault.name).Moments)
 		}
 		bases, isOpen[lineage] = append(bases, b), !b.Started.Before(since[lineage])
 	}
+
 	slices.Reverse(bases)
 	return bases
 }

@@ -15,37 +15,41 @@ import (
 // the second newest.
 const alwaysRead = 2
 
-// bundleWait limits the writing of a bundle. The first one takes a request for each record.
+// bundleWait limits the time to write a bundle. The first bundle of a store needs one request per metadata file.
 const bundleWait = 5 * time.Minute
 
-// useBundle makes a vault read records through a bundle. The backups have to be listed after it.
+// useBundle makes the store serve metadata files from a bundle where possible. Call it before listing the backups.
 func (v *vault) useBundle() *bundle.Store {
 	b := bundle.Wrap(v.Store, v.Cluster)
 	v.Store = b
 	return b
 }
 
-// loadBundle only logs a failure, since the originals are read instead.
+// loadBundle loads a store's bundle, except for the entries of the newest backups. A failure is only logged, because
+// the original files are read instead.
 func (w *Worker) loadBundle(ctx context.Context, b *bundle.Store, listed []snapshot.Listing) {
 	if err := b.Load(ctx); err != nil && ctx.Err() == nil {
 		w.Log.Info("cannot read the store's metadata cache; reading each metadata file separately", "store", b.String(), "error", err)
 	}
+
 	var ids []string
 	for _, l := range listed {
 		if began, ok := l.Began(); ok && !w.future(began) {
 			ids = append(ids, l.ID)
 		}
 	}
+
 	slices.Sort(ids)
 	for _, id := range ids[max(0, len(ids)-alwaysRead):] {
 		b.Drop(id)
 	}
 }
 
-// renewBundles follows a job that has added or removed records. A failure does not fail that job.
+// renewBundles updates the bundle in each store after a job has added or removed metadata files. A failure is only logged.
 func (w *Worker) renewBundles(ctx context.Context) {
 	ctx, cancel := w.share(ctx, 2)
 	defer cancel()
+
 	_, failed := split(ask(ctx, w, bundleWait, func(ctx context.Context, s *shelf) (struct{}, error) {
 		return struct{}{}, w.renewBundle(ctx, s)
 	}))
@@ -58,15 +62,18 @@ func (w *Worker) renewBundle(ctx context.Context, s *shelf) error {
 	if !isBucket(s.config) {
 		return nil
 	}
+
 	v, err := w.vault(ctx, s)
 	if err != nil {
 		return err
 	}
+
 	b := v.useBundle()
 	listed, err := v.Index(ctx)
 	if len(listed) < bundle.Worthwhile {
 		return err
 	}
+
 	older, err := b.Bundles(ctx)
 	if err != nil {
 		return err
@@ -75,22 +82,24 @@ func (w *Worker) renewBundle(ctx context.Context, s *shelf) error {
 		w.removeBundles(ctx, b.Store, older[:max(0, len(older)-1)])
 		return nil
 	}
+
 	if _, err := w.readChanged(ctx, v, b, listed, nil); err != nil {
 		return err
 	}
+
 	switch err := b.Save(ctx, w.Now()); {
 	case err == nil:
 		w.removeBundles(ctx, b.Store, older)
-	case !errors.Is(err, storage.ErrExist): // otherwise a concurrent job has saved it
+	case !errors.Is(err, storage.ErrExist): // ErrExist means that a concurrent job has saved the bundle
 		return err
 	}
 	return nil
 }
 
-// removeBundles leaves them to the job prune if the credentials of this job may not delete.
+// removeBundles deletes old bundles. If this job's credentials do not allow deletion, the prune job deletes them later.
 func (w *Worker) removeBundles(ctx context.Context, store storage.Store, bundles []storage.Object) {
 	for _, o := range bundles {
-		if err := storage.DeleteAll(ctx, store, []string{o.Key}); err != nil { // Delete would wait for the end of a lock
+		if err := storage.DeleteAll(ctx, store, []string{o.Key}); err != nil { // unlike Delete, DeleteAll does not wait for a lock to expire
 			w.Log.Debug("cannot remove an old metadata cache from the store", "error", err)
 			return
 		}

@@ -21,26 +21,27 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// cache has the contents of a store. Unchanged backups are not read again, so that a refresh needs little more than
-// one listing.
+// cache holds the last known contents of a store. Unchanged backups are not read again, so a refresh needs little more
+// than one listing.
 type cache struct {
-	token chan struct{} // held by the current refresh; a channel, so that a context can end the wait
+	// token is a mutex that allows one refresh at a time. It is a channel, so that a context can cancel the wait.
+	token chan struct{}
 
 	mu    sync.Mutex
-	store status.Store      // without its backups
-	known map[string]*known // by lineage and id; the map and its values are replaced, never changed
+	store status.Store      // state of the store, without the list of backups
+	known map[string]*known // keyed by "lineage/id"; the map and its values are replaced, never modified
 
 	listings *listings
-	owner    atomic.Pointer[ownership] // nil: not read yet
+	owner    atomic.Pointer[ownership] // nil until the store has been read
 
 	hidden hidden.View
-	search atomic.Pointer[search] // nil: none yet, or the store has no versions
+	search atomic.Pointer[search] // nil before the first search, and if the store is not versioned
 
-	log        atomic.Pointer[knownLog]  // nil: not read yet, or the store gets no changes
-	capturing  atomic.Pointer[capturing] // nil: this process does not capture into the store
+	log        atomic.Pointer[knownLog]  // nil until the change log has been read, and if no capture is configured
+	capturing  atomic.Pointer[capturing] // nil unless this process is capturing into the store
 	logChanged atomic.Bool
-	logFailed  atomic.Pointer[time.Time] // when a job last found the log damaged; nil: never
-	logSizes   sync.Map                  // stored bytes of the logs of earlier lineages, by their [status.Lineage]
+	logFailed  atomic.Pointer[time.Time] // when a job last found the change log damaged; nil if never
+	logSizes   sync.Map                  // maps each earlier [status.Lineage] to the stored size of its change log, in bytes
 }
 
 func newCache(name string) *cache {
@@ -49,8 +50,8 @@ func newCache(name string) *cache {
 	return v
 }
 
-// backups refreshes the cache of a store, and returns its contents. After an error, these are the earlier ones. The backups
-// are sorted by their start, and none is of another cluster with the same name.
+// backups refreshes the cache of a store and returns its contents. On error, it returns the previously cached contents.
+// The backups are sorted by start time. Backups of other clusters with the same name are omitted.
 func (w *Worker) backups(ctx context.Context, s *shelf) (status.Store, []*known, error) {
 	err := w.refresh(ctx, s)
 	seen, backups := s.cache.last()
@@ -61,19 +62,22 @@ func (w *Worker) backups(ctx context.Context, s *shelf) (status.Store, []*known,
 	return seen, backups, err
 }
 
+// contents returns the cached state of the store, and this cluster's backups sorted by start time.
 func (v *cache) last() (status.Store, []*known) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	all := slices.SortedFunc(maps.Values(v.known), func(a, b *known) int {
 		return cmp.Or(a.Started.Compare(b.Started), strings.Compare(a.lineage, b.lineage), strings.Compare(a.id, b.id))
 	})
+
 	store, own := v.store, v.ownership()
 	store.Namesakes = namesakes(own)
 	return store, slices.DeleteFunc(all, func(k *known) bool { return k.ID == "" || own.IsOther(k.lineage) })
 }
 
-// refresh reads the changes of a store, and waits no longer than ctx. A refresh that hangs, as on a mount, keeps the
-// token, so that there is at most one.
+// refresh updates the cache of a store, and returns at the latest when ctx ends. A hung refresh, as on a dead mount,
+// keeps the cache's token, so hung refreshes do not pile up.
 func (w *Worker) refresh(ctx context.Context, s *shelf) error {
 	return w.refreshIf(ctx, s, func() bool { return true })
 }
@@ -84,6 +88,7 @@ func (w *Worker) refreshIf(ctx context.Context, s *shelf, isNeeded func() bool) 
 		return silent(ctx)
 	case <-s.cache.token:
 	}
+
 	_, err := within(ctx, w.Log, 0, func() (struct{}, error) {
 		defer func() { s.cache.token <- struct{}{} }()
 		if !isNeeded() {
@@ -94,22 +99,25 @@ func (w *Worker) refreshIf(ctx context.Context, s *shelf, isNeeded func() bool) 
 	return err
 }
 
-// read reads what has changed. It returns an error if no backup can be read, or if ctx ends before all are read. In the
-// second case it keeps what it has read, so that the next refresh gets further.
+// readStore reads a store's new and changed backups into its cache. It returns an error if no backup can be read, or if
+// ctx ends early. If ctx ends, the backups read so far stay cached, so that the next refresh gets further.
 func (w *Worker) read(ctx context.Context, s *shelf) error {
 	c, err := w.vault(ctx, s)
 	if err != nil {
 		return err
 	}
+
 	b := c.useBundle()
 	listed, err := w.listWithHidden(ctx, c)
 	if err != nil {
 		return err
 	}
+
 	found, err := w.readChanged(ctx, c, b, listed, s.cache.known)
 	if err == nil {
 		err = w.findOwner(ctx, c, found)
 	}
+
 	seen := status.Store{Name: s.config.Name, URL: c.Store.String(), Read: w.Now()}
 	if e, ok := c.plain.(storage.Expirer); ok {
 		seen.Expires = e.Expires()
@@ -117,13 +125,14 @@ func (w *Worker) read(ctx context.Context, s *shelf) error {
 	return s.cache.keep(found, err, seen)
 }
 
-// readChanged returns each listed backup, from before if it is unchanged. If ctx ends, the entries of unread backups are nil.
+// readChanged returns a cache entry for each listed backup. It reuses the entries in before for unchanged backups, and
+// reads the rest. If ctx ends, new backups that were not read have nil entries.
 func (w *Worker) readChanged(
 	ctx context.Context, v *vault, b *bundle.Store, listed []snapshot.Listing, before map[string]*known,
 ) ([]*known, error) {
 	found := make([]*known, len(listed))
 	var changed []int
-	unreadable := 0 // no bundle helps with these
+	unreadable := 0 // number of backups whose last read failed; a bundle does not speed them up
 	for i, l := range listed {
 		found[i] = before[l.Lineage+"/"+l.ID]
 		if found[i].changed(l) {
@@ -133,10 +142,12 @@ func (w *Worker) readChanged(
 			unreadable++
 		}
 	}
+
 	isBundled := len(changed)-unreadable >= bundle.Worthwhile
 	if isBundled {
 		w.loadBundle(ctx, b, listed)
 	}
+
 	var group errgroup.Group
 	group.SetLimit(smallReads)
 	for _, i := range changed {
@@ -144,10 +155,11 @@ func (w *Worker) readChanged(
 		group.Go(func() error {
 			read := func() *known { return w.know(ctx, v, l, old) }
 			k, err := small(ctx, w, read)
-			if isBundled && err == nil && k.err != nil { // only an original can show damage
+			if isBundled && err == nil && k.err != nil { // confirm the damage with the original files
 				b.Drop(l.ID)
 				k, err = small(ctx, w, read)
 			}
+
 			if err == nil && (k.err == nil || ctx.Err() == nil) {
 				found[i] = k
 			}
@@ -157,12 +169,13 @@ func (w *Worker) readChanged(
 	return found, group.Wait()
 }
 
-// keep stores what was found. If interrupted is not nil, the refresh was interrupted, and found is incomplete.
+// update replaces the cached backups with found. A non-nil interrupted is the error that ended the refresh early, and
+// means that found is incomplete.
 func (v *cache) keep(found []*known, interrupted error, s status.Store) error {
 	all := make(map[string]*known, len(found))
 	var failed []error
 	for _, k := range found {
-		if k == nil { // not read yet
+		if k == nil { // the backup has not been read yet
 			continue
 		}
 		all[k.key()] = k
@@ -170,11 +183,14 @@ func (v *cache) keep(found []*known, interrupted error, s status.Store) error {
 			failed = append(failed, k.err)
 		}
 	}
+
 	if interrupted == nil && len(failed) > 0 && len(failed) == len(found) && errors.Is(failed[0], storage.ErrUnavailable) {
 		return failed[0]
 	}
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	v.known = all
 	if interrupted == nil {
 		v.store = s

@@ -13,25 +13,26 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// calls has the current calls to one store. A call that hangs, as on a mount whose server is gone, is abandoned by
-// its caller, but still exists until it returns. While there is such a call, the store gets no other one, so that
-// the number of hanging calls does not grow with each slot.
+// callTracker tracks the calls in progress to one store.
+//
+// A call can hang, for example on a mount whose server is gone. The caller abandons such a call, but its goroutine
+// remains until the call returns. Meanwhile, new calls to the store are refused, so that hung calls do not pile up.
 type calls struct {
 	now     func() time.Time
 	log     *slog.Logger
-	grace   time.Duration // a call may take this long after the end of its context
-	silence time.Duration // a call hangs if it makes no progress for this long; 0: the store has its own timeouts
+	grace   time.Duration // how long a call may continue after its context has ended
+	silence time.Duration // time without progress after which a call is hung; 0 if the store has its own timeouts
 
 	mu    sync.Mutex
 	going map[*call]struct{}
-	tried time.Time // start of the last retry, see due
+	tried time.Time // start of the last retry; see [callTracker.claimRetry]
 	tries int
 }
 
-// call is a call that has not returned yet.
+// call is a store operation that has not returned yet.
 type call struct {
 	quiet *time.Timer // fires after too long without progress
-	since time.Time   // since when it hangs; zero: it was not abandoned
+	since time.Time   // when the call began to hang; zero unless it was abandoned
 }
 
 func (c *calls) begin() *call {
@@ -56,6 +57,7 @@ func (c *calls) over(one *call) {
 func (c *calls) lose(one *call, since time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	_, on := c.going[one]
 	if on {
 		one.since = since
@@ -63,13 +65,14 @@ func (c *calls) lose(one *call, since time.Time) bool {
 	return on
 }
 
-// late returns since when a call hangs, the first one of several. It is zero if none hangs.
+// hungSince returns when the oldest hung call began to hang, or zero if no call is hung.
 func (c *calls) late() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.first()
 }
 
+// hungSinceLocked is like hungSince, but c.mu must be held.
 func (c *calls) first() (since time.Time) {
 	for one := range c.going {
 		if !one.since.IsZero() && (since.IsZero() || one.since.Before(since)) {
@@ -82,12 +85,14 @@ func (c *calls) first() (since time.Time) {
 // retryPause is the time after which a new call may test whether the store still hangs.
 const retryPause = 10 * time.Minute
 
-// due reports whether that time has passed, and counts the retry. Retries are necessary because a call on a mount
-// that was detached and mounted again never returns. The pause doubles with each retry, since retries can hang as
-// well: no more than ten in a week.
+// claimRetry reports whether a hung store may be tried again now. If so, it records the retry.
+//
+// Retries are necessary because a hung call never returns if its mount was detached and mounted again. Retries can hang
+// too, so the pause doubles each time. This allows at most ten retries in a week.
 func (c *calls) due() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	last := c.first()
 	if c.tries > 0 {
 		last = c.tried
@@ -95,12 +100,13 @@ func (c *calls) due() bool {
 	if c.now().Sub(last) < retryPause<<c.tries {
 		return false
 	}
+
 	c.tried = c.now()
 	c.tries++
 	return true
 }
 
-// hangs returns the error of a call that is not made because another one hangs.
+// hangError returns the error for a store that has a hung call.
 func (c *calls) hangs(since time.Time) error {
 	err := fmt.Errorf("%w: an earlier request has been hanging since %s", storage.ErrUnavailable, since.UTC().Format(time.RFC3339))
 	if c.silence == 0 {
@@ -109,13 +115,13 @@ func (c *calls) hangs(since time.Time) error {
 	return fail.WithHint(err, "check whether the directory is on a hung network mount; the store is retried when the mount responds")
 }
 
-// later calls do in the background, where it may wait for a call that hangs.
+// inBackground runs do in a goroutine and discards its error. do may block on a hung call.
 func (c *calls) later(do func() error) {
 	go func() { _, _ = contained(c.log, func() (struct{}, error) { return struct{}{}, do() }) }()
 }
 
-// bounded makes a call, and abandons it when it hangs. It makes no call while another one hangs. cancel has to end
-// the context of the call, so that an abandoned call ends as soon as it can.
+// callUnlessHung calls do, and abandons the call if it hangs. It fails immediately if an earlier call is still hung.
+// cancel must cancel the context that do uses, so that an abandoned call ends as soon as possible.
 func bounded[T any](ctx context.Context, c *calls, cancel func(), do func(*call) (T, error)) (T, error) {
 	if since := c.late(); !since.IsZero() {
 		var none T
@@ -124,7 +130,7 @@ func bounded[T any](ctx context.Context, c *calls, cancel func(), do func(*call)
 	return attempt(ctx, c, cancel, do)
 }
 
-// attempt is like bounded, but makes the call even if another one hangs.
+// callTracked is like callUnlessHung, but calls do even if an earlier call is still hung.
 func attempt[T any](ctx context.Context, c *calls, cancel func(), do func(*call) (T, error)) (T, error) {
 	one := c.begin()
 	defer one.quiet.Stop()
@@ -132,6 +138,7 @@ func attempt[T any](ctx context.Context, c *calls, cancel func(), do func(*call)
 	if c.silence == 0 {
 		quiet = nil
 	}
+
 	running := timer.Start(func() (T, error) {
 		defer c.over(one)
 		return contained(c.log, func() (T, error) { return do(one) })
@@ -140,26 +147,29 @@ func attempt[T any](ctx context.Context, c *calls, cancel func(), do func(*call)
 	if !errors.Is(err, timer.ErrAbandoned) {
 		return value, err
 	}
+
 	since := c.now().Add(-c.silence)
 	if ctx.Err() != nil {
 		since = c.now().Add(-c.grace)
 	}
-	if !c.lose(one, since) { // it has just returned
+	if !c.lose(one, since) { // the call has just returned
 		return running.Wait(context.Background(), 0, nil)
 	}
+
 	cancel()
 	return value, c.hangs(since)
 }
 
-// longestEnd is the longest time that a call takes to return after its context has ended, unless it hangs:
-// an upload to S3 waits 10 s for the answer to its last request, and 10 s to remove the object.
+// longestCleanup is the longest time that a healthy call needs to return after its context has ended. An S3 upload
+// waits 10 s for the response to its last request, and 10 s to remove the object.
 const longestEnd = 20 * time.Second
 
-// lateAfter is the time after which such a call is considered to hang. It has a margin above longestEnd.
+// hangGrace is how long a call may outlive its context before it is considered hung.
 const lateAfter = longestEnd + 2*time.Second
 
-// Tidying is how long a job may take to return after its context has ended: its last call to a store may hang,
-// and the job reports that. Members of a rehearsal are killed at once. The end of a daemon may take as long.
+// Tidying is how long a job may take to return after its context has ended. The daemon's shutdown can take equally long.
+//
+// The time lets a job detect and report that its last call to a store hangs. The members of a rehearsal are killed immediately.
 const Tidying = lateAfter + 3*time.Second
 
 // contained calls do and returns a panic as its error.
@@ -168,12 +178,12 @@ func contained[T any](log *slog.Logger, do func() (T, error)) (value T, err erro
 	return do()
 }
 
-// within calls do for a store, and abandons the call when it has not returned within grace after the end of ctx.
+// callOrAbandon calls do and returns its result. It abandons the call if do has not returned within grace after ctx ends.
 func within[T any](ctx context.Context, log *slog.Logger, grace time.Duration, do func() (T, error)) (T, error) {
 	return await(ctx, timer.Start(func() (T, error) { return contained(log, do) }), grace)
 }
 
-// await is [timer.Call.Wait] for a call to a store.
+// await is like [timer.Call.Wait], but reports an abandoned call as an unavailable store.
 func await[T any](ctx context.Context, call *timer.Call[T], grace time.Duration) (T, error) {
 	value, err := call.Wait(ctx, grace, nil)
 	if errors.Is(err, timer.ErrAbandoned) {

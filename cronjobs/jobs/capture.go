@@ -22,9 +22,11 @@ func (w *Worker) Capture(ctx context.Context, run cronjobs.CaptureRun) error {
 	if i < 0 {
 		return fail.Usagef("unknown store %q", run.Store)
 	}
+
 	c := &capturing{Worker: w, shelf: w.shelves[i], run: run}
 	c.shelf.cache.capturing.Store(c)
 	defer c.shelf.cache.capturing.CompareAndSwap(c, nil)
+
 	_, err := within(ctx, w.Log, Tidying, func() (_ struct{}, err error) {
 		for err == nil && ctx.Err() == nil {
 			err = c.through(ctx, w.usableEndpoints(ctx))
@@ -34,15 +36,15 @@ func (w *Worker) Capture(ctx context.Context, run cronjobs.CaptureRun) error {
 	return err
 }
 
-// capturing is the capture into one store.
+// storeCapture is a running capture of the cluster's changes into one store.
 type capturing struct {
 	*Worker
 	shelf *shelf
 	run   cronjobs.CaptureRun
 }
 
-// usableEndpoints returns the endpoints of the configuration, unless only the other known ones lead to a leader of the cluster;
-// see [anywhere].
+// usableEndpoints returns the endpoints for a capture. These are the configured endpoints, unless only other known
+// members have a leader; see [withFallback].
 func (w *Worker) usableEndpoints(ctx context.Context) []string {
 	endpoints, err := anywhere(ctx, w, func(endpoints []string, id uint64) ([]string, error) {
 		cluster, err := w.connectTo(ctx, endpoints, id, slog.New(slog.DiscardHandler)) // the capture logs its own failures
@@ -50,6 +52,7 @@ func (w *Worker) usableEndpoints(ctx context.Context) []string {
 			return nil, err
 		}
 		defer cluster.Close()
+
 		if !cluster.HasLeader() {
 			return nil, errors.New("no leader")
 		}
@@ -61,24 +64,28 @@ func (w *Worker) usableEndpoints(ctx context.Context) []string {
 	return endpoints
 }
 
-// through captures from one of the given endpoints. It returns nil if other endpoints are usable after a failure.
+// runWith captures changes from one of the given endpoints. It returns nil if the capture fails and different endpoints
+// are usable, so that the caller can restart it.
 func (c *capturing) through(ctx context.Context, endpoints []string) error {
 	v, err := c.vault(ctx, c.shelf)
 	if err != nil {
 		return err
 	}
+
 	var checking errgroup.Group
 	checking.SetLimit(1)
 	ctx, end := context.WithCancel(ctx)
 	defer end()
+
 	etcd, working := c.etcd, false
 	etcd.Endpoints = endpoints
 	store := &reopened{Stringer: v.Store, worker: c.Worker, shelf: c.shelf}
+
 	return capture.Run(ctx, capture.Options{
 		Etcd: etcd, Catalog: c.catalog(store), Seal: c.seal, SignKey: c.signKey, Interval: c.cluster.CaptureInterval, Now: c.Now, Log: c.Log,
 		FoundDamage: func() time.Time { return *cmp.Or(c.shelf.cache.logFailed.Load(), new(time.Time)) },
 		FindHidden: func(ctx context.Context) {
-			if v, err := c.vault(ctx, c.shelf); err == nil { // the capture reports a store that does not open
+			if v, err := c.vault(ctx, c.shelf); err == nil { // if the store cannot be opened, the capture reports the error
 				c.findHidden(ctx, v)
 				v.cache.hidden.ForgetChanges()
 			}
@@ -93,6 +100,8 @@ func (c *capturing) through(ctx context.Context, endpoints []string) error {
 			}
 			working = s.Err == nil && !s.Complete.IsZero()
 			c.run.Report(s.Complete, s.Err, s.Damage)
+
+			// After a failure, check in the background whether other endpoints work. If so, end this capture.
 			if s.Err != nil {
 				checking.TryGo(func() (err error) {
 					defer fail.Recover(c.Log, &err)
@@ -106,8 +115,8 @@ func (c *capturing) through(ctx context.Context, endpoints []string) error {
 	})
 }
 
-// save takes the backup that the log continues. It takes none if the job snapshot has stored one since it was asked for: the
-// capture asks again if that does not help.
+// save takes a base backup for the change log. It does nothing if the snapshot job has stored a backup since the time
+// requestedAt. If that backup is not sufficient, the capture calls save again.
 func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) error {
 	v, err := c.vault(ctx, c.shelf)
 	if err != nil {
@@ -116,16 +125,19 @@ func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) 
 	if _, err := v.index(ctx); err != nil {
 		return err
 	}
+
 	s, err := c.newSlot(ctx, cronjobs.Run{MayAct: c.run.MayAct})
 	if err != nil {
 		return err
 	}
 	defer s.cluster.Close()
+
 	live := s.cluster.Newest()
 	own, err := v.continued(ctx, live)
 	if err != nil || own != nil && !newLineage && own.Finished.After(asked) && !own.Finished.After(c.Now()) {
 		return err
 	}
+
 	if own == nil || newLineage {
 		s.lineage, s.newLineage = c.begunLineage(ctx, live, own), newLineage
 	}
@@ -133,6 +145,7 @@ func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) 
 	if err := s.save(ctx, []*vault{v}); err != nil || len(s.kept) == 0 {
 		return errors.Join(append(s.failed, err)...)
 	}
+
 	c.Log.Info("took a base backup for the change log", "summary", s.summary())
 	if s.unkept != nil {
 		c.Log.Warn("the base backup for the change log was saved, but some or all host files are missing from it",
@@ -141,8 +154,10 @@ func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) 
 	return nil
 }
 
-// begunLineage returns the lineage that the live cluster has begun in another store after a backup, which may be nil. Copies
-// between stores need the same name in all of them. It returns "" if there is none.
+// findNewLineage returns the lineage that the live cluster has begun in another store, or "" if there is none. If after
+// is not nil, the lineage must be newer than that backup.
+//
+// A lineage needs the same name in all stores, so that backups can be copied between them.
 func (c *capturing) begunLineage(ctx context.Context, live *snapshot.Member, after *snapshot.Backup) string {
 	newest, _ := split(ask(ctx, c.Worker, storeWait, func(ctx context.Context, s *shelf) (*snapshot.Backup, error) {
 		v, err := c.vault(ctx, s)
@@ -151,7 +166,8 @@ func (c *capturing) begunLineage(ctx context.Context, live *snapshot.Member, aft
 		}
 		return v.continued(ctx, live)
 	}))
-	for _, b := range newest { // a store that fails is left out
+
+	for _, b := range newest { // stores that failed are ignored
 		if b != nil && (after == nil || b.Cluster.Lineage != after.Cluster.Lineage && b.Started.After(after.Started)) {
 			return b.Cluster.Lineage
 		}

@@ -9,9 +9,11 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// certificates returns the certificates in use. Those of members are included if o, which may be nil, has the member.
+// certificates returns the expiry dates of the certificates in use. If o is not nil, the certificates of its members
+// are included.
 func (w *Worker) certificates(o *membership.Observation) []status.Certificate {
 	var all []status.Certificate
+
 	// If a file cannot be read, the connections that use it report the error.
 	if ends, err := expiries(w.cluster.Cert); err == nil {
 		all = append(all, status.Certificate{Name: "client", Expires: ends[0]})
@@ -21,9 +23,11 @@ func (w *Worker) certificates(o *membership.Observation) []status.Certificate {
 		i := slices.IndexFunc(ends, func(end time.Time) bool { return end.After(w.Now()) })
 		all = append(all, status.Certificate{Name: "CA", Expires: ends[max(i, 0)]})
 	}
+
 	if o == nil {
 		return all
 	}
+
 	for _, m := range o.Listed() {
 		if m.Status != nil && !m.Status.CertificateExpires.IsZero() {
 			all = append(all, status.Certificate{Name: "server of " + m.Label(), Expires: m.Status.CertificateExpires})

@@ -20,11 +20,13 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// verifyChanges reads the log of each lineage, and replays it as far as an identity opens its backups. It returns the end of a summary.
+// verifyChanges verifies the change log of each lineage, and replays it on the backups that can be decrypted. It
+// returns text to append to the job's summary.
 func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapshot.Backup) (string, error) {
 	if !slices.Contains(w.cluster.Capture, v.name) {
 		return "", nil
 	}
+
 	lineages, failed := replay.Lineages(ctx, v.Catalog, backups)
 	var size, revisions int64
 	for _, h := range lineages {
@@ -33,30 +35,36 @@ func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapsho
 			verifyStored = h.VerifyReachable
 		}
 		read, err := verifyStored(ctx)
+
 		replayed := int64(0)
 		if canOpen := w.identities != nil || w.seal.Recipients == nil; err == nil && canOpen {
 			replayed, err = w.replayAll(ctx, v, h)
 		}
+
 		size, revisions, failed = size+read, revisions+replayed, errors.Join(failed, err)
 	}
+
 	if failed == nil && size > 0 && w.identities != nil {
 		failed = checkNewestOpens(ctx, v)
 	}
 	if failed != nil || size == 0 {
 		return "", w.ofChanges(v, failed)
 	}
+
 	return fmt.Sprintf("; %s of changes intact, %s replayed", humanize.IBytes(uint64(size)),
 		english.Plural(int(revisions), "revision", "")), nil
 }
 
-// checkNewestOpens fails if no identity opens the newest backup, and so the changes after it. Only older keys may have been given up.
+// checkNewestOpens returns an error if no identity can decrypt the newest backup, and therefore the changes after it.
+// Only the keys of older backups may be missing, because they may have been retired.
 func checkNewestOpens(ctx context.Context, v *vault) error {
 	isOther := func(l snapshot.Listing) bool { return v.cache.ownership().IsOther(l.Lineage) }
-	found, _ := v.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOther}) // the verification reports errors
+	found, _ := v.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOther}) // the verification of the backups reports errors
 	newest := found.Backup
 	if newest == nil {
 		return nil
 	}
+
 	if opens, err := v.Decrypts(ctx, newest); !opens && err == nil { // the verification of the backup reports other errors
 		return fail.WithHint(fmt.Errorf("cannot decrypt the change log after backup %s: %w", newest.ID, seal.ErrNoIdentity),
 			"add the private key for that backup to identityFiles, "+
@@ -73,6 +81,7 @@ func (w *Worker) replayAll(ctx context.Context, v *vault, h *replay.History) (re
 		if err == nil {
 			err = errors.Join(in.Checks.Err(), in.Close())
 		}
+
 		if err == nil {
 			revisions += src.Replayed.Revision - src.Replayed.Base
 		} else if !h.WasPruned(ctx, m) {
@@ -82,17 +91,20 @@ func (w *Worker) replayAll(ctx context.Context, v *vault, h *replay.History) (re
 	return revisions, err
 }
 
-// rehearseNow restores the newest moment of the lineage of a backup, if changes were captured after it. It returns the end of a summary.
+// rehearseChanges rehearses a restore to the newest moment in the lineage of latest, if changes were captured after
+// that backup. It returns text to append to the job's summary.
 func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Backup) (string, error) {
 	if !slices.Contains(w.cluster.Capture, v.name) {
 		return "", nil
 	}
+
 	own := *v.Catalog
 	own.Lineage = latest.Cluster.Lineage
 	now, err := w.alone(&own).Choose(ctx, source.Query{Ref: source.Now})
 	if err != nil || now.Moment == nil || now.Revision == latest.Period().Last {
 		return "", w.ofChanges(v, err)
 	}
+
 	o := w.rehearsalOptions()
 	o.Keys = now.Backup.TotalKeys
 	checks, logs, err := now.Source(w.Now).Rehearse(ctx, o)
@@ -103,6 +115,7 @@ func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Bac
 	if err := checks.Err(); err != nil {
 		return "", w.ofChanges(v, err)
 	}
+
 	renewed := ""
 	if slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys }) {
 		renewed, err = w.keepNewKeys(ctx, v)
@@ -110,16 +123,19 @@ func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Bac
 	return fmt.Sprintf("; also rehearsed the change log up to revision %d%s", now.Revision, renewed), err
 }
 
-// turnWait limits the wait of a rehearsal for the turn of a backup. With a concurrency of 1, the rehearsal has the only place.
+// turnWait limits how long a rehearsal waits for permission to take a backup. With a concurrency of 1, the rehearsal
+// itself blocks the backup, so the wait would never end.
 const turnWait = time.Minute
 
-// keepNewKeys lets the capture take a backup, and rehearses it. Either it has the key that the changes need, or its report raises
-// the danger. It returns the end of a summary.
+// saveNewKeys takes and rehearses a new backup when captured changes need an encryption-at-rest key that the last
+// backup lacks. If the new backup also lacks the key, its rehearsal report raises a danger. saveNewKeys returns text to
+// append to the job's summary.
 func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 	c := v.cache.capturing.Load()
 	if c == nil {
 		return ", but the backup lacks an encryption-at-rest key that these changes need", nil
 	}
+
 	turn, cancel := context.WithTimeout(ctx, turnWait)
 	defer cancel()
 	err := c.run.InTurn(turn, func(context.Context) error {
@@ -127,11 +143,13 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 		defer cancel()
 		return c.save(diskspace.With(ctx, diskspace.Routine), w.Now(), false)
 	})
-	if err != nil { // It is not wrapped: a missed turn would count as an interrupted run, which leaves no record.
+	if err != nil {
+		// Do not wrap err. A timed-out wait would look like an interrupted run, which leaves no record.
 		return "", fail.WithHint(errors.New("changes made after the backup are encrypted with an encryption-at-rest key that is "+
 			"not in the backup. etcdha tried to take a new backup to save that key, but failed: "+err.Error()),
 			"etcdha snapshot save && etcdha restore rehearse latest")
 	}
+
 	if _, err := v.index(ctx); err != nil {
 		return "", err
 	}
@@ -139,14 +157,17 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	return "; the backup lacked an encryption-at-rest key, so new backup " + b.ID + " was taken and rehearsed", w.rehearseOne(ctx, v, b)
 }
 
-// ofChanges marks an error of the captured changes. After damage, the capture takes a backup. err may be nil.
+// changeLogError marks err as an error of the change log. If err shows damage, it also makes the capture take a new
+// backup. It returns nil if err is nil.
 func (w *Worker) ofChanges(v *vault, err error) error {
 	if err == nil {
 		return nil
 	}
+
 	if errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity) {
 		v.cache.logFailed.Store(new(w.Now()))
 		err = &kindError{err, status.KindChanges}

@@ -15,28 +15,33 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// anywhere calls ask with the endpoints of the configuration. If that fails, it calls ask again with other members that answer. The
-// configuration may name only the member on each host, and the active instance must still see the cluster when its own member is down.
-// The answer has to be that of the cluster with the given id. 0 allows any.
+// withFallback calls ask with the configured endpoints. If the call fails, it calls ask again with other responding
+// members. ask must accept only the cluster with the given id, or any cluster if id is 0.
+//
+// The configuration may name only the local member, and the active instance must still reach the cluster when that
+// member is down.
 func anywhere[T any](ctx context.Context, w *Worker, ask func(urls []string, id uint64) (T, error)) (T, error) {
 	got, err := ask(w.cluster.Endpoints, 0)
 	if err == nil || ctx.Err() != nil {
 		return got, err
 	}
+
 	if others, id := w.finder.Others(ctx, w.etcd); len(others) > 0 {
 		if again, err := ask(others, id); err == nil {
 			return again, nil
 		}
 	}
-	return got, err // the first error is about the configured endpoints
+	return got, err // report the error of the configured endpoints
 }
 
-// staleFindings reports the configured endpoints that lead to no member. isAll means that none is left.
+// staleFindings returns a finding for the configured endpoints at which no member responds. isAll reports whether every
+// configured endpoint is stale.
 func (w *Worker) staleFindings(ctx context.Context, o *membership.Observation) (found []membership.Finding, isAll bool) {
 	stale := w.finder.Stale(ctx, w.etcd, o)
 	if len(stale) == 0 {
 		return nil, false
 	}
+
 	var current []string
 	for _, m := range o.Listed() {
 		if !m.Learner && len(m.ClientURLs) > 0 {
@@ -44,6 +49,7 @@ func (w *Worker) staleFindings(ctx context.Context, o *membership.Observation) (
 		}
 	}
 	slices.Sort(current)
+
 	remedy := "in the configuration on each node, set endpoints: [" + strings.Join(current, ", ") + "]"
 	if slices.Contains(stale, w.cluster.Local) {
 		remedy += ", and remove local"
@@ -51,28 +57,32 @@ func (w *Worker) staleFindings(ctx context.Context, o *membership.Observation) (
 	if slices.ContainsFunc(stale, etcdclient.OnLoopback) {
 		remedy = "if this node has left the control plane, " + advice.CleanUp + "\notherwise, " + remedy
 	}
+
 	text := fmt.Sprintf("no member is responding at the configured %s %s", english.PluralWord(len(stale), "endpoint", ""),
 		strings.Join(stale, ", "))
 	f := membership.Finding{Severity: membership.Warning, Code: finding.EndpointStale, Text: text, Remedy: remedy}
 	return []membership.Finding{f}, len(stale) == len(w.cluster.Endpoints)
 }
 
-// findMembers adds other members to the endpoints of the election, unless its last request has succeeded.
+// findMembers adds other known members to the registry's endpoints. It does nothing if the registry's last request succeeded.
 func (r *Registry) findMembers(ctx context.Context) {
 	if r.isConnected.Load() {
 		return
 	}
+
 	etcd := r.etcd
 	etcd.CommandTimeout = registryRequest / 2
 	r.endpoints.Add(r.finder.Complete(ctx, etcd))
 }
 
-// learnMembers updates the endpoints of the election. The address of a former member may later belong to another cluster.
+// learnMembers sets the registry's endpoints to the configured endpoints and the URLs of the current members. Former
+// members are dropped, because their addresses may later belong to another cluster.
 func (r *Registry) learnMembers(members []*pb.Member) {
 	current := slices.Clone(r.etcd.Endpoints)
 	for _, m := range members {
 		current = append(current, m.ClientURLs...)
 	}
+
 	r.endpoints.Learn(current)
 	r.endpoints.Retain(current)
 }

@@ -18,22 +18,24 @@ import (
 
 var _ = does(jobname.VerifySample, (*Worker).verifySample)
 
-// verifySample reads the stored bytes of the newest backup, and of those not read for longest.
+// verifySample checks the stored bytes of the newest backup, and of a sample of the least recently read backups.
 func (w *Worker) verifySample(ctx context.Context, run cronjobs.Run) (string, error) {
 	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
 		e, all, err := w.examination(ctx, v)
 		if err != nil {
 			return "", err
 		}
+
 		e.look = func(b *snapshot.Backup) (snapshot.Checks, error) { return v.VerifyStored(ctx, b, w.Now) }
 		e.all(ctx, e.sample(ctx, all, w.cluster.Sample, run))
 		return e.summary(all, run.Slot, "all intact"), e.err()
 	})
 }
 
-// sample chooses the newest backup, and at least one of the others, until these have the share of the stored bytes.
-// Backups that were read since the slot count as chosen by an earlier attempt. Those that it found damaged are read again.
-// A budget replaces the share.
+// sample chooses the backups to check: the newest backup, and enough older backups to cover the given share of their
+// stored bytes. It chooses at least one older backup. A verification budget, if set, replaces the share.
+//
+// Backups that an earlier attempt read for this slot count toward the share. They are read again only if they were damaged.
 func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share float64, run cronjobs.Run) []*snapshot.Backup {
 	if len(all) == 0 {
 		return nil
@@ -42,11 +44,14 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 		isDone := func(b *snapshot.Backup) bool { return !e.examined[b].Before(run.Slot) && !e.damaged(ctx, b, run) }
 		return slices.DeleteFunc(e.inTurn(ctx, all, run), isDone)
 	}
+
 	newest, others := all[len(all)-1], all[:len(all)-1]
 	var chosen, rest []*snapshot.Backup
 	if e.examined[newest].Before(run.Slot) || e.damaged(ctx, newest, run) {
 		chosen = append(chosen, newest)
 	}
+
+	// Account for the backups that an earlier attempt has read.
 	var total, done int64
 	for _, b := range others {
 		total += b.Stored.Size
@@ -59,6 +64,8 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 			chosen = append(chosen, b)
 		}
 	}
+
+	// Fill the share with the least recently read backups.
 	e.longestFirst(rest)
 	for _, b := range rest {
 		if done > 0 && float64(done) >= share*float64(total) {
@@ -70,10 +77,11 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 	return chosen
 }
 
-// damaged reports whether a verification since the slot found a backup damaged, or its result cannot be read. The backup is read
-// again, so that the error names it again.
+// isDamaged reports whether a backup has failed a verification since run.Slot, or has an unreadable report. Callers
+// verify such a backup again, so that the job's error names it again.
 func (e *examination) damaged(ctx context.Context, b *snapshot.Backup, run cronjobs.Run) bool {
-	// If only the files beside the snapshot are damaged, the report has the second name, and does not replace an older one of the first.
+	// Check both kinds of report. If only the host files are damaged, the report has the "stored-" prefix, and does not
+	// supersede an older report without the prefix.
 	for _, kind := range []string{snapshot.ReportVerification, "stored-" + snapshot.ReportVerification} {
 		if r, err := e.vault.LatestReport(ctx, b, kind); err != nil || r != nil && !r.Passed && !r.Time.Before(run.Slot) {
 			return true
@@ -84,8 +92,8 @@ func (e *examination) damaged(ctx context.Context, b *snapshot.Backup, run cronj
 
 var _ = does(jobname.Verify, deferrable((*Worker).verify))
 
-// verify verifies all backups from end to end, or as many as its budget allows. It skips backups that were verified since the slot by an
-// earlier attempt or by hand. It also replays the captured changes.
+// verify fully verifies all backups, or as many as the budget allows, and replays the captured changes. It skips
+// backups that an earlier attempt or an operator has verified since the slot began.
 func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
 		e, all, err := w.examination(ctx, v)
@@ -93,22 +101,27 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 			return "", err
 		}
 		e.look = func(b *snapshot.Backup) (snapshot.Checks, error) { return w.climb(ctx, v, b) }
+
 		chosen, bases := all, all
 		if w.cluster.Budget.Verify > 0 {
 			chosen = e.inTurn(ctx, all, run)
 			bases = e.promisedBases(all, chosen)
 		}
+
 		left := slices.DeleteFunc(slices.Clone(chosen), func(b *snapshot.Backup) bool { return e.climbed(ctx, b, run) })
 		e.longestFirst(left)
 		e.all(ctx, left)
+
 		if opensNone := w.identities != nil && e.sealed > 0 && e.sealed == len(chosen); opensNone || w.CheckIdentities() != nil {
 			e.failed = append(e.failed, errWrongIdentity)
 		}
+
 		good := "all sound"
 		if e.sealed > 0 {
 			good = fmt.Sprintf("%d sound, %d intact but not decrypted, because no private key matches", e.done-e.sealed, e.sealed)
 		}
 		summary := e.summary(all, run.Slot, good)
+
 		changes, err := w.verifyChanges(ctx, v, bases)
 		if err != nil {
 			e.failed = append(e.failed, err)
@@ -125,36 +138,38 @@ func (w *Worker) climb(ctx context.Context, v *vault, b *snapshot.Backup) (snaps
 	if err != nil {
 		return nil, err
 	}
+
 	if spool != nil {
 		err = spool.Close()
 	}
 	return found.Checks, err
 }
 
-// examination reads backups in one store.
+// examination holds the state of a job that verifies the backups in one store.
 type examination struct {
 	*Worker
 	vault *vault
 	look  func(*snapshot.Backup) (snapshot.Checks, error)
 
-	// examined has the time when the stored bytes of a backup were last read; zero: never.
-	// Every report means that they were read.
+	// examined maps each backup to the time when its stored bytes were last read, or zero if never. Any verification or
+	// rehearsal report implies such a read.
 	examined map[*snapshot.Backup]time.Time
-	listed   map[string]snapshot.Listing // by id
+	listed   map[string]snapshot.Listing // by backup id
 
-	done   int
-	sealed int // how many of them could not be decrypted, so that only the stored bytes are verified
+	done   int // number of backups checked
+	sealed int // number of backups that could not be decrypted, so only their stored bytes were checked
 	bytes  int64
 	failed []error
 }
 
-// examination returns an examination, and the backups that are listed now. Listed backups that cannot be read
-// are failures of the examination.
+// newExamination lists the backups in a store, and returns them with a new examination. Unreadable backups are recorded
+// as failures in the examination.
 func (w *Worker) examination(ctx context.Context, v *vault) (*examination, []*snapshot.Backup, error) {
 	listed, err := v.index(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	all, problems, err := v.List(ctx)
 	if err == nil {
 		all, problems, err = w.withoutOthers(ctx, v, all, problems)
@@ -162,6 +177,7 @@ func (w *Worker) examination(ctx context.Context, v *vault) (*examination, []*sn
 	if err != nil {
 		return nil, nil, err
 	}
+
 	e := &examination{Worker: w, vault: v, examined: make(map[*snapshot.Backup]time.Time), listed: make(map[string]snapshot.Listing)}
 	for _, l := range listed {
 		e.listed[l.ID] = l
@@ -169,6 +185,7 @@ func (w *Worker) examination(ctx context.Context, v *vault) (*examination, []*sn
 	for _, p := range problems {
 		e.failed = append(e.failed, fmt.Errorf("backup %s: %w", p.ID, p.Err))
 	}
+
 	for _, b := range all {
 		if e.examined[b], err = v.Examined(ctx, b, snapshot.ReportVerification, snapshot.ReportRehearsal); err != nil {
 			return nil, nil, err
@@ -177,18 +194,19 @@ func (w *Worker) examination(ctx context.Context, v *vault) (*examination, []*sn
 	return e, all, nil
 }
 
-// longestFirst sorts backups by the time of their last examination. Backups that were never examined come first,
-// the oldest first.
+// sortByLastExamined sorts backups so that the least recently examined come first. Backups that were never examined
+// lead, oldest first.
 func (e *examination) longestFirst(backups []*snapshot.Backup) {
 	slices.SortStableFunc(backups, func(a, b *snapshot.Backup) int { return e.examined[a].Compare(e.examined[b]) })
 }
 
-// climbed reports whether a backup passed an end-to-end verification since the slot, as far as the identities
-// allow one.
+// isVerified reports whether a backup has passed a full verification since run.Slot. If the backup cannot be decrypted,
+// a check of its stored bytes is enough.
 func (e *examination) climbed(ctx context.Context, b *snapshot.Backup, run cronjobs.Run) bool {
 	if e.examined[b].Before(run.Slot) {
 		return false
 	}
+
 	r, err := e.vault.LatestReport(ctx, b, snapshot.ReportVerification, snapshot.ReportRehearsal)
 	switch {
 	case err != nil || r == nil || r.Time.Before(run.Slot) || e.future(r.Time) || !r.Passed:
@@ -199,22 +217,24 @@ func (e *examination) climbed(ctx context.Context, b *snapshot.Backup, run cronj
 	return !e.vault.CanOpen(b)
 }
 
-// tooMany is how many unavailable objects in a row mean that the store is unavailable. A single one must not
-// prevent the examination of the others.
+// maxUnavailable is the number of consecutive unavailable backups after which the whole store is considered
+// unavailable. A single unavailable backup must not stop the examination.
 const tooMany = 3
 
-// all examines backups one after the other, and stores a report for each. It continues after damaged ones, and
-// stops when ctx ends.
+// examineAll checks the backups in order, and stores a report for each. It continues after a damaged backup, and stops
+// when ctx ends.
 func (e *examination) all(ctx context.Context, backups []*snapshot.Backup) {
 	unavailable := 0
 	for _, b := range backups {
 		if ctx.Err() != nil || unavailable == tooMany {
 			return
 		}
+
 		err := e.one(ctx, b)
 		if unavailable++; !errors.Is(err, storage.ErrUnavailable) {
 			unavailable = 0
 		}
+
 		if err != nil {
 			e.failed = append(e.failed, fmt.Errorf("backup %s: %w", b.ID, err))
 		}
@@ -227,23 +247,25 @@ func (e *examination) all(ctx context.Context, backups []*snapshot.Backup) {
 func (e *examination) one(ctx context.Context, b *snapshot.Backup) error {
 	checks, err := e.look(b)
 	if err != nil || checks.Err() != nil {
-		if gone, goneErr := e.vault.Gone(ctx, b); goneErr == nil && gone { // by a prune, which goes on beside
+		if gone, goneErr := e.vault.Gone(ctx, b); goneErr == nil && gone { // a concurrent prune removed the backup
 			return nil
 		}
 	}
 	if err != nil {
 		return err
 	}
+
 	e.done++
 	e.bytes += b.Stored.Size
 	if slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.Name == snapshot.RungStructure && c.Verdict == snapshot.NotAsked }) {
 		e.sealed++
 	}
+
 	return e.vault.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportVerification, Time: e.Now(), Checks: checks, Etcdha: e.Version})
 }
 
-// summary says how many backups were read and, unless something failed, that they are good. If none was left to read, it
-// says why, since that proves nothing.
+// summary describes how many backups were read, and appends the text good if nothing failed. If no backup was read, the
+// summary explains why, because such a run proves nothing.
 func (e *examination) summary(all []*snapshot.Backup, slot time.Time, good string) string {
 	of := english.Plural(len(all), "backup", "")
 	text := fmt.Sprintf("%d of %s, %s read", e.done, of, humanize.IBytes(uint64(e.bytes)))
@@ -255,6 +277,7 @@ func (e *examination) summary(all []*snapshot.Backup, slot time.Time, good strin
 	case e.done > 0:
 		return text + ", " + good
 	}
+
 	before := 0
 	for _, b := range all {
 		if !e.examined[b].Before(slot) {

@@ -19,7 +19,7 @@ func inStore(err error) error {
 	return &kindError{err, status.KindStore}
 }
 
-// kindError is an error with a kind for its record.
+// kindError is an error that sets the Kind field of the run's record.
 type kindError struct {
 	error
 	kind string
@@ -43,7 +43,8 @@ func silent(ctx context.Context) error {
 	return fmt.Errorf("%w: no answer in time: %w", storage.ErrUnavailable, ctx.Err())
 }
 
-// unreadable reports whether reading again would fail in the same way.
+// isUnreadable reports whether err means that an object is damaged or has a newer format, so that reading it again
+// would not help.
 func unreadable(err error) bool {
 	return errors.Is(err, fail.ErrVerification) || errors.Is(err, snapshot.ErrNewerFormat)
 }

@@ -9,18 +9,20 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// KeptFiles reads the files of this host that the backups of the cluster keep. It returns nil if there are none.
-// If some cannot be read, it returns the others with the error.
+// KeptFiles reads the host files to include in the cluster's backups. It returns nil if there are none. If some files
+// are unreadable, it returns the readable files together with the error.
 func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 	if len(w.cluster.WithFiles) == 0 {
 		return nil, nil
 	}
+
 	files, err := reading(w, "files to keep", w.contents().ReadFiles)
 	if files != nil {
 		if foreign := w.checkKeptFiles(); foreign != nil {
 			files, err = nil, foreign
 		}
 	}
+
 	return files, fail.WithHint(err, "the daemon needs read access to these files on every host. If a host lacks one, copy it there, "+
 		"or run no daemon there. By default, it cannot read some places, such as /home and /root. "+
 		"To grant access, run as root on each host: etcdha init")
@@ -30,19 +32,20 @@ func (w *Worker) contents() backup.Contents {
 	return backup.Contents{Files: w.cluster.WithFiles, Config: w.Config, Cluster: &w.cluster, Log: w.Log, Level: slog.LevelDebug}
 }
 
-// checkKeptFiles returns an error if the files are those of another cluster, whose control plane this host has. Until an endpoint has
-// answered, there is neither a backup nor anything to compare.
+// checkKeptFiles returns an error if the host files belong to the control plane of another cluster. The check is
+// skipped until an endpoint has responded: before that, the cluster id is unknown and no backup is taken.
 func (w *Worker) checkKeptFiles() error {
 	id := w.id.Load()
 	if id == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), keysWait)
 	defer cancel()
 	return w.contents().CheckOwner(ctx, id, w.finder.Known())
 }
 
-// hasMoreFiles reports whether a new backup would keep files that b lacks.
+// hasMoreFiles reports whether a new backup would include host files that b lacks.
 func (s *slot) hasMoreFiles(b *snapshot.Backup) bool {
 	if b.Files == nil {
 		return s.files != nil
@@ -59,7 +62,8 @@ func (w *Worker) installation() []byte {
 	return sealed
 }
 
-// SealInstallation returns the configuration and its secrets as a backup keeps them. It returns nil without a recovery key.
+// SealInstallation returns the configuration and its secrets, encrypted for inclusion in a backup. It returns nil if
+// there is no recovery key.
 func (w *Worker) SealInstallation() ([]byte, error) {
 	return reading(w, "the installation", func() ([]byte, error) {
 		return w.contents().SealInstallation(context.Background(), w.seal.Recipients)

@@ -40,31 +40,35 @@ func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, e
 	if w.cluster.IsOffline() {
 		w.pruneRecords(ctx, run)
 	}
+
 	newest, err := w.NewestForeign(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	report, err := w.rehearseForeign(ctx, newest)
 	if errors.Is(err, seal.ErrNoIdentity) {
 		err = fail.ReplaceHint(fail.As(fail.ErrUsage, err), "add its private key to encryption.identityFiles")
 	}
 	if errors.Is(err, fail.ErrVerification) && w.hasChanged(ctx, newest) {
-		err = errors.New("it is still being written") // the next attempt gets all of it
+		err = errors.New("it is still being written") // a retry will read the complete file
 	}
 	if errors.Is(err, fail.ErrVerification) && fail.Hint(err) == "" {
 		err = fail.WithHint(err, "check the tool that takes the snapshots; if this file is not a snapshot, set foreign.match to exclude it")
 	}
+
 	if err == nil {
 		err = w.trustForeign(ctx, newest, report)
 	}
 	if err != nil {
 		return "", fmt.Errorf("snapshot %s: %w", newest.Key, err)
 	}
+
 	return fmt.Sprintf("%s of %s UTC, with %s at revision %d, restored and compared", newest.Key, status.Date(newest.Modified),
 		text.Count(report.TotalKeys, "key"), report.CurrentRevision()), nil
 }
 
-// usedStores returns the stores of the cluster, and that of the other tool.
+// usedStores returns the cluster's stores. If the cluster has a verify-foreign job, the other backup tool's store is included.
 func (w *Worker) usedStores() []config.Store {
 	if !w.cluster.Has(jobname.VerifyForeign) {
 		return w.cluster.Stores
@@ -72,7 +76,7 @@ func (w *Worker) usedStores() []config.Store {
 	return append(slices.Clone(w.cluster.Stores), w.cluster.Foreign.Store)
 }
 
-// pruneRecords removes old records of runs, for a cluster that cannot have the job prune.
+// pruneRecords removes old job records. It is used for offline clusters, which cannot have a prune job.
 func (w *Worker) pruneRecords(ctx context.Context, run cronjobs.Run) {
 	_, err := w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
 		return "", (&pruning{Worker: w, vault: v, run: run}).records(ctx)
@@ -82,18 +86,19 @@ func (w *Worker) pruneRecords(ctx context.Context, run cronjobs.Run) {
 	}
 }
 
-// writePause is longer than a program pauses while it writes a snapshot.
+// writePause is how long a snapshot file must stay unchanged to be considered complete. It is longer than a backup tool
+// pauses between writes.
 const writePause = 3 * time.Second
 
 // hasChanged reports whether f has changed size or is no longer the newest snapshot. Some tools write snapshots in place.
 func (w *Worker) hasChanged(ctx context.Context, f storage.File) bool {
-	_ = timer.Sleep(ctx, min(writePause, writePause-w.Now().Sub(f.Modified))) // the listing reports the end of ctx
+	_ = timer.Sleep(ctx, min(writePause, writePause-w.Now().Sub(f.Modified))) // NewestForeign fails if ctx has ended
 	now, err := w.NewestForeign(ctx)
 	return err == nil && (now.Key != f.Key || now.Size != f.Size)
 }
 
-// NewestForeign returns the snapshot of another tool that was modified last. It ignores files that are dated in the future. If
-// the store has no snapshot younger than the maximum age, the error is a [fail.ErrVerification].
+// NewestForeign returns the other backup tool's most recently modified snapshot. It ignores files that are dated in the
+// future. If the store has no snapshot younger than the maximum age, the error is a [fail.ErrVerification].
 func (w *Worker) NewestForeign(ctx context.Context) (storage.File, error) {
 	store, err := w.Stores.open(ctx, w.cluster.Foreign.Store, w.Options)
 	if err != nil {
@@ -108,6 +113,7 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 	if !ok {
 		return newest, fail.Usagef("%s cannot list files written by other backup tools", store)
 	}
+
 	for f, err := range browser.Browse(ctx) {
 		if err != nil {
 			return newest, err
@@ -116,6 +122,7 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 			newest = f
 		}
 	}
+
 	switch age := w.Now().Sub(newest.Modified); {
 	case newest.Key == "":
 		return newest, fail.WithHint(fail.Verificationf("%s has no snapshot", store),
@@ -131,7 +138,7 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 // besideSnapshots matches unfinished files, checksums, notes, and the manifests that OpenShift saves.
 var besideSnapshots = regexp.MustCompile(`(?i)\.(part|partial|tmp|lock|md5|sha\d*(sum)?|sig|asc|json|ya?ml|log|txt|md|sh)$|^static_kuberesources_|^\w+sums$`)
 
-// Scripts save the certificates and manifests of a node beside its snapshots, as files or in an archive.
+// These patterns recognize a node's certificates and manifests, which backup scripts often save next to the snapshots.
 var (
 	nodeFile      = regexp.MustCompile(`(?i)\.(crt|csr|key|pem|pub|conf)$`)
 	archiveFile   = regexp.MustCompile(`(?i)\.(tar|tgz|zip)(\.|$)`)
@@ -139,19 +146,22 @@ var (
 	snapshotWords = regexp.MustCompile(`(?i)snap|(^|[^a-z])(db|data|and|with)[^a-z]`)
 )
 
-// hasOnlyNodeFiles reports whether a name says so, and the pattern does not ask for such archives.
+// hasOnlyNodeFiles reports whether the file name base suggests a node's certificates or manifests rather than a
+// snapshot. It returns false for an archive if pattern explicitly selects such archives.
 func hasOnlyNodeFiles(base, pattern string) bool {
 	isTheirArchive := archiveFile.MatchString(base) && nodeWords.MatchString(base) && !snapshotWords.MatchString(base)
 	return nodeFile.MatchString(base) || isTheirArchive && !nodeWords.MatchString(pattern)
 }
 
-// isSnapshot judges a file by its name, because a damaged snapshot can have any content. Hidden directories have the metadata of k3s.
+// isSnapshot reports whether a file name looks like the name of a snapshot. The content is not checked, because a
+// damaged snapshot can contain anything. Hidden directories are excluded, because k3s keeps its metadata there.
 func isSnapshot(name, pattern string) bool {
 	_, base := path.Split(name)
 	if base == "" || strings.Contains("/"+name, "/.") || besideSnapshots.MatchString(base) {
 		return false
 	}
-	matches, _ := path.Match(cmp.Or(pattern, "*"), base) // the configuration has checked it
+
+	matches, _ := path.Match(cmp.Or(pattern, "*"), base) // the pattern was validated with the configuration
 	return matches && !clutter.Is(name) && !hasOnlyNodeFiles(base, pattern)
 }
 
@@ -161,10 +171,12 @@ func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.R
 		return nil, err
 	}
 	defer work.Close()
+
 	name := filepath.Join(work.Path, "snapshot")
 	if err := download(diskspace.Temporary(ctx), f, name); err != nil {
 		return nil, err
 	}
+
 	src, err := source.FromFile(name, func() (*seal.Identities, error) { return w.identities, nil }, w.Now)
 	if err != nil {
 		return nil, err
@@ -174,6 +186,7 @@ func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.R
 		return nil, err
 	}
 	defer in.Close()
+
 	checks, logs, err := rehearsal.RunVerified(ctx, in.Verification, in.Plain, in.Size, w.rehearsalOptions())
 	w.keepLogs(w.cluster.Foreign.Store.Name, logs)
 	if err != nil {
@@ -182,6 +195,7 @@ func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.R
 	if err := checks.Err(); err != nil {
 		return nil, err
 	}
+
 	if in.Report.TotalKeys == 0 {
 		return nil, fail.Verificationf("it has no keys")
 	}
@@ -193,15 +207,18 @@ func download(ctx context.Context, f storage.File, name string) error {
 	if err := diskspace.Check(ctx, filepath.Dir(name), f.Size, hint); err != nil {
 		return err
 	}
+
 	r, err := f.Open(ctx)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	w, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, atomicfile.Mode)
 	if err != nil {
 		return err
 	}
+
 	metered := diskspace.NewMeter(ctx, filepath.Dir(name), hint).Writer(w)
 	_, err = io.Copy(progress.Writer(ctx, metered, f.Size, nil), io.LimitReader(r, f.Size+1))
 	return errors.Join(err, w.Close())

@@ -16,30 +16,33 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// trustedForeign is the name under which each [trustedFile] is recorded. Failed runs add nothing there, so they never displace one.
+// trustedForeign is the job name under which [trustedFile] records are stored. Failed runs are recorded under another
+// name, so they never push out the record of a trusted snapshot.
 const trustedForeign = "foreign-trusted"
 
-// A trustedFile is a snapshot of another tool that has passed.
+// A trustedFile describes a snapshot from another backup tool that has passed the verify-foreign job.
 type trustedFile struct {
 	Format    int       `json:"format"`
-	Time      time.Time `json:"time"` // of the record
+	Time      time.Time `json:"time"` // when this record was written
 	Name      string    `json:"name"`
 	Modified  time.Time `json:"modified"`
 	Revision  int64     `json:"revision"`
 	TotalKeys int64     `json:"totalKeys"`
-	Events    *int64    `json:"events,omitempty"` // nil: not known
+	Events    *int64    `json:"events,omitempty"` // nil if unknown
 }
 
 func (f *trustedFile) manifest() snapshot.Manifest {
 	return snapshot.Manifest{ID: f.Name, Revision: f.Revision, TotalKeys: f.TotalKeys, Events: f.Events}
 }
 
-// trustForeign compares a rehearsed snapshot with the last trusted one, and records it unless it is suspicious.
+// trustForeign compares a rehearsed snapshot with the last trusted snapshot. Unless the new snapshot is suspicious, it
+// is recorded as trusted.
 func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Report) error {
 	before, err := w.lastTrustedFile(ctx)
 	if err != nil {
 		return err
 	}
+
 	now := &trustedFile{
 		Format: snapshot.Format, Time: w.Now().UTC(), Name: f.Key, Modified: f.Modified.UTC(),
 		Revision: r.CurrentRevision(), TotalKeys: r.TotalKeys,
@@ -47,6 +50,7 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 	if r.Events >= 0 {
 		now.Events = &r.Events
 	}
+
 	if why := snapshot.ForeignSuspicion(now.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
 		return fail.WithHint(fail.Verificationf("the cluster may have lost its data: the snapshot %s", why),
 			"%s is the last trusted snapshot: copy it before the other backup tool deletes it\n"+
@@ -54,6 +58,7 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 				"adding the daemon's --config flag: "+
 				"etcdha daemon --once verify-foreign --cluster %s --accept %s", before.Name, w.cluster.Name, text.Quote(f.Key))
 	}
+
 	kept, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
 		v, err := w.vault(ctx, s)
 		if err == nil {
@@ -67,7 +72,8 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 	return nil
 }
 
-// lastTrustedFile returns the newest record of all stores, or the zero value. It returns an error only if no store can be read.
+// lastTrustedFile returns the newest [trustedFile] record in any store, or the zero value. It returns an error only if
+// no store can be read.
 func (w *Worker) lastTrustedFile(ctx context.Context) (trustedFile, error) {
 	all, failed := split(ask(ctx, w, storeWait, w.lastTrustedFileIn))
 	if len(all) == 0 {
@@ -76,12 +82,14 @@ func (w *Worker) lastTrustedFile(ctx context.Context) (trustedFile, error) {
 	return slices.MaxFunc(all, func(a, b trustedFile) int { return a.Time.Compare(b.Time) }), nil
 }
 
-// lastTrustedFileIn skips records that are damaged, or dated in the future.
+// lastTrustedFileIn returns the newest [trustedFile] record in one store. It skips records that are damaged or dated in
+// the future.
 func (w *Worker) lastTrustedFileIn(ctx context.Context, s *shelf) (trustedFile, error) {
 	v, err := w.vault(ctx, s)
 	if err != nil {
 		return trustedFile{}, err
 	}
+
 	all, err := v.JobRecords(ctx, trustedForeign)
 	for _, r := range slices.Backward(all) {
 		if w.future(r.Slot) {
@@ -95,12 +103,14 @@ func (w *Worker) lastTrustedFileIn(ctx context.Context, s *shelf) (trustedFile, 
 	return trustedFile{}, err
 }
 
-// seeForeign lists the snapshots of another tool, and reads none of them.
+// observeForeign checks that the other backup tool's store has a recent snapshot. It only lists the files.
 func (w *Worker) seeForeign(ctx context.Context) status.ForeignStore {
 	if !w.cluster.Has(jobname.VerifyForeign) {
 		return status.ForeignStore{}
 	}
-	trusted, _ := w.lastTrustedFile(ctx) // the observation of the stores has the error
+
+	trusted, _ := w.lastTrustedFile(ctx) // the observation of the stores reports the error
+
 	ctx, cancel := context.WithTimeout(ctx, lookWait)
 	defer cancel()
 	newest, err := within(ctx, w.Log, 0, func() (storage.File, error) { return w.NewestForeign(ctx) })
@@ -109,6 +119,7 @@ func (w *Worker) seeForeign(ctx context.Context) status.ForeignStore {
 			trusted.Name, newest.Key),
 			"find out what is deleting the snapshots; to verify the newest remaining snapshot: etcdha daemon --once verify-foreign")
 	}
+
 	if err == nil {
 		return status.ForeignStore{}
 	}
