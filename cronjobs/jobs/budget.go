@@ -111,7 +111,8 @@ func (e *examination) promisedBases(all, chosen []*snapshot.Backup) (bases []*sn
 		if since[lineage].IsZero() {
 			since[lineage] = b.Started.Add(-e.cluster.KeepIn(e.vault.name).Moments)
 		}
-		bases, isOpen[lineage] = append(bases, b), !b.Started.Before(since[lineage])
+		bases = append(bases, b)
+		isOpen[lineage] = !b.Started.Before(since[lineage])
 	}
 
 	slices.Reverse(bases)

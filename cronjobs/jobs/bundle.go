@@ -87,7 +87,8 @@ func (w *Worker) renewBundle(ctx context.Context, s *shelf) error {
 		return err
 	}
 
-	switch err := b.Save(ctx, w.Now()); {
+	err = b.Save(ctx, w.Now())
+	switch {
 	case err == nil:
 		w.removeBundles(ctx, b.Store, older)
 	case !errors.Is(err, storage.ErrExist): // ErrExist means that a concurrent job has saved the bundle

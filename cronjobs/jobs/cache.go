@@ -71,7 +71,8 @@ func (v *cache) last() (status.Store, []*known) {
 		return cmp.Or(a.Started.Compare(b.Started), strings.Compare(a.lineage, b.lineage), strings.Compare(a.id, b.id))
 	})
 
-	store, own := v.store, v.ownership()
+	store := v.store
+	own := v.ownership()
 	store.Namesakes = namesakes(own)
 	return store, slices.DeleteFunc(all, func(k *known) bool { return k.ID == "" || own.IsOther(k.lineage) })
 }
@@ -151,7 +152,8 @@ func (w *Worker) readChanged(
 	var group errgroup.Group
 	group.SetLimit(smallReads)
 	for _, i := range changed {
-		l, old := listed[i], found[i]
+		l := listed[i]
+		old := found[i]
 		group.Go(func() error {
 			read := func() *known { return w.know(ctx, v, l, old) }
 			k, err := small(ctx, w, read)
@@ -184,7 +186,8 @@ func (v *cache) keep(found []*known, interrupted error, s status.Store) error {
 		}
 	}
 
-	if interrupted == nil && len(failed) > 0 && len(failed) == len(found) && errors.Is(failed[0], storage.ErrUnavailable) {
+	allFailed := len(failed) > 0 && len(failed) == len(found)
+	if interrupted == nil && allFailed && errors.Is(failed[0], storage.ErrUnavailable) {
 		return failed[0]
 	}
 

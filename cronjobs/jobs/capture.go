@@ -77,7 +77,8 @@ func (c *capturing) through(ctx context.Context, endpoints []string) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 
-	etcd, working := c.etcd, false
+	etcd := c.etcd
+	working := false
 	etcd.Endpoints = endpoints
 	store := &reopened{Stringer: v.Store, worker: c.Worker, shelf: c.shelf}
 
@@ -134,12 +135,17 @@ func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) 
 
 	live := s.cluster.Newest()
 	own, err := v.continued(ctx, live)
-	if err != nil || own != nil && !newLineage && own.Finished.After(asked) && !own.Finished.After(c.Now()) {
+	if err != nil {
 		return err
+	}
+	isRecent := own != nil && !newLineage && own.Finished.After(asked)
+	if isRecent && !own.Finished.After(c.Now()) {
+		return nil
 	}
 
 	if own == nil || newLineage {
-		s.lineage, s.newLineage = c.begunLineage(ctx, live, own), newLineage
+		s.lineage = c.begunLineage(ctx, live, own)
+		s.newLineage = newLineage
 	}
 	v.MayAct = c.run.MayAct
 	if err := s.save(ctx, []*vault{v}); err != nil || len(s.kept) == 0 {

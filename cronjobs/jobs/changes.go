@@ -41,7 +41,9 @@ func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapsho
 			replayed, err = w.replayAll(ctx, v, h)
 		}
 
-		size, revisions, failed = size+read, revisions+replayed, errors.Join(failed, err)
+		size += read
+		revisions += replayed
+		failed = errors.Join(failed, err)
 	}
 
 	if failed == nil && size > 0 && w.identities != nil {

@@ -45,7 +45,8 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 		return slices.DeleteFunc(e.inTurn(ctx, all, run), isDone)
 	}
 
-	newest, others := all[len(all)-1], all[:len(all)-1]
+	newest := all[len(all)-1]
+	others := all[:len(all)-1]
 	var chosen, rest []*snapshot.Backup
 	if e.examined[newest].Before(run.Slot) || e.damaged(ctx, newest, run) {
 		chosen = append(chosen, newest)
@@ -102,7 +103,8 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 		}
 		e.look = func(b *snapshot.Backup) (snapshot.Checks, error) { return w.climb(ctx, v, b) }
 
-		chosen, bases := all, all
+		chosen := all
+		bases := all
 		if w.cluster.Budget.Verify > 0 {
 			chosen = e.inTurn(ctx, all, run)
 			bases = e.promisedBases(all, chosen)
@@ -112,7 +114,8 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 		e.longestFirst(left)
 		e.all(ctx, left)
 
-		if opensNone := w.identities != nil && e.sealed > 0 && e.sealed == len(chosen); opensNone || w.CheckIdentities() != nil {
+		opensNone := w.identities != nil && e.sealed > 0 && e.sealed == len(chosen)
+		if opensNone || w.CheckIdentities() != nil {
 			e.failed = append(e.failed, errWrongIdentity)
 		}
 
@@ -187,7 +190,8 @@ func (w *Worker) examination(ctx context.Context, v *vault) (*examination, []*sn
 	}
 
 	for _, b := range all {
-		if e.examined[b], err = v.Examined(ctx, b, snapshot.ReportVerification, snapshot.ReportRehearsal); err != nil {
+		e.examined[b], err = v.Examined(ctx, b, snapshot.ReportVerification, snapshot.ReportRehearsal)
+		if err != nil {
 			return nil, nil, err
 		}
 	}
@@ -208,9 +212,10 @@ func (e *examination) climbed(ctx context.Context, b *snapshot.Backup, run cronj
 	}
 
 	r, err := e.vault.LatestReport(ctx, b, snapshot.ReportVerification, snapshot.ReportRehearsal)
+	isCurrent := err == nil && r != nil && !r.Time.Before(run.Slot)
 	switch {
-	case err != nil || r == nil || r.Time.Before(run.Slot) || e.future(r.Time) || !r.Passed:
-		return false // a damaged backup is read again, so that the error names it again
+	case !isCurrent || e.future(r.Time) || !r.Passed:
+		return false // a damaged backup is read again, so that the job's error names it again
 	case r.Kind == snapshot.ReportRehearsal || r.Reached(snapshot.RungStructure):
 		return true
 	}
@@ -231,7 +236,9 @@ func (e *examination) all(ctx context.Context, backups []*snapshot.Backup) {
 		}
 
 		err := e.one(ctx, b)
-		if unavailable++; !errors.Is(err, storage.ErrUnavailable) {
+		if errors.Is(err, storage.ErrUnavailable) {
+			unavailable++
+		} else {
 			unavailable = 0
 		}
 

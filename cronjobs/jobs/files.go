@@ -19,7 +19,8 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 	files, err := reading(w, "files to keep", w.contents().ReadFiles)
 	if files != nil {
 		if foreign := w.checkKeptFiles(); foreign != nil {
-			files, err = nil, foreign
+			files = nil
+			err = foreign
 		}
 	}
 
