@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// searchPeriod is the time between two searches for hidden backups. Each lists the versions of backups.
+	// searchPeriod is the time between two searches for hidden backups. Each search lists the object versions of the backups.
 	searchPeriod = 5 * time.Minute
-	// alarmPeriod takes its place during an alarm. It is shorter than the time between two observations.
+	// alarmPeriod is the time between two searches while tampering is suspected. It is shorter than the time between
+	// two observations.
 	alarmPeriod = 30 * time.Second
 )
 
@@ -25,10 +26,11 @@ const (
 type search struct {
 	at     time.Time
 	err    error
-	damage string // of the log at that time
+	damage string // the known damage to the change log at the time of the search
 }
 
-// findHidden looks for backups that somebody has deleted or overwritten in spite of their locks. All jobs see them from then on.
+// findHidden searches a versioned store for locked backups that were deleted or overwritten. It makes these hidden
+// backups visible to all jobs.
 func (w *Worker) findHidden(ctx context.Context, v *vault) {
 	if versions, ok := v.plain.(storage.Versioner); ok {
 		ctx, cancel := context.WithTimeout(ctx, hidden.Patience)
@@ -38,12 +40,14 @@ func (w *Worker) findHidden(ctx context.Context, v *vault) {
 	}
 }
 
-// listWithHidden is [vault.index]. It first searches for hidden backups if that is due, or if a known backup is gone.
+// listWithHidden is like [openedStore.listChecked], but also searches for hidden backups if a search is due or a cached
+// backup has disappeared.
 func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listing, error) {
 	listed, err := v.Index(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	present := make(map[string]bool)
 	for _, l := range listed {
 		present[l.ID] = true
@@ -53,22 +57,27 @@ func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listi
 	if isGone {
 		v.cache.listings.versions.Changed(w.Now())
 	}
+
 	if isGone || v.cache.isSearchDue(w.Now()) {
 		v.cache.doubtChanges()
 		if w.findHidden(ctx, v); len(v.cache.hidden.Backups()) > 0 {
 			return v.index(ctx)
 		}
 	}
+
 	return listed, v.checkEmpty(ctx, listed)
 }
 
-// isSearchDue reports whether to search again. An alarm has to end with its cause, and new damage of the log may be an attack.
+// isSearchDue reports whether it is time to search for hidden backups again. Searches are more frequent while tampering
+// is reported, so that the alert ends promptly. They are also more frequent after new damage to the change log, which
+// may be an attack.
 func (v *cache) isSearchDue(now time.Time) bool {
 	last, period := cmp.Or(v.search.Load(), new(search)), searchPeriod
 	changes, _ := v.hidden.Changes()
 	if changes > 0 || len(v.lockedHidden(now)) > 0 || v.logDamage() != last.damage {
 		period = alarmPeriod
 	}
+
 	hasFailed := last.err != nil && !errors.Is(last.err, storage.ErrNoVersions)
 	return hasFailed || now.Sub(last.at) >= period
 }
@@ -79,8 +88,9 @@ func (v *cache) lockedHidden(now time.Time) []hidden.Backup {
 
 func (v *cache) logDamage() string { return cmp.Or(v.log.Load(), new(knownLog)).Damage }
 
-// doubtChanges makes the next read of the log search for hidden changes, if the log is damaged or has had some. A sound log is
-// not searched, because some stores would list the versions of all merged segments.
+// recheckHiddenChanges makes the next read of the change log search for hidden segments, if the log is damaged or has
+// had hidden segments. An intact log is not searched, because some stores would list the versions of all merged
+// segments.
 func (v *cache) doubtChanges() {
 	if n, _ := v.hidden.Changes(); n > 0 || v.logDamage() != "" {
 		v.hidden.ForgetChanges()
@@ -88,16 +98,18 @@ func (v *cache) doubtChanges() {
 	}
 }
 
-// tampering returns the hidden backups and changes of a store that are still locked.
+// tampering describes the backups and change log segments in a store that were deleted or overwritten, but are still locked.
 func (w *Worker) tampering(s *shelf) (t status.Tampering) {
 	last := s.cache.search.Load()
 	if last == nil {
 		return t
 	}
+
 	locked := s.cache.lockedHidden(w.Now())
 	t = status.Tampering{Searched: last.err == nil, Backups: len(locked), What: hidden.Describe(locked)}
 	changes, what := s.cache.hidden.Changes()
 	t.Changes, t.What = changes, cmp.Or(t.What, what)
+
 	if last.err != nil && s.config.LockFor() > 0 {
 		t.Err, t.Hint = last.err.Error(), fail.Hint(last.err)
 	}

@@ -8,9 +8,11 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// minCopyInterval is the shortest time between two snapshots with which the daemon copies db files by default. A copy ends a
-// stream early, and the member counts that as a failed request. The alert etcdHighNumberOfFailedGRPCRequests of etcd's own
-// rules fires if two of them are less than five minutes apart. Twice that leaves time for a late run.
+// minCopyInterval is the shortest snapshot interval at which the daemon copies the member's db file by default.
+//
+// A copy ends the snapshot stream early, which the member counts as a failed request. etcd's standard alert
+// etcdHighNumberOfFailedGRPCRequests fires if two such failures are less than five minutes apart. Ten minutes leave a
+// margin for a late run.
 const minCopyInterval = 10 * time.Minute
 
 func newHost(c config.Cluster, guard []string) *snapshot.Host {

@@ -8,10 +8,10 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// The member on this host can be of another cluster: one file may be for the hosts of several. Its data must not get into the stores of
-// this one.
+// The local member can belong to another cluster, because the hosts of several clusters may share one configuration
+// file. The functions in this file keep such a member's data out of this cluster's stores.
 
-// localIsForeign reports whether the member that has answered on this host is known to be of another cluster.
+// localIsForeign reports whether the member on this host is known to belong to another cluster.
 func (w *Worker) localIsForeign() bool {
 	id := w.id.Load()
 	w.local.mu.Lock()
@@ -19,40 +19,46 @@ func (w *Worker) localIsForeign() bool {
 	return id != 0 && w.local.cluster != 0 && w.local.cluster != id
 }
 
-// localID returns the last known id of the member on this host, or 0. The endpoints have just answered, so it logs whether that member is
-// of another cluster.
+// localID returns the last known id of the local member, or 0. It logs a warning if the member belongs to another
+// cluster. Call it right after the endpoints have responded, when the cluster id is current.
 func (w *Worker) localID(ctx context.Context) uint64 {
 	if w.local == nil {
 		return 0
 	}
-	_, _ = w.Local(ctx) // after an error, the last answer counts
+
+	_, _ = w.Local(ctx) // on error, the previous response is used
 	foreign := w.localIsForeign()
+
 	w.local.mu.Lock()
 	defer w.local.mu.Unlock()
+
 	if foreign && !w.local.foreign {
 		w.Log.Warn("this host will not take emergency backups: they are taken from the local etcd member, "+
 			"which belongs to a different cluster than the endpoints",
 			"local", w.local.endpoint, "its", fmt.Sprintf("%x", w.local.cluster), "endpoints", fmt.Sprintf("%x", w.id.Load()))
 	}
+
 	if w.local.foreign = foreign; foreign {
 		return 0
 	}
 	return w.local.last.ID
 }
 
-// checkSurvivor returns an error unless a member with this cluster id is known to be of the cluster. Otherwise the Secrets of another one
-// could get into its stores.
+// checkSurvivor returns an error unless id, the local member's cluster id, is known to be the id of the configured
+// cluster. The check keeps another cluster's Secrets out of this cluster's stores.
 func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 	if w.id.Load() == 0 {
 		w.ObserveMembers(ctx)
 	}
+
 	theirs, ours := fmt.Sprintf("%x", id), fmt.Sprintf("%x", w.id.Load())
-	if w.id.Load() == 0 { // no endpoint has answered since the start
+	if w.id.Load() == 0 { // no endpoint has responded since the daemon started
 		var err error
 		if ours, err = w.lastCluster(ctx); err != nil {
 			return err
 		}
 	}
+
 	var err error
 	switch ours {
 	case theirs:
@@ -68,7 +74,7 @@ func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 		"--endpoints=%s", w.cluster.Name, w.cluster.Local)
 }
 
-// lastCluster returns etcd's id of the cluster in its newest ordinary backup, or "" if there is none.
+// lastCluster returns the etcd cluster id recorded in the newest ordinary backup, or "" if there is no such backup.
 func (w *Worker) lastCluster(ctx context.Context) (id string, err error) {
 	var newest time.Time
 	err = w.anyShelf(ctx, func(all []*known) {

@@ -1,12 +1,12 @@
 // Package jobs implements [cronjobs.Worker] with the packages snapshot, restore, membership and
 // storage: it does the jobs of the daemon.
 //
-// A [Worker] closes its connections to members after each use. It keeps only the one to the member on this
-// host, which it asks every few seconds, and that of each capture. A [Registry] keeps its connections, since it reads a lock every second.
+// A [Worker] closes its connections to members after each use. The exceptions are the connections of captures, and the
+// connection to the local member, which is polled every few seconds. A [Registry] keeps its connections open, because it reads
+// a lock every second.
 //
-// A failure of one store does not affect the others. A store that hangs delays a job by no more than the time
-// that the store may take. An interrupted job leaves no incomplete backup in a list, and the next run continues
-// where it stopped.
+// A failure of one store does not affect the others. A hung store delays a job by no more than that store's time limit.
+// An interrupted job never leaves an incomplete backup in a listing, and the next run resumes the work.
 package jobs
 
 import (
@@ -39,34 +39,38 @@ import (
 
 // Options are common to all workers of a daemon.
 type Options struct {
-	Instance      string    // name of the daemon, shown to operators who find the membership locked
-	Config        string    // the file of the configuration, which backups keep; "" for none
-	SpoolDir      string    // default: the temporary directory
-	Stores        *Stores   // shared with the other workers; nil: not shared
-	MemberCommand []string  // runs a member of a rehearsal; flags are appended
-	GuardCommand  []string  // calls [snapshot.GuardConnection]; without it, db files are not copied from this host
-	Version       string    // of etcdha, for records and reports
-	Random        io.Reader // for ids; has to allow concurrent reads
-	AcceptForeign string    // a snapshot of another tool that passes even if it is suspicious
-	SaveMembers   bool      // keep the members in the state directory, for later processes
-	// Now has to be monotonic, as time.Now is.
+	Instance      string   // name of the daemon, shown to operators who find the membership locked
+	Config        string   // path of the configuration file to include in backups; may be empty
+	SpoolDir      string   // default: the temporary directory
+	Stores        *Stores  // shared between workers; if nil, the worker creates its own
+	MemberCommand []string // command that starts an etcd member for a rehearsal; flags are appended
+
+	// GuardCommand is a command that calls [snapshot.GuardConnection]. If it is empty, db files are not copied from this host.
+	GuardCommand []string
+
+	Version       string    // etcdha's version, for records and reports
+	Random        io.Reader // source of random ids; must allow concurrent reads
+	AcceptForeign string    // name of another tool's snapshot to accept even if it is suspicious
+	SaveMembers   bool      // whether to save the member list in the state directory, for later processes
+	// Now returns the current time. It must be monotonic, like time.Now.
 	Now func() time.Time
 	Log *slog.Logger
 
 	// Finder finds the members of the cluster if its endpoints do not answer. If it is nil, the worker makes its own.
 	Finder *endpoints.Finder
 
-	// OnEncryption gets the check [snapshot.RungEncryption] of each rehearsal, in place of the log. It may be nil.
+	// OnEncryption receives the result of the [snapshot.RungEncryption] check of each rehearsal. If it is nil, missing
+	// keys are logged instead.
 	OnEncryption func(snapshot.Check)
 }
 
-// Worker does the jobs of one cluster. It is a [cronjobs.Worker].
+// Worker does the jobs of one cluster. It implements [cronjobs.Worker].
 type Worker struct {
 	Options
 	cluster config.Cluster
 	etcd    etcdclient.Config
 	finder  *endpoints.Finder
-	// id is etcd's id of the cluster, as its endpoints or its backups say; 0: not known yet.
+	// id is etcd's cluster id, learned from the endpoints or from the backups. It is 0 until known.
 	id atomic.Uint64
 	// observed is the last observation of the members, or nil.
 	observed atomic.Pointer[membership.Observation]
@@ -77,10 +81,10 @@ type Worker struct {
 	identities *seal.Identities
 	keys       status.Keys
 
-	restore atomic.Pointer[knownRestore] // nil: no good answer yet
+	restore atomic.Pointer[knownRestore] // nil until a restore has been planned successfully
 
 	watching sync.Mutex
-	watch    *observe.Watch // nil unless this host sees no quorum
+	watch    *observe.Watch // set only while this host sees no quorum
 
 	shelves []*shelf
 	local   *local // nil if there is no member on this host
@@ -93,24 +97,27 @@ var (
 	_ cronjobs.Capturer = (*Worker)(nil)
 )
 
-// New reads the keys of a cluster, and makes no connection. Invalid keys are a [fail.ErrUsage]. Files that
-// cannot be read in time are another error.
+// New returns a worker for a cluster. It reads the cluster's keys, but makes no connection. Invalid keys cause a
+// [fail.ErrUsage]; a timeout while reading the key files does not.
 func New(c config.Cluster, o Options) (*Worker, error) {
 	if o.Stores == nil {
 		o.Stores = NewStores()
 	}
 	o.Stores.log.Store(o.Log)
 	diskspace.AddDataDir(c.DataDir)
+
 	o.Log = o.Log.With("cluster", c.Name)
 	w := &Worker{Options: o, cluster: c, etcd: connection(c), host: newHost(c, o.GuardCommand)}
 	w.finder = cmp.Or(o.Finder, endpoints.NewFinder(&w.cluster, o.Log))
 	if _, err := reading(w, "keys", func() (struct{}, error) { return struct{}{}, w.readKeys(c.Encryption) }); err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
 	}
+
 	w.Stores.use(w.usedStores(), 1)
 	for _, s := range c.Stores {
 		cache := newCache(s.Name)
 		cache.hidden.Now, cache.hidden.Log = o.Now, o.Log
+
 		perMinute := 0 // listing a directory is free
 		if isBucket(s) {
 			perMinute = c.Budget.List
@@ -118,6 +125,7 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 		cache.listings = newListings(perMinute, o.Now)
 		w.shelves = append(w.shelves, &shelf{config: s, cache: cache})
 	}
+
 	if c.Local != "" {
 		w.local = newLocal(w.etcd, c.Local, o.Now)
 	}
@@ -128,6 +136,7 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 func (w *Worker) CheckFiles() error {
 	ctx, cancel := context.WithTimeout(context.Background(), keysWait) // the files may be on a mount that hangs
 	defer cancel()
+
 	_, err := within(ctx, w.Log, 0, func() (struct{}, error) { return struct{}{}, w.etcd.Check() })
 	switch {
 	case err == nil:
@@ -138,7 +147,7 @@ func (w *Worker) CheckFiles() error {
 	return fmt.Errorf("cluster %s: %w", w.cluster.Name, err)
 }
 
-// Close closes the connection to the member on this host, and releases the stores. It is called once.
+// Close closes the connection to the member on this host, and releases the stores. It must be called only once.
 func (w *Worker) Close() {
 	w.Stores.use(w.usedStores(), -1)
 	if w.local != nil {
@@ -164,12 +173,12 @@ func connection(c config.Cluster) etcdclient.Config {
 	}
 }
 
-// function does a job, and returns a line for people about what was done.
+// jobFunc runs a job and returns a one-line, human-readable summary.
 type function func(*Worker, context.Context, cronjobs.Run) (string, error)
 
 var functions = make(map[jobname.Name]function)
 
-// does adds the function of a job. Each is added beside its definition.
+// register sets the function that runs the named job. Each function is registered next to its definition.
 func does(name jobname.Name, do function) struct{} {
 	functions[name] = do
 	return struct{}{}
@@ -184,10 +193,12 @@ func (w *Worker) Do(ctx context.Context, run cronjobs.Run) (string, error) {
 	if run.MayAct == nil { // there is no other instance
 		run.MayAct = func() error { return nil }
 	}
+
 	summary, err := within(ctx, w.Log, Tidying, func() (string, error) { return do(w, ctx, run) })
 	if err == nil && (run.Job == jobname.Snapshot || changesOlderBackups(run.Job)) {
 		w.renewBundles(ctx)
 	}
+
 	if errors.Is(err, storage.ErrUnavailable) {
 		err = inStore(err)
 	}
@@ -199,5 +210,5 @@ func changesOlderBackups(job jobname.Name) bool {
 	return job == jobname.VerifySample || job == jobname.Verify || job == jobname.Prune
 }
 
-// future reports whether a time comes from a clock that was wrong.
+// isFuture reports whether t is so far in the future that it must come from a wrong clock.
 func (w *Worker) future(t time.Time) bool { return duration.IsFuture(t, w.Now()) }

@@ -26,10 +26,11 @@ const keysWait = 10 * time.Second
 
 const hangHint = "the file may be on an unresponsive network mount; move it to a local disk"
 
-// reading calls do, which reads files of the cluster that may hang. If they do, it is called again only after the pauses of
-// [calls.due].
+// readFiles calls do with a timeout, because the files that do reads may be on a hung mount. While an earlier read is
+// hung, readFiles fails immediately, except for occasional retries; see [callTracker.claimRetry].
 func reading[T any](w *Worker, what string, do func() (T, error)) (value T, err error) {
 	s, name := w.Stores, w.cluster.Name+" "+what
+
 	s.mu.Lock()
 	k := s.files[name]
 	if k == nil {
@@ -37,19 +38,22 @@ func reading[T any](w *Worker, what string, do func() (T, error)) (value T, err 
 		s.files[name] = k
 	}
 	s.mu.Unlock()
+
 	if since := k.late(); !since.IsZero() && !k.due() {
 		return value, fail.WithHint(fmt.Errorf("read %s: an earlier read has been hanging since %s",
 			what, since.UTC().Format(time.RFC3339)), hangHint)
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), s.keysWait)
 	defer cancel()
 	value, err = attempt(ctx, k, cancel, func(*call) (T, error) { return do() })
 	if errors.Is(err, storage.ErrUnavailable) {
 		return value, fail.WithHint(fmt.Errorf("read %s: timed out after %s", what, s.keysWait), hangHint)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.files, name) // the files do not hang
+	delete(s.files, name) // the read returned, so forget earlier hung reads
 	return value, err
 }
 
@@ -63,43 +67,50 @@ func (w *Worker) readKeys(e config.Encryption) error {
 	if err != nil {
 		return err
 	}
+
 	if w.identities, err = keys.Identities(keys.Option{Name: "identityFiles", Values: e.IdentityFiles}, noPassphrase); err != nil {
 		return err
 	}
+
 	if e.SignKeyFile != "" {
 		if w.signKey, err = snapshot.ReadSignKey(e.SignKeyFile); err != nil {
 			return err
 		}
 	}
+
 	if w.verifyKeys, err = keys.Verify(e.VerifyKeyFiles); err != nil {
 		return err
 	}
+
 	w.noteKeys(e.RecoveryRecipient)
 	return w.checkKeys()
 }
 
-// noteKeys keeps the fingerprints for the observations. The configuration has checked recovery, which may be "".
+// noteKeys stores the fingerprints of the keys, which observations report. recovery is the public recovery key, or "".
+// It was validated with the configuration.
 func (w *Worker) noteKeys(recovery string) {
 	if key := new(seal.Recipients); key.Add(recovery) == nil {
 		w.keys.Recovery = key.Fingerprints()[0]
 	}
+
 	if all := w.seal.Recipients; all != nil {
 		w.keys.Recipients, w.keys.Own = all.Fingerprints(), all.OpenedBy(w.identities)
 	}
 }
 
-// digestOfRecipients lets daemons compare their recipients. It returns "" without recipients, and if files name them, which can
-// change while the daemon runs.
+// digestOfRecipients returns a short hash of the configured recipients, which daemons compare with each other. It
+// returns "" if there are no recipients, or if some come from files, because files can change while the daemon runs.
 func digestOfRecipients(e config.Encryption) string {
 	all, err := keys.Recipients(keys.Option{Values: e.Recipients}, keys.Option{})
 	if err != nil || len(e.Recipients) == 0 || len(e.RecipientsFiles) > 0 {
 		return ""
 	}
+
 	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(slices.Sorted(slices.Values(all.Fingerprints()))), " ")))
 	return hex.EncodeToString(sum[:8])
 }
 
-// ErrUnsigned is the [fail.ErrUsage] of a cluster that asks for signatures, and has no key to make them.
+// ErrUnsigned means that a cluster requires signed backups, but has no signing key. It is a [fail.ErrUsage].
 var ErrUnsigned = fail.WithHint(fail.Usagef("verifyKeyFiles is set without a signKeyFile: the daemon would reject its own unsigned "+
 	"backups"), "set signKeyFile, or remove verifyKeyFiles")
 
@@ -111,6 +122,7 @@ func (w *Worker) checkKeys() error {
 	if w.signKey == nil {
 		return ErrUnsigned
 	}
+
 	own := w.signKey.Public()
 	if !slices.ContainsFunc(w.verifyKeys, func(key ed25519.PublicKey) bool { return key.Equal(own) }) {
 		return fail.WithHint(fail.Usagef("verifyKeyFiles does not include the public key for signKeyFile: the daemon would reject its own "+
@@ -121,14 +133,16 @@ func (w *Worker) checkKeys() error {
 	return nil
 }
 
-// errWrongIdentity does not stop backups: another host may have the right key.
+// errWrongIdentity means that no configured identity can decrypt the backups. Backups are still taken, because another
+// host may have the right key.
 var errWrongIdentity = fail.WithHint(fail.Usagef("no key in identityFiles can decrypt the backups"), status.KeyHint)
 
-// CheckIdentities returns an error if the cluster has identities, and none of them opens what is encrypted to its recipients.
+// CheckIdentities returns an error if identities are configured, but none can decrypt data encrypted to the cluster's recipients.
 func (w *Worker) CheckIdentities() error {
 	if w.identities == nil || w.seal.Recipients == nil {
 		return nil
 	}
+
 	err := w.identities.Check(w.seal.Recipients)
 	if errors.Is(err, seal.ErrNoIdentity) {
 		return errWrongIdentity
@@ -136,7 +150,7 @@ func (w *Worker) CheckIdentities() error {
 	return fail.As(fail.ErrUsage, err)
 }
 
-// noPassphrase refuses an identity with a passphrase, since a daemon has nobody to ask.
+// noPassphrase refuses an identity that needs a passphrase, because a daemon cannot prompt for it.
 func noPassphrase(string) ([]byte, error) {
 	return nil, fail.WithHint(errors.New("the key needs a passphrase, which a daemon cannot enter"),
 		"use an identity without a passphrase, in a file with mode 0600")

@@ -9,21 +9,21 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// known is a cached backup.
+// cachedBackup holds the metadata of one backup in a store's cache.
 type known struct {
 	id, lineage   string
-	status.Backup        // its ID is empty if the backup could never be read
-	member        string // id of its member, in hex
-	cluster       string // etcd's id of its cluster, in hex
+	status.Backup        // Backup.ID is empty if the backup was never readable
+	member        string // id of the member that was backed up, in hex
+	cluster       string // etcd's cluster id, in hex
 	history       snapshot.Period
 	asConfigured  bool
-	manifest      *snapshot.Backup  // nil if it could never be read
-	objects       snapshot.Manifest // only the names and sizes of its objects
-	isWhole       bool              // those were listed
+	manifest      *snapshot.Backup  // nil if the backup was never readable
+	objects       snapshot.Manifest // holds only the names and sizes of the backup's objects
+	isWhole       bool              // whether the listing contained all of the backup's objects
 
-	records int    // number of its records when it was read
-	newest  string // name of the last record
-	err     error  // why it could not be read completely
+	records int    // number of reports, holds and releases when the backup was read
+	newest  string // key of the last report, hold or release
+	err     error  // why the backup could not be read completely
 }
 
 // changed reports whether a backup has to be read. Objects are never overwritten, so only new records and lost objects change it.
@@ -37,7 +37,8 @@ func (k *known) changed(l snapshot.Listing) bool {
 
 func (k *known) key() string { return k.lineage + "/" + k.id }
 
-// know reads a backup and its reports. What cannot be read keeps the values of before.
+// readBackup reads a backup and its reports into a new cache entry. Fields that cannot be read keep their values from
+// the old entry, before.
 func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before *known) (k *known) {
 	if before == nil {
 		before = &known{}
@@ -46,18 +47,22 @@ func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before 
 		Backup: before.Backup, member: before.member, cluster: before.cluster, history: before.history,
 		asConfigured: before.asConfigured, manifest: before.manifest}
 	defer fail.Recover(w.Log, &k.err)
+
 	b, err := c.Read(ctx, l)
 	if err != nil {
 		k.err = err
 		return k
 	}
+
 	k.member, k.cluster, k.history, k.asConfigured = b.Member.ID, b.Cluster.ID, b.Period(), w.asConfigured(l, b)
 	k.manifest = b
 	k.Backup = observed.Backup(b)
+
 	k.Verified, k.Rehearsed, k.Rehearsal, k.RehearsalTime = before.Verified, before.Rehearsed, before.Rehearsal, before.RehearsalTime
 	if before.ID != "" {
 		k.Rung, k.Encryption = before.Rung, before.Encryption
 	}
+
 	k.objects, k.isWhole = snapshot.Manifest{Stored: b.Stored, Files: b.Files}, l.HasObjectsOf(b.Manifest)
 	k.err = observed.Prove(ctx, c.Catalog, b, &k.Backup)
 	if k.err == nil && !k.isWhole {

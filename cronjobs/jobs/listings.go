@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// listings keeps the listings of a store within the budget of its cluster.
+// listings caches the listings of a store, to keep list requests within the cluster's budget.
 type listings struct {
 	objects  relist.Cache[storage.Object]
 	versions relist.Cache[[]storage.Version]
@@ -33,13 +33,13 @@ func newListings(perMinute int, now func() time.Time) *listings {
 	}
 }
 
-// changed is [relist.Cache.Changed].
+// invalidate discards the cached listings that began at or before the given time; see [relist.Cache.Changed].
 func (l *listings) changed(at time.Time) {
 	l.objects.Changed(at)
 	l.versions.Changed(at)
 }
 
-// budgetedStore may list older backups as they were some time ago.
+// budgetedStore is a store that caches listings to save requests. The entries for older backups may be out of date.
 type budgetedStore struct {
 	*watched
 	listings *listings
@@ -48,13 +48,13 @@ type budgetedStore struct {
 // List implements [storage.Store].
 func (s budgetedStore) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	list := s.watched.List
-	if seeker, ok := s.Store.(storage.Seeker); ok { // a bucket, which has its own timeouts
+	if seeker, ok := s.Store.(storage.Seeker); ok { // a Seeker is a bucket, which needs no hang detection
 		list = relist.Split(list, seeker, s.calls.now())
 	}
 	return s.listings.objects.List(ctx, prefix, list)
 }
 
-// budgetedVersions is [budgetedStore] for versions.
+// budgetedVersions caches listings of object versions, as [budgetedStore] does for objects.
 type budgetedVersions struct {
 	storage.Versioner
 	listings *listings

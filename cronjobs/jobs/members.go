@@ -37,6 +37,7 @@ func (w *Worker) observeOptions(endpoints []string) membership.ObserveOptions {
 func (w *Worker) observe(ctx context.Context) (*membership.Observation, error) {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
+
 	o, err := anywhere(ctx, w, func(endpoints []string, id uint64) (*membership.Observation, error) {
 		options := w.observeOptions(endpoints)
 		options.ClusterID, options.Earlier = id, cmp.Or(w.observed.Load(), new(membership.Observation))
@@ -45,6 +46,7 @@ func (w *Worker) observe(ctx context.Context) (*membership.Observation, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	w.id.Store(o.ClusterID)
 	w.observed.Store(o)
 	w.finder.Learn(o)
@@ -64,8 +66,8 @@ func (w *Worker) connect(ctx context.Context) (*snapshot.Cluster, error) {
 	return c, err
 }
 
-// connectToVoter is [Worker.connect] for a backup. A learner can neither be its source nor list the members, so the others are
-// asked if the endpoints lead only to learners.
+// connectToVoter is like [Worker.connect], but tries the other members if the endpoints lead only to learners. A
+// learner can neither serve a backup nor list the members.
 func (w *Worker) connectToVoter(ctx context.Context) (*snapshot.Cluster, error) {
 	c, err := w.connect(ctx)
 	if err != nil || slices.ContainsFunc(c.Members, func(m *snapshot.Member) bool { return !m.Status.IsLearner }) {
@@ -74,13 +76,13 @@ func (w *Worker) connectToVoter(ctx context.Context) (*snapshot.Cluster, error) 
 
 	others, _ := w.finder.Others(ctx, w.etcd)
 	if len(others) == 0 {
-		return c, nil // the choice of a member refuses the learners
+		return c, nil // the caller fails later, when it chooses a member to back up
 	}
 	c.Close()
 	return w.connectTo(ctx, others, c.ID, w.Log)
 }
 
-// connectTo connects to the cluster with an id. 0 allows any.
+// connectTo connects to the given endpoints. If id is not 0, the responding cluster must have that id.
 func (w *Worker) connectTo(ctx context.Context, endpoints []string, id uint64, log *slog.Logger) (*snapshot.Cluster, error) {
 	config := w.etcd
 	config.Endpoints = endpoints
@@ -96,29 +98,32 @@ func connectCluster(ctx context.Context, config etcdclient.Config, id uint64, lo
 	return c, err
 }
 
-// AskEndpoints returns an error if one of the endpoints does not answer. Everything else works as long as another one
-// answers. The error is a [fail.ErrUsage] if the files of the connection are wrong, so that no endpoint could be asked.
+// AskEndpoints returns an error if any configured endpoint does not respond. The jobs need only one working endpoint.
+// The error is a [fail.ErrUsage] if invalid certificate or key files prevent all connections.
 func (w *Worker) AskEndpoints(ctx context.Context) error {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
+
 	errs := make([]error, len(w.cluster.Endpoints))
 	var asking fail.Group
 	for i, endpoint := range w.cluster.Endpoints {
 		asking.Go(func() {
 			defer fail.Recover(w.Log, &errs[i])
+
 			ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 			defer cancel()
 			_, errs[i] = client.Status(ctx, endpoint)
 		})
 	}
 	asking.Wait()
+
 	if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, fail.ErrUsage) }); i >= 0 {
 		return errs[i] // the files on this host are wrong, not the endpoints
 	}
 	return errors.Join(errs...)
 }
 
-// hostSetup is read once, because the installer of a host does not change.
+// hostSetup returns how etcd is installed on this host. The result is cached, because a host's installer does not change.
 var hostSetup = sync.OnceValue(func() *etcdflags.Setup { return etcdflags.OfHost("/") })
 
 func (w *Worker) remedies() status.Remedies {
@@ -137,12 +142,13 @@ func (w *Worker) remedies() status.Remedies {
 
 var _ = does(jobname.Health, (*Worker).health)
 
-// health fails if the members need attention.
+// health checks the members, and returns an error if they need attention.
 func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	o, err := w.observe(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	var bad []membership.Finding
 	for _, f := range findings(o, w.remedies()) {
 		isExpected := f.ByChoice || f.Planned
@@ -150,7 +156,7 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 			bad = append(bad, f)
 		}
 	}
-	if stale, isAll := w.staleFindings(ctx, o); isAll { // a new node would not find the cluster
+	if stale, isAll := w.staleFindings(ctx, o); isAll { // with only stale endpoints, a new node would not find the cluster
 		bad = append(bad, stale...)
 	}
 	if len(bad) == 0 {
@@ -162,6 +168,7 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	if n := len(causes) - 1; n > 0 {
 		text += fmt.Sprintf(" (and %d more)", n)
 	}
+
 	err = errors.New(text)
 	if causes[0].Remedy != "" {
 		err = fail.WithHint(err, "%s", causes[0].Remedy)
@@ -169,7 +176,7 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	return "", err
 }
 
-// causesOf groups findings. Unfinished work is included only if it explains one of them.
+// causesOf groups findings by their cause. An unfinished operation is included only if it explains one of the findings.
 func (w *Worker) causesOf(ctx context.Context, o *membership.Observation, found []membership.Finding) []finding.Cause {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
@@ -179,10 +186,12 @@ func (w *Worker) causesOf(ctx context.Context, o *membership.Observation, found 
 	return slices.DeleteFunc(causes, func(c finding.Cause) bool { return c.Covers[0] >= len(found) })
 }
 
-// worthDefrag is the share of its db that a member has to be able to free. A smaller gain is not worth the time in which
-// the member does not serve. It also makes an interrupted run continue behind the members that are done. In a
-// cluster of one voter, the lock cannot be renewed during the defragmentation, so that the term ends. Without this
-// limit, the run would be repeated forever.
+// minDefragGain is the fraction of its db that a member must be able to free to be defragmented. A smaller gain is not
+// worth the member's downtime.
+//
+// The threshold also lets an interrupted run skip the members that are done. A cluster with one voter depends on this:
+// the election lock cannot be renewed during the defragmentation, so the run is interrupted and would otherwise repeat
+// forever.
 const worthDefrag = 0.1
 
 var _ = does(jobname.Defrag, (*Worker).defrag)
@@ -191,6 +200,7 @@ var _ = does(jobname.Defrag, (*Worker).defrag)
 func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
+
 	var done, warned []string
 	err := membership.Defrag(ctx, membership.DefragOptions{
 		Client: client, Observe: w.observeOptions(w.finder.Complete(ctx, w.etcd)), Who: w.who(), Free: worthDefrag, MayAct: run.MayAct,
@@ -204,6 +214,7 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 			}
 		},
 	})
+
 	if err == nil && len(done) == 0 {
 		return strings.Join(append([]string{"nothing to defragment: no member would free at least 1 MiB and 10% of its db"},
 			warned...), "; "), nil
@@ -211,9 +222,11 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 	return strings.Join(done, ", "), err
 }
 
-// holdMembers takes the lock of the membership, so that nobody defragments a member during a snapshot: that would block
-// the member until the end of the stream. The active instance needs no such lock for its own jobs. Under an alarm, and
-// without quorum, the lock is not possible; then the backup is taken without it.
+// lockMembership takes the membership lock, so that no other process defragments a member during a snapshot. A
+// defragmentation would block the member until the snapshot stream ends. The active instance does not need this lock
+// for its own jobs.
+//
+// The lock is unavailable during an alarm or without quorum. In these cases, the backup is taken without the lock.
 func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
 	client := membership.Connect(w.etcd, w.Now)
 	lock, err := client.Lock(ctx, w.finder.Complete(ctx, w.etcd), w.who())
@@ -225,11 +238,13 @@ func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
 		w.Log.Warn("cannot acquire the membership lock; taking the snapshot anyway, although a concurrent defragmentation could block it",
 			"error", err)
 	}
+
 	return func() {
 		defer client.Close()
 		if lock == nil {
 			return
 		}
+
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandTimeout)
 		defer cancel()
 		if err := lock.Release(ctx); err != nil {
@@ -238,5 +253,5 @@ func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
 	}, nil
 }
 
-// who returns the name that an operator sees who finds the membership locked.
+// lockHolder returns the name that operators see when this daemon holds the membership lock.
 func (w *Worker) who() string { return strings.TrimSpace("etcdha daemon " + w.Instance) }

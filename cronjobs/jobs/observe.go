@@ -20,12 +20,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// Observe implements [cronjobs.Worker]. It reads members and stores concurrently, so that one that hangs
-// does not delay the others.
+// Observe implements [cronjobs.Worker]. It reads the members and stores concurrently, so that a hung member or store
+// does not delay the rest.
 func (w *Worker) Observe(ctx context.Context) status.Observation {
 	seen := make([]status.Store, len(w.shelves))
 	reading, cancel := w.leaveTime(ctx)
 	defer cancel()
+
 	var wg fail.Group
 	for i, s := range w.shelves {
 		wg.Go(func() { seen[i] = w.seeStore(reading, s) })
@@ -35,17 +36,21 @@ func (w *Worker) Observe(ctx context.Context) status.Observation {
 	var foreign status.ForeignStore
 	wg.Go(func() { foreign = w.seeForeign(ctx) })
 	wg.Wait()
+
 	restore := w.seeRestore(ctx, seen)
 	members.Restore = restore
 	if members.Lost == nil && members.Revision > 0 && status.FindLost(&members, seen) != nil {
-		members = w.ObserveMembers(ctx) // the backup may be newer than what the members have said
+		// Confirm the apparent data loss. A backup may simply have been taken after the members responded.
+		members = w.ObserveMembers(ctx)
 	}
+
 	members.Stores, members.Restore = seen, restore
 	members.ForeignStore = foreign
 	return members
 }
 
-// leaveTime returns a context that ends a sixth before ctx. A store that hangs must leave time to ask the others for a restore.
+// reserveTime returns a context that expires after five sixths of the time left in ctx. If a store hangs, the remaining
+// time is still enough to plan a restore from the other stores.
 func (w *Worker) leaveTime(ctx context.Context) (context.Context, context.CancelFunc) {
 	ends, ok := ctx.Deadline()
 	if !ok {
@@ -54,12 +59,13 @@ func (w *Worker) leaveTime(ctx context.Context) (context.Context, context.Cancel
 	return context.WithDeadline(ctx, ends.Add(-ends.Sub(w.Now())/6))
 }
 
-// ObserveMembers is [Worker.Observe] without the stores. It has a time limit, since the files of the certificates may
-// be on a mount that hangs. It compares the members with the stores as they were last seen.
+// ObserveMembers is like [Worker.Observe], but compares the members with the cached state of the stores instead of
+// reading them. It returns when ctx ends, even if the certificate files are on a hung mount.
 func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 	if w.cluster.IsOffline() {
 		return status.Observation{Observed: w.Now()}
 	}
+
 	restore := cmp.Or(w.restore.Load(), new(knownRestore)).Restore
 	var before []status.Store
 	for _, s := range w.shelves {
@@ -69,27 +75,30 @@ func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 		}
 		before = append(before, store)
 	}
+
 	seen, err := within(ctx, w.Log, 0, func() (status.Observation, error) { return w.seeMembers(ctx), nil })
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 	}
+
 	seen.Keys, seen.EtcdDisks = w.keys, w.seeEtcdDisks(ctx, seen.ID)
 	if err := w.CheckIdentities(); err != nil {
 		seen.KeyErr = err.Error()
 	}
+
 	if seen.Revision > 0 {
 		seen.Restore = restore
 		seen.Lost = status.FindLost(&seen, before)
 	}
 	if seen.Lost != nil {
-		pulse, _ := w.readPulse(ctx) // etcdha recover names the moment, too
+		pulse, _ := w.readPulse(ctx) // the error can be ignored: etcdha recover also shows the restore point
 		seen.Remedies.StoreEnd = pulse.End
 	}
 	return seen
 }
 
 func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
-	seen, all, err := w.backups(ctx, s) // seen contains the error
+	seen, all, err := w.backups(ctx, s) // err is also reported in seen.Err
 	var restorable []*known
 	var history []snapshot.Period
 	for _, k := range all {
@@ -98,11 +107,13 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 			restorable, history = append(restorable, k), append(history, k.history)
 		}
 	}
+
 	seen.Earlier = seen.EarlierLineages()
 	if err == nil {
 		seen.Disk = w.seeStoreDisk(ctx, s)
 		w.addLogSizes(ctx, s, seen.Earlier)
 	}
+
 	var logErr error
 	if err == nil && slices.Contains(w.cluster.Capture, s.config.Name) {
 		logErr = w.refreshLog(ctx, s, slices.DeleteFunc(restorable, func(k *known) bool { return w.future(k.Started) }))
@@ -113,6 +124,7 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 	if logErr != nil {
 		seen.Log.Err = logErr.Error()
 	}
+
 	for _, p := range snapshot.Periods(history) {
 		seen.History = append(seen.History, status.Period{Since: p.Since, Until: p.Until})
 	}
@@ -126,7 +138,9 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 		seen.IsDown = etcdclient.Down(err)
-		switch { // an etcd that a recovery has stopped must not be started by hand
+
+		// Choose the hint. If a recovery has stopped etcd, the hint must not advise starting etcd manually.
+		switch {
 		case !seen.IsDown:
 		case isRecovering(work):
 			seen.Hint = awaitRecovery
@@ -136,19 +150,25 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 			seen.Hint = strings.TrimSpace(seen.Hint + "\n" + seen.Remedies.Quorum())
 			seen.EmptyDataDir = w.emptyDataDir()
 		}
+
 		seen.Certificates = w.certificates(nil)
 		return seen
 	}
+
 	seen.Observed = w.Now()
 	seen.HasPlannedWork = o.HasPlannedWork() || isRecovering(work)
 	observed.Members(o, w.localID(ctx), &seen)
-	stale := w.findDeparture(o) // which explains a stale endpoint
+
+	// If this host has left the cluster, report the departure instead of the stale endpoints that it causes.
+	stale := w.findDeparture(o)
 	if len(stale) == 0 {
 		stale, _ = w.staleFindings(ctx, o)
 	}
 	seen.Remedies.CutOff = w.findCutOff(ctx, o)
+
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
+
 	left := findUnfinished(append(work, unfinished.Observed(ctx, client, o)...))
 	seen.Findings = observed.Findings(slices.Concat(findings(o, seen.Remedies), left, stale, w.findUnused(ctx, o)))
 	seen.Certificates, seen.Daemons = w.certificates(o), observed.Daemons(ctx, client, o, w.cluster.Name)
@@ -175,6 +195,7 @@ func (w *Worker) findUnused(ctx context.Context, o *membership.Observation) []me
 	if leader == nil || leader.Status == nil {
 		return nil
 	}
+
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
 	registry := apiserver.NewRegistry(client.Conn, []string{leader.Endpoint}, apiserver.DefaultEtcdPrefix)

@@ -14,16 +14,16 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// knownRestore is what a restore would give while the stores keep their state. It never changes.
+// cachedRestore is the predicted result of a restore. It is immutable, and valid while the stores match states.
 type knownRestore struct {
 	status.Restore
 	states []storeState
 }
 
-// storeState has the facts of a store that change what a restore begins with.
+// storeState holds the properties of a store that affect which backup a restore starts from.
 type storeState struct {
 	shelf           *shelf
-	latest, other   string // ids; other is the newest backup of another cluster with the name
+	latest, other   string // ids of the newest backups of this cluster, and of another cluster with the same name
 	backups, unread int
 	isBroken        bool
 }
@@ -35,8 +35,9 @@ func (s *shelf) newestOfOthers() (id string) {
 	return id
 }
 
-// seeRestore asks what a restore would give. That takes a listing and a read of the change log, so a good answer is kept until
-// the backups change. stores are those of w.shelves.
+// observeRestore predicts the result of restoring the cluster now. stores must be in the order of w.configured.
+//
+// The prediction costs a listing and a read of the change log, so a successful result is cached until the backups change.
 func (w *Worker) seeRestore(ctx context.Context, stores []status.Store) status.Restore {
 	var states []storeState
 	for i, s := range stores {
@@ -44,25 +45,29 @@ func (w *Worker) seeRestore(ctx context.Context, stores []status.Store) status.R
 			states = append(states, storeState{w.shelves[i], latest.ID, w.shelves[i].newestOfOthers(), len(s.Backups), s.Unread, s.Log.Broken})
 		}
 	}
+
 	if len(states) == 0 {
 		return status.Restore{}
 	}
 	if k := w.restore.Load(); k != nil && slices.Equal(k.states, states) {
 		return k.Restore
 	}
+
 	r, err := within(ctx, w.Log, 0, func() (status.Restore, error) { return w.askRestore(ctx, states) })
 	if err != nil {
 		_, asks := errors.AsType[*snapshot.LineagesError](err)
 		isUnknown := errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil
 		return status.Restore{Err: err.Error(), Hint: fail.Hint(err), Asks: asks, Unknown: isUnknown}
 	}
+
 	if !r.OfOther {
 		w.restore.Store(&knownRestore{r, states})
 	}
 	return r
 }
 
-// askRestore does not ask the members: a disaster takes them away.
+// planRestore determines which backup and changes a restore would use. It does not query the members, because they are
+// unavailable after a disaster.
 func (w *Worker) askRestore(ctx context.Context, states []storeState) (status.Restore, error) {
 	stores := source.Stores{Log: w.Log}
 	for _, s := range states {
@@ -72,23 +77,27 @@ func (w *Worker) askRestore(ctx context.Context, states []storeState) (status.Re
 		}
 		stores.Open = append(stores.Open, source.Store{URL: v.name, Catalog: v.Catalog})
 	}
+
 	choice, err := stores.Choose(ctx, source.Query{Ref: source.Now, Unattended: true})
 	if err != nil {
 		return status.Restore{}, err
 	}
-	if len(stores.Failed) > 0 { // it may have a newer backup
+	if len(stores.Failed) > 0 { // a failed store may have a newer backup
 		return status.Restore{}, fail.As(storage.ErrUnavailable, stores.Failed[0].Reason)
 	}
+
 	r := status.Restore{Store: choice.URL, Backup: observed.Backup(choice.Backup), HasBranched: choice.HasBranched()}
 	if choice.Moment != nil {
 		r.Until, r.Revision = choice.History.Complete(), choice.Revision
 	}
 	r.OfOther = slices.ContainsFunc(states, func(s storeState) bool { return s.shelf.cache.ownership().IsOther(r.Backup.Lineage) })
+
 	isOwn := slices.ContainsFunc(r.Backup.Recipients, func(key string) bool { return slices.Contains(w.keys.Own, key) })
 	if r.Backup.Encrypted && w.identities != nil && !isOwn {
 		var opens bool
 		opens, err = choice.Catalog.Decrypts(ctx, choice.Backup)
 		r.Unopened = !opens
 	}
+
 	return r, cmp.Or(choice.Unreadable, choice.Damage, choice.Unread, err)
 }

@@ -20,10 +20,12 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// witnessPatience allows for one segment of a capture to a bucket. Only the first observation of an outage waits.
+// witnessPatience is how long findCutOff waits for a sign that the cluster is still serving. It is long enough for a
+// capture to write one segment to a bucket. Only the first observation of an outage waits.
 const witnessPatience = 15 * time.Second
 
-// findCutOff returns the members that answer without a quorum, if the witnesses of etcdha recover say that the others serve.
+// findCutOff returns the names of the leaderless members if the rest of the cluster is still serving, and otherwise "".
+// It uses the same evidence as etcdha recover: new writes to the stores, and the Kubernetes API.
 func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) string {
 	var names []string
 	var revision int64
@@ -38,12 +40,15 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 			voters++
 		}
 	}
+
 	w.watching.Lock()
 	defer w.watching.Unlock()
+
 	if o.HasQuorum || len(names) == 0 || 2*unseen <= voters {
 		w.watch = nil
 		return ""
 	}
+
 	if w.watch == nil {
 		w.watch = &observe.Watch{Now: w.Now, Patience: witnessPatience, Read: func(ctx context.Context) (source.Pulse, error) {
 			pulse, err := w.readPulse(ctx)
@@ -56,8 +61,10 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 			w.watch.Kubeconfig = host.AdminKubeconfig()
 		}
 	}
+
 	ctx, cancel := w.leaveTime(ctx)
 	defer cancel()
+
 	if w.watch.Ask(ctx).Evidence(revision) == "" {
 		return ""
 	}
@@ -66,10 +73,12 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 
 func (w *Worker) isOnHost() bool { return w.cluster.Local != "" || w.cluster.OfHost }
 
-// readPulse omits the stores that have failed in the last observation: they may hang.
+// readPulse returns the cluster's most recent sign of activity in the stores. It skips stores whose cached state has an
+// error, because they may hang.
 func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
+
 	return within(ctx, w.Log, 0, func() (source.Pulse, error) {
 		stores := source.Stores{Log: w.Log}
 		for _, s := range w.shelves {
@@ -80,6 +89,7 @@ func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
 				stores.Open = append(stores.Open, source.Store{URL: v.name, Catalog: v.Catalog})
 			}
 		}
+
 		if len(stores.Open) == 0 {
 			return source.Pulse{}, storage.ErrUnavailable
 		}
@@ -87,10 +97,10 @@ func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
 	})
 }
 
-// awaitRecovery takes the place of [installer.Recover].
+// awaitRecovery is the advice that replaces [installer.Recover] while a recovery is running.
 const awaitRecovery = "wait for the recovery that is running"
 
-// unfinishedHere returns the work that has a record on this host.
+// unfinishedOnHost returns the unfinished operations that are recorded on this host.
 func (w *Worker) unfinishedHere() []unfinished.Work {
 	if !w.isOnHost() {
 		return nil
@@ -98,7 +108,8 @@ func (w *Worker) unfinishedHere() []unfinished.Work {
 	return unfinished.OnHost(w.Now(), remote.IsLocked(w.Now()))
 }
 
-// findDeparture finds out whether this host has left its cluster. A command that has locked the host may be replacing its member.
+// findDeparture returns a finding if this host has left its cluster. It returns nil while a command has locked the
+// host, because the command may be replacing the host's member.
 func (w *Worker) findDeparture(o *membership.Observation) []membership.Finding {
 	if !w.isOnHost() || remote.IsLocked(w.Now()) {
 		return nil
@@ -110,7 +121,7 @@ func isRecovering(all []unfinished.Work) bool {
 	return slices.ContainsFunc(all, func(w unfinished.Work) bool { return w.Code == finding.RecoveryUnfinished && w.IsRunning })
 }
 
-// findUnfinished omits the work that is running.
+// findUnfinished returns findings for the unfinished operations that are no longer running.
 func findUnfinished(all []unfinished.Work) []membership.Finding {
 	found := unfinished.Findings(slices.DeleteFunc(all, func(w unfinished.Work) bool { return w.IsRunning })...)
 	for i, f := range found {
@@ -125,6 +136,7 @@ func findUnfinished(all []unfinished.Work) []membership.Finding {
 func findings(o *membership.Observation, r status.Remedies) []membership.Finding {
 	commands := hostSetup().CommandsFor(o.ClusterID).WithRecover(r.Recover)
 	all := membership.Findings(o.WithCommands(commands))
+
 	for i := range all {
 		f := &all[i]
 		switch {

@@ -19,6 +19,7 @@ func Probe(ctx context.Context, c config.Store, o Options, found func(storage.Fi
 	if err != nil {
 		return err
 	}
+
 	var mu sync.Mutex
 	over := false
 	tell := func(f storage.Finding) {
@@ -28,30 +29,36 @@ func Probe(ctx context.Context, c config.Store, o Options, found func(storage.Fi
 			found(f)
 		}
 	}
+
 	_, err = within(ctx, o.Log, o.Stores.grace, func() (struct{}, error) {
 		return struct{}{}, probe.Run(ctx, store.Store, probe.Options{Now: o.Now, Random: o.Random, Found: tell})
 	})
+
 	mu.Lock()
 	defer mu.Unlock()
 	over = true
+
 	if err != nil {
 		return fmt.Errorf("check the store: %w", err)
 	}
 	return nil
 }
 
-// firstAnswer limits the first request of a probe. Each of its checks would wait for all retries.
+// firstAnswer is the timeout of a probe's first request. Without it, every check of an unresponsive store would wait
+// for all retries.
 const firstAnswer = 30 * time.Second
 
 func openAnswering(ctx context.Context, c config.Store, o Options) (*watched, error) {
 	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
 	defer cancel()
+
 	return within(ctx, o.Log, 0, func() (*watched, error) {
 		store, err := o.Stores.open(ctx, c, o)
 		if err != nil {
 			return nil, err
 		}
-		_, _ = changelog.Exists(ctx, store.Store, "default") // the probe reports a refusal
+
+		_, _ = changelog.Exists(ctx, store.Store, "default") // any response is enough; the probe itself reports errors
 		if ctx.Err() != nil {
 			return nil, silent(ctx)
 		}

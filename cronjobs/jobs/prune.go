@@ -21,13 +21,13 @@ import (
 // keptRecords is how many records of each job are kept: four days of an hourly job.
 const keptRecords = 100
 
-// pruneRounds limits how often the plan is made. It is made again if the store has changed: a concurrent
-// verification adds reports, which can change which backups may be removed.
+// pruneRounds limits how many times a prune is planned. A prune is planned again if the store has changed: a concurrent
+// verification adds reports, which can affect which backups may be removed.
 const pruneRounds = 3
 
 var _ = does(jobname.Prune, (*Worker).prune)
 
-// prune removes the backups that no rule keeps, the changes before them, the leftovers of killed runs, and old records.
+// prune removes backups that no retention rule keeps, old captured changes, leftovers of killed runs, and old job records.
 func (w *Worker) prune(ctx context.Context, run cronjobs.Run) (string, error) {
 	for _, s := range w.cluster.Stores {
 		if err := w.cluster.KeepIn(s.Name).Check(); err != nil {
@@ -37,29 +37,32 @@ func (w *Worker) prune(ctx context.Context, run cronjobs.Run) (string, error) {
 	if err := run.MayAct(); err != nil {
 		return "", err
 	}
+
 	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
 		if _, err := v.index(ctx); err != nil {
 			return "", err
 		}
+
 		p := &pruning{Worker: w, vault: v, run: run}
 		err := p.backups(ctx)
 		for round := 1; errors.Is(err, snapshot.ErrChanged) && round < pruneRounds; round++ {
 			err = p.backups(ctx)
 		}
+
 		err = errors.Join(err, p.extendLocks(ctx), p.records(ctx))
 		return p.summary(), err
 	})
 }
 
-// pruning is a prune of one store.
+// pruner prunes one store, and counts the results for the job's summary.
 type pruning struct {
 	*Worker
 	vault *vault
 	run   cronjobs.Run
 
-	plan                                    *snapshot.PrunePlan // the last one
+	plan                                    *snapshot.PrunePlan // the most recent plan
 	left, removed, leftovers, old, extended int
-	changes                                 []string // the parts of logs that were removed
+	changes                                 []string // names of the removed parts of change logs
 	others                                  []snapshot.OtherLineage
 }
 
@@ -68,15 +71,18 @@ func (p *pruning) backups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	p.plan = plan
 	p.left, p.others = len(plan.Decisions), plan.Others
 	for _, problem := range plan.Problems {
 		p.Log.Warn("prune skipped an unreadable backup", "store", p.vault.name, "id", problem.ID, "error", problem.Err)
 	}
+
 	reasons := make(map[string]string)
 	for _, d := range plan.Remove() {
 		reasons[d.Backup.ID] = cmp.Or(strings.Join(d.Reasons, ", "), "no rule keeps it")
 	}
+
 	return plan.ApplyAll(ctx, snapshot.ApplyOptions{MayAct: p.run.MayAct, Done: func(name string, err error) {
 		reason, backup := reasons[name]
 		switch {
@@ -102,7 +108,8 @@ func (p *pruning) backups(ctx context.Context) error {
 func (p *pruning) extendLocks(ctx context.Context) (err error) {
 	store, can := p.vault.plain.(storage.LockExtender)
 	if wanted := p.cluster.ExtendLocks && p.vault.locks; wanted && can && p.plan != nil {
-		p.extended, err = p.plan.ExtendLocks(ctx, store, func(id string) bool { // the name of a hidden backup leads to another version
+		p.extended, err = p.plan.ExtendLocks(ctx, store, func(id string) bool {
+			// Skip hidden backups, because their keys now refer to other object versions.
 			return slices.ContainsFunc(p.vault.cache.hidden.Backups(), func(b hidden.Backup) bool { return b.ID == id })
 		})
 	}
@@ -115,18 +122,21 @@ func (p *pruning) records(ctx context.Context) error {
 	if p.cluster.Has(jobname.VerifyForeign) {
 		names = append([]jobname.Name{trustedForeign}, names...)
 	}
+
 	for _, job := range names {
 		all, err := p.vault.JobRecords(ctx, p.vault.recordsOf(job))
 		if err != nil {
 			return err
 		}
+
 		for _, r := range all[:max(0, len(all)-keptRecords)] {
 			if err := p.run.MayAct(); err != nil {
 				return err
 			}
+
 			err := p.vault.RemoveJobRecord(ctx, r)
 			if errors.Is(err, storage.ErrLocked) {
-				break // newer ones are locked for longer
+				break // newer records are locked for even longer
 			}
 			if err != nil {
 				return fmt.Errorf("remove record: %w", err)
@@ -151,11 +161,13 @@ func (p *pruning) summary() string {
 	if p.old > 0 {
 		words = append(words, english.Plural(p.old, "old job record", "")+" removed")
 	}
+
 	for _, o := range p.others {
 		words = append(words, fmt.Sprintf("%s of the lineage %s not touched", english.Plural(o.Backups, "backup", ""), o.Lineage))
 		if o.Reason != "" {
 			words[len(words)-1] += " (" + o.Reason + ")"
 		}
 	}
+
 	return strings.Join(words, ", ")
 }
