@@ -60,7 +60,8 @@ func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listi
 
 	if isGone || v.cache.isSearchDue(w.Now()) {
 		v.cache.doubtChanges()
-		if w.findHidden(ctx, v); len(v.cache.hidden.Backups()) > 0 {
+		w.findHidden(ctx, v)
+		if len(v.cache.hidden.Backups()) > 0 {
 			return v.index(ctx)
 		}
 	}
@@ -72,7 +73,8 @@ func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listi
 // is reported, so that the alert ends promptly. They are also more frequent after new damage to the change log, which
 // may be an attack.
 func (v *cache) isSearchDue(now time.Time) bool {
-	last, period := cmp.Or(v.search.Load(), new(search)), searchPeriod
+	last := cmp.Or(v.search.Load(), new(search))
+	period := searchPeriod
 	changes, _ := v.hidden.Changes()
 	if changes > 0 || len(v.lockedHidden(now)) > 0 || v.logDamage() != last.damage {
 		period = alarmPeriod
@@ -108,7 +110,8 @@ func (w *Worker) tampering(s *shelf) (t status.Tampering) {
 	locked := s.cache.lockedHidden(w.Now())
 	t = status.Tampering{Searched: last.err == nil, Backups: len(locked), What: hidden.Describe(locked)}
 	changes, what := s.cache.hidden.Changes()
-	t.Changes, t.What = changes, cmp.Or(t.What, what)
+	t.Changes = changes
+	t.What = cmp.Or(t.What, what)
 
 	if last.err != nil && s.config.LockFor() > 0 {
 		t.Err, t.Hint = last.err.Error(), fail.Hint(last.err)

@@ -18,7 +18,9 @@ const minCopyInterval = 10 * time.Minute
 func newHost(c config.Cluster, guard []string) *snapshot.Host {
 	h := &snapshot.Host{From: snapshot.From(c.SnapshotFrom), DataDir: c.DataDir, Guard: guard}
 	for _, job := range c.Jobs {
-		if interval := job.Schedule.Interval(); job.Name == jobname.Snapshot && h.From != snapshot.FromHost && interval > 0 && interval < minCopyInterval {
+		interval := job.Schedule.Interval()
+		isFrequent := interval > 0 && interval < minCopyInterval
+		if job.Name == jobname.Snapshot && h.From != snapshot.FromHost && isFrequent {
 			h.From = snapshot.FromStream
 		}
 	}

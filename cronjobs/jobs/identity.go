@@ -38,7 +38,8 @@ func (w *Worker) localID(ctx context.Context) uint64 {
 			"local", w.local.endpoint, "its", fmt.Sprintf("%x", w.local.cluster), "endpoints", fmt.Sprintf("%x", w.id.Load()))
 	}
 
-	if w.local.foreign = foreign; foreign {
+	w.local.foreign = foreign
+	if foreign {
 		return 0
 	}
 	return w.local.last.ID
@@ -51,10 +52,12 @@ func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 		w.ObserveMembers(ctx)
 	}
 
-	theirs, ours := fmt.Sprintf("%x", id), fmt.Sprintf("%x", w.id.Load())
+	theirs := fmt.Sprintf("%x", id)
+	ours := fmt.Sprintf("%x", w.id.Load())
 	if w.id.Load() == 0 { // no endpoint has responded since the daemon started
 		var err error
-		if ours, err = w.lastCluster(ctx); err != nil {
+		ours, err = w.lastCluster(ctx)
+		if err != nil {
 			return err
 		}
 	}
@@ -80,7 +83,8 @@ func (w *Worker) lastCluster(ctx context.Context) (id string, err error) {
 	err = w.anyShelf(ctx, func(all []*known) {
 		for _, k := range all {
 			if !k.Emergency && !w.future(k.Started) && k.Started.After(newest) {
-				id, newest = k.cluster, k.Started
+				id = k.cluster
+				newest = k.Started
 			}
 		}
 	})

@@ -116,7 +116,8 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 	w.Stores.use(w.usedStores(), 1)
 	for _, s := range c.Stores {
 		cache := newCache(s.Name)
-		cache.hidden.Now, cache.hidden.Log = o.Now, o.Log
+		cache.hidden.Now = o.Now
+		cache.hidden.Log = o.Log
 
 		perMinute := 0 // listing a directory is free
 		if isBucket(s) {

@@ -29,7 +29,8 @@ const hangHint = "the file may be on an unresponsive network mount; move it to a
 // readFiles calls do with a timeout, because the files that do reads may be on a hung mount. While an earlier read is
 // hung, readFiles fails immediately, except for occasional retries; see [callTracker.claimRetry].
 func reading[T any](w *Worker, what string, do func() (T, error)) (value T, err error) {
-	s, name := w.Stores, w.cluster.Name+" "+what
+	s := w.Stores
+	name := w.cluster.Name + " " + what
 
 	s.mu.Lock()
 	k := s.files[name]
@@ -68,17 +69,20 @@ func (w *Worker) readKeys(e config.Encryption) error {
 		return err
 	}
 
-	if w.identities, err = keys.Identities(keys.Option{Name: "identityFiles", Values: e.IdentityFiles}, noPassphrase); err != nil {
+	w.identities, err = keys.Identities(keys.Option{Name: "identityFiles", Values: e.IdentityFiles}, noPassphrase)
+	if err != nil {
 		return err
 	}
 
 	if e.SignKeyFile != "" {
-		if w.signKey, err = snapshot.ReadSignKey(e.SignKeyFile); err != nil {
+		w.signKey, err = snapshot.ReadSignKey(e.SignKeyFile)
+		if err != nil {
 			return err
 		}
 	}
 
-	if w.verifyKeys, err = keys.Verify(e.VerifyKeyFiles); err != nil {
+	w.verifyKeys, err = keys.Verify(e.VerifyKeyFiles)
+	if err != nil {
 		return err
 	}
 
@@ -89,12 +93,14 @@ func (w *Worker) readKeys(e config.Encryption) error {
 // noteKeys stores the fingerprints of the keys, which observations report. recovery is the public recovery key, or "".
 // It was validated with the configuration.
 func (w *Worker) noteKeys(recovery string) {
-	if key := new(seal.Recipients); key.Add(recovery) == nil {
+	key := new(seal.Recipients)
+	if err := key.Add(recovery); err == nil {
 		w.keys.Recovery = key.Fingerprints()[0]
 	}
 
 	if all := w.seal.Recipients; all != nil {
-		w.keys.Recipients, w.keys.Own = all.Fingerprints(), all.OpenedBy(w.identities)
+		w.keys.Recipients = all.Fingerprints()
+		w.keys.Own = all.OpenedBy(w.identities)
 	}
 }
 
@@ -106,7 +112,9 @@ func digestOfRecipients(e config.Encryption) string {
 		return ""
 	}
 
-	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(slices.Sorted(slices.Values(all.Fingerprints()))), " ")))
+	fingerprints := slices.Sorted(slices.Values(all.Fingerprints()))
+	fingerprints = slices.Compact(fingerprints)
+	sum := sha256.Sum256([]byte(strings.Join(fingerprints, " ")))
 	return hex.EncodeToString(sum[:8])
 }
 

@@ -54,16 +54,24 @@ func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before 
 		return k
 	}
 
-	k.member, k.cluster, k.history, k.asConfigured = b.Member.ID, b.Cluster.ID, b.Period(), w.asConfigured(l, b)
+	k.member = b.Member.ID
+	k.cluster = b.Cluster.ID
+	k.history = b.Period()
+	k.asConfigured = w.asConfigured(l, b)
 	k.manifest = b
 	k.Backup = observed.Backup(b)
 
-	k.Verified, k.Rehearsed, k.Rehearsal, k.RehearsalTime = before.Verified, before.Rehearsed, before.Rehearsal, before.RehearsalTime
+	k.Verified = before.Verified
+	k.Rehearsed = before.Rehearsed
+	k.Rehearsal = before.Rehearsal
+	k.RehearsalTime = before.RehearsalTime
 	if before.ID != "" {
-		k.Rung, k.Encryption = before.Rung, before.Encryption
+		k.Rung = before.Rung
+		k.Encryption = before.Encryption
 	}
 
-	k.objects, k.isWhole = snapshot.Manifest{Stored: b.Stored, Files: b.Files}, l.HasObjectsOf(b.Manifest)
+	k.objects = snapshot.Manifest{Stored: b.Stored, Files: b.Files}
+	k.isWhole = l.HasObjectsOf(b.Manifest)
 	k.err = observed.Prove(ctx, c.Catalog, b, &k.Backup)
 	if k.err == nil && !k.isWhole {
 		k.err = observed.CheckObjects(ctx, c.Catalog, b, &k.Backup)

@@ -40,7 +40,8 @@ func (w *Worker) observe(ctx context.Context) (*membership.Observation, error) {
 
 	o, err := anywhere(ctx, w, func(endpoints []string, id uint64) (*membership.Observation, error) {
 		options := w.observeOptions(endpoints)
-		options.ClusterID, options.Earlier = id, cmp.Or(w.observed.Load(), new(membership.Observation))
+		options.ClusterID = id
+		options.Earlier = cmp.Or(w.observed.Load(), new(membership.Observation))
 		return membership.Observe(ctx, client, options)
 	})
 	if err != nil {

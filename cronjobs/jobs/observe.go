@@ -44,7 +44,8 @@ func (w *Worker) Observe(ctx context.Context) status.Observation {
 		members = w.ObserveMembers(ctx)
 	}
 
-	members.Stores, members.Restore = seen, restore
+	members.Stores = seen
+	members.Restore = restore
 	members.ForeignStore = foreign
 	return members
 }
@@ -81,7 +82,8 @@ func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 	}
 
-	seen.Keys, seen.EtcdDisks = w.keys, w.seeEtcdDisks(ctx, seen.ID)
+	seen.Keys = w.keys
+	seen.EtcdDisks = w.seeEtcdDisks(ctx, seen.ID)
 	if err := w.CheckIdentities(); err != nil {
 		seen.KeyErr = err.Error()
 	}
@@ -104,7 +106,8 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 	for _, k := range all {
 		seen.Backups = append(seen.Backups, k.Backup)
 		if !k.Emergency && k.Rung > status.Failed {
-			restorable, history = append(restorable, k), append(history, k.history)
+			restorable = append(restorable, k)
+			history = append(history, k.history)
 		}
 	}
 
@@ -119,7 +122,8 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 		logErr = w.refreshLog(ctx, s, slices.DeleteFunc(restorable, func(k *known) bool { return w.future(k.Started) }))
 	}
 	if k := s.cache.log.Load(); k != nil {
-		seen.Log, history = k.Log, append(history, k.periods...)
+		seen.Log = k.Log
+		history = append(history, k.periods...)
 	}
 	if logErr != nil {
 		seen.Log.Err = logErr.Error()
@@ -171,7 +175,8 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 
 	left := findUnfinished(append(work, unfinished.Observed(ctx, client, o)...))
 	seen.Findings = observed.Findings(slices.Concat(findings(o, seen.Remedies), left, stale, w.findUnused(ctx, o)))
-	seen.Certificates, seen.Daemons = w.certificates(o), observed.Daemons(ctx, client, o, w.cluster.Name)
+	seen.Certificates = w.certificates(o)
+	seen.Daemons = observed.Daemons(ctx, client, o, w.cluster.Name)
 	seen.LacksKubeSystem = observed.LacksKubeSystem(ctx, client, o)
 	return seen
 }

@@ -62,7 +62,8 @@ func (w *Worker) readLog(ctx context.Context, s *shelf, backups []*known) (*know
 	var all []snapshot.Period
 	for _, b := range backups {
 		if b.lineage == backups[len(backups)-1].lineage {
-			own, all = append(own, b.manifest), append(all, b.history)
+			own = append(own, b.manifest)
+			all = append(all, b.history)
 		}
 	}
 
@@ -104,12 +105,14 @@ func (w *Worker) readLog(ctx context.Context, s *shelf, backups []*known) (*know
 func covered(log, joined []snapshot.Period) (newest status.Period, holes []status.Period) {
 	var before snapshot.Period
 	for i, p := range log {
-		whole := joined[slices.IndexFunc(joined, func(j snapshot.Period) bool { return j.First <= p.First && p.Last <= j.Last })]
+		containsPeriod := func(j snapshot.Period) bool { return j.First <= p.First && p.Last <= j.Last }
+		whole := joined[slices.IndexFunc(joined, containsPeriod)]
 		if i > 0 && whole.First != before.First {
 			holes = append(holes, status.Period{Since: before.Until, Until: whole.Since})
 		}
 
-		before, newest = whole, status.Period{Since: whole.Since, Until: p.Until}
+		before = whole
+		newest = status.Period{Since: whole.Since, Until: p.Until}
 	}
 	return newest, holes
 }

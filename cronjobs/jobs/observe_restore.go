@@ -42,7 +42,14 @@ func (w *Worker) seeRestore(ctx context.Context, stores []status.Store) status.R
 	var states []storeState
 	for i, s := range stores {
 		if latest := s.Latest(status.Listed); latest != nil && s.Err == "" {
-			states = append(states, storeState{w.shelves[i], latest.ID, w.shelves[i].newestOfOthers(), len(s.Backups), s.Unread, s.Log.Broken})
+			states = append(states, storeState{
+				shelf:    w.shelves[i],
+				latest:   latest.ID,
+				other:    w.shelves[i].newestOfOthers(),
+				backups:  len(s.Backups),
+				unread:   s.Unread,
+				isBroken: s.Log.Broken,
+			})
 		}
 	}
 
@@ -88,7 +95,8 @@ func (w *Worker) askRestore(ctx context.Context, states []storeState) (status.Re
 
 	r := status.Restore{Store: choice.URL, Backup: observed.Backup(choice.Backup), HasBranched: choice.HasBranched()}
 	if choice.Moment != nil {
-		r.Until, r.Revision = choice.History.Complete(), choice.Revision
+		r.Until = choice.History.Complete()
+		r.Revision = choice.Revision
 	}
 	r.OfOther = slices.ContainsFunc(states, func(s storeState) bool { return s.shelf.cache.ownership().IsOther(r.Backup.Lineage) })
 

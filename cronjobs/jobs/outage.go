@@ -32,7 +32,8 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 	unseen, voters := 0, 0
 	for _, m := range o.Listed() {
 		if m.Status != nil && m.Status.Leader == 0 {
-			names, revision = append(names, m.Label()), max(revision, m.Status.Revision)
+			names = append(names, m.Label())
+			revision = max(revision, m.Status.Revision)
 		} else if !m.Learner {
 			unseen++
 		}
@@ -126,7 +127,8 @@ func findUnfinished(all []unfinished.Work) []membership.Finding {
 	found := unfinished.Findings(slices.DeleteFunc(all, func(w unfinished.Work) bool { return w.IsRunning })...)
 	for i, f := range found {
 		if a := host.FindAPIServer(); f.Code == finding.RecoveryUnfinished && a != nil && a.Path == host.StoppedAPIServer {
-			found[i].Severity, found[i].Text = membership.Critical, f.Text+", and kube-apiserver is stopped"
+			found[i].Severity = membership.Critical
+			found[i].Text = f.Text + ", and kube-apiserver is stopped"
 		}
 	}
 	return found
@@ -141,7 +143,8 @@ func findings(o *membership.Observation, r status.Remedies) []membership.Finding
 		f := &all[i]
 		switch {
 		case r.CutOff != "" && f.Code == finding.QuorumLost:
-			f.Text, f.Remedy = r.Outage(), r.Quorum()
+			f.Text = r.Outage()
+			f.Remedy = r.Quorum()
 		case r.CutOff != "" && f.Code == finding.MemberDown:
 			f.Remedy = installer.CheckPeers
 		}

@@ -73,7 +73,8 @@ func (p *pruning) backups(ctx context.Context) error {
 	}
 
 	p.plan = plan
-	p.left, p.others = len(plan.Decisions), plan.Others
+	p.left = len(plan.Decisions)
+	p.others = plan.Others
 	for _, problem := range plan.Problems {
 		p.Log.Warn("prune skipped an unreadable backup", "store", p.vault.name, "id", problem.ID, "error", problem.Err)
 	}
@@ -88,7 +89,8 @@ func (p *pruning) backups(ctx context.Context) error {
 		switch {
 		case err != nil:
 		case backup:
-			p.removed, p.left = p.removed+1, p.left-1
+			p.removed++
+			p.left--
 			p.Log.Info("a backup was removed", "store", p.vault.name, "id", name, "reason", reason)
 		case plan.Changes != nil && name == plan.Changes.Name:
 			p.changes = append(p.changes, name)
