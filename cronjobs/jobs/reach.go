@@ -13,8 +13,8 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Reach returns an error if no member answers on a new connection, or if a store cannot be read. canSave means that a member
-// and a store are left.
+// Reach returns an error if no member responds on a new connection, or if any store cannot be read. canSave reports
+// whether at least one member and one store are still reachable.
 func (w *Worker) Reach(ctx context.Context) (canSave bool, err error) {
 	var asking fail.Group
 	asking.Go(func() {
@@ -24,6 +24,7 @@ func (w *Worker) Reach(ctx context.Context) (canSave bool, err error) {
 		return struct{}{}, w.reachStore(ctx, s)
 	}))
 	asking.Wait()
+
 	hasStore := len(reached) > 0 || len(failed) == 0
 	return err == nil && hasStore, errors.Join(append(failed, err)...)
 }
@@ -31,6 +32,7 @@ func (w *Worker) Reach(ctx context.Context) (canSave bool, err error) {
 func (w *Worker) reachMember(ctx context.Context) error {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
+
 	_, err := anywhere(ctx, w, func(endpoints []string, _ uint64) (struct{}, error) {
 		return struct{}{}, etcdclient.NewEndpoints(endpoints).Try(ctx, func(endpoint string) error {
 			ctx, cancel := context.WithTimeout(ctx, commandTimeout)
@@ -42,26 +44,30 @@ func (w *Worker) reachMember(ctx context.Context) error {
 	return err
 }
 
-// reachStore reads the newest manifest, which costs less than a tenth of a listing.
+// reachStore checks that a store is readable. It reads the newest manifest, which costs less than a tenth of a listing.
 func (w *Worker) reachStore(ctx context.Context, s *shelf) error {
 	v, err := w.vault(ctx, s)
 	if err != nil {
 		return err
 	}
+
 	_, all := s.cache.last()
 	if len(all) == 0 {
 		_, err := v.JobRecords(ctx, string(jobname.Snapshot))
 		return err
 	}
+
 	newest := all[len(all)-1]
 	r, err := v.Store.Open(ctx, path.Join(v.Cluster, newest.lineage, "snapshots", newest.id, "manifest.json"))
-	if err != nil { // only a listing shows whether it was removed: S3 can answer 403 for a missing key
+	if err != nil {
+		// Only a listing shows whether the backup was removed, because S3 can return 403 for a missing key.
 		if gone, listErr := w.catalog(v.exact).Gone(ctx, newest.manifest); !gone {
 			return cmp.Or(listErr, err)
 		}
 		_, err = v.index(ctx)
 		return err
 	}
+
 	_, err = io.Copy(io.Discard, r)
 	return errors.Join(err, r.Close())
 }

@@ -13,7 +13,7 @@ import (
 // MayPass reports whether a job is worth another run: a finding of the audit is fixed, the other tool has a new snapshot, or no
 // member needs a defragmentation any more.
 func (w *Worker) MayPass(ctx context.Context, last status.Record) bool {
-	mayPass, _ := within(ctx, w.Log, 0, func() (bool, error) { // after an error, the failure stands
+	mayPass, _ := within(ctx, w.Log, 0, func() (bool, error) { // on error, assume that the job would still fail
 		switch {
 		case last.Audit != nil:
 			return w.hasFixedFinding(ctx, last.Audit)
@@ -33,12 +33,15 @@ func mayNeedDefrag(m *membership.Member) bool {
 	return !m.Learner && (m.Status == nil || !m.Status.FreesLittle(worthDefrag))
 }
 
-// hasFixedFinding repeats the checks of an audit that have findings. It leaves out the stores, which the daemon observes anyway.
+// hasFixedFinding repeats the audit checks that had findings, and reports whether any result has improved. It skips the
+// checks of backups, because the daemon observes the stores anyway.
 func (w *Worker) hasFixedFinding(ctx context.Context, last *status.Audit) (bool, error) {
 	members := membership.Connect(w.etcd, w.Now)
 	defer members.Close()
+
 	urls := w.finder.Complete(ctx, w.etcd)
 	o := audit.Options{Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: urls, Now: w.Now, Log: w.Log}
+
 	before := make(map[string]string)
 	for _, r := range last.Results {
 		hasFinding := r.Verdict == audit.Failed.String() || r.Verdict == audit.Warning.String()
@@ -49,10 +52,12 @@ func (w *Worker) hasFixedFinding(ctx context.Context, last *status.Audit) (bool,
 	if len(o.Only) == 0 {
 		return false, nil
 	}
+
 	report, err := audit.Run(ctx, o)
 	if err != nil {
 		return false, err
 	}
+
 	isFixed := func(r audit.Result) bool {
 		return r.Verdict == audit.Passed || r.Verdict == audit.Warning && before[r.ID] == audit.Failed.String()
 	}

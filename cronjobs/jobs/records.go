@@ -16,24 +16,27 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Last implements [cronjobs.Records]. It returns the newest record of all stores, and an error only if no store can
-// be read. It copies the record into the stores that lack it, since only one of those may be readable next time.
+// Last implements [cronjobs.Records]. It returns the newest record in any store, and fails only if no store can be
+// read. It also copies the record to the stores that lack it, because they may be the only readable stores next time.
 func (w *Worker) Last(ctx context.Context, job jobname.Name) (*status.Record, error) {
 	all, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (*lastRecord, error) {
 		return w.lastIn(ctx, s, job)
 	}))
+
 	var last *status.Record
 	for _, in := range all {
 		if r := in.record; r != nil && (last == nil || better(r, last)) {
 			last = r
 		}
 	}
+
 	if len(all) == 0 {
 		return nil, inStore(errors.Join(failed...))
 	}
 	for _, err := range failed {
 		w.Log.Warn("cannot read the job history from a store", "job", job, "error", err)
 	}
+
 	if last != nil && last.Etcdha != "" {
 		w.spread(ctx, *last, all)
 	}
@@ -43,10 +46,10 @@ func (w *Worker) Last(ctx context.Context, job jobname.Name) (*status.Record, er
 // lastRecord is the newest record of a job in a store.
 type lastRecord struct {
 	shelf  *shelf
-	record *status.Record // nil: the store has none
+	record *status.Record // nil if the store has no record of the job
 }
 
-// spread copies the newest record into the stores that lack it. It needs no lock: the record stays true whichever
+// replicateRecord copies r to the stores that lack it. It needs no lock, because the record is valid no matter which
 // instance is active.
 func (w *Worker) spread(ctx context.Context, r status.Record, all []*lastRecord) {
 	for _, a := range ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
@@ -62,7 +65,8 @@ func (w *Worker) spread(ctx context.Context, r status.Record, all []*lastRecord)
 	}
 }
 
-// better reports whether a record replaces another one: its slot is later, or the other one is damaged.
+// supersedes reports whether r should replace other. It should if r has a later slot, or if the slots are equal and
+// other is damaged.
 func better(r, than *status.Record) bool {
 	if !r.Slot.Equal(than.Slot) {
 		return r.Slot.After(than.Slot)
@@ -70,13 +74,14 @@ func better(r, than *status.Record) bool {
 	return than.Etcdha == ""
 }
 
-// lastIn returns the newest record in a store that is not dated in the future. The name of a damaged record still
-// says that the slot was run, but not with which result.
+// lastIn returns a job's newest record in a store, ignoring records dated in the future. A damaged record is returned
+// as a failed run: its file name shows that the slot was run, but the result is unknown.
 func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastRecord, error) {
 	v, err := w.vault(ctx, s)
 	if err != nil {
 		return nil, err
 	}
+
 	all, err := w.ownRecords(ctx, s, v, job)
 	if err != nil {
 		return nil, err
@@ -85,6 +90,7 @@ func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastR
 	if len(all) == 0 {
 		return &lastRecord{shelf: s}, nil
 	}
+
 	newest := all[len(all)-1]
 	r := new(status.Record)
 	err = v.ReadJobRecord(ctx, newest, r)
@@ -92,24 +98,28 @@ func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastR
 		err = fail.Verificationf("the result of the %s job scheduled for %s is stored under the file name of another run", r.Job,
 			r.Slot.UTC().Format(time.RFC3339))
 	}
-	if err == nil && changesOlderBackups(job) { // perhaps on another instance
+
+	if err == nil && changesOlderBackups(job) {
+		// The job may have run on another instance, so cached listings from before its end are stale.
 		s.cache.listings.changed(r.Finished)
 	}
+
 	if unreadable(err) {
 		r, err = &status.Record{Format: snapshot.Format, Cluster: w.cluster.Name, Job: job, Slot: newest.Slot, Error: err.Error(), Hint: fail.Hint(err), Kind: status.KindVerification}, nil
 	}
 	return &lastRecord{shelf: s, record: r}, err
 }
 
-// Unrecorded implements [cronjobs.Records]. It makes a record from a backup whose instance was killed before it wrote
-// one, or has not written it yet. The backup has to be in every store that can be read; otherwise the slot is run
-// again, to bring it into the others. A backup that was started before the end of the last run belongs to that run,
-// which may have continued beyond the next slot.
+// Unrecorded implements [cronjobs.Records]. It builds a record for a backup whose instance was killed, or has not
+// written the record yet. The instance name is left empty. The missed slots are recounted for the record of the next
+// run.
 //
-// The name of the instance is not known. The missed slots are counted again, for the record of the next run.
+// The backup must be in every readable store. Otherwise the slot runs again, which copies the backup to the other
+// stores. A backup that started before the last run ended belongs to the last run, even if that run overlapped the next
+// slot.
 func (w *Worker) Unrecorded(ctx context.Context, last *status.Record) (*status.Record, error) {
 	var backup *known
-	var backups []*known // of all stores
+	var backups []*known // from all stores
 	complete := true
 	err := w.anyShelf(ctx, func(all []*known) {
 		all = w.ordinary(all)
@@ -122,10 +132,12 @@ func (w *Worker) Unrecorded(ctx context.Context, last *status.Record) (*status.R
 	if err != nil || !complete || backup == nil {
 		return nil, err
 	}
+
 	slot := w.slotOf(backup.Started)
 	if slot.IsZero() || last != nil && (!slot.After(last.Slot) || !backup.Started.After(last.Finished)) {
 		return nil, nil
 	}
+
 	return &status.Record{
 		Format: snapshot.Format, Cluster: w.cluster.Name, Job: jobname.Snapshot, Slot: slot,
 		Started: backup.Started, Finished: backup.Finished, Attempts: 1, Missed: w.missed(last, slot, backups), Passed: true,
@@ -140,21 +152,22 @@ func (w *Worker) ordinary(all []*known) []*known {
 	})
 }
 
-// missed counts the slots between the last record and slot that have no backup either. Without a last record, there
-// is no start to count from.
+// countMissed returns the number of slots between last.Slot and slot that have no backup. It returns 0 if last is nil.
 func (w *Worker) missed(last *status.Record, slot time.Time, backups []*known) int {
 	if last == nil {
 		return 0
 	}
+
 	ran := make(map[time.Time]bool)
 	for _, k := range backups {
-		if !k.Started.After(last.Finished) { // it belongs to that run
+		if !k.Started.After(last.Finished) { // the backup belongs to an already recorded run
 			continue
 		}
 		if of := w.slotOf(k.Started); of.After(last.Slot) && of.Before(slot) {
 			ran[of] = true
 		}
 	}
+
 	return max(0, w.slots().Between(last.Slot, slot, cronjobs.MaxMissed)-len(ran))
 }
 
@@ -177,6 +190,7 @@ func (w *Worker) Add(ctx context.Context, r status.Record) error {
 	kept, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
 		return struct{}{}, w.addIn(ctx, s, r)
 	}))
+
 	for _, err := range failed {
 		if errors.Is(err, storage.ErrExist) {
 			return fmt.Errorf("%w: %w", cronjobs.ErrRecorded, err)
@@ -185,6 +199,7 @@ func (w *Worker) Add(ctx context.Context, r status.Record) error {
 	if len(kept) == 0 {
 		return inStore(errors.Join(failed...))
 	}
+
 	for _, err := range failed {
 		w.Log.Warn("cannot save a job's result to a store", "job", r.Job, "error", err)
 	}
@@ -196,6 +211,7 @@ func (w *Worker) addIn(ctx context.Context, s *shelf, r status.Record) error {
 	if err != nil {
 		return err
 	}
+
 	r.Format, r.Slot, r.Started, r.Finished, r.LastSuccess = snapshot.Format, r.Slot.UTC(), r.Started.UTC(), r.Finished.UTC(), r.LastSuccess.UTC()
 	return v.AddJobRecord(ctx, snapshot.JobRecord{Job: v.recordsOf(r.Job), Slot: r.Slot}, r)
 }

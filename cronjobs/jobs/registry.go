@@ -25,36 +25,35 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// registryRequest limits a request to one endpoint, so that there is time to ask the next one.
+// registryRequest is the timeout of a request to one endpoint. It leaves time to try the next endpoint.
 const registryRequest = 2 * time.Second
 
 // RegistryOptions configure a [Registry].
 type RegistryOptions struct {
 	Instance                   string
-	LeaseDuration, RetryPeriod time.Duration // of the election
-	// Now has to be monotonic, as time.Now is.
+	LeaseDuration, RetryPeriod time.Duration // see [election.Options]
+	// Now returns the current time. It must be monotonic, like time.Now.
 	Now func() time.Time
 	Log *slog.Logger
-	// Finder is as in [Options].
+	// Finder finds the members if the configured endpoints do not respond. If it is nil, the registry creates its own.
 	Finder *endpoints.Finder
 }
 
-// Registry is the [election.Registry] of a cluster, kept in its own etcd. It keeps the connections to the members
-// that it has asked.
+// Registry implements [election.Registry] with keys in the cluster's own etcd. It keeps its connections to the members open.
 type Registry struct {
 	RegistryOptions
 	etcd   etcdclient.Config
 	client *membership.EtcdClient
 	prefix string
 	local  string // endpoint of the member on this host, "" if there is none
-	keys   string // see [digestOfRecipients]
+	keys   string // hash of the recipients; see [digestOfRecipients]
 
 	endpoints   *etcdclient.Endpoints
 	finder      *endpoints.Finder
-	isConnected atomic.Bool // the last request has succeeded
+	isConnected atomic.Bool // whether the last request succeeded
 
 	mu   sync.Mutex
-	self *election.Instance // see [election.Attendance]
+	self *election.Instance // see [election.Attendance.Self]
 }
 
 // NewRegistry returns the registry of a cluster. It connects on first use.
@@ -65,6 +64,7 @@ func NewRegistry(c config.Cluster, o RegistryOptions) *Registry {
 		prefix: observed.ElectionPrefix + c.Name + "/", local: c.Local, endpoints: etcdclient.NewEndpoints(c.Endpoints),
 		keys: digestOfRecipients(c.Encryption),
 	}
+
 	if r.local == "" {
 		r.self = &election.Instance{Name: o.Instance}
 	}
@@ -77,15 +77,16 @@ func (r *Registry) Close() error {
 	return nil
 }
 
-// Lead implements [election.Registry]. An instance never takes over a lock with its own name, since it cannot
-// know whether the process before it is dead.
+// Lead implements [election.Registry]. An instance never takes over a lock that is held under its own name, because the
+// previous process with that name may still be running.
 func (r *Registry) Lead(ctx context.Context) (election.Lock, error) {
 	return r.lock(ctx, "active", 0)
 }
 
-// lock takes a lock that outlives ctx.
+// lock takes the lock with the given key. Canceling ctx aborts the attempt, but does not release an acquired lock.
 func (r *Registry) lock(ctx context.Context, key string, member uint64) (election.Lock, error) {
 	r.findMembers(ctx)
+
 	kept, drop := context.WithCancel(context.WithoutCancel(ctx))
 	taken := context.AfterFunc(ctx, drop)
 	l, err := r.client.LockAt(kept, membership.LockOptions{
@@ -93,6 +94,7 @@ func (r *Registry) lock(ctx context.Context, key string, member uint64) (electio
 		TTL: r.LeaseDuration, Renewal: r.RetryPeriod,
 	})
 	taken()
+
 	locked, isLocked := errors.AsType[*membership.LockedError](err)
 	switch {
 	case isLocked:
@@ -105,12 +107,13 @@ func (r *Registry) lock(ctx context.Context, key string, member uint64) (electio
 	return l, nil
 }
 
-// boundHost returns the name of the host that this process depends on. A pod without a member beside it is rescheduled, and has none.
+// boundHost returns the name of the host that this process is tied to. It returns "" for a pod without a local member,
+// because such a pod can be rescheduled.
 func boundHost(member uint64) string {
 	if member == 0 && os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
 		return ""
 	}
-	name, _ := os.Hostname() // "" means not known
+	name, _ := os.Hostname() // empty if unknown
 	return name
 }
 
@@ -123,9 +126,11 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 		if found, err = pb.NewKVClient(conn).Range(ctx, r.all()); err != nil {
 			return err
 		}
+
 		if members, err = pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true}); err != nil {
 			return err
 		}
+
 		if status, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err != nil || !alarmed(status) {
 			return err
 		}
@@ -134,6 +139,7 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 	if err != nil {
 		return election.Attendance{}, err
 	}
+
 	a := attendanceOf(found)
 	r.learnMembers(members.Members)
 	for _, m := range members.Members {
@@ -142,6 +148,7 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 		}
 	}
 	a.Alarmed = alarmed(status)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a.Self = r.self
@@ -157,8 +164,8 @@ func attendanceOf(found *pb.RangeResponse) election.Attendance {
 	return a
 }
 
-// living removes the keys from found whose lease has expired. Under an alarm, etcd cannot revoke leases, and such
-// keys remain.
+// dropExpired removes keys with expired leases from found. Such keys remain in etcd during an alarm, when etcd cannot
+// revoke leases.
 func living(ctx context.Context, conn *grpc.ClientConn, found *pb.RangeResponse) error {
 	var errs []error
 	found.Kvs = slices.DeleteFunc(found.Kvs, func(kv *mvccpb.KeyValue) bool {
@@ -169,14 +176,14 @@ func living(ctx context.Context, conn *grpc.ClientConn, found *pb.RangeResponse)
 	return errors.Join(errs...)
 }
 
-// all returns a request for all keys of the cluster.
+// rangeAll returns a request for all keys under the registry's prefix.
 func (r *Registry) all() *pb.RangeRequest {
 	end := []byte(r.prefix)
 	end[len(end)-1]++
 	return &pb.RangeRequest{Key: []byte(r.prefix), RangeEnd: end}
 }
 
-// alarmed reports whether a status has an alarm. There, an alarm is the text form of etcd's AlarmMember, such as
+// hasAlarm reports whether a member's status lists an alarm. An alarm appears in s.Errors as text, such as
 // "memberID:1234 alarm:NOSPACE".
 func alarmed(s *pb.StatusResponse) bool {
 	return slices.ContainsFunc(s.Errors, func(text string) bool { return strings.Contains(text, "alarm:") })

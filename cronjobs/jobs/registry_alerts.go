@@ -9,10 +9,11 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// alertsKey is beside the lock. Readers of the election ignore it, because its value has no cluster id.
+// alertsKey returns the etcd key that holds the alerts. The key shares the election's prefix. The election ignores it,
+// because its value has no cluster id.
 func (r *Registry) alertsKey() []byte { return []byte(r.prefix + "alerts") }
 
-// ReadAlerts returns what [Registry.WriteAlerts] has written, and its revision. Both are zero if etcd has no alerts.
+// ReadAlerts returns the value written by [Registry.WriteAlerts], and its revision. Both are zero if etcd holds no alerts.
 func (r *Registry) ReadAlerts(ctx context.Context) (value []byte, revision int64, err error) {
 	err = r.do(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
 		found, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: r.alertsKey()})
@@ -24,8 +25,8 @@ func (r *Registry) ReadAlerts(ctx context.Context) (value []byte, revision int64
 	return value, revision, err
 }
 
-// WriteAlerts keeps alerts that no store has accepted; nil deletes them. It returns [storage.ErrExist] if they have changed since
-// the revision was read.
+// WriteAlerts saves alerts in etcd when no store has accepted them. A nil value deletes the alerts. It returns
+// [storage.ErrExist] if the saved alerts have changed since the given revision.
 func (r *Registry) WriteAlerts(ctx context.Context, value []byte, revision int64) error {
 	key := r.alertsKey()
 	change := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: value}}}
@@ -33,6 +34,7 @@ func (r *Registry) WriteAlerts(ctx context.Context, value []byte, revision int64
 		change.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}
 	}
 	unchanged := &pb.Compare{Key: key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
+
 	var done *pb.TxnResponse
 	err := r.do(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		done, err = pb.NewKVClient(conn).Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{unchanged}, Success: []*pb.RequestOp{change}})

@@ -14,17 +14,19 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// Attend implements [election.Registry]. If there is a member on this host, its id has to be known first, since the
-// other instances order the list by it. The entry is lost when the host has another member.
+// Attend implements [election.Registry]. It first queries the id of the local member, if any, because the instances are
+// ordered by member id. The returned entry becomes invalid if the local member is replaced.
 func (r *Registry) Attend(ctx context.Context) (election.Lock, error) {
 	self, _, err := r.whoAmI(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	lock, err := r.lock(ctx, "instances/"+self.Name, self.Member)
 	if err != nil || r.local == "" {
 		return lock, err
 	}
+
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
 	e := &localEntry{Lock: lock, stop: stop}
 	e.following.Go(func() { r.follow(following, e, self.Member) })
@@ -37,6 +39,7 @@ func (r *Registry) whoAmI(ctx context.Context) (self election.Instance, inAlarm 
 	if r.local == "" {
 		return self, false, nil
 	}
+
 	err = r.once(ctx, r.local, func(ctx context.Context, conn *grpc.ClientConn) error {
 		s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
 		if err != nil {
@@ -48,6 +51,7 @@ func (r *Registry) whoAmI(ctx context.Context) (self election.Instance, inAlarm 
 	if err != nil {
 		return self, false, err
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.self = &self
@@ -57,11 +61,11 @@ func (r *Registry) whoAmI(ctx context.Context) (self election.Instance, inAlarm 
 // errMoved means that the entry names a member that is no longer on this host.
 var errMoved = errors.New("the registered etcd member is no longer on this host")
 
-// localEntry is the entry of an instance that has a member on its host.
+// localEntry is the attendance list entry of an instance that has a local member.
 type localEntry struct {
 	election.Lock
 	moved     atomic.Bool
-	stop      context.CancelFunc // ends following
+	stop      context.CancelFunc // stops the goroutine that runs [Registry.follow]
 	following fail.Group
 }
 
@@ -76,12 +80,12 @@ func (e *localEntry) Held(d time.Duration) error {
 // Release implements [election.Lock].
 func (e *localEntry) Release(ctx context.Context) error {
 	e.stop()
-	e.following.Wait() // it uses the connections
+	e.following.Wait() // the goroutine uses the registry's connections
 	return e.Lock.Release(ctx)
 }
 
-// follow checks once in each lease duration whether the member on this host is still the one that the entry names.
-// Under an alarm the entry stays, since no new one could be made.
+// follow marks e as moved when the local member is replaced. It checks once per lease duration. During an alarm, the
+// entry stays valid, because etcd could not create a new entry.
 func (r *Registry) follow(ctx context.Context, e *localEntry, member uint64) {
 	for timer.Sleep(ctx, r.LeaseDuration) == nil {
 		if self, inAlarm, err := r.whoAmI(ctx); err == nil && self.Member != member && !inAlarm {

@@ -12,18 +12,20 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Freed implements [election.Registry]. If no member answers, it returns an error only after a lease duration, because
-// an election of etcd ends sooner.
+// Freed implements [election.Registry]. If no member responds, it waits for a lease duration before it returns an
+// error. This is longer than an etcd leader election takes.
 func (r *Registry) Freed(ctx context.Context) error {
 	first, err := r.active(ctx)
 	if err != nil || first == nil {
 		return err
 	}
+
 	answered, asked := r.Now(), r.Now()
 	for {
 		if err := timer.Sleep(ctx, r.RetryPeriod/2); err != nil {
 			return err
 		}
+
 		lock, err := r.active(ctx)
 		switch {
 		case err != nil && r.Now().Sub(answered) < r.LeaseDuration:
@@ -31,6 +33,7 @@ func (r *Registry) Freed(ctx context.Context) error {
 		case err != nil || lock == nil || lock.CreateRevision != first.CreateRevision:
 			return err
 		}
+
 		if answered = r.Now(); answered.Sub(asked) >= r.LeaseDuration {
 			if asked = answered; r.over(ctx, lock.Lease) {
 				return nil
@@ -39,7 +42,7 @@ func (r *Registry) Freed(ctx context.Context) error {
 	}
 }
 
-// active returns the key of the lock, or nil if the lock is free.
+// readLock returns the etcd key-value pair of the election lock, or nil if the lock is free.
 func (r *Registry) active(ctx context.Context) (lock *mvccpb.KeyValue, err error) {
 	err = r.do(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
 		found, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(r.prefix + "active")})
@@ -72,6 +75,7 @@ func (r *Registry) once(ctx context.Context, endpoint string, request func(conte
 	defer fail.Recover(r.Log, &err)
 	ctx, cancel := context.WithTimeout(ctx, min(registryRequest, r.RetryPeriod))
 	defer cancel()
+
 	conn, err := r.client.ConnWithin(ctx, endpoint)
 	if err != nil {
 		return err

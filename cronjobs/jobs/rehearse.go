@@ -21,7 +21,8 @@ import (
 
 var _ = does(jobname.Rehearse, deferrable((*Worker).rehearse))
 
-// rehearse restores the newest backup of every store, and then its newest moment. When this host is lost, only the remote ones are left.
+// rehearse test-restores the newest backup of each store, and then the changes captured after that backup. It covers
+// every store, because only the remote stores survive the loss of this host.
 func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error) {
 	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
 		if _, err := v.index(ctx); err != nil {
@@ -31,10 +32,12 @@ func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error)
 		if err != nil {
 			return "", err
 		}
+
 		summary, err := w.rehearseOnce(ctx, v, b, run.Slot)
 		if err != nil {
 			return "", err
 		}
+
 		changes, err := w.rehearseNow(ctx, v, b)
 		return summary + changes, err
 	})
@@ -48,6 +51,7 @@ func (w *Worker) rehearseOnce(ctx context.Context, v *vault, b *snapshot.Backup,
 	case id != "":
 		return id + " was already rehearsed in an earlier attempt", nil
 	}
+
 	began := w.Now()
 	if err := w.rehearseOne(ctx, v, b); err != nil {
 		return "", fmt.Errorf("backup %s: %w", b.ID, err)
@@ -55,23 +59,26 @@ func (w *Worker) rehearseOnce(ctx context.Context, v *vault, b *snapshot.Backup,
 	return fmt.Sprintf("%s restored and compared in %.1f s", b.ID, w.Now().Sub(began).Seconds()), nil
 }
 
-// rehearsed returns the id of a backup that passed a rehearsal since the slot, or "". It considers the latest backup,
-// and those of the same lineage that are not older than the slot.
+// findRehearsed returns the id of a backup that has passed a rehearsal since slot, or "". It considers latest, and any
+// backup of the same lineage taken since slot.
 func (w *Worker) rehearsed(ctx context.Context, v *vault, latest *snapshot.Backup, slot time.Time) (string, error) {
 	all, err := v.Index(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	for _, l := range slices.Backward(all) {
 		began, ok := l.Began()
 		counts := ok && l.Lineage == latest.Cluster.Lineage && (l.ID == latest.ID || !began.Before(slot))
 		if !counts || l.ReportedAt(snapshot.ReportRehearsal).Before(slot) {
 			continue
 		}
+
 		b, err := v.Read(ctx, l)
 		if err != nil {
-			continue // if it is the newest, its rehearsal fails
+			continue // if the newest backup is unreadable, its rehearsal reports the error
 		}
+
 		r, err := v.LatestReport(ctx, b, snapshot.ReportRehearsal)
 		if err == nil && r != nil && r.Passed && !r.Time.Before(slot) && !w.future(r.Time) {
 			return b.ID, nil
@@ -93,6 +100,7 @@ func (w *Worker) latest(ctx context.Context, v *vault) (*snapshot.Backup, error)
 		defer cluster.Close()
 		return cluster.Newest().Status
 	}
+
 	choice, err := w.alone(v.Catalog).Choose(ctx, source.Query{Ref: snapshot.Latest, Live: live})
 	if err == nil {
 		for _, p := range choice.Passed {
@@ -101,6 +109,7 @@ func (w *Worker) latest(ctx context.Context, v *vault) (*snapshot.Backup, error)
 		v.WarnOfSuspicious(snapshot.Latest, choice.Backup, choice.Later)
 		return choice.Backup, nil
 	}
+
 	if silent != nil {
 		err = fmt.Errorf("the store has backups from several lineages (histories of the cluster), "+
 			"and etcd cannot be queried to find the current one: %w", silent)
@@ -108,7 +117,8 @@ func (w *Worker) latest(ctx context.Context, v *vault) (*snapshot.Backup, error)
 	return nil, err
 }
 
-// alone returns a store as if the others were lost. A rehearsal proves each one by itself, and so whichever a restore chooses.
+// singleSource returns a restore source that consists of only one store. Each store is rehearsed separately, so a real
+// restore works whichever store it chooses.
 func (w *Worker) alone(catalog *snapshot.Catalog) *source.Stores {
 	return &source.Stores{Open: []source.Store{{URL: catalog.Store.String(), Catalog: catalog}}, Log: w.Log}
 }
@@ -117,14 +127,16 @@ func (w *Worker) alone(catalog *snapshot.Catalog) *source.Stores {
 func (w *Worker) rehearseOne(ctx context.Context, v *vault, b *snapshot.Backup) error {
 	o := w.rehearsalOptions()
 	o.Keys = b.TotalKeys
-	if err := o.CheckHost(ctx, b.DB.Size, b.DB.Size); err != nil { // before it is downloaded
+	if err := o.CheckHost(ctx, b.DB.Size, b.DB.Size); err != nil { // fail before downloading the backup
 		return err
 	}
+
 	checks, logs, err := source.FromBackup(v.Catalog, b, w.Now).Rehearse(ctx, o)
 	w.keepLogs(v.name, logs)
 	if err != nil {
 		return err
 	}
+
 	return v.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: w.Now(), Checks: checks, Etcdha: w.Version})
 }
 
@@ -132,7 +144,7 @@ func (w *Worker) rehearseOne(ctx context.Context, v *vault, b *snapshot.Backup) 
 // fill the spool directory over time.
 func (w *Worker) keepLogs(store string, logs []string) {
 	for _, name := range logs {
-		member := name[strings.LastIndexByte(name, '-')+1:] // as m1.log
+		member := name[strings.LastIndexByte(name, '-')+1:] // for example "m1.log"
 		kept := filepath.Join(filepath.Dir(name), "etcdha-rehearsal-"+w.cluster.Name+"-"+store+"-"+member)
 		if err := os.Rename(name, kept); err != nil {
 			kept = name
@@ -147,13 +159,15 @@ func (w *Worker) rehearsalOptions() rehearsal.Options {
 	if r.Etcd != "" {
 		command = []string{r.Etcd}
 	}
+
 	return rehearsal.Options{
 		Members: r.Members, Command: command, Dir: w.SpoolDir, Kubernetes: r.Kubernetes,
 		Now: w.Now, Random: w.Random, Log: w.Log, OnCheck: w.reportEncryption,
 	}
 }
 
-// reportEncryption hands on or logs what a rehearsal has found about keys. A CronJob has no page that would show it.
+// reportEncryption passes the result of a rehearsal's encryption check to OnEncryption. Without that callback, it logs
+// missing keys, because a CronJob has no status page.
 func (w *Worker) reportEncryption(check snapshot.Check) {
 	switch {
 	case check.Name != snapshot.RungEncryption:

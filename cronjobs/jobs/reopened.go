@@ -11,8 +11,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// reopened is a store for a caller that keeps it for weeks. It gets the store from [Stores] again and again, and so follows new
-// credentials, another mount, and the end of a hang.
+// reopeningStore is a store that periodically reopens itself through [Stores], for callers that run for weeks.
+// Reopening picks up new credentials and remounted file systems, and recovers from a hang.
 type reopened struct {
 	fmt.Stringer
 	worker *Worker
@@ -23,7 +23,8 @@ type reopened struct {
 	opened time.Time
 }
 
-// reopenAfter limits the open directories, which only the garbage collector closes.
+// reopenAfter is how long an opened store is reused. Reuse limits the number of open directories, which only the
+// garbage collector closes.
 const reopenAfter = 10 * time.Second
 
 func (r *reopened) open(ctx context.Context) (storage.Store, error) {
@@ -34,6 +35,7 @@ func (r *reopened) open(ctx context.Context) (storage.Store, error) {
 	if recent {
 		return store, nil
 	}
+
 	v, err := r.worker.vault(ctx, r.shelf)
 	if err == nil && r.shelf.config.IsDirectory() {
 		err = v.checkMount(ctx)
@@ -41,6 +43,7 @@ func (r *reopened) open(ctx context.Context) (storage.Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.store, r.opened = v.Store, now

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// deferrable returns a job that is put off if it would take disk space or memory that the node needs.
+// deferrable wraps a job so that it is put off if it would use disk space or memory that the node needs.
 func deferrable(do function) function {
 	return func(w *Worker, ctx context.Context, run cronjobs.Run) (string, error) {
 		summary, err := do(w, diskspace.WithDefault(ctx, diskspace.Deferrable), run)
@@ -38,29 +38,36 @@ func lacksRoom(err error) bool {
 	return errors.Is(err, diskspace.ErrReserved) || errors.Is(err, footprint.ErrMemoryInUse)
 }
 
-// seeEtcdDisks returns the disks on which this host has data of the cluster with an id in hex, which may be "".
+// observeEtcdDisks returns the disks on this host that hold the cluster's etcd data. id is the cluster id in hex, or ""
+// if unknown.
 func (w *Worker) seeEtcdDisks(ctx context.Context, id string) (seen []status.Disk) {
 	cluster, _ := strconv.ParseUint(id, 16, 64)
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
-	disks, _ := within(ctx, w.Log, 0, func() ([]diskspace.Disk, error) { // a disk that hangs shows in the health of its member
+
+	// Ignore a timeout, because the member's health check reveals a hung disk.
+	disks, _ := within(ctx, w.Log, 0, func() ([]diskspace.Disk, error) {
 		return diskspace.OfEtcd(cmp.Or(cluster, w.id.Load()), w.cluster.Local != "" || w.cluster.DataDir != ""), nil
 	})
+
 	for _, d := range disks {
 		seen = append(seen, diskStatus(d))
 	}
 	return seen
 }
 
-// seeStoreDisk returns the zero value for a bucket, and for a directory that fails.
+// observeStoreDisk returns the usage of the disk that holds a directory store. It returns the zero value for a bucket,
+// and on error.
 func (w *Worker) seeStoreDisk(ctx context.Context, s *shelf) status.Disk {
 	if isBucket(s.config) {
 		return status.Disk{}
 	}
+
 	store, err := w.Stores.open(ctx, s.config, w.Options)
 	if err != nil {
 		return status.Disk{}
 	}
+
 	_, place, _ := kinds.Find(s.config.URL)
 	d, _ := during(ctx, store, func(context.Context, *call) (diskspace.Disk, error) { return diskspace.Of(place.Path) })
 	return diskStatus(d)

@@ -10,23 +10,26 @@ import (
 	"github.com/etcdha/etcdha/restore/runbook"
 )
 
-// addRunbooks stores beside the new backup how to recover the cluster from it, unless the backup is suspicious. It is
-// complete without that, so that problems are only logged.
+// addRunbooks saves a recovery runbook next to the new backup in each store, unless the backup is suspicious. Failures
+// are only logged, because the backup is complete without a runbook.
 func (s *slot) addRunbooks(ctx context.Context) {
 	book, err := s.describe(ctx)
 	if err != nil {
 		s.Log.Warn("cannot generate the runbook", "error", err)
 		return
 	}
+
 	_, failed := split(ask(ctx, s.Worker, lookWait, func(ctx context.Context, on *shelf) (struct{}, error) {
 		i := slices.IndexFunc(s.kept, func(k *kept) bool { return k.name == on.config.Name })
 		if i < 0 || !s.kept[i].backup.Trusted() {
 			return struct{}{}, nil
 		}
+
 		k, own := s.kept[i], *book
 		if err := own.AddBackup(ctx, k.backup, k.Catalog); err != nil {
 			return struct{}{}, err
 		}
+
 		var markdown bytes.Buffer
 		if err := own.Write(&markdown); err != nil {
 			return struct{}{}, err
@@ -43,16 +46,20 @@ func (s *slot) describe(ctx context.Context) (*runbook.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	answering := s.etcd
 	answering.Endpoints = s.finder.Complete(ctx, s.etcd)
 	etcd := controlplane.Open(answering, "", s.observeOptions(answering.Endpoints))
 	defer etcd.Close()
+
 	book, err := runbook.Observe(ctx, seen, etcd.Registry)
 	if err != nil {
 		return nil, err
 	}
+
 	book.Written, book.Version = s.Now(), s.Version
 	book.AddHosts("", s.Worker.cluster.DataDir, s.etcd)
+
 	keys := s.Worker.cluster.Encryption
 	stores := runbook.Stores{
 		Cluster: s.Worker.cluster.Name, Identities: keys.IdentityFiles, VerifyKeys: keys.VerifyKeyFiles,

@@ -10,28 +10,28 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// shelf is a configured store of the cluster, with its last known contents.
+// configuredStore is a store from the cluster's configuration, with its cached contents.
 type shelf struct {
 	config config.Store
 	cache  *cache
 }
 
-// storeWait limits a small request to a store. It is shorter than the timeouts of all callers that ask several
-// stores, so that they still get the answers of the others if one hangs.
+// storeWait is the timeout of a small request to a store. It is shorter than the callers' own timeouts, so that callers
+// still get results from the other stores if one store hangs.
 const storeWait = 8 * time.Second
 
-// lookWait limits how long a caller waits until the contents of a store are read. It is shorter than the timeouts of
-// the callers. What was read by then is not read again.
+// scanWait is the timeout for reading the list of backups in a store. It is shorter than the callers' own timeouts.
+// Backups that were read before the timeout stay cached.
 const lookWait = 25 * time.Second
 
 // answer is the result from one store.
 type answer[T any] struct {
 	value T
-	err   error // names the store
+	err   error // includes the name of the store
 }
 
-// ask calls question for all stores concurrently, and returns the answers in the order of the configuration. A call
-// that exceeds wait is abandoned, even if it hangs on a mount and cannot be interrupted.
+// queryStores calls query for all stores concurrently, and returns the results in configuration order. A call that
+// takes longer than wait is abandoned, even if it hangs on a mount and cannot be interrupted.
 func ask[T any](ctx context.Context, w *Worker, wait time.Duration, question func(context.Context, *shelf) (T, error)) []answer[T] {
 	answers := make([]answer[T], len(w.shelves))
 	var asking fail.Group
@@ -39,16 +39,18 @@ func ask[T any](ctx context.Context, w *Worker, wait time.Duration, question fun
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, wait)
 			defer cancel()
+
 			value, err := within(ctx, w.Log, 0, func() (T, error) { return question(ctx, s) })
 			answers[i] = answer[T]{value, inNamed(s.config.Name, err)}
 		})
 	}
+
 	asking.Wait()
 	return answers
 }
 
-// AskStores calls question for all stores of a cluster concurrently, each for a few seconds at most. It needs none of the cluster's
-// keys. It returns the answers in the order of the configuration, and an error only if there is none.
+// AskStores calls question for all stores of a cluster concurrently, with a timeout of a few seconds. It needs none of
+// the cluster's keys. It returns the successful results in configuration order, and fails only if every store fails.
 func AskStores[T any](ctx context.Context, c config.Cluster, o Options,
 	question func(ctx context.Context, store string, catalog *snapshot.Catalog) (T, error),
 ) ([]T, error) {
@@ -59,6 +61,7 @@ func AskStores[T any](ctx context.Context, c config.Cluster, o Options,
 	for _, s := range c.Stores {
 		w.shelves = append(w.shelves, &shelf{config: s})
 	}
+
 	answers, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (none T, _ error) {
 		store, err := w.Stores.open(ctx, s.config, w.Options)
 		if err != nil {
@@ -84,7 +87,7 @@ func split[T any](answers []answer[T]) (values []T, failed []error) {
 	return values, failed
 }
 
-// anyShelf calls see with the backups of each store that can be read. It returns an error only if there is none.
+// visitBackups calls visit with the backups of each readable store. It returns an error only if no store is readable.
 func (w *Worker) anyShelf(ctx context.Context, see func([]*known)) error {
 	seen, failed := split(ask(ctx, w, lookWait, func(ctx context.Context, s *shelf) ([]*known, error) {
 		_, all, err := w.backups(ctx, s)
@@ -93,6 +96,7 @@ func (w *Worker) anyShelf(ctx context.Context, see func([]*known)) error {
 	if len(seen) == 0 {
 		return inStore(errors.Join(failed...))
 	}
+
 	for _, all := range seen {
 		see(all)
 	}

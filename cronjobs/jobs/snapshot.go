@@ -21,8 +21,8 @@ import (
 
 var _ = does(jobname.Snapshot, (*Worker).snapshot)
 
-// snapshot brings a backup of the slot into each store that has none yet. If another store has one, it is copied from
-// there. The copy keeps the id and the lineage, and needs no other stream from a member.
+// snapshot ensures that each store has a backup for the run's slot. If some store already has such a backup, it is
+// copied to the other stores. A copy keeps the id and the lineage, and needs no new snapshot from a member.
 func (w *Worker) snapshot(ctx context.Context, run cronjobs.Run) (string, error) {
 	if run.Beside {
 		release, err := w.holdMembers(ctx)
@@ -31,77 +31,86 @@ func (w *Worker) snapshot(ctx context.Context, run cronjobs.Run) (string, error)
 		}
 		defer release()
 	}
+
 	s, err := w.newSlot(ctx, run)
 	if err != nil {
 		return "", err
 	}
 	defer s.cluster.Close()
+
 	lacking, err := s.lookFor(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	if lacking = s.copy(ctx, lacking); len(lacking) > 0 && ctx.Err() == nil {
 		if err := s.save(ctx, lacking); err != nil {
 			s.failed = append(s.failed, err)
 		}
 	}
+
 	if len(s.kept) > 0 && run.Saved != nil {
 		run.Saved(s.kept[0].backup.ID)
 	}
 	s.tellSuspicious()
+
 	if err := ctx.Err(); err != nil {
 		return s.summary(), errors.Join(append(s.failed, stuck(s.asked), err)...)
 	}
 	return s.summary(), s.err()
 }
 
-// slot is the state of a snapshot run for one slot.
+// snapshotRun holds the state of one attempt of the snapshot job.
 type slot struct {
 	*Worker
 	cluster *snapshot.Cluster
 	run     cronjobs.Run
 
-	files  *snapshot.Files // to keep in the backup; nil if there are none, or if none can be read
-	unkept error           // why some or all cannot be read
+	files  *snapshot.Files // host files to include in the backup; nil if none are configured or readable
+	unkept error           // why some or all host files are unreadable
 
 	lineage    string // see [snapshot.SaveOptions]
 	newLineage bool
 
-	asked  []*vault // stores that answered at the start
+	asked  []*vault // stores that responded at the start of the run
 	kept   []*kept
-	failed []error // each names its store
+	failed []error // each error includes the name of its store
 }
 
-// newSlot connects to the cluster, which the caller closes, and reads the files to keep.
+// newSnapshotRun connects to the cluster and reads the host files. The caller must close the result's cluster.
 func (w *Worker) newSlot(ctx context.Context, run cronjobs.Run) (*slot, error) {
 	cluster, err := w.connectToVoter(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// The configuration may name only the member on each host, and that may be cut off from the others. Only then are the others asked
-	// as well, because each unreachable member takes seconds.
+
+	// The configuration may name only the local member, which may be cut off from the rest. Contact the other members
+	// only if there is no leader, because each unreachable member costs seconds.
 	if !cluster.HasLeader() {
 		cluster.Discover(ctx)
 	}
+
 	s := &slot{Worker: w, cluster: cluster, run: run}
 	s.files, err = w.KeptFiles()
 	s.unkept = backup.Incomplete(s.files, err)
 	return s, nil
 }
 
-// kept is a store that has a backup of the slot.
+// storedBackup pairs a store with its backup for the current slot.
 type kept struct {
 	*vault
 	backup *snapshot.Backup
 }
 
-// lookFor sorts the stores by whether they have a backup of the slot.
+// scanStores searches each store for a backup of the current slot. It adds the backups that it finds to s.stored, and
+// returns the stores without such a backup.
 func (s *slot) lookFor(ctx context.Context) (lacking []*vault, err error) {
 	var looked []*kept
 	looked, s.failed = split(ask(ctx, s.Worker, lookWait, s.look))
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	for _, k := range looked {
 		s.asked = append(s.asked, k.vault)
 		if k.backup != nil {
@@ -119,26 +128,29 @@ func (s *slot) look(ctx context.Context, on *shelf) (*kept, error) {
 		return nil, err
 	}
 	v.MayAct = s.run.MayAct
+
 	s.findHidden(ctx, v)
 	b, err := s.find(ctx, v)
 	return &kept{vault: v, backup: b}, err
 }
 
-// find returns the newest backup of the slot, or nil. The backup has to match the current configuration. Older
-// backups, which are the majority, are not read.
+// find returns a store's newest backup for the current slot, or nil. The backup must match the current configuration.
+// Backups older than the slot, which are the majority, are not read.
 func (s *slot) find(ctx context.Context, v *vault) (*snapshot.Backup, error) {
 	all, err := v.index(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, l := range slices.Backward(all) {
 		began, ok := l.Began()
 		if !ok || began.Before(s.run.Slot.Truncate(time.Second)) || s.future(began) {
 			continue
 		}
+
 		b, err := v.Read(ctx, l)
 		switch {
-		case unreadable(err), errors.Is(err, storage.ErrNotExist): // damaged, or pruned meanwhile
+		case unreadable(err), errors.Is(err, storage.ErrNotExist): // the backup is damaged, or was just pruned
 			continue
 		case err != nil:
 			return nil, err
@@ -147,6 +159,8 @@ func (s *slot) find(ctx context.Context, v *vault) (*snapshot.Backup, error) {
 		case s.hasMoreFiles(b):
 			continue
 		}
+
+		// Accept the backup only if it belongs to the live cluster's lineage.
 		if own, err := v.continued(ctx, s.cluster.Newest()); err != nil || own != nil && own.Cluster.Lineage == l.Lineage {
 			return b, err
 		}
@@ -167,20 +181,23 @@ func (w *Worker) asConfigured(l snapshot.Listing, b *snapshot.Backup) bool {
 		slices.Sorted(slices.Values(b.Encryption.Recipients)), slices.Sorted(slices.Values(w.seal.Recipients.Fingerprints())))
 }
 
-// copy copies the backup of the slot into the stores that lack it. It returns the stores that need a new backup,
-// since all copies are damaged, or an interrupted save has left objects under the same id.
+// copy copies the slot's existing backup to the stores that lack it. It returns the stores that need a new backup
+// instead. This happens if no intact backup exists, or if an interrupted save has left objects under the same id.
 func (s *slot) copy(ctx context.Context, lacking []*vault) (left []*vault) {
 	have := s.kept
 	if len(have) == 0 {
 		return lacking
 	}
+
 	for i, v := range lacking {
 		if ctx.Err() != nil {
 			return nil
 		}
-		share, cancel := s.share(ctx, len(lacking)-i) // a slow store must leave time for the next one
+
+		share, cancel := s.share(ctx, len(lacking)-i) // a slow store must leave time for the remaining stores
 		backup, err := s.copyInto(share, have, v)
 		cancel()
+
 		switch {
 		case errors.Is(err, fail.ErrVerification):
 			left = append(left, v)
@@ -193,9 +210,10 @@ func (s *slot) copy(ctx context.Context, lacking []*vault) (left []*vault) {
 	return left
 }
 
-// copyInto copies the backup from the first store that has a good copy. It returns the error of the last one tried.
+// copyInto copies the backup to v from the first store that has an intact copy. If every source fails, it returns the last error.
 func (s *slot) copyInto(ctx context.Context, have []*kept, v *vault) (backup *snapshot.Backup, err error) {
 	defer fail.Recover(s.Log, &err)
+
 	for _, from := range have {
 		var copied snapshot.Copied
 		copied, err = from.Copy(ctx, from.backup, v.Store)
@@ -207,6 +225,7 @@ func (s *slot) copyInto(ctx context.Context, have []*kept, v *vault) (backup *sn
 			}
 			return from.backup, nil
 		}
+
 		s.Log.Warn("cannot copy a backup", "from", from.name, "to", v.name, "error", err)
 		if ctx.Err() != nil {
 			break
@@ -221,15 +240,18 @@ func (s *slot) save(ctx context.Context, lacking []*vault) error {
 	if err != nil {
 		return err
 	}
+
 	o := s.saveOptions(member, lacking)
 	o.Files, o.Lineage, o.NewLineage = s.files, s.lineage, s.newLineage
 	if len(s.kept) > 0 {
 		o.Lineage = s.kept[0].backup.Cluster.Lineage
 	}
+
 	saved, err := snapshot.Save(ctx, o)
 	if saved == nil {
 		return err
 	}
+
 	for i, stored := range saved.Stores {
 		if stored.Err != nil {
 			s.failed = append(s.failed, lacking[i].failed(stored.Err))
@@ -237,6 +259,7 @@ func (s *slot) save(ctx context.Context, lacking []*vault) error {
 		}
 		s.kept = append(s.kept, &kept{vault: lacking[i], backup: stored.Backup})
 	}
+
 	if len(s.kept) > 0 {
 		s.addRunbooks(ctx)
 	}
@@ -270,12 +293,14 @@ func (s *slot) summary() string {
 	if len(s.kept) == 0 {
 		return ""
 	}
+
 	var ids []string
 	for _, k := range s.kept {
 		if !slices.Contains(ids, k.backup.ID) {
 			ids = append(ids, k.backup.ID)
 		}
 	}
+
 	b := s.kept[0].backup
 	text := fmt.Sprintf("%s, %s, in %s, verified, live comparison: %s",
 		and(ids), humanize.IBytes(uint64(b.DB.Size)), s.where(), b.HashKV.Live)
@@ -298,6 +323,7 @@ func (s *slot) tellSuspicious() {
 	if k == nil {
 		return
 	}
+
 	s.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+k.backup.Suspicious, "store", k.name,
 		"hint", "to see whether the cluster has lost its data: etcdha status. "+
 			"Only if this is expected: etcdha snapshot accept "+k.backup.ID)
@@ -314,13 +340,16 @@ func (s *slot) where() string {
 	return and(names)
 }
 
-// err returns nil if every store has the backup. The error also names the stores that have it.
+// err returns the combined failures of the run, or nil. After a partial failure, the error also names the stores that
+// have the backup.
 func (s *slot) err() error {
 	err := errors.Join(s.failed...)
 	if err != nil && len(s.kept) > 0 {
 		err = inStore(fmt.Errorf("backup %s was saved in %s, but part of the job failed: %w", s.kept[0].backup.ID, s.where(), err))
 	}
-	if slices.ContainsFunc(s.kept, func(k *kept) bool { return !k.backup.Files.AreComplete() }) { // an earlier run may have kept them
+
+	// Report unreadable host files only if a stored backup lacks them. An earlier run may have saved all the files.
+	if slices.ContainsFunc(s.kept, func(k *kept) bool { return !k.backup.Files.AreComplete() }) {
 		err = errors.Join(err, s.unkept)
 	}
 	return err

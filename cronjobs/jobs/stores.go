@@ -21,30 +21,33 @@ import (
 // trips to a remote store, and protects the store when the daemon of a large fleet starts.
 const smallReads = 16
 
-// Stores has the open stores of all workers of a daemon. A bucket is opened once for all its clusters, which
-// share its connections, its session and its rate limit. A directory is opened for each use, since another file
-// system may be mounted there.
+// Stores manages the open stores of all workers of a daemon. A bucket is opened once, and all clusters share its
+// connections, its session and its rate limit. A directory is opened for each use, because another file system may have
+// been mounted there.
 //
-// A store that hangs gets no requests, from any cluster, until it answers again; see [calls].
+// A hung store gets no requests from any cluster until it responds again; see [callTracker].
 //
-// A store that no worker uses any more is dropped. Otherwise a long-running daemon would keep one more with each new
-// key or region in its configuration.
+// A store is dropped when no worker uses it. Otherwise a long-running daemon would leak a store each time a key or
+// region changes in its configuration.
 type Stores struct {
 	openStore func(context.Context, config.Store, func() time.Time, io.Reader) (storage.Store, error)
-	log       atomic.Pointer[slog.Logger] // of the daemon, for the warnings of stores
-	reads     chan struct{}               // has an element for each small read
-	grace     time.Duration               // lateAfter; tests change it
+	log       atomic.Pointer[slog.Logger] // the daemon's logger, for warnings from the stores
+	reads     chan struct{}               // semaphore that limits concurrent reads of small objects
+	grace     time.Duration               // defaults to hangGrace; overridden in tests
 	silence   func(config.Store) time.Duration
-	keysWait  time.Duration // keysWait; tests change it
+	keysWait  time.Duration // defaults to the constant keysWait; overridden in tests
 
 	mu      sync.Mutex
-	users   map[config.Store]int // number of workers
+	users   map[config.Store]int // number of workers that use each store
 	buckets map[config.Store]*watched
 	stale   map[config.Store]bool                  // buckets to be opened again
-	opening map[config.Store]*timer.Call[*watched] // all callers wait for the same opening
-	// calls are weak: current calls keep them alive, also after the last worker has closed.
+	opening map[config.Store]*timer.Call[*watched] // open calls in progress, shared by concurrent callers
+	// calls holds the call tracker of each store. The pointers are weak, so that calls in progress keep a tracker
+	// alive, even after the last worker has closed.
 	calls map[config.Store]weak.Pointer[calls]
-	files map[string]*calls // reads of keys and other files of a cluster, by its name and what they are
+
+	// files tracks reads of key files and other local files. The map key is the cluster name plus a description of the files.
+	files map[string]*calls
 }
 
 // NewStores returns a Stores without open stores.
@@ -54,18 +57,19 @@ func NewStores() *Stores {
 		users: make(map[config.Store]int), buckets: make(map[config.Store]*watched), stale: make(map[config.Store]bool), opening: make(map[config.Store]*timer.Call[*watched]),
 		calls: make(map[config.Store]weak.Pointer[calls]), files: make(map[string]*calls),
 	}
+
 	s.openStore = func(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
 		return kinds.Open(ctx, c.URL, false, storage.OpenOptions{Now: now, Random: random, Secrets: c.Secrets(), Log: s.log.Load()})
 	}
 	return s
 }
 
-// silentFor is how long a call to a directory may take without progress, such as the sync of a large file on a
-// slow disk.
+// dirIdleTimeout is how long a call to a directory store may go without progress. It allows for syncing a large file to
+// a slow disk.
 const silentFor = 5 * time.Minute
 
-// maxSilence returns 0 for a bucket. A bucket has its own timeouts, which are part of its URL, and sees each byte on
-// its connections.
+// idleTimeoutFor returns how long a call to a store may go without progress. It returns 0, meaning no limit, for a
+// bucket. A bucket client monitors its own connections, with the timeouts from its URL.
 func maxSilence(c config.Store) time.Duration {
 	if isBucket(c) {
 		return 0
@@ -75,17 +79,18 @@ func maxSilence(c config.Store) time.Duration {
 
 func isBucket(c config.Store) bool { return !c.IsDirectory() }
 
-// unnamed removes the name and the retention rules, so that a store with two names is the same store.
+// storeKey returns c without its name and retention rules, so that a store configured under two names has one map key.
 func unnamed(c config.Store) config.Store {
 	c.Name = ""
 	c.Keep = retention.Policy{}
 	return c
 }
 
-// use changes the number of workers that use each of stores by 1 or -1.
+// addUsers adds delta, which is 1 or -1, to the reference count of each store. It drops stores that are no longer used.
 func (s *Stores) use(stores []config.Store, by int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, c := range stores {
 		c = unnamed(c)
 		if s.users[c] += by; s.users[c] == 0 {
@@ -94,11 +99,12 @@ func (s *Stores) use(stores []config.Store, by int) {
 			delete(s.stale, c)
 		}
 	}
+
 	maps.DeleteFunc(s.calls, func(_ config.Store, k weak.Pointer[calls]) bool { return k.Value() == nil })
 }
 
-// Renew opens each bucket again with its next use, because the files with its CAs and keys are read only then. A bucket that
-// cannot be opened again stays open as it was.
+// Renew marks each bucket to be reopened on its next use, which rereads its CA and key files. If reopening fails, the
+// old connection stays in use.
 func (s *Stores) Renew() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,16 +113,18 @@ func (s *Stores) Renew() {
 	}
 }
 
-// open opens a store, unless a call to it hangs. In that case it sometimes opens the store again in the background,
-// to see whether that hangs as well.
+// open opens a store, or returns an error if the store has a hung call. A hung store is occasionally reopened in the
+// background, to detect whether it has recovered.
 func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watched, error) {
 	name := c.Name
 	c = unnamed(c)
+
 	s.mu.Lock()
 	k := s.calls[c].Value()
 	if k == nil {
 		k = s.newCalls(c, o)
 	}
+
 	store, stale, going := s.buckets[c], s.stale[c], s.opening[c]
 	since := k.late()
 	if going == nil && (store == nil || stale || !since.IsZero()) && (since.IsZero() || k.due()) {
@@ -125,12 +133,14 @@ func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watched,
 		delete(s.stale, c)
 	}
 	s.mu.Unlock()
+
 	switch {
 	case !since.IsZero():
 		return nil, k.hangs(since)
 	case store != nil && !stale:
 		return store, nil
 	}
+
 	opened, err := await(ctx, going, 0)
 	if err != nil && store != nil {
 		o.Log.Warn("cannot reopen a store, so etcdha keeps using the CA certificates and credentials that it read earlier",
@@ -146,30 +156,35 @@ func (s *Stores) newCalls(c config.Store, o Options) *calls {
 	return k
 }
 
-// openWait limits how long a store may take to open. Callers may wait for less.
+// openWait limits how long a store may take to open. Callers may stop waiting sooner.
 const openWait = time.Minute
 
-// openNow opens a store. With anew, the store also has to answer a request, before the calls that hang are
-// disregarded.
+// openNow opens a store. If wasHung is set, the store must also respond to a request. Its earlier hung calls are then forgotten.
 func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *calls, anew bool) (*watched, error) {
 	ctx, cancel := context.WithTimeout(ctx, openWait)
 	defer cancel()
+
 	store, err := attempt(ctx, k, cancel, func(*call) (storage.Store, error) {
 		store, err := s.openStore(ctx, c, o.Now, o.Random)
 		if err != nil || !anew {
 			return store, err
 		}
+
+		// Request a single entry, to test whether the store responds.
 		for _, err := range storage.ListDir(ctx, store, "") {
 			return store, err
 		}
 		return store, nil
 	})
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	delete(s.opening, c)
 	if err != nil {
 		return nil, err
 	}
+
 	if anew {
 		k = s.newCalls(c, o)
 	}
@@ -180,8 +195,7 @@ func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *call
 	return opened, nil
 }
 
-// small reads a small object when fewer than smallReads others are being read. A read that hangs does not count
-// any more after ctx has ended.
+// readSmall calls read once fewer than smallReads other reads are in progress. A hung read frees its place when ctx ends.
 func small[T any](ctx context.Context, w *Worker, read func() T) (T, error) {
 	select {
 	case w.Stores.reads <- struct{}{}:
@@ -190,11 +204,12 @@ func small[T any](ctx context.Context, w *Worker, read func() T) (T, error) {
 		return none, silent(ctx)
 	}
 	defer func() { <-w.Stores.reads }()
+
 	return within(ctx, w.Log, 0, func() (T, error) { return read(), nil })
 }
 
-// OpenStore opens a store of a configuration. It never creates a missing directory: if a
-// disk is not mounted, the backups must not fill the one below.
+// OpenStore opens a configured store. It never creates a missing directory: if the backup disk is not mounted, backups
+// must not fill the underlying file system.
 func OpenStore(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
 	return NewStores().openStore(ctx, c, now, random)
 }
