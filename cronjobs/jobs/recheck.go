@@ -46,7 +46,8 @@ func (w *Worker) hasFixedFinding(ctx context.Context, last *status.Audit) (bool,
 	for _, r := range last.Results {
 		hasFinding := r.Verdict == audit.Failed.String() || r.Verdict == audit.Warning.String()
 		if hasFinding && !isAboutBackups(r.ID) {
-			o.Only, before[r.ID] = append(o.Only, r.ID), r.Verdict
+			o.Only = append(o.Only, r.ID)
+			before[r.ID] = r.Verdict
 		}
 	}
 	if len(o.Only) == 0 {

@@ -52,13 +52,15 @@ type lastRecord struct {
 // replicateRecord copies r to the stores that lack it. It needs no lock, because the record is valid no matter which
 // instance is active.
 func (w *Worker) spread(ctx context.Context, r status.Record, all []*lastRecord) {
-	for _, a := range ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
+	results := ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
 		i := slices.IndexFunc(all, func(in *lastRecord) bool { return in.shelf == s })
 		if i < 0 || all[i].record != nil && !all[i].record.Slot.Before(r.Slot) {
 			return struct{}{}, nil
 		}
 		return struct{}{}, w.addIn(ctx, s, r)
-	}) {
+	})
+
+	for _, a := range results {
 		if a.err != nil {
 			w.Log.Warn("cannot copy a job's result to a store", "job", r.Job, "slot", r.Slot, "error", a.err)
 		}
@@ -105,7 +107,11 @@ func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastR
 	}
 
 	if unreadable(err) {
-		r, err = &status.Record{Format: snapshot.Format, Cluster: w.cluster.Name, Job: job, Slot: newest.Slot, Error: err.Error(), Hint: fail.Hint(err), Kind: status.KindVerification}, nil
+		r = &status.Record{
+			Format: snapshot.Format, Cluster: w.cluster.Name, Job: job, Slot: newest.Slot,
+			Error: err.Error(), Hint: fail.Hint(err), Kind: status.KindVerification,
+		}
+		err = nil
 	}
 	return &lastRecord{shelf: s, record: r}, err
 }
@@ -212,6 +218,10 @@ func (w *Worker) addIn(ctx context.Context, s *shelf, r status.Record) error {
 		return err
 	}
 
-	r.Format, r.Slot, r.Started, r.Finished, r.LastSuccess = snapshot.Format, r.Slot.UTC(), r.Started.UTC(), r.Finished.UTC(), r.LastSuccess.UTC()
+	r.Format = snapshot.Format
+	r.Slot = r.Slot.UTC()
+	r.Started = r.Started.UTC()
+	r.Finished = r.Finished.UTC()
+	r.LastSuccess = r.LastSuccess.UTC()
 	return v.AddJobRecord(ctx, snapshot.JobRecord{Job: v.recordsOf(r.Job), Slot: r.Slot}, r)
 }

@@ -123,15 +123,18 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 	var members *pb.MemberListResponse
 	var status *pb.StatusResponse
 	err := r.do(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		if found, err = pb.NewKVClient(conn).Range(ctx, r.all()); err != nil {
+		found, err = pb.NewKVClient(conn).Range(ctx, r.all())
+		if err != nil {
 			return err
 		}
 
-		if members, err = pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true}); err != nil {
+		members, err = pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+		if err != nil {
 			return err
 		}
 
-		if status, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err != nil || !alarmed(status) {
+		status, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+		if err != nil || !alarmed(status) {
 			return err
 		}
 		return living(ctx, conn, found)

@@ -18,7 +18,8 @@ func (r *Registry) ReadAlerts(ctx context.Context) (value []byte, revision int64
 	err = r.do(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
 		found, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: r.alertsKey()})
 		if err == nil && len(found.Kvs) > 0 {
-			value, revision = found.Kvs[0].Value, found.Kvs[0].ModRevision
+			value = found.Kvs[0].Value
+			revision = found.Kvs[0].ModRevision
 		}
 		return err
 	})

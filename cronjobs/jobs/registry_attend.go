@@ -45,7 +45,8 @@ func (r *Registry) whoAmI(ctx context.Context) (self election.Instance, inAlarm 
 		if err != nil {
 			return err
 		}
-		self.Member, inAlarm = s.GetHeader().GetMemberId(), alarmed(s)
+		self.Member = s.GetHeader().GetMemberId()
+		inAlarm = alarmed(s)
 		return nil
 	})
 	if err != nil {

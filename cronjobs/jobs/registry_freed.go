@@ -20,7 +20,8 @@ func (r *Registry) Freed(ctx context.Context) error {
 		return err
 	}
 
-	answered, asked := r.Now(), r.Now()
+	answered := r.Now()
+	asked := r.Now()
 	for {
 		if err := timer.Sleep(ctx, r.RetryPeriod/2); err != nil {
 			return err
@@ -34,8 +35,11 @@ func (r *Registry) Freed(ctx context.Context) error {
 			return err
 		}
 
-		if answered = r.Now(); answered.Sub(asked) >= r.LeaseDuration {
-			if asked = answered; r.over(ctx, lock.Lease) {
+		// Once per lease duration, check whether the lock's key has outlived its lease.
+		answered = r.Now()
+		if answered.Sub(asked) >= r.LeaseDuration {
+			asked = answered
+			if r.over(ctx, lock.Lease) {
 				return nil
 			}
 		}

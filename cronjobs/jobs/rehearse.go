@@ -69,8 +69,9 @@ func (w *Worker) rehearsed(ctx context.Context, v *vault, latest *snapshot.Backu
 
 	for _, l := range slices.Backward(all) {
 		began, ok := l.Began()
-		counts := ok && l.Lineage == latest.Cluster.Lineage && (l.ID == latest.ID || !began.Before(slot))
-		if !counts || l.ReportedAt(snapshot.ReportRehearsal).Before(slot) {
+		isRecent := l.ID == latest.ID || !began.Before(slot)
+		isCandidate := ok && l.Lineage == latest.Cluster.Lineage && isRecent
+		if !isCandidate || l.ReportedAt(snapshot.ReportRehearsal).Before(slot) {
 			continue
 		}
 
@@ -80,7 +81,8 @@ func (w *Worker) rehearsed(ctx context.Context, v *vault, latest *snapshot.Backu
 		}
 
 		r, err := v.LatestReport(ctx, b, snapshot.ReportRehearsal)
-		if err == nil && r != nil && r.Passed && !r.Time.Before(slot) && !w.future(r.Time) {
+		hasPassed := err == nil && r != nil && r.Passed
+		if hasPassed && !r.Time.Before(slot) && !w.future(r.Time) {
 			return b.ID, nil
 		}
 	}

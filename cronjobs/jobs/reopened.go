@@ -29,7 +29,8 @@ const reopenAfter = 10 * time.Second
 
 func (r *reopened) open(ctx context.Context) (storage.Store, error) {
 	r.mu.Lock()
-	store, now := r.store, r.worker.Now()
+	store := r.store
+	now := r.worker.Now()
 	recent := store != nil && now.Sub(r.opened) < reopenAfter
 	r.mu.Unlock()
 	if recent {
@@ -46,7 +47,8 @@ func (r *reopened) open(ctx context.Context) (storage.Store, error) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.store, r.opened = v.Store, now
+	r.store = v.Store
+	r.opened = now
 	return v.Store, nil
 }
 

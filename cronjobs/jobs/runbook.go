@@ -25,7 +25,8 @@ func (s *slot) addRunbooks(ctx context.Context) {
 			return struct{}{}, nil
 		}
 
-		k, own := s.kept[i], *book
+		k := s.kept[i]
+		own := *book
 		if err := own.AddBackup(ctx, k.backup, k.Catalog); err != nil {
 			return struct{}{}, err
 		}
@@ -57,7 +58,8 @@ func (s *slot) describe(ctx context.Context) (*runbook.Cluster, error) {
 		return nil, err
 	}
 
-	book.Written, book.Version = s.Now(), s.Version
+	book.Written = s.Now()
+	book.Version = s.Version
 	book.AddHosts("", s.Worker.cluster.DataDir, s.etcd)
 
 	keys := s.Worker.cluster.Encryption

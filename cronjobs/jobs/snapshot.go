@@ -43,7 +43,8 @@ func (w *Worker) snapshot(ctx context.Context, run cronjobs.Run) (string, error)
 		return "", err
 	}
 
-	if lacking = s.copy(ctx, lacking); len(lacking) > 0 && ctx.Err() == nil {
+	lacking = s.copy(ctx, lacking)
+	if len(lacking) > 0 && ctx.Err() == nil {
 		if err := s.save(ctx, lacking); err != nil {
 			s.failed = append(s.failed, err)
 		}
@@ -177,8 +178,13 @@ func (w *Worker) asConfigured(l snapshot.Listing, b *snapshot.Backup) bool {
 	if w.seal.Recipients == nil {
 		return true
 	}
-	return b.Encryption != nil && slices.Equal(
-		slices.Sorted(slices.Values(b.Encryption.Recipients)), slices.Sorted(slices.Values(w.seal.Recipients.Fingerprints())))
+	if b.Encryption == nil {
+		return false
+	}
+
+	actual := slices.Sorted(slices.Values(b.Encryption.Recipients))
+	configured := slices.Sorted(slices.Values(w.seal.Recipients.Fingerprints()))
+	return slices.Equal(actual, configured)
 }
 
 // copy copies the slot's existing backup to the stores that lack it. It returns the stores that need a new backup
@@ -242,7 +248,9 @@ func (s *slot) save(ctx context.Context, lacking []*vault) error {
 	}
 
 	o := s.saveOptions(member, lacking)
-	o.Files, o.Lineage, o.NewLineage = s.files, s.lineage, s.newLineage
+	o.Files = s.files
+	o.Lineage = s.lineage
+	o.NewLineage = s.newLineage
 	if len(s.kept) > 0 {
 		o.Lineage = s.kept[0].backup.Cluster.Lineage
 	}

@@ -53,9 +53,16 @@ type Stores struct {
 // NewStores returns a Stores without open stores.
 func NewStores() *Stores {
 	s := &Stores{
-		reads: make(chan struct{}, smallReads), grace: lateAfter, silence: maxSilence, keysWait: keysWait,
-		users: make(map[config.Store]int), buckets: make(map[config.Store]*watched), stale: make(map[config.Store]bool), opening: make(map[config.Store]*timer.Call[*watched]),
-		calls: make(map[config.Store]weak.Pointer[calls]), files: make(map[string]*calls),
+		reads:    make(chan struct{}, smallReads),
+		grace:    lateAfter,
+		silence:  maxSilence,
+		keysWait: keysWait,
+		users:    make(map[config.Store]int),
+		buckets:  make(map[config.Store]*watched),
+		stale:    make(map[config.Store]bool),
+		opening:  make(map[config.Store]*timer.Call[*watched]),
+		calls:    make(map[config.Store]weak.Pointer[calls]),
+		files:    make(map[string]*calls),
 	}
 
 	s.openStore = func(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
@@ -93,7 +100,8 @@ func (s *Stores) use(stores []config.Store, by int) {
 
 	for _, c := range stores {
 		c = unnamed(c)
-		if s.users[c] += by; s.users[c] == 0 {
+		s.users[c] += by
+		if s.users[c] == 0 {
 			delete(s.users, c)
 			delete(s.buckets, c)
 			delete(s.stale, c)
@@ -125,17 +133,21 @@ func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watched,
 		k = s.newCalls(c, o)
 	}
 
-	store, stale, going := s.buckets[c], s.stale[c], s.opening[c]
+	store := s.buckets[c]
+	stale := s.stale[c]
+	going := s.opening[c]
 	since := k.late()
-	if going == nil && (store == nil || stale || !since.IsZero()) && (since.IsZero() || k.due()) {
-		going = timer.Start(func() (*watched, error) { return s.openNow(context.WithoutCancel(ctx), c, o, k, !since.IsZero()) })
+	isHung := !since.IsZero()
+	needsOpen := going == nil && (store == nil || stale || isHung)
+	if needsOpen && (!isHung || k.due()) {
+		going = timer.Start(func() (*watched, error) { return s.openNow(context.WithoutCancel(ctx), c, o, k, isHung) })
 		s.opening[c] = going
 		delete(s.stale, c)
 	}
 	s.mu.Unlock()
 
 	switch {
-	case !since.IsZero():
+	case isHung:
 		return nil, k.hangs(since)
 	case store != nil && !stale:
 		return store, nil
