@@ -20,17 +20,18 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// local is the member on this host. It keeps its connection, since it is asked every few seconds.
+// localMember is a client for the member on this host. It keeps its connection open, because the member is polled every
+// few seconds.
 type local struct {
 	endpoint string
 	client   *membership.EtcdClient
-	login    *membership.EtcdClient // with the password; nil if the configuration has none
+	login    *membership.EtcdClient // logs in with the password; nil if no password is configured
 
 	mu      sync.Mutex
-	last    cronjobs.LocalMember // the last answer; its Leader is not used
-	cluster uint64               // id of its cluster in the last answer
-	refuses bool                 // the member refuses requests without a login
-	foreign bool                 // it was logged that it is a member of another cluster
+	last    cronjobs.LocalMember // the member's last response; the Leader field is unused
+	cluster uint64               // cluster id in the member's last response
+	refuses bool                 // whether the member refuses requests without a login
+	foreign bool                 // whether the warning that the member belongs to another cluster was logged
 }
 
 func newLocal(c etcdclient.Config, endpoint string, now func() time.Time) *local {
@@ -48,8 +49,8 @@ func (l *local) close() {
 	}
 }
 
-// unaided returns the connection settings for a member without quorum. A login with a password needs a quorum. A
-// client certificate does not: its common name is the user.
+// withoutPassword returns connection settings that work without quorum. A password login needs quorum. A client
+// certificate does not, and etcd uses its common name as the user.
 func unaided(c etcdclient.Config) etcdclient.Config {
 	c.User, c.Password = "", ""
 	return c
@@ -62,8 +63,10 @@ func (w *Worker) CheckEmergency(ctx context.Context) error {
 		return err
 	}
 	defer client.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel() // ends the stream
+
 	stream, err := pb.NewMaintenanceClient(client.ActiveConnection()).Snapshot(ctx, &pb.SnapshotRequest{})
 	if err == nil {
 		_, err = stream.Recv()
@@ -71,8 +74,8 @@ func (w *Worker) CheckEmergency(ctx context.Context) error {
 	return w.refused(etcdclient.Explain(w.cluster.Local, err))
 }
 
-// refused adds a hint for a configuration with a password, which does not help here. The hint of err would ask for
-// a password.
+// explainRefusal adds to err that emergency backups cannot use the configured password, if one is set. It replaces the
+// hint of err, which would misleadingly ask for a password.
 func (w *Worker) refused(err error) error {
 	if err == nil || w.cluster.User == "" {
 		return err
@@ -82,14 +85,16 @@ func (w *Worker) refused(err error) error {
 		"tls.certFile must be a client certificate whose common name is an etcd user with the root role, such as CN=root")
 }
 
-// Local implements [cronjobs.Survivor]. A member of another cluster than that of the endpoints does not count: one file may be that
-// of the hosts of several clusters.
+// Local implements [cronjobs.Survivor]. It returns nil if the local member belongs to a different cluster than the
+// endpoints. This can happen when the hosts of several clusters share one configuration file.
 func (w *Worker) Local(ctx context.Context) (*cronjobs.LocalMember, error) {
 	if w.local == nil {
 		return nil, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
+
 	m, err := w.local.ask(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot query the etcd member on this host: %w", err)
@@ -110,34 +115,40 @@ func (l *local) ask(ctx context.Context) (*cronjobs.LocalMember, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m := &cronjobs.LocalMember{ID: uint64(s.MemberID), Name: l.name(ctx, client, uint64(s.MemberID)), Leader: uint64(s.Leader)}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.last, l.cluster = *m, s.ClusterID
 	return m, nil
 }
 
-// status asks without a password, unless the member refuses that. Refused requests every few seconds would trigger
+// status returns the member's status, and the client that made the request. It logs in with the password only if the
+// member requires a login. The requirement is remembered, because a refused request every few seconds would trigger
 // etcd's own alerts.
 func (l *local) status(ctx context.Context) (*membership.EtcdClient, membership.Status, error) {
 	l.mu.Lock()
 	refuses := l.refuses
 	l.mu.Unlock()
+
 	if !refuses {
 		s, err := l.client.Status(ctx, l.endpoint)
 		if err == nil || l.login == nil {
 			return l.client, s, err
 		}
 	}
+
 	s, err := l.login.Status(ctx, l.endpoint)
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.refuses = err == nil || errors.Is(err, etcdclient.ErrLoginNeedsQuorum)
 	return l.login, s, err
 }
 
-// name returns the name of the member, or "" if it cannot be read, since it is only for display. It is read once: the
-// name of an id never changes.
+// name returns the member's name for display, or "" if it cannot be read. The name is cached, because it never changes
+// for a given id.
 func (l *local) name(ctx context.Context, client *membership.EtcdClient, id uint64) string {
 	l.mu.Lock()
 	last := l.last
@@ -145,10 +156,12 @@ func (l *local) name(ctx context.Context, client *membership.EtcdClient, id uint
 	if last.ID == id && last.Name != "" {
 		return last.Name
 	}
+
 	list, err := client.Members(ctx, l.endpoint, false)
 	if err != nil {
 		return ""
 	}
+
 	i := slices.IndexFunc(list.Members, func(m membership.Listed) bool { return uint64(m.ID) == id })
 	if i < 0 {
 		return ""
@@ -162,8 +175,9 @@ func (w *Worker) LastEmergency(ctx context.Context, member uint64) (*status.Back
 	err := w.anyShelf(ctx, func(all []*known) {
 		for _, k := range all {
 			if w.future(k.Started) {
-				continue // with a date in the future, no emergency backup would be due for long
+				continue // a backup dated in the future would postpone the next emergency backup
 			}
+
 			if k.Emergency && k.member == fmt.Sprintf("%x", member) && (newest == nil || k.Started.After(newest.Started)) {
 				newest = &k.Backup
 			}
@@ -185,6 +199,7 @@ func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
 		return "", w.refused(err)
 	}
 	defer cluster.Close()
+
 	if err := w.checkSurvivor(ctx, cluster.ID); err != nil {
 		return "", err
 	}
@@ -192,7 +207,8 @@ func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", w.refused(err)
 	}
-	// Only stores that answer: a host that is cut off cannot reach the remote ones, and the save would wait for them.
+
+	// Use only the stores that respond. A host that is cut off cannot reach remote stores, and the save would wait for them.
 	vaults, lost := split(ask(ctx, w, lookWait, func(ctx context.Context, s *shelf) (*vault, error) {
 		v, err := w.vault(ctx, s)
 		if err == nil {
@@ -203,10 +219,12 @@ func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
 	if len(vaults) == 0 {
 		return "", inStore(errors.Join(lost...))
 	}
+
 	o := w.saveOptions(member, vaults)
 	o.Emergency = true
 	files, unkept := w.KeptFiles()
 	o.Files = files
+
 	saved, err := snapshot.Save(ctx, o)
 	if saved == nil {
 		if !errors.Is(err, storage.ErrUnavailable) {
@@ -214,6 +232,7 @@ func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
 		}
 		return "", errors.Join(append(lost, err)...)
 	}
+
 	for _, failed := range append(lost, err) {
 		if failed != nil {
 			w.Log.Warn("cannot save the emergency backup to a store", "error", failed)
@@ -222,6 +241,7 @@ func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
 	if unkept != nil {
 		w.Log.Warn("the emergency backup is missing host files", "error", unkept)
 	}
+
 	i := slices.IndexFunc(saved.Stores, func(s snapshot.Stored) bool { return s.Backup != nil })
 	return saved.Stores[i].Backup.ID, nil
 }

@@ -18,18 +18,24 @@ import (
 // vault is an open store with the catalog of its backups.
 type vault struct {
 	*snapshot.Catalog
-	name  string // of the configuration
+	name  string // the store's name in the configuration
 	cache *cache
-	calls *calls        // to the store
-	plain storage.Store // without hidden objects, and not watched; for the optional interfaces of buckets, which have their own timeouts
-	exact storage.Store // the catalog's store without the budget for listings
-	locks bool          // its URL asks for locks
+	calls *calls
+
+	// raw is the underlying store, without hidden objects or hang detection. It gives access to the optional interfaces
+	// of buckets, which have their own timeouts.
+	plain storage.Store
+
+	// uncached is like the catalog's store, but its listings bypass the cache.
+	exact storage.Store
+
+	locks bool // whether the store's URL enables object locks
 }
 
 // failed adds the name of the store to an error.
 func (v *vault) failed(err error) error { return inNamed(v.name, err) }
 
-// continued returns the newest backup that the cluster of a member continues, or nil.
+// newestInLineage returns the newest backup in the current lineage of m's cluster, or nil.
 func (v *vault) continued(ctx context.Context, m *snapshot.Member) (*snapshot.Backup, error) {
 	own, err := v.Whose(ctx, m, nil)
 	if err != nil {
@@ -38,7 +44,7 @@ func (v *vault) continued(ctx context.Context, m *snapshot.Member) (*snapshot.Ba
 	return own.Newest, nil
 }
 
-// index lists the backups, and checks an empty result.
+// listChecked lists the backups. It returns an error if the store has unexpectedly become empty.
 func (v *vault) index(ctx context.Context) ([]snapshot.Listing, error) {
 	all, err := v.Index(ctx)
 	if err != nil {
@@ -47,13 +53,14 @@ func (v *vault) index(ctx context.Context) ([]snapshot.Listing, error) {
 	return all, v.checkEmpty(ctx, all)
 }
 
-// checkEmpty returns an error if the store is empty and had backups before: probably another file system is mounted there.
-// Captured changes show that it is the right one.
+// checkEmpty returns an error if the store had backups and is now empty, which suggests that the wrong file system is
+// mounted. A store that still has a change log passes the check.
 func (v *vault) checkEmpty(ctx context.Context, listed []snapshot.Listing) error {
 	_, seen := v.cache.last()
 	if len(listed) > 0 || len(seen) == 0 {
 		return nil
 	}
+
 	if captured, err := changelog.Exists(ctx, v.Store, v.Cluster); captured || err != nil {
 		return err
 	}
@@ -61,12 +68,14 @@ func (v *vault) checkEmpty(ctx context.Context, listed []snapshot.Listing) error
 		"check that the right file system is mounted; if the backups were removed on purpose, restart the daemon")
 }
 
-// checkMount refuses an empty disk in the place of the right one. It lists all backups only if the newest known one is gone.
+// checkMount returns an error if an empty disk has replaced the store's disk. It lists all backups only if the newest
+// cached backup is gone.
 func (v *vault) checkMount(ctx context.Context) error {
 	_, seen := v.cache.last()
 	if len(seen) == 0 {
 		return nil
 	}
+
 	gone, err := v.Gone(ctx, seen[len(seen)-1].manifest)
 	if gone {
 		_, err = v.index(ctx)
@@ -80,8 +89,10 @@ func (w *Worker) vault(ctx context.Context, s *shelf) (*vault, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	v := &vault{Catalog: w.catalog(store), name: s.config.Name, cache: s.cache, calls: store.calls, plain: store.Store, locks: s.config.LockFor() > 0}
 	v.Store, v.exact = budgetedStore{store, s.cache.listings}, store
+
 	if _, ok := v.plain.(storage.Versioner); ok {
 		v.Store, v.exact = s.cache.hidden.Show(v.Store), s.cache.hidden.Show(store)
 	}
@@ -98,30 +109,34 @@ func (w *Worker) catalog(store storage.Store) *snapshot.Catalog {
 	}
 }
 
-// vaults opens all stores. The errors are those of stores that cannot be opened.
+// openStores opens all stores of the cluster. It returns the opened stores, and an error for each store that failed.
 func (w *Worker) vaults(ctx context.Context) (open []*vault, lost []error) {
 	return split(ask(ctx, w, storeWait, w.vault))
 }
 
-// eachVault calls do for one store after the other. The summary and the error name the stores. A failure of one store
-// does not affect the others, and each store has its share of the remaining time. All listings are complete.
+// forEachStore calls do for each store in order, and combines the summaries and errors, labeled with the store names. A
+// failure of one store does not affect the others. Each store gets an equal share of the remaining time. Listings
+// within do bypass the cache.
 func (w *Worker) eachVault(ctx context.Context, do func(context.Context, *vault) (summary string, err error)) (string, error) {
 	vaults, failed := w.vaults(ctx)
 	var done []string
+
 	for i, v := range vaults {
 		share, cancel := w.share(ctx, len(vaults)-i)
 		summary, err := contained(w.Log, func() (string, error) {
 			v.Store = v.exact
-			v.cache.listings.changed(w.Now()) // for the search
+			v.cache.listings.changed(w.Now()) // make findHidden use a fresh listing
 			defer func() { v.cache.listings.changed(w.Now()) }()
+
 			w.findHidden(share, v)
 			return do(share, v)
 		})
-		if errors.Is(err, seal.ErrNoIdentity) { // another attempt has the same keys
+		if errors.Is(err, seal.ErrNoIdentity) { // do not retry: the next attempt would use the same keys
 			err = fail.As(fail.ErrUsage, err)
 		}
 		late := share.Err() != nil
 		cancel()
+
 		if err == nil || summary != "" {
 			done = append(done, v.name+": "+summary)
 		}
@@ -131,14 +146,16 @@ func (w *Worker) eachVault(ctx context.Context, do func(context.Context, *vault)
 		if err != nil {
 			failed = append(failed, v.failed(err))
 		}
-		if ctx.Err() != nil { // the stores report it as another error
+
+		if ctx.Err() != nil { // add ctx.Err explicitly, because stores report cancellation as a different error
 			return strings.Join(done, "; "), errors.Join(append(failed, ctx.Err())...)
 		}
 	}
+
 	return strings.Join(done, "; "), errors.Join(failed...)
 }
 
-// share returns a context with the first of n equal parts of the time until the deadline.
+// shareTime returns a context that expires after 1/n of the time left in ctx.
 func (w *Worker) share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	ends, ok := ctx.Deadline()
 	if !ok {

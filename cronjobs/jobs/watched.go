@@ -11,21 +11,21 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// watched is a store whose calls are abandoned when they hang; see [calls]. It implements the optional interfaces of
-// stores, with an empty result if the store does not have them.
+// watchedStore wraps a store and abandons calls that hang; see [callTracker]. It implements the optional store
+// interfaces, and returns empty results if the wrapped store does not support them.
 type watched struct {
 	storage.Store
 	calls *calls
 }
 
-// during makes a call, with a context that ends with it.
+// callStore calls do with hang detection. The context passed to do is canceled when callStore returns.
 func during[T any](ctx context.Context, w *watched, do func(context.Context, *call) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	return bounded(ctx, w.calls, cancel, func(one *call) (T, error) { return do(ctx, one) })
 }
 
-// run makes a call that returns only an error.
+// run is like [callStore], for a function that returns only an error.
 func (w *watched) run(ctx context.Context, do func(context.Context, *call) error) error {
 	_, err := during(ctx, w, func(ctx context.Context, one *call) (struct{}, error) { return struct{}{}, do(ctx, one) })
 	return err
@@ -37,6 +37,7 @@ func (w *watched) Put(ctx context.Context, key string, r io.Reader) error {
 		if w.calls.silence == 0 {
 			return w.Store.Put(ctx, key, r)
 		}
+
 		moving := &movingReader{r, one, w.calls.silence}
 		var source io.Reader = moving
 		switch r.(type) {
@@ -49,7 +50,8 @@ func (w *watched) Put(ctx context.Context, key string, r io.Reader) error {
 	})
 }
 
-// These types declare their methods. An embedded interface would hide its method behind a field of the same name.
+// These wrappers preserve the marker interfaces [storage.Appended] and [storage.Lasting] of a reader. They cannot embed
+// the interfaces, because the embedded field would hide the method of the same name.
 type (
 	appended struct{ *movingReader }
 	lasting  struct{ *movingReader }
@@ -58,8 +60,8 @@ type (
 func (appended) Appended() {}
 func (lasting) Lasting()   {}
 
-// movingReader is the source of a Put. Each read shows progress, since the store has stored what it read before. The
-// time in which the source itself is read does not count as silence of the store.
+// progressReader wraps the data of a Put, and restarts the call's idle timer on each read. A read shows that the store
+// has written the previous data. The timer is stopped while the wrapped reader runs.
 type movingReader struct {
 	io.Reader
 	call    *call
@@ -74,10 +76,10 @@ func (m *movingReader) Read(p []byte) (int, error) {
 
 // Open implements [storage.Store].
 func (w *watched) Open(ctx context.Context, key string) (io.ReadCloser, error) {
-	ctx, cancel := context.WithCancel(ctx) // valid until the reader is closed
+	ctx, cancel := context.WithCancel(ctx) // canceled when the reader is closed
 	r, err := bounded(ctx, w.calls, cancel, func(*call) (io.ReadCloser, error) {
 		r, err := w.Store.Open(ctx, key)
-		if err == nil && ctx.Err() != nil { // the caller may have abandoned the call, and would not close it
+		if err == nil && ctx.Err() != nil { // the caller may have abandoned the call, and would never close r
 			_ = r.Close()
 			return nil, ctx.Err()
 		}
@@ -87,6 +89,7 @@ func (w *watched) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 		cancel()
 		return nil, err
 	}
+
 	return &watchedReader{inner: r, ctx: ctx, cancel: cancel, calls: w.calls}, nil
 }
 
@@ -96,6 +99,7 @@ func (w *watched) ReadRange(ctx context.Context, key string, p []byte, offset in
 	if !ok {
 		return errors.ErrUnsupported
 	}
+
 	own, err := during(ctx, w, func(ctx context.Context, _ *call) ([]byte, error) {
 		own := make([]byte, len(p))
 		return own, ranger.ReadRange(ctx, key, own, offset)
@@ -104,10 +108,11 @@ func (w *watched) ReadRange(ctx context.Context, key string, p []byte, offset in
 	return err
 }
 
-// readSize is the size of a read.
+// readSize is the buffer size of a [watchedReader], in bytes.
 const readSize = 64 << 10
 
-// watchedReader reads into its own buffer, since an abandoned read may still write to it.
+// watchedReader reads an object with hang detection. It reads into its own buffer, because an abandoned read may still
+// write there.
 type watchedReader struct {
 	ctx    context.Context
 	cancel func()
@@ -117,7 +122,7 @@ type watchedReader struct {
 	inner   io.ReadCloser
 
 	own, left []byte
-	err       error // returned after left is consumed
+	err       error // returned after the buffered data is consumed
 }
 
 func (r *watchedReader) Read(p []byte) (int, error) {
@@ -132,6 +137,7 @@ func (r *watchedReader) Read(p []byte) (int, error) {
 			return r.own[:n], err
 		})
 	}
+
 	n := copy(p, r.left)
 	r.left = r.left[n:]
 	if len(r.left) > 0 {
@@ -140,13 +146,15 @@ func (r *watchedReader) Read(p []byte) (int, error) {
 	return n, r.err
 }
 
-// Close does not wait for a store that hangs. The reader is then closed in the background.
+// Close closes the reader. If the store is hung, Close returns immediately and closes the reader in the background.
 func (r *watchedReader) Close() error {
 	defer r.cancel()
+
 	if !r.calls.late().IsZero() {
 		r.calls.later(r.close)
 		return nil
 	}
+
 	_, err := attempt(r.ctx, r.calls, r.cancel, func(*call) (struct{}, error) { return struct{}{}, r.close() })
 	return err
 }
@@ -157,7 +165,8 @@ func (r *watchedReader) close() error {
 	return r.inner.Close()
 }
 
-// listedAtOnce is how many objects of a list are one call. A call for each object would cost more than the list.
+// listBatch is the number of listing entries fetched in one tracked call. Tracking each entry would cost more than the
+// listing itself.
 const listedAtOnce = 100
 
 // List implements [storage.Store].
@@ -170,7 +179,8 @@ func (w *watched) ListDir(ctx context.Context, dir string) iter.Seq2[string, err
 	return watchList(ctx, w, func(ctx context.Context) iter.Seq2[string, error] { return storage.ListDir(ctx, w.Store, dir) })
 }
 
-// watchList watches a listing. Each entry shows progress. The time that the caller spends on entries does not count.
+// watchList adds hang detection to a listing. Each entry restarts the idle timer. The timer does not run while the
+// caller processes entries.
 func watchList[T any](ctx context.Context, w *watched, list func(context.Context) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
@@ -178,20 +188,24 @@ func watchList[T any](ctx context.Context, w *watched, list func(context.Context
 			yield(none, w.calls.hangs(since))
 			return
 		}
+
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		// The store may hang before the first object.
+
+		// Call list inside the iterator, because the store may hang before it returns the first entry.
 		next, stop := iter.Pull2(func(yield func(T, error) bool) { list(ctx)(yield) })
-		turn := make(chan struct{}, 1) // a call that hangs has to return before the list can be stopped
+		turn := make(chan struct{}, 1) // held during next, so that stop waits for a hung call to return
 		defer w.calls.later(func() error {
 			turn <- struct{}{}
 			stop()
 			return nil
 		})
+
 		for {
 			some, err := attempt(ctx, w.calls, cancel, func(one *call) (some []T, err error) {
 				turn <- struct{}{}
 				defer func() { <-turn }()
+
 				for len(some) < listedAtOnce {
 					o, err, more := next()
 					if err != nil || !more {
@@ -202,11 +216,13 @@ func watchList[T any](ctx context.Context, w *watched, list func(context.Context
 				}
 				return some, nil
 			})
+
 			for _, o := range some {
 				if !yield(o, nil) {
 					return
 				}
 			}
+
 			if err != nil {
 				yield(none, err)
 				return
@@ -242,8 +258,8 @@ func (w *watched) Lock(ctx context.Context, key string) (string, error) {
 	return during(ctx, w, func(ctx context.Context, _ *call) (string, error) { return locker.Lock(ctx, key) })
 }
 
-// wholeWalk is the factor by which a walk through the whole store may take longer. It shows no progress before its end,
-// and the directory of a fleet can have 100,000 files.
+// walkTimeoutFactor multiplies the idle timeout for operations that walk the whole store. Such operations report no
+// progress, and a directory shared by many clusters can hold 100,000 files.
 const wholeWalk = 12
 
 // Leftovers implements [storage.Sweeper].
@@ -252,12 +268,14 @@ func (w *watched) Leftovers(ctx context.Context, before time.Time) ([]storage.Le
 	if !ok {
 		return nil, nil
 	}
+
 	all, err := during(ctx, w, func(ctx context.Context, one *call) ([]storage.Leftover, error) {
 		if w.calls.silence > 0 {
 			one.quiet.Reset(wholeWalk * w.calls.silence)
 		}
 		return sweeper.Leftovers(ctx, before)
 	})
+
 	for i, l := range all {
 		all[i].Remove = func(ctx context.Context) error {
 			return w.run(ctx, func(ctx context.Context, _ *call) error { return l.Remove(ctx) })

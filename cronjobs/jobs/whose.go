@@ -14,33 +14,37 @@ import (
 )
 
 const (
-	// ownerTimeout limits a request that asks a member whose the backups are. The stores are also read while the cluster is down.
+	// ownerTimeout limits a request to a member when deciding which backups belong to this cluster. It is short,
+	// because the stores must also be read while the cluster is down.
 	ownerTimeout = time.Second
-	// ownerPeriod is how long an answer holds while the backups stay the same.
+	// ownerPeriod is how long an [ownership] stays valid while the store's backups are unchanged.
 	ownerPeriod = 30 * time.Second
 )
 
-// ownership is the last answer of [snapshot.Catalog.Whose] for a store. It never changes.
+// ownership records which backups in a store belong to this cluster, as decided by [snapshot.Catalog.Whose]. It is immutable.
 type ownership struct {
 	snapshot.Ownership
 	asked   time.Time
-	backups string          // identifies what the store had
-	judged  map[string]bool // ids of its backups
+	backups string          // changes when the store's backups change
+	judged  map[string]bool // ids of the backups that the decision covered
 }
 
-// covers reports whether the answer holds without a request, which a member that hangs would delay. Each new backup can be that of a
-// clone. With the same lineage and term it rarely is, so the request can wait for [ownerPeriod].
+// covers reports whether o is still valid for the given backups. This saves a request, which a hung member would delay.
+//
+// Any new backup could come from a clone of the cluster. A clone is unlikely if the lineage and raft term are
+// unchanged, so the check of such a backup can wait for [ownerPeriod].
 func (o *ownership) covers(backups []*snapshot.Backup, now time.Time) bool {
 	if o.Newest == nil || !o.Newest.Trusted() || len(o.Others) > 0 {
 		return false
 	}
+
 	return !slices.ContainsFunc(backups, func(b *snapshot.Backup) bool {
 		canWait := b.Cluster.Lineage == o.Lineage && b.RaftTerm <= o.Newest.RaftTerm && now.Sub(o.asked) < ownerPeriod
 		return !o.judged[b.ID] && !canWait
 	})
 }
 
-// connectWithin is [Worker.connect] with another limit for each request. It logs nothing.
+// connectWithin is like [Worker.connect], but uses limit as the timeout of each request, and logs nothing.
 func (w *Worker) connectWithin(ctx context.Context, limit time.Duration) (*snapshot.Cluster, error) {
 	return anywhere(ctx, w, func(endpoints []string, id uint64) (*snapshot.Cluster, error) {
 		config := w.etcd
@@ -49,7 +53,7 @@ func (w *Worker) connectWithin(ctx context.Context, limit time.Duration) (*snaps
 	})
 }
 
-// findOwner decides which of the backups that were just read are of this cluster.
+// findOwner decides which backups in found belong to this cluster, and caches the result.
 func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error {
 	var backups []*snapshot.Backup
 	var newest string
@@ -59,6 +63,7 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 			backups, newest, records = append(backups, k.manifest), max(newest, k.id), records+k.records
 		}
 	}
+
 	before, now := v.cache.owner.Load(), &ownership{asked: w.Now(), backups: fmt.Sprintln(len(backups), newest, records)}
 	if before != nil && before.backups == now.backups && now.asked.Sub(before.asked) < ownerPeriod {
 		return nil
@@ -66,6 +71,7 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 	if before != nil && before.covers(backups, now.asked) {
 		return nil
 	}
+
 	if len(backups) > 0 {
 		own, err := w.askOwner(ctx, v, backups)
 		if err != nil {
@@ -76,14 +82,17 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 			now.judged[b.ID] = true
 		}
 	}
+
 	v.cache.owner.Store(now)
 	return nil
 }
 
-// askOwner keeps the last known lineage while the cluster has no leader.
+// askOwner queries the live cluster to decide which backups belong to it. If the cluster is unreachable or has no
+// leader, the last known lineage is used.
 func (w *Worker) askOwner(ctx context.Context, v *vault, backups []*snapshot.Backup) (*snapshot.Ownership, error) {
 	connecting, cancel := context.WithTimeout(ctx, 3*ownerTimeout)
 	defer cancel()
+
 	cluster, err := w.connectWithin(connecting, ownerTimeout)
 	if err == nil {
 		defer cluster.Close()
@@ -91,17 +100,18 @@ func (w *Worker) askOwner(ctx context.Context, v *vault, backups []*snapshot.Bac
 	if err == nil && cluster.HasLeader() {
 		return v.Whose(ctx, cluster.Newest(), backups)
 	}
+
 	last := *v.Catalog
 	last.Lineage = v.cache.ownership().Lineage
 	return last.Whose(ctx, nil, backups)
 }
 
-// ownership is empty until the store was read.
+// ownership returns the cached decision about which backups belong to this cluster. It is empty until the store has been read.
 func (v *cache) ownership() *snapshot.Ownership {
 	return &cmp.Or(v.owner.Load(), new(ownership)).Ownership
 }
 
-// namesakes returns the other clusters that still use the name.
+// namesakes returns the other clusters that still write to the store under this cluster's name.
 func namesakes(own *snapshot.Ownership) (all []status.Namesake) {
 	for _, other := range own.Others {
 		if b := other.Newest; !other.Ended {
@@ -111,17 +121,19 @@ func namesakes(own *snapshot.Ownership) (all []status.Namesake) {
 	return all
 }
 
-// withoutOthers removes the backups of other clusters from all that a store has.
+// withoutOthers filters out the backups and problems that belong to other clusters.
 func (w *Worker) withoutOthers(
 	ctx context.Context, v *vault, all []*snapshot.Backup, problems []snapshot.Problem,
 ) ([]*snapshot.Backup, []snapshot.Problem, error) {
 	if len(all) == 0 {
 		return all, problems, nil
 	}
+
 	own, err := w.askOwner(ctx, v, all)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	return slices.DeleteFunc(all, func(b *snapshot.Backup) bool { return own.IsOther(b.Cluster.Lineage) }),
 		slices.DeleteFunc(problems, func(p snapshot.Problem) bool { return own.IsOther(p.Lineage) }), nil
 }
@@ -144,7 +156,8 @@ func (w *Worker) ownRecords(ctx context.Context, s *shelf, v *vault, job jobname
 	return v.OwnJobRecords(ctx, s.cache.ownership(), string(job))
 }
 
-// readOnce reads a store unless another caller has done so meanwhile. The observation reports a failure.
+// readOnce fills a store's cache, unless another caller has already done so. Errors are ignored, because the regular
+// observation reports them.
 func (w *Worker) readOnce(ctx context.Context, s *shelf) {
 	_ = w.refreshIf(ctx, s, func() bool { return s.cache.owner.Load() == nil })
 }
