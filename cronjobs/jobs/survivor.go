@@ -120,7 +120,8 @@ func (l *local) ask(ctx context.Context) (*cronjobs.LocalMember, error) {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.last, l.cluster = *m, s.ClusterID
+	l.last = *m
+	l.cluster = s.ClusterID
 	return m, nil
 }
 
@@ -178,7 +179,8 @@ func (w *Worker) LastEmergency(ctx context.Context, member uint64) (*status.Back
 				continue // a backup dated in the future would postpone the next emergency backup
 			}
 
-			if k.Emergency && k.member == fmt.Sprintf("%x", member) && (newest == nil || k.Started.After(newest.Started)) {
+			isOfMember := k.Emergency && k.member == fmt.Sprintf("%x", member)
+			if isOfMember && (newest == nil || k.Started.After(newest.Started)) {
 				newest = &k.Backup
 			}
 		}

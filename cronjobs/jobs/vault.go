@@ -90,11 +90,20 @@ func (w *Worker) vault(ctx context.Context, s *shelf) (*vault, error) {
 		return nil, err
 	}
 
-	v := &vault{Catalog: w.catalog(store), name: s.config.Name, cache: s.cache, calls: store.calls, plain: store.Store, locks: s.config.LockFor() > 0}
-	v.Store, v.exact = budgetedStore{store, s.cache.listings}, store
+	v := &vault{
+		Catalog: w.catalog(store),
+		name:    s.config.Name,
+		cache:   s.cache,
+		calls:   store.calls,
+		plain:   store.Store,
+		exact:   store,
+		locks:   s.config.LockFor() > 0,
+	}
+	v.Store = budgetedStore{store, s.cache.listings}
 
 	if _, ok := v.plain.(storage.Versioner); ok {
-		v.Store, v.exact = s.cache.hidden.Show(v.Store), s.cache.hidden.Show(store)
+		v.Store = s.cache.hidden.Show(v.Store)
+		v.exact = s.cache.hidden.Show(store)
 	}
 	return v, nil
 }

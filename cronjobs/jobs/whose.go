@@ -38,17 +38,21 @@ func (o *ownership) covers(backups []*snapshot.Backup, now time.Time) bool {
 		return false
 	}
 
-	return !slices.ContainsFunc(backups, func(b *snapshot.Backup) bool {
+	for _, b := range backups {
 		canWait := b.Cluster.Lineage == o.Lineage && b.RaftTerm <= o.Newest.RaftTerm && now.Sub(o.asked) < ownerPeriod
-		return !o.judged[b.ID] && !canWait
-	})
+		if !o.judged[b.ID] && !canWait {
+			return false
+		}
+	}
+	return true
 }
 
 // connectWithin is like [Worker.connect], but uses limit as the timeout of each request, and logs nothing.
 func (w *Worker) connectWithin(ctx context.Context, limit time.Duration) (*snapshot.Cluster, error) {
 	return anywhere(ctx, w, func(endpoints []string, id uint64) (*snapshot.Cluster, error) {
 		config := w.etcd
-		config.Endpoints, config.CommandTimeout = endpoints, limit
+		config.Endpoints = endpoints
+		config.CommandTimeout = limit
 		return connectCluster(ctx, config, id, slog.New(slog.DiscardHandler))
 	})
 }
@@ -60,11 +64,14 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 	records := 0
 	for _, k := range found {
 		if k != nil && k.manifest != nil {
-			backups, newest, records = append(backups, k.manifest), max(newest, k.id), records+k.records
+			backups = append(backups, k.manifest)
+			newest = max(newest, k.id)
+			records += k.records
 		}
 	}
 
-	before, now := v.cache.owner.Load(), &ownership{asked: w.Now(), backups: fmt.Sprintln(len(backups), newest, records)}
+	before := v.cache.owner.Load()
+	now := &ownership{asked: w.Now(), backups: fmt.Sprintln(len(backups), newest, records)}
 	if before != nil && before.backups == now.backups && now.asked.Sub(before.asked) < ownerPeriod {
 		return nil
 	}
@@ -77,7 +84,8 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 		if err != nil {
 			return err
 		}
-		now.Ownership, now.judged = *own, make(map[string]bool)
+		now.Ownership = *own
+		now.judged = make(map[string]bool)
 		for _, b := range backups {
 			now.judged[b.ID] = true
 		}
@@ -134,8 +142,9 @@ func (w *Worker) withoutOthers(
 		return nil, nil, err
 	}
 
-	return slices.DeleteFunc(all, func(b *snapshot.Backup) bool { return own.IsOther(b.Cluster.Lineage) }),
-		slices.DeleteFunc(problems, func(p snapshot.Problem) bool { return own.IsOther(p.Lineage) }), nil
+	all = slices.DeleteFunc(all, func(b *snapshot.Backup) bool { return own.IsOther(b.Cluster.Lineage) })
+	problems = slices.DeleteFunc(problems, func(p snapshot.Problem) bool { return own.IsOther(p.Lineage) })
+	return all, problems, nil
 }
 
 // recordsOf returns the directory with the records of a job.
