@@ -21,7 +21,7 @@ func TestFleetShowsTroubleOfTheElection(t *testing.T) {
 			t.Errorf("at first: %+v", got)
 		}
 		for i := range status.MaxTroubles {
-			n.clusters[0].trouble("verify", numbered(i))
+			n.clusters[0].addTrouble("verify", numbered(i))
 		}
 		b.fails(fail.WithHint(errors.New("another instance has the name a"), "give each of them a name"))
 		began := time.Now()

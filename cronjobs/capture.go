@@ -48,7 +48,7 @@ func (t *term) capture(ctx context.Context, worker Capturer, store string) {
 	c.mu.Unlock()
 
 	run := CaptureRun{Store: store, MayAct: t.lock.MayAct, InTurn: c.saveInTurn}
-	run.Report = func(complete time.Time, err, damage error) { c.captured(state, complete, err, damage) }
+	run.Report = func(complete time.Time, err, damage error) { c.updateCapture(state, complete, err, damage) }
 
 	for logged := ""; ; {
 		err := func() (err error) {
@@ -72,7 +72,7 @@ func (t *term) capture(ctx context.Context, worker Capturer, store string) {
 }
 
 // updateCapture stores the state that a capture has reported.
-func (c *cluster) captured(state *status.Capture, complete time.Time, err, damage error) {
+func (c *cluster) updateCapture(state *status.Capture, complete time.Time, err, damage error) {
 	c.mu.Lock()
 	before := *state
 	if !complete.IsZero() {
@@ -90,13 +90,13 @@ func (c *cluster) captured(state *status.Capture, complete time.Time, err, damag
 	c.mu.Unlock()
 
 	if err != nil {
-		c.trouble("capture", fmt.Errorf("store %s: %w", before.Store, err))
+		c.addTrouble("capture", fmt.Errorf("store %s: %w", before.Store, err))
 	}
 
 	hasBegun := before.Complete.IsZero() && !complete.IsZero()
 	if hasChanged := (err != nil) != (before.Err != ""); hasChanged || hasBegun {
 		// Observe the stores again: the change log may cover a new period, or may have lost its base backup.
-		signal(c.look)
+		signal(c.observeNow)
 	}
 }
 
@@ -133,16 +133,16 @@ func (c *cluster) captureStatus() (all []status.Capture) {
 }
 
 // notifyHoles sends an event for each store whose change log has a new hole since the previous observation.
-func (c *cluster) tellHoles(seen status.Cluster) {
+func (c *cluster) notifyHoles(previous status.Cluster) {
 	c.mu.Lock()
 	stores := c.observed.Stores
-	here := c.here
+	isActive := c.isActive
 	c.mu.Unlock()
 
 	for i, s := range stores {
-		before := seen.Stores[i].Log
+		before := previous.Stores[i].Log
 		holes := s.Log.Holes
-		if !here || before.Read.IsZero() || len(holes) == 0 {
+		if !isActive || before.Read.IsZero() || len(holes) == 0 {
 			continue
 		}
 

@@ -34,10 +34,10 @@ type cluster struct {
 
 	lifecycle
 
-	look      chan struct{} // requests an immediate observation
-	exclusive chan struct{} // semaphore that admits one exclusive job at a time; see [jobname.Traits]
+	observeNow chan struct{} // requests an immediate observation
+	exclusive  chan struct{} // semaphore that admits one exclusive job at a time; see [jobname.Traits]
 
-	vigil vigil // used by the watcher of the local member
+	watcherState watcherState // used by the watcher of the local member
 
 	// mu guards the fields below, and lifecycle.started.
 	mu sync.Mutex
@@ -48,13 +48,13 @@ type cluster struct {
 
 // lifecycle starts and stops the goroutines of a cluster.
 type lifecycle struct {
-	started bool
-	again   chan struct{} // requests an immediate retry of opening the worker
+	started   bool
+	reopenNow chan struct{} // requests an immediate retry of opening the worker
 
 	// accepting is canceled when the cluster begins to stop. No new attempt of a job starts afterward.
 	accepting context.Context
 
-	refuse context.CancelFunc
+	stopAccepting context.CancelFunc
 
 	// working is canceled at the end of the grace period, which interrupts the jobs that are still running.
 	working context.Context
@@ -62,21 +62,21 @@ type lifecycle struct {
 	abort context.CancelFunc
 
 	// inFlight counts the running attempts and emergency backups. cluster.mu must be held to call Add.
-	going sync.WaitGroup
+	inFlight sync.WaitGroup
 
 	done chan struct{} // closed when the cluster has stopped completely
 }
 
 // activity records which instance is active for a cluster, and what this instance is running.
 type activity struct {
-	elector Elector
-	here    bool // whether this instance is the active instance
-	absence absence
+	elector    Elector
+	isActive   bool // whether this instance is the active instance
+	inactivity inactivity
 
-	jobs     []*job                     // in the order of the configuration
-	trying   int                        // number of running attempts, excluding watch jobs such as health
-	saving   int                        // number of running attempts to take a backup
-	captures map[string]*status.Capture // by store name; empty unless this instance is active
+	jobs            []*job                     // in the order of the configuration
+	runningAttempts int                        // number of running attempts, excluding watch jobs such as health
+	runningSaves    int                        // number of running attempts to take a backup
+	captures        map[string]*status.Capture // by store name; empty unless this instance is active
 }
 
 // observations holds the last observed state of a cluster and its stores.
@@ -85,23 +85,23 @@ type observations struct {
 	troubles []status.Trouble
 	change   voterChange
 
-	emergency *status.Emergency
-	led       bool
+	emergency      *status.Emergency
+	localHasLeader bool
 
-	lostSince time.Time // when this instance first reported the current data loss; zero if it has reported none
-	lostTold  time.Time // when the last event about the data loss was sent
+	lostSince      time.Time // when this instance first reported the current data loss; zero if it has reported none
+	lostNotifiedAt time.Time // when the last event about the data loss was sent
 }
 
 // fitness records the failures that decide whether this instance should leave a cluster to another instance.
 type fitness struct {
-	impaired lapse // checks in which the members or a store were unreachable
-	cutOff   lapse // checks in which all members or all stores were unreachable
+	impaired failureStreak // checks in which the members or a store were unreachable
+	cutOff   failureStreak // checks in which all members or all stores were unreachable
 
 	// failingSince is when this instance's snapshots began to fail. It is zero if the last snapshot passed.
-	failed time.Time
+	failingSince time.Time
 
 	// unfitUntil is the time until which this instance should leave the snapshots to another instance.
-	unfit time.Time
+	unfitUntil time.Time
 
 	saveFailed bool   // whether this instance's last attempt to take a backup failed
 	failedPeer string // name of the other instance on which the last snapshot failed, if any
@@ -109,20 +109,20 @@ type fitness struct {
 
 func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
 	c := &cluster{
-		o:         &d.o,
-		gate:      &d.gate,
-		retries:   d.retries,
-		file:      file,
-		config:    cc,
-		since:     d.o.Now(),
-		log:       d.o.Log.With("cluster", cc.Name),
-		lifecycle: lifecycle{again: make(chan struct{}, 1), done: make(chan struct{})},
-		look:      make(chan struct{}, 1),
-		exclusive: make(chan struct{}, 1),
-		activity:  activity{captures: make(map[string]*status.Capture)},
+		o:          &d.o,
+		gate:       &d.gate,
+		retries:    d.retries,
+		file:       file,
+		config:     cc,
+		since:      d.o.Now(),
+		log:        d.o.Log.With("cluster", cc.Name),
+		lifecycle:  lifecycle{reopenNow: make(chan struct{}, 1), done: make(chan struct{})},
+		observeNow: make(chan struct{}, 1),
+		exclusive:  make(chan struct{}, 1),
+		activity:   activity{captures: make(map[string]*status.Capture)},
 	}
 
-	c.accepting, c.refuse = context.WithCancel(context.Background())
+	c.accepting, c.stopAccepting = context.WithCancel(context.Background())
 	c.working, c.abort = context.WithCancel(context.Background())
 
 	c.observed.Stores = c.stores(nil)
@@ -154,12 +154,12 @@ func (c *cluster) run() {
 		}
 
 		c.log.Error("the cluster's jobs are not running", "error", err, "pause", pause)
-		c.unseen(what, err)
+		c.markNotRunning(what, err)
 		c.checkActive()
 
 		select {
 		case <-time.After(pause):
-		case <-c.again:
+		case <-c.reopenNow:
 		case <-c.accepting.Done():
 		}
 	}
@@ -189,22 +189,22 @@ func (c *cluster) contain(what string, f func()) {
 		return nil
 	}()
 	if err != nil {
-		c.trouble(what, err)
+		c.addTrouble(what, err)
 	}
 }
 
-func (c *cluster) openOnce() (o *opened, err error) {
+func (c *cluster) openOnce() (o *openCluster, err error) {
 	defer fail.Recover(c.log, &err)
 
 	w, err := c.o.Open(c.file, c.config)
 	if err != nil {
 		return nil, err
 	}
-	return newOpened(c, w), nil
+	return newOpenCluster(c, w), nil
 }
 
 // retryNow ends the pause after a failure, so that run reopens the worker immediately.
-func (c *cluster) hurry() { signal(c.again) }
+func (c *cluster) retryNow() { signal(c.reopenNow) }
 
 // signal sends on ch without blocking. If a signal is already pending, the new signal is dropped.
 func signal(ch chan struct{}) {
@@ -218,7 +218,7 @@ func signal(ch chan struct{}) {
 // the grace period. The lock is released last. stop may be called several times.
 func (c *cluster) stop(grace time.Duration) {
 	c.mu.Lock()
-	c.refuse()
+	c.stopAccepting()
 	if !c.started { // prevent a later start
 		c.started = true
 		close(c.done)
@@ -227,7 +227,7 @@ func (c *cluster) stop(grace time.Duration) {
 
 	idle := make(chan struct{})
 	go func() {
-		c.going.Wait()
+		c.inFlight.Wait()
 		close(idle)
 	}()
 	select {
@@ -249,7 +249,7 @@ func (c *cluster) accept() bool {
 	if c.accepting.Err() != nil {
 		return false
 	}
-	c.going.Add(1)
+	c.inFlight.Add(1)
 	return true
 }
 
@@ -259,7 +259,7 @@ func (c *cluster) accept() bool {
 // handover, because the other instance would run the slot again. After maxRecordWait, the record is disregarded,
 // because the other instance may be able to reach the store. An unfit instance may interrupt any attempt except a
 // backup that is expected to succeed.
-func (c *cluster) idle() bool {
+func (c *cluster) isIdle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -271,25 +271,25 @@ func (c *cluster) idle() bool {
 		return true
 	}
 
-	mayInterrupt := c.trying == 0 || now.Before(c.unfit)
-	awaitsStore := func(j *job) bool { return len(j.unsaved) > 0 && !j.stuck(now) }
+	mayInterrupt := c.runningAttempts == 0 || now.Before(c.unfitUntil)
+	awaitsStore := func(j *job) bool { return len(j.unsaved) > 0 && !j.hasStuckRecord(now) }
 	return mayInterrupt && !slices.ContainsFunc(c.jobs, awaitsStore)
 }
 
 // isSaving reports whether a backup is running and is expected to succeed. c.mu must be held.
 //
 // Failed reachability checks are ignored here. The load of the backup may be their cause, and would affect the next host too.
-func (c *cluster) isSaving() bool { return c.saving > 0 && !c.saveFailed }
+func (c *cluster) isSaving() bool { return c.runningSaves > 0 && !c.saveFailed }
 
 // takeoverMargin is the time that an instance gets for a backup in addition to the job's deadline. It is longer than
 // other instances need to see a new backup in the stores.
-const standIn = 15 * time.Minute
+const takeoverMargin = 15 * time.Minute
 
 // overdueTurns returns how long the next backup has been overdue, in turns. A turn is the time that one instance gets
 // to take the backup.
 //
 // The result is based on the backups in the stores. A job record covers only one instance, and several instances may be acting.
-func (c *cluster) due() int {
+func (c *cluster) overdueTurns() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -301,7 +301,7 @@ func (c *cluster) due() int {
 
 	// Count from the start of this instance at the earliest. All instances may have started together, as after an update.
 	from := j.since
-	if b := c.seen().Newest(); b != nil {
+	if b := c.lastSeen().Newest(); b != nil {
 		slot := j.Schedule.Next(b.Started)
 		if slot.IsZero() {
 			return 0
@@ -311,7 +311,7 @@ func (c *cluster) due() int {
 		}
 	}
 
-	return max(0, int(now.Sub(from)/(j.Deadline+standIn)))
+	return max(0, int(now.Sub(from)/(j.Deadline+takeoverMargin)))
 }
 
 // active returns the name of the active instance, or "" if it is not known.
@@ -334,7 +334,7 @@ func (c *cluster) inherit(old *cluster) {
 
 	c.observed = old.observed
 	c.troubles = old.troubles
-	c.absence = old.absence
+	c.inactivity = old.inactivity
 
 	// Forget the state of a store whose name now refers to another URL.
 	hasMoved := func(s status.Store) bool { return c.urlOf(s.Name) != old.urlOf(s.Name) }
@@ -344,10 +344,10 @@ func (c *cluster) inherit(old *cluster) {
 	for _, j := range c.jobs {
 		if before := old.job(j.Name); before != nil {
 			j.last = before.last
-			j.failing = before.failing
+			j.failingSince = before.failingSince
 			j.unsaved = before.unsaved
-			j.told = before.told
-			j.life = before.life
+			j.notifiedSlot = before.notifiedSlot
+			j.clusterID = before.clusterID
 			if j.schedule() == before.schedule() {
 				j.since = before.since
 			}
@@ -355,9 +355,9 @@ func (c *cluster) inherit(old *cluster) {
 	}
 
 	if c.config.Local == old.config.Local {
-		c.vigil = old.vigil
+		c.watcherState = old.watcherState
 		c.emergency = old.emergency
-		c.led = old.led
+		c.localHasLeader = old.localHasLeader
 	}
 }
 
@@ -372,7 +372,7 @@ func (c *cluster) job(name jobname.Name) *job {
 }
 
 // untilStopping returns a context that ends when ctx ends or the cluster begins to stop.
-func (c *cluster) untilRefused(ctx context.Context) (context.Context, context.CancelFunc) {
+func (c *cluster) untilStopping(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(c.accepting, cancel)
 	return ctx, func() {
@@ -383,7 +383,7 @@ func (c *cluster) untilRefused(ctx context.Context) (context.Context, context.Ca
 
 // sleep waits for d. It returns false if ctx ends or the cluster is stopped.
 func (c *cluster) sleep(ctx context.Context, d time.Duration) bool {
-	waiting, cancel := c.untilRefused(ctx)
+	waiting, cancel := c.untilStopping(ctx)
 	defer cancel()
 	_ = timer.Sleep(waiting, d) // the contexts are checked below
 	return ctx.Err() == nil && c.accepting.Err() == nil

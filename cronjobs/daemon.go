@@ -99,19 +99,19 @@ type Daemon struct {
 
 	reloading sync.Mutex // held during a reload
 
-	mu       sync.Mutex
-	running  bool
-	ended    bool // set at shutdown, after which no cluster may start
-	file     *config.File
-	loaded   time.Time
-	fault    string // why the newest configuration was rejected
-	clusters []*cluster
+	mu        sync.Mutex
+	running   bool
+	ended     bool // set at shutdown, after which no cluster may start
+	file      *config.File
+	loaded    time.Time
+	reloadErr string // why the newest configuration was rejected
+	clusters  []*cluster
 }
 
 // New reads the configuration and returns a daemon that is not yet running.
 func New(o Options) (*Daemon, error) {
 	if o.Elect == nil {
-		o.Elect = func(config.Cluster, Candidate) Elector { return always{o.Instance} }
+		o.Elect = func(config.Cluster, Candidate) Elector { return alwaysActive{o.Instance} }
 	}
 	if o.Ran == nil {
 		o.Ran = func(status.Record) {}
@@ -146,13 +146,13 @@ func New(o Options) (*Daemon, error) {
 }
 
 // alwaysActive is an [Elector] that makes this instance active without an election.
-type always struct{ instance string }
+type alwaysActive struct{ instance string }
 
-func (a always) Active() string { return a.instance }
+func (a alwaysActive) Active() string { return a.instance }
 
-func (always) Trouble() (time.Time, error) { return time.Time{}, nil }
+func (alwaysActive) Trouble() (time.Time, error) { return time.Time{}, nil }
 
-func (a always) Run(ctx context.Context, lead func(context.Context, election.Term)) {
+func (a alwaysActive) Run(ctx context.Context, lead func(context.Context, election.Term)) {
 	lead(ctx, election.Term{MayAct: ctx.Err})
 }
 

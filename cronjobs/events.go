@@ -14,16 +14,16 @@ import (
 )
 
 // numberWord matches a number with an optional unit. It does not match addresses or member names.
-var figure = regexp.MustCompile(`^\(?[0-9]+(\.[0-9]+)?[a-z%]{0,3}[),;:]?$`)
+var numberWord = regexp.MustCompile(`^\(?[0-9]+(\.[0-9]+)?[a-z%]{0,3}[),;:]?$`)
 
 // isSameError reports whether two error messages are equal apart from their numbers, which change with each occurrence.
-func alike(a, b string) bool {
-	words := func(text string) []string { return slices.DeleteFunc(strings.Fields(text), figure.MatchString) }
+func isSameError(a, b string) bool {
+	words := func(text string) []string { return slices.DeleteFunc(strings.Fields(text), numberWord.MatchString) }
 	return a == b || slices.Equal(words(a), words(b))
 }
 
 // addTrouble adds an error to the list on the status page. A repeated error is listed once, with its latest time.
-func (c *cluster) trouble(what string, err error) {
+func (c *cluster) addTrouble(what string, err error) {
 	t := status.Trouble{Time: c.o.Now(), What: what, Err: err.Error(), Hint: fail.Hint(err)}
 
 	c.mu.Lock()
@@ -31,7 +31,7 @@ func (c *cluster) trouble(what string, err error) {
 
 	newest := []status.Trouble{t}
 	for _, old := range c.troubles {
-		if (old.What != t.What || !alike(old.Err, t.Err)) && len(newest) < status.MaxTroubles {
+		if (old.What != t.What || !isSameError(old.Err, t.Err)) && len(newest) < status.MaxTroubles {
 			newest = append(newest, old)
 		}
 	}
@@ -41,17 +41,17 @@ func (c *cluster) trouble(what string, err error) {
 // reminderPeriod is how often the event for an ongoing failure is repeated, in case the earlier event was lost or
 // forgotten. For jobs, the period is measured between slots, because the runs of a daily job do not end exactly a day
 // apart.
-const againAfter = 24 * time.Hour
+const reminderPeriod = 24 * time.Hour
 
 // logRun logs the result of a run. A watch job, such as health, is logged at debug level unless it has a new failure.
-func (c *cluster) logRun(r status.Record, news bool) {
+func (c *cluster) logRun(r status.Record, isNew bool) {
 	log := c.log.With("job", r.Job, "slot", r.Slot, "attempts", r.Attempts)
 	if r.Missed > 0 {
 		log = log.With("missed", r.Missed)
 	}
 
 	switch {
-	case !r.Passed && !news:
+	case !r.Passed && !isNew:
 		log.Debug("a job still fails", "kind", r.Kind, "error", r.Error)
 	case r.Kind == status.KindPutOff:
 		log.Warn("a job was put off", "reason", r.Error, "hint", r.Hint)
@@ -69,13 +69,13 @@ func (c *cluster) logRun(r status.Record, news bool) {
 // reports whether a failure event could not be delivered.
 //
 // The service in package daemon replaces these events with alerts that all instances share.
-func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r status.Record) (undelivered bool) {
+func (c *cluster) notifyRun(j *job, before *status.Record, failing time.Time, r status.Record) (undelivered bool) {
 	failed := before != nil && !before.Passed
 	e := notify.Event{Cluster: c.config.Name, Job: string(r.Job)}
 
 	switch {
 	case r.Passed && failed:
-		j.told = time.Time{}
+		j.notifiedSlot = time.Time{}
 		e.Kind = notify.Recovery
 		e.Since = failing
 		e.Text = fmt.Sprintf("%s: %s succeeds again (was: %s)", e.Cluster, e.Job, before.Error)
@@ -85,12 +85,12 @@ func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r statu
 		c.send(e)
 		return false
 	case !r.Passed && !failed:
-		j.told = r.Slot
+		j.notifiedSlot = r.Slot
 		e.Kind = notify.Failure
 		e.Error, e.Hint = r.Error, r.Hint
 		e.Text = fmt.Sprintf("%s: %s failed: %s", e.Cluster, e.Job, r.Error)
-	case !r.Passed && r.Slot.Sub(j.told) >= againAfter:
-		j.told = r.Slot
+	case !r.Passed && r.Slot.Sub(j.notifiedSlot) >= reminderPeriod:
+		j.notifiedSlot = r.Slot
 		e.Kind = notify.Failure
 		e.Error, e.Hint = r.Error, r.Hint
 		e.Text = fmt.Sprintf("%s: %s still fails: %s", e.Cluster, e.Job, r.Error)
@@ -101,7 +101,7 @@ func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r statu
 	return !c.sendFailure(e)
 }
 
-func (c *cluster) send(e notify.Event) { c.o.Tell(c.stamped(e)) }
+func (c *cluster) send(e notify.Event) { c.o.Tell(c.stamp(e)) }
 
 // sendFailure sends a failure event. It returns false only if the delivery is known to have failed.
 func (c *cluster) sendFailure(e notify.Event) bool {
@@ -109,11 +109,11 @@ func (c *cluster) sendFailure(e notify.Event) bool {
 		c.send(e)
 		return true
 	}
-	return c.o.Deliver(c.stamped(e))
+	return c.o.Deliver(c.stamp(e))
 }
 
 // stamp returns e with the current time and the names of the instance and the cluster.
-func (c *cluster) stamped(e notify.Event) notify.Event {
+func (c *cluster) stamp(e notify.Event) notify.Event {
 	e.Time = c.o.Now()
 	e.Instance = c.o.Instance
 	e.Cluster = c.config.Name

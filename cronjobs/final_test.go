@@ -33,10 +33,10 @@ func TestErrorIsFinal(t *testing.T) {
 		"permanent in one store":      {errors.Join(fail.As(fail.ErrPermanent, plain), plain), false, false},
 		"no error":                    {nil, false, false},
 	} {
-		if got := final(jobname.Snapshot, c.err); got != c.snapshot {
+		if got := isFinal(jobname.Snapshot, c.err); got != c.snapshot {
 			t.Errorf("%s: of a snapshot %v", name, got)
 		}
-		if got := final(jobname.Verify, c.err); got != c.others {
+		if got := isFinal(jobname.Verify, c.err); got != c.others {
 			t.Errorf("%s: of a verification %v", name, got)
 		}
 	}

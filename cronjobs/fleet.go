@@ -17,7 +17,7 @@ func (d *Daemon) Fleet() status.Fleet {
 
 	d.mu.Lock()
 	f := status.Fleet{Instance: d.o.Instance, Version: d.o.Version, Now: now,
-		Config: status.Config{File: d.file.Path, Loaded: d.loaded, Err: d.fault}}
+		Config: status.Config{File: d.file.Path, Loaded: d.loaded, Err: d.reloadErr}}
 	clusters := slices.Clone(d.clusters)
 	d.mu.Unlock()
 
@@ -32,7 +32,7 @@ func (d *Daemon) Fleet() status.Fleet {
 // status returns the last known state of the cluster.
 func (c *cluster) status(now time.Time) status.Cluster {
 	active := c.active()
-	troubles := c.electing()
+	troubles := c.electionTroubles()
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -40,19 +40,19 @@ func (c *cluster) status(now time.Time) status.Cluster {
 	s := status.Cluster{
 		Name:        c.config.Name,
 		Active:      active,
-		Here:        c.here,
+		Here:        c.isActive,
 		Offline:     c.config.IsOffline(),
 		Since:       c.since,
 		Captures:    c.captureStatus(),
 		Observation: c.observed,
 	}
 	if c.elector != nil { // only an elector can see which instance is active
-		s.Inactive = c.absence.since
+		s.Inactive = c.inactivity.since
 	}
 
 	s.Troubles = append(troubles, c.troubles...)
 	s.Troubles = s.Troubles[:min(len(s.Troubles), status.MaxTroubles)]
-	if c.emergency != nil && !c.led {
+	if c.emergency != nil && !c.localHasLeader {
 		e := *c.emergency
 		s.Emergency = &e
 	}
@@ -63,8 +63,8 @@ func (c *cluster) status(now time.Time) status.Cluster {
 	return s
 }
 
-// electing returns the current problem that keeps this instance from taking part in the election.
-func (c *cluster) electing() []status.Trouble {
+// electionTroubles returns the current problem that keeps this instance from taking part in the election.
+func (c *cluster) electionTroubles() []status.Trouble {
 	c.mu.Lock()
 	e := c.elector
 	c.mu.Unlock()
@@ -84,17 +84,17 @@ func (j *job) status(now time.Time) status.Job {
 	now = now.Round(0) // drop the monotonic reading: slots follow the wall clock
 
 	// Recompute the cached slots if they have expired, or if the clock was set back.
-	if now.Before(j.around.from) || !now.Before(j.around.to) {
-		j.around = slotsAround(j.Job, j.jitter, now)
+	if now.Before(j.nearby.from) || !now.Before(j.nearby.to) {
+		j.nearby = slotsAround(j.Job, j.jitter, now)
 	}
 
-	s := status.Job{Name: j.Name, Schedule: j.Spec, Slots: j.Schedule, Next: j.around.next, Expected: j.around.expected,
-		Running: j.running, Attempt: j.attempt, Rescheduled: j.rescheduled()}
+	s := status.Job{Name: j.Name, Schedule: j.Spec, Slots: j.Schedule, Next: j.nearby.next, Expected: j.nearby.expected,
+		Running: j.runningSince, Attempt: j.attempt, Rescheduled: j.isRescheduled()}
 	if zone := j.Schedule.Zone(); zone != nil {
 		s.Zone = zone.String()
 	}
 
-	if j.running.IsZero() && !j.plan.at.IsZero() {
+	if j.runningSince.IsZero() && !j.plan.at.IsZero() {
 		s.Next = j.plan.at
 		if s.Next.Before(now) { // the run is due, but has not started yet
 			s.Next = now

@@ -117,7 +117,7 @@ func TestRunByHandEndsFailure(t *testing.T) {
 		if _, err := w.node("person", c).Once(context.Background(), "c", jobname.Rehearse); err != nil {
 			t.Errorf("Once: %v", err)
 		}
-		time.Sleep(askPeriod + observePeriod)
+		time.Sleep(rereadPeriod + observePeriod)
 		w.change(func() { clear(w.asked) })
 		for _, n := range []*node{one, two} {
 			if last := n.of("c").Jobs[0].Last; last == nil || !last.Passed || last.Instance != "person" {
@@ -176,10 +176,10 @@ func TestTroubles(t *testing.T) {
 		n := w.node("a", named("c"))
 		c := n.clusters[0]
 		for i := range 50 {
-			c.trouble("prune", numbered(i/2))
+			c.addTrouble("prune", numbered(i/2))
 			time.Sleep(time.Second)
 		}
-		c.trouble("prune", numbered(20))
+		c.addTrouble("prune", numbered(20))
 		got := n.of("c").Troubles
 		if len(got) != status.MaxTroubles || got[0].Err != "error e20" || got[1].Err != "error e24" || got[2].Err != "error e23" {
 			t.Errorf("%d troubles: %+v", len(got), got)
@@ -193,7 +193,7 @@ func numbered(i int) error { return fmt.Errorf("error e%d", i) }
 func TestExpectedSlotFollowsTheWallClock(t *testing.T) {
 	j := newJob("c", zoned(t, jobname.Snapshot, "0 * * * *", time.UTC), time.Now())
 	j.status(time.Now())
-	if from := j.around.from; from != from.Round(0) {
+	if from := j.nearby.from; from != from.Round(0) {
 		t.Errorf("the slots are valid from %s", from)
 	}
 }

@@ -11,16 +11,16 @@ import (
 type gate struct {
 	mu                sync.Mutex
 	limit             int
-	snapshots, others line
+	snapshots, others lane
 }
 
 // lane tracks the running and waiting runs of one priority class: either snapshots or all other jobs.
-type line struct {
-	inside int
-	queue  []chan struct{} // one channel per waiting run, closed when the run may start
+type lane struct {
+	running int
+	queue   []chan struct{} // one channel per waiting run, closed when the run may start
 }
 
-func (g *gate) line(snapshot bool) *line {
+func (g *gate) lane(snapshot bool) *lane {
 	if snapshot {
 		return &g.snapshots
 	}
@@ -30,7 +30,7 @@ func (g *gate) line(snapshot bool) *line {
 // enter blocks until the gate admits the run. It returns ctx.Err() if ctx ends first.
 func (g *gate) enter(ctx context.Context, snapshot bool) error {
 	g.mu.Lock()
-	l := g.line(snapshot)
+	l := g.lane(snapshot)
 	in := make(chan struct{})
 	l.queue = append(l.queue, in)
 	g.admit()
@@ -48,7 +48,7 @@ func (g *gate) enter(ctx context.Context, snapshot bool) error {
 	if i := slices.Index(l.queue, in); i >= 0 {
 		l.queue = slices.Delete(l.queue, i, i+1)
 	} else { // the run was admitted just as ctx ended
-		l.inside--
+		l.running--
 		g.admit()
 	}
 	return ctx.Err()
@@ -58,7 +58,7 @@ func (g *gate) enter(ctx context.Context, snapshot bool) error {
 func (g *gate) leave(snapshot bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.line(snapshot).inside--
+	g.lane(snapshot).running--
 	g.admit()
 }
 
@@ -71,15 +71,15 @@ func (g *gate) resize(limit int) {
 }
 
 func (g *gate) admit() {
-	g.snapshots.admit(g.limit - g.others.inside)
-	g.others.admit(min(g.limit-g.snapshots.inside, max(g.limit-1, 1)))
+	g.snapshots.admit(g.limit - g.others.running)
+	g.others.admit(min(g.limit-g.snapshots.running, max(g.limit-1, 1)))
 }
 
 // admit lets waiting runs start until limit runs are running.
-func (l *line) admit(most int) {
-	for l.inside < most && len(l.queue) > 0 {
+func (l *lane) admit(limit int) {
+	for l.running < limit && len(l.queue) > 0 {
 		close(l.queue[0])
 		l.queue = l.queue[1:]
-		l.inside++
+		l.running++
 	}
 }

@@ -45,17 +45,17 @@ func (c *cluster) inspect(ctx context.Context) {
 
 	w, err := c.o.Open(c.file, c.config)
 	if err != nil {
-		c.unseen("cluster", err)
+		c.markNotRunning("cluster", err)
 		return
 	}
 	defer w.Close()
 
-	o := newOpened(c, w)
-	var asking fail.Group
+	o := newOpenCluster(c, w)
+	var group fail.Group
 	for _, j := range c.jobs {
-		asking.Go(func() { _ = o.ask(ctx, j) }) // the observation of the stores reports the error
+		group.Go(func() { _ = o.readLast(ctx, j) }) // the observation of the stores reports the error
 	}
 
-	c.saw(w.Observe(ctx))
-	asking.Wait()
+	c.storeObservation(w.Observe(ctx))
+	group.Wait()
 }

@@ -140,7 +140,7 @@ func TestNothingToDo(t *testing.T) {
 }
 
 type patientElector struct {
-	always
+	alwaysActive
 	early *bool
 }
 
@@ -152,7 +152,7 @@ func (p patientElector) Run(ctx context.Context, lead func(context.Context, elec
 	<-ctx.Done()
 }
 
-type unlockedElector struct{ always }
+type unlockedElector struct{ alwaysActive }
 
 func (unlockedElector) Active() string { return "" }
 
@@ -206,7 +206,7 @@ func TestIdle(t *testing.T) {
 	tell(t, "2026-03-10T08:59:00Z", func(w *world) {
 		var idle func() bool
 		n := w.node("a", named("c", w.job(jobname.Prune, "0 * * * *"), w.job(jobname.Health, "5 * * * *")))
-		n.o.Elect = func(_ config.Cluster, of Candidate) Elector { idle = of.Idle; return always{"a"} }
+		n.o.Elect = func(_ config.Cluster, of Candidate) Elector { idle = of.Idle; return alwaysActive{"a"} }
 		w.do = func(context.Context, string, Run) (string, error) {
 			time.Sleep(time.Minute)
 			return "", errors.New("refused")
@@ -238,12 +238,12 @@ func TestUnsavedRecordPreventsHandover(t *testing.T) {
 		}
 		n := w.start("a", named("c", w.job(jobname.Verify, "0 * * * *")))
 		w.until("09:00:30")
-		if n.clusters[0].idle() {
+		if n.clusters[0].isIdle() {
 			t.Error("idle while a record waits")
 		}
 		w.change(func() { down = false })
 		w.until("09:05:00")
-		if !n.clusters[0].idle() {
+		if !n.clusters[0].isIdle() {
 			t.Error("not idle after it was taken")
 		}
 		n.stop()

@@ -11,36 +11,36 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// lastTimeout limits how long reading the records of a job may take.
-const lastTimeout = time.Minute
+// readTimeout limits how long reading the records of a job may take.
+const readTimeout = time.Minute
 
 // job holds the runtime state of a scheduled job. The cluster's mu guards every field that changes.
 type job struct {
 	config.Job
 	jitter time.Duration
 
-	last    *status.Record // the newest known run; the record itself never changes
-	failing time.Time      // when the job began to fail, as far as is known; zero if it is not failing
-	unsaved []unsaved      // records that no store has accepted, oldest first
-	asked   time.Time      // when the records were last read
+	last         *status.Record  // the newest known run; the record itself never changes
+	failingSince time.Time       // when the job began to fail, as far as is known; zero if it is not failing
+	unsaved      []unsavedRecord // records that no store has accepted, oldest first
+	readAt       time.Time       // when the records were last read
 
 	// notifiedSlot is the slot of the last run whose failure was sent to the webhooks. Only the job's own runs use this
 	// field, and they never overlap.
-	told time.Time
+	notifiedSlot time.Time
 
-	since time.Time // when this process first loaded the job with its current schedule
-	life  string    // etcd's cluster id when this process last finished a run of the job
+	since     time.Time // when this process first loaded the job with its current schedule
+	clusterID string    // etcd's cluster id when this process last finished a run of the job
 
 	// The next four fields apply only while this instance is active.
-	known bool      // whether the job's records were read in the current term
-	from  time.Time // start of the term
-	clock time.Time // when the next run was last planned
-	plan  plan
+	isLoaded  bool      // whether the job's records were read in the current term
+	termStart time.Time // start of the term
+	plannedAt time.Time // when the next run was last planned
+	plan      plan
 
-	running time.Time // start of the current run; zero if the job is not running
-	attempt int
-	around  around
-	recheck recheck
+	runningSince time.Time // start of the current run; zero if the job is not running
+	attempt      int
+	nearby       nearbySlots
+	recheck      recheck
 }
 
 func newJob(cluster string, j config.Job, now time.Time) *job {
@@ -51,19 +51,19 @@ func newJob(cluster string, j config.Job, now time.Time) *job {
 //
 // A run from before this term is used only after the records were read, because other instances may have run the job
 // since. For a watch job, such a run is never used, because the job writes no record while its result stays the same.
-func (j *job) past() past {
-	p := past{last: j.last, from: j.from, never: j.known && j.last == nil}
-	if p.never && !j.Name.Traits().Watch {
+func (j *job) pastRuns() pastRuns {
+	p := pastRuns{last: j.last, from: j.termStart, neverRan: j.isLoaded && j.last == nil}
+	if p.neverRan && !j.Name.Traits().Watch {
 		// Include the slots before this term, because the job's first run may have been interrupted in an earlier term.
 		p.from = j.since
 	}
 
-	own := j.last != nil && !j.last.Slot.Add(j.jitter).Before(j.from)
-	if !own && (!j.known || j.Name.Traits().Watch) {
+	own := j.last != nil && !j.last.Slot.Add(j.jitter).Before(j.termStart)
+	if !own && (!j.isLoaded || j.Name.Traits().Watch) {
 		p.last = nil
 	}
 
-	if p.last != nil && j.rescheduled() {
+	if p.last != nil && j.isRescheduled() {
 		p.since = j.since
 	}
 	return p
@@ -81,7 +81,7 @@ func (j *job) schedule() string {
 //
 // Such a job waits for its next slot: members must not be defragmented at noon because the new schedule had a slot last
 // night. Other jobs do not disturb the cluster, so they need not wait.
-func (j *job) rescheduled() bool {
+func (j *job) isRescheduled() bool {
 	return j.Name == jobname.Defrag && j.last != nil && j.last.Schedule != "" && j.last.Schedule != j.schedule()
 }
 
@@ -89,10 +89,10 @@ func (j *job) rescheduled() bool {
 //
 // It recounts the missed slots of unsaved records, because those runs may have begun before the last record was known.
 // If found has the slot of an unsaved record, the unsaved record is kept, because it has more detail.
-func (j *job) learned(last, found *status.Record) {
+func (j *job) mergeRecords(last, found *status.Record) {
 	newest := last
 	if last != nil {
-		j.taken(last.Slot)
+		j.dropUnsaved(last.Slot)
 	}
 
 	var runs []*status.Record
@@ -108,7 +108,7 @@ func (j *job) learned(last, found *status.Record) {
 
 	j.recount(last, found, runs)
 	if newest != nil && replaces(newest, j.last) {
-		j.note(newest)
+		j.setLast(newest)
 	}
 }
 
@@ -134,7 +134,7 @@ func (j *job) recount(last, found *status.Record, runs []*status.Record) {
 
 	for _, r := range runs {
 		if before != nil {
-			r.Missed = min(j.Schedule.Between(before.Slot, r.Slot, MaxMissed)+unreported(before), MaxMissed)
+			r.Missed = min(j.Schedule.Between(before.Slot, r.Slot, MaxMissed)+unreportedMisses(before), MaxMissed)
 		}
 		if last != nil && found != nil && !r.Slot.After(found.Slot) {
 			r.Missed = min(r.Missed, left)
@@ -148,30 +148,30 @@ func (j *job) recount(last, found *status.Record, runs []*status.Record) {
 func (j *job) tick(now time.Time) {
 	now = now.Round(0)
 
-	if now.Before(j.from) || now.Add(status.MaxSkew).Before(j.clock) {
-		j.from = now
+	if now.Before(j.termStart) || now.Add(status.MaxSkew).Before(j.plannedAt) {
+		j.termStart = now
 	}
 	if now.Before(j.since) {
 		j.since = now
 	}
 
-	j.clock = now
+	j.plannedAt = now
 }
 
 // setLast makes r the job's last run. The cluster's mu must be held.
-func (j *job) note(r *status.Record) {
+func (j *job) setLast(r *status.Record) {
 	j.last = r
 	switch {
 	case r.Passed:
-		j.failing = time.Time{}
-	case j.failing.IsZero():
-		j.failing = r.Started
+		j.failingSince = time.Time{}
+	case j.failingSince.IsZero():
+		j.failingSince = r.Started
 	}
 }
 
 // readLast reads the last record of a job from the stores, and merges it into j.
-func (o *opened) ask(ctx context.Context, j *job) error {
-	ctx, cancel := context.WithTimeout(ctx, lastTimeout)
+func (o *openCluster) readLast(ctx context.Context, j *job) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 
 	last, err := o.worker.Last(ctx, j.Name)
@@ -182,11 +182,11 @@ func (o *opened) ask(ctx context.Context, j *job) error {
 
 	o.cluster.mu.Lock()
 	defer o.cluster.mu.Unlock()
-	j.asked = o.cluster.o.Now()
+	j.readAt = o.cluster.o.Now()
 
 	// Discard the result if a run has started in the meantime. The stores may have that run's backup, but not yet its record.
-	if err == nil && j.running.IsZero() {
-		j.learned(last, found)
+	if err == nil && j.runningSince.IsZero() {
+		j.mergeRecords(last, found)
 	}
 	return err
 }

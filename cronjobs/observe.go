@@ -20,38 +20,38 @@ const (
 	activePeriod = 20 * time.Second
 	// rereadPeriod is the shortest time between two reads of a job's records, unless the job is failing. The records
 	// show what other instances have run.
-	askPeriod = 5 * time.Minute
+	rereadPeriod = 5 * time.Minute
 )
 
 // observe observes the cluster immediately, then every minute and after each run. It observes the members more often if
 // a member is unhealthy or this instance is active. It returns when ctx ends or the cluster is stopped.
-func (o *opened) observe(ctx context.Context) {
+func (o *openCluster) observe(ctx context.Context) {
 	c := o.cluster
-	look := o.worker.Observe
+	read := o.worker.Observe
 	for ctx.Err() == nil && c.accepting.Err() == nil {
 		c.contain("observation", func() {
 			c.checkActive()
-			o.observeOnce(look)
+			o.observeOnce(read)
 			o.catchUp()
 		})
 
 		// Choose the scope and the time of the next observation.
-		look = o.worker.Observe
-		pause := c.untilTurn(observePeriod)
+		read = o.worker.Observe
+		pause := c.untilNextCheck(observePeriod)
 		switch w, ok := o.worker.(memberObserver); {
 		case !ok:
-		case pause > troubledPeriod && c.troubled() && c.mayRetry():
-			look = w.ObserveMembers
+		case pause > troubledPeriod && c.isTroubled() && c.mayRetry():
+			read = w.ObserveMembers
 			pause = troubledPeriod
 		case pause > activePeriod && c.reportsHealth() && c.hasSpareRetry():
-			look = w.ObserveMembers
+			read = w.ObserveMembers
 			pause = activePeriod
 		}
 
 		select {
 		case <-time.After(pause):
-		case <-c.look:
-			look = o.worker.Observe
+		case <-c.observeNow:
+			read = o.worker.Observe
 		case <-c.accepting.Done():
 		case <-ctx.Done():
 		}
@@ -63,25 +63,25 @@ type memberObserver interface {
 	ObserveMembers(ctx context.Context) status.Observation
 }
 
-func (o *opened) observeOnce(look func(context.Context) status.Observation) {
+func (o *openCluster) observeOnce(read func(context.Context) status.Observation) {
 	ctx, cancel := context.WithTimeout(o.cluster.accepting, observePeriod)
 	defer cancel()
 
-	seen := look(ctx)
+	seen := read(ctx)
 	if o.cluster.accepting.Err() != nil { // the observation was interrupted
 		return
 	}
 
-	before := o.cluster.saw(seen)
+	before := o.cluster.storeObservation(seen)
 	o.cluster.noteVoters()
-	o.cluster.tellLost()
-	o.cluster.tellLineage(before)
-	o.cluster.tellSuspicious(before)
-	o.cluster.tellHoles(before)
+	o.cluster.notifyDataLoss()
+	o.cluster.notifyNewLineage(before)
+	o.cluster.notifySuspicious(before)
+	o.cluster.notifyHoles(before)
 }
 
-// troubled reports whether the last observation failed, or found lost data or members that are not healthy.
-func (c *cluster) troubled() bool {
+// isTroubled reports whether the last observation failed, or found lost data or members that are not healthy.
+func (c *cluster) isTroubled() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	serves := c.observed.Err == "" && c.observed.Quorum && c.observed.Lost == nil
@@ -91,12 +91,12 @@ func (c *cluster) troubled() bool {
 func (c *cluster) reportsHealth() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.here && c.config.Has(jobname.Health)
+	return c.isActive && c.config.Has(jobname.Health)
 }
 
 // storeObservation stores a new observation and returns the previous observation. Parts that could not be observed keep
 // their earlier state.
-func (c *cluster) saw(seen status.Observation) (before status.Cluster) {
+func (c *cluster) storeObservation(seen status.Observation) (before status.Cluster) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -120,24 +120,24 @@ func (c *cluster) saw(seen status.Observation) (before status.Cluster) {
 		}
 	}
 
-	before = *c.seen()
+	before = *c.lastSeen()
 	c.observed = seen
 	return before
 }
 
 // lastSeen wraps the last observation in a [status.Cluster], so that callers can use that type's methods. c.mu must be held.
-func (c *cluster) seen() *status.Cluster { return &status.Cluster{Observation: c.observed} }
+func (c *cluster) lastSeen() *status.Cluster { return &status.Cluster{Observation: c.observed} }
 
 // markNotRunning records the error that keeps this instance from running and observing the cluster. The last
 // observation is kept, so that its backups eventually become overdue, and its stores are not reported as gone.
-func (c *cluster) unseen(what string, err error) {
-	c.trouble(what, err)
+func (c *cluster) markNotRunning(what string, err error) {
+	c.addTrouble(what, err)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	c.elector = nil
-	c.here = false
+	c.isActive = false
 	c.observed.Err, c.observed.Hint = err.Error(), fail.Hint(err)
 	c.observed.IsDown = false
 }
@@ -166,25 +166,25 @@ func (c *cluster) urlOf(store string) string {
 
 // catchUp reads the records of runs by other instances. To limit requests, a passive instance reads a job's record only
 // when a new run is expected. While a job's last run is a failure, every instance reads the record regularly.
-func (o *opened) catchUp() {
+func (o *openCluster) catchUp() {
 	for _, j := range o.cluster.jobs {
-		if o.cluster.behind(j) {
-			_ = o.ask(o.cluster.accepting, j) // the active instance and the observation of the stores report the error
+		if o.cluster.mayBeBehind(j) {
+			_ = o.readLast(o.cluster.accepting, j) // the active instance and the observation of the stores report the error
 		}
 	}
 }
 
 // mayBeBehind reports whether the stores may have a newer record of a job than this instance has. The active instance
 // may have run the job, or an operator may have repeated a failed run.
-func (c *cluster) behind(j *job) bool {
+func (c *cluster) mayBeBehind(j *job) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	now := c.o.Now()
 	switch {
-	case j.last != nil && !j.last.Passed && j.running.IsZero():
-		return now.Sub(j.asked) >= observePeriod-troubledPeriod
-	case c.here || now.Sub(j.asked) < askPeriod:
+	case j.last != nil && !j.last.Passed && j.runningSince.IsZero():
+		return now.Sub(j.readAt) >= observePeriod-troubledPeriod
+	case c.isActive || now.Sub(j.readAt) < rereadPeriod:
 		return false
 	case j.last == nil:
 		return true

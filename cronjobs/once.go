@@ -40,14 +40,14 @@ func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (st
 
 	r, err := d.once(ctx, c, j)
 	isUnreported := err != nil && r.Finished.IsZero() // a finished run sends its own event
-	if isUnreported && ctx.Err() == nil && !errors.Is(err, errLeft) {
+	if isUnreported && ctx.Err() == nil && !errors.Is(err, errDaemonActive) {
 		c.sendFailure(notify.NotRun(cluster, string(job), err))
 	}
 	return r, err
 }
 
-// errLeft means that the active daemon runs the job itself.
-var errLeft = errors.New("the active daemon runs this job itself")
+// errDaemonActive means that the active daemon runs the job itself.
+var errDaemonActive = errors.New("the active daemon runs this job itself")
 
 func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Record, err error) {
 	defer fail.Recover(c.log, &err)
@@ -60,23 +60,23 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 	defer o.worker.Close()
 
 	unlocked := election.Term{MayAct: ctx.Err}
-	patience := j.Deadline
+	maxWait := j.Deadline
 	switch {
 	case job == jobname.Snapshot:
-		patience = min(patience, lockTimeout)
+		maxWait = min(maxWait, lockTimeout)
 	case !job.Traits().NeedsLock:
 		return o.once(ctx, unlocked, j, false)
 	}
 
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
-	wait := time.AfterFunc(patience, stop)
+	wait := time.AfterFunc(maxWait, stop)
 	defer wait.Stop()
 
-	var other string // name of the instance that holds the lock
+	var holder string // name of the instance that holds the lock
 	var ran, alarmed bool
-	e := d.o.Elect(c.config, Candidate{Idle: c.idle, Fit: c.fit, Due: c.due, Taken: func(who string) {
-		other = who
+	e := d.o.Elect(c.config, Candidate{Idle: c.isIdle, Fit: c.isFit, Due: c.overdueTurns, Taken: func(who string) {
+		holder = who
 		if !job.Traits().NeedsLock || !strings.HasSuffix(who, election.OnceSuffix) {
 			stop()
 		}
@@ -87,7 +87,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 		}
 	}})
 
-	go c.contain("election", func() { giveUp(waiting, e, stop) })
+	go c.contain("election", func() { stopIfHopeless(waiting, e, stop) })
 	e.Run(waiting, func(ctx context.Context, lock election.Term) {
 		if wait.Stop() {
 			record, err = o.once(ctx, lock, j, true)
@@ -96,7 +96,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 		stop() // leave the election after the first term
 	})
 
-	switch why := whyNot(e, other, j); {
+	switch why := lockError(e, holder, j); {
 	case ran && !job.Traits().NeedsLock && errors.Is(err, errInterrupted) && ctx.Err() == nil:
 		// The lock was lost during the run, but etcd may still respond. Retry without the lock.
 		return o.once(ctx, unlocked, j, false)
@@ -105,7 +105,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 	case ctx.Err() != nil:
 		err = fmt.Errorf("interrupted before it began: %w", ctx.Err())
 	case alarmed:
-		return record, c.forbidden(job)
+		return record, c.alarmError(job)
 	case !job.Traits().NeedsLock && !errors.Is(why, fail.ErrUsage):
 		return o.once(ctx, unlocked, j, false)
 	default:
@@ -118,7 +118,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 const lockTimeout = 2 * time.Minute
 
 // stopIfHopeless calls stop if the election lock can never be taken, for example because a file is missing.
-func giveUp(ctx context.Context, e Elector, stop func()) {
+func stopIfHopeless(ctx context.Context, e Elector, stop func()) {
 	for timer.Sleep(ctx, time.Second) == nil {
 		if _, err := e.Trouble(); isHopeless(err) {
 			stop()
@@ -127,28 +127,28 @@ func giveUp(ctx context.Context, e Elector, stop func()) {
 }
 
 // isHopeless reports whether an election error is permanent. As in the snapshot job, a [fail.ErrUnsafe] is considered temporary.
-func isHopeless(trouble error) bool { return final(jobname.Snapshot, trouble) }
+func isHopeless(trouble error) bool { return isFinal(jobname.Snapshot, trouble) }
 
 // lockError returns an error that explains why a job did not get the election lock.
-func whyNot(e Elector, other string, j *job) error {
+func lockError(e Elector, holder string, j *job) error {
 	_, trouble := e.Trouble()
-	late := fmt.Errorf("this instance did not get the lock for running jobs within %s", j.Deadline)
+	errTimeout := fmt.Errorf("this instance did not get the lock for running jobs within %s", j.Deadline)
 
 	switch {
 	case isHopeless(trouble):
 		return trouble
 	case trouble != nil:
-		return fmt.Errorf("%w: %w", late, trouble)
-	case other == "":
-		return late
-	case strings.HasSuffix(other, election.OnceSuffix):
-		return fail.WithHint(late, "instance %s is currently running a job for this cluster", other)
+		return fmt.Errorf("%w: %w", errTimeout, trouble)
+	case holder == "":
+		return errTimeout
+	case strings.HasSuffix(holder, election.OnceSuffix):
+		return fail.WithHint(errTimeout, "instance %s is currently running a job for this cluster", holder)
 	}
-	return fail.WithHint(fmt.Errorf("%s is active: %w", other, errLeft), "while that daemon is active, %s", status.ByHand(j.Name))
+	return fail.WithHint(fmt.Errorf("%s is active: %w", holder, errDaemonActive), "while that daemon is active, %s", status.ByHand(j.Name))
 }
 
 // alarmError returns the error for a job that cannot run because an etcd alarm blocks the election lock.
-func (c *cluster) forbidden(job jobname.Name) error {
+func (c *cluster) alarmError(job jobname.Name) error {
 	return fail.WithHint(fail.Unsafef("cannot run the %s job for cluster %s: the job needs a lock in etcd, "+
 		"but etcd grants no locks while an alarm is active", job, c.config.Name),
 		"%s; etcdha alarm list shows how to clear the alarm", status.ByHand(job))
@@ -177,18 +177,18 @@ func (d *Daemon) find(name string, wanted jobname.Name) (*cluster, *job, error) 
 
 // once runs a job one time. If locked is false, the run gets a slot outside the schedule, because another instance may
 // be about to run the most recent slot.
-func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bool) (status.Record, error) {
+func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, locked bool) (status.Record, error) {
 	slot := func(now time.Time) plan {
 		if locked {
-			return onceFor(j.Job, j.last, now)
+			return planNow(j.Job, j.last, now)
 		}
-		return ownSlot(j.last, now)
+		return planUnscheduled(j.last, now)
 	}
 
 	c := o.cluster
-	t := &term{opened: o, lock: lock, beside: !locked, suspicious: o.cluster.sendSuspicious}
+	t := &term{opened: o, lock: lock, isConcurrent: !locked, onSuspicious: o.cluster.sendSuspicious}
 	if !t.allows(j.Name) {
-		return status.Record{}, c.forbidden(j.Name)
+		return status.Record{}, c.alarmError(j.Name)
 	}
 	if locked && len(c.config.Capture) > 0 {
 		c.log.Warn("--once ignores the capture setting: changes between backups are not saved", "hint",
@@ -202,7 +202,7 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 
 	now := c.o.Now()
 	if j.last == nil || wasReportedToday(j.last, now) {
-		j.told = now
+		j.notifiedSlot = now
 	}
 
 	if err == nil && !c.awaitSlot(ctx, j, slot(now)) {
@@ -218,15 +218,15 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 	if err != nil { // without the records, it is unknown whether the most recent slot has run
 		p = plan{slot: c.o.Now().Truncate(time.Second).UTC()}
 		// Write the record anyway, because this process exits after the run.
-		j.known = true
+		j.isLoaded = true
 	}
-	return t.complete(ctx, j, p, leave)
+	return t.runSlot(ctx, j, p, leave)
 }
 
 // wasReportedToday reports whether the last run finished today (in UTC) and left no undelivered event. If so, a job
 // that keeps failing needs no further event today.
 func wasReportedToday(last *status.Record, now time.Time) bool {
-	return !last.Undelivered && !now.Truncate(againAfter).After(last.Finished)
+	return !last.Undelivered && !now.Truncate(reminderPeriod).After(last.Finished)
 }
 
 // awaitSlot waits until the planned run may begin, without blocking other jobs. The wait exceeds a second only if

@@ -31,80 +31,80 @@ const (
 // outage detects from a member's status responses when the member has been without a leader for too long. A missing
 // response says nothing about the leader. After maxSilence without a response, the measurement restarts.
 type outage struct {
-	member uint64
-	heard  time.Time // when the member last responded
-	since  time.Time // when the member began to report no leader; zero if it has a leader
-	led    time.Time // when the member began to report a leader; zero if it has no leader
-	begun  bool      // whether an outage is in progress
+	member       uint64
+	lastResponse time.Time // when the member last responded
+	since        time.Time // when the member began to report no leader; zero if it has a leader
+	leaderSince  time.Time // when the member began to report a leader; zero if it has no leader
+	isOngoing    bool      // whether an outage is in progress
 	// hadStableLeader reports that the member was seen with a leader for at least outageAfter. If so, existing
 	// emergency backups belong to an earlier outage.
-	fresh bool
+	hadStableLeader bool
 }
 
 // update processes a response from the member, and reports whether an outage has just begun or ended.
-func (o *outage) see(m *LocalMember, now time.Time) (began, ended bool) {
+func (o *outage) update(m *LocalMember, now time.Time) (began, ended bool) {
 	if m.ID != o.member { // the member was replaced
-		ended = o.begun
+		ended = o.isOngoing
 		*o = outage{member: m.ID}
 	}
 
-	if now.Sub(o.heard) > maxSilence {
-		o.led = time.Time{}
-		if !o.begun {
+	if now.Sub(o.lastResponse) > maxSilence {
+		o.leaderSince = time.Time{}
+		if !o.isOngoing {
 			o.since = time.Time{}
 		}
 	}
-	o.heard = now
+	o.lastResponse = now
 
 	if m.Leader == 0 {
-		o.led = time.Time{}
+		o.leaderSince = time.Time{}
 		if o.since.IsZero() {
 			o.since = now
 		}
-		began = !o.begun && now.Sub(o.since) >= outageAfter
-		o.begun = o.begun || began
+		began = !o.isOngoing && now.Sub(o.since) >= outageAfter
+		o.isOngoing = o.isOngoing || began
 		return began, ended
 	}
 
-	if o.led.IsZero() {
-		o.led = now
+	if o.leaderSince.IsZero() {
+		o.leaderSince = now
 	}
-	lasting := now.Sub(o.led) >= outageAfter
-	o.fresh = o.fresh || lasting
-	if o.begun && !lasting {
+	lasting := now.Sub(o.leaderSince) >= outageAfter
+	o.hadStableLeader = o.hadStableLeader || lasting
+	if o.isOngoing && !lasting {
 		return false, false
 	}
 
-	ended = ended || o.begun
-	o.begun = false
+	ended = ended || o.isOngoing
+	o.isOngoing = false
 	o.since = time.Time{}
 	return false, ended
 }
 
 // watcherState is the part of a watcher's state that is kept when the configuration changes.
-type vigil struct {
-	outage outage
-	due    time.Time     // when the next emergency backup is due
-	pause  time.Duration // wait before retrying a failed emergency backup
-	told   bool          // whether an event was sent for the failed emergency backup
+type watcherState struct {
+	outage      outage
+	due         time.Time     // when the next emergency backup is due
+	pause       time.Duration // wait before retrying a failed emergency backup
+	hasNotified bool          // whether an event was sent for the failed emergency backup
 }
 
 // watcher watches the member on this host, and backs it up while it has no leader.
 type watcher struct {
 	cluster  *cluster
 	survivor Survivor
-	vigil    *vigil
+	state    *watcherState
 }
 
 // watch polls the local member until ctx ends or the cluster is stopped.
 func (w *watcher) watch(ctx context.Context) {
 	for more := true; more; more = w.cluster.sleep(ctx, localPeriod) {
-		w.cluster.contain("emergency", w.tick)
+		w.cluster.contain("emergency", w.poll)
 	}
 }
 
 // poll queries the local member once. It reports the start or end of an outage, and takes an emergency backup if one is due.
-func (w *watcher) tick() {
+func (w *watcher) poll() {
 	ctx, cancel := context.WithTimeout(w.cluster.accepting, localTimeout)
 	defer cancel()
 
@@ -113,9 +113,9 @@ func (w *watcher) tick() {
 	if err != nil || m == nil { // the regular observation reports an unresponsive member
 		// End the outage if this host no longer has a member of the cluster. Also end it if the other members have
 		// quorum, which means that the local member was replaced or is down.
-		v := w.vigil
-		isSilent := now.Sub(v.outage.heard) > status.Stale
-		isOver := v.outage.begun && (err == nil || isSilent && w.cluster.hasQuorum(now))
+		v := w.state
+		isSilent := now.Sub(v.outage.lastResponse) > status.Stale
+		isOver := v.outage.isOngoing && (err == nil || isSilent && w.cluster.hasQuorum(now))
 		if isOver {
 			v.outage = outage{}
 			w.end()
@@ -123,12 +123,12 @@ func (w *watcher) tick() {
 		return
 	}
 
-	before := w.vigil.outage
-	began, ended := w.vigil.outage.see(m, now)
-	if !before.heard.IsZero() && before.led.IsZero() != w.vigil.outage.led.IsZero() {
-		signal(w.cluster.look) // the member has gained or lost its leader
+	before := w.state.outage
+	began, ended := w.state.outage.update(m, now)
+	if !before.lastResponse.IsZero() && before.leaderSince.IsZero() != w.state.outage.leaderSince.IsZero() {
+		signal(w.cluster.observeNow) // the member has gained or lost its leader
 	}
-	w.cluster.setLed(m.Leader != 0)
+	w.cluster.setLocalHasLeader(m.Leader != 0)
 
 	switch {
 	case began:
@@ -137,7 +137,7 @@ func (w *watcher) tick() {
 		w.end()
 	}
 
-	if w.vigil.outage.begun && m.Leader == 0 && !now.Before(w.vigil.due) {
+	if w.state.outage.isOngoing && m.Leader == 0 && !now.Before(w.state.due) {
 		w.save(m, now)
 	}
 }
@@ -146,12 +146,12 @@ func (w *watcher) tick() {
 func (c *cluster) hasQuorum(now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	seen := c.seen()
+	seen := c.lastSeen()
 	return seen.Err == "" && seen.Quorum && seen.InSight(now)
 }
 
 // describeOutage returns a message for a local member that has no leader. The usual cause is a loss of quorum.
-func (c *cluster) leaderless(m *LocalMember) string {
+func (c *cluster) describeOutage(m *LocalMember) string {
 	if c.lostQuorum() {
 		return c.remedies().Outage()
 	}
@@ -162,21 +162,21 @@ func (c *cluster) leaderless(m *LocalMember) string {
 func (c *cluster) lostQuorum() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.seen().QuorumLost(c.o.Now())
+	return c.lastSeen().QuorumLost(c.o.Now())
 }
 
 // begin reports an outage and schedules its first emergency backup. The backup is due immediately, unless this process
 // started during the outage and a recent emergency backup exists.
 func (w *watcher) begin(m *LocalMember, now time.Time) {
 	c := w.cluster
-	v := w.vigil
+	v := w.state
 	v.due = now
 	v.pause = firstPause
-	v.told = false
+	v.hasNotified = false
 
 	e := &status.Emergency{Member: m.Name, Since: v.outage.since}
-	if !v.outage.fresh {
-		ctx, cancel := context.WithTimeout(c.accepting, lastTimeout)
+	if !v.outage.hadStableLeader {
+		ctx, cancel := context.WithTimeout(c.accepting, readTimeout)
 		defer cancel()
 		if last, err := w.survivor.LastEmergency(ctx, m.ID); err == nil && last != nil && now.Sub(last.Started) < emergencyPeriod {
 			v.due = last.Started.Add(emergencyPeriod)
@@ -185,9 +185,9 @@ func (w *watcher) begin(m *LocalMember, now time.Time) {
 	}
 	c.setEmergency(e)
 
-	what := c.leaderless(m)
+	what := c.describeOutage(m)
 	c.log.Error("the member on this host has no leader", "member", m.Name, "since", v.outage.since)
-	c.trouble("emergency", errors.New(what))
+	c.addTrouble("emergency", errors.New(what))
 	c.send(notify.Event{Kind: notify.Emergency, Subject: notify.Member, Text: c.config.Name + ": " + what})
 }
 
@@ -202,10 +202,10 @@ func (w *watcher) end() {
 
 // setLocalHasLeader records whether the local member has a leader. While it has a leader, the status hides the
 // emergency, even if the outage has not formally ended yet.
-func (c *cluster) setLed(led bool) {
+func (c *cluster) setLocalHasLeader(hasLeader bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.led = led
+	c.localHasLeader = hasLeader
 }
 
 // setEmergency sets the current emergency and returns the previous value.
@@ -221,50 +221,50 @@ func (c *cluster) setEmergency(e *status.Emergency) (before *status.Emergency) {
 // period to finish.
 func (w *watcher) save(m *LocalMember, now time.Time) {
 	c := w.cluster
-	v := w.vigil
+	v := w.state
 	if !c.accept() {
 		return
 	}
-	defer c.going.Done()
+	defer c.inFlight.Done()
 
 	ctx, cancel := context.WithTimeout(c.working, emergencyDeadline)
 	defer cancel()
 	id, err := w.survivor.SaveEmergency(ctx)
 	if err != nil {
-		w.failed(m, err)
+		w.handleFailure(m, err)
 		return
 	}
 
 	v.due = now.Add(emergencyPeriod)
 	v.pause = firstPause
-	v.told = false
+	v.hasNotified = false
 	before := c.setEmergency(&status.Emergency{Member: m.Name, Since: v.outage.since, Backup: id})
 
 	c.log.Error("an emergency backup was taken", "member", m.Name, "backup", id)
-	what := fmt.Sprintf("%s; %s was backed up as %s", c.leaderless(m), m.Name, id)
-	c.trouble("emergency", errors.New(what))
+	what := fmt.Sprintf("%s; %s was backed up as %s", c.describeOutage(m), m.Name, id)
+	c.addTrouble("emergency", errors.New(what))
 	if before.Backup == "" { // report only the first backup: without a leader, the data does not change
 		c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups,
 			Text: fmt.Sprintf("%s: saved an emergency backup from %s: %s", c.config.Name, m.Name, id)})
 	}
-	signal(c.look)
+	signal(c.observeNow)
 }
 
 // handleFailure logs a failed emergency backup and schedules a retry. It sends only one event for consecutive failures.
-func (w *watcher) failed(m *LocalMember, err error) {
+func (w *watcher) handleFailure(m *LocalMember, err error) {
 	c := w.cluster
-	v := w.vigil
+	v := w.state
 	if c.working.Err() != nil {
 		return // the backup was interrupted
 	}
 
 	err = fmt.Errorf("back up member %s: %w", m.Name, err)
 	c.log.Error("the emergency backup has failed", "error", err, "hint", fail.Hint(err))
-	c.trouble("emergency", err)
-	if !v.told {
-		v.told = true
+	c.addTrouble("emergency", err)
+	if !v.hasNotified {
+		v.hasNotified = true
 		c.send(notify.Event{Kind: notify.Emergency, Subject: notify.Member, Error: err.Error(), Hint: fail.Hint(err),
-			Text: fmt.Sprintf("%s: %s, and the emergency backup from %s failed", c.config.Name, c.leaderless(m), m.Name)})
+			Text: fmt.Sprintf("%s: %s, and the emergency backup from %s failed", c.config.Name, c.describeOutage(m), m.Name)})
 	}
 
 	v.due = c.o.Now().Add(v.pause)

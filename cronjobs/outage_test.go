@@ -293,7 +293,7 @@ func TestOutageRules(t *testing.T) {
 			case '?':
 				m.ID = 3
 			}
-			began, ended := o.see(&m, start.Add(time.Duration(i)*20*time.Second))
+			began, ended := o.update(&m, start.Add(time.Duration(i)*20*time.Second))
 			switch {
 			case began:
 				got += "B"
@@ -303,8 +303,8 @@ func TestOutageRules(t *testing.T) {
 				got += "."
 			}
 		}
-		if got != test.want || o.fresh != test.fresh {
-			t.Errorf("%s: %s gives %s fresh=%t, want %s fresh=%t", name, test.answers, got, o.fresh, test.want, test.fresh)
+		if got != test.want || o.hadStableLeader != test.fresh {
+			t.Errorf("%s: %s gives %s fresh=%t, want %s fresh=%t", name, test.answers, got, o.hadStableLeader, test.want, test.fresh)
 		}
 	}
 }

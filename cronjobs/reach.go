@@ -19,13 +19,13 @@ const (
 	reachGrace = reachPeriod + 10*time.Second
 	// reachBackoff is how long a passive instance stays out of the election after an outage longer than reachGrace. The
 	// delay lets the active instance notice the end of the outage first.
-	reachCalm = 3 * reachRetry
+	reachBackoff = 3 * reachRetry
 	// relapseWithin is the period after a backoff in which a new failure doubles the next backoff. Under overload, the
 	// checks of all instances fail intermittently, so one successful check does not make an instance a better choice.
 	relapseWithin = 2 * time.Minute
 
 	// maxBackoff is the longest time that an instance stays out of the election after its checks pass again.
-	maxCalm = 10 * time.Minute
+	maxBackoff = 10 * time.Minute
 )
 
 // reacher is a [Worker] that can check its access to the members and stores. The check is much cheaper than an observation.
@@ -35,43 +35,43 @@ type reacher interface {
 }
 
 // failureStreak tracks the latest series of consecutive failed checks.
-type lapse struct {
-	began time.Time     // zero if the last check passed
-	calm  time.Time     // when a passive instance may rejoin the election; see [reachBackoff]
-	wait  time.Duration // length of the last backoff
+type failureStreak struct {
+	began        time.Time     // zero if the last check passed
+	backoffUntil time.Time     // when a passive instance may rejoin the election; see [reachBackoff]
+	backoff      time.Duration // length of the last backoff
 }
 
-func (l *lapse) note(hasFailed bool, now time.Time) {
+func (l *failureStreak) update(hasFailed bool, now time.Time) {
 	switch {
 	case hasFailed && l.began.IsZero():
 		l.began = now
 	case !hasFailed && !l.began.IsZero():
-		wait := l.nextWait(now)
-		*l = lapse{calm: now.Add(wait), wait: wait}
+		wait := l.nextBackoff(now)
+		*l = failureStreak{backoffUntil: now.Add(wait), backoff: wait}
 	}
 }
 
 // nextBackoff returns how long a passive instance stays out of the election if the failures end now.
-func (l *lapse) nextWait(now time.Time) time.Duration {
+func (l *failureStreak) nextBackoff(now time.Time) time.Duration {
 	switch {
-	case l.began.Sub(l.calm) < relapseWithin:
-		return min(2*max(l.wait, reachCalm), maxCalm)
+	case l.began.Sub(l.backoffUntil) < relapseWithin:
+		return min(2*max(l.backoff, reachBackoff), maxBackoff)
 	case l.isLasting(now):
-		return reachCalm
+		return reachBackoff
 	}
 	return 0
 }
 
-func (l *lapse) isLasting(now time.Time) bool {
+func (l *failureStreak) isLasting(now time.Time) bool {
 	return !l.began.IsZero() && now.Sub(l.began) >= reachGrace
 }
 
 // disqualifies reports whether the instance should leave the cluster to others.
-func (l *lapse) disqualifies(isActive bool, now time.Time) bool {
+func (l *failureStreak) disqualifies(isActive bool, now time.Time) bool {
 	if isActive {
 		return l.isLasting(now)
 	}
-	return !l.began.IsZero() || now.Before(l.calm)
+	return !l.began.IsZero() || now.Before(l.backoffUntil)
 }
 
 // watchReach periodically checks that this instance can reach the members and the stores, until ctx ends or the cluster
@@ -80,7 +80,7 @@ func (l *lapse) disqualifies(isActive bool, now time.Time) bool {
 // Holding the election lock does not prove access. The lock needs no store, and its connection stays open after
 // certificates expire.
 func (c *cluster) watchReach(ctx context.Context, w reacher) {
-	ctx, cancel := c.untilRefused(ctx)
+	ctx, cancel := c.untilStopping(ctx)
 	defer cancel()
 
 	for pause := time.Duration(0); c.sleep(ctx, pause); {
@@ -90,7 +90,7 @@ func (c *cluster) watchReach(ctx context.Context, w reacher) {
 		}
 
 		hasChanged := c.noteReach(canSave, err != nil)
-		pause = c.untilTurn(reachPeriod)
+		pause = c.untilNextCheck(reachPeriod)
 		if err != nil && c.mayRetry() {
 			pause = reachRetry
 		}
@@ -100,7 +100,7 @@ func (c *cluster) watchReach(ctx context.Context, w reacher) {
 		} else if hasChanged {
 			c.log.Info("the members and the stores are reachable again")
 			if c.mayRetry() {
-				signal(c.look)
+				signal(c.observeNow)
 			}
 		}
 	}
@@ -116,12 +116,12 @@ func (c *cluster) noteReach(canSave, hasFailed bool) (hasChanged bool) {
 	isRepaired := !hasFailed && c.impaired.isLasting(now)
 	if isRepaired || c.sawCommonFailureEnd() {
 		// The cause of this instance's failed snapshots is gone.
-		c.failed = time.Time{}
-		c.unfit = time.Time{}
+		c.failingSince = time.Time{}
+		c.unfitUntil = time.Time{}
 	}
 
-	c.impaired.note(hasFailed, now)
-	c.cutOff.note(!canSave, now)
+	c.impaired.update(hasFailed, now)
+	c.cutOff.update(!canSave, now)
 	return hasChanged
 }
 
@@ -144,16 +144,16 @@ func (c *cluster) sawCommonFailureEnd() bool {
 
 // isFit reports whether this instance is expected to save backups to all stores. An unfit instance leaves the cluster
 // to another instance, because the cause may be local, such as a broken mount.
-func (c *cluster) fit() bool {
+func (c *cluster) isFit() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.o.Now()
-	return c.observed.Departure() == nil && !now.Before(c.unfit) && !c.impaired.disqualifies(c.here, now)
+	return c.observed.Departure() == nil && !now.Before(c.unfitUntil) && !c.impaired.disqualifies(c.isActive, now)
 }
 
 // isCutOff reports whether this instance reaches no member, or no store.
 func (c *cluster) isCutOff() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.cutOff.disqualifies(c.here, c.o.Now())
+	return c.cutOff.disqualifies(c.isActive, c.o.Now())
 }

@@ -45,7 +45,7 @@ func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 	r := &j.recheck
 	c.mu.Lock()
 	last := j.last
-	termStart := j.from
+	termStart := j.termStart
 	c.mu.Unlock()
 
 	now := c.o.Now()

@@ -20,20 +20,20 @@ const (
 	maxUnsaved = 100
 	// maxRecordWait is how long an unsaved record keeps this instance from handing the cluster over. It is long enough
 	// for a store to restart.
-	maxHold = 10 * time.Minute
+	maxRecordWait = 10 * time.Minute
 )
 
 // errorKind classifies an error for the Kind field of a [status.Record].
-func kind(err error) string {
-	_, late := errors.AsType[*lateError](err)
-	own, known := errors.AsType[KindError](err)
+func errorKind(err error) string {
+	_, isLate := errors.AsType[*deadlineError](err)
+	own, hasKind := errors.AsType[KindError](err)
 
 	switch {
-	case late:
+	case isLate:
 		return status.KindDeadline
-	case known && own.Kind() == status.KindChanges: // kept distinct, because a good backup does not resolve a change log failure
+	case hasKind && own.Kind() == status.KindChanges: // kept distinct, because a good backup does not resolve a change log failure
 		return status.KindChanges
-	case known && own.Kind() == status.KindPutOff:
+	case hasKind && own.Kind() == status.KindPutOff:
 		return status.KindPutOff
 	case errors.Is(err, fail.ErrVerification):
 		return status.KindVerification
@@ -41,7 +41,7 @@ func kind(err error) string {
 		return status.KindUnsafe
 	case errors.Is(err, fail.ErrUsage):
 		return status.KindUsage
-	case known:
+	case hasKind:
 		return own.Kind()
 	}
 	return status.KindOther
@@ -54,7 +54,7 @@ func kind(err error) string {
 // if all its parts are final, so a store that was briefly unavailable gets another attempt.
 //
 //nolint:errorlint // each error of the tree is checked by itself
-func final(job jobname.Name, err error) bool {
+func isFinal(job jobname.Name, err error) bool {
 	for ; err != nil; err = errors.Unwrap(err) {
 		if kind, ok := err.(interface{ Is(error) bool }); ok {
 			always := kind.Is(fail.ErrUsage) || kind.Is(fail.ErrPermanent) || kind.Is(fail.ErrFindings)
@@ -65,51 +65,53 @@ func final(job jobname.Name, err error) bool {
 		}
 
 		if several, ok := err.(interface{ Unwrap() []error }); ok {
-			return !slices.ContainsFunc(several.Unwrap(), func(err error) bool { return !final(job, err) })
+			return !slices.ContainsFunc(several.Unwrap(), func(err error) bool { return !isFinal(job, err) })
 		}
 	}
 	return false
 }
 
-// lateError is the error of a run that exceeded its deadline.
-type lateError struct {
+// deadlineError is the error of a run that exceeded its deadline.
+type deadlineError struct {
 	deadline time.Duration
 	err      error
 }
 
-func (e *lateError) Error() string { return fmt.Sprintf("not done within %s: %v", e.deadline, e.err) }
-
-func (e *lateError) Unwrap() error { return e.err }
-
-// unsaved is a record that no store has accepted yet.
-type unsaved struct {
-	record  status.Record
-	offered bool // whether a write was attempted; it may have succeeded even if no response arrived
+func (e *deadlineError) Error() string {
+	return fmt.Sprintf("not done within %s: %v", e.deadline, e.err)
 }
 
-// ended logs a completed run, sends its event, and writes its record.
-func (o *opened) ended(ctx context.Context, j *job, r status.Record) {
+func (e *deadlineError) Unwrap() error { return e.err }
+
+// unsavedRecord is a record that no store has accepted yet.
+type unsavedRecord struct {
+	record       status.Record
+	wasAttempted bool // whether a write was attempted; it may have succeeded even if no response arrived
+}
+
+// finishRun logs a completed run, sends its event, and writes its record.
+func (o *openCluster) finishRun(ctx context.Context, j *job, r status.Record) {
 	c := o.cluster
 	before, failing := c.noteRun(j, &r)
 
-	hasChanged := before == nil || before.Passed != r.Passed || !alike(before.Error, r.Error)
-	news := !r.Job.Traits().Watch || hasChanged
-	c.logRun(r, news)
-	if news && r.Job.Traits().Watch && !r.Passed {
+	hasChanged := before == nil || before.Passed != r.Passed || !isSameError(before.Error, r.Error)
+	isNew := !r.Job.Traits().Watch || hasChanged
+	c.logRun(r, isNew)
+	if isNew && r.Job.Traits().Watch && !r.Passed {
 		// Refresh the cluster's verdict, which determines the alert for this failure.
-		signal(c.look)
+		signal(c.observeNow)
 	}
 
 	c.o.Ran(r)
 	stored := r // copy r, because j.last points to it
-	stored.Undelivered = c.tell(j, before, failing, r)
+	stored.Undelivered = c.notifyRun(j, before, failing, r)
 	if r.Passed {
 		c.o.Passed(c.config.Name, j.Job)
 	}
 
 	deliveryHasChanged := before != nil && before.Undelivered != stored.Undelivered
-	if news || deliveryHasChanged {
-		o.keep(ctx, j, stored)
+	if isNew || deliveryHasChanged {
+		o.saveRecord(ctx, j, stored)
 	}
 }
 
@@ -120,8 +122,8 @@ func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, fail
 	defer c.mu.Unlock()
 
 	before = j.last
-	failing = j.failing
-	r.Missed = min(r.Missed+unreported(before), MaxMissed)
+	failing = j.failingSince
+	r.Missed = min(r.Missed+unreportedMisses(before), MaxMissed)
 	if before != nil && !r.Passed {
 		r.LastSuccess = before.LastSuccess
 		if before.Passed {
@@ -129,10 +131,10 @@ func (c *cluster) noteRun(j *job, r *status.Record) (before *status.Record, fail
 		}
 	}
 
-	j.note(r)
-	j.life = c.observed.ID
+	j.setLast(r)
+	j.clusterID = c.observed.ID
 	if r.Job == jobname.Snapshot {
-		c.judge(r.Passed)
+		c.updateFitness(r.Passed)
 	}
 	return before, failing
 }
@@ -141,29 +143,29 @@ const (
 	// unfitAfter is how long snapshots must keep failing before another instance should take over. A single failure can
 	// have any cause. Several failures within seconds also prove little: the host may be cut off and about to lose the
 	// lock.
-	hopeless = 30 * time.Second
+	unfitAfter = 30 * time.Second
 	// unfitFor is how long an instance with failing snapshots leaves the cluster to other instances. It is longer than
 	// the interval of most schedules.
 	unfitFor = 24 * time.Hour
 )
 
 // updateFitness uses the result of a snapshot run to decide whether this instance is fit to take backups. c.mu must be held.
-func (c *cluster) judge(passed bool) {
+func (c *cluster) updateFitness(passed bool) {
 	now := c.o.Now()
 	switch {
 	case passed:
-		c.failed = time.Time{}
-		c.unfit = time.Time{}
-	case c.failed.IsZero():
-		c.failed = now
-	case now.Sub(c.failed) >= hopeless:
-		c.unfit = now.Add(unfitFor)
+		c.failingSince = time.Time{}
+		c.unfitUntil = time.Time{}
+	case c.failingSince.IsZero():
+		c.failingSince = now
+	case now.Sub(c.failingSince) >= unfitAfter:
+		c.unfitUntil = now.Add(unfitFor)
 	}
 }
 
 // unreportedMisses returns the number of slots missed before last that no stored record reports. This happens if an
 // instance was killed after taking a backup, but before writing its record.
-func unreported(last *status.Record) int {
+func unreportedMisses(last *status.Record) int {
 	if last == nil || last.Instance != "" {
 		return 0
 	}
@@ -172,20 +174,20 @@ func unreported(last *status.Record) int {
 
 // saveRecord writes the record of a run, even if the term has just ended. If no store accepts the record, it is queued
 // in memory, and later records queue behind it.
-func (o *opened) keep(ctx context.Context, j *job, r status.Record) {
+func (o *openCluster) saveRecord(ctx context.Context, j *job, r status.Record) {
 	c := o.cluster
 	c.mu.Lock()
-	j.unsaved = append(j.unsaved, unsaved{record: r})
+	j.unsaved = append(j.unsaved, unsavedRecord{record: r})
 	j.unsaved = j.unsaved[max(0, len(j.unsaved)-maxUnsaved):]
-	known := j.known
+	isLoaded := j.isLoaded
 	c.mu.Unlock()
 
-	if !known {
+	if !isLoaded {
 		c.log.Warn("cannot save this job's result yet, because the job history cannot be read", "job", r.Job, "slot", r.Slot)
 		return
 	}
 
-	if err := o.offer(context.WithoutCancel(ctx), j); err != nil {
+	if err := o.flushRecords(context.WithoutCancel(ctx), j); err != nil {
 		c.log.Error("cannot save this job's result to any store yet", "job", r.Job, "slot", r.Slot, "error", err)
 	}
 }
@@ -193,55 +195,55 @@ func (o *opened) keep(ctx context.Context, j *job, r status.Record) {
 // flushRecords writes the unsaved records, oldest first. It stops at the first failed write and returns the error.
 //
 // The job's last record must have been read first, because another instance may have reported the unsaved slots as missed.
-func (o *opened) offer(ctx context.Context, j *job) error {
+func (o *openCluster) flushRecords(ctx context.Context, j *job) error {
 	c := o.cluster
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 
 	for {
-		u, ok := c.offering(j)
+		u, ok := c.nextUnsaved(j)
 		if !ok {
 			return nil
 		}
 
 		err := o.worker.Add(ctx, u.record)
 		switch {
-		case errors.Is(err, ErrRecorded) && !u.offered:
+		case errors.Is(err, ErrRecorded) && !u.wasAttempted:
 			c.log.Error("another instance also ran this scheduled job", "job", j.Name, "slot", u.record.Slot)
-			c.trouble(string(j.Name), fmt.Errorf("the job scheduled for %s was run twice: %w", u.record.Slot.Format(time.RFC3339), err))
+			c.addTrouble(string(j.Name), fmt.Errorf("the job scheduled for %s was run twice: %w", u.record.Slot.Format(time.RFC3339), err))
 		case errors.Is(err, ErrRecorded): // an earlier write succeeded, but its response was lost
 		case err != nil:
-			c.trouble(string(j.Name), fmt.Errorf("write the record: %w", err))
+			c.addTrouble(string(j.Name), fmt.Errorf("write the record: %w", err))
 			return err
 		}
 
 		c.mu.Lock()
-		j.taken(u.record.Slot)
+		j.dropUnsaved(u.record.Slot)
 		c.mu.Unlock()
 	}
 }
 
 // nextUnsaved returns the oldest unsaved record, and notes that a write was attempted. It returns false if all records are saved.
-func (c *cluster) offering(j *job) (u unsaved, ok bool) {
+func (c *cluster) nextUnsaved(j *job) (u unsavedRecord, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	if len(j.unsaved) == 0 {
-		return unsaved{}, false
+		return unsavedRecord{}, false
 	}
 
 	u = j.unsaved[0]
-	j.unsaved[0].offered = true
+	j.unsaved[0].wasAttempted = true
 	return u, true
 }
 
 // hasStuckRecord reports whether a record has been unsaved for maxRecordWait. Another instance should then take over,
 // because a store's mount may be broken only on this host. The cluster's mu must be held.
-func (j *job) stuck(now time.Time) bool {
-	return len(j.unsaved) > 0 && now.Sub(j.unsaved[0].record.Finished) >= maxHold
+func (j *job) hasStuckRecord(now time.Time) bool {
+	return len(j.unsaved) > 0 && now.Sub(j.unsaved[0].record.Finished) >= maxRecordWait
 }
 
 // dropUnsaved removes the unsaved records up to and including slot. The cluster's mu must be held.
-func (j *job) taken(slot time.Time) {
-	j.unsaved = slices.DeleteFunc(j.unsaved, func(u unsaved) bool { return !u.record.Slot.After(slot) })
+func (j *job) dropUnsaved(slot time.Time) {
+	j.unsaved = slices.DeleteFunc(j.unsaved, func(u unsavedRecord) bool { return !u.record.Slot.After(slot) })
 }

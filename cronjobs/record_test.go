@@ -205,8 +205,8 @@ func TestRecount(t *testing.T) {
 			for _, slot := range test.waiting {
 				r := w.ranAt(slot)
 				r.Instance = "b"
-				j.note(&r)
-				j.unsaved = append(j.unsaved, unsaved{record: r})
+				j.setLast(&r)
+				j.unsaved = append(j.unsaved, unsavedRecord{record: r})
 			}
 			var found *status.Record
 			if test.found != "" {
@@ -214,12 +214,12 @@ func TestRecount(t *testing.T) {
 				r.Missed = test.missed
 				found = &r
 			}
-			j.learned(last, found)
+			j.mergeRecords(last, found)
 			var told []string
 			for _, u := range j.unsaved {
 				told = append(told, fmt.Sprintf("%s %d", u.record.Slot.Format("15:04"), u.record.Missed))
 			}
-			if n := unreported(j.last); n > 0 {
+			if n := unreportedMisses(j.last); n > 0 {
 				told = append(told, fmt.Sprintf("found %d", n))
 			}
 			if got := strings.Join(told, ", "); got != test.want || found != nil && found.Missed != test.missed {
@@ -240,7 +240,7 @@ func TestLongWaitingRecordAllowsHandover(t *testing.T) {
 			idle  bool
 		}{{"08:59:30", true}, {"09:00:30", false}, {"09:09:30", false}, {"09:10:30", true}, {"09:20:30", true}} {
 			w.until(at.clock)
-			if got := n.clusters[0].idle(); got != at.idle {
+			if got := n.clusters[0].isIdle(); got != at.idle {
 				t.Errorf("at %s idle is %t", at.clock, got)
 			}
 		}

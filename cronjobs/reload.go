@@ -21,11 +21,11 @@ func (d *Daemon) Reload() (err error) {
 
 	file, err := d.load()
 	if err == nil {
-		err = d.try(file)
+		err = d.checkChanged(file)
 	}
 	if err != nil {
 		d.mu.Lock()
-		d.fault = err.Error()
+		d.reloadErr = err.Error()
 		d.mu.Unlock()
 		d.o.Log.Error("the new configuration was rejected", "error", err)
 		return err // the error already names the file and lines, or the cluster
@@ -37,17 +37,17 @@ func (d *Daemon) Reload() (err error) {
 	d.o.Log.Info("the configuration was reloaded", "file", file.Path,
 		"clusters", len(file.Clusters), "changed", len(replaced), "gone", len(gone))
 
-	var ends fail.Group
+	var group fail.Group
 	for _, c := range gone {
-		ends.Go(func() { c.stop(d.o.Grace) })
+		group.Go(func() { c.stop(d.o.Grace) })
 	}
 	for _, c := range replaced {
-		ends.Go(func() {
+		group.Go(func() {
 			c.stop(d.o.Grace)
 			d.replace(file, c)
 		})
 	}
-	ends.Wait()
+	group.Wait()
 	return nil
 }
 
@@ -57,7 +57,7 @@ func (d *Daemon) load() (file *config.File, err error) {
 }
 
 // checkChanged checks each new or changed cluster in file, so that a broken configuration never replaces a working configuration.
-func (d *Daemon) try(file *config.File) error {
+func (d *Daemon) checkChanged(file *config.File) error {
 	d.mu.Lock()
 	old := make(map[string]*cluster)
 	for _, c := range d.clusters {
@@ -65,29 +65,29 @@ func (d *Daemon) try(file *config.File) error {
 	}
 	d.mu.Unlock()
 
-	wrong := make(config.Errors, len(file.Clusters))
-	var trying fail.Group
+	errs := make(config.Errors, len(file.Clusters))
+	var group fail.Group
 	for i, wanted := range file.Clusters {
-		if c := old[wanted.Name]; c != nil && same(c, file, wanted) {
+		if c := old[wanted.Name]; c != nil && isUnchanged(c, file, wanted) {
 			continue
 		}
-		trying.Go(func() {
-			if err := d.tryOne(file, wanted); err != nil {
-				wrong[i] = &config.Error{File: file.Path, Line: wanted.Line, What: err.Error(), Fix: cmp.Or(fail.Hint(err),
+		group.Go(func() {
+			if err := d.checkCluster(file, wanted); err != nil {
+				errs[i] = &config.Error{File: file.Path, Line: wanted.Line, What: err.Error(), Fix: cmp.Or(fail.Hint(err),
 					"the old configuration stays in use until you fix the error")}
 			}
 		})
 	}
-	trying.Wait()
+	group.Wait()
 
-	wrong = slices.DeleteFunc(wrong, func(e *config.Error) bool { return e == nil })
-	if len(wrong) > 0 {
-		return wrong
+	errs = slices.DeleteFunc(errs, func(e *config.Error) bool { return e == nil })
+	if len(errs) > 0 {
+		return errs
 	}
 	return nil
 }
 
-func (d *Daemon) tryOne(file *config.File, c config.Cluster) (err error) {
+func (d *Daemon) checkCluster(file *config.File, c config.Cluster) (err error) {
 	defer fail.Recover(d.o.Log, &err)
 	return d.o.Try(file, c)
 }
@@ -111,8 +111,8 @@ func (d *Daemon) use(file *config.File) (gone, replaced []*cluster) {
 		case c == nil:
 			c = newCluster(d, file, wanted)
 			d.launch(c)
-		case same(c, file, wanted):
-			c.hurry()
+		case isUnchanged(c, file, wanted):
+			c.retryNow()
 		default:
 			replaced = append(replaced, c)
 		}
@@ -125,7 +125,7 @@ func (d *Daemon) use(file *config.File) (gone, replaced []*cluster) {
 
 	d.file = file
 	d.loaded = d.o.Now()
-	d.fault = ""
+	d.reloadErr = ""
 	return gone, replaced
 }
 
@@ -150,13 +150,13 @@ func (d *Daemon) launch(c *cluster) {
 	}
 }
 
-// same reports whether the configuration of a cluster is unchanged.
-func same(c *cluster, file *config.File, wanted config.Cluster) bool {
-	return c.file.SpoolDir == file.SpoolDir && reflect.DeepEqual(unlined(c.config), unlined(wanted))
+// isUnchanged reports whether the configuration of a cluster is unchanged.
+func isUnchanged(c *cluster, file *config.File, wanted config.Cluster) bool {
+	return c.file.SpoolDir == file.SpoolDir && reflect.DeepEqual(withoutLines(c.config), withoutLines(wanted))
 }
 
 // withoutLines returns a copy of c without line numbers, which shift when other parts of the configuration file are edited.
-func unlined(c config.Cluster) config.Cluster {
+func withoutLines(c config.Cluster) config.Cluster {
 	c.Line = 0
 	c.Jobs = slices.Clone(c.Jobs)
 	for i := range c.Jobs {

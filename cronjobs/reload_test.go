@@ -344,7 +344,7 @@ func TestEndDuringReload(t *testing.T) {
 // compared.
 func TestUnlined(t *testing.T) {
 	full := config.Cluster{Name: "c", Line: 1, Jobs: []config.Job{{Name: jobname.Prune, Line: 2}}}
-	bare := unlined(full)
+	bare := withoutLines(full)
 	lines := 0
 	var walk func(v reflect.Value)
 	walk = func(v reflect.Value) {

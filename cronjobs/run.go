@@ -20,13 +20,13 @@ var errInterrupted = errors.New("the run was interrupted")
 
 // run is a run of one slot with all its attempts.
 type run struct {
-	term   *term
-	job    *job
-	record status.Record
-	ends   time.Time                    // the deadline
-	window time.Time                    // when the next slot is due; zero if there is no next slot
-	audit  atomic.Pointer[status.Audit] // result of the last audit attempt; atomic because a hung attempt may still set it
-	backup atomic.Value                 // id of the saved backup, as a string
+	term       *term
+	job        *job
+	record     status.Record
+	deadline   time.Time                    // the deadline
+	nextSlotAt time.Time                    // when the next slot is due; zero if there is no next slot
+	audit      atomic.Pointer[status.Audit] // result of the last audit attempt; atomic because a hung attempt may still set it
+	backup     atomic.Value                 // id of the saved backup, as a string
 }
 
 // run waits until the job may start, runs the slot that is due, and records the result. It returns false if no run was completed.
@@ -44,51 +44,51 @@ func (t *term) run(ctx context.Context, j *job) bool {
 	}
 
 	j.recheck.begin(p)
-	_, err := t.complete(ctx, j, p, leave)
+	_, err := t.runSlot(ctx, j, p, leave)
 	return !errors.Is(err, errInterrupted)
 }
 
 // runSlot runs a planned slot, and records the result unless the run was interrupted. It returns the run's record and
 // error. The caller must call [cluster.enter] first, and pass the resulting leave function.
-func (t *term) complete(ctx context.Context, j *job, p plan, leave func()) (status.Record, error) {
+func (t *term) runSlot(ctx context.Context, j *job, p plan, leave func()) (status.Record, error) {
 	c := t.opened.cluster
 	now := c.o.Now()
-	r := &run{term: t, job: j, ends: now.Add(j.Deadline), record: status.Record{
-		Format: 1, Cluster: c.config.Name, Job: j.Name, Slot: p.slot, Started: plain(now), Missed: p.missed,
+	r := &run{term: t, job: j, deadline: now.Add(j.Deadline), record: status.Record{
+		Format: 1, Cluster: c.config.Name, Job: j.Name, Slot: p.slot, Started: wallTime(now), Missed: p.missed,
 		Instance: c.o.Instance, Unlocked: t.lock.Unlocked, Etcdha: c.o.Version, Schedule: j.schedule()}}
 	if next := j.Schedule.Next(p.slot); !next.IsZero() {
-		r.window = next.Add(j.jitter)
+		r.nextSlotAt = next.Add(j.jitter)
 	}
 
-	summary, err := r.tries(ctx, leave)
-	c.show(j, time.Time{}, 0)
+	summary, err := r.tryUntilDone(ctx, leave)
+	c.setRunning(j, time.Time{}, 0)
 	if errors.Is(err, errInterrupted) {
 		c.log.Warn("a run was interrupted", "job", j.Name, "slot", p.slot, "error", err)
 		return r.record, err
 	}
 
-	r.record.Finished = plain(c.o.Now())
+	r.record.Finished = wallTime(c.o.Now())
 	r.record.Passed = err == nil
 	r.record.Summary = summary
 	r.record.Audit = r.audit.Load()
 	r.record.Backup, _ = r.backup.Load().(string)
 	if err != nil {
 		r.record.Error, r.record.Hint = err.Error(), fail.Hint(err)
-		r.record.Kind = kind(err)
+		r.record.Kind = errorKind(err)
 	}
 
-	t.opened.ended(ctx, j, r.record)
+	t.opened.finishRun(ctx, j, r.record)
 	if err != nil {
-		c.trouble(string(j.Name), err)
+		c.addTrouble(string(j.Name), err)
 	}
 	if !j.Name.Traits().Watch { // a watch job only reads, so there is nothing new to observe
-		signal(c.look)
+		signal(c.observeNow)
 	}
 	return r.record, err
 }
 
-// tries repeats the job until it passes, fails with a final error, or has no time for another attempt.
-func (r *run) tries(ctx context.Context, leave func()) (string, error) {
+// tryUntilDone repeats the job until it passes, fails with a final error, or has no time for another attempt.
+func (r *run) tryUntilDone(ctx context.Context, leave func()) (string, error) {
 	c := r.term.opened.cluster
 	limited, cancel := context.WithTimeout(ctx, r.job.Deadline)
 	defer cancel()
@@ -113,13 +113,13 @@ func (r *run) tries(ctx context.Context, leave func()) (string, error) {
 		case ctx.Err() != nil || r.term.lock.MayAct() != nil:
 			return "", fmt.Errorf("%w: %w", errInterrupted, err)
 		case limited.Err() != nil:
-			return summary, &lateError{r.job.Deadline, err}
-		case final(r.job.Name, err) || !r.hasTime(pause):
+			return summary, &deadlineError{r.job.Deadline, err}
+		case isFinal(r.job.Name, err) || !r.hasTime(pause):
 			return summary, err
 		}
 
 		r.logRetry(ctx, pause, err)
-		c.trouble(string(r.job.Name), err)
+		c.addTrouble(string(r.job.Name), err)
 		r.pause(limited, pause)
 
 		var ok bool
@@ -166,24 +166,24 @@ func (r *run) try(ctx context.Context) (summary string, err error) {
 	}
 
 	r.record.Attempts++
-	o.cluster.show(r.job, r.record.Started, r.record.Attempts)
+	o.cluster.setRunning(r.job, r.record.Started, r.record.Attempts)
 	return o.worker.Do(ctx, Run{Job: r.job.Name, Slot: r.record.Slot, Attempt: r.record.Attempts,
-		MayAct: lock.MayAct, Unlocked: lock.Unlocked, Beside: r.term.beside, Audited: r.audit.Store,
-		Saved: func(id string) { r.backup.Store(id) }, Suspicious: r.term.suspicious})
+		MayAct: lock.MayAct, Unlocked: lock.Unlocked, Beside: r.term.isConcurrent, Audited: r.audit.Store,
+		Saved: func(id string) { r.backup.Store(id) }, Suspicious: r.term.onSuspicious})
 }
 
 // hasTime reports whether another attempt may start after a pause.
 func (r *run) hasTime(pause time.Duration) bool {
 	begin := r.term.opened.cluster.o.Now().Add(pause)
-	return begin.Before(r.ends) && (r.window.IsZero() || begin.Before(r.window))
+	return begin.Before(r.deadline) && (r.nextSlotAt.IsZero() || begin.Before(r.nextSlotAt))
 }
 
 // setRunning sets the start time and attempt number that the status page shows for a job. A zero time means that the
 // job is not running.
-func (c *cluster) show(j *job, running time.Time, attempt int) {
+func (c *cluster) setRunning(j *job, running time.Time, attempt int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	j.running = running
+	j.runningSince = running
 	j.attempt = attempt
 }
 
@@ -196,29 +196,29 @@ func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), o
 		if !c.accept() {
 			return nil, false
 		}
-		return sync.OnceFunc(c.going.Done), true
+		return sync.OnceFunc(c.inFlight.Done), true
 	}
 
-	if !c.room(ctx, name) {
+	if !c.acquire(ctx, name) {
 		return nil, false
 	}
 	if !c.accept() {
-		c.leave(name)
+		c.release(name)
 		return nil, false
 	}
 
-	c.count(name, 1)
+	c.countAttempt(name, 1)
 	return sync.OnceFunc(func() {
-		c.count(name, -1)
-		c.leave(name)
-		c.going.Done()
+		c.countAttempt(name, -1)
+		c.release(name)
+		c.inFlight.Done()
 	}), true
 }
 
 // acquire waits for a place at the daemon's gate. For an exclusive job, it also takes the cluster's exclusive
 // semaphore. It never holds either while waiting for the other. It returns false if ctx ends or the cluster is stopped.
-func (c *cluster) room(ctx context.Context, name jobname.Name) bool {
-	ctx, cancel := c.untilRefused(ctx)
+func (c *cluster) acquire(ctx context.Context, name jobname.Name) bool {
+	ctx, cancel := c.untilStopping(ctx)
 	defer cancel()
 
 	for c.gate.enter(ctx, name == jobname.Snapshot) == nil {
@@ -245,19 +245,19 @@ func (c *cluster) room(ctx context.Context, name jobname.Name) bool {
 }
 
 // release frees the gate place and the semaphore that acquire took.
-func (c *cluster) leave(name jobname.Name) {
+func (c *cluster) release(name jobname.Name) {
 	if name.Traits().Exclusive {
 		<-c.exclusive
 	}
 	c.gate.leave(name == jobname.Snapshot)
 }
 
-func (c *cluster) count(name jobname.Name, by int) {
+func (c *cluster) countAttempt(name jobname.Name, delta int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.trying += by
+	c.runningAttempts += delta
 	if name == jobname.Snapshot {
-		c.saving += by
+		c.runningSaves += delta
 	}
 }
 
@@ -268,4 +268,4 @@ func (c *cluster) noteSave(err error) {
 }
 
 // wallTime returns t in UTC without its monotonic reading, so that it compares equal to the same time read from a record.
-func plain(t time.Time) time.Time { return t.UTC().Round(0) }
+func wallTime(t time.Time) time.Time { return t.UTC().Round(0) }

@@ -15,41 +15,41 @@ const (
 	// maxSleep is the longest sleep of a job's loop. It limits how late a slot is noticed after a clock change or a
 	// suspend of the host.
 	maxSleep = time.Minute
-	// offerPause is the time between two attempts to write records that no store has accepted.
-	offerPause = time.Minute
+	// flushPause is the time between two attempts to write records that no store has accepted.
+	flushPause = time.Minute
 	// interruptedPause is the pause after a run that did not complete, which usually means that the term is ending.
-	doubtPause = time.Second
+	interruptedPause = time.Second
 )
 
 // term is a period during which this instance is active for the cluster.
 type term struct {
-	opened *opened
-	lock   election.Term // lock.Unlocked is set if an etcd alarm blocks the lock
-	beside bool          // set for a run of [Daemon.Once] during which another instance may be active
+	opened       *openCluster
+	lock         election.Term // lock.Unlocked is set if an etcd alarm blocks the lock
+	isConcurrent bool          // set for a run of [Daemon.Once] during which another instance may be active
 
 	// onSuspicious reports a suspicious backup. It is set only by [Daemon.Once]. A running daemon finds suspicious
 	// backups when it observes the stores.
-	suspicious func(store string, b *status.Backup)
+	onSuspicious func(store string, b *status.Backup)
 }
 
 // lead runs the jobs and the captures until the term ends, and returns when all have stopped. Jobs of a cluster
 // run concurrently, except the exclusive ones.
-func (o *opened) lead(ctx context.Context, lock election.Term) {
+func (o *openCluster) lead(ctx context.Context, lock election.Term) {
 	c := o.cluster
 	t := &term{opened: o, lock: lock}
 
 	c.mu.Lock()
-	c.here = true
+	c.isActive = true
 	c.saveFailed = false
 	now := c.o.Now().Round(0) // drop the monotonic reading: slots follow the wall clock
 	for _, j := range c.jobs {
-		j.known = false
-		j.from = now
+		j.isLoaded = false
+		j.termStart = now
 	}
 	c.mu.Unlock()
 
 	// Observe the cluster now, because the previous active instance may have died together with its etcd member.
-	signal(c.look)
+	signal(c.observeNow)
 
 	var wg fail.Group
 	for _, j := range c.jobs {
@@ -69,7 +69,7 @@ func (o *opened) lead(ctx context.Context, lock election.Term) {
 	<-ctx.Done() // if lead returned early, the elector would call it again
 
 	c.mu.Lock()
-	c.here = false
+	c.isActive = false
 	clear(c.captures)
 	c.mu.Unlock()
 }
@@ -80,9 +80,9 @@ func (t *term) allows(name jobname.Name) bool { return !t.lock.Unlocked || name.
 // loop runs a job at its slots until the term ends or the cluster is stopped.
 func (t *term) loop(ctx context.Context, j *job) {
 	c := t.opened.cluster
-	defer c.planned(j, plan{})
+	defer c.setPlan(j, plan{})
 
-	h := history{term: t, job: j, pause: firstPause}
+	h := historySync{term: t, job: j, pause: firstPause}
 	for ctx.Err() == nil && c.accepting.Err() == nil {
 		wait := maxSleep // used if step panics
 		c.contain(string(j.Name), func() { wait = t.step(ctx, j, &h) })
@@ -93,7 +93,7 @@ func (t *term) loop(ctx context.Context, j *job) {
 }
 
 // step reads or writes records if necessary, runs the job if it is due, and returns the time until the next step.
-func (t *term) step(ctx context.Context, j *job, h *history) time.Duration {
+func (t *term) step(ctx context.Context, j *job, h *historySync) time.Duration {
 	c := t.opened.cluster
 	h.load(ctx)
 	h.save(ctx)
@@ -115,19 +115,19 @@ func (t *term) step(ctx context.Context, j *job, h *history) time.Duration {
 	case t.run(ctx, j):
 		return 0
 	}
-	return doubtPause
+	return interruptedPause
 }
 
 // load reads the last record of a job, and marks the job's records as loaded for this term.
 func (t *term) load(ctx context.Context, j *job) error {
-	if err := t.opened.ask(ctx, j); err != nil {
+	if err := t.opened.readLast(ctx, j); err != nil {
 		return err
 	}
 
 	c := t.opened.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	j.known = true
+	j.isLoaded = true
 	return nil
 }
 
@@ -137,21 +137,21 @@ func (c *cluster) decide(j *job, now time.Time) (p plan, ready bool) {
 	defer c.mu.Unlock()
 
 	j.tick(now)
-	past := j.past()
-	if j.known && past.last != nil {
-		isUnsaved := j.life != c.observed.ID && c.seen().Unsaved()
-		past.anew = c.failedElsewhere(past.last) || isUnsaved || c.lacksLineage(past.last)
+	past := j.pastRuns()
+	if j.isLoaded && past.last != nil {
+		isUnsaved := j.clusterID != c.observed.ID && c.lastSeen().Unsaved()
+		past.needsRerun = c.failedElsewhere(past.last) || isUnsaved || c.lacksLineage(past.last)
 	}
 
-	j.plan = due(j.Job, j.jitter, past, now)
+	j.plan = planNext(j.Job, j.jitter, past, now)
 	if j.isExtraDue(j.plan, now) {
-		j.plan = ownSlot(j.last, now)
+		j.plan = planUnscheduled(j.last, now)
 		j.plan.isExtra = true
 	} else if c.isChangeDue(j, now) {
-		j.plan = ownSlot(j.last, now)
+		j.plan = planUnscheduled(j.last, now)
 	}
 
-	return j.plan, j.known || j.Name.Traits().Urgent
+	return j.plan, j.isLoaded || j.Name.Traits().Urgent
 }
 
 // failedElsewhere reports whether a run failed on another instance. The cause may be on that host only.
@@ -159,27 +159,27 @@ func (c *cluster) failedElsewhere(r *status.Record) bool {
 	return !r.Passed && r.Instance != "" && r.Instance != c.o.Instance
 }
 
-func (c *cluster) planned(j *job, p plan) {
+func (c *cluster) setPlan(j *job, p plan) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	j.plan = p
 }
 
-// history reads the last record of a job at the start of a term, and writes the records that no store
+// historySync reads the last record of a job at the start of a term, and writes the records that no store
 // has accepted yet.
-type history struct {
-	term   *term
-	job    *job
-	pause  time.Duration
-	next   time.Time // when to read or write again
-	failed string    // the last logged error, to avoid logging it again
+type historySync struct {
+	term    *term
+	job     *job
+	pause   time.Duration
+	next    time.Time // when to read or write again
+	lastErr string    // the last logged error, to avoid logging it again
 }
 
 // load reads the job's last record once per term. After a failure, it does nothing until the retry pause has elapsed.
-func (h *history) load(ctx context.Context) {
+func (h *historySync) load(ctx context.Context) {
 	c := h.term.opened.cluster
 	now := c.o.Now()
-	if c.knows(h.job) || now.Before(h.next) {
+	if c.isLoaded(h.job) || now.Before(h.next) {
 		return
 	}
 
@@ -192,36 +192,36 @@ func (h *history) load(ctx context.Context) {
 		return
 	}
 
-	if err.Error() != h.failed {
-		h.failed = err.Error()
+	if err.Error() != h.lastErr {
+		h.lastErr = err.Error()
 		c.log.Error("cannot read the job history", "job", h.job.Name, "error", err)
 	}
-	c.trouble(string(h.job.Name), err)
+	c.addTrouble(string(h.job.Name), err)
 
 	h.next = c.o.Now().Add(h.pause)
 	h.pause = min(2*h.pause, maxPause)
 }
 
 // save writes the records that no store has accepted, once a minute.
-func (h *history) save(ctx context.Context) {
+func (h *historySync) save(ctx context.Context) {
 	c := h.term.opened.cluster
-	if now := c.o.Now(); c.knows(h.job) && !now.Before(h.next) {
-		h.next = now.Add(offerPause)
-		_ = h.term.opened.offer(ctx, h.job) // saveRecord logged the first failure, and the status page shows the error
+	if now := c.o.Now(); c.isLoaded(h.job) && !now.Before(h.next) {
+		h.next = now.Add(flushPause)
+		_ = h.term.opened.flushRecords(ctx, h.job) // saveRecord logged the first failure, and the status page shows the error
 	}
 }
 
-func (c *cluster) knows(j *job) bool {
+func (c *cluster) isLoaded(j *job) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return j.known
+	return j.isLoaded
 }
 
 // lacksLineage reports whether a backup was taken after the run last, while some store still has only backups of an
 // earlier lineage. This happens after a restore, because a capture saves its base backup only to its own store. c.mu
 // must be held.
 func (c *cluster) lacksLineage(last *status.Record) bool {
-	latest := c.seen().Latest(status.Listed)
+	latest := c.lastSeen().Latest(status.Listed)
 	if latest == nil || !latest.Started.After(last.Finished) || latest.Started.After(c.o.Now()) {
 		return false
 	}

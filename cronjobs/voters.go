@@ -20,15 +20,15 @@ func (c *cluster) noteVoters() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	voters := c.seen().SettledVoters()
+	voters := c.lastSeen().SettledVoters()
 	switch {
 	case voters == nil:
-	case len(c.seen().StoresWithOtherVoters(voters)) == 0:
+	case len(c.lastSeen().StoresWithOtherVoters(voters)) == 0:
 		c.change = voterChange{}
 	case !slices.Equal(voters, c.change.voters):
-		c.change = voterChange{voters: voters, noticed: plain(c.o.Now())}
+		c.change = voterChange{voters: voters, noticed: wallTime(c.o.Now())}
 		// Read the stores again. The command that changed the voters may already have taken a backup.
-		signal(c.look)
+		signal(c.observeNow)
 	}
 }
 
@@ -36,11 +36,11 @@ func (c *cluster) noteVoters() {
 //
 // Each change triggers one run, whatever its result. A failed run is repeated in the usual way; see [recheck].
 func (c *cluster) isChangeDue(j *job, now time.Time) bool {
-	if j.Name != jobname.Snapshot || !j.known || j.last == nil {
+	if j.Name != jobname.Snapshot || !j.isLoaded || j.last == nil {
 		return false
 	}
 
-	voters := c.seen().SettledVoters()
+	voters := c.lastSeen().SettledVoters()
 	noticed := c.change.noticed
 	isCurrent := voters != nil && slices.Equal(voters, c.change.voters)
 	awaitsRun := j.last.Started.Before(noticed) && !noticed.After(now) // the clock may have been set back
@@ -48,7 +48,7 @@ func (c *cluster) isChangeDue(j *job, now time.Time) bool {
 		return false
 	}
 
-	return slices.ContainsFunc(c.seen().StoresWithOtherVoters(voters), func(s status.Store) bool {
+	return slices.ContainsFunc(c.lastSeen().StoresWithOtherVoters(voters), func(s status.Store) bool {
 		return s.Err == "" && !s.Read.Before(noticed) && !s.Read.Before(j.last.Finished)
 	})
 }

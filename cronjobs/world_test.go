@@ -231,7 +231,7 @@ func (n *node) tell(e notify.Event) {
 func (n *node) elect(c config.Cluster, of Candidate) Elector {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()
-	var e Elector = always{n.name}
+	var e Elector = alwaysActive{n.name}
 	if b := n.w.ballots[c.Name]; b != nil {
 		e = &voter{ballot: b, node: n, taken: of.Taken}
 	}

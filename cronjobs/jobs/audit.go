@@ -25,7 +25,7 @@ var ErrFindings = fail.ErrFindings
 // auditTimeout is the timeout of an audit. It is long enough for a store with thousands of backups.
 const auditTimeout = 2 * time.Minute
 
-var _ = does(jobname.Audit, (*Worker).audit)
+var _ = register(jobname.Audit, (*Worker).audit)
 
 // audit checks whether the control plane is highly available. It returns an error if any check fails.
 func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
@@ -36,9 +36,9 @@ func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
 		Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: w.finder.Complete(ctx, w.etcd), Skip: w.cluster.Audit.Skip,
 		Expected: cronjobs.Expected(w.cluster, w.Now()), Timeout: auditTimeout, Now: w.Now, Log: w.Log,
 	}
-	for _, s := range w.shelves {
+	for _, s := range w.configured {
 		o.Stores = append(o.Stores, audit.Store{URL: s.config.URL, Open: func(ctx context.Context) (*snapshot.Catalog, error) {
-			v, err := w.vault(ctx, s)
+			v, err := w.openStore(ctx, s)
 			if err != nil {
 				return nil, err
 			}

@@ -15,7 +15,7 @@ import (
 //
 // Backups that an earlier attempt read for this slot use up the budget first. Backups that may be damaged are included
 // regardless of the budget, so that the job keeps failing while the damage remains.
-func (e *examination) inTurn(ctx context.Context, all []*snapshot.Backup, run cronjobs.Run) (chosen []*snapshot.Backup) {
+func (e *examination) chooseWithinBudget(ctx context.Context, all []*snapshot.Backup, run cronjobs.Run) (chosen []*snapshot.Backup) {
 	newest := e.newestOf(all)
 	var read, waiting []*snapshot.Backup
 	for _, b := range all {
@@ -30,9 +30,9 @@ func (e *examination) inTurn(ctx context.Context, all []*snapshot.Backup, run cr
 	}
 
 	slices.SortStableFunc(waiting, func(a, b *snapshot.Backup) int { return e.lastRead(a).Compare(e.lastRead(b)) })
-	kept, passing := e.splitByKeep(all, waiting)
+	kept, expired := e.splitByKeep(all, waiting)
 
-	for i, b := range slices.Concat(read, kept, passing) {
+	for i, b := range slices.Concat(read, kept, expired) {
 		if i < e.cluster.Budget.Verify || e.isDoubtful(ctx, b) {
 			chosen = append(chosen, b)
 		}
@@ -43,14 +43,14 @@ func (e *examination) inTurn(ctx context.Context, all []*snapshot.Backup, run cr
 // isDoubtful reports whether a backup failed its last verification, or the listing shows a missing or truncated object.
 func (e *examination) isDoubtful(ctx context.Context, b *snapshot.Backup) bool {
 	l, isListed := e.listed[b.ID]
-	return isListed && !l.HasObjectsOf(b.Manifest) || e.damaged(ctx, b, cronjobs.Run{})
+	return isListed && !l.HasObjectsOf(b.Manifest) || e.isDamaged(ctx, b, cronjobs.Run{})
 }
 
 // splitByKeep splits waiting into backups that the retention rules keep, and expired backups that remain only because
 // they are locked. Expired backups are about to be pruned. They are often the least recently read, and would otherwise
 // use up every budget.
-func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, passing []*snapshot.Backup) {
-	if !e.vault.locks {
+func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, expired []*snapshot.Backup) {
+	if !e.store.hasLocks {
 		return waiting, nil
 	}
 
@@ -59,7 +59,7 @@ func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, passin
 		inputs = append(inputs, retention.Backup{ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Held: b.Held()})
 	}
 	stays := make(map[string]bool)
-	for _, d := range retention.Plan(inputs, e.cluster.KeepIn(e.vault.name), e.Now()) {
+	for _, d := range retention.Plan(inputs, e.cluster.KeepIn(e.store.name), e.Now()) {
 		stays[d.ID] = d.Keep
 	}
 
@@ -67,16 +67,16 @@ func (e *examination) splitByKeep(all, waiting []*snapshot.Backup) (kept, passin
 		if stays[b.ID] {
 			kept = append(kept, b)
 		} else {
-			passing = append(passing, b)
+			expired = append(expired, b)
 		}
 	}
-	return kept, passing
+	return kept, expired
 }
 
 // newestOf returns the newest ordinary backup that is not dated in the future, or nil. backups is sorted by time.
 func (w *Worker) newestOf(backups []*snapshot.Backup) *snapshot.Backup {
 	for _, b := range slices.Backward(backups) {
-		if b.Kind == snapshot.KindOrdinary && !w.future(b.Started) {
+		if b.Kind == snapshot.KindOrdinary && !w.isFuture(b.Started) {
 			return b
 		}
 	}
@@ -86,7 +86,7 @@ func (w *Worker) newestOf(backups []*snapshot.Backup) *snapshot.Backup {
 // lastRead returns when a backup was last read, including the read-back when it was saved. If new backups were treated
 // as unread, they would use up every budget, and old backups would never be verified.
 func (e *examination) lastRead(b *snapshot.Backup) time.Time {
-	if e.examined[b].IsZero() && !e.future(b.Finished) {
+	if e.examined[b].IsZero() && !e.isFuture(b.Finished) {
 		return b.Finished
 	}
 	return e.examined[b]
@@ -95,24 +95,24 @@ func (e *examination) lastRead(b *snapshot.Backup) time.Time {
 // replayBases returns the backups from which the change log is replayed when a verification budget is set. For each
 // lineage with a chosen backup, these are the backups that keep.moments requires, and at least the newest two. Object
 // locks can keep many more backups, which are skipped.
-func (e *examination) promisedBases(all, chosen []*snapshot.Backup) (bases []*snapshot.Backup) {
-	isOpen := make(map[string]bool) // by lineage: whether an older backup is still needed
+func (e *examination) replayBases(all, chosen []*snapshot.Backup) (bases []*snapshot.Backup) {
+	needsOlder := make(map[string]bool) // by lineage: whether an older backup is still needed
 	for _, b := range chosen {
-		isOpen[b.Cluster.Lineage] = true
+		needsOlder[b.Cluster.Lineage] = true
 	}
 
 	since := make(map[string]time.Time)
 	for _, b := range slices.Backward(all) {
 		lineage := b.Cluster.Lineage
-		if !isOpen[lineage] || b.Kind != snapshot.KindOrdinary || e.future(b.Started) {
+		if !needsOlder[lineage] || b.Kind != snapshot.KindOrdinary || e.isFuture(b.Started) {
 			continue
 		}
 
 		if since[lineage].IsZero() {
-			since[lineage] = b.Started.Add(-e.cluster.KeepIn(e.vault.name).Moments)
+			since[lineage] = b.Started.Add(-e.cluster.KeepIn(e.store.name).Moments)
 		}
 		bases = append(bases, b)
-		isOpen[lineage] = !b.Started.Before(since[lineage])
+		needsOlder[lineage] = !b.Started.Before(since[lineage])
 	}
 
 	slices.Reverse(bases)

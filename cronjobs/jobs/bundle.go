@@ -19,7 +19,7 @@ const alwaysRead = 2
 const bundleWait = 5 * time.Minute
 
 // useBundle makes the store serve metadata files from a bundle where possible. Call it before listing the backups.
-func (v *vault) useBundle() *bundle.Store {
+func (v *openedStore) useBundle() *bundle.Store {
 	b := bundle.Wrap(v.Store, v.Cluster)
 	v.Store = b
 	return b
@@ -34,7 +34,7 @@ func (w *Worker) loadBundle(ctx context.Context, b *bundle.Store, listed []snaps
 
 	var ids []string
 	for _, l := range listed {
-		if began, ok := l.Began(); ok && !w.future(began) {
+		if began, ok := l.Began(); ok && !w.isFuture(began) {
 			ids = append(ids, l.ID)
 		}
 	}
@@ -47,10 +47,10 @@ func (w *Worker) loadBundle(ctx context.Context, b *bundle.Store, listed []snaps
 
 // renewBundles updates the bundle in each store after a job has added or removed metadata files. A failure is only logged.
 func (w *Worker) renewBundles(ctx context.Context) {
-	ctx, cancel := w.share(ctx, 2)
+	ctx, cancel := w.shareTime(ctx, 2)
 	defer cancel()
 
-	_, failed := split(ask(ctx, w, bundleWait, func(ctx context.Context, s *shelf) (struct{}, error) {
+	_, failed := split(queryStores(ctx, w, bundleWait, func(ctx context.Context, s *configuredStore) (struct{}, error) {
 		return struct{}{}, w.renewBundle(ctx, s)
 	}))
 	if err := errors.Join(failed...); err != nil {
@@ -58,12 +58,12 @@ func (w *Worker) renewBundles(ctx context.Context) {
 	}
 }
 
-func (w *Worker) renewBundle(ctx context.Context, s *shelf) error {
+func (w *Worker) renewBundle(ctx context.Context, s *configuredStore) error {
 	if !isBucket(s.config) {
 		return nil
 	}
 
-	v, err := w.vault(ctx, s)
+	v, err := w.openStore(ctx, s)
 	if err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (w *bucketWorld) remove(key string) {
 // seeAnew returns what a process sees at its start, and the number of its requests.
 func (w *bucketWorld) seeAnew() (status.Store, int) {
 	worker, before := w.worker(), len(w.proxy.Requests())
-	s := worker.seeStore(w.Context(), worker.shelves[0])
+	s := worker.observeStore(w.Context(), worker.configured[0])
 	s.Read = time.Time{}
 	return s, len(w.proxy.Requests()) - before
 }
@@ -134,7 +134,7 @@ func TestBudgetedListingsShowTampering(t *testing.T) {
 	after := func(d time.Duration, tampered int) {
 		t.Helper()
 		w.advance(d)
-		if s := worker.seeStore(t.Context(), worker.shelves[0]); s.Tampering.Backups != tampered || len(s.Backups) != len(ids) {
+		if s := worker.observeStore(t.Context(), worker.configured[0]); s.Tampering.Backups != tampered || len(s.Backups) != len(ids) {
 			t.Errorf("%d backups, %+v; want %d tampered: %s", len(s.Backups), s.Tampering, tampered, s.Err)
 		}
 	}

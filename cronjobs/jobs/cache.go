@@ -27,9 +27,9 @@ type cache struct {
 	// token is a mutex that allows one refresh at a time. It is a channel, so that a context can cancel the wait.
 	token chan struct{}
 
-	mu    sync.Mutex
-	store status.Store      // state of the store, without the list of backups
-	known map[string]*known // keyed by "lineage/id"; the map and its values are replaced, never modified
+	mu      sync.Mutex
+	store   status.Store             // state of the store, without the list of backups
+	backups map[string]*cachedBackup // keyed by "lineage/id"; the map and its values are replaced, never modified
 
 	listings *listings
 	owner    atomic.Pointer[ownership] // nil until the store has been read
@@ -37,8 +37,8 @@ type cache struct {
 	hidden hidden.View
 	search atomic.Pointer[search] // nil before the first search, and if the store is not versioned
 
-	log        atomic.Pointer[knownLog]  // nil until the change log has been read, and if no capture is configured
-	capturing  atomic.Pointer[capturing] // nil unless this process is capturing into the store
+	log        atomic.Pointer[cachedLog]    // nil until the change log has been read, and if no capture is configured
+	capture    atomic.Pointer[storeCapture] // nil unless this process is capturing into the store
 	logChanged atomic.Bool
 	logFailed  atomic.Pointer[time.Time] // when a job last found the change log damaged; nil if never
 	logSizes   sync.Map                  // maps each earlier [status.Lineage] to the stored size of its change log, in bytes
@@ -52,9 +52,9 @@ func newCache(name string) *cache {
 
 // backups refreshes the cache of a store and returns its contents. On error, it returns the previously cached contents.
 // The backups are sorted by start time. Backups of other clusters with the same name are omitted.
-func (w *Worker) backups(ctx context.Context, s *shelf) (status.Store, []*known, error) {
+func (w *Worker) backups(ctx context.Context, s *configuredStore) (status.Store, []*cachedBackup, error) {
 	err := w.refresh(ctx, s)
-	seen, backups := s.cache.last()
+	seen, backups := s.cache.contents()
 	seen.Tampering = w.tampering(s)
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
@@ -63,47 +63,47 @@ func (w *Worker) backups(ctx context.Context, s *shelf) (status.Store, []*known,
 }
 
 // contents returns the cached state of the store, and this cluster's backups sorted by start time.
-func (v *cache) last() (status.Store, []*known) {
+func (v *cache) contents() (status.Store, []*cachedBackup) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
-	all := slices.SortedFunc(maps.Values(v.known), func(a, b *known) int {
+	all := slices.SortedFunc(maps.Values(v.backups), func(a, b *cachedBackup) int {
 		return cmp.Or(a.Started.Compare(b.Started), strings.Compare(a.lineage, b.lineage), strings.Compare(a.id, b.id))
 	})
 
 	store := v.store
 	own := v.ownership()
 	store.Namesakes = namesakes(own)
-	return store, slices.DeleteFunc(all, func(k *known) bool { return k.ID == "" || own.IsOther(k.lineage) })
+	return store, slices.DeleteFunc(all, func(k *cachedBackup) bool { return k.ID == "" || own.IsOther(k.lineage) })
 }
 
 // refresh updates the cache of a store, and returns at the latest when ctx ends. A hung refresh, as on a dead mount,
 // keeps the cache's token, so hung refreshes do not pile up.
-func (w *Worker) refresh(ctx context.Context, s *shelf) error {
+func (w *Worker) refresh(ctx context.Context, s *configuredStore) error {
 	return w.refreshIf(ctx, s, func() bool { return true })
 }
 
-func (w *Worker) refreshIf(ctx context.Context, s *shelf, isNeeded func() bool) error {
+func (w *Worker) refreshIf(ctx context.Context, s *configuredStore, isNeeded func() bool) error {
 	select {
 	case <-ctx.Done():
-		return silent(ctx)
+		return noResponseError(ctx)
 	case <-s.cache.token:
 	}
 
-	_, err := within(ctx, w.Log, 0, func() (struct{}, error) {
+	_, err := callOrAbandon(ctx, w.Log, 0, func() (struct{}, error) {
 		defer func() { s.cache.token <- struct{}{} }()
 		if !isNeeded() {
 			return struct{}{}, nil
 		}
-		return struct{}{}, w.read(ctx, s)
+		return struct{}{}, w.readStore(ctx, s)
 	})
 	return err
 }
 
 // readStore reads a store's new and changed backups into its cache. It returns an error if no backup can be read, or if
 // ctx ends early. If ctx ends, the backups read so far stay cached, so that the next refresh gets further.
-func (w *Worker) read(ctx context.Context, s *shelf) error {
-	c, err := w.vault(ctx, s)
+func (w *Worker) readStore(ctx context.Context, s *configuredStore) error {
+	c, err := w.openStore(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -114,29 +114,29 @@ func (w *Worker) read(ctx context.Context, s *shelf) error {
 		return err
 	}
 
-	found, err := w.readChanged(ctx, c, b, listed, s.cache.known)
+	found, err := w.readChanged(ctx, c, b, listed, s.cache.backups)
 	if err == nil {
 		err = w.findOwner(ctx, c, found)
 	}
 
 	seen := status.Store{Name: s.config.Name, URL: c.Store.String(), Read: w.Now()}
-	if e, ok := c.plain.(storage.Expirer); ok {
+	if e, ok := c.raw.(storage.Expirer); ok {
 		seen.Expires = e.Expires()
 	}
-	return s.cache.keep(found, err, seen)
+	return s.cache.update(found, err, seen)
 }
 
 // readChanged returns a cache entry for each listed backup. It reuses the entries in before for unchanged backups, and
 // reads the rest. If ctx ends, new backups that were not read have nil entries.
 func (w *Worker) readChanged(
-	ctx context.Context, v *vault, b *bundle.Store, listed []snapshot.Listing, before map[string]*known,
-) ([]*known, error) {
-	found := make([]*known, len(listed))
+	ctx context.Context, v *openedStore, b *bundle.Store, listed []snapshot.Listing, before map[string]*cachedBackup,
+) ([]*cachedBackup, error) {
+	found := make([]*cachedBackup, len(listed))
 	var changed []int
 	unreadable := 0 // number of backups whose last read failed; a bundle does not speed them up
 	for i, l := range listed {
 		found[i] = before[l.Lineage+"/"+l.ID]
-		if found[i].changed(l) {
+		if found[i].needsRead(l) {
 			changed = append(changed, i)
 		}
 		if found[i] != nil && found[i].err != nil {
@@ -155,11 +155,11 @@ func (w *Worker) readChanged(
 		l := listed[i]
 		old := found[i]
 		group.Go(func() error {
-			read := func() *known { return w.know(ctx, v, l, old) }
-			k, err := small(ctx, w, read)
+			read := func() *cachedBackup { return w.readBackup(ctx, v, l, old) }
+			k, err := readSmall(ctx, w, read)
 			if isBundled && err == nil && k.err != nil { // confirm the damage with the original files
 				b.Drop(l.ID)
-				k, err = small(ctx, w, read)
+				k, err = readSmall(ctx, w, read)
 			}
 
 			if err == nil && (k.err == nil || ctx.Err() == nil) {
@@ -173,8 +173,8 @@ func (w *Worker) readChanged(
 
 // update replaces the cached backups with found. A non-nil interrupted is the error that ended the refresh early, and
 // means that found is incomplete.
-func (v *cache) keep(found []*known, interrupted error, s status.Store) error {
-	all := make(map[string]*known, len(found))
+func (v *cache) update(found []*cachedBackup, interrupted error, s status.Store) error {
+	all := make(map[string]*cachedBackup, len(found))
 	var failed []error
 	for _, k := range found {
 		if k == nil { // the backup has not been read yet
@@ -194,7 +194,7 @@ func (v *cache) keep(found []*known, interrupted error, s status.Store) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
-	v.known = all
+	v.backups = all
 	if interrupted == nil {
 		v.store = s
 		v.store.Unread = len(failed)

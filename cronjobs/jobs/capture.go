@@ -18,18 +18,18 @@ import (
 
 // Capture implements [cronjobs.Capturer].
 func (w *Worker) Capture(ctx context.Context, run cronjobs.CaptureRun) error {
-	i := slices.IndexFunc(w.shelves, func(s *shelf) bool { return s.config.Name == run.Store })
+	i := slices.IndexFunc(w.configured, func(s *configuredStore) bool { return s.config.Name == run.Store })
 	if i < 0 {
 		return fail.Usagef("unknown store %q", run.Store)
 	}
 
-	c := &capturing{Worker: w, shelf: w.shelves[i], run: run}
-	c.shelf.cache.capturing.Store(c)
-	defer c.shelf.cache.capturing.CompareAndSwap(c, nil)
+	c := &storeCapture{Worker: w, store: w.configured[i], run: run}
+	c.store.cache.capture.Store(c)
+	defer c.store.cache.capture.CompareAndSwap(c, nil)
 
-	_, err := within(ctx, w.Log, Tidying, func() (_ struct{}, err error) {
+	_, err := callOrAbandon(ctx, w.Log, Tidying, func() (_ struct{}, err error) {
 		for err == nil && ctx.Err() == nil {
-			err = c.through(ctx, w.usableEndpoints(ctx))
+			err = c.runWith(ctx, w.usableEndpoints(ctx))
 		}
 		return struct{}{}, err
 	})
@@ -37,16 +37,16 @@ func (w *Worker) Capture(ctx context.Context, run cronjobs.CaptureRun) error {
 }
 
 // storeCapture is a running capture of the cluster's changes into one store.
-type capturing struct {
+type storeCapture struct {
 	*Worker
-	shelf *shelf
+	store *configuredStore
 	run   cronjobs.CaptureRun
 }
 
 // usableEndpoints returns the endpoints for a capture. These are the configured endpoints, unless only other known
 // members have a leader; see [withFallback].
 func (w *Worker) usableEndpoints(ctx context.Context) []string {
-	endpoints, err := anywhere(ctx, w, func(endpoints []string, id uint64) ([]string, error) {
+	endpoints, err := withFallback(ctx, w, func(endpoints []string, id uint64) ([]string, error) {
 		cluster, err := w.connectTo(ctx, endpoints, id, slog.New(slog.DiscardHandler)) // the capture logs its own failures
 		if err != nil {
 			return nil, err
@@ -66,8 +66,8 @@ func (w *Worker) usableEndpoints(ctx context.Context) []string {
 
 // runWith captures changes from one of the given endpoints. It returns nil if the capture fails and different endpoints
 // are usable, so that the caller can restart it.
-func (c *capturing) through(ctx context.Context, endpoints []string) error {
-	v, err := c.vault(ctx, c.shelf)
+func (c *storeCapture) runWith(ctx context.Context, endpoints []string) error {
+	v, err := c.openStore(ctx, c.store)
 	if err != nil {
 		return err
 	}
@@ -80,24 +80,24 @@ func (c *capturing) through(ctx context.Context, endpoints []string) error {
 	etcd := c.etcd
 	working := false
 	etcd.Endpoints = endpoints
-	store := &reopened{Stringer: v.Store, worker: c.Worker, shelf: c.shelf}
+	store := &reopeningStore{Stringer: v.Store, worker: c.Worker, configured: c.store}
 
 	return capture.Run(ctx, capture.Options{
 		Etcd: etcd, Catalog: c.catalog(store), Seal: c.seal, SignKey: c.signKey, Interval: c.cluster.CaptureInterval, Now: c.Now, Log: c.Log,
-		FoundDamage: func() time.Time { return *cmp.Or(c.shelf.cache.logFailed.Load(), new(time.Time)) },
+		FoundDamage: func() time.Time { return *cmp.Or(c.store.cache.logFailed.Load(), new(time.Time)) },
 		FindHidden: func(ctx context.Context) {
-			if v, err := c.vault(ctx, c.shelf); err == nil { // if the store cannot be opened, the capture reports the error
+			if v, err := c.openStore(ctx, c.store); err == nil { // if the store cannot be opened, the capture reports the error
 				c.findHidden(ctx, v)
 				v.cache.hidden.ForgetChanges()
 			}
 		},
 		Save: func(ctx context.Context, newLineage bool) error {
-			asked := c.Now()
-			return c.run.InTurn(ctx, func(ctx context.Context) error { return c.save(ctx, asked, newLineage) })
+			requestedAt := c.Now()
+			return c.run.InTurn(ctx, func(ctx context.Context) error { return c.save(ctx, requestedAt, newLineage) })
 		},
 		Report: func(s capture.Status) {
 			if changed := (s.Err == nil) != working; changed {
-				c.shelf.cache.forgetLog()
+				c.store.cache.forgetLog()
 			}
 			working = s.Err == nil && !s.Complete.IsZero()
 			c.run.Report(s.Complete, s.Err, s.Damage)
@@ -118,44 +118,44 @@ func (c *capturing) through(ctx context.Context, endpoints []string) error {
 
 // save takes a base backup for the change log. It does nothing if the snapshot job has stored a backup since the time
 // requestedAt. If that backup is not sufficient, the capture calls save again.
-func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) error {
-	v, err := c.vault(ctx, c.shelf)
+func (c *storeCapture) save(ctx context.Context, requestedAt time.Time, newLineage bool) error {
+	v, err := c.openStore(ctx, c.store)
 	if err != nil {
 		return err
 	}
-	if _, err := v.index(ctx); err != nil {
+	if _, err := v.listChecked(ctx); err != nil {
 		return err
 	}
 
-	s, err := c.newSlot(ctx, cronjobs.Run{MayAct: c.run.MayAct})
+	s, err := c.newSnapshotRun(ctx, cronjobs.Run{MayAct: c.run.MayAct})
 	if err != nil {
 		return err
 	}
 	defer s.cluster.Close()
 
 	live := s.cluster.Newest()
-	own, err := v.continued(ctx, live)
+	own, err := v.newestInLineage(ctx, live)
 	if err != nil {
 		return err
 	}
-	isRecent := own != nil && !newLineage && own.Finished.After(asked)
+	isRecent := own != nil && !newLineage && own.Finished.After(requestedAt)
 	if isRecent && !own.Finished.After(c.Now()) {
 		return nil
 	}
 
 	if own == nil || newLineage {
-		s.lineage = c.begunLineage(ctx, live, own)
+		s.lineage = c.findNewLineage(ctx, live, own)
 		s.newLineage = newLineage
 	}
 	v.MayAct = c.run.MayAct
-	if err := s.save(ctx, []*vault{v}); err != nil || len(s.kept) == 0 {
+	if err := s.save(ctx, []*openedStore{v}); err != nil || len(s.stored) == 0 {
 		return errors.Join(append(s.failed, err)...)
 	}
 
 	c.Log.Info("took a base backup for the change log", "summary", s.summary())
-	if s.unkept != nil {
+	if s.filesErr != nil {
 		c.Log.Warn("the base backup for the change log was saved, but some or all host files are missing from it",
-			"error", s.unkept, "hint", fail.Hint(s.unkept))
+			"error", s.filesErr, "hint", fail.Hint(s.filesErr))
 	}
 	return nil
 }
@@ -164,13 +164,13 @@ func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) 
 // is not nil, the lineage must be newer than that backup.
 //
 // A lineage needs the same name in all stores, so that backups can be copied between them.
-func (c *capturing) begunLineage(ctx context.Context, live *snapshot.Member, after *snapshot.Backup) string {
-	newest, _ := split(ask(ctx, c.Worker, storeWait, func(ctx context.Context, s *shelf) (*snapshot.Backup, error) {
-		v, err := c.vault(ctx, s)
+func (c *storeCapture) findNewLineage(ctx context.Context, live *snapshot.Member, after *snapshot.Backup) string {
+	newest, _ := split(queryStores(ctx, c.Worker, storeWait, func(ctx context.Context, s *configuredStore) (*snapshot.Backup, error) {
+		v, err := c.openStore(ctx, s)
 		if err != nil {
 			return nil, err
 		}
-		return v.continued(ctx, live)
+		return v.newestInLineage(ctx, live)
 	}))
 
 	for _, b := range newest { // stores that failed are ignored

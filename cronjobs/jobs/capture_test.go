@@ -147,8 +147,8 @@ func TestBackupsOfACapture(t *testing.T) {
 	w.save(1)
 	worker := w.worker()
 	for _, newLineage := range []bool{false, true} {
-		for _, s := range worker.shelves {
-			c := &capturing{Worker: worker, shelf: s, run: cronjobs.CaptureRun{MayAct: func() error { return nil }}}
+		for _, s := range worker.configured {
+			c := &storeCapture{Worker: worker, store: s, run: cronjobs.CaptureRun{MayAct: func() error { return nil }}}
 			w.must(c.save(t.Context(), asked, newLineage))
 		}
 	}
@@ -316,7 +316,7 @@ func TestReopenedStore(t *testing.T) {
 	w.save(1)
 	worker, dir := w.worker(), w.dirs["local"]
 	worker.Observe(t.Context())
-	s := &reopened{worker: worker, shelf: worker.shelves[0]}
+	s := &reopeningStore{worker: worker, configured: worker.configured[0]}
 	w.must(s.Put(t.Context(), "first", strings.NewReader("1")))
 	w.must(os.Rename(dir, dir+"-old"))
 	w.must(os.Mkdir(dir, 0o700))

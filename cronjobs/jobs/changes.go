@@ -22,7 +22,7 @@ import (
 
 // verifyChanges verifies the change log of each lineage, and replays it on the backups that can be decrypted. It
 // returns text to append to the job's summary.
-func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapshot.Backup) (string, error) {
+func (w *Worker) verifyChanges(ctx context.Context, v *openedStore, backups []*snapshot.Backup) (string, error) {
 	if !slices.Contains(w.cluster.Capture, v.name) {
 		return "", nil
 	}
@@ -50,7 +50,7 @@ func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapsho
 		failed = checkNewestOpens(ctx, v)
 	}
 	if failed != nil || size == 0 {
-		return "", w.ofChanges(v, failed)
+		return "", w.changeLogError(v, failed)
 	}
 
 	return fmt.Sprintf("; %s of changes intact, %s replayed", humanize.IBytes(uint64(size)),
@@ -59,7 +59,7 @@ func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapsho
 
 // checkNewestOpens returns an error if no identity can decrypt the newest backup, and therefore the changes after it.
 // Only the keys of older backups may be missing, because they may have been retired.
-func checkNewestOpens(ctx context.Context, v *vault) error {
+func checkNewestOpens(ctx context.Context, v *openedStore) error {
 	isOther := func(l snapshot.Listing) bool { return v.cache.ownership().IsOther(l.Lineage) }
 	found, _ := v.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOther}) // the verification of the backups reports errors
 	newest := found.Backup
@@ -75,7 +75,7 @@ func checkNewestOpens(ctx context.Context, v *vault) error {
 	return nil
 }
 
-func (w *Worker) replayAll(ctx context.Context, v *vault, h *replay.History) (revisions int64, _ error) {
+func (w *Worker) replayAll(ctx context.Context, v *openedStore, h *replay.History) (revisions int64, _ error) {
 	moments, err := h.Proofs(ctx)
 	for _, m := range moments {
 		src := source.FromMoment(v.Catalog, m, w.Now)
@@ -95,16 +95,16 @@ func (w *Worker) replayAll(ctx context.Context, v *vault, h *replay.History) (re
 
 // rehearseChanges rehearses a restore to the newest moment in the lineage of latest, if changes were captured after
 // that backup. It returns text to append to the job's summary.
-func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Backup) (string, error) {
+func (w *Worker) rehearseChanges(ctx context.Context, v *openedStore, latest *snapshot.Backup) (string, error) {
 	if !slices.Contains(w.cluster.Capture, v.name) {
 		return "", nil
 	}
 
 	own := *v.Catalog
 	own.Lineage = latest.Cluster.Lineage
-	now, err := w.alone(&own).Choose(ctx, source.Query{Ref: source.Now})
+	now, err := w.singleSource(&own).Choose(ctx, source.Query{Ref: source.Now})
 	if err != nil || now.Moment == nil || now.Revision == latest.Period().Last {
-		return "", w.ofChanges(v, err)
+		return "", w.changeLogError(v, err)
 	}
 
 	o := w.rehearsalOptions()
@@ -112,15 +112,15 @@ func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Bac
 	checks, logs, err := now.Source(w.Now).Rehearse(ctx, o)
 	w.keepLogs(v.name, logs)
 	if err != nil {
-		return "", w.ofChanges(v, err)
+		return "", w.changeLogError(v, err)
 	}
 	if err := checks.Err(); err != nil {
-		return "", w.ofChanges(v, err)
+		return "", w.changeLogError(v, err)
 	}
 
 	renewed := ""
 	if slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys }) {
-		renewed, err = w.keepNewKeys(ctx, v)
+		renewed, err = w.saveNewKeys(ctx, v)
 	}
 	return fmt.Sprintf("; also rehearsed the change log up to revision %d%s", now.Revision, renewed), err
 }
@@ -132,8 +132,8 @@ const turnWait = time.Minute
 // saveNewKeys takes and rehearses a new backup when captured changes need an encryption-at-rest key that the last
 // backup lacks. If the new backup also lacks the key, its rehearsal report raises a danger. saveNewKeys returns text to
 // append to the job's summary.
-func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
-	c := v.cache.capturing.Load()
+func (w *Worker) saveNewKeys(ctx context.Context, v *openedStore) (string, error) {
+	c := v.cache.capture.Load()
 	if c == nil {
 		return ", but the backup lacks an encryption-at-rest key that these changes need", nil
 	}
@@ -152,7 +152,7 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 			"etcdha snapshot save && etcdha restore rehearse latest")
 	}
 
-	if _, err := v.index(ctx); err != nil {
+	if _, err := v.listChecked(ctx); err != nil {
 		return "", err
 	}
 	b, err := w.latest(ctx, v)
@@ -165,7 +165,7 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 
 // changeLogError marks err as an error of the change log. If err shows damage, it also makes the capture take a new
 // backup. It returns nil if err is nil.
-func (w *Worker) ofChanges(v *vault, err error) error {
+func (w *Worker) changeLogError(v *openedStore, err error) error {
 	if err == nil {
 		return nil
 	}

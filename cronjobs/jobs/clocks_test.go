@@ -52,8 +52,8 @@ func TestDaemonAndCatalogAgreeOnTheFuture(t *testing.T) {
 
 	for ahead, want := range map[time.Duration]bool{3 * time.Minute: false, 7 * time.Minute: true} {
 		date := w.now().Add(ahead)
-		if worker.future(date) != want || catalog.IsFuture(date) != want {
-			t.Errorf("%s ahead: the daemon says %t, the catalog %t", ahead, worker.future(date), catalog.IsFuture(date))
+		if worker.isFuture(date) != want || catalog.IsFuture(date) != want {
+			t.Errorf("%s ahead: the daemon says %t, the catalog %t", ahead, worker.isFuture(date), catalog.IsFuture(date))
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 //
 // The configuration may name only the local member, and the active instance must still reach the cluster when that
 // member is down.
-func anywhere[T any](ctx context.Context, w *Worker, ask func(urls []string, id uint64) (T, error)) (T, error) {
+func withFallback[T any](ctx context.Context, w *Worker, ask func(urls []string, id uint64) (T, error)) (T, error) {
 	got, err := ask(w.cluster.Endpoints, 0)
 	if err == nil || ctx.Err() != nil {
 		return got, err

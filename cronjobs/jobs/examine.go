@@ -16,18 +16,18 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-var _ = does(jobname.VerifySample, (*Worker).verifySample)
+var _ = register(jobname.VerifySample, (*Worker).verifySample)
 
 // verifySample checks the stored bytes of the newest backup, and of a sample of the least recently read backups.
 func (w *Worker) verifySample(ctx context.Context, run cronjobs.Run) (string, error) {
-	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
-		e, all, err := w.examination(ctx, v)
+	return w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+		e, all, err := w.newExamination(ctx, v)
 		if err != nil {
 			return "", err
 		}
 
-		e.look = func(b *snapshot.Backup) (snapshot.Checks, error) { return v.VerifyStored(ctx, b, w.Now) }
-		e.all(ctx, e.sample(ctx, all, w.cluster.Sample, run))
+		e.check = func(b *snapshot.Backup) (snapshot.Checks, error) { return v.VerifyStored(ctx, b, w.Now) }
+		e.examineAll(ctx, e.sample(ctx, all, w.cluster.Sample, run))
 		return e.summary(all, run.Slot, "all intact"), e.err()
 	})
 }
@@ -41,14 +41,14 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 		return nil
 	}
 	if e.cluster.Budget.Verify > 0 {
-		isDone := func(b *snapshot.Backup) bool { return !e.examined[b].Before(run.Slot) && !e.damaged(ctx, b, run) }
-		return slices.DeleteFunc(e.inTurn(ctx, all, run), isDone)
+		isDone := func(b *snapshot.Backup) bool { return !e.examined[b].Before(run.Slot) && !e.isDamaged(ctx, b, run) }
+		return slices.DeleteFunc(e.chooseWithinBudget(ctx, all, run), isDone)
 	}
 
 	newest := all[len(all)-1]
 	others := all[:len(all)-1]
 	var chosen, rest []*snapshot.Backup
-	if e.examined[newest].Before(run.Slot) || e.damaged(ctx, newest, run) {
+	if e.examined[newest].Before(run.Slot) || e.isDamaged(ctx, newest, run) {
 		chosen = append(chosen, newest)
 	}
 
@@ -61,13 +61,13 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 			continue
 		}
 		done += b.Stored.Size
-		if e.damaged(ctx, b, run) {
+		if e.isDamaged(ctx, b, run) {
 			chosen = append(chosen, b)
 		}
 	}
 
 	// Fill the share with the least recently read backups.
-	e.longestFirst(rest)
+	e.sortByLastExamined(rest)
 	for _, b := range rest {
 		if done > 0 && float64(done) >= share*float64(total) {
 			break
@@ -80,48 +80,48 @@ func (e *examination) sample(ctx context.Context, all []*snapshot.Backup, share 
 
 // isDamaged reports whether a backup has failed a verification since run.Slot, or has an unreadable report. Callers
 // verify such a backup again, so that the job's error names it again.
-func (e *examination) damaged(ctx context.Context, b *snapshot.Backup, run cronjobs.Run) bool {
+func (e *examination) isDamaged(ctx context.Context, b *snapshot.Backup, run cronjobs.Run) bool {
 	// Check both kinds of report. If only the host files are damaged, the report has the "stored-" prefix, and does not
 	// supersede an older report without the prefix.
 	for _, kind := range []string{snapshot.ReportVerification, "stored-" + snapshot.ReportVerification} {
-		if r, err := e.vault.LatestReport(ctx, b, kind); err != nil || r != nil && !r.Passed && !r.Time.Before(run.Slot) {
+		if r, err := e.store.LatestReport(ctx, b, kind); err != nil || r != nil && !r.Passed && !r.Time.Before(run.Slot) {
 			return true
 		}
 	}
 	return false
 }
 
-var _ = does(jobname.Verify, deferrable((*Worker).verify))
+var _ = register(jobname.Verify, deferrable((*Worker).verify))
 
 // verify fully verifies all backups, or as many as the budget allows, and replays the captured changes. It skips
 // backups that an earlier attempt or an operator has verified since the slot began.
 func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
-	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
-		e, all, err := w.examination(ctx, v)
+	return w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+		e, all, err := w.newExamination(ctx, v)
 		if err != nil {
 			return "", err
 		}
-		e.look = func(b *snapshot.Backup) (snapshot.Checks, error) { return w.climb(ctx, v, b) }
+		e.check = func(b *snapshot.Backup) (snapshot.Checks, error) { return w.verifyFully(ctx, v, b) }
 
 		chosen := all
 		bases := all
 		if w.cluster.Budget.Verify > 0 {
-			chosen = e.inTurn(ctx, all, run)
-			bases = e.promisedBases(all, chosen)
+			chosen = e.chooseWithinBudget(ctx, all, run)
+			bases = e.replayBases(all, chosen)
 		}
 
-		left := slices.DeleteFunc(slices.Clone(chosen), func(b *snapshot.Backup) bool { return e.climbed(ctx, b, run) })
-		e.longestFirst(left)
-		e.all(ctx, left)
+		left := slices.DeleteFunc(slices.Clone(chosen), func(b *snapshot.Backup) bool { return e.isVerified(ctx, b, run) })
+		e.sortByLastExamined(left)
+		e.examineAll(ctx, left)
 
-		opensNone := w.identities != nil && e.sealed > 0 && e.sealed == len(chosen)
+		opensNone := w.identities != nil && e.undecrypted > 0 && e.undecrypted == len(chosen)
 		if opensNone || w.CheckIdentities() != nil {
 			e.failed = append(e.failed, errWrongIdentity)
 		}
 
 		good := "all sound"
-		if e.sealed > 0 {
-			good = fmt.Sprintf("%d sound, %d intact but not decrypted, because no private key matches", e.done-e.sealed, e.sealed)
+		if e.undecrypted > 0 {
+			good = fmt.Sprintf("%d sound, %d intact but not decrypted, because no private key matches", e.done-e.undecrypted, e.undecrypted)
 		}
 		summary := e.summary(all, run.Slot, good)
 
@@ -135,8 +135,8 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 	})
 }
 
-// climb verifies a backup from end to end, and then frees the spool.
-func (w *Worker) climb(ctx context.Context, v *vault, b *snapshot.Backup) (snapshot.Checks, error) {
+// verifyFully verifies a backup from end to end, and then frees the spool.
+func (w *Worker) verifyFully(ctx context.Context, v *openedStore, b *snapshot.Backup) (snapshot.Checks, error) {
 	found, spool, err := v.VerifyBackup(ctx, b, w.SpoolDir, w.Now)
 	if err != nil {
 		return nil, err
@@ -151,24 +151,24 @@ func (w *Worker) climb(ctx context.Context, v *vault, b *snapshot.Backup) (snaps
 // examination holds the state of a job that verifies the backups in one store.
 type examination struct {
 	*Worker
-	vault *vault
-	look  func(*snapshot.Backup) (snapshot.Checks, error)
+	store *openedStore
+	check func(*snapshot.Backup) (snapshot.Checks, error)
 
 	// examined maps each backup to the time when its stored bytes were last read, or zero if never. Any verification or
 	// rehearsal report implies such a read.
 	examined map[*snapshot.Backup]time.Time
 	listed   map[string]snapshot.Listing // by backup id
 
-	done   int // number of backups checked
-	sealed int // number of backups that could not be decrypted, so only their stored bytes were checked
-	bytes  int64
-	failed []error
+	done        int // number of backups checked
+	undecrypted int // number of backups that could not be decrypted, so only their stored bytes were checked
+	bytes       int64
+	failed      []error
 }
 
 // newExamination lists the backups in a store, and returns them with a new examination. Unreadable backups are recorded
 // as failures in the examination.
-func (w *Worker) examination(ctx context.Context, v *vault) (*examination, []*snapshot.Backup, error) {
-	listed, err := v.index(ctx)
+func (w *Worker) newExamination(ctx context.Context, v *openedStore) (*examination, []*snapshot.Backup, error) {
+	listed, err := v.listChecked(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -181,7 +181,7 @@ func (w *Worker) examination(ctx context.Context, v *vault) (*examination, []*sn
 		return nil, nil, err
 	}
 
-	e := &examination{Worker: w, vault: v, examined: make(map[*snapshot.Backup]time.Time), listed: make(map[string]snapshot.Listing)}
+	e := &examination{Worker: w, store: v, examined: make(map[*snapshot.Backup]time.Time), listed: make(map[string]snapshot.Listing)}
 	for _, l := range listed {
 		e.listed[l.ID] = l
 	}
@@ -200,42 +200,42 @@ func (w *Worker) examination(ctx context.Context, v *vault) (*examination, []*sn
 
 // sortByLastExamined sorts backups so that the least recently examined come first. Backups that were never examined
 // lead, oldest first.
-func (e *examination) longestFirst(backups []*snapshot.Backup) {
+func (e *examination) sortByLastExamined(backups []*snapshot.Backup) {
 	slices.SortStableFunc(backups, func(a, b *snapshot.Backup) int { return e.examined[a].Compare(e.examined[b]) })
 }
 
 // isVerified reports whether a backup has passed a full verification since run.Slot. If the backup cannot be decrypted,
 // a check of its stored bytes is enough.
-func (e *examination) climbed(ctx context.Context, b *snapshot.Backup, run cronjobs.Run) bool {
+func (e *examination) isVerified(ctx context.Context, b *snapshot.Backup, run cronjobs.Run) bool {
 	if e.examined[b].Before(run.Slot) {
 		return false
 	}
 
-	r, err := e.vault.LatestReport(ctx, b, snapshot.ReportVerification, snapshot.ReportRehearsal)
+	r, err := e.store.LatestReport(ctx, b, snapshot.ReportVerification, snapshot.ReportRehearsal)
 	isCurrent := err == nil && r != nil && !r.Time.Before(run.Slot)
 	switch {
-	case !isCurrent || e.future(r.Time) || !r.Passed:
+	case !isCurrent || e.isFuture(r.Time) || !r.Passed:
 		return false // a damaged backup is read again, so that the job's error names it again
 	case r.Kind == snapshot.ReportRehearsal || r.Reached(snapshot.RungStructure):
 		return true
 	}
-	return !e.vault.CanOpen(b)
+	return !e.store.CanOpen(b)
 }
 
 // maxUnavailable is the number of consecutive unavailable backups after which the whole store is considered
 // unavailable. A single unavailable backup must not stop the examination.
-const tooMany = 3
+const maxUnavailable = 3
 
 // examineAll checks the backups in order, and stores a report for each. It continues after a damaged backup, and stops
 // when ctx ends.
-func (e *examination) all(ctx context.Context, backups []*snapshot.Backup) {
+func (e *examination) examineAll(ctx context.Context, backups []*snapshot.Backup) {
 	unavailable := 0
 	for _, b := range backups {
-		if ctx.Err() != nil || unavailable == tooMany {
+		if ctx.Err() != nil || unavailable == maxUnavailable {
 			return
 		}
 
-		err := e.one(ctx, b)
+		err := e.examine(ctx, b)
 		if errors.Is(err, storage.ErrUnavailable) {
 			unavailable++
 		} else {
@@ -245,16 +245,16 @@ func (e *examination) all(ctx context.Context, backups []*snapshot.Backup) {
 		if err != nil {
 			e.failed = append(e.failed, fmt.Errorf("backup %s: %w", b.ID, err))
 		}
-		if lacksRoom(err) {
+		if lacksResources(err) {
 			return
 		}
 	}
 }
 
-func (e *examination) one(ctx context.Context, b *snapshot.Backup) error {
-	checks, err := e.look(b)
+func (e *examination) examine(ctx context.Context, b *snapshot.Backup) error {
+	checks, err := e.check(b)
 	if err != nil || checks.Err() != nil {
-		if gone, goneErr := e.vault.Gone(ctx, b); goneErr == nil && gone { // a concurrent prune removed the backup
+		if gone, goneErr := e.store.Gone(ctx, b); goneErr == nil && gone { // a concurrent prune removed the backup
 			return nil
 		}
 	}
@@ -265,10 +265,10 @@ func (e *examination) one(ctx context.Context, b *snapshot.Backup) error {
 	e.done++
 	e.bytes += b.Stored.Size
 	if slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.Name == snapshot.RungStructure && c.Verdict == snapshot.NotAsked }) {
-		e.sealed++
+		e.undecrypted++
 	}
 
-	return e.vault.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportVerification, Time: e.Now(), Checks: checks, Etcdha: e.Version})
+	return e.store.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportVerification, Time: e.Now(), Checks: checks, Etcdha: e.Version})
 }
 
 // summary describes how many backups were read, and appends the text good if nothing failed. If no backup was read, the

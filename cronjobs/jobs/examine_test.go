@@ -137,14 +137,14 @@ func TestVerifyResumes(t *testing.T) {
 	v := w.vault("local")
 	worker := w.worker()
 	looked := 0
-	e := &examination{Worker: worker, vault: v, look: func(b *snapshot.Backup) (snapshot.Checks, error) {
+	e := &examination{Worker: worker, store: v, check: func(b *snapshot.Backup) (snapshot.Checks, error) {
 		if looked++; looked == 2 {
 			cancel()
 			return nil, ctx.Err()
 		}
-		return worker.climb(ctx, v, b)
+		return worker.verifyFully(ctx, v, b)
 	}}
-	e.all(ctx, w.backups("local"))
+	e.examineAll(ctx, w.backups("local"))
 	if e.done != 1 || looked != 2 {
 		t.Fatalf("%d done of %d", e.done, looked)
 	}
@@ -164,13 +164,13 @@ func TestPrunedMeanwhile(t *testing.T) {
 	w := newWorld(t, 1, "local")
 	w.save(3)
 	v, worker := w.vault("local"), w.worker()
-	e := &examination{Worker: worker, vault: v, look: func(b *snapshot.Backup) (snapshot.Checks, error) {
+	e := &examination{Worker: worker, store: v, check: func(b *snapshot.Backup) (snapshot.Checks, error) {
 		if _, err := worker.Do(t.Context(), cronjobs.Run{Job: jobname.Prune, Slot: w.slot()}); err != nil {
 			t.Error(err)
 		}
 		return v.VerifyStored(t.Context(), b, w.now)
 	}}
-	e.all(t.Context(), w.backups("local")[:1])
+	e.examineAll(t.Context(), w.backups("local")[:1])
 	if err := e.err(); err != nil || e.done != 0 {
 		t.Errorf("%d done, %v", e.done, err)
 	}

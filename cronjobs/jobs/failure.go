@@ -11,8 +11,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// inStore gives an error the kind [status.KindStore].
-func inStore(err error) error {
+// asStoreError gives an error the kind [status.KindStore].
+func asStoreError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -30,21 +30,21 @@ func (e *kindError) Unwrap() error { return e.error }
 // Kind implements [cronjobs.KindError].
 func (e *kindError) Kind() string { return e.kind }
 
-// inNamed adds the name of the store to an error.
-func inNamed(store string, err error) error {
+// withStoreName adds the name of the store to an error.
+func withStoreName(store string, err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("store %s: %w", store, err)
 }
 
-// silent returns the error of a store that did not answer before ctx ended.
-func silent(ctx context.Context) error {
+// noResponseError returns the error of a store that did not answer before ctx ended.
+func noResponseError(ctx context.Context) error {
 	return fmt.Errorf("%w: no answer in time: %w", storage.ErrUnavailable, ctx.Err())
 }
 
 // isUnreadable reports whether err means that an object is damaged or has a newer format, so that reading it again
 // would not help.
-func unreadable(err error) bool {
+func isUnreadable(err error) bool {
 	return errors.Is(err, fail.ErrVerification) || errors.Is(err, snapshot.ErrNewerFormat)
 }

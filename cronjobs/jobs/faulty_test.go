@@ -128,7 +128,7 @@ func TestDirectoryHangsOnOpen(t *testing.T) {
 			return OpenStore(ctx, c, now, random)
 		}
 		for range 3 {
-			open, lost := w.worker().vaults(t.Context())
+			open, lost := w.worker().openStores(t.Context())
 			if len(open) != 1 || open[0].name != "sound" || len(lost) != 1 || !errors.Is(lost[0], storage.ErrUnavailable) {
 				t.Errorf("%d open, lost %v", len(open), lost)
 			}
@@ -138,7 +138,7 @@ func TestDirectoryHangsOnOpen(t *testing.T) {
 		}
 		close(end)
 		synctest.Wait()
-		if open, lost := w.worker().vaults(t.Context()); len(open) != 2 {
+		if open, lost := w.worker().openStores(t.Context()); len(open) != 2 {
 			t.Errorf("after it answers again: %v", lost)
 		}
 	})
@@ -200,7 +200,7 @@ func TestInterruptedRefreshKeepsWhatItRead(t *testing.T) {
 	worker := w.worker()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan status.Store)
-	go func() { s, _, _ := worker.backups(ctx, worker.shelves[0]); done <- s }()
+	go func() { s, _, _ := worker.backups(ctx, worker.configured[0]); done <- s }()
 	wait.Until(w, "two backups were read, and the third hangs", func(context.Context) error {
 		all := 0
 		asked.Range(func(any, any) bool { all++; return true })
@@ -212,10 +212,10 @@ func TestInterruptedRefreshKeepsWhatItRead(t *testing.T) {
 	}
 	slow.Store(&ids[0])
 	wait.Until(w, "two backups are known", func(context.Context) error {
-		_, all := worker.shelves[0].cache.last()
+		_, all := worker.configured[0].cache.contents()
 		return wait.That(len(all) == 2, "%d are known", len(all))
 	})
-	s, all, err := worker.backups(t.Context(), worker.shelves[0]) // it would hang if it read the first one again
+	s, all, err := worker.backups(t.Context(), worker.configured[0]) // it would hang if it read the first one again
 	if err != nil || len(all) != 3 || s.Read.IsZero() {
 		t.Errorf("%d known: %+v, %v", len(all), s, err)
 	}
@@ -238,7 +238,7 @@ func TestUnreadableReportKeepsProof(t *testing.T) {
 	before := worker.Observe(t.Context()).Stores[0].Backups[0]
 	w.mustDo(jobname.VerifySample, w.slot()) // a new report, so that the backup is read again
 	down.Store(true)
-	s, all, _ := worker.backups(t.Context(), worker.shelves[0])
+	s, all, _ := worker.backups(t.Context(), worker.configured[0])
 	if b := all[0]; b.Rung != status.Verified || !b.Verified.Equal(before.Verified) || s.Err == "" {
 		t.Errorf("%+v of %+v", b.Backup, s)
 	}

@@ -16,7 +16,7 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 		return nil, nil
 	}
 
-	files, err := reading(w, "files to keep", w.contents().ReadFiles)
+	files, err := readFiles(w, "files to keep", w.contents().ReadFiles)
 	if files != nil {
 		if foreign := w.checkKeptFiles(); foreign != nil {
 			files = nil
@@ -47,11 +47,11 @@ func (w *Worker) checkKeptFiles() error {
 }
 
 // hasMoreFiles reports whether a new backup would include host files that b lacks.
-func (s *slot) hasMoreFiles(b *snapshot.Backup) bool {
+func (s *snapshotRun) hasMoreFiles(b *snapshot.Backup) bool {
 	if b.Files == nil {
 		return s.files != nil
 	}
-	return b.Files.Incomplete && s.files != nil && s.unkept == nil
+	return b.Files.Incomplete && s.files != nil && s.filesErr == nil
 }
 
 // installation returns the sealed configuration and its secrets, or nil. A backup is complete without them, so a failure is only logged.
@@ -66,7 +66,7 @@ func (w *Worker) installation() []byte {
 // SealInstallation returns the configuration and its secrets, encrypted for inclusion in a backup. It returns nil if
 // there is no recovery key.
 func (w *Worker) SealInstallation() ([]byte, error) {
-	return reading(w, "the installation", func() ([]byte, error) {
+	return readFiles(w, "the installation", func() ([]byte, error) {
 		return w.contents().SealInstallation(context.Background(), w.seal.Recipients)
 	})
 }

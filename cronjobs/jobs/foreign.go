@@ -33,7 +33,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-var _ = does(jobname.VerifyForeign, deferrable((*Worker).verifyForeign))
+var _ = register(jobname.VerifyForeign, deferrable((*Worker).verifyForeign))
 
 // verifyForeign verifies and rehearses the newest snapshot of another tool. It writes nothing into the store of that tool.
 func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, error) {
@@ -78,8 +78,8 @@ func (w *Worker) usedStores() []config.Store {
 
 // pruneRecords removes old job records. It is used for offline clusters, which cannot have a prune job.
 func (w *Worker) pruneRecords(ctx context.Context, run cronjobs.Run) {
-	_, err := w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
-		return "", (&pruning{Worker: w, vault: v, run: run}).records(ctx)
+	_, err := w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+		return "", (&pruner{Worker: w, store: v, run: run}).removeRecords(ctx)
 	})
 	if err != nil {
 		w.Log.Warn("cannot remove old entries from the job history", "error", err)
@@ -93,8 +93,8 @@ const writePause = 3 * time.Second
 // hasChanged reports whether f has changed size or is no longer the newest snapshot. Some tools write snapshots in place.
 func (w *Worker) hasChanged(ctx context.Context, f storage.File) bool {
 	_ = timer.Sleep(ctx, min(writePause, writePause-w.Now().Sub(f.Modified))) // NewestForeign fails if ctx has ended
-	now, err := w.NewestForeign(ctx)
-	return err == nil && (now.Key != f.Key || now.Size != f.Size)
+	current, err := w.NewestForeign(ctx)
+	return err == nil && (current.Key != f.Key || current.Size != f.Size)
 }
 
 // NewestForeign returns the other backup tool's most recently modified snapshot. It ignores files that are dated in the
@@ -104,7 +104,7 @@ func (w *Worker) NewestForeign(ctx context.Context) (storage.File, error) {
 	if err != nil {
 		return storage.File{}, err
 	}
-	return during(ctx, store, func(ctx context.Context, _ *call) (storage.File, error) { return w.newestForeignIn(ctx, store.Store) })
+	return callStore(ctx, store, func(ctx context.Context, _ *call) (storage.File, error) { return w.newestForeignIn(ctx, store.Store) })
 }
 
 func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newest storage.File, _ error) {
@@ -118,7 +118,7 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 		if err != nil {
 			return newest, err
 		}
-		if isSnapshot(f.Key, c.Match) && !f.Modified.Before(newest.Modified) && !w.future(f.Modified) {
+		if isSnapshot(f.Key, c.Match) && !f.Modified.Before(newest.Modified) && !w.isFuture(f.Modified) {
 			newest = f
 		}
 	}
@@ -135,8 +135,8 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 	return newest, nil
 }
 
-// besideSnapshots matches unfinished files, checksums, notes, and the manifests that OpenShift saves.
-var besideSnapshots = regexp.MustCompile(`(?i)\.(part|partial|tmp|lock|md5|sha\d*(sum)?|sig|asc|json|ya?ml|log|txt|md|sh)$|^static_kuberesources_|^\w+sums$`)
+// auxiliaryFile matches unfinished files, checksums, notes, and the manifests that OpenShift saves.
+var auxiliaryFile = regexp.MustCompile(`(?i)\.(part|partial|tmp|lock|md5|sha\d*(sum)?|sig|asc|json|ya?ml|log|txt|md|sh)$|^static_kuberesources_|^\w+sums$`)
 
 // These patterns recognize a node's certificates and manifests, which backup scripts often save next to the snapshots.
 var (
@@ -157,7 +157,7 @@ func hasOnlyNodeFiles(base, pattern string) bool {
 // damaged snapshot can contain anything. Hidden directories are excluded, because k3s keeps its metadata there.
 func isSnapshot(name, pattern string) bool {
 	_, base := path.Split(name)
-	if base == "" || strings.Contains("/"+name, "/.") || besideSnapshots.MatchString(base) {
+	if base == "" || strings.Contains("/"+name, "/.") || auxiliaryFile.MatchString(base) {
 		return false
 	}
 

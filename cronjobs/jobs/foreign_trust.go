@@ -43,15 +43,15 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 		return err
 	}
 
-	now := &trustedFile{
+	current := &trustedFile{
 		Format: snapshot.Format, Time: w.Now().UTC(), Name: f.Key, Modified: f.Modified.UTC(),
 		Revision: r.CurrentRevision(), TotalKeys: r.TotalKeys,
 	}
 	if r.Events >= 0 {
-		now.Events = &r.Events
+		current.Events = &r.Events
 	}
 
-	if why := snapshot.ForeignSuspicion(now.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
+	if why := snapshot.ForeignSuspicion(current.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
 		return fail.WithHint(fail.Verificationf("the cluster may have lost its data: the snapshot %s", why),
 			"%s is the last trusted snapshot: copy it before the other backup tool deletes it\n"+
 				"if the data was deleted on purpose, run this command, "+
@@ -59,15 +59,15 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 				"etcdha daemon --once verify-foreign --cluster %s --accept %s", before.Name, w.cluster.Name, text.Quote(f.Key))
 	}
 
-	kept, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
-		v, err := w.vault(ctx, s)
+	kept, failed := split(queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (struct{}, error) {
+		v, err := w.openStore(ctx, s)
 		if err == nil {
-			err = v.AddJobRecord(ctx, snapshot.JobRecord{Job: trustedForeign, Slot: now.Time}, now)
+			err = v.AddJobRecord(ctx, snapshot.JobRecord{Job: trustedForeign, Slot: current.Time}, current)
 		}
 		return struct{}{}, err
 	}))
 	if len(kept) == 0 {
-		return inStore(errors.Join(failed...))
+		return asStoreError(errors.Join(failed...))
 	}
 	return nil
 }
@@ -75,28 +75,28 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 // lastTrustedFile returns the newest [trustedFile] record in any store, or the zero value. It returns an error only if
 // no store can be read.
 func (w *Worker) lastTrustedFile(ctx context.Context) (trustedFile, error) {
-	all, failed := split(ask(ctx, w, storeWait, w.lastTrustedFileIn))
+	all, failed := split(queryStores(ctx, w, storeWait, w.lastTrustedFileIn))
 	if len(all) == 0 {
-		return trustedFile{}, inStore(errors.Join(failed...))
+		return trustedFile{}, asStoreError(errors.Join(failed...))
 	}
 	return slices.MaxFunc(all, func(a, b trustedFile) int { return a.Time.Compare(b.Time) }), nil
 }
 
 // lastTrustedFileIn returns the newest [trustedFile] record in one store. It skips records that are damaged or dated in
 // the future.
-func (w *Worker) lastTrustedFileIn(ctx context.Context, s *shelf) (trustedFile, error) {
-	v, err := w.vault(ctx, s)
+func (w *Worker) lastTrustedFileIn(ctx context.Context, s *configuredStore) (trustedFile, error) {
+	v, err := w.openStore(ctx, s)
 	if err != nil {
 		return trustedFile{}, err
 	}
 
 	all, err := v.JobRecords(ctx, trustedForeign)
 	for _, r := range slices.Backward(all) {
-		if w.future(r.Slot) {
+		if w.isFuture(r.Slot) {
 			continue
 		}
 		var f trustedFile
-		if err := v.ReadJobRecord(ctx, r, &f); !unreadable(err) {
+		if err := v.ReadJobRecord(ctx, r, &f); !isUnreadable(err) {
 			return f, err
 		}
 	}
@@ -104,16 +104,16 @@ func (w *Worker) lastTrustedFileIn(ctx context.Context, s *shelf) (trustedFile, 
 }
 
 // observeForeign checks that the other backup tool's store has a recent snapshot. It only lists the files.
-func (w *Worker) seeForeign(ctx context.Context) status.ForeignStore {
+func (w *Worker) observeForeign(ctx context.Context) status.ForeignStore {
 	if !w.cluster.Has(jobname.VerifyForeign) {
 		return status.ForeignStore{}
 	}
 
 	trusted, _ := w.lastTrustedFile(ctx) // the observation of the stores reports the error
 
-	ctx, cancel := context.WithTimeout(ctx, lookWait)
+	ctx, cancel := context.WithTimeout(ctx, scanWait)
 	defer cancel()
-	newest, err := within(ctx, w.Log, 0, func() (storage.File, error) { return w.NewestForeign(ctx) })
+	newest, err := callOrAbandon(ctx, w.Log, 0, func() (storage.File, error) { return w.NewestForeign(ctx) })
 	if err == nil && newest.Key != trusted.Name && newest.Modified.Before(trusted.Modified) {
 		err = fail.WithHint(fmt.Errorf("snapshot %s is gone, and only older snapshots remain; the newest of them is %s",
 			trusted.Name, newest.Key),

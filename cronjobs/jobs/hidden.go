@@ -31,8 +31,8 @@ type search struct {
 
 // findHidden searches a versioned store for locked backups that were deleted or overwritten. It makes these hidden
 // backups visible to all jobs.
-func (w *Worker) findHidden(ctx context.Context, v *vault) {
-	if versions, ok := v.plain.(storage.Versioner); ok {
+func (w *Worker) findHidden(ctx context.Context, v *openedStore) {
+	if versions, ok := v.raw.(storage.Versioner); ok {
 		ctx, cancel := context.WithTimeout(ctx, hidden.Patience)
 		defer cancel()
 		err := v.cache.hidden.Find(ctx, budgetedVersions{versions, v.cache.listings}, w.cluster.Name)
@@ -42,7 +42,7 @@ func (w *Worker) findHidden(ctx context.Context, v *vault) {
 
 // listWithHidden is like [openedStore.listChecked], but also searches for hidden backups if a search is due or a cached
 // backup has disappeared.
-func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listing, error) {
+func (w *Worker) listWithHidden(ctx context.Context, v *openedStore) ([]snapshot.Listing, error) {
 	listed, err := v.Index(ctx)
 	if err != nil {
 		return nil, err
@@ -52,17 +52,17 @@ func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listi
 	for _, l := range listed {
 		present[l.ID] = true
 	}
-	_, before := v.cache.last()
-	isGone := slices.ContainsFunc(before, func(k *known) bool { return !present[k.id] })
+	_, before := v.cache.contents()
+	isGone := slices.ContainsFunc(before, func(k *cachedBackup) bool { return !present[k.id] })
 	if isGone {
 		v.cache.listings.versions.Changed(w.Now())
 	}
 
 	if isGone || v.cache.isSearchDue(w.Now()) {
-		v.cache.doubtChanges()
+		v.cache.recheckHiddenChanges()
 		w.findHidden(ctx, v)
 		if len(v.cache.hidden.Backups()) > 0 {
-			return v.index(ctx)
+			return v.listChecked(ctx)
 		}
 	}
 
@@ -88,12 +88,12 @@ func (v *cache) lockedHidden(now time.Time) []hidden.Backup {
 	return slices.DeleteFunc(v.hidden.Backups(), func(b hidden.Backup) bool { return b.LockedUntil.Before(now) })
 }
 
-func (v *cache) logDamage() string { return cmp.Or(v.log.Load(), new(knownLog)).Damage }
+func (v *cache) logDamage() string { return cmp.Or(v.log.Load(), new(cachedLog)).Damage }
 
 // recheckHiddenChanges makes the next read of the change log search for hidden segments, if the log is damaged or has
 // had hidden segments. An intact log is not searched, because some stores would list the versions of all merged
 // segments.
-func (v *cache) doubtChanges() {
+func (v *cache) recheckHiddenChanges() {
 	if n, _ := v.hidden.Changes(); n > 0 || v.logDamage() != "" {
 		v.hidden.ForgetChanges()
 		v.forgetLog()
@@ -101,7 +101,7 @@ func (v *cache) doubtChanges() {
 }
 
 // tampering describes the backups and change log segments in a store that were deleted or overwritten, but are still locked.
-func (w *Worker) tampering(s *shelf) (t status.Tampering) {
+func (w *Worker) tampering(s *configuredStore) (t status.Tampering) {
 	last := s.cache.search.Load()
 	if last == nil {
 		return t

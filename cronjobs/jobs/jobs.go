@@ -81,14 +81,14 @@ type Worker struct {
 	identities *seal.Identities
 	keys       status.Keys
 
-	restore atomic.Pointer[knownRestore] // nil until a restore has been planned successfully
+	restore atomic.Pointer[cachedRestore] // nil until a restore has been planned successfully
 
-	watching sync.Mutex
-	watch    *observe.Watch // set only while this host sees no quorum
+	watchMu sync.Mutex
+	watch   *observe.Watch // set only while this host sees no quorum
 
-	shelves []*shelf
-	local   *local // nil if there is no member on this host
-	host    *snapshot.Host
+	configured []*configuredStore
+	local      *localMember // nil if there is no member on this host
+	host       *snapshot.Host
 }
 
 var (
@@ -109,11 +109,11 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 	o.Log = o.Log.With("cluster", c.Name)
 	w := &Worker{Options: o, cluster: c, etcd: connection(c), host: newHost(c, o.GuardCommand)}
 	w.finder = cmp.Or(o.Finder, endpoints.NewFinder(&w.cluster, o.Log))
-	if _, err := reading(w, "keys", func() (struct{}, error) { return struct{}{}, w.readKeys(c.Encryption) }); err != nil {
+	if _, err := readFiles(w, "keys", func() (struct{}, error) { return struct{}{}, w.readKeys(c.Encryption) }); err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
 	}
 
-	w.Stores.use(w.usedStores(), 1)
+	w.Stores.addUsers(w.usedStores(), 1)
 	for _, s := range c.Stores {
 		cache := newCache(s.Name)
 		cache.hidden.Now = o.Now
@@ -124,11 +124,11 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 			perMinute = c.Budget.List
 		}
 		cache.listings = newListings(perMinute, o.Now)
-		w.shelves = append(w.shelves, &shelf{config: s, cache: cache})
+		w.configured = append(w.configured, &configuredStore{config: s, cache: cache})
 	}
 
 	if c.Local != "" {
-		w.local = newLocal(w.etcd, c.Local, o.Now)
+		w.local = newLocalMember(w.etcd, c.Local, o.Now)
 	}
 	return w, nil
 }
@@ -138,7 +138,7 @@ func (w *Worker) CheckFiles() error {
 	ctx, cancel := context.WithTimeout(context.Background(), keysWait) // the files may be on a mount that hangs
 	defer cancel()
 
-	_, err := within(ctx, w.Log, 0, func() (struct{}, error) { return struct{}{}, w.etcd.Check() })
+	_, err := callOrAbandon(ctx, w.Log, 0, func() (struct{}, error) { return struct{}{}, w.etcd.Check() })
 	switch {
 	case err == nil:
 		return nil
@@ -150,7 +150,7 @@ func (w *Worker) CheckFiles() error {
 
 // Close closes the connection to the member on this host, and releases the stores. It must be called only once.
 func (w *Worker) Close() {
-	w.Stores.use(w.usedStores(), -1)
+	w.Stores.addUsers(w.usedStores(), -1)
 	if w.local != nil {
 		w.local.close()
 	}
@@ -175,19 +175,19 @@ func connection(c config.Cluster) etcdclient.Config {
 }
 
 // jobFunc runs a job and returns a one-line, human-readable summary.
-type function func(*Worker, context.Context, cronjobs.Run) (string, error)
+type jobFunc func(*Worker, context.Context, cronjobs.Run) (string, error)
 
-var functions = make(map[jobname.Name]function)
+var jobFuncs = make(map[jobname.Name]jobFunc)
 
 // register sets the function that runs the named job. Each function is registered next to its definition.
-func does(name jobname.Name, do function) struct{} {
-	functions[name] = do
+func register(name jobname.Name, do jobFunc) struct{} {
+	jobFuncs[name] = do
 	return struct{}{}
 }
 
 // Do implements [cronjobs.Worker].
 func (w *Worker) Do(ctx context.Context, run cronjobs.Run) (string, error) {
-	do, ok := functions[run.Job]
+	do, ok := jobFuncs[run.Job]
 	if !ok {
 		return "", fail.Usagef("unknown job %q", run.Job)
 	}
@@ -195,13 +195,13 @@ func (w *Worker) Do(ctx context.Context, run cronjobs.Run) (string, error) {
 		run.MayAct = func() error { return nil }
 	}
 
-	summary, err := within(ctx, w.Log, Tidying, func() (string, error) { return do(w, ctx, run) })
+	summary, err := callOrAbandon(ctx, w.Log, Tidying, func() (string, error) { return do(w, ctx, run) })
 	if err == nil && (run.Job == jobname.Snapshot || changesOlderBackups(run.Job)) {
 		w.renewBundles(ctx)
 	}
 
 	if errors.Is(err, storage.ErrUnavailable) {
-		err = inStore(err)
+		err = asStoreError(err)
 	}
 	return summary, err
 }
@@ -212,4 +212,4 @@ func changesOlderBackups(job jobname.Name) bool {
 }
 
 // isFuture reports whether t is so far in the future that it must come from a wrong clock.
-func (w *Worker) future(t time.Time) bool { return duration.IsFuture(t, w.Now()) }
+func (w *Worker) isFuture(t time.Time) bool { return duration.IsFuture(t, w.Now()) }

@@ -28,26 +28,26 @@ const hangHint = "the file may be on an unresponsive network mount; move it to a
 
 // readFiles calls do with a timeout, because the files that do reads may be on a hung mount. While an earlier read is
 // hung, readFiles fails immediately, except for occasional retries; see [callTracker.claimRetry].
-func reading[T any](w *Worker, what string, do func() (T, error)) (value T, err error) {
+func readFiles[T any](w *Worker, what string, do func() (T, error)) (value T, err error) {
 	s := w.Stores
 	name := w.cluster.Name + " " + what
 
 	s.mu.Lock()
 	k := s.files[name]
 	if k == nil {
-		k = &calls{now: w.Now, log: w.Log, going: make(map[*call]struct{})}
+		k = &callTracker{now: w.Now, log: w.Log, inFlight: make(map[*call]struct{})}
 		s.files[name] = k
 	}
 	s.mu.Unlock()
 
-	if since := k.late(); !since.IsZero() && !k.due() {
+	if since := k.hungSince(); !since.IsZero() && !k.claimRetry() {
 		return value, fail.WithHint(fmt.Errorf("read %s: an earlier read has been hanging since %s",
 			what, since.UTC().Format(time.RFC3339)), hangHint)
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), s.keysWait)
 	defer cancel()
-	value, err = attempt(ctx, k, cancel, func(*call) (T, error) { return do() })
+	value, err = callTracked(ctx, k, cancel, func(*call) (T, error) { return do() })
 	if errors.Is(err, storage.ErrUnavailable) {
 		return value, fail.WithHint(fmt.Errorf("read %s: timed out after %s", what, s.keysWait), hangHint)
 	}

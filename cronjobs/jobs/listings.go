@@ -34,20 +34,20 @@ func newListings(perMinute int, now func() time.Time) *listings {
 }
 
 // invalidate discards the cached listings that began at or before the given time; see [relist.Cache.Changed].
-func (l *listings) changed(at time.Time) {
+func (l *listings) invalidate(at time.Time) {
 	l.objects.Changed(at)
 	l.versions.Changed(at)
 }
 
 // budgetedStore is a store that caches listings to save requests. The entries for older backups may be out of date.
 type budgetedStore struct {
-	*watched
+	*watchedStore
 	listings *listings
 }
 
 // List implements [storage.Store].
 func (s budgetedStore) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
-	list := s.watched.List
+	list := s.watchedStore.List
 	if seeker, ok := s.Store.(storage.Seeker); ok { // a Seeker is a bucket, which needs no hang detection
 		list = relist.Split(list, seeker, s.calls.now())
 	}

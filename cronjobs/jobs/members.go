@@ -38,7 +38,7 @@ func (w *Worker) observe(ctx context.Context) (*membership.Observation, error) {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
 
-	o, err := anywhere(ctx, w, func(endpoints []string, id uint64) (*membership.Observation, error) {
+	o, err := withFallback(ctx, w, func(endpoints []string, id uint64) (*membership.Observation, error) {
 		options := w.observeOptions(endpoints)
 		options.ClusterID = id
 		options.Earlier = cmp.Or(w.observed.Load(), new(membership.Observation))
@@ -58,7 +58,7 @@ func (w *Worker) observe(ctx context.Context) (*membership.Observation, error) {
 }
 
 func (w *Worker) connect(ctx context.Context) (*snapshot.Cluster, error) {
-	c, err := anywhere(ctx, w, func(endpoints []string, id uint64) (*snapshot.Cluster, error) {
+	c, err := withFallback(ctx, w, func(endpoints []string, id uint64) (*snapshot.Cluster, error) {
 		return w.connectTo(ctx, endpoints, id, w.Log)
 	})
 	if err == nil {
@@ -135,13 +135,13 @@ func (w *Worker) remedies() status.Remedies {
 	case commands.IsManaged():
 		remedies.Recover = commands.Recover()
 		remedies.NearQuota = commands.NearQuota()
-	case isRecovering(w.unfinishedHere()):
+	case isRecovering(w.unfinishedOnHost()):
 		remedies.Recover = awaitRecovery
 	}
 	return remedies
 }
 
-var _ = does(jobname.Health, (*Worker).health)
+var _ = register(jobname.Health, (*Worker).health)
 
 // health checks the members, and returns an error if they need attention.
 func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
@@ -181,7 +181,7 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 func (w *Worker) causesOf(ctx context.Context, o *membership.Observation, found []membership.Finding) []finding.Cause {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
-	work := findUnfinished(append(w.unfinishedHere(), unfinished.Observed(ctx, client, o)...))
+	work := findUnfinished(append(w.unfinishedOnHost(), unfinished.Observed(ctx, client, o)...))
 
 	causes := observed.Causes(slices.Concat(found, work))
 	return slices.DeleteFunc(causes, func(c finding.Cause) bool { return c.Covers[0] >= len(found) })
@@ -193,9 +193,9 @@ func (w *Worker) causesOf(ctx context.Context, o *membership.Observation, found 
 // The threshold also lets an interrupted run skip the members that are done. A cluster with one voter depends on this:
 // the election lock cannot be renewed during the defragmentation, so the run is interrupted and would otherwise repeat
 // forever.
-const worthDefrag = 0.1
+const minDefragGain = 0.1
 
-var _ = does(jobname.Defrag, (*Worker).defrag)
+var _ = register(jobname.Defrag, (*Worker).defrag)
 
 // defrag defragments one member after the other.
 func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
@@ -204,7 +204,7 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 
 	var done, warned []string
 	err := membership.Defrag(ctx, membership.DefragOptions{
-		Client: client, Observe: w.observeOptions(w.finder.Complete(ctx, w.etcd)), Who: w.who(), Free: worthDefrag, MayAct: run.MayAct,
+		Client: client, Observe: w.observeOptions(w.finder.Complete(ctx, w.etcd)), Who: w.lockHolder(), Free: minDefragGain, MayAct: run.MayAct,
 		Progress: func(p membership.DefragProgress) {
 			switch {
 			case p.Warning != "":
@@ -228,9 +228,9 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 // for its own jobs.
 //
 // The lock is unavailable during an alarm or without quorum. In these cases, the backup is taken without the lock.
-func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
+func (w *Worker) lockMembership(ctx context.Context) (release func(), err error) {
 	client := membership.Connect(w.etcd, w.Now)
-	lock, err := client.Lock(ctx, w.finder.Complete(ctx, w.etcd), w.who())
+	lock, err := client.Lock(ctx, w.finder.Complete(ctx, w.etcd), w.lockHolder())
 	if _, locked := errors.AsType[*membership.LockedError](err); locked || ctx.Err() != nil {
 		client.Close()
 		return nil, fmt.Errorf("lock the membership: %w", errors.Join(err, ctx.Err()))
@@ -255,4 +255,4 @@ func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
 }
 
 // lockHolder returns the name that operators see when this daemon holds the membership lock.
-func (w *Worker) who() string { return strings.TrimSpace("etcdha daemon " + w.Instance) }
+func (w *Worker) lockHolder() string { return strings.TrimSpace("etcdha daemon " + w.Instance) }

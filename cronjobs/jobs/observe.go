@@ -23,21 +23,21 @@ import (
 // Observe implements [cronjobs.Worker]. It reads the members and stores concurrently, so that a hung member or store
 // does not delay the rest.
 func (w *Worker) Observe(ctx context.Context) status.Observation {
-	seen := make([]status.Store, len(w.shelves))
-	reading, cancel := w.leaveTime(ctx)
+	seen := make([]status.Store, len(w.configured))
+	reading, cancel := w.reserveTime(ctx)
 	defer cancel()
 
 	var wg fail.Group
-	for i, s := range w.shelves {
-		wg.Go(func() { seen[i] = w.seeStore(reading, s) })
+	for i, s := range w.configured {
+		wg.Go(func() { seen[i] = w.observeStore(reading, s) })
 	}
 	var members status.Observation
 	wg.Go(func() { members = w.ObserveMembers(ctx) })
 	var foreign status.ForeignStore
-	wg.Go(func() { foreign = w.seeForeign(ctx) })
+	wg.Go(func() { foreign = w.observeForeign(ctx) })
 	wg.Wait()
 
-	restore := w.seeRestore(ctx, seen)
+	restore := w.observeRestore(ctx, seen)
 	members.Restore = restore
 	if members.Lost == nil && members.Revision > 0 && status.FindLost(&members, seen) != nil {
 		// Confirm the apparent data loss. A backup may simply have been taken after the members responded.
@@ -52,7 +52,7 @@ func (w *Worker) Observe(ctx context.Context) status.Observation {
 
 // reserveTime returns a context that expires after five sixths of the time left in ctx. If a store hangs, the remaining
 // time is still enough to plan a restore from the other stores.
-func (w *Worker) leaveTime(ctx context.Context) (context.Context, context.CancelFunc) {
+func (w *Worker) reserveTime(ctx context.Context) (context.Context, context.CancelFunc) {
 	ends, ok := ctx.Deadline()
 	if !ok {
 		return context.WithCancel(ctx)
@@ -67,23 +67,23 @@ func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 		return status.Observation{Observed: w.Now()}
 	}
 
-	restore := cmp.Or(w.restore.Load(), new(knownRestore)).Restore
+	restore := cmp.Or(w.restore.Load(), new(cachedRestore)).Restore
 	var before []status.Store
-	for _, s := range w.shelves {
-		store, all := s.cache.last()
+	for _, s := range w.configured {
+		store, all := s.cache.contents()
 		for _, k := range all {
 			store.Backups = append(store.Backups, k.Backup)
 		}
 		before = append(before, store)
 	}
 
-	seen, err := within(ctx, w.Log, 0, func() (status.Observation, error) { return w.seeMembers(ctx), nil })
+	seen, err := callOrAbandon(ctx, w.Log, 0, func() (status.Observation, error) { return w.readMemberStatus(ctx), nil })
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 	}
 
 	seen.Keys = w.keys
-	seen.EtcdDisks = w.seeEtcdDisks(ctx, seen.ID)
+	seen.EtcdDisks = w.observeEtcdDisks(ctx, seen.ID)
 	if err := w.CheckIdentities(); err != nil {
 		seen.KeyErr = err.Error()
 	}
@@ -99,9 +99,9 @@ func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 	return seen
 }
 
-func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
+func (w *Worker) observeStore(ctx context.Context, s *configuredStore) status.Store {
 	seen, all, err := w.backups(ctx, s) // err is also reported in seen.Err
-	var restorable []*known
+	var restorable []*cachedBackup
 	var history []snapshot.Period
 	for _, k := range all {
 		seen.Backups = append(seen.Backups, k.Backup)
@@ -113,13 +113,13 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 
 	seen.Earlier = seen.EarlierLineages()
 	if err == nil {
-		seen.Disk = w.seeStoreDisk(ctx, s)
+		seen.Disk = w.observeStoreDisk(ctx, s)
 		w.addLogSizes(ctx, s, seen.Earlier)
 	}
 
 	var logErr error
 	if err == nil && slices.Contains(w.cluster.Capture, s.config.Name) {
-		logErr = w.refreshLog(ctx, s, slices.DeleteFunc(restorable, func(k *known) bool { return w.future(k.Started) }))
+		logErr = w.refreshLog(ctx, s, slices.DeleteFunc(restorable, func(k *cachedBackup) bool { return w.isFuture(k.Started) }))
 	}
 	if k := s.cache.log.Load(); k != nil {
 		seen.Log = k.Log
@@ -135,10 +135,10 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 	return seen
 }
 
-func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
+func (w *Worker) readMemberStatus(ctx context.Context) (seen status.Observation) {
 	o, err := w.observe(ctx)
 	seen.Remedies = w.remedies()
-	work := w.unfinishedHere()
+	work := w.unfinishedOnHost()
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 		seen.IsDown = etcdclient.Down(err)

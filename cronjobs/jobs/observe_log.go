@@ -17,17 +17,17 @@ import (
 const logPeriod = 5 * time.Minute
 
 // cachedLog is the last known state of a store's change log. It is immutable.
-type knownLog struct {
+type cachedLog struct {
 	status.Log
 	periods []snapshot.Period // restorable periods that the change log adds to the backups
-	backups []*known          // the store's backups when the change log was read
+	backups []*cachedBackup   // the store's backups when the change log was read
 }
 
 // isFresh reports whether the cached state can be used without reading the change log again. A damaged or lagging log
 // is never fresh, so that its alert ends as soon as the problem does.
-func (k *knownLog) holds(backups []*known, now time.Time) bool {
+func (k *cachedLog) isFresh(backups []*cachedBackup, now time.Time) bool {
 	isSound := !k.Behind() && k.Damage == ""
-	hasSameBackups := slices.EqualFunc(k.backups, backups, func(a, b *known) bool { return a.key() == b.key() })
+	hasSameBackups := slices.EqualFunc(k.backups, backups, func(a, b *cachedBackup) bool { return a.key() == b.key() })
 	return isSound && hasSameBackups && now.Sub(k.Read) < logPeriod
 }
 
@@ -36,13 +36,13 @@ func (v *cache) forgetLog() { v.logChanged.Store(true) }
 
 // refreshLog reads the change log of the newest lineage, unless the cached state is fresh. backups lists the restorable
 // ordinary backups, oldest first.
-func (w *Worker) refreshLog(ctx context.Context, s *shelf, backups []*known) error {
+func (w *Worker) refreshLog(ctx context.Context, s *configuredStore, backups []*cachedBackup) error {
 	changed := s.cache.logChanged.Swap(false)
-	if k := s.cache.log.Load(); k != nil && !changed && k.holds(backups, w.Now()) {
+	if k := s.cache.log.Load(); k != nil && !changed && k.isFresh(backups, w.Now()) {
 		return nil
 	}
 
-	k, err := within(ctx, w.Log, 0, func() (*knownLog, error) { return w.readLog(ctx, s, backups) })
+	k, err := callOrAbandon(ctx, w.Log, 0, func() (*cachedLog, error) { return w.readLog(ctx, s, backups) })
 	if err != nil {
 		s.cache.forgetLog()
 		return err
@@ -52,8 +52,8 @@ func (w *Worker) refreshLog(ctx context.Context, s *shelf, backups []*known) err
 	return nil
 }
 
-func (w *Worker) readLog(ctx context.Context, s *shelf, backups []*known) (*knownLog, error) {
-	k := &knownLog{Log: status.Log{Read: w.Now()}, backups: backups}
+func (w *Worker) readLog(ctx context.Context, s *configuredStore, backups []*cachedBackup) (*cachedLog, error) {
+	k := &cachedLog{Log: status.Log{Read: w.Now()}, backups: backups}
 	if len(backups) == 0 {
 		return k, nil
 	}
@@ -67,7 +67,7 @@ func (w *Worker) readLog(ctx context.Context, s *shelf, backups []*known) (*know
 		}
 	}
 
-	v, err := w.vault(ctx, s)
+	v, err := w.openStore(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (w *Worker) readLog(ctx context.Context, s *shelf, backups []*known) (*know
 	}
 
 	k.periods = h.Periods()
-	k.Period, k.Holes = covered(k.periods, snapshot.Periods(append(all, k.periods...)))
+	k.Period, k.Holes = coverage(k.periods, snapshot.Periods(append(all, k.periods...)))
 	if complete := h.Complete(); complete.Before(k.Until) {
 		k.Until = complete
 	}
@@ -102,7 +102,7 @@ func (w *Worker) readLog(ctx context.Context, s *shelf, backups []*known) (*know
 // the log ends.
 //
 // joined merges the periods of the log and of the backups. A backup's history can extend a period or close a hole.
-func covered(log, joined []snapshot.Period) (newest status.Period, holes []status.Period) {
+func coverage(log, joined []snapshot.Period) (newest status.Period, holes []status.Period) {
 	var before snapshot.Period
 	for i, p := range log {
 		containsPeriod := func(j snapshot.Period) bool { return j.First <= p.First && p.Last <= j.Last }
@@ -119,14 +119,14 @@ func covered(log, joined []snapshot.Period) (newest status.Period, holes []statu
 
 // addLogSizes fills in the change log size of each earlier lineage. Nothing writes to these logs, so a size is cached
 // until the backups of its lineage change.
-func (w *Worker) addLogSizes(ctx context.Context, s *shelf, earlier []status.Lineage) {
+func (w *Worker) addLogSizes(ctx context.Context, s *configuredStore, earlier []status.Lineage) {
 	for i, l := range earlier {
 		if size, ok := s.cache.logSizes.Load(l); ok {
 			earlier[i].Changes = size.(*int64)
 			continue
 		}
 
-		v, err := w.vault(ctx, s)
+		v, err := w.openStore(ctx, s)
 		if err != nil {
 			return
 		}

@@ -15,20 +15,20 @@ import (
 )
 
 // cachedRestore is the predicted result of a restore. It is immutable, and valid while the stores match states.
-type knownRestore struct {
+type cachedRestore struct {
 	status.Restore
 	states []storeState
 }
 
 // storeState holds the properties of a store that affect which backup a restore starts from.
 type storeState struct {
-	shelf           *shelf
+	store           *configuredStore
 	latest, other   string // ids of the newest backups of this cluster, and of another cluster with the same name
 	backups, unread int
 	isBroken        bool
 }
 
-func (s *shelf) newestOfOthers() (id string) {
+func (s *configuredStore) newestOfOthers() (id string) {
 	for _, other := range s.cache.ownership().Others {
 		id = max(id, other.Newest.ID)
 	}
@@ -38,14 +38,14 @@ func (s *shelf) newestOfOthers() (id string) {
 // observeRestore predicts the result of restoring the cluster now. stores must be in the order of w.configured.
 //
 // The prediction costs a listing and a read of the change log, so a successful result is cached until the backups change.
-func (w *Worker) seeRestore(ctx context.Context, stores []status.Store) status.Restore {
+func (w *Worker) observeRestore(ctx context.Context, stores []status.Store) status.Restore {
 	var states []storeState
 	for i, s := range stores {
 		if latest := s.Latest(status.Listed); latest != nil && s.Err == "" {
 			states = append(states, storeState{
-				shelf:    w.shelves[i],
+				store:    w.configured[i],
 				latest:   latest.ID,
-				other:    w.shelves[i].newestOfOthers(),
+				other:    w.configured[i].newestOfOthers(),
 				backups:  len(s.Backups),
 				unread:   s.Unread,
 				isBroken: s.Log.Broken,
@@ -60,7 +60,7 @@ func (w *Worker) seeRestore(ctx context.Context, stores []status.Store) status.R
 		return k.Restore
 	}
 
-	r, err := within(ctx, w.Log, 0, func() (status.Restore, error) { return w.askRestore(ctx, states) })
+	r, err := callOrAbandon(ctx, w.Log, 0, func() (status.Restore, error) { return w.planRestore(ctx, states) })
 	if err != nil {
 		_, asks := errors.AsType[*snapshot.LineagesError](err)
 		isUnknown := errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil
@@ -68,17 +68,17 @@ func (w *Worker) seeRestore(ctx context.Context, stores []status.Store) status.R
 	}
 
 	if !r.OfOther {
-		w.restore.Store(&knownRestore{r, states})
+		w.restore.Store(&cachedRestore{r, states})
 	}
 	return r
 }
 
 // planRestore determines which backup and changes a restore would use. It does not query the members, because they are
 // unavailable after a disaster.
-func (w *Worker) askRestore(ctx context.Context, states []storeState) (status.Restore, error) {
+func (w *Worker) planRestore(ctx context.Context, states []storeState) (status.Restore, error) {
 	stores := source.Stores{Log: w.Log}
 	for _, s := range states {
-		v, err := w.vault(ctx, s.shelf)
+		v, err := w.openStore(ctx, s.store)
 		if err != nil {
 			return status.Restore{}, err
 		}
@@ -98,7 +98,7 @@ func (w *Worker) askRestore(ctx context.Context, states []storeState) (status.Re
 		r.Until = choice.History.Complete()
 		r.Revision = choice.Revision
 	}
-	r.OfOther = slices.ContainsFunc(states, func(s storeState) bool { return s.shelf.cache.ownership().IsOther(r.Backup.Lineage) })
+	r.OfOther = slices.ContainsFunc(states, func(s storeState) bool { return s.store.cache.ownership().IsOther(r.Backup.Lineage) })
 
 	isOwn := slices.ContainsFunc(r.Backup.Recipients, func(key string) bool { return slices.Contains(w.keys.Own, key) })
 	if r.Backup.Encrypted && w.identities != nil && !isOwn {

@@ -20,9 +20,9 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// witnessPatience is how long findCutOff waits for a sign that the cluster is still serving. It is long enough for a
+// witnessWait is how long findCutOff waits for a sign that the cluster is still serving. It is long enough for a
 // capture to write one segment to a bucket. Only the first observation of an outage waits.
-const witnessPatience = 15 * time.Second
+const witnessWait = 15 * time.Second
 
 // findCutOff returns the names of the leaderless members if the rest of the cluster is still serving, and otherwise "".
 // It uses the same evidence as etcdha recover: new writes to the stores, and the Kubernetes API.
@@ -42,8 +42,8 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 		}
 	}
 
-	w.watching.Lock()
-	defer w.watching.Unlock()
+	w.watchMu.Lock()
+	defer w.watchMu.Unlock()
 
 	if o.HasQuorum || len(names) == 0 || 2*unseen <= voters {
 		w.watch = nil
@@ -51,7 +51,7 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 	}
 
 	if w.watch == nil {
-		w.watch = &observe.Watch{Now: w.Now, Patience: witnessPatience, Read: func(ctx context.Context) (source.Pulse, error) {
+		w.watch = &observe.Watch{Now: w.Now, Patience: witnessWait, Read: func(ctx context.Context) (source.Pulse, error) {
 			pulse, err := w.readPulse(ctx)
 			if pulse.Cluster != fmt.Sprintf("%x", o.ClusterID) {
 				return source.Pulse{}, err
@@ -63,7 +63,7 @@ func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) stri
 		}
 	}
 
-	ctx, cancel := w.leaveTime(ctx)
+	ctx, cancel := w.reserveTime(ctx)
 	defer cancel()
 
 	if w.watch.Ask(ctx).Evidence(revision) == "" {
@@ -80,13 +80,13 @@ func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
 
-	return within(ctx, w.Log, 0, func() (source.Pulse, error) {
+	return callOrAbandon(ctx, w.Log, 0, func() (source.Pulse, error) {
 		stores := source.Stores{Log: w.Log}
-		for _, s := range w.shelves {
-			if last, _ := s.cache.last(); last.Err != "" {
+		for _, s := range w.configured {
+			if last, _ := s.cache.contents(); last.Err != "" {
 				continue
 			}
-			if v, err := w.vault(ctx, s); err == nil {
+			if v, err := w.openStore(ctx, s); err == nil {
 				stores.Open = append(stores.Open, source.Store{URL: v.name, Catalog: v.Catalog})
 			}
 		}
@@ -102,7 +102,7 @@ func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
 const awaitRecovery = "wait for the recovery that is running"
 
 // unfinishedOnHost returns the unfinished operations that are recorded on this host.
-func (w *Worker) unfinishedHere() []unfinished.Work {
+func (w *Worker) unfinishedOnHost() []unfinished.Work {
 	if !w.isOnHost() {
 		return nil
 	}

@@ -21,22 +21,22 @@ func Probe(ctx context.Context, c config.Store, o Options, found func(storage.Fi
 	}
 
 	var mu sync.Mutex
-	over := false
-	tell := func(f storage.Finding) {
+	hasReturned := false
+	report := func(f storage.Finding) {
 		mu.Lock()
 		defer mu.Unlock()
-		if !over {
+		if !hasReturned {
 			found(f)
 		}
 	}
 
-	_, err = within(ctx, o.Log, o.Stores.grace, func() (struct{}, error) {
-		return struct{}{}, probe.Run(ctx, store.Store, probe.Options{Now: o.Now, Random: o.Random, Found: tell})
+	_, err = callOrAbandon(ctx, o.Log, o.Stores.grace, func() (struct{}, error) {
+		return struct{}{}, probe.Run(ctx, store.Store, probe.Options{Now: o.Now, Random: o.Random, Found: report})
 	})
 
 	mu.Lock()
 	defer mu.Unlock()
-	over = true
+	hasReturned = true
 
 	if err != nil {
 		return fmt.Errorf("check the store: %w", err)
@@ -44,15 +44,15 @@ func Probe(ctx context.Context, c config.Store, o Options, found func(storage.Fi
 	return nil
 }
 
-// firstAnswer is the timeout of a probe's first request. Without it, every check of an unresponsive store would wait
+// firstRequestTimeout is the timeout of a probe's first request. Without it, every check of an unresponsive store would wait
 // for all retries.
-const firstAnswer = 30 * time.Second
+const firstRequestTimeout = 30 * time.Second
 
-func openAnswering(ctx context.Context, c config.Store, o Options) (*watched, error) {
-	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
+func openAnswering(ctx context.Context, c config.Store, o Options) (*watchedStore, error) {
+	ctx, cancel := context.WithTimeout(ctx, firstRequestTimeout)
 	defer cancel()
 
-	return within(ctx, o.Log, 0, func() (*watched, error) {
+	return callOrAbandon(ctx, o.Log, 0, func() (*watchedStore, error) {
 		store, err := o.Stores.open(ctx, c, o)
 		if err != nil {
 			return nil, err
@@ -60,7 +60,7 @@ func openAnswering(ctx context.Context, c config.Store, o Options) (*watched, er
 
 		_, _ = changelog.Exists(ctx, store.Store, "default") // any response is enough; the probe itself reports errors
 		if ctx.Err() != nil {
-			return nil, silent(ctx)
+			return nil, noResponseError(ctx)
 		}
 		return store, nil
 	})

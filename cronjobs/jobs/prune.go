@@ -25,49 +25,49 @@ const keptRecords = 100
 // verification adds reports, which can affect which backups may be removed.
 const pruneRounds = 3
 
-var _ = does(jobname.Prune, (*Worker).prune)
+var _ = register(jobname.Prune, (*Worker).prune)
 
 // prune removes backups that no retention rule keeps, old captured changes, leftovers of killed runs, and old job records.
 func (w *Worker) prune(ctx context.Context, run cronjobs.Run) (string, error) {
 	for _, s := range w.cluster.Stores {
 		if err := w.cluster.KeepIn(s.Name).Check(); err != nil {
-			return "", fail.As(fail.ErrUsage, inNamed(s.Name, fmt.Errorf("keep: %w", err)))
+			return "", fail.As(fail.ErrUsage, withStoreName(s.Name, fmt.Errorf("keep: %w", err)))
 		}
 	}
 	if err := run.MayAct(); err != nil {
 		return "", err
 	}
 
-	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
-		if _, err := v.index(ctx); err != nil {
+	return w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+		if _, err := v.listChecked(ctx); err != nil {
 			return "", err
 		}
 
-		p := &pruning{Worker: w, vault: v, run: run}
-		err := p.backups(ctx)
+		p := &pruner{Worker: w, store: v, run: run}
+		err := p.removeBackups(ctx)
 		for round := 1; errors.Is(err, snapshot.ErrChanged) && round < pruneRounds; round++ {
-			err = p.backups(ctx)
+			err = p.removeBackups(ctx)
 		}
 
-		err = errors.Join(err, p.extendLocks(ctx), p.records(ctx))
+		err = errors.Join(err, p.extendLocks(ctx), p.removeRecords(ctx))
 		return p.summary(), err
 	})
 }
 
 // pruner prunes one store, and counts the results for the job's summary.
-type pruning struct {
+type pruner struct {
 	*Worker
-	vault *vault
+	store *openedStore
 	run   cronjobs.Run
 
-	plan                                    *snapshot.PrunePlan // the most recent plan
-	left, removed, leftovers, old, extended int
-	changes                                 []string // names of the removed parts of change logs
-	others                                  []snapshot.OtherLineage
+	plan                                           *snapshot.PrunePlan // the most recent plan
+	left, removed, leftovers, oldRecords, extended int
+	changes                                        []string // names of the removed parts of change logs
+	others                                         []snapshot.OtherLineage
 }
 
-func (p *pruning) backups(ctx context.Context) error {
-	plan, err := p.vault.PlanPrune(ctx, p.cluster.KeepIn(p.vault.name), p.Now())
+func (p *pruner) removeBackups(ctx context.Context) error {
+	plan, err := p.store.PlanPrune(ctx, p.cluster.KeepIn(p.store.name), p.Now())
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (p *pruning) backups(ctx context.Context) error {
 	p.left = len(plan.Decisions)
 	p.others = plan.Others
 	for _, problem := range plan.Problems {
-		p.Log.Warn("prune skipped an unreadable backup", "store", p.vault.name, "id", problem.ID, "error", problem.Err)
+		p.Log.Warn("prune skipped an unreadable backup", "store", p.store.name, "id", problem.ID, "error", problem.Err)
 	}
 
 	reasons := make(map[string]string)
@@ -91,42 +91,42 @@ func (p *pruning) backups(ctx context.Context) error {
 		case backup:
 			p.removed++
 			p.left--
-			p.Log.Info("a backup was removed", "store", p.vault.name, "id", name, "reason", reason)
+			p.Log.Info("a backup was removed", "store", p.store.name, "id", name, "reason", reason)
 		case plan.Changes != nil && name == plan.Changes.Name:
 			p.changes = append(p.changes, name)
-			p.vault.cache.forgetLog()
-			p.Log.Info("old changes were removed", "store", p.vault.name, "name", name, "until", plan.Changes.Since)
+			p.store.cache.forgetLog()
+			p.Log.Info("old changes were removed", "store", p.store.name, "name", name, "until", plan.Changes.Since)
 		case slices.ContainsFunc(plan.ExpiredChanges, func(l storage.Leftover) bool { return l.Name == name }):
 			p.changes = append(p.changes, name)
-			p.Log.Info("removed the change log of an expired lineage (an earlier history of the cluster)", "store", p.vault.name, "name", name)
+			p.Log.Info("removed the change log of an expired lineage (an earlier history of the cluster)", "store", p.store.name, "name", name)
 		default:
 			p.leftovers++
-			p.Log.Info("a leftover was removed", "store", p.vault.name, "name", name)
+			p.Log.Info("a leftover was removed", "store", p.store.name, "name", name)
 		}
 	}})
 }
 
 // extendLocks renews the locks of the backups that stay, if the configuration asks for that.
-func (p *pruning) extendLocks(ctx context.Context) (err error) {
-	store, can := p.vault.plain.(storage.LockExtender)
-	if wanted := p.cluster.ExtendLocks && p.vault.locks; wanted && can && p.plan != nil {
+func (p *pruner) extendLocks(ctx context.Context) (err error) {
+	store, can := p.store.raw.(storage.LockExtender)
+	if wanted := p.cluster.ExtendLocks && p.store.hasLocks; wanted && can && p.plan != nil {
 		p.extended, err = p.plan.ExtendLocks(ctx, store, func(id string) bool {
 			// Skip hidden backups, because their keys now refer to other object versions.
-			return slices.ContainsFunc(p.vault.cache.hidden.Backups(), func(b hidden.Backup) bool { return b.ID == id })
+			return slices.ContainsFunc(p.store.cache.hidden.Backups(), func(b hidden.Backup) bool { return b.ID == id })
 		})
 	}
 	return err
 }
 
-// records removes all but the newest records of each job.
-func (p *pruning) records(ctx context.Context) error {
+// removeRecords removes all but the newest records of each job.
+func (p *pruner) removeRecords(ctx context.Context) error {
 	names := jobname.All
 	if p.cluster.Has(jobname.VerifyForeign) {
 		names = append([]jobname.Name{trustedForeign}, names...)
 	}
 
 	for _, job := range names {
-		all, err := p.vault.JobRecords(ctx, p.vault.recordsOf(job))
+		all, err := p.store.JobRecords(ctx, p.store.recordsOf(job))
 		if err != nil {
 			return err
 		}
@@ -136,20 +136,20 @@ func (p *pruning) records(ctx context.Context) error {
 				return err
 			}
 
-			err := p.vault.RemoveJobRecord(ctx, r)
+			err := p.store.RemoveJobRecord(ctx, r)
 			if errors.Is(err, storage.ErrLocked) {
 				break // newer records are locked for even longer
 			}
 			if err != nil {
 				return fmt.Errorf("remove record: %w", err)
 			}
-			p.old++
+			p.oldRecords++
 		}
 	}
 	return nil
 }
 
-func (p *pruning) summary() string {
+func (p *pruner) summary() string {
 	words := []string{fmt.Sprintf("%s removed, %d left", english.Plural(p.removed, "backup", ""), p.left)}
 	if p.extended > 0 {
 		words = append(words, english.Plural(p.extended, "lock", "")+" extended")
@@ -160,8 +160,8 @@ func (p *pruning) summary() string {
 	if p.leftovers > 0 {
 		words = append(words, english.Plural(p.leftovers, "leftover", "")+" removed")
 	}
-	if p.old > 0 {
-		words = append(words, english.Plural(p.old, "old job record", "")+" removed")
+	if p.oldRecords > 0 {
+		words = append(words, english.Plural(p.oldRecords, "old job record", "")+" removed")
 	}
 
 	for _, o := range p.others {

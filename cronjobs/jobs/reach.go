@@ -18,9 +18,9 @@ import (
 func (w *Worker) Reach(ctx context.Context) (canSave bool, err error) {
 	var asking fail.Group
 	asking.Go(func() {
-		_, err = within(ctx, w.Log, 0, func() (struct{}, error) { return struct{}{}, w.reachMember(ctx) })
+		_, err = callOrAbandon(ctx, w.Log, 0, func() (struct{}, error) { return struct{}{}, w.reachMember(ctx) })
 	})
-	reached, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
+	reached, failed := split(queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (struct{}, error) {
 		return struct{}{}, w.reachStore(ctx, s)
 	}))
 	asking.Wait()
@@ -33,7 +33,7 @@ func (w *Worker) reachMember(ctx context.Context) error {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
 
-	_, err := anywhere(ctx, w, func(endpoints []string, _ uint64) (struct{}, error) {
+	_, err := withFallback(ctx, w, func(endpoints []string, _ uint64) (struct{}, error) {
 		return struct{}{}, etcdclient.NewEndpoints(endpoints).Try(ctx, func(endpoint string) error {
 			ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 			defer cancel()
@@ -45,13 +45,13 @@ func (w *Worker) reachMember(ctx context.Context) error {
 }
 
 // reachStore checks that a store is readable. It reads the newest manifest, which costs less than a tenth of a listing.
-func (w *Worker) reachStore(ctx context.Context, s *shelf) error {
-	v, err := w.vault(ctx, s)
+func (w *Worker) reachStore(ctx context.Context, s *configuredStore) error {
+	v, err := w.openStore(ctx, s)
 	if err != nil {
 		return err
 	}
 
-	_, all := s.cache.last()
+	_, all := s.cache.contents()
 	if len(all) == 0 {
 		_, err := v.JobRecords(ctx, string(jobname.Snapshot))
 		return err
@@ -61,10 +61,10 @@ func (w *Worker) reachStore(ctx context.Context, s *shelf) error {
 	r, err := v.Store.Open(ctx, path.Join(v.Cluster, newest.lineage, "snapshots", newest.id, "manifest.json"))
 	if err != nil {
 		// Only a listing shows whether the backup was removed, because S3 can return 403 for a missing key.
-		if gone, listErr := w.catalog(v.exact).Gone(ctx, newest.manifest); !gone {
+		if gone, listErr := w.catalog(v.uncached).Gone(ctx, newest.manifest); !gone {
 			return cmp.Or(listErr, err)
 		}
-		_, err = v.index(ctx)
+		_, err = v.listChecked(ctx)
 		return err
 	}
 

@@ -20,7 +20,7 @@ func TestAStoreThatOnlyListsIsNotReached(t *testing.T) {
 		return nil
 	}})
 	ids, worker := w.save(2), w.worker()
-	s := worker.shelves[0]
+	s := worker.configured[0]
 	w.must(worker.refresh(t.Context(), s))
 	isDenied.Store(true)
 	if worker.reachStore(t.Context(), s) == nil {

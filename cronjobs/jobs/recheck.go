@@ -13,7 +13,7 @@ import (
 // MayPass reports whether a job is worth another run: a finding of the audit is fixed, the other tool has a new snapshot, or no
 // member needs a defragmentation any more.
 func (w *Worker) MayPass(ctx context.Context, last status.Record) bool {
-	mayPass, _ := within(ctx, w.Log, 0, func() (bool, error) { // on error, assume that the job would still fail
+	mayPass, _ := callOrAbandon(ctx, w.Log, 0, func() (bool, error) { // on error, assume that the job would still fail
 		switch {
 		case last.Audit != nil:
 			return w.hasFixedFinding(ctx, last.Audit)
@@ -30,7 +30,7 @@ func (w *Worker) MayPass(ctx context.Context, last status.Record) bool {
 }
 
 func mayNeedDefrag(m *membership.Member) bool {
-	return !m.Learner && (m.Status == nil || !m.Status.FreesLittle(worthDefrag))
+	return !m.Learner && (m.Status == nil || !m.Status.FreesLittle(minDefragGain))
 }
 
 // hasFixedFinding repeats the audit checks that had findings, and reports whether any result has improved. It skips the

@@ -19,41 +19,41 @@ import (
 // Last implements [cronjobs.Records]. It returns the newest record in any store, and fails only if no store can be
 // read. It also copies the record to the stores that lack it, because they may be the only readable stores next time.
 func (w *Worker) Last(ctx context.Context, job jobname.Name) (*status.Record, error) {
-	all, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (*lastRecord, error) {
+	all, failed := split(queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (*lastRecord, error) {
 		return w.lastIn(ctx, s, job)
 	}))
 
 	var last *status.Record
 	for _, in := range all {
-		if r := in.record; r != nil && (last == nil || better(r, last)) {
+		if r := in.record; r != nil && (last == nil || supersedes(r, last)) {
 			last = r
 		}
 	}
 
 	if len(all) == 0 {
-		return nil, inStore(errors.Join(failed...))
+		return nil, asStoreError(errors.Join(failed...))
 	}
 	for _, err := range failed {
 		w.Log.Warn("cannot read the job history from a store", "job", job, "error", err)
 	}
 
 	if last != nil && last.Etcdha != "" {
-		w.spread(ctx, *last, all)
+		w.replicateRecord(ctx, *last, all)
 	}
 	return last, nil
 }
 
 // lastRecord is the newest record of a job in a store.
 type lastRecord struct {
-	shelf  *shelf
+	store  *configuredStore
 	record *status.Record // nil if the store has no record of the job
 }
 
 // replicateRecord copies r to the stores that lack it. It needs no lock, because the record is valid no matter which
 // instance is active.
-func (w *Worker) spread(ctx context.Context, r status.Record, all []*lastRecord) {
-	results := ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
-		i := slices.IndexFunc(all, func(in *lastRecord) bool { return in.shelf == s })
+func (w *Worker) replicateRecord(ctx context.Context, r status.Record, all []*lastRecord) {
+	results := queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (struct{}, error) {
+		i := slices.IndexFunc(all, func(in *lastRecord) bool { return in.store == s })
 		if i < 0 || all[i].record != nil && !all[i].record.Slot.Before(r.Slot) {
 			return struct{}{}, nil
 		}
@@ -69,17 +69,17 @@ func (w *Worker) spread(ctx context.Context, r status.Record, all []*lastRecord)
 
 // supersedes reports whether r should replace other. It should if r has a later slot, or if the slots are equal and
 // other is damaged.
-func better(r, than *status.Record) bool {
-	if !r.Slot.Equal(than.Slot) {
-		return r.Slot.After(than.Slot)
+func supersedes(r, other *status.Record) bool {
+	if !r.Slot.Equal(other.Slot) {
+		return r.Slot.After(other.Slot)
 	}
-	return than.Etcdha == ""
+	return other.Etcdha == ""
 }
 
 // lastIn returns a job's newest record in a store, ignoring records dated in the future. A damaged record is returned
 // as a failed run: its file name shows that the slot was run, but the result is unknown.
-func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastRecord, error) {
-	v, err := w.vault(ctx, s)
+func (w *Worker) lastIn(ctx context.Context, s *configuredStore, job jobname.Name) (*lastRecord, error) {
+	v, err := w.openStore(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -88,9 +88,9 @@ func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastR
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(r snapshot.JobRecord) bool { return w.future(r.Slot) })
+	all = slices.DeleteFunc(all, func(r snapshot.JobRecord) bool { return w.isFuture(r.Slot) })
 	if len(all) == 0 {
-		return &lastRecord{shelf: s}, nil
+		return &lastRecord{store: s}, nil
 	}
 
 	newest := all[len(all)-1]
@@ -103,17 +103,17 @@ func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastR
 
 	if err == nil && changesOlderBackups(job) {
 		// The job may have run on another instance, so cached listings from before its end are stale.
-		s.cache.listings.changed(r.Finished)
+		s.cache.listings.invalidate(r.Finished)
 	}
 
-	if unreadable(err) {
+	if isUnreadable(err) {
 		r = &status.Record{
 			Format: snapshot.Format, Cluster: w.cluster.Name, Job: job, Slot: newest.Slot,
 			Error: err.Error(), Hint: fail.Hint(err), Kind: status.KindVerification,
 		}
 		err = nil
 	}
-	return &lastRecord{shelf: s, record: r}, err
+	return &lastRecord{store: s, record: r}, err
 }
 
 // Unrecorded implements [cronjobs.Records]. It builds a record for a backup whose instance was killed, or has not
@@ -124,10 +124,10 @@ func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastR
 // stores. A backup that started before the last run ended belongs to the last run, even if that run overlapped the next
 // slot.
 func (w *Worker) Unrecorded(ctx context.Context, last *status.Record) (*status.Record, error) {
-	var backup *known
-	var backups []*known // from all stores
+	var backup *cachedBackup
+	var backups []*cachedBackup // from all stores
 	complete := true
-	err := w.anyShelf(ctx, func(all []*known) {
+	err := w.visitBackups(ctx, func(all []*cachedBackup) {
 		all = w.ordinary(all)
 		complete = complete && len(all) > 0
 		if complete && (backup == nil || all[len(all)-1].Started.Before(backup.Started)) {
@@ -146,20 +146,20 @@ func (w *Worker) Unrecorded(ctx context.Context, last *status.Record) (*status.R
 
 	return &status.Record{
 		Format: snapshot.Format, Cluster: w.cluster.Name, Job: jobname.Snapshot, Slot: slot,
-		Started: backup.Started, Finished: backup.Finished, Attempts: 1, Missed: w.missed(last, slot, backups), Passed: true,
+		Started: backup.Started, Finished: backup.Finished, Attempts: 1, Missed: w.countMissed(last, slot, backups), Passed: true,
 		Summary: backup.ID + " was found in the store, but the job history has no entry for this run", Etcdha: w.Version,
 	}, nil
 }
 
 // ordinary returns the ordinary backups that match the configuration and are not dated in the future.
-func (w *Worker) ordinary(all []*known) []*known {
-	return slices.DeleteFunc(slices.Clone(all), func(k *known) bool {
-		return k.Emergency || !k.asConfigured || w.future(k.Started)
+func (w *Worker) ordinary(all []*cachedBackup) []*cachedBackup {
+	return slices.DeleteFunc(slices.Clone(all), func(k *cachedBackup) bool {
+		return k.Emergency || !k.matchesConfig || w.isFuture(k.Started)
 	})
 }
 
 // countMissed returns the number of slots between last.Slot and slot that have no backup. It returns 0 if last is nil.
-func (w *Worker) missed(last *status.Record, slot time.Time, backups []*known) int {
+func (w *Worker) countMissed(last *status.Record, slot time.Time, backups []*cachedBackup) int {
 	if last == nil {
 		return 0
 	}
@@ -193,7 +193,7 @@ func (w *Worker) slotOf(t time.Time) time.Time { return w.slots().Latest(t) }
 // Add implements [cronjobs.Records]. It writes the record into all stores concurrently. It returns an error if no store
 // accepted it, or if a store has another record for the slot.
 func (w *Worker) Add(ctx context.Context, r status.Record) error {
-	kept, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
+	kept, failed := split(queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (struct{}, error) {
 		return struct{}{}, w.addIn(ctx, s, r)
 	}))
 
@@ -203,7 +203,7 @@ func (w *Worker) Add(ctx context.Context, r status.Record) error {
 		}
 	}
 	if len(kept) == 0 {
-		return inStore(errors.Join(failed...))
+		return asStoreError(errors.Join(failed...))
 	}
 
 	for _, err := range failed {
@@ -212,8 +212,8 @@ func (w *Worker) Add(ctx context.Context, r status.Record) error {
 	return nil
 }
 
-func (w *Worker) addIn(ctx context.Context, s *shelf, r status.Record) error {
-	v, err := w.vault(ctx, s)
+func (w *Worker) addIn(ctx context.Context, s *configuredStore, r status.Record) error {
+	v, err := w.openStore(ctx, s)
 	if err != nil {
 		return err
 	}

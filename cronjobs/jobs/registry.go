@@ -87,13 +87,13 @@ func (r *Registry) Lead(ctx context.Context) (election.Lock, error) {
 func (r *Registry) lock(ctx context.Context, key string, member uint64) (election.Lock, error) {
 	r.findMembers(ctx)
 
-	kept, drop := context.WithCancel(context.WithoutCancel(ctx))
-	taken := context.AfterFunc(ctx, drop)
-	l, err := r.client.LockAt(kept, membership.LockOptions{
+	lockCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	detach := context.AfterFunc(ctx, cancel)
+	l, err := r.client.LockAt(lockCtx, membership.LockOptions{
 		Key: r.prefix + key, Endpoints: r.endpoints.All(), Who: r.Instance, Member: member, Host: boundHost(member), Keys: r.keys,
 		TTL: r.LeaseDuration, Renewal: r.RetryPeriod,
 	})
-	taken()
+	detach()
 
 	locked, isLocked := errors.AsType[*membership.LockedError](err)
 	switch {
@@ -123,7 +123,7 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 	var members *pb.MemberListResponse
 	var status *pb.StatusResponse
 	err := r.do(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		found, err = pb.NewKVClient(conn).Range(ctx, r.all())
+		found, err = pb.NewKVClient(conn).Range(ctx, r.rangeAll())
 		if err != nil {
 			return err
 		}
@@ -134,10 +134,10 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 		}
 
 		status, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
-		if err != nil || !alarmed(status) {
+		if err != nil || !hasAlarm(status) {
 			return err
 		}
-		return living(ctx, conn, found)
+		return dropExpired(ctx, conn, found)
 	})
 	if err != nil {
 		return election.Attendance{}, err
@@ -150,7 +150,7 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 			a.Voters = append(a.Voters, m.ID)
 		}
 	}
-	a.Alarmed = alarmed(status)
+	a.Alarmed = hasAlarm(status)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -169,18 +169,18 @@ func attendanceOf(found *pb.RangeResponse) election.Attendance {
 
 // dropExpired removes keys with expired leases from found. Such keys remain in etcd during an alarm, when etcd cannot
 // revoke leases.
-func living(ctx context.Context, conn *grpc.ClientConn, found *pb.RangeResponse) error {
+func dropExpired(ctx context.Context, conn *grpc.ClientConn, found *pb.RangeResponse) error {
 	var errs []error
 	found.Kvs = slices.DeleteFunc(found.Kvs, func(kv *mvccpb.KeyValue) bool {
-		over, err := membership.LeaseOver(ctx, conn, kv.Lease)
+		expired, err := membership.LeaseOver(ctx, conn, kv.Lease)
 		errs = append(errs, err)
-		return over
+		return expired
 	})
 	return errors.Join(errs...)
 }
 
 // rangeAll returns a request for all keys under the registry's prefix.
-func (r *Registry) all() *pb.RangeRequest {
+func (r *Registry) rangeAll() *pb.RangeRequest {
 	end := []byte(r.prefix)
 	end[len(end)-1]++
 	return &pb.RangeRequest{Key: []byte(r.prefix), RangeEnd: end}
@@ -188,6 +188,6 @@ func (r *Registry) all() *pb.RangeRequest {
 
 // hasAlarm reports whether a member's status lists an alarm. An alarm appears in s.Errors as text, such as
 // "memberID:1234 alarm:NOSPACE".
-func alarmed(s *pb.StatusResponse) bool {
+func hasAlarm(s *pb.StatusResponse) bool {
 	return slices.ContainsFunc(s.Errors, func(text string) bool { return strings.Contains(text, "alarm:") })
 }

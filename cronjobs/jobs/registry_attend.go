@@ -17,7 +17,7 @@ import (
 // Attend implements [election.Registry]. It first queries the id of the local member, if any, because the instances are
 // ordered by member id. The returned entry becomes invalid if the local member is replaced.
 func (r *Registry) Attend(ctx context.Context) (election.Lock, error) {
-	self, _, err := r.whoAmI(ctx)
+	self, _, err := r.identify(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -33,20 +33,20 @@ func (r *Registry) Attend(ctx context.Context) (election.Lock, error) {
 	return e, nil
 }
 
-// whoAmI asks the member on this host for its id, and whether there is an alarm.
-func (r *Registry) whoAmI(ctx context.Context) (self election.Instance, inAlarm bool, err error) {
+// identify asks the member on this host for its id, and whether there is an alarm.
+func (r *Registry) identify(ctx context.Context) (self election.Instance, inAlarm bool, err error) {
 	self.Name = r.Instance
 	if r.local == "" {
 		return self, false, nil
 	}
 
-	err = r.once(ctx, r.local, func(ctx context.Context, conn *grpc.ClientConn) error {
+	err = r.send(ctx, r.local, func(ctx context.Context, conn *grpc.ClientConn) error {
 		s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
 		if err != nil {
 			return err
 		}
 		self.Member = s.GetHeader().GetMemberId()
-		inAlarm = alarmed(s)
+		inAlarm = hasAlarm(s)
 		return nil
 	})
 	if err != nil {
@@ -89,7 +89,7 @@ func (e *localEntry) Release(ctx context.Context) error {
 // entry stays valid, because etcd could not create a new entry.
 func (r *Registry) follow(ctx context.Context, e *localEntry, member uint64) {
 	for timer.Sleep(ctx, r.LeaseDuration) == nil {
-		if self, inAlarm, err := r.whoAmI(ctx); err == nil && self.Member != member && !inAlarm {
+		if self, inAlarm, err := r.identify(ctx); err == nil && self.Member != member && !inAlarm {
 			e.moved.Store(true)
 			return
 		}

@@ -15,19 +15,19 @@ import (
 // Freed implements [election.Registry]. If no member responds, it waits for a lease duration before it returns an
 // error. This is longer than an etcd leader election takes.
 func (r *Registry) Freed(ctx context.Context) error {
-	first, err := r.active(ctx)
+	first, err := r.readLock(ctx)
 	if err != nil || first == nil {
 		return err
 	}
 
 	answered := r.Now()
-	asked := r.Now()
+	leaseChecked := r.Now()
 	for {
 		if err := timer.Sleep(ctx, r.RetryPeriod/2); err != nil {
 			return err
 		}
 
-		lock, err := r.active(ctx)
+		lock, err := r.readLock(ctx)
 		switch {
 		case err != nil && r.Now().Sub(answered) < r.LeaseDuration:
 			continue
@@ -37,9 +37,9 @@ func (r *Registry) Freed(ctx context.Context) error {
 
 		// Once per lease duration, check whether the lock's key has outlived its lease.
 		answered = r.Now()
-		if answered.Sub(asked) >= r.LeaseDuration {
-			asked = answered
-			if r.over(ctx, lock.Lease) {
+		if answered.Sub(leaseChecked) >= r.LeaseDuration {
+			leaseChecked = answered
+			if r.isExpired(ctx, lock.Lease) {
 				return nil
 			}
 		}
@@ -47,7 +47,7 @@ func (r *Registry) Freed(ctx context.Context) error {
 }
 
 // readLock returns the etcd key-value pair of the election lock, or nil if the lock is free.
-func (r *Registry) active(ctx context.Context) (lock *mvccpb.KeyValue, err error) {
+func (r *Registry) readLock(ctx context.Context) (lock *mvccpb.KeyValue, err error) {
 	err = r.do(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
 		found, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(r.prefix + "active")})
 		if err == nil && len(found.Kvs) > 0 {
@@ -58,24 +58,24 @@ func (r *Registry) active(ctx context.Context) (lock *mvccpb.KeyValue, err error
 	return lock, err
 }
 
-// over reports whether a lease has expired without being revoked, as under a CORRUPT alarm.
-func (r *Registry) over(ctx context.Context, lease int64) (over bool) {
+// isExpired reports whether a lease has expired without being revoked, as under a CORRUPT alarm.
+func (r *Registry) isExpired(ctx context.Context, lease int64) (expired bool) {
 	err := r.do(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		over, err = membership.LeaseOver(ctx, conn, lease)
+		expired, err = membership.LeaseOver(ctx, conn, lease)
 		return err
 	})
-	return err == nil && over
+	return err == nil && expired
 }
 
 // do sends a request to the endpoints, one after the other, until one answers.
 func (r *Registry) do(ctx context.Context, request func(context.Context, *grpc.ClientConn) error) error {
 	r.findMembers(ctx)
-	err := r.endpoints.Try(ctx, func(endpoint string) error { return r.once(ctx, endpoint, request) })
+	err := r.endpoints.Try(ctx, func(endpoint string) error { return r.send(ctx, endpoint, request) })
 	r.isConnected.Store(err == nil)
 	return err
 }
 
-func (r *Registry) once(ctx context.Context, endpoint string, request func(context.Context, *grpc.ClientConn) error) (err error) {
+func (r *Registry) send(ctx context.Context, endpoint string, request func(context.Context, *grpc.ClientConn) error) (err error) {
 	defer fail.Recover(r.Log, &err)
 	ctx, cancel := context.WithTimeout(ctx, min(registryRequest, r.RetryPeriod))
 	defer cancel()

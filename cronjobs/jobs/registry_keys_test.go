@@ -44,7 +44,7 @@ func TestRegistryKeys(t *testing.T) {
 		w.must(err)
 	}
 	w.put("etcdha/daemon/production-2/active", `{"who":"cp-8"}`)
-	one, two := w.registry("cp-1"), w.registry("cp-2")
+	op, two := w.registry("cp-1"), w.registry("cp-2")
 	id := w.memberID(0)
 	a := w.attendance(two)
 	want := election.Attendance{Voters: []uint64{id}, Self: &election.Instance{Name: "cp-2"}}
@@ -52,8 +52,8 @@ func TestRegistryKeys(t *testing.T) {
 		t.Errorf("at first (-want +got):\n%s", diff)
 	}
 
-	one.local = w.config.Endpoints[0]
-	active, entry := acquire(w, one.Lead), acquire(w, one.Attend)
+	op.local = w.config.Endpoints[0]
+	active, entry := acquire(w, op.Lead), acquire(w, op.Attend)
 	if a = w.attendance(two); a.Active != "cp-1" {
 		t.Errorf("with one: %q is active", a.Active)
 	}

@@ -19,13 +19,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-var _ = does(jobname.Rehearse, deferrable((*Worker).rehearse))
+var _ = register(jobname.Rehearse, deferrable((*Worker).rehearse))
 
 // rehearse test-restores the newest backup of each store, and then the changes captured after that backup. It covers
 // every store, because only the remote stores survive the loss of this host.
 func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error) {
-	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
-		if _, err := v.index(ctx); err != nil {
+	return w.forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
+		if _, err := v.listChecked(ctx); err != nil {
 			return "", err
 		}
 		b, err := w.latest(ctx, v)
@@ -38,14 +38,14 @@ func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error)
 			return "", err
 		}
 
-		changes, err := w.rehearseNow(ctx, v, b)
+		changes, err := w.rehearseChanges(ctx, v, b)
 		return summary + changes, err
 	})
 }
 
 // rehearseOnce rehearses the latest backup, unless an earlier attempt has done so.
-func (w *Worker) rehearseOnce(ctx context.Context, v *vault, b *snapshot.Backup, slot time.Time) (string, error) {
-	switch id, err := w.rehearsed(ctx, v, b, slot); {
+func (w *Worker) rehearseOnce(ctx context.Context, v *openedStore, b *snapshot.Backup, slot time.Time) (string, error) {
+	switch id, err := w.findRehearsed(ctx, v, b, slot); {
 	case err != nil:
 		return "", err
 	case id != "":
@@ -61,7 +61,7 @@ func (w *Worker) rehearseOnce(ctx context.Context, v *vault, b *snapshot.Backup,
 
 // findRehearsed returns the id of a backup that has passed a rehearsal since slot, or "". It considers latest, and any
 // backup of the same lineage taken since slot.
-func (w *Worker) rehearsed(ctx context.Context, v *vault, latest *snapshot.Backup, slot time.Time) (string, error) {
+func (w *Worker) findRehearsed(ctx context.Context, v *openedStore, latest *snapshot.Backup, slot time.Time) (string, error) {
 	all, err := v.Index(ctx)
 	if err != nil {
 		return "", err
@@ -82,7 +82,7 @@ func (w *Worker) rehearsed(ctx context.Context, v *vault, latest *snapshot.Backu
 
 		r, err := v.LatestReport(ctx, b, snapshot.ReportRehearsal)
 		hasPassed := err == nil && r != nil && r.Passed
-		if hasPassed && !r.Time.Before(slot) && !w.future(r.Time) {
+		if hasPassed && !r.Time.Before(slot) && !w.isFuture(r.Time) {
 			return b.ID, nil
 		}
 	}
@@ -91,19 +91,19 @@ func (w *Worker) rehearsed(ctx context.Context, v *vault, latest *snapshot.Backu
 
 // latest returns the newest backup of the current lineage. It asks the cluster only if the store
 // has several lineages.
-func (w *Worker) latest(ctx context.Context, v *vault) (*snapshot.Backup, error) {
-	var silent error
+func (w *Worker) latest(ctx context.Context, v *openedStore) (*snapshot.Backup, error) {
+	var connectErr error
 	live := func(ctx context.Context) *pb.StatusResponse {
 		cluster, err := w.connect(ctx)
 		if err != nil {
-			silent = err
+			connectErr = err
 			return nil
 		}
 		defer cluster.Close()
 		return cluster.Newest().Status
 	}
 
-	choice, err := w.alone(v.Catalog).Choose(ctx, source.Query{Ref: snapshot.Latest, Live: live})
+	choice, err := w.singleSource(v.Catalog).Choose(ctx, source.Query{Ref: snapshot.Latest, Live: live})
 	if err == nil {
 		for _, p := range choice.Passed {
 			w.Log.Warn("skipped a backup", "store", v.name, "reason", p.Reason)
@@ -112,21 +112,21 @@ func (w *Worker) latest(ctx context.Context, v *vault) (*snapshot.Backup, error)
 		return choice.Backup, nil
 	}
 
-	if silent != nil {
+	if connectErr != nil {
 		err = fmt.Errorf("the store has backups from several lineages (histories of the cluster), "+
-			"and etcd cannot be queried to find the current one: %w", silent)
+			"and etcd cannot be queried to find the current one: %w", connectErr)
 	}
 	return nil, err
 }
 
 // singleSource returns a restore source that consists of only one store. Each store is rehearsed separately, so a real
 // restore works whichever store it chooses.
-func (w *Worker) alone(catalog *snapshot.Catalog) *source.Stores {
+func (w *Worker) singleSource(catalog *snapshot.Catalog) *source.Stores {
 	return &source.Stores{Open: []source.Store{{URL: catalog.Store.String(), Catalog: catalog}}, Log: w.Log}
 }
 
 // rehearseOne rehearses one backup and stores a report.
-func (w *Worker) rehearseOne(ctx context.Context, v *vault, b *snapshot.Backup) error {
+func (w *Worker) rehearseOne(ctx context.Context, v *openedStore, b *snapshot.Backup) error {
 	o := w.rehearsalOptions()
 	o.Keys = b.TotalKeys
 	if err := o.CheckHost(ctx, b.DB.Size, b.DB.Size); err != nil { // fail before downloading the backup

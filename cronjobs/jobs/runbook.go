@@ -12,20 +12,20 @@ import (
 
 // addRunbooks saves a recovery runbook next to the new backup in each store, unless the backup is suspicious. Failures
 // are only logged, because the backup is complete without a runbook.
-func (s *slot) addRunbooks(ctx context.Context) {
+func (s *snapshotRun) addRunbooks(ctx context.Context) {
 	book, err := s.describe(ctx)
 	if err != nil {
 		s.Log.Warn("cannot generate the runbook", "error", err)
 		return
 	}
 
-	_, failed := split(ask(ctx, s.Worker, lookWait, func(ctx context.Context, on *shelf) (struct{}, error) {
-		i := slices.IndexFunc(s.kept, func(k *kept) bool { return k.name == on.config.Name })
-		if i < 0 || !s.kept[i].backup.Trusted() {
+	_, failed := split(queryStores(ctx, s.Worker, scanWait, func(ctx context.Context, store *configuredStore) (struct{}, error) {
+		i := slices.IndexFunc(s.stored, func(k *storedBackup) bool { return k.name == store.config.Name })
+		if i < 0 || !s.stored[i].backup.Trusted() {
 			return struct{}{}, nil
 		}
 
-		k := s.kept[i]
+		k := s.stored[i]
 		own := *book
 		if err := own.AddBackup(ctx, k.backup, k.Catalog); err != nil {
 			return struct{}{}, err
@@ -42,7 +42,7 @@ func (s *slot) addRunbooks(ctx context.Context) {
 	}
 }
 
-func (s *slot) describe(ctx context.Context) (*runbook.Cluster, error) {
+func (s *snapshotRun) describe(ctx context.Context) (*runbook.Cluster, error) {
 	seen, err := s.observe(ctx)
 	if err != nil {
 		return nil, err

@@ -19,26 +19,26 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-var _ = does(jobname.Snapshot, (*Worker).snapshot)
+var _ = register(jobname.Snapshot, (*Worker).snapshot)
 
 // snapshot ensures that each store has a backup for the run's slot. If some store already has such a backup, it is
 // copied to the other stores. A copy keeps the id and the lineage, and needs no new snapshot from a member.
 func (w *Worker) snapshot(ctx context.Context, run cronjobs.Run) (string, error) {
 	if run.Beside {
-		release, err := w.holdMembers(ctx)
+		release, err := w.lockMembership(ctx)
 		if err != nil {
 			return "", err
 		}
 		defer release()
 	}
 
-	s, err := w.newSlot(ctx, run)
+	s, err := w.newSnapshotRun(ctx, run)
 	if err != nil {
 		return "", err
 	}
 	defer s.cluster.Close()
 
-	lacking, err := s.lookFor(ctx)
+	lacking, err := s.scanStores(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -50,36 +50,36 @@ func (w *Worker) snapshot(ctx context.Context, run cronjobs.Run) (string, error)
 		}
 	}
 
-	if len(s.kept) > 0 && run.Saved != nil {
-		run.Saved(s.kept[0].backup.ID)
+	if len(s.stored) > 0 && run.Saved != nil {
+		run.Saved(s.stored[0].backup.ID)
 	}
-	s.tellSuspicious()
+	s.reportSuspicious()
 
 	if err := ctx.Err(); err != nil {
-		return s.summary(), errors.Join(append(s.failed, stuck(s.asked), err)...)
+		return s.summary(), errors.Join(append(s.failed, hungStoresError(s.reachable), err)...)
 	}
 	return s.summary(), s.err()
 }
 
 // snapshotRun holds the state of one attempt of the snapshot job.
-type slot struct {
+type snapshotRun struct {
 	*Worker
 	cluster *snapshot.Cluster
 	run     cronjobs.Run
 
-	files  *snapshot.Files // host files to include in the backup; nil if none are configured or readable
-	unkept error           // why some or all host files are unreadable
+	files    *snapshot.Files // host files to include in the backup; nil if none are configured or readable
+	filesErr error           // why some or all host files are unreadable
 
 	lineage    string // see [snapshot.SaveOptions]
 	newLineage bool
 
-	asked  []*vault // stores that responded at the start of the run
-	kept   []*kept
-	failed []error // each error includes the name of its store
+	reachable []*openedStore // stores that responded at the start of the run
+	stored    []*storedBackup
+	failed    []error // each error includes the name of its store
 }
 
 // newSnapshotRun connects to the cluster and reads the host files. The caller must close the result's cluster.
-func (w *Worker) newSlot(ctx context.Context, run cronjobs.Run) (*slot, error) {
+func (w *Worker) newSnapshotRun(ctx context.Context, run cronjobs.Run) (*snapshotRun, error) {
 	cluster, err := w.connectToVoter(ctx)
 	if err != nil {
 		return nil, err
@@ -91,40 +91,40 @@ func (w *Worker) newSlot(ctx context.Context, run cronjobs.Run) (*slot, error) {
 		cluster.Discover(ctx)
 	}
 
-	s := &slot{Worker: w, cluster: cluster, run: run}
+	s := &snapshotRun{Worker: w, cluster: cluster, run: run}
 	s.files, err = w.KeptFiles()
-	s.unkept = backup.Incomplete(s.files, err)
+	s.filesErr = backup.Incomplete(s.files, err)
 	return s, nil
 }
 
 // storedBackup pairs a store with its backup for the current slot.
-type kept struct {
-	*vault
+type storedBackup struct {
+	*openedStore
 	backup *snapshot.Backup
 }
 
 // scanStores searches each store for a backup of the current slot. It adds the backups that it finds to s.stored, and
 // returns the stores without such a backup.
-func (s *slot) lookFor(ctx context.Context) (lacking []*vault, err error) {
-	var looked []*kept
-	looked, s.failed = split(ask(ctx, s.Worker, lookWait, s.look))
+func (s *snapshotRun) scanStores(ctx context.Context) (lacking []*openedStore, err error) {
+	var scanned []*storedBackup
+	scanned, s.failed = split(queryStores(ctx, s.Worker, scanWait, s.scanStore))
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 
-	for _, k := range looked {
-		s.asked = append(s.asked, k.vault)
+	for _, k := range scanned {
+		s.reachable = append(s.reachable, k.openedStore)
 		if k.backup != nil {
-			s.kept = append(s.kept, k)
+			s.stored = append(s.stored, k)
 		} else {
-			lacking = append(lacking, k.vault)
+			lacking = append(lacking, k.openedStore)
 		}
 	}
 	return lacking, nil
 }
 
-func (s *slot) look(ctx context.Context, on *shelf) (*kept, error) {
-	v, err := s.vault(ctx, on)
+func (s *snapshotRun) scanStore(ctx context.Context, store *configuredStore) (*storedBackup, error) {
+	v, err := s.openStore(ctx, store)
 	if err != nil {
 		return nil, err
 	}
@@ -132,46 +132,46 @@ func (s *slot) look(ctx context.Context, on *shelf) (*kept, error) {
 
 	s.findHidden(ctx, v)
 	b, err := s.find(ctx, v)
-	return &kept{vault: v, backup: b}, err
+	return &storedBackup{openedStore: v, backup: b}, err
 }
 
 // find returns a store's newest backup for the current slot, or nil. The backup must match the current configuration.
 // Backups older than the slot, which are the majority, are not read.
-func (s *slot) find(ctx context.Context, v *vault) (*snapshot.Backup, error) {
-	all, err := v.index(ctx)
+func (s *snapshotRun) find(ctx context.Context, v *openedStore) (*snapshot.Backup, error) {
+	all, err := v.listChecked(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, l := range slices.Backward(all) {
 		began, ok := l.Began()
-		if !ok || began.Before(s.run.Slot.Truncate(time.Second)) || s.future(began) {
+		if !ok || began.Before(s.run.Slot.Truncate(time.Second)) || s.isFuture(began) {
 			continue
 		}
 
 		b, err := v.Read(ctx, l)
 		switch {
-		case unreadable(err), errors.Is(err, storage.ErrNotExist): // the backup is damaged, or was just pruned
+		case isUnreadable(err), errors.Is(err, storage.ErrNotExist): // the backup is damaged, or was just pruned
 			continue
 		case err != nil:
 			return nil, err
-		case b.Kind != snapshot.KindOrdinary || b.Started.Before(s.run.Slot) || !s.asConfigured(l, b):
+		case b.Kind != snapshot.KindOrdinary || b.Started.Before(s.run.Slot) || !s.matchesConfig(l, b):
 			continue
 		case s.hasMoreFiles(b):
 			continue
 		}
 
 		// Accept the backup only if it belongs to the live cluster's lineage.
-		if own, err := v.continued(ctx, s.cluster.Newest()); err != nil || own != nil && own.Cluster.Lineage == l.Lineage {
+		if own, err := v.newestInLineage(ctx, s.cluster.Newest()); err != nil || own != nil && own.Cluster.Lineage == l.Lineage {
 			return b, err
 		}
 	}
 	return nil, nil
 }
 
-// asConfigured reports whether a backup is encrypted to exactly the configured recipients, and signed if the
+// matchesConfig reports whether a backup is encrypted to exactly the configured recipients, and signed if the
 // configuration has a signing key. Backups that were taken by hand may differ.
-func (w *Worker) asConfigured(l snapshot.Listing, b *snapshot.Backup) bool {
+func (w *Worker) matchesConfig(l snapshot.Listing, b *snapshot.Backup) bool {
 	if w.signKey != nil && !l.Signed {
 		return false
 	}
@@ -189,8 +189,8 @@ func (w *Worker) asConfigured(l snapshot.Listing, b *snapshot.Backup) bool {
 
 // copy copies the slot's existing backup to the stores that lack it. It returns the stores that need a new backup
 // instead. This happens if no intact backup exists, or if an interrupted save has left objects under the same id.
-func (s *slot) copy(ctx context.Context, lacking []*vault) (left []*vault) {
-	have := s.kept
+func (s *snapshotRun) copy(ctx context.Context, lacking []*openedStore) (left []*openedStore) {
+	have := s.stored
 	if len(have) == 0 {
 		return lacking
 	}
@@ -200,7 +200,7 @@ func (s *slot) copy(ctx context.Context, lacking []*vault) (left []*vault) {
 			return nil
 		}
 
-		share, cancel := s.share(ctx, len(lacking)-i) // a slow store must leave time for the remaining stores
+		share, cancel := s.shareTime(ctx, len(lacking)-i) // a slow store must leave time for the remaining stores
 		backup, err := s.copyInto(share, have, v)
 		cancel()
 
@@ -208,16 +208,16 @@ func (s *slot) copy(ctx context.Context, lacking []*vault) (left []*vault) {
 		case errors.Is(err, fail.ErrVerification):
 			left = append(left, v)
 		case err != nil:
-			s.failed = append(s.failed, v.failed(err))
+			s.failed = append(s.failed, v.wrapError(err))
 		default:
-			s.kept = append(s.kept, &kept{vault: v, backup: backup})
+			s.stored = append(s.stored, &storedBackup{openedStore: v, backup: backup})
 		}
 	}
 	return left
 }
 
 // copyInto copies the backup to v from the first store that has an intact copy. If every source fails, it returns the last error.
-func (s *slot) copyInto(ctx context.Context, have []*kept, v *vault) (backup *snapshot.Backup, err error) {
+func (s *snapshotRun) copyInto(ctx context.Context, have []*storedBackup, v *openedStore) (backup *snapshot.Backup, err error) {
 	defer fail.Recover(s.Log, &err)
 
 	for _, from := range have {
@@ -241,7 +241,7 @@ func (s *slot) copyInto(ctx context.Context, have []*kept, v *vault) (backup *sn
 }
 
 // save takes a snapshot of a member and saves it to the stores.
-func (s *slot) save(ctx context.Context, lacking []*vault) error {
+func (s *snapshotRun) save(ctx context.Context, lacking []*openedStore) error {
 	member, err := s.cluster.ChooseOnHost(ctx, s.host, false)
 	if err != nil {
 		return err
@@ -251,8 +251,8 @@ func (s *slot) save(ctx context.Context, lacking []*vault) error {
 	o.Files = s.files
 	o.Lineage = s.lineage
 	o.NewLineage = s.newLineage
-	if len(s.kept) > 0 {
-		o.Lineage = s.kept[0].backup.Cluster.Lineage
+	if len(s.stored) > 0 {
+		o.Lineage = s.stored[0].backup.Cluster.Lineage
 	}
 
 	saved, err := snapshot.Save(ctx, o)
@@ -262,19 +262,19 @@ func (s *slot) save(ctx context.Context, lacking []*vault) error {
 
 	for i, stored := range saved.Stores {
 		if stored.Err != nil {
-			s.failed = append(s.failed, lacking[i].failed(stored.Err))
+			s.failed = append(s.failed, lacking[i].wrapError(stored.Err))
 			continue
 		}
-		s.kept = append(s.kept, &kept{vault: lacking[i], backup: stored.Backup})
+		s.stored = append(s.stored, &storedBackup{openedStore: lacking[i], backup: stored.Backup})
 	}
 
-	if len(s.kept) > 0 {
+	if len(s.stored) > 0 {
 		s.addRunbooks(ctx)
 	}
 	return nil
 }
 
-func (w *Worker) saveOptions(m *snapshot.Member, into []*vault) snapshot.SaveOptions {
+func (w *Worker) saveOptions(m *snapshot.Member, into []*openedStore) snapshot.SaveOptions {
 	o := snapshot.SaveOptions{
 		Member: m, Seal: w.seal, SignKey: w.signKey, SpoolDir: w.SpoolDir, Installation: w.installation(),
 		Now: w.Now, Random: w.Random, Log: w.Log, Version: w.Version,
@@ -285,33 +285,33 @@ func (w *Worker) saveOptions(m *snapshot.Member, into []*vault) snapshot.SaveOpt
 	return o
 }
 
-// stuck returns an error that names the stores that hang, or nil.
-func stuck(vaults []*vault) error {
+// hungStoresError returns an error that names the stores that hang, or nil.
+func hungStoresError(stores []*openedStore) error {
 	var errs []error
-	for _, v := range vaults {
-		if since := v.calls.late(); !since.IsZero() {
-			errs = append(errs, v.failed(v.calls.hangs(since)))
+	for _, v := range stores {
+		if since := v.calls.hungSince(); !since.IsZero() {
+			errs = append(errs, v.wrapError(v.calls.hangError(since)))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // summary describes the backup, and names the stores that have it.
-func (s *slot) summary() string {
-	if len(s.kept) == 0 {
+func (s *snapshotRun) summary() string {
+	if len(s.stored) == 0 {
 		return ""
 	}
 
 	var ids []string
-	for _, k := range s.kept {
+	for _, k := range s.stored {
 		if !slices.Contains(ids, k.backup.ID) {
 			ids = append(ids, k.backup.ID)
 		}
 	}
 
-	b := s.kept[0].backup
+	b := s.stored[0].backup
 	text := fmt.Sprintf("%s, %s, in %s, verified, live comparison: %s",
-		and(ids), humanize.IBytes(uint64(b.DB.Size)), s.where(), b.HashKV.Live)
+		joinWithAnd(ids), humanize.IBytes(uint64(b.DB.Size)), s.storeNames(), b.HashKV.Live)
 	if k := s.suspicious(); k != nil {
 		text += "; suspicious: " + k.backup.Suspicious
 	}
@@ -319,14 +319,14 @@ func (s *slot) summary() string {
 }
 
 // suspicious returns the first store in which the backup is suspicious, or nil.
-func (s *slot) suspicious() *kept {
-	if i := slices.IndexFunc(s.kept, func(k *kept) bool { return !k.backup.Trusted() }); i >= 0 {
-		return s.kept[i]
+func (s *snapshotRun) suspicious() *storedBackup {
+	if i := slices.IndexFunc(s.stored, func(k *storedBackup) bool { return !k.backup.Trusted() }); i >= 0 {
+		return s.stored[i]
 	}
 	return nil
 }
 
-func (s *slot) tellSuspicious() {
+func (s *snapshotRun) reportSuspicious() {
 	k := s.suspicious()
 	if k == nil {
 		return
@@ -340,31 +340,31 @@ func (s *slot) tellSuspicious() {
 	}
 }
 
-func (s *slot) where() string {
+func (s *snapshotRun) storeNames() string {
 	var names []string
-	for _, k := range s.kept {
+	for _, k := range s.stored {
 		names = append(names, k.name)
 	}
-	return and(names)
+	return joinWithAnd(names)
 }
 
 // err returns the combined failures of the run, or nil. After a partial failure, the error also names the stores that
 // have the backup.
-func (s *slot) err() error {
+func (s *snapshotRun) err() error {
 	err := errors.Join(s.failed...)
-	if err != nil && len(s.kept) > 0 {
-		err = inStore(fmt.Errorf("backup %s was saved in %s, but part of the job failed: %w", s.kept[0].backup.ID, s.where(), err))
+	if err != nil && len(s.stored) > 0 {
+		err = asStoreError(fmt.Errorf("backup %s was saved in %s, but part of the job failed: %w", s.stored[0].backup.ID, s.storeNames(), err))
 	}
 
 	// Report unreadable host files only if a stored backup lacks them. An earlier run may have saved all the files.
-	if slices.ContainsFunc(s.kept, func(k *kept) bool { return !k.backup.Files.AreComplete() }) {
-		err = errors.Join(err, s.unkept)
+	if slices.ContainsFunc(s.stored, func(k *storedBackup) bool { return !k.backup.Files.AreComplete() }) {
+		err = errors.Join(err, s.filesErr)
 	}
 	return err
 }
 
-// and joins names with commas and "and".
-func and(names []string) string {
+// joinWithAnd joins names with commas and "and".
+func joinWithAnd(names []string) string {
 	if n := len(names); n > 1 {
 		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
 	}

@@ -30,39 +30,39 @@ const smallReads = 16
 // A store is dropped when no worker uses it. Otherwise a long-running daemon would leak a store each time a key or
 // region changes in its configuration.
 type Stores struct {
-	openStore func(context.Context, config.Store, func() time.Time, io.Reader) (storage.Store, error)
-	log       atomic.Pointer[slog.Logger] // the daemon's logger, for warnings from the stores
-	reads     chan struct{}               // semaphore that limits concurrent reads of small objects
-	grace     time.Duration               // defaults to hangGrace; overridden in tests
-	silence   func(config.Store) time.Duration
-	keysWait  time.Duration // defaults to the constant keysWait; overridden in tests
+	openStore   func(context.Context, config.Store, func() time.Time, io.Reader) (storage.Store, error)
+	log         atomic.Pointer[slog.Logger] // the daemon's logger, for warnings from the stores
+	reads       chan struct{}               // semaphore that limits concurrent reads of small objects
+	grace       time.Duration               // defaults to hangGrace; overridden in tests
+	idleTimeout func(config.Store) time.Duration
+	keysWait    time.Duration // defaults to the constant keysWait; overridden in tests
 
 	mu      sync.Mutex
 	users   map[config.Store]int // number of workers that use each store
-	buckets map[config.Store]*watched
-	stale   map[config.Store]bool                  // buckets to be opened again
-	opening map[config.Store]*timer.Call[*watched] // open calls in progress, shared by concurrent callers
+	buckets map[config.Store]*watchedStore
+	stale   map[config.Store]bool                       // buckets to be opened again
+	opening map[config.Store]*timer.Call[*watchedStore] // open calls in progress, shared by concurrent callers
 	// calls holds the call tracker of each store. The pointers are weak, so that calls in progress keep a tracker
 	// alive, even after the last worker has closed.
-	calls map[config.Store]weak.Pointer[calls]
+	calls map[config.Store]weak.Pointer[callTracker]
 
 	// files tracks reads of key files and other local files. The map key is the cluster name plus a description of the files.
-	files map[string]*calls
+	files map[string]*callTracker
 }
 
 // NewStores returns a Stores without open stores.
 func NewStores() *Stores {
 	s := &Stores{
-		reads:    make(chan struct{}, smallReads),
-		grace:    lateAfter,
-		silence:  maxSilence,
-		keysWait: keysWait,
-		users:    make(map[config.Store]int),
-		buckets:  make(map[config.Store]*watched),
-		stale:    make(map[config.Store]bool),
-		opening:  make(map[config.Store]*timer.Call[*watched]),
-		calls:    make(map[config.Store]weak.Pointer[calls]),
-		files:    make(map[string]*calls),
+		reads:       make(chan struct{}, smallReads),
+		grace:       hangGrace,
+		idleTimeout: idleTimeoutFor,
+		keysWait:    keysWait,
+		users:       make(map[config.Store]int),
+		buckets:     make(map[config.Store]*watchedStore),
+		stale:       make(map[config.Store]bool),
+		opening:     make(map[config.Store]*timer.Call[*watchedStore]),
+		calls:       make(map[config.Store]weak.Pointer[callTracker]),
+		files:       make(map[string]*callTracker),
 	}
 
 	s.openStore = func(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
@@ -73,34 +73,34 @@ func NewStores() *Stores {
 
 // dirIdleTimeout is how long a call to a directory store may go without progress. It allows for syncing a large file to
 // a slow disk.
-const silentFor = 5 * time.Minute
+const dirIdleTimeout = 5 * time.Minute
 
 // idleTimeoutFor returns how long a call to a store may go without progress. It returns 0, meaning no limit, for a
 // bucket. A bucket client monitors its own connections, with the timeouts from its URL.
-func maxSilence(c config.Store) time.Duration {
+func idleTimeoutFor(c config.Store) time.Duration {
 	if isBucket(c) {
 		return 0
 	}
-	return silentFor
+	return dirIdleTimeout
 }
 
 func isBucket(c config.Store) bool { return !c.IsDirectory() }
 
 // storeKey returns c without its name and retention rules, so that a store configured under two names has one map key.
-func unnamed(c config.Store) config.Store {
+func storeKey(c config.Store) config.Store {
 	c.Name = ""
 	c.Keep = retention.Policy{}
 	return c
 }
 
 // addUsers adds delta, which is 1 or -1, to the reference count of each store. It drops stores that are no longer used.
-func (s *Stores) use(stores []config.Store, by int) {
+func (s *Stores) addUsers(stores []config.Store, delta int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	for _, c := range stores {
-		c = unnamed(c)
-		s.users[c] += by
+		c = storeKey(c)
+		s.users[c] += delta
 		if s.users[c] == 0 {
 			delete(s.users, c)
 			delete(s.buckets, c)
@@ -108,7 +108,7 @@ func (s *Stores) use(stores []config.Store, by int) {
 		}
 	}
 
-	maps.DeleteFunc(s.calls, func(_ config.Store, k weak.Pointer[calls]) bool { return k.Value() == nil })
+	maps.DeleteFunc(s.calls, func(_ config.Store, k weak.Pointer[callTracker]) bool { return k.Value() == nil })
 }
 
 // Renew marks each bucket to be reopened on its next use, which rereads its CA and key files. If reopening fails, the
@@ -123,37 +123,37 @@ func (s *Stores) Renew() {
 
 // open opens a store, or returns an error if the store has a hung call. A hung store is occasionally reopened in the
 // background, to detect whether it has recovered.
-func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watched, error) {
+func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watchedStore, error) {
 	name := c.Name
-	c = unnamed(c)
+	c = storeKey(c)
 
 	s.mu.Lock()
 	k := s.calls[c].Value()
 	if k == nil {
-		k = s.newCalls(c, o)
+		k = s.newTracker(c, o)
 	}
 
 	store := s.buckets[c]
 	stale := s.stale[c]
-	going := s.opening[c]
-	since := k.late()
+	opening := s.opening[c]
+	since := k.hungSince()
 	isHung := !since.IsZero()
-	needsOpen := going == nil && (store == nil || stale || isHung)
-	if needsOpen && (!isHung || k.due()) {
-		going = timer.Start(func() (*watched, error) { return s.openNow(context.WithoutCancel(ctx), c, o, k, isHung) })
-		s.opening[c] = going
+	needsOpen := opening == nil && (store == nil || stale || isHung)
+	if needsOpen && (!isHung || k.claimRetry()) {
+		opening = timer.Start(func() (*watchedStore, error) { return s.openNow(context.WithoutCancel(ctx), c, o, k, isHung) })
+		s.opening[c] = opening
 		delete(s.stale, c)
 	}
 	s.mu.Unlock()
 
 	switch {
 	case isHung:
-		return nil, k.hangs(since)
+		return nil, k.hangError(since)
 	case store != nil && !stale:
 		return store, nil
 	}
 
-	opened, err := await(ctx, going, 0)
+	opened, err := await(ctx, opening, 0)
 	if err != nil && store != nil {
 		o.Log.Warn("cannot reopen a store, so etcdha keeps using the CA certificates and credentials that it read earlier",
 			"store", name, "error", err)
@@ -162,8 +162,8 @@ func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watched,
 	return opened, err
 }
 
-func (s *Stores) newCalls(c config.Store, o Options) *calls {
-	k := &calls{now: o.Now, log: o.Log, grace: s.grace, silence: s.silence(c), going: make(map[*call]struct{})}
+func (s *Stores) newTracker(c config.Store, o Options) *callTracker {
+	k := &callTracker{now: o.Now, log: o.Log, grace: s.grace, idleTimeout: s.idleTimeout(c), inFlight: make(map[*call]struct{})}
 	s.calls[c] = weak.Make(k)
 	return k
 }
@@ -172,13 +172,13 @@ func (s *Stores) newCalls(c config.Store, o Options) *calls {
 const openWait = time.Minute
 
 // openNow opens a store. If wasHung is set, the store must also respond to a request. Its earlier hung calls are then forgotten.
-func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *calls, anew bool) (*watched, error) {
+func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *callTracker, wasHung bool) (*watchedStore, error) {
 	ctx, cancel := context.WithTimeout(ctx, openWait)
 	defer cancel()
 
-	store, err := attempt(ctx, k, cancel, func(*call) (storage.Store, error) {
+	store, err := callTracked(ctx, k, cancel, func(*call) (storage.Store, error) {
 		store, err := s.openStore(ctx, c, o.Now, o.Random)
-		if err != nil || !anew {
+		if err != nil || !wasHung {
 			return store, err
 		}
 
@@ -197,10 +197,10 @@ func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *call
 		return nil, err
 	}
 
-	if anew {
-		k = s.newCalls(c, o)
+	if wasHung {
+		k = s.newTracker(c, o)
 	}
-	opened := &watched{Store: store, calls: k}
+	opened := &watchedStore{Store: store, calls: k}
 	if isBucket(c) && s.users[c] > 0 {
 		s.buckets[c] = opened
 	}
@@ -208,16 +208,16 @@ func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *call
 }
 
 // readSmall calls read once fewer than smallReads other reads are in progress. A hung read frees its place when ctx ends.
-func small[T any](ctx context.Context, w *Worker, read func() T) (T, error) {
+func readSmall[T any](ctx context.Context, w *Worker, read func() T) (T, error) {
 	select {
 	case w.Stores.reads <- struct{}{}:
 	case <-ctx.Done():
 		var none T
-		return none, silent(ctx)
+		return none, noResponseError(ctx)
 	}
 	defer func() { <-w.Stores.reads }()
 
-	return within(ctx, w.Log, 0, func() (T, error) { return read(), nil })
+	return callOrAbandon(ctx, w.Log, 0, func() (T, error) { return read(), nil })
 }
 
 // OpenStore opens a configured store. It never creates a missing directory: if the backup disk is not mounted, backups

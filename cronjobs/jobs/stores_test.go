@@ -38,12 +38,12 @@ func (w *world) of(cluster string, stores ...config.Store) (worker *Worker, open
 	w.Helper()
 	worker, err := New(config.Cluster{Name: cluster, Stores: stores}, w.options())
 	w.must(err)
-	vaults, lost := worker.vaults(w.Context())
+	vaults, lost := worker.openStores(w.Context())
 	if len(lost) > 0 {
 		w.Fatal(lost)
 	}
 	for _, v := range vaults {
-		open = append(open, v.exact)
+		open = append(open, v.uncached)
 	}
 	return worker, open
 }
@@ -53,12 +53,12 @@ func (w *world) of(cluster string, stores ...config.Store) (worker *Worker, open
 func TestUnusedStoresAreDropped(t *testing.T) {
 	w, opened := bucketsWorld(t)
 	shared := config.Store{Name: "shared", URL: "s3://backups/etcd"}
-	staying, one := w.of("staying", shared)
+	staying, op := w.of("staying", shared)
 	for i := range 1000 {
 		renamed := shared
 		renamed.Name = "other-name"
 		worker, open := w.of("changing", renamed, config.Store{Name: "own", URL: "s3://own", SecretKey: config.Secret(fmt.Sprint("key ", i))})
-		if open[0] != one[0] {
+		if open[0] != op[0] {
 			t.Fatalf("reload %d: the bucket is not shared", i)
 		}
 		if len(w.stores.buckets) != 2 || len(w.stores.users) != 2 {
@@ -79,7 +79,7 @@ func TestUnusedStoresAreDropped(t *testing.T) {
 // referenced returns the number of stores that are still referenced.
 func (w *world) referenced() int {
 	runtime.GC() // clears the weak pointers of unused stores
-	w.stores.use(nil, 0)
+	w.stores.addUsers(nil, 0)
 	return len(w.stores.buckets) + len(w.stores.users) + len(w.stores.opening) + len(w.stores.calls)
 }
 
@@ -95,7 +95,7 @@ func TestBucketOpensTooLate(t *testing.T) {
 		}
 		worker, err := New(config.Cluster{Name: "c", Stores: []config.Store{{Name: "slow", URL: "s3://slow"}}}, w.options())
 		w.must(err)
-		if _, lost := worker.vaults(t.Context()); len(lost) != 1 {
+		if _, lost := worker.openStores(t.Context()); len(lost) != 1 {
 			t.Fatalf("lost %v", lost)
 		}
 		worker.Close()

@@ -22,27 +22,27 @@ import (
 
 // localMember is a client for the member on this host. It keeps its connection open, because the member is polled every
 // few seconds.
-type local struct {
+type localMember struct {
 	endpoint string
 	client   *membership.EtcdClient
 	login    *membership.EtcdClient // logs in with the password; nil if no password is configured
 
-	mu      sync.Mutex
-	last    cronjobs.LocalMember // the member's last response; the Leader field is unused
-	cluster uint64               // cluster id in the member's last response
-	refuses bool                 // whether the member refuses requests without a login
-	foreign bool                 // whether the warning that the member belongs to another cluster was logged
+	mu            sync.Mutex
+	last          cronjobs.LocalMember // the member's last response; the Leader field is unused
+	cluster       uint64               // cluster id in the member's last response
+	needsLogin    bool                 // whether the member refuses requests without a login
+	warnedForeign bool                 // whether the warning that the member belongs to another cluster was logged
 }
 
-func newLocal(c etcdclient.Config, endpoint string, now func() time.Time) *local {
-	l := &local{endpoint: endpoint, client: membership.Connect(unaided(c), now)}
+func newLocalMember(c etcdclient.Config, endpoint string, now func() time.Time) *localMember {
+	l := &localMember{endpoint: endpoint, client: membership.Connect(withoutPassword(c), now)}
 	if c.User != "" {
 		l.login = membership.Connect(c, now)
 	}
 	return l
 }
 
-func (l *local) close() {
+func (l *localMember) close() {
 	l.client.Close()
 	if l.login != nil {
 		l.login.Close()
@@ -51,14 +51,14 @@ func (l *local) close() {
 
 // withoutPassword returns connection settings that work without quorum. A password login needs quorum. A client
 // certificate does not, and etcd uses its common name as the user.
-func unaided(c etcdclient.Config) etcdclient.Config {
+func withoutPassword(c etcdclient.Config) etcdclient.Config {
 	c.User, c.Password = "", ""
 	return c
 }
 
 // CheckEmergency returns an error if the member on this host would refuse an emergency backup.
 func (w *Worker) CheckEmergency(ctx context.Context) error {
-	client, err := unaided(w.etcd).Dial(w.cluster.Local)
+	client, err := withoutPassword(w.etcd).Dial(w.cluster.Local)
 	if err != nil {
 		return err
 	}
@@ -71,12 +71,12 @@ func (w *Worker) CheckEmergency(ctx context.Context) error {
 	if err == nil {
 		_, err = stream.Recv()
 	}
-	return w.refused(etcdclient.Explain(w.cluster.Local, err))
+	return w.explainRefusal(etcdclient.Explain(w.cluster.Local, err))
 }
 
 // explainRefusal adds to err that emergency backups cannot use the configured password, if one is set. It replaces the
 // hint of err, which would misleadingly ask for a password.
-func (w *Worker) refused(err error) error {
+func (w *Worker) explainRefusal(err error) error {
 	if err == nil || w.cluster.User == "" {
 		return err
 	}
@@ -95,7 +95,7 @@ func (w *Worker) Local(ctx context.Context) (*cronjobs.LocalMember, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 
-	m, err := w.local.ask(ctx)
+	m, err := w.local.query(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot query the etcd member on this host: %w", err)
 	}
@@ -105,7 +105,7 @@ func (w *Worker) Local(ctx context.Context) (*cronjobs.LocalMember, error) {
 	return m, nil
 }
 
-func (l *local) ask(ctx context.Context) (*cronjobs.LocalMember, error) {
+func (l *localMember) query(ctx context.Context) (*cronjobs.LocalMember, error) {
 	client, s, err := l.status(ctx)
 	if errors.Is(err, etcdclient.ErrLoginNeedsQuorum) { // the member has no leader
 		l.mu.Lock()
@@ -128,12 +128,12 @@ func (l *local) ask(ctx context.Context) (*cronjobs.LocalMember, error) {
 // status returns the member's status, and the client that made the request. It logs in with the password only if the
 // member requires a login. The requirement is remembered, because a refused request every few seconds would trigger
 // etcd's own alerts.
-func (l *local) status(ctx context.Context) (*membership.EtcdClient, membership.Status, error) {
+func (l *localMember) status(ctx context.Context) (*membership.EtcdClient, membership.Status, error) {
 	l.mu.Lock()
-	refuses := l.refuses
+	needsLogin := l.needsLogin
 	l.mu.Unlock()
 
-	if !refuses {
+	if !needsLogin {
 		s, err := l.client.Status(ctx, l.endpoint)
 		if err == nil || l.login == nil {
 			return l.client, s, err
@@ -144,13 +144,13 @@ func (l *local) status(ctx context.Context) (*membership.EtcdClient, membership.
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.refuses = err == nil || errors.Is(err, etcdclient.ErrLoginNeedsQuorum)
+	l.needsLogin = err == nil || errors.Is(err, etcdclient.ErrLoginNeedsQuorum)
 	return l.login, s, err
 }
 
 // name returns the member's name for display, or "" if it cannot be read. The name is cached, because it never changes
 // for a given id.
-func (l *local) name(ctx context.Context, client *membership.EtcdClient, id uint64) string {
+func (l *localMember) name(ctx context.Context, client *membership.EtcdClient, id uint64) string {
 	l.mu.Lock()
 	last := l.last
 	l.mu.Unlock()
@@ -173,9 +173,9 @@ func (l *local) name(ctx context.Context, client *membership.EtcdClient, id uint
 // LastEmergency implements [cronjobs.Survivor]. It returns an error if no store can be read.
 func (w *Worker) LastEmergency(ctx context.Context, member uint64) (*status.Backup, error) {
 	var newest *status.Backup
-	err := w.anyShelf(ctx, func(all []*known) {
+	err := w.visitBackups(ctx, func(all []*cachedBackup) {
 		for _, k := range all {
-			if w.future(k.Started) {
+			if w.isFuture(k.Started) {
 				continue // a backup dated in the future would postpone the next emergency backup
 			}
 
@@ -190,15 +190,15 @@ func (w *Worker) LastEmergency(ctx context.Context, member uint64) (*status.Back
 
 // SaveEmergency implements [cronjobs.Survivor]. Stores that did not get the backup are logged.
 func (w *Worker) SaveEmergency(ctx context.Context) (string, error) {
-	return within(ctx, w.Log, Tidying, func() (string, error) { return w.saveEmergency(ctx) })
+	return callOrAbandon(ctx, w.Log, Tidying, func() (string, error) { return w.saveEmergency(ctx) })
 }
 
 func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
-	config := unaided(w.etcd)
+	config := withoutPassword(w.etcd)
 	config.Endpoints = []string{w.cluster.Local}
 	cluster, err := snapshot.Connect(ctx, config, w.Log)
 	if err != nil {
-		return "", w.refused(err)
+		return "", w.explainRefusal(err)
 	}
 	defer cluster.Close()
 
@@ -207,41 +207,41 @@ func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
 	}
 	member, err := cluster.Choose(ctx, true)
 	if err != nil {
-		return "", w.refused(err)
+		return "", w.explainRefusal(err)
 	}
 
 	// Use only the stores that respond. A host that is cut off cannot reach remote stores, and the save would wait for them.
-	vaults, lost := split(ask(ctx, w, lookWait, func(ctx context.Context, s *shelf) (*vault, error) {
-		v, err := w.vault(ctx, s)
+	stores, storeErrs := split(queryStores(ctx, w, scanWait, func(ctx context.Context, s *configuredStore) (*openedStore, error) {
+		v, err := w.openStore(ctx, s)
 		if err == nil {
 			_, err = v.Index(ctx)
 		}
 		return v, err
 	}))
-	if len(vaults) == 0 {
-		return "", inStore(errors.Join(lost...))
+	if len(stores) == 0 {
+		return "", asStoreError(errors.Join(storeErrs...))
 	}
 
-	o := w.saveOptions(member, vaults)
+	o := w.saveOptions(member, stores)
 	o.Emergency = true
-	files, unkept := w.KeptFiles()
+	files, filesErr := w.KeptFiles()
 	o.Files = files
 
 	saved, err := snapshot.Save(ctx, o)
 	if saved == nil {
 		if !errors.Is(err, storage.ErrUnavailable) {
-			err = w.refused(err)
+			err = w.explainRefusal(err)
 		}
-		return "", errors.Join(append(lost, err)...)
+		return "", errors.Join(append(storeErrs, err)...)
 	}
 
-	for _, failed := range append(lost, err) {
+	for _, failed := range append(storeErrs, err) {
 		if failed != nil {
 			w.Log.Warn("cannot save the emergency backup to a store", "error", failed)
 		}
 	}
-	if unkept != nil {
-		w.Log.Warn("the emergency backup is missing host files", "error", unkept)
+	if filesErr != nil {
+		w.Log.Warn("the emergency backup is missing host files", "error", filesErr)
 	}
 
 	i := slices.IndexFunc(saved.Stores, func(s snapshot.Stored) bool { return s.Backup != nil })

@@ -111,7 +111,7 @@ func TestEmergencyBackupWithPasswords(t *testing.T) {
 }
 
 // restored restores a cluster from a backup, and returns the value of a key.
-func (w *world) restored(v *vault, b *snapshot.Backup, key string) string {
+func (w *world) restored(v *openedStore, b *snapshot.Backup, key string) string {
 	w.Helper()
 	ctx, cancel := context.WithTimeout(w.Context(), wait.Patience)
 	defer cancel()

@@ -147,11 +147,11 @@ func (w *world) save(n int) []string {
 }
 
 // vault opens a store directly.
-func (w *world) vault(store string) *vault {
+func (w *world) vault(store string) *openedStore {
 	w.Helper()
 	worker := w.worker()
-	i := slices.IndexFunc(worker.shelves, func(s *shelf) bool { return s.config.Name == store })
-	v, err := worker.vault(w.Context(), worker.shelves[i])
+	i := slices.IndexFunc(worker.configured, func(s *configuredStore) bool { return s.config.Name == store })
+	v, err := worker.openStore(w.Context(), worker.configured[i])
 	w.must(err)
 	return v
 }

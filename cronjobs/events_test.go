@@ -101,7 +101,7 @@ func TestAlike(t *testing.T) {
 		{"dial 10.0.0.11:2379: refused", "dial 10.0.0.12:2379: refused", false},
 		{"m1 is down", "m1 is down again", false},
 	} {
-		if got := alike(test.a, test.b); got != test.alike {
+		if got := isSameError(test.a, test.b); got != test.alike {
 			t.Errorf("%q and %q: %t", test.a, test.b, got)
 		}
 	}

@@ -13,12 +13,12 @@ import (
 const MaxMissed = 10_000
 
 // pastRuns summarizes the earlier runs of a job, for planning the next run.
-type past struct {
-	last  *status.Record // the newest run; nil if unknown
-	never bool           // whether the records confirm that the job never ran
+type pastRuns struct {
+	last     *status.Record // the newest run; nil if unknown
+	neverRan bool           // whether the records confirm that the job never ran
 
 	// needsRerun requests an immediate run, because the last run failed on another instance or backed up an earlier lineage.
-	anew bool
+	needsRerun bool
 
 	// from is the time from which slots are considered if no last run is known.
 	from time.Time
@@ -41,9 +41,9 @@ type plan struct {
 //
 // If several slots have elapsed, the newest slot runs and the others are missed. All slots that elapsed during a
 // successful run are missed. After a failed run, the newest elapsed slot still runs.
-func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
+func planNext(j config.Job, jitter time.Duration, p pastRuns, now time.Time) plan {
 	base := p.from.Add(-jitter)
-	var busy time.Time
+	var busyUntil time.Time
 
 	// Ignore a last run that is dated in the future. It would block the job until that date.
 	if l := p.last; l != nil && !duration.IsFuture(l.Slot, now) {
@@ -52,16 +52,16 @@ func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 			base = since
 		}
 		if l.Passed && !duration.IsFuture(l.Finished, now) {
-			busy = l.Finished
+			busyUntil = l.Finished
 		}
 	}
 
 	switch {
 	case j.Name != jobname.Snapshot:
-	case p.never:
-		return firstBackup(j, jitter, base, now)
-	case p.anew:
-		return onceFor(j, p.last, now)
+	case p.neverRan:
+		return planFirstBackup(j, jitter, base, now)
+	case p.needsRerun:
+		return planNow(j, p.last, now)
 	}
 
 	slot := j.Schedule.Next(base)
@@ -75,7 +75,7 @@ func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 	if newest := j.Schedule.Latest(now.Add(-jitter)); newest.After(slot) { // Latest returns zero if the last slot was years ago
 		slot = newest
 	}
-	if slot.Add(jitter).Before(busy) {
+	if slot.Add(jitter).Before(busyUntil) {
 		slot = j.Schedule.Next(slot)
 		if slot.IsZero() {
 			return plan{}
@@ -86,7 +86,7 @@ func due(j config.Job, jitter time.Duration, p past, now time.Time) plan {
 }
 
 // planFirstBackup plans a run for the most recent slot, so that a new cluster is backed up immediately.
-func firstBackup(j config.Job, jitter time.Duration, base, now time.Time) plan {
+func planFirstBackup(j config.Job, jitter time.Duration, base, now time.Time) plan {
 	slot := j.Schedule.Latest(now.Add(-jitter))
 	if slot.IsZero() {
 		slot = now.Add(-jitter).Truncate(time.Second).UTC()
@@ -96,10 +96,10 @@ func firstBackup(j config.Job, jitter time.Duration, base, now time.Time) plan {
 
 // planNow plans an immediate run. The run takes the most recent slot of the schedule, so that a CronJob fills the same
 // slots as a daemon. If that slot has already run, the run gets a slot outside the schedule.
-func onceFor(j config.Job, last *status.Record, now time.Time) plan {
+func planNow(j config.Job, last *status.Record, now time.Time) plan {
 	latest := j.Schedule.Latest(now)
 	if latest.IsZero() || last != nil && !last.Slot.Before(latest) {
-		return ownSlot(last, now)
+		return planUnscheduled(last, now)
 	}
 
 	p := plan{slot: latest, at: now}
@@ -114,7 +114,7 @@ func onceFor(j config.Job, last *status.Record, now time.Time) plan {
 //
 // Two runs must not share a slot: a slot has only one record, and all work done since the slot began is attributed to
 // it. The run waits for its slot to begin, so that its backup is not older than the slot.
-func ownSlot(last *status.Record, now time.Time) plan {
+func planUnscheduled(last *status.Record, now time.Time) plan {
 	p := plan{slot: now.Truncate(time.Second).UTC(), at: now}
 	if last == nil {
 		return p
@@ -133,17 +133,17 @@ func ownSlot(last *status.Record, now time.Time) plan {
 }
 
 // nearbySlots caches a job's slots before and after the current time, for the status page and the metrics.
-type around struct {
+type nearbySlots struct {
 	expected time.Time // see [status.Job.Expected]
 	next     time.Time // when the next run begins
 	from, to time.Time // the period in which these values are valid
 }
 
-func slotsAround(j config.Job, jitter time.Duration, now time.Time) around {
+func slotsAround(j config.Job, jitter time.Duration, now time.Time) nearbySlots {
 	latest := j.Schedule.Latest(now.Add(-jitter))
 	next := j.Schedule.Next(now.Add(-jitter))
 
-	a := around{next: next, from: now, to: now.Add(24 * time.Hour)}
+	a := nearbySlots{next: next, from: now, to: now.Add(24 * time.Hour)}
 	if !latest.IsZero() {
 		a.expected = j.Schedule.Latest(latest.Add(-time.Second))
 	}

@@ -13,10 +13,10 @@ import (
 
 // reopeningStore is a store that periodically reopens itself through [Stores], for callers that run for weeks.
 // Reopening picks up new credentials and remounted file systems, and recovers from a hang.
-type reopened struct {
+type reopeningStore struct {
 	fmt.Stringer
-	worker *Worker
-	shelf  *shelf
+	worker     *Worker
+	configured *configuredStore
 
 	mu     sync.Mutex
 	store  storage.Store
@@ -27,7 +27,7 @@ type reopened struct {
 // garbage collector closes.
 const reopenAfter = 10 * time.Second
 
-func (r *reopened) open(ctx context.Context) (storage.Store, error) {
+func (r *reopeningStore) open(ctx context.Context) (storage.Store, error) {
 	r.mu.Lock()
 	store := r.store
 	now := r.worker.Now()
@@ -37,8 +37,8 @@ func (r *reopened) open(ctx context.Context) (storage.Store, error) {
 		return store, nil
 	}
 
-	v, err := r.worker.vault(ctx, r.shelf)
-	if err == nil && r.shelf.config.IsDirectory() {
+	v, err := r.worker.openStore(ctx, r.configured)
+	if err == nil && r.configured.config.IsDirectory() {
 		err = v.checkMount(ctx)
 	}
 	if err != nil {
@@ -53,7 +53,7 @@ func (r *reopened) open(ctx context.Context) (storage.Store, error) {
 }
 
 // Put implements [storage.Store].
-func (r *reopened) Put(ctx context.Context, key string, content io.Reader) error {
+func (r *reopeningStore) Put(ctx context.Context, key string, content io.Reader) error {
 	s, err := r.open(ctx)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (r *reopened) Put(ctx context.Context, key string, content io.Reader) error
 }
 
 // Open implements [storage.Store].
-func (r *reopened) Open(ctx context.Context, key string) (io.ReadCloser, error) {
+func (r *reopeningStore) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	s, err := r.open(ctx)
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (r *reopened) Open(ctx context.Context, key string) (io.ReadCloser, error) 
 }
 
 // List implements [storage.Store].
-func (r *reopened) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
+func (r *reopeningStore) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	s, err := r.open(ctx)
 	if err != nil {
 		return func(yield func(storage.Object, error) bool) { yield(storage.Object{}, err) }
@@ -80,7 +80,7 @@ func (r *reopened) List(ctx context.Context, prefix string) iter.Seq2[storage.Ob
 }
 
 // Delete implements [storage.Store].
-func (r *reopened) Delete(ctx context.Context, key string) error {
+func (r *reopeningStore) Delete(ctx context.Context, key string) error {
 	s, err := r.open(ctx)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (r *reopened) Delete(ctx context.Context, key string) error {
 }
 
 // ListDir implements [storage.DirLister].
-func (r *reopened) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+func (r *reopeningStore) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
 	s, err := r.open(ctx)
 	if err != nil {
 		return func(yield func(string, error) bool) { yield("", err) }
@@ -98,7 +98,7 @@ func (r *reopened) ListDir(ctx context.Context, dir string) iter.Seq2[string, er
 }
 
 // DeleteAll implements [storage.BatchDeleter].
-func (r *reopened) DeleteAll(ctx context.Context, keys []string) error {
+func (r *reopeningStore) DeleteAll(ctx context.Context, keys []string) error {
 	s, err := r.open(ctx)
 	if err != nil {
 		return err

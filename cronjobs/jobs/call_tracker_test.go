@@ -70,13 +70,13 @@ func (w *world) going(store string) int {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return len(k.going)
+	return len(k.inFlight)
 }
 
 // hangsSoon shortens the time without progress after which calls to a store are abandoned. Other stores keep
 // the usual time, because the disk of a test can be slow.
 func (w *world) hangsSoon(store string) {
-	w.stores.silence = func(c config.Store) time.Duration {
+	w.stores.idleTimeout = func(c config.Store) time.Duration {
 		if c.URL == w.dirs[store] {
 			return 5 * time.Second
 		}

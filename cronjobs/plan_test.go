@@ -61,7 +61,7 @@ func TestDue(t *testing.T) {
 		if test.job != "" {
 			job.Name = test.job
 		}
-		p := past{never: test.never}
+		p := pastRuns{neverRan: test.never}
 		if test.from != "" {
 			p.from = clock(test.from)
 		}
@@ -71,7 +71,7 @@ func TestDue(t *testing.T) {
 		if test.last != "" {
 			p.last = &status.Record{Slot: clock(test.last), Finished: clock(test.finished), Passed: !test.failed}
 		}
-		got := due(job, jitter, p, clock(test.now))
+		got := planNext(job, jitter, p, clock(test.now))
 		words := fmt.Sprintf("%s at %s", got.slot.Format("2 15:04"), got.at.Format("15:04"))
 		if got.missed > 0 {
 			words += fmt.Sprintf(", %d missed", got.missed)
@@ -86,22 +86,22 @@ func TestDue(t *testing.T) {
 func TestDueNever(t *testing.T) {
 	now := time.Date(2026, 3, 10, 9, 0, 0, 5, time.UTC)
 	never := config.Job{Name: jobname.Prune}
-	for _, p := range []past{{from: now}, {from: now, never: true}, {last: &status.Record{Slot: now.Add(-time.Hour)}}} {
-		if got := due(never, 0, p, now); got != (plan{}) {
+	for _, p := range []pastRuns{{from: now}, {from: now, neverRan: true}, {last: &status.Record{Slot: now.Add(-time.Hour)}}} {
+		if got := planNext(never, 0, p, now); got != (plan{}) {
 			t.Errorf("%+v is due after %+v", got, p)
 		}
 	}
 	never.Name = jobname.Snapshot
-	if got := due(never, time.Minute, past{never: true, from: now}, now); !got.slot.Equal(now.Truncate(time.Second).Add(-time.Minute)) || got.at.After(now) {
+	if got := planNext(never, time.Minute, pastRuns{neverRan: true, from: now}, now); !got.slot.Equal(now.Truncate(time.Second).Add(-time.Minute)) || got.at.After(now) {
 		t.Errorf("the first backup is due: %+v", got)
 	}
 	rare := zoned(t, jobname.Prune, "0 0 29 2 *", time.UTC) // none within the year before
 	last := &status.Record{Slot: time.Date(2020, 2, 29, 0, 0, 0, 0, time.UTC), Passed: true}
-	if got := due(rare, 0, past{last: last}, now); got.slot.Year() != 2024 || got.missed != 0 {
+	if got := planNext(rare, 0, pastRuns{last: last}, now); got.slot.Year() != 2024 || got.missed != 0 {
 		t.Errorf("%+v", got)
 	}
 	long := zoned(t, jobname.Prune, "@every 1s", time.UTC)
-	if got := due(long, 0, past{last: &status.Record{Slot: now.AddDate(-1, 0, 0).Truncate(time.Second)}}, now); got.missed != MaxMissed || !got.slot.Equal(now.Truncate(time.Second)) {
+	if got := planNext(long, 0, pastRuns{last: &status.Record{Slot: now.AddDate(-1, 0, 0).Truncate(time.Second)}}, now); got.missed != MaxMissed || !got.slot.Equal(now.Truncate(time.Second)) {
 		t.Errorf("%+v", got)
 	}
 }
@@ -123,7 +123,7 @@ func TestDueLeavesNoSlotOut(t *testing.T) {
 		last := &status.Record{Slot: job.Schedule.Next(start), Passed: r.IntN(2) == 0}
 		last.Finished = last.Slot.Add(jitter + time.Duration(r.IntN(4*86400))*time.Second)
 		now := last.Finished.Add(time.Duration(r.IntN(4*86400)) * time.Second)
-		got := due(job, jitter, past{last: last}, now)
+		got := planNext(job, jitter, pastRuns{last: last}, now)
 
 		missed := 0
 		want := job.Schedule.Next(last.Slot)
@@ -208,7 +208,7 @@ func TestGate(t *testing.T) {
 				g.leave(i%2 == 0)
 			}
 		}
-		if g.snapshots.inside+g.others.inside != 0 || len(g.snapshots.queue)+len(g.others.queue) != 0 {
+		if g.snapshots.running+g.others.running != 0 || len(g.snapshots.queue)+len(g.others.queue) != 0 {
 			t.Errorf("%+v", &g)
 		}
 	})

@@ -9,9 +9,9 @@ import (
 // The clone of a running machine has the lineage and the term of its original.
 func TestEachNewBackupIsJudged(t *testing.T) {
 	first, next := &snapshot.Backup{Manifest: &snapshot.Manifest{ID: "1"}}, &snapshot.Backup{Manifest: &snapshot.Manifest{ID: "2"}}
-	o := &ownership{Ownership: snapshot.Ownership{Newest: first}, judged: map[string]bool{first.ID: true}}
-	all, later := []*snapshot.Backup{first, next}, o.asked.Add(ownerPeriod)
-	if !o.covers(all[:1], later) || !o.covers(all, o.asked) {
+	o := &ownership{Ownership: snapshot.Ownership{Newest: first}, checked: map[string]bool{first.ID: true}}
+	all, later := []*snapshot.Backup{first, next}, o.checkedAt.Add(ownerPeriod)
+	if !o.covers(all[:1], later) || !o.covers(all, o.checkedAt) {
 		t.Error("the cluster is asked without need")
 	}
 	if o.covers(all, later) {

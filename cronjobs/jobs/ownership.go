@@ -24,9 +24,9 @@ const (
 // ownership records which backups in a store belong to this cluster, as decided by [snapshot.Catalog.Whose]. It is immutable.
 type ownership struct {
 	snapshot.Ownership
-	asked   time.Time
-	backups string          // changes when the store's backups change
-	judged  map[string]bool // ids of the backups that the decision covered
+	checkedAt   time.Time
+	fingerprint string          // changes when the store's backups change
+	checked     map[string]bool // ids of the backups that the decision covered
 }
 
 // covers reports whether o is still valid for the given backups. This saves a request, which a hung member would delay.
@@ -39,8 +39,8 @@ func (o *ownership) covers(backups []*snapshot.Backup, now time.Time) bool {
 	}
 
 	for _, b := range backups {
-		canWait := b.Cluster.Lineage == o.Lineage && b.RaftTerm <= o.Newest.RaftTerm && now.Sub(o.asked) < ownerPeriod
-		if !o.judged[b.ID] && !canWait {
+		canWait := b.Cluster.Lineage == o.Lineage && b.RaftTerm <= o.Newest.RaftTerm && now.Sub(o.checkedAt) < ownerPeriod
+		if !o.checked[b.ID] && !canWait {
 			return false
 		}
 	}
@@ -49,7 +49,7 @@ func (o *ownership) covers(backups []*snapshot.Backup, now time.Time) bool {
 
 // connectWithin is like [Worker.connect], but uses limit as the timeout of each request, and logs nothing.
 func (w *Worker) connectWithin(ctx context.Context, limit time.Duration) (*snapshot.Cluster, error) {
-	return anywhere(ctx, w, func(endpoints []string, id uint64) (*snapshot.Cluster, error) {
+	return withFallback(ctx, w, func(endpoints []string, id uint64) (*snapshot.Cluster, error) {
 		config := w.etcd
 		config.Endpoints = endpoints
 		config.CommandTimeout = limit
@@ -58,7 +58,7 @@ func (w *Worker) connectWithin(ctx context.Context, limit time.Duration) (*snaps
 }
 
 // findOwner decides which backups in found belong to this cluster, and caches the result.
-func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error {
+func (w *Worker) findOwner(ctx context.Context, v *openedStore, found []*cachedBackup) error {
 	var backups []*snapshot.Backup
 	var newest string
 	records := 0
@@ -71,11 +71,11 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 	}
 
 	before := v.cache.owner.Load()
-	now := &ownership{asked: w.Now(), backups: fmt.Sprintln(len(backups), newest, records)}
-	if before != nil && before.backups == now.backups && now.asked.Sub(before.asked) < ownerPeriod {
+	current := &ownership{checkedAt: w.Now(), fingerprint: fmt.Sprintln(len(backups), newest, records)}
+	if before != nil && before.fingerprint == current.fingerprint && current.checkedAt.Sub(before.checkedAt) < ownerPeriod {
 		return nil
 	}
-	if before != nil && before.covers(backups, now.asked) {
+	if before != nil && before.covers(backups, current.checkedAt) {
 		return nil
 	}
 
@@ -84,20 +84,20 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 		if err != nil {
 			return err
 		}
-		now.Ownership = *own
-		now.judged = make(map[string]bool)
+		current.Ownership = *own
+		current.checked = make(map[string]bool)
 		for _, b := range backups {
-			now.judged[b.ID] = true
+			current.checked[b.ID] = true
 		}
 	}
 
-	v.cache.owner.Store(now)
+	v.cache.owner.Store(current)
 	return nil
 }
 
 // askOwner queries the live cluster to decide which backups belong to it. If the cluster is unreachable or has no
 // leader, the last known lineage is used.
-func (w *Worker) askOwner(ctx context.Context, v *vault, backups []*snapshot.Backup) (*snapshot.Ownership, error) {
+func (w *Worker) askOwner(ctx context.Context, v *openedStore, backups []*snapshot.Backup) (*snapshot.Ownership, error) {
 	connecting, cancel := context.WithTimeout(ctx, 3*ownerTimeout)
 	defer cancel()
 
@@ -131,7 +131,7 @@ func namesakes(own *snapshot.Ownership) (all []status.Namesake) {
 
 // withoutOthers filters out the backups and problems that belong to other clusters.
 func (w *Worker) withoutOthers(
-	ctx context.Context, v *vault, all []*snapshot.Backup, problems []snapshot.Problem,
+	ctx context.Context, v *openedStore, all []*snapshot.Backup, problems []snapshot.Problem,
 ) ([]*snapshot.Backup, []snapshot.Problem, error) {
 	if len(all) == 0 {
 		return all, problems, nil
@@ -148,7 +148,7 @@ func (w *Worker) withoutOthers(
 }
 
 // recordsOf returns the directory with the records of a job.
-func (v *vault) recordsOf(job jobname.Name) string {
+func (v *openedStore) recordsOf(job jobname.Name) string {
 	if job == trustedForeign {
 		return trustedForeign
 	}
@@ -156,7 +156,7 @@ func (v *vault) recordsOf(job jobname.Name) string {
 }
 
 // ownRecords lists the records of a job, without the runs of other clusters.
-func (w *Worker) ownRecords(ctx context.Context, s *shelf, v *vault, job jobname.Name) ([]snapshot.JobRecord, error) {
+func (w *Worker) ownRecords(ctx context.Context, s *configuredStore, v *openedStore, job jobname.Name) ([]snapshot.JobRecord, error) {
 	if s.cache.owner.Load() == nil {
 		reading, cancel := context.WithTimeout(ctx, storeWait/2)
 		defer cancel()
@@ -167,6 +167,6 @@ func (w *Worker) ownRecords(ctx context.Context, s *shelf, v *vault, job jobname
 
 // readOnce fills a store's cache, unless another caller has already done so. Errors are ignored, because the regular
 // observation reports them.
-func (w *Worker) readOnce(ctx context.Context, s *shelf) {
+func (w *Worker) readOnce(ctx context.Context, s *configuredStore) {
 	_ = w.refreshIf(ctx, s, func() bool { return s.cache.owner.Load() == nil })
 }

@@ -13,38 +13,38 @@ import (
 
 // watchedStore wraps a store and abandons calls that hang; see [callTracker]. It implements the optional store
 // interfaces, and returns empty results if the wrapped store does not support them.
-type watched struct {
+type watchedStore struct {
 	storage.Store
-	calls *calls
+	calls *callTracker
 }
 
 // callStore calls do with hang detection. The context passed to do is canceled when callStore returns.
-func during[T any](ctx context.Context, w *watched, do func(context.Context, *call) (T, error)) (T, error) {
+func callStore[T any](ctx context.Context, w *watchedStore, do func(context.Context, *call) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	return bounded(ctx, w.calls, cancel, func(one *call) (T, error) { return do(ctx, one) })
+	return callUnlessHung(ctx, w.calls, cancel, func(op *call) (T, error) { return do(ctx, op) })
 }
 
 // run is like [callStore], for a function that returns only an error.
-func (w *watched) run(ctx context.Context, do func(context.Context, *call) error) error {
-	_, err := during(ctx, w, func(ctx context.Context, one *call) (struct{}, error) { return struct{}{}, do(ctx, one) })
+func (w *watchedStore) run(ctx context.Context, do func(context.Context, *call) error) error {
+	_, err := callStore(ctx, w, func(ctx context.Context, op *call) (struct{}, error) { return struct{}{}, do(ctx, op) })
 	return err
 }
 
 // Put implements [storage.Store]. It has no limit for its total time, only for the time without progress.
-func (w *watched) Put(ctx context.Context, key string, r io.Reader) error {
-	return w.run(ctx, func(ctx context.Context, one *call) error {
-		if w.calls.silence == 0 {
+func (w *watchedStore) Put(ctx context.Context, key string, r io.Reader) error {
+	return w.run(ctx, func(ctx context.Context, op *call) error {
+		if w.calls.idleTimeout == 0 {
 			return w.Store.Put(ctx, key, r)
 		}
 
-		moving := &movingReader{r, one, w.calls.silence}
-		var source io.Reader = moving
+		reader := &progressReader{r, op, w.calls.idleTimeout}
+		var source io.Reader = reader
 		switch r.(type) {
 		case storage.Appended:
-			source = appended{moving}
+			source = appended{reader}
 		case storage.Lasting:
-			source = lasting{moving}
+			source = lasting{reader}
 		}
 		return w.Store.Put(ctx, key, source)
 	})
@@ -53,8 +53,8 @@ func (w *watched) Put(ctx context.Context, key string, r io.Reader) error {
 // These wrappers preserve the marker interfaces [storage.Appended] and [storage.Lasting] of a reader. They cannot embed
 // the interfaces, because the embedded field would hide the method of the same name.
 type (
-	appended struct{ *movingReader }
-	lasting  struct{ *movingReader }
+	appended struct{ *progressReader }
+	lasting  struct{ *progressReader }
 )
 
 func (appended) Appended() {}
@@ -62,22 +62,22 @@ func (lasting) Lasting()   {}
 
 // progressReader wraps the data of a Put, and restarts the call's idle timer on each read. A read shows that the store
 // has written the previous data. The timer is stopped while the wrapped reader runs.
-type movingReader struct {
+type progressReader struct {
 	io.Reader
-	call    *call
-	silence time.Duration
+	call        *call
+	idleTimeout time.Duration
 }
 
-func (m *movingReader) Read(p []byte) (int, error) {
-	m.call.quiet.Stop()
-	defer m.call.quiet.Reset(m.silence)
+func (m *progressReader) Read(p []byte) (int, error) {
+	m.call.idle.Stop()
+	defer m.call.idle.Reset(m.idleTimeout)
 	return m.Reader.Read(p)
 }
 
 // Open implements [storage.Store].
-func (w *watched) Open(ctx context.Context, key string) (io.ReadCloser, error) {
+func (w *watchedStore) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx) // canceled when the reader is closed
-	r, err := bounded(ctx, w.calls, cancel, func(*call) (io.ReadCloser, error) {
+	r, err := callUnlessHung(ctx, w.calls, cancel, func(*call) (io.ReadCloser, error) {
 		r, err := w.Store.Open(ctx, key)
 		if err == nil && ctx.Err() != nil { // the caller may have abandoned the call, and would never close r
 			_ = r.Close()
@@ -94,17 +94,17 @@ func (w *watched) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 }
 
 // ReadRange implements [storage.Ranger]. It reads into its own buffer, since an abandoned read may still write to it.
-func (w *watched) ReadRange(ctx context.Context, key string, p []byte, offset int64) error {
+func (w *watchedStore) ReadRange(ctx context.Context, key string, p []byte, offset int64) error {
 	ranger, ok := w.Store.(storage.Ranger)
 	if !ok {
 		return errors.ErrUnsupported
 	}
 
-	own, err := during(ctx, w, func(ctx context.Context, _ *call) ([]byte, error) {
-		own := make([]byte, len(p))
-		return own, ranger.ReadRange(ctx, key, own, offset)
+	buf, err := callStore(ctx, w, func(ctx context.Context, _ *call) ([]byte, error) {
+		buf := make([]byte, len(p))
+		return buf, ranger.ReadRange(ctx, key, buf, offset)
 	})
-	copy(p, own)
+	copy(p, buf)
 	return err
 }
 
@@ -116,31 +116,31 @@ const readSize = 64 << 10
 type watchedReader struct {
 	ctx    context.Context
 	cancel func()
-	calls  *calls
+	calls  *callTracker
 
-	reading sync.Mutex // guards inner
-	inner   io.ReadCloser
+	mu    sync.Mutex // guards inner
+	inner io.ReadCloser
 
-	own, left []byte
-	err       error // returned after the buffered data is consumed
+	buf, unread []byte
+	err         error // returned after the buffered data is consumed
 }
 
 func (r *watchedReader) Read(p []byte) (int, error) {
-	if len(r.left) == 0 && r.err == nil {
-		if r.own == nil {
-			r.own = make([]byte, readSize)
+	if len(r.unread) == 0 && r.err == nil {
+		if r.buf == nil {
+			r.buf = make([]byte, readSize)
 		}
-		r.left, r.err = bounded(r.ctx, r.calls, r.cancel, func(*call) ([]byte, error) {
-			r.reading.Lock()
-			defer r.reading.Unlock()
-			n, err := r.inner.Read(r.own)
-			return r.own[:n], err
+		r.unread, r.err = callUnlessHung(r.ctx, r.calls, r.cancel, func(*call) ([]byte, error) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			n, err := r.inner.Read(r.buf)
+			return r.buf[:n], err
 		})
 	}
 
-	n := copy(p, r.left)
-	r.left = r.left[n:]
-	if len(r.left) > 0 {
+	n := copy(p, r.unread)
+	r.unread = r.unread[n:]
+	if len(r.unread) > 0 {
 		return n, nil
 	}
 	return n, r.err
@@ -150,42 +150,42 @@ func (r *watchedReader) Read(p []byte) (int, error) {
 func (r *watchedReader) Close() error {
 	defer r.cancel()
 
-	if !r.calls.late().IsZero() {
-		r.calls.later(r.close)
+	if !r.calls.hungSince().IsZero() {
+		r.calls.inBackground(r.close)
 		return nil
 	}
 
-	_, err := attempt(r.ctx, r.calls, r.cancel, func(*call) (struct{}, error) { return struct{}{}, r.close() })
+	_, err := callTracked(r.ctx, r.calls, r.cancel, func(*call) (struct{}, error) { return struct{}{}, r.close() })
 	return err
 }
 
 func (r *watchedReader) close() error {
-	r.reading.Lock()
-	defer r.reading.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return r.inner.Close()
 }
 
 // listBatch is the number of listing entries fetched in one tracked call. Tracking each entry would cost more than the
 // listing itself.
-const listedAtOnce = 100
+const listBatch = 100
 
 // List implements [storage.Store].
-func (w *watched) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
+func (w *watchedStore) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	return watchList(ctx, w, func(ctx context.Context) iter.Seq2[storage.Object, error] { return w.Store.List(ctx, prefix) })
 }
 
 // ListDir implements [storage.DirLister].
-func (w *watched) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+func (w *watchedStore) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
 	return watchList(ctx, w, func(ctx context.Context) iter.Seq2[string, error] { return storage.ListDir(ctx, w.Store, dir) })
 }
 
 // watchList adds hang detection to a listing. Each entry restarts the idle timer. The timer does not run while the
 // caller processes entries.
-func watchList[T any](ctx context.Context, w *watched, list func(context.Context) iter.Seq2[T, error]) iter.Seq2[T, error] {
+func watchList[T any](ctx context.Context, w *watchedStore, list func(context.Context) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
-		if since := w.calls.late(); !since.IsZero() {
-			yield(none, w.calls.hangs(since))
+		if since := w.calls.hungSince(); !since.IsZero() {
+			yield(none, w.calls.hangError(since))
 			return
 		}
 
@@ -194,30 +194,30 @@ func watchList[T any](ctx context.Context, w *watched, list func(context.Context
 
 		// Call list inside the iterator, because the store may hang before it returns the first entry.
 		next, stop := iter.Pull2(func(yield func(T, error) bool) { list(ctx)(yield) })
-		turn := make(chan struct{}, 1) // held during next, so that stop waits for a hung call to return
-		defer w.calls.later(func() error {
-			turn <- struct{}{}
+		busy := make(chan struct{}, 1) // held during next, so that stop waits for a hung call to return
+		defer w.calls.inBackground(func() error {
+			busy <- struct{}{}
 			stop()
 			return nil
 		})
 
 		for {
-			some, err := attempt(ctx, w.calls, cancel, func(one *call) (some []T, err error) {
-				turn <- struct{}{}
-				defer func() { <-turn }()
+			batch, err := callTracked(ctx, w.calls, cancel, func(op *call) (batch []T, err error) {
+				busy <- struct{}{}
+				defer func() { <-busy }()
 
-				for len(some) < listedAtOnce {
+				for len(batch) < listBatch {
 					o, err, more := next()
 					if err != nil || !more {
-						return some, err
+						return batch, err
 					}
-					some = append(some, o)
-					one.quiet.Reset(w.calls.silence)
+					batch = append(batch, o)
+					op.idle.Reset(w.calls.idleTimeout)
 				}
-				return some, nil
+				return batch, nil
 			})
 
-			for _, o := range some {
+			for _, o := range batch {
 				if !yield(o, nil) {
 					return
 				}
@@ -227,7 +227,7 @@ func watchList[T any](ctx context.Context, w *watched, list func(context.Context
 				yield(none, err)
 				return
 			}
-			if len(some) < listedAtOnce {
+			if len(batch) < listBatch {
 				return
 			}
 		}
@@ -235,43 +235,43 @@ func watchList[T any](ctx context.Context, w *watched, list func(context.Context
 }
 
 // Delete implements [storage.Store].
-func (w *watched) Delete(ctx context.Context, key string) error {
+func (w *watchedStore) Delete(ctx context.Context, key string) error {
 	return w.run(ctx, func(ctx context.Context, _ *call) error { return w.Store.Delete(ctx, key) })
 }
 
 // DeleteAll implements [storage.BatchDeleter].
-func (w *watched) DeleteAll(ctx context.Context, keys []string) error {
-	return w.run(ctx, func(ctx context.Context, one *call) error {
-		if w.calls.silence > 0 {
-			one.quiet.Reset(wholeWalk * w.calls.silence)
+func (w *watchedStore) DeleteAll(ctx context.Context, keys []string) error {
+	return w.run(ctx, func(ctx context.Context, op *call) error {
+		if w.calls.idleTimeout > 0 {
+			op.idle.Reset(walkTimeoutFactor * w.calls.idleTimeout)
 		}
 		return storage.DeleteAll(ctx, w.Store, keys)
 	})
 }
 
 // Lock implements [storage.Locker].
-func (w *watched) Lock(ctx context.Context, key string) (string, error) {
+func (w *watchedStore) Lock(ctx context.Context, key string) (string, error) {
 	locker, ok := w.Store.(storage.Locker)
 	if !ok {
 		return "", nil
 	}
-	return during(ctx, w, func(ctx context.Context, _ *call) (string, error) { return locker.Lock(ctx, key) })
+	return callStore(ctx, w, func(ctx context.Context, _ *call) (string, error) { return locker.Lock(ctx, key) })
 }
 
 // walkTimeoutFactor multiplies the idle timeout for operations that walk the whole store. Such operations report no
 // progress, and a directory shared by many clusters can hold 100,000 files.
-const wholeWalk = 12
+const walkTimeoutFactor = 12
 
 // Leftovers implements [storage.Sweeper].
-func (w *watched) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
+func (w *watchedStore) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
 	sweeper, ok := w.Store.(storage.Sweeper)
 	if !ok {
 		return nil, nil
 	}
 
-	all, err := during(ctx, w, func(ctx context.Context, one *call) ([]storage.Leftover, error) {
-		if w.calls.silence > 0 {
-			one.quiet.Reset(wholeWalk * w.calls.silence)
+	all, err := callStore(ctx, w, func(ctx context.Context, op *call) ([]storage.Leftover, error) {
+		if w.calls.idleTimeout > 0 {
+			op.idle.Reset(walkTimeoutFactor * w.calls.idleTimeout)
 		}
 		return sweeper.Leftovers(ctx, before)
 	})
@@ -285,16 +285,16 @@ func (w *watched) Leftovers(ctx context.Context, before time.Time) ([]storage.Le
 }
 
 // Now implements [storage.Clock]. If the store has no clock, it returns the time of this host.
-func (w *watched) Now(ctx context.Context) (time.Time, error) {
+func (w *watchedStore) Now(ctx context.Context) (time.Time, error) {
 	clock, ok := w.Store.(storage.Clock)
 	if !ok {
 		return w.calls.now(), nil
 	}
-	return during(ctx, w, func(ctx context.Context, _ *call) (time.Time, error) { return clock.Now(ctx) })
+	return callStore(ctx, w, func(ctx context.Context, _ *call) (time.Time, error) { return clock.Now(ctx) })
 }
 
 // MaxSize implements [storage.Sized]. It is 0 if the size is not known.
-func (r *movingReader) MaxSize() int64 {
+func (r *progressReader) MaxSize() int64 {
 	if sized, ok := r.Reader.(storage.Sized); ok {
 		return sized.MaxSize()
 	}

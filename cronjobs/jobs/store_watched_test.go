@@ -56,7 +56,7 @@ func (s *slowDisk) Put(_ context.Context, _ string, r io.Reader) error {
 // A call that makes progress does not hang, however long it takes: an upload may take hours. A single read or
 // write that takes too long does.
 func TestSlowIsNotHanging(t *testing.T) {
-	const short, long = silentFor - time.Second, silentFor + time.Second
+	const short, long = dirIdleTimeout - time.Second, dirIdleTimeout + time.Second
 	for _, c := range []struct {
 		name   string
 		source time.Duration
@@ -101,7 +101,7 @@ func TestInterruptedCall(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		err := store.Put(ctx, "key", bytes.NewReader(nil))
-		if took := time.Since(began); took != 24*time.Hour+lateAfter {
+		if took := time.Since(began); took != 24*time.Hour+hangGrace {
 			t.Errorf("abandoned after %s", took)
 		}
 		if !errors.Is(err, storage.ErrUnavailable) || fail.Hint(err) != "" {
@@ -132,7 +132,7 @@ func TestJobContinuesWithNextStore(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 		defer cancel()
 		began, tries := time.Now(), 0
-		summary, err := w.worker().eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
+		summary, err := w.worker().forEachStore(ctx, func(ctx context.Context, v *openedStore) (string, error) {
 			tries++
 			var data []byte
 			r, err := v.Store.Open(ctx, "key")
@@ -150,7 +150,7 @@ func TestJobContinuesWithNextStore(t *testing.T) {
 		if tries != 2 || !strings.HasSuffix(summary, "sound: value") || !isReported {
 			t.Errorf("%d tries, %q: %v", tries, summary, err)
 		}
-		if took := time.Since(began); took != silentFor {
+		if took := time.Since(began); took != dirIdleTimeout {
 			t.Errorf("abandoned after %s", took)
 		}
 	})
@@ -179,7 +179,7 @@ func TestStoreIsMountedAgain(t *testing.T) {
 				}
 				worker := w.worker()
 				look := func() error {
-					_, lost := worker.vaults(t.Context())
+					_, lost := worker.openStores(t.Context())
 					if len(lost) == 0 {
 						_, err := w.vault("mounted").Index(t.Context())
 						return err
@@ -217,15 +217,15 @@ func TestHangingStoreAfterReload(t *testing.T) {
 		defer close(end)
 		w.through("hung", hung(end))
 		worker := w.worker()
-		open, _ := worker.vaults(t.Context())
-		w.stores.use(w.config.Stores, -1) // as Close does, which the test's end calls
-		defer w.stores.use(w.config.Stores, 1)
+		open, _ := worker.openStores(t.Context())
+		w.stores.addUsers(w.config.Stores, -1) // as Close does, which the test's end calls
+		defer w.stores.addUsers(w.config.Stores, 1)
 		w.referenced()
 		if _, err := open[0].Store.Open(t.Context(), "key"); !errors.Is(err, storage.ErrUnavailable) {
 			t.Errorf("%v", err)
 		}
 		w.referenced()
-		if _, lost := w.worker().vaults(t.Context()); len(lost) != 1 || !strings.Contains(lost[0].Error(),
+		if _, lost := w.worker().openStores(t.Context()); len(lost) != 1 || !strings.Contains(lost[0].Error(),
 			"an earlier request has been hanging since ") {
 			t.Errorf("lost %v", lost)
 		}

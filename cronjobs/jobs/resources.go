@@ -16,23 +16,23 @@ import (
 )
 
 // deferrable wraps a job so that it is put off if it would use disk space or memory that the node needs.
-func deferrable(do function) function {
+func deferrable(do jobFunc) jobFunc {
 	return func(w *Worker, ctx context.Context, run cronjobs.Run) (string, error) {
 		summary, err := do(w, diskspace.WithDefault(ctx, diskspace.Deferrable), run)
-		if lacksRoom(err) {
+		if lacksResources(err) {
 			err = &kindError{fail.As(fail.ErrUnsafe, err), status.KindPutOff}
 		}
 		return summary, err
 	}
 }
 
-// lacksRoom reports whether a lack of disk space or memory is the only cause of an error.
+// lacksResources reports whether a lack of disk space or memory is the only cause of an error.
 //
 //nolint:errorlint // each error of the tree is checked by itself
-func lacksRoom(err error) bool {
+func lacksResources(err error) bool {
 	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
 		if several, ok := inner.(interface{ Unwrap() []error }); ok {
-			return !slices.ContainsFunc(several.Unwrap(), func(err error) bool { return !lacksRoom(err) })
+			return !slices.ContainsFunc(several.Unwrap(), func(err error) bool { return !lacksResources(err) })
 		}
 	}
 	return errors.Is(err, diskspace.ErrReserved) || errors.Is(err, footprint.ErrMemoryInUse)
@@ -40,13 +40,13 @@ func lacksRoom(err error) bool {
 
 // observeEtcdDisks returns the disks on this host that hold the cluster's etcd data. id is the cluster id in hex, or ""
 // if unknown.
-func (w *Worker) seeEtcdDisks(ctx context.Context, id string) (seen []status.Disk) {
+func (w *Worker) observeEtcdDisks(ctx context.Context, id string) (seen []status.Disk) {
 	cluster, _ := strconv.ParseUint(id, 16, 64)
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
 
 	// Ignore a timeout, because the member's health check reveals a hung disk.
-	disks, _ := within(ctx, w.Log, 0, func() ([]diskspace.Disk, error) {
+	disks, _ := callOrAbandon(ctx, w.Log, 0, func() ([]diskspace.Disk, error) {
 		return diskspace.OfEtcd(cmp.Or(cluster, w.id.Load()), w.cluster.Local != "" || w.cluster.DataDir != ""), nil
 	})
 
@@ -58,7 +58,7 @@ func (w *Worker) seeEtcdDisks(ctx context.Context, id string) (seen []status.Dis
 
 // observeStoreDisk returns the usage of the disk that holds a directory store. It returns the zero value for a bucket,
 // and on error.
-func (w *Worker) seeStoreDisk(ctx context.Context, s *shelf) status.Disk {
+func (w *Worker) observeStoreDisk(ctx context.Context, s *configuredStore) status.Disk {
 	if isBucket(s.config) {
 		return status.Disk{}
 	}
@@ -69,7 +69,7 @@ func (w *Worker) seeStoreDisk(ctx context.Context, s *shelf) status.Disk {
 	}
 
 	_, place, _ := kinds.Find(s.config.URL)
-	d, _ := during(ctx, store, func(context.Context, *call) (diskspace.Disk, error) { return diskspace.Of(place.Path) })
+	d, _ := callStore(ctx, store, func(context.Context, *call) (diskspace.Disk, error) { return diskspace.Of(place.Path) })
 	return diskStatus(d)
 }
 

@@ -12,9 +12,9 @@ import (
 // inactivity tracks a period in which this instance sees no active instance for the cluster, or cannot start the cluster.
 //
 // No run fails in such a period, and no active instance can report the problem. Every instance therefore reports it.
-type absence struct {
-	since time.Time // zero if an instance is active
-	told  time.Time // when the last event was sent; zero if none was sent
+type inactivity struct {
+	since      time.Time // zero if an instance is active
+	notifiedAt time.Time // when the last event was sent; zero if none was sent
 }
 
 // checkActive sends a failure event if no instance has been active for too long, and repeats the event daily. It sends
@@ -24,23 +24,23 @@ func (c *cluster) checkActive() {
 	now := c.o.Now()
 
 	c.mu.Lock()
-	before := c.absence
+	before := c.inactivity
 	switch {
 	case who != "":
-		c.absence = absence{}
+		c.inactivity = inactivity{}
 	case before.since.IsZero():
-		c.absence.since = now
-	case now.Sub(before.since) >= status.Stale && now.Sub(before.told) >= againAfter:
-		c.absence.told = now
+		c.inactivity.since = now
+	case now.Sub(before.since) >= status.Stale && now.Sub(before.notifiedAt) >= reminderPeriod:
+		c.inactivity.notifiedAt = now
 	}
-	told := c.absence.told
+	notifiedAt := c.inactivity.notifiedAt
 	c.mu.Unlock()
 
 	switch {
-	case who != "" && !before.told.IsZero():
+	case who != "" && !before.notifiedAt.IsZero():
 		c.send(notify.Event{Kind: notify.Recovery, Subject: notify.Election, Since: before.since,
 			Text: fmt.Sprintf("%s: %s runs the jobs", c.config.Name, who)})
-	case !told.Equal(before.told):
+	case !notifiedAt.Equal(before.notifiedAt):
 		why := c.whyInactive()
 		what := "no instance runs the jobs"
 		if !c.isOpen() { // other instances may still run the jobs
@@ -56,7 +56,7 @@ func (c *cluster) whyInactive() status.Trouble {
 	if c.lostQuorum() {
 		return status.Trouble{Err: c.remedies().Outage(), Hint: c.remedies().Quorum()}
 	}
-	if t := c.electing(); len(t) > 0 {
+	if t := c.electionTroubles(); len(t) > 0 {
 		return t[0]
 	}
 

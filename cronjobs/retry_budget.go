@@ -17,7 +17,7 @@ const retryBurst = 10
 func newRetryBudget() *rate.Limiter { return rate.NewLimiter(rate.Every(time.Second), retryBurst) }
 
 // untilNextCheck returns the time until the next regular check. Each cluster has its own offset within the period.
-func (c *cluster) untilTurn(period time.Duration) time.Duration {
+func (c *cluster) untilNextCheck(period time.Duration) time.Duration {
 	now := c.o.Now().Add(-schedule.Jitter(period, c.config.Name))
 	return period - now.Sub(now.Truncate(period))
 }

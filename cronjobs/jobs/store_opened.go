@@ -15,28 +15,28 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// vault is an open store with the catalog of its backups.
-type vault struct {
+// openedStore is an open store with the catalog of its backups.
+type openedStore struct {
 	*snapshot.Catalog
 	name  string // the store's name in the configuration
 	cache *cache
-	calls *calls
+	calls *callTracker
 
 	// raw is the underlying store, without hidden objects or hang detection. It gives access to the optional interfaces
 	// of buckets, which have their own timeouts.
-	plain storage.Store
+	raw storage.Store
 
 	// uncached is like the catalog's store, but its listings bypass the cache.
-	exact storage.Store
+	uncached storage.Store
 
-	locks bool // whether the store's URL enables object locks
+	hasLocks bool // whether the store's URL enables object locks
 }
 
-// failed adds the name of the store to an error.
-func (v *vault) failed(err error) error { return inNamed(v.name, err) }
+// wrapError adds the name of the store to an error.
+func (v *openedStore) wrapError(err error) error { return withStoreName(v.name, err) }
 
 // newestInLineage returns the newest backup in the current lineage of m's cluster, or nil.
-func (v *vault) continued(ctx context.Context, m *snapshot.Member) (*snapshot.Backup, error) {
+func (v *openedStore) newestInLineage(ctx context.Context, m *snapshot.Member) (*snapshot.Backup, error) {
 	own, err := v.Whose(ctx, m, nil)
 	if err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func (v *vault) continued(ctx context.Context, m *snapshot.Member) (*snapshot.Ba
 }
 
 // listChecked lists the backups. It returns an error if the store has unexpectedly become empty.
-func (v *vault) index(ctx context.Context) ([]snapshot.Listing, error) {
+func (v *openedStore) listChecked(ctx context.Context) ([]snapshot.Listing, error) {
 	all, err := v.Index(ctx)
 	if err != nil {
 		return nil, err
@@ -55,8 +55,8 @@ func (v *vault) index(ctx context.Context) ([]snapshot.Listing, error) {
 
 // checkEmpty returns an error if the store had backups and is now empty, which suggests that the wrong file system is
 // mounted. A store that still has a change log passes the check.
-func (v *vault) checkEmpty(ctx context.Context, listed []snapshot.Listing) error {
-	_, seen := v.cache.last()
+func (v *openedStore) checkEmpty(ctx context.Context, listed []snapshot.Listing) error {
+	_, seen := v.cache.contents()
 	if len(listed) > 0 || len(seen) == 0 {
 		return nil
 	}
@@ -70,40 +70,40 @@ func (v *vault) checkEmpty(ctx context.Context, listed []snapshot.Listing) error
 
 // checkMount returns an error if an empty disk has replaced the store's disk. It lists all backups only if the newest
 // cached backup is gone.
-func (v *vault) checkMount(ctx context.Context) error {
-	_, seen := v.cache.last()
+func (v *openedStore) checkMount(ctx context.Context) error {
+	_, seen := v.cache.contents()
 	if len(seen) == 0 {
 		return nil
 	}
 
 	gone, err := v.Gone(ctx, seen[len(seen)-1].manifest)
 	if gone {
-		_, err = v.index(ctx)
+		_, err = v.listChecked(ctx)
 	}
 	return err
 }
 
-// vault opens a store of the cluster.
-func (w *Worker) vault(ctx context.Context, s *shelf) (*vault, error) {
+// openStore opens a store of the cluster.
+func (w *Worker) openStore(ctx context.Context, s *configuredStore) (*openedStore, error) {
 	store, err := w.Stores.open(ctx, s.config, w.Options)
 	if err != nil {
 		return nil, err
 	}
 
-	v := &vault{
-		Catalog: w.catalog(store),
-		name:    s.config.Name,
-		cache:   s.cache,
-		calls:   store.calls,
-		plain:   store.Store,
-		exact:   store,
-		locks:   s.config.LockFor() > 0,
+	v := &openedStore{
+		Catalog:  w.catalog(store),
+		name:     s.config.Name,
+		cache:    s.cache,
+		calls:    store.calls,
+		raw:      store.Store,
+		uncached: store,
+		hasLocks: s.config.LockFor() > 0,
 	}
 	v.Store = budgetedStore{store, s.cache.listings}
 
-	if _, ok := v.plain.(storage.Versioner); ok {
+	if _, ok := v.raw.(storage.Versioner); ok {
 		v.Store = s.cache.hidden.Show(v.Store)
-		v.exact = s.cache.hidden.Show(store)
+		v.uncached = s.cache.hidden.Show(store)
 	}
 	return v, nil
 }
@@ -119,23 +119,23 @@ func (w *Worker) catalog(store storage.Store) *snapshot.Catalog {
 }
 
 // openStores opens all stores of the cluster. It returns the opened stores, and an error for each store that failed.
-func (w *Worker) vaults(ctx context.Context) (open []*vault, lost []error) {
-	return split(ask(ctx, w, storeWait, w.vault))
+func (w *Worker) openStores(ctx context.Context) (open []*openedStore, failed []error) {
+	return split(queryStores(ctx, w, storeWait, w.openStore))
 }
 
 // forEachStore calls do for each store in order, and combines the summaries and errors, labeled with the store names. A
 // failure of one store does not affect the others. Each store gets an equal share of the remaining time. Listings
 // within do bypass the cache.
-func (w *Worker) eachVault(ctx context.Context, do func(context.Context, *vault) (summary string, err error)) (string, error) {
-	vaults, failed := w.vaults(ctx)
+func (w *Worker) forEachStore(ctx context.Context, do func(context.Context, *openedStore) (summary string, err error)) (string, error) {
+	stores, failed := w.openStores(ctx)
 	var done []string
 
-	for i, v := range vaults {
-		share, cancel := w.share(ctx, len(vaults)-i)
-		summary, err := contained(w.Log, func() (string, error) {
-			v.Store = v.exact
-			v.cache.listings.changed(w.Now()) // make findHidden use a fresh listing
-			defer func() { v.cache.listings.changed(w.Now()) }()
+	for i, v := range stores {
+		share, cancel := w.shareTime(ctx, len(stores)-i)
+		summary, err := catchPanic(w.Log, func() (string, error) {
+			v.Store = v.uncached
+			v.cache.listings.invalidate(w.Now()) // make findHidden use a fresh listing
+			defer func() { v.cache.listings.invalidate(w.Now()) }()
 
 			w.findHidden(share, v)
 			return do(share, v)
@@ -153,7 +153,7 @@ func (w *Worker) eachVault(ctx context.Context, do func(context.Context, *vault)
 			err = fmt.Errorf("this store did not finish in time (each store gets a share of the job's deadline): %w", err)
 		}
 		if err != nil {
-			failed = append(failed, v.failed(err))
+			failed = append(failed, v.wrapError(err))
 		}
 
 		if ctx.Err() != nil { // add ctx.Err explicitly, because stores report cancellation as a different error
@@ -165,7 +165,7 @@ func (w *Worker) eachVault(ctx context.Context, do func(context.Context, *vault)
 }
 
 // shareTime returns a context that expires after 1/n of the time left in ctx.
-func (w *Worker) share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
+func (w *Worker) shareTime(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	ends, ok := ctx.Deadline()
 	if !ok {
 		return context.WithCancel(ctx)

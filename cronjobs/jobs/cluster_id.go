@@ -32,13 +32,13 @@ func (w *Worker) localID(ctx context.Context) uint64 {
 	w.local.mu.Lock()
 	defer w.local.mu.Unlock()
 
-	if foreign && !w.local.foreign {
+	if foreign && !w.local.warnedForeign {
 		w.Log.Warn("this host will not take emergency backups: they are taken from the local etcd member, "+
 			"which belongs to a different cluster than the endpoints",
 			"local", w.local.endpoint, "its", fmt.Sprintf("%x", w.local.cluster), "endpoints", fmt.Sprintf("%x", w.id.Load()))
 	}
 
-	w.local.foreign = foreign
+	w.local.warnedForeign = foreign
 	if foreign {
 		return 0
 	}
@@ -80,9 +80,9 @@ func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 // lastCluster returns the etcd cluster id recorded in the newest ordinary backup, or "" if there is no such backup.
 func (w *Worker) lastCluster(ctx context.Context) (id string, err error) {
 	var newest time.Time
-	err = w.anyShelf(ctx, func(all []*known) {
+	err = w.visitBackups(ctx, func(all []*cachedBackup) {
 		for _, k := range all {
-			if !k.Emergency && !w.future(k.Started) && k.Started.After(newest) {
+			if !k.Emergency && !w.isFuture(k.Started) && k.Started.After(newest) {
 				id = k.cluster
 				newest = k.Started
 			}

@@ -51,7 +51,7 @@ func TestLostDataIsToldEachDay(t *testing.T) {
 		w.ballot("c").give("a")
 		n := w.start("a", named("c", w.job(jobname.Verify, "@yearly")))
 		w.change(func() { w.lost = &status.Lost{Members: "m1", Revision: 812, Backup: "b1", Store: "s3", Had: 48213} })
-		time.Sleep(againAfter + time.Hour) // in the time of the story
+		time.Sleep(reminderPeriod + time.Hour) // in the time of the story
 		n.stop()
 		if len(w.events) != 2 || w.events[1].Kind != notify.Emergency || w.events[1].Subject != notify.Data {
 			t.Errorf("after a day: %q", w.told())

@@ -12,25 +12,25 @@ import (
 
 // notifyDataLoss sends an event when the cluster has lost its data, and when the loss is resolved. Only the active
 // instance sends these events. An ongoing loss is reported again daily, and by each instance that becomes active.
-func (c *cluster) tellLost() {
+func (c *cluster) notifyDataLoss() {
 	c.mu.Lock()
 	lost := c.observed.Lost
-	here := c.here
+	isActive := c.isActive
 	since := c.lostSince
 	switch {
-	case lost == nil || !here:
+	case lost == nil || !isActive:
 		c.lostSince = time.Time{}
 	case since.IsZero():
 		c.lostSince = c.o.Now()
-		c.lostTold = c.o.Now()
-	case c.o.Now().Sub(c.lostTold) >= againAfter:
-		c.lostTold = c.o.Now()
+		c.lostNotifiedAt = c.o.Now()
+	case c.o.Now().Sub(c.lostNotifiedAt) >= reminderPeriod:
+		c.lostNotifiedAt = c.o.Now()
 		since = time.Time{} // makes the code below report the loss again
 	}
 	c.mu.Unlock()
 
 	switch {
-	case !here || (lost == nil) == since.IsZero(): // nothing to report
+	case !isActive || (lost == nil) == since.IsZero(): // nothing to report
 	case lost == nil:
 		c.log.Info("the data loss is resolved: the data was restored, or someone accepted the current data (etcdha snapshot accept)",
 			"since", since)
@@ -40,31 +40,31 @@ func (c *cluster) tellLost() {
 		hint := c.remedies().Lost()
 		c.log.Error("the cluster has lost its data", "members", lost.Members, "revision", lost.Revision,
 			"backup", lost.Backup, "store", lost.Store, "had", lost.Had, "hint", hint)
-		c.trouble("emergency", errors.New(lost.String()))
+		c.addTrouble("emergency", errors.New(lost.String()))
 		c.send(notify.Event{Kind: notify.Emergency, Subject: notify.Data, Text: c.config.Name + ": " + lost.String(), Hint: hint})
 	}
 }
 
 // notifySuspicious sends an event when the newest backup in a store becomes suspicious. It sends nothing if the cluster
 // has lost its data, which notifyDataLoss reports.
-func (c *cluster) tellSuspicious(seen status.Cluster) {
+func (c *cluster) notifySuspicious(previous status.Cluster) {
 	c.mu.Lock()
-	now := c.seen()
-	here := c.here
+	current := c.lastSeen()
+	isActive := c.isActive
 	lost := c.observed.Lost != nil
 	c.mu.Unlock()
 
-	if !here || lost || seen.Newest() == nil {
+	if !isActive || lost || previous.Newest() == nil {
 		return
 	}
-	wasSuspicious := slices.ContainsFunc(seen.Stores, func(s status.Store) bool { return s.Suspicious() != nil })
+	wasSuspicious := slices.ContainsFunc(previous.Stores, func(s status.Store) bool { return s.Suspicious() != nil })
 	if wasSuspicious {
 		return
 	}
 
-	for i := range now.Stores {
-		if b := now.Stores[i].Suspicious(); b != nil {
-			c.sendSuspicious(now.Stores[i].Name, b)
+	for i := range current.Stores {
+		if b := current.Stores[i].Suspicious(); b != nil {
+			c.sendSuspicious(current.Stores[i].Name, b)
 			return
 		}
 	}
@@ -78,24 +78,24 @@ func (c *cluster) sendSuspicious(store string, b *status.Backup) {
 
 // notifyNewLineage sends an event when the newest trusted backup begins a new lineage. It checks only the first store
 // that has backups, because each store may begin a separate lineage.
-func (c *cluster) tellLineage(seen status.Cluster) {
-	i := slices.IndexFunc(seen.Stores, func(s status.Store) bool { return s.Err == "" && s.Latest(status.Failed) != nil })
+func (c *cluster) notifyNewLineage(previous status.Cluster) {
+	i := slices.IndexFunc(previous.Stores, func(s status.Store) bool { return s.Err == "" && s.Latest(status.Failed) != nil })
 
 	c.mu.Lock()
 	stores := c.observed.Stores
-	here := c.here
+	isActive := c.isActive
 	c.mu.Unlock()
-	if !here || i < 0 {
+	if !isActive || i < 0 {
 		return
 	}
 
-	before := seen.Stores[i].Latest(status.Failed)
-	now := stores[i].Latest(status.Failed)
-	if now == nil || now.Lineage == before.Lineage || !now.Started.After(before.Started) {
+	before := previous.Stores[i].Latest(status.Failed)
+	current := stores[i].Latest(status.Failed)
+	if current == nil || current.Lineage == before.Lineage || !current.Started.After(before.Started) {
 		return
 	}
 
 	c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Text: fmt.Sprintf(
 		"%s: backup %s begins a new lineage (history): the cluster was restored or recreated, or another cluster uses the same name",
-		c.config.Name, now.ID)})
+		c.config.Name, current.ID)})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // configuredStore is a store from the cluster's configuration, with its cached contents.
-type shelf struct {
+type configuredStore struct {
 	config config.Store
 	cache  *cache
 }
@@ -22,31 +22,31 @@ const storeWait = 8 * time.Second
 
 // scanWait is the timeout for reading the list of backups in a store. It is shorter than the callers' own timeouts.
 // Backups that were read before the timeout stay cached.
-const lookWait = 25 * time.Second
+const scanWait = 25 * time.Second
 
-// answer is the result from one store.
-type answer[T any] struct {
+// storeResult is the result from one store.
+type storeResult[T any] struct {
 	value T
 	err   error // includes the name of the store
 }
 
 // queryStores calls query for all stores concurrently, and returns the results in configuration order. A call that
 // takes longer than wait is abandoned, even if it hangs on a mount and cannot be interrupted.
-func ask[T any](ctx context.Context, w *Worker, wait time.Duration, question func(context.Context, *shelf) (T, error)) []answer[T] {
-	answers := make([]answer[T], len(w.shelves))
+func queryStores[T any](ctx context.Context, w *Worker, wait time.Duration, query func(context.Context, *configuredStore) (T, error)) []storeResult[T] {
+	results := make([]storeResult[T], len(w.configured))
 	var asking fail.Group
-	for i, s := range w.shelves {
+	for i, s := range w.configured {
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, wait)
 			defer cancel()
 
-			value, err := within(ctx, w.Log, 0, func() (T, error) { return question(ctx, s) })
-			answers[i] = answer[T]{value, inNamed(s.config.Name, err)}
+			value, err := callOrAbandon(ctx, w.Log, 0, func() (T, error) { return query(ctx, s) })
+			results[i] = storeResult[T]{value, withStoreName(s.config.Name, err)}
 		})
 	}
 
 	asking.Wait()
-	return answers
+	return results
 }
 
 // AskStores calls question for all stores of a cluster concurrently, with a timeout of a few seconds. It needs none of
@@ -59,10 +59,10 @@ func AskStores[T any](ctx context.Context, c config.Cluster, o Options,
 		w.Stores = NewStores()
 	}
 	for _, s := range c.Stores {
-		w.shelves = append(w.shelves, &shelf{config: s})
+		w.configured = append(w.configured, &configuredStore{config: s})
 	}
 
-	answers, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (none T, _ error) {
+	answers, failed := split(queryStores(ctx, w, storeWait, func(ctx context.Context, s *configuredStore) (none T, _ error) {
 		store, err := w.Stores.open(ctx, s.config, w.Options)
 		if err != nil {
 			return none, err
@@ -76,7 +76,7 @@ func AskStores[T any](ctx context.Context, c config.Cluster, o Options,
 }
 
 // split separates the values from the errors.
-func split[T any](answers []answer[T]) (values []T, failed []error) {
+func split[T any](answers []storeResult[T]) (values []T, failed []error) {
 	for _, a := range answers {
 		if a.err != nil {
 			failed = append(failed, a.err)
@@ -88,17 +88,17 @@ func split[T any](answers []answer[T]) (values []T, failed []error) {
 }
 
 // visitBackups calls visit with the backups of each readable store. It returns an error only if no store is readable.
-func (w *Worker) anyShelf(ctx context.Context, see func([]*known)) error {
-	seen, failed := split(ask(ctx, w, lookWait, func(ctx context.Context, s *shelf) ([]*known, error) {
+func (w *Worker) visitBackups(ctx context.Context, visit func([]*cachedBackup)) error {
+	seen, failed := split(queryStores(ctx, w, scanWait, func(ctx context.Context, s *configuredStore) ([]*cachedBackup, error) {
 		_, all, err := w.backups(ctx, s)
 		return all, err
 	}))
 	if len(seen) == 0 {
-		return inStore(errors.Join(failed...))
+		return asStoreError(errors.Join(failed...))
 	}
 
 	for _, all := range seen {
-		see(all)
+		visit(all)
 	}
 	for _, err := range failed {
 		w.Log.Warn("cannot read a store", "error", err)

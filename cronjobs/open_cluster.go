@@ -7,14 +7,14 @@ import (
 )
 
 // openCluster is a cluster whose worker is open.
-type opened struct {
+type openCluster struct {
 	cluster  *cluster
 	worker   Worker
 	survivor Survivor // nil if there is no member on this host
 }
 
-func newOpened(c *cluster, w Worker) *opened {
-	o := &opened{cluster: c, worker: w}
+func newOpenCluster(c *cluster, w Worker) *openCluster {
+	o := &openCluster{cluster: c, worker: w}
 	if c.config.Local != "" {
 		o.survivor, _ = w.(Survivor)
 	}
@@ -23,11 +23,11 @@ func newOpened(c *cluster, w Worker) *opened {
 
 // run observes the cluster, watches the local member, and takes part in the election, all concurrently. It returns when
 // all these tasks have ended. If a task panics, run stops the other tasks and passes the panic on.
-func (o *opened) run() {
+func (o *openCluster) run() {
 	c := o.cluster
-	var e Elector = always{c.o.Instance}
+	var e Elector = alwaysActive{c.o.Instance}
 	if !c.config.IsOffline() { // the election needs access to etcd
-		e = c.o.Elect(c.config, Candidate{Idle: c.idle, Fit: c.fit, CutOff: c.isCutOff, Due: c.due, Taken: func(string) {}})
+		e = c.o.Elect(c.config, Candidate{Idle: c.isIdle, Fit: c.isFit, CutOff: c.isCutOff, Due: c.overdueTurns, Taken: func(string) {}})
 	}
 
 	c.mu.Lock()
@@ -39,7 +39,7 @@ func (o *opened) run() {
 	var wg fail.Group
 
 	// startTask runs f in a goroutine, and cancels the other tasks if f panics.
-	part := func(f func()) {
+	startTask := func(f func()) {
 		wg.Go(func() {
 			returned := false
 			defer func() {
@@ -52,15 +52,15 @@ func (o *opened) run() {
 		})
 	}
 
-	part(func() { o.observe(ctx) })
+	startTask(func() { o.observe(ctx) })
 	if o.survivor != nil {
-		part(func() { (&watcher{cluster: c, survivor: o.survivor, vigil: &c.vigil}).watch(ctx) })
+		startTask(func() { (&watcher{cluster: c, survivor: o.survivor, state: &c.watcherState}).watch(ctx) })
 	}
-	_, isAlone := e.(always)
+	_, isAlone := e.(alwaysActive)
 	if w, ok := o.worker.(reacher); ok && !isAlone {
-		part(func() { c.watchReach(ctx, w) })
+		startTask(func() { c.watchReach(ctx, w) })
 	}
-	part(func() { e.Run(ctx, o.lead) })
+	startTask(func() { e.Run(ctx, o.lead) })
 
 	wg.Wait()
 }

@@ -10,42 +10,42 @@ import (
 )
 
 // cachedBackup holds the metadata of one backup in a store's cache.
-type known struct {
+type cachedBackup struct {
 	id, lineage   string
 	status.Backup        // Backup.ID is empty if the backup was never readable
 	member        string // id of the member that was backed up, in hex
 	cluster       string // etcd's cluster id, in hex
 	history       snapshot.Period
-	asConfigured  bool
+	matchesConfig bool
 	manifest      *snapshot.Backup  // nil if the backup was never readable
 	objects       snapshot.Manifest // holds only the names and sizes of the backup's objects
-	isWhole       bool              // whether the listing contained all of the backup's objects
+	isComplete    bool              // whether the listing contained all of the backup's objects
 
 	records int    // number of reports, holds and releases when the backup was read
 	newest  string // key of the last report, hold or release
 	err     error  // why the backup could not be read completely
 }
 
-// changed reports whether a backup has to be read. Objects are never overwritten, so only new records and lost objects change it.
+// needsRead reports whether a backup has to be read. Objects are never overwritten, so only new records and lost objects change it.
 // A backup that could not be read is read again each time.
-func (k *known) changed(l snapshot.Listing) bool {
+func (k *cachedBackup) needsRead(l snapshot.Listing) bool {
 	if k == nil || k.err != nil {
 		return true
 	}
-	return k.records != l.Records || k.newest != l.Newest || k.isWhole != l.HasObjectsOf(&k.objects)
+	return k.records != l.Records || k.newest != l.Newest || k.isComplete != l.HasObjectsOf(&k.objects)
 }
 
-func (k *known) key() string { return k.lineage + "/" + k.id }
+func (k *cachedBackup) key() string { return k.lineage + "/" + k.id }
 
 // readBackup reads a backup and its reports into a new cache entry. Fields that cannot be read keep their values from
 // the old entry, before.
-func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before *known) (k *known) {
+func (w *Worker) readBackup(ctx context.Context, c *openedStore, l snapshot.Listing, before *cachedBackup) (k *cachedBackup) {
 	if before == nil {
-		before = &known{}
+		before = &cachedBackup{}
 	}
-	k = &known{id: l.ID, lineage: l.Lineage, records: l.Records, newest: l.Newest,
+	k = &cachedBackup{id: l.ID, lineage: l.Lineage, records: l.Records, newest: l.Newest,
 		Backup: before.Backup, member: before.member, cluster: before.cluster, history: before.history,
-		asConfigured: before.asConfigured, manifest: before.manifest}
+		matchesConfig: before.matchesConfig, manifest: before.manifest}
 	defer fail.Recover(w.Log, &k.err)
 
 	b, err := c.Read(ctx, l)
@@ -57,7 +57,7 @@ func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before 
 	k.member = b.Member.ID
 	k.cluster = b.Cluster.ID
 	k.history = b.Period()
-	k.asConfigured = w.asConfigured(l, b)
+	k.matchesConfig = w.matchesConfig(l, b)
 	k.manifest = b
 	k.Backup = observed.Backup(b)
 
@@ -71,9 +71,9 @@ func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before 
 	}
 
 	k.objects = snapshot.Manifest{Stored: b.Stored, Files: b.Files}
-	k.isWhole = l.HasObjectsOf(b.Manifest)
+	k.isComplete = l.HasObjectsOf(b.Manifest)
 	k.err = observed.Prove(ctx, c.Catalog, b, &k.Backup)
-	if k.err == nil && !k.isWhole {
+	if k.err == nil && !k.isComplete {
 		k.err = observed.CheckObjects(ctx, c.Catalog, b, &k.Backup)
 	}
 	return k
