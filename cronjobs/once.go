@@ -96,8 +96,9 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 		stop() // leave the election after the first term
 	})
 
+	wasInterrupted := ran && errors.Is(err, errInterrupted)
 	switch why := lockError(e, holder, j); {
-	case ran && !job.Traits().NeedsLock && errors.Is(err, errInterrupted) && ctx.Err() == nil:
+	case wasInterrupted && !job.Traits().NeedsLock && ctx.Err() == nil:
 		// The lock was lost during the run, but etcd may still respond. Retry without the lock.
 		return o.once(ctx, unlocked, j, false)
 	case ran:

@@ -111,12 +111,15 @@ func (w *watcher) poll() {
 	m, err := w.survivor.Local(ctx)
 	now := w.cluster.o.Now()
 	if err != nil || m == nil { // the regular observation reports an unresponsive member
+		v := w.state
+		if !v.outage.isOngoing {
+			return
+		}
+
 		// End the outage if this host no longer has a member of the cluster. Also end it if the other members have
 		// quorum, which means that the local member was replaced or is down.
-		v := w.state
 		isSilent := now.Sub(v.outage.lastResponse) > status.Stale
-		isOver := v.outage.isOngoing && (err == nil || isSilent && w.cluster.hasQuorum(now))
-		if isOver {
+		if err == nil || isSilent && w.cluster.hasQuorum(now) {
 			v.outage = outage{}
 			w.end()
 		}

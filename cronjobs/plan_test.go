@@ -92,7 +92,8 @@ func TestDueNever(t *testing.T) {
 		}
 	}
 	never.Name = jobname.Snapshot
-	if got := planNext(never, time.Minute, pastRuns{neverRan: true, from: now}, now); !got.slot.Equal(now.Truncate(time.Second).Add(-time.Minute)) || got.at.After(now) {
+	got := planNext(never, time.Minute, pastRuns{neverRan: true, from: now}, now)
+	if !got.slot.Equal(now.Truncate(time.Second).Add(-time.Minute)) || got.at.After(now) {
 		t.Errorf("the first backup is due: %+v", got)
 	}
 	rare := zoned(t, jobname.Prune, "0 0 29 2 *", time.UTC) // none within the year before
@@ -101,7 +102,8 @@ func TestDueNever(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	long := zoned(t, jobname.Prune, "@every 1s", time.UTC)
-	if got := planNext(long, 0, pastRuns{last: &status.Record{Slot: now.AddDate(-1, 0, 0).Truncate(time.Second)}}, now); got.missed != MaxMissed || !got.slot.Equal(now.Truncate(time.Second)) {
+	yearOld := pastRuns{last: &status.Record{Slot: now.AddDate(-1, 0, 0).Truncate(time.Second)}}
+	if got := planNext(long, 0, yearOld, now); got.missed != MaxMissed || !got.slot.Equal(now.Truncate(time.Second)) {
 		t.Errorf("%+v", got)
 	}
 }

@@ -84,7 +84,7 @@ func TestABundleChangesOnlyTheRequests(t *testing.T) {
 		t.Fatalf("%d requests for %+v", requests, s)
 	}
 	key := w.keys("/jobs/bundle/")[0]
-	stored, err := w.vault("s3").Store.Open(t.Context(), strings.TrimPrefix(key, "etcd/"))
+	stored, err := w.openStore("s3").Store.Open(t.Context(), strings.TrimPrefix(key, "etcd/"))
 	w.must(err)
 	defer stored.Close()
 	packed, err := io.ReadAll(stored)
@@ -101,7 +101,7 @@ func TestABundleChangesOnlyTheRequests(t *testing.T) {
 			w.remove(w.keys(b.ID + "/reports/")[0])
 		case 3:
 			failed := snapshot.Checks{{Name: snapshot.RungStructure, Verdict: snapshot.Mismatch}}
-			w.must(w.vault("s3").AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: w.slot(), Checks: failed}))
+			w.must(w.openStore("s3").AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportVerification, Time: w.slot(), Checks: failed}))
 		}
 		w.remove(key)
 		want, _ := w.seeAnew()

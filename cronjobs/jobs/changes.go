@@ -61,7 +61,7 @@ func (w *Worker) verifyChanges(ctx context.Context, v *openedStore, backups []*s
 // Only the keys of older backups may be missing, because they may have been retired.
 func checkNewestOpens(ctx context.Context, v *openedStore) error {
 	isOther := func(l snapshot.Listing) bool { return v.cache.ownership().IsOther(l.Lineage) }
-	found, _ := v.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOther}) // the verification of the backups reports errors
+	found, _ := v.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOther}) // the verify job reports read errors
 	newest := found.Backup
 	if newest == nil {
 		return nil

@@ -48,7 +48,7 @@ func TestBackupDatedInTheFuture(t *testing.T) {
 
 func TestDaemonAndCatalogAgreeOnTheFuture(t *testing.T) {
 	w := newStoresWorld(t, "local")
-	worker, catalog := w.worker(), w.vault("local").Catalog
+	worker, catalog := w.worker(), w.openStore("local").Catalog
 
 	for ahead, want := range map[time.Duration]bool{3 * time.Minute: false, 7 * time.Minute: true} {
 		date := w.now().Add(ahead)
@@ -102,7 +102,7 @@ func TestReportsDatedInTheFuture(t *testing.T) {
 	w := newWorld(t, 1, "local")
 	id, tomorrow := w.save(1)[0], w.now().AddDate(0, 0, 1) // one time for all, since reports are named by the second
 	for _, kind := range []string{snapshot.ReportRehearsal, snapshot.ReportVerification} {
-		w.must(w.vault("local").AddReport(t.Context(), w.backups("local")[0], snapshot.Report{
+		w.must(w.openStore("local").AddReport(t.Context(), w.backups("local")[0], snapshot.Report{
 			Kind: kind, Time: tomorrow, Checks: snapshot.Checks{{Name: snapshot.RungStructure, Verdict: snapshot.Match}},
 		}))
 	}
@@ -128,7 +128,7 @@ func TestReportsSlightlyAhead(t *testing.T) {
 	w := newWorld(t, 1, "local")
 	id := w.save(1)[0]
 	for _, kind := range []string{snapshot.ReportRehearsal, snapshot.ReportVerification} {
-		w.must(w.vault("local").AddReport(t.Context(), w.backups("local")[0], snapshot.Report{
+		w.must(w.openStore("local").AddReport(t.Context(), w.backups("local")[0], snapshot.Report{
 			Kind: kind, Time: w.now().Add(2 * time.Minute), Checks: snapshot.Checks{{Name: snapshot.RungStructure, Verdict: snapshot.Match}},
 		}))
 	}
@@ -148,7 +148,7 @@ func TestOlderBackupRehearsedByHand(t *testing.T) {
 	w := newWorld(t, 1, "local")
 	ids := w.save(2)
 	slot := w.slot()
-	worker, v := w.worker(), w.vault("local")
+	worker, v := w.worker(), w.openStore("local")
 	w.must(worker.rehearseOne(t.Context(), v, w.backups("local")[0]))
 	if summary := w.mustDo(jobname.Rehearse, slot); !strings.HasPrefix(summary, "local: "+ids[1]+" restored and compared in ") {
 		t.Errorf("summary %q", summary)

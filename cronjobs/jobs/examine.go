@@ -84,7 +84,11 @@ func (e *examination) isDamaged(ctx context.Context, b *snapshot.Backup, run cro
 	// Check both kinds of report. If only the host files are damaged, the report has the "stored-" prefix, and does not
 	// supersede an older report without the prefix.
 	for _, kind := range []string{snapshot.ReportVerification, "stored-" + snapshot.ReportVerification} {
-		if r, err := e.store.LatestReport(ctx, b, kind); err != nil || r != nil && !r.Passed && !r.Time.Before(run.Slot) {
+		r, err := e.store.LatestReport(ctx, b, kind)
+		if err != nil {
+			return true
+		}
+		if r != nil && !r.Passed && !r.Time.Before(run.Slot) {
 			return true
 		}
 	}

@@ -52,7 +52,7 @@ func TestSamplesTakeTurns(t *testing.T) {
 		t.Errorf("second attempt: %v", got)
 	}
 	for _, b := range w.backups("local")[1:3] {
-		r, err := w.vault("local").LatestReport(t.Context(), b, snapshot.ReportVerification)
+		r, err := w.openStore("local").LatestReport(t.Context(), b, snapshot.ReportVerification)
 		if err != nil || !r.Passed || len(r.Checks) != 1 || r.Checks[0].Name != snapshot.RungStored || r.Etcdha != "test" {
 			t.Errorf("report of %s: %+v, %v", b.ID, r, err)
 		}
@@ -94,7 +94,7 @@ func TestVerifyContinuesAfterDamage(t *testing.T) {
 		}
 	}
 	b := w.backups("s3")[2]
-	if r, err := w.vault("s3").LatestReport(t.Context(), b, snapshot.ReportVerification); err != nil || !r.Reached(snapshot.RungRecords) {
+	if r, err := w.openStore("s3").LatestReport(t.Context(), b, snapshot.ReportVerification); err != nil || !r.Reached(snapshot.RungRecords) {
 		t.Errorf("report %+v, %v", r, err)
 	}
 }
@@ -134,7 +134,7 @@ func TestVerifyResumes(t *testing.T) {
 	ids := w.save(3)
 	slot := w.slot()
 	ctx, cancel := context.WithCancel(t.Context())
-	v := w.vault("local")
+	v := w.openStore("local")
 	worker := w.worker()
 	looked := 0
 	e := &examination{Worker: worker, store: v, check: func(b *snapshot.Backup) (snapshot.Checks, error) {
@@ -163,7 +163,7 @@ func TestPrunedMeanwhile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "local")
 	w.save(3)
-	v, worker := w.vault("local"), w.worker()
+	v, worker := w.openStore("local"), w.worker()
 	e := &examination{Worker: worker, store: v, check: func(b *snapshot.Backup) (snapshot.Checks, error) {
 		if _, err := worker.Do(t.Context(), cronjobs.Run{Job: jobname.Prune, Slot: w.slot()}); err != nil {
 			t.Error(err)
@@ -188,7 +188,7 @@ func TestRehearse(t *testing.T) {
 			t.Errorf("the summary %q does not contain %q", summary, want)
 		}
 	}
-	r, err := w.vault("s3").LatestReport(t.Context(), w.backups("s3")[1], snapshot.ReportRehearsal)
+	r, err := w.openStore("s3").LatestReport(t.Context(), w.backups("s3")[1], snapshot.ReportRehearsal)
 	if err != nil || !r.Passed || !r.Reached("boot") || !r.Reached("keys") || !r.Reached(snapshot.RungDigest) {
 		t.Errorf("report %+v, %v", r, err)
 	}

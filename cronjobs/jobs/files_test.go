@@ -100,7 +100,7 @@ func (w *world) wantFile(i int, name string) {
 	if len(all) != i+1 {
 		w.Fatalf("%d backups, want %d", len(all), i+1)
 	}
-	files, err := w.vault("local").Files(w.Context(), all[i])
+	files, err := w.openStore("local").Files(w.Context(), all[i])
 	w.must(err)
 	kept, err := files.All()
 	w.must(err)

@@ -136,7 +136,8 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 }
 
 // auxiliaryFile matches unfinished files, checksums, notes, and the manifests that OpenShift saves.
-var auxiliaryFile = regexp.MustCompile(`(?i)\.(part|partial|tmp|lock|md5|sha\d*(sum)?|sig|asc|json|ya?ml|log|txt|md|sh)$|^static_kuberesources_|^\w+sums$`)
+var auxiliaryFile = regexp.MustCompile(
+	`(?i)\.(part|partial|tmp|lock|md5|sha\d*(sum)?|sig|asc|json|ya?ml|log|txt|md|sh)$|^static_kuberesources_|^\w+sums$`)
 
 // These patterns recognize a node's certificates and manifests, which backup scripts often save next to the snapshots.
 var (

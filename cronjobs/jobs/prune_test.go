@@ -82,7 +82,7 @@ func TestPruneOfRecordsAndLeftovers(t *testing.T) {
 	if !strings.HasPrefix(summary, "local: 0 backups removed, 1 left, 2 leftovers removed, 3 old job records removed") {
 		t.Errorf("summary %q", summary)
 	}
-	records, err := w.vault("local").JobRecords(t.Context(), "verify-sample")
+	records, err := w.openStore("local").JobRecords(t.Context(), "verify-sample")
 	if err != nil || len(records) != 100 || !records[0].Slot.Equal(first.Add(3*time.Hour)) {
 		t.Errorf("%d records from %v on, %v", len(records), records[0].Slot, err)
 	}
@@ -97,7 +97,7 @@ func TestPruneOfTrustedSnapshotsOfAnotherTool(t *testing.T) {
 	w := newWorld(t, 1, "local")
 	w.config.Jobs = append(w.config.Jobs, config.Job{Name: jobname.VerifyForeign})
 	w.save(1)
-	v, first := w.vault("local"), time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
+	v, first := w.openStore("local"), time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
 	for i := range keptRecords + 2 {
 		w.must(v.AddJobRecord(t.Context(), snapshot.JobRecord{Job: trustedForeign, Slot: first.AddDate(0, 0, -i)}, trustedFile{}))
 	}

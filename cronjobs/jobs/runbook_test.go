@@ -17,7 +17,7 @@ func TestRunbookOfABackup(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "local")
 	w.mustDo(jobname.Snapshot, w.slot())
-	book, err := w.vault("local").Runbook(t.Context())
+	book, err := w.openStore("local").Runbook(t.Context())
 	w.must(err)
 	for _, want := range []string{"export ETCDHA_STORE=" + w.config.Stores[0].URL + "\n", "BACKUP=" + w.ids("local")[0] + " &&\n"} {
 		if !strings.Contains(string(book), want) {
@@ -40,7 +40,7 @@ func TestRunbookKeepsAllRecipients(t *testing.T) {
 	w.must(os.WriteFile(file, []byte(keys[2]+"\n"), 0o600))
 	w.config.Encryption = config.Encryption{Recipients: keys[:2], RecipientsFiles: []string{file}}
 	w.mustDo(jobname.Snapshot, w.slot())
-	book, err := w.vault("local").Runbook(t.Context())
+	book, err := w.openStore("local").Runbook(t.Context())
 	w.must(err)
 	want := `etcdha recover --at "$AT" --encrypt-to=` + keys[0] + " --encrypt-to=" + keys[1] + " --recipients-file=" + file + "\n"
 	if !strings.Contains(string(book), want) {

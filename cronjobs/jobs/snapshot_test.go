@@ -126,7 +126,7 @@ func TestDamagedBackupIsNotCopied(t *testing.T) {
 	if summary := w.mustDo(jobname.Snapshot, slot); !strings.HasPrefix(summary, id+", ") || !strings.Contains(summary, "in first, second and late,") {
 		t.Errorf("summary %q", summary)
 	}
-	w.must(w.vault("late").CheckStored(t.Context(), w.backups("late")[0]))
+	w.must(w.openStore("late").CheckStored(t.Context(), w.backups("late")[0]))
 	if log := w.log.String(); !strings.Contains(log, `msg="cannot copy a backup" cluster=production from=first to=late`) || strings.Contains(log, "from=second") {
 		t.Errorf("log:\n%s", log)
 	}
@@ -139,5 +139,5 @@ func TestDamagedBackupIsNotCopied(t *testing.T) {
 	if len(own) != 1 || own[0].ID == id || own[0].Cluster.Lineage != w.backups("first")[0].Cluster.Lineage || !strings.HasPrefix(summary, id+" and "+own[0].ID+", ") {
 		t.Errorf("in last %q: %q", w.ids("last"), summary)
 	}
-	w.must(w.vault("last").CheckStored(t.Context(), own[0]))
+	w.must(w.openStore("last").CheckStored(t.Context(), own[0]))
 }

@@ -32,7 +32,9 @@ type storeResult[T any] struct {
 
 // queryStores calls query for all stores concurrently, and returns the results in configuration order. A call that
 // takes longer than wait is abandoned, even if it hangs on a mount and cannot be interrupted.
-func queryStores[T any](ctx context.Context, w *Worker, wait time.Duration, query func(context.Context, *configuredStore) (T, error)) []storeResult[T] {
+func queryStores[T any](
+	ctx context.Context, w *Worker, wait time.Duration, query func(context.Context, *configuredStore) (T, error),
+) []storeResult[T] {
 	results := make([]storeResult[T], len(w.configured))
 	var asking fail.Group
 	for i, s := range w.configured {

@@ -64,7 +64,8 @@ func (v *openedStore) checkEmpty(ctx context.Context, listed []snapshot.Listing)
 	if captured, err := changelog.Exists(ctx, v.Store, v.Cluster); captured || err != nil {
 		return err
 	}
-	return fail.WithHint(fmt.Errorf("%w: it is empty, but had %s when it was last read", storage.ErrUnavailable, text.Count(len(seen), "backup")),
+	return fail.WithHint(
+		fmt.Errorf("%w: it is empty, but had %s when it was last read", storage.ErrUnavailable, text.Count(len(seen), "backup")),
 		"check that the right file system is mounted; if the backups were removed on purpose, restart the daemon")
 }
 

@@ -73,7 +73,7 @@ func TestSlowIsNotHanging(t *testing.T) {
 				w.stores.openStore = func(context.Context, config.Store, func() time.Time, io.Reader) (storage.Store, error) {
 					return &c.disk, nil
 				}
-				store := w.vault("slow").Store
+				store := w.openStore("slow").Store
 				err := store.Put(t.Context(), "key", &slowly{c.source, 10})
 				if hangs := errors.Is(err, storage.ErrUnavailable); hangs != c.hangs || err != nil && !hangs {
 					t.Errorf("%v", err)
@@ -96,7 +96,7 @@ func TestInterruptedCall(t *testing.T) {
 			return hung(end), nil
 		}
 		w.config.Stores = []config.Store{{Name: "bucket", URL: "s3://b"}}
-		store := w.vault("bucket").Store
+		store := w.openStore("bucket").Store
 		ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 		defer cancel()
 		began := time.Now()
@@ -181,7 +181,7 @@ func TestStoreIsMountedAgain(t *testing.T) {
 				look := func() error {
 					_, lost := worker.openStores(t.Context())
 					if len(lost) == 0 {
-						_, err := w.vault("mounted").Index(t.Context())
+						_, err := w.openStore("mounted").Index(t.Context())
 						return err
 					}
 					return lost[0]

@@ -138,7 +138,8 @@ func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watchedS
 	opening := s.opening[c]
 	since := k.hungSince()
 	isHung := !since.IsZero()
-	needsOpen := opening == nil && (store == nil || stale || isHung)
+	isUsable := store != nil && !stale && !isHung
+	needsOpen := opening == nil && !isUsable
 	if needsOpen && (!isHung || k.claimRetry()) {
 		opening = timer.Start(func() (*watchedStore, error) { return s.openNow(context.WithoutCancel(ctx), c, o, k, isHung) })
 		s.opening[c] = opening

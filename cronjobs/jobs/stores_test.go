@@ -38,11 +38,11 @@ func (w *world) of(cluster string, stores ...config.Store) (worker *Worker, open
 	w.Helper()
 	worker, err := New(config.Cluster{Name: cluster, Stores: stores}, w.options())
 	w.must(err)
-	vaults, lost := worker.openStores(w.Context())
+	opened, lost := worker.openStores(w.Context())
 	if len(lost) > 0 {
 		w.Fatal(lost)
 	}
-	for _, v := range vaults {
+	for _, v := range opened {
 		open = append(open, v.uncached)
 	}
 	return worker, open

@@ -61,7 +61,7 @@ func TestEmergencyBackup(t *testing.T) {
 	if b, err := worker.LastEmergency(t.Context(), m.ID+1); b != nil || err != nil {
 		t.Errorf("of another member: %+v, %v", b, err)
 	}
-	v := w.vault("local")
+	v := w.openStore("local")
 	if b, err := v.Resolve(t.Context(), snapshot.Latest, nil); err != nil || b.ID != ordinary {
 		t.Errorf("latest is %+v, %v", b, err)
 	}

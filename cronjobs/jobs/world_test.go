@@ -146,8 +146,8 @@ func (w *world) save(n int) []string {
 	return ids
 }
 
-// vault opens a store directly.
-func (w *world) vault(store string) *openedStore {
+// openStore opens a store directly.
+func (w *world) openStore(store string) *openedStore {
 	w.Helper()
 	worker := w.worker()
 	i := slices.IndexFunc(worker.configured, func(s *configuredStore) bool { return s.config.Name == store })
@@ -159,7 +159,7 @@ func (w *world) vault(store string) *openedStore {
 // backups returns the backups in a store, oldest first.
 func (w *world) backups(store string) []*snapshot.Backup {
 	w.Helper()
-	all, problems, err := w.vault(store).List(w.Context())
+	all, problems, err := w.openStore(store).List(w.Context())
 	w.must(err)
 	for _, p := range problems {
 		w.Errorf("%s in %s cannot be read: %v", p.ID, store, p.Err)
