@@ -23,12 +23,15 @@ type Capturer interface {
 type CaptureRun struct {
 	Store  string
 	MayAct func() error // see [Run.MayAct]
+
 	// InTurn calls save under the rules of the snapshot job: save gets that job's deadline, and never runs at the same
 	// time as an exclusive job.
 	InTurn func(ctx context.Context, save func(context.Context) error) error
-	// Report receives the state of the capture. The store has every change made before the time complete. err is the
-	// reason why nothing is being captured. damage is the newest damage found in the change log. Each argument may be
-	// zero.
+
+	// Report receives the state of the capture. Each argument may be zero:
+	//   - complete is the time up to which the store has every change.
+	//   - err is the reason why nothing is being captured.
+	//   - damage is the newest damage found in the change log.
 	Report func(complete time.Time, err, damage error)
 }
 

@@ -52,14 +52,12 @@ type lifecycle struct {
 	reopenNow chan struct{} // requests an immediate retry of opening the worker
 
 	// accepting is canceled when the cluster begins to stop. No new attempt of a job starts afterward.
-	accepting context.Context
-
+	accepting     context.Context
 	stopAccepting context.CancelFunc
 
 	// working is canceled at the end of the grace period, which interrupts the jobs that are still running.
 	working context.Context
-
-	abort context.CancelFunc
+	abort   context.CancelFunc
 
 	// inFlight counts the running attempts and emergency backups. cluster.mu must be held to call Add.
 	inFlight sync.WaitGroup

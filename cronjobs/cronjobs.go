@@ -1,6 +1,9 @@
 // Package cronjobs runs jobs for clusters on schedules. Each slot of a schedule is run once, on one
 // of several instances, and two runs of the same job never overlap.
 //
+// A slot is a time at which a job is scheduled. A record is the stored result of a run. A term is a period during which one
+// instance is active for a cluster. A watch job, such as health, runs often and only reads; see [jobname.Traits].
+//
 // These invariants hold:
 //
 //   - A job of a cluster starts only while its instance is active for that cluster. The job is canceled
@@ -33,10 +36,13 @@ type Worker interface {
 	// Do runs a job once and returns a one-line summary. It returns soon after ctx ends. If the error has a hint (see
 	// internal/fail), the hint is recorded too.
 	Do(ctx context.Context, run Run) (summary string, err error)
+
 	Records
+
 	// Observe reads the state of the members and of each configured store. Read errors are part of the result. The
 	// worker must not change the result afterward.
 	Observe(ctx context.Context) status.Observation
+
 	// Close closes everything that the worker opened.
 	Close()
 }
@@ -58,17 +64,23 @@ type Run struct {
 	Job     jobname.Name
 	Slot    time.Time // the scheduled time
 	Attempt int       // starts at 1
+
 	// MayAct returns an error if this instance may no longer be active. Call it before each step that cannot be undone.
 	// [election.Term] documents how long the result is valid, and which step may take longer.
 	MayAct func() error
+
 	// Unlocked reports that the job runs without the election lock, because an etcd alarm blocks the lock.
 	Unlocked bool
+
 	// Audited receives the result of the audit job, which is stored in the run's record. It may be nil.
 	Audited func(*status.Audit)
+
 	// Saved receives the id of the backup that the snapshot job has saved. It may be nil.
 	Saved func(id string)
+
 	// Suspicious is called if the snapshot job's backup is suspicious in the named store. It may be nil.
 	Suspicious func(store string, b *status.Backup)
+
 	// Beside reports that another instance may be active, and may defragment members during this run.
 	Beside bool
 }
@@ -77,6 +89,7 @@ type Run struct {
 type Records interface {
 	// Last returns the record of the newest slot of a job, or nil if no run was recorded.
 	Last(ctx context.Context, job jobname.Name) (*status.Record, error)
+
 	// Unrecorded builds a record for the newest backup if the snapshot job left no record of it. This happens when the
 	// instance was killed, or has not written the record yet. last is the result of Last. Unrecorded returns nil if no
 	// backup is newer than last.
@@ -84,6 +97,7 @@ type Records interface {
 	// In the result, Instance is empty. Missed is the number of slots since last that have no backup, or 0 if last is
 	// nil. The next record that is written includes these missed slots.
 	Unrecorded(ctx context.Context, last *status.Record) (*status.Record, error)
+
 	// Add writes a record. It returns [ErrRecorded] if the slot already has a record.
 	Add(ctx context.Context, r status.Record) error
 }
@@ -96,8 +110,10 @@ type Survivor interface {
 	// Local returns the state of the member on this host, without contacting other members. It returns nil if the host
 	// has no member.
 	Local(ctx context.Context) (*LocalMember, error)
+
 	// LastEmergency returns the newest emergency backup of a member in any store, or nil.
 	LastEmergency(ctx context.Context, member uint64) (*status.Backup, error)
+
 	// SaveEmergency backs up the local member's current data to each reachable store, and returns the id of the backup.
 	// It returns an error if no store received the backup.
 	SaveEmergency(ctx context.Context) (id string, err error)

@@ -24,19 +24,24 @@ const DefaultGrace = 30 * time.Second
 type Options struct {
 	Instance string // unique name of this instance
 	Version  string
+
 	// Load reads the configuration. [New] calls it and returns its error. Each reload calls it again, and keeps the
 	// current configuration if it fails.
 	Load func() (*config.File, error)
+
 	// Use is called with each accepted configuration, before it takes effect. May be nil.
 	Use func(*config.File)
+
 	// Try checks a cluster that is new or changed in a reloaded configuration. An error rejects the whole
 	// configuration. Try is not called at startup, when a faulty cluster does not affect the other clusters. May be
 	// nil.
 	Try func(*config.File, config.Cluster) error
+
 	// Open returns the worker of a cluster. When the cluster's configuration changes, the old worker is closed and Open
 	// is called again. An error affects only that cluster. A failed Open is retried after growing pauses, and on each
 	// reload.
 	Open func(*config.File, config.Cluster) (Worker, error)
+
 	// Elect returns the elector, which decides when this instance is active for the cluster. If it is nil,
 	// this instance is always active.
 	Elect func(config.Cluster, Candidate) Elector
@@ -46,14 +51,18 @@ type Options struct {
 
 	Now func() time.Time
 	Log *slog.Logger
+
 	// Ran is called with the record of each completed run, for metrics. This includes runs of the health job whose
 	// records are not stored. May be nil.
 	Ran func(status.Record)
+
 	// Tell is called with each event for webhooks: failures, recoveries and emergencies. May be nil.
 	Tell func(notify.Event)
+
 	// Deliver sends the event for a failed job, waits, and reports whether the event was delivered. If set, it replaces
 	// Tell for such events. It is meant for callers that use only [Daemon.Once]. May be nil.
 	Deliver func(notify.Event) bool
+
 	// Passed is called after each successful run. May be nil.
 	Passed func(cluster string, job config.Job)
 }
@@ -84,8 +93,10 @@ type Elector interface {
 	// Run takes part in the election until ctx ends. It calls lead for each term, with a context that ends
 	// with the term. The lock is released only after lead has returned.
 	Run(ctx context.Context, lead func(context.Context, election.Term))
+
 	// Active returns the name of the active instance, or "" if it is not known.
 	Active() string
+
 	// Trouble returns the error that keeps this instance out of the election, and when the error began. The error is
 	// nil if the instance can take part.
 	Trouble() (since time.Time, err error)

@@ -88,7 +88,7 @@ func (j *job) isRescheduled() bool {
 // mergeRecords updates the job with the results of [Records.Last] and [Records.Unrecorded]. The cluster's mu must be held.
 //
 // It recounts the missed slots of unsaved records, because those runs may have begun before the last record was known.
-// If found has the slot of an unsaved record, the unsaved record is kept, because it has more detail.
+// An unsaved record takes precedence over a record derived from the same run's backup, because it has more detail.
 func (j *job) mergeRecords(last, found *status.Record) {
 	newest := last
 	if last != nil {

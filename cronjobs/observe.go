@@ -13,11 +13,14 @@ import (
 const (
 	// observePeriod is the time between two observations of a cluster. It is also the timeout of an observation.
 	observePeriod = time.Minute
+
 	// troubledPeriod is how often the members are observed while a member is unhealthy. It is short, so that the status
 	// page does not keep showing a resolved problem.
 	troubledPeriod = 10 * time.Second
+
 	// activePeriod is how often the active instance observes the members. It must report a dead member within 90 seconds.
 	activePeriod = 20 * time.Second
+
 	// rereadPeriod is the shortest time between two reads of a job's records, unless the job is failing. The records
 	// show what other instances have run.
 	rereadPeriod = 5 * time.Minute

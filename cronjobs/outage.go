@@ -14,15 +14,20 @@ import (
 const (
 	// localPeriod is the time between two requests to the member on this host.
 	localPeriod = 5 * time.Second
+
 	// localTimeout limits a request to the member on this host.
 	localTimeout = 4 * time.Second
+
 	// outageAfter is how long the member must be without a leader before an outage begins. The outage ends when the
 	// member has had a leader for equally long. Leader elections and restarts take less time.
 	outageAfter = time.Minute
+
 	// emergencyPeriod is the time between two emergency backups during an outage.
 	emergencyPeriod = time.Hour
+
 	// emergencyDeadline limits the time of one emergency backup.
 	emergencyDeadline = time.Hour
+
 	// maxSilence is how long the member may fail to respond before the wait for outageAfter restarts. It spans several
 	// requests, and is shorter than outageAfter.
 	maxSilence = outageAfter / 2
@@ -36,6 +41,7 @@ type outage struct {
 	since        time.Time // when the member began to report no leader; zero if it has a leader
 	leaderSince  time.Time // when the member began to report a leader; zero if it has no leader
 	isOngoing    bool      // whether an outage is in progress
+
 	// hadStableLeader reports that the member was seen with a leader for at least outageAfter. If so, existing
 	// emergency backups belong to an earlier outage.
 	hadStableLeader bool

@@ -11,15 +11,19 @@ import (
 const (
 	// reachPeriod is how often this instance checks that it can reach the members and the stores.
 	reachPeriod = 15 * time.Second
+
 	// reachRetry is the time until the next reachability check after a failed check.
 	reachRetry = 5 * time.Second
+
 	// reachGrace is how long the active instance keeps the cluster after a failed check. Within this time, passive
 	// instances with the same problem withdraw from the election. An outage that affects all instances therefore causes
 	// no handover.
 	reachGrace = reachPeriod + 10*time.Second
+
 	// reachBackoff is how long a passive instance stays out of the election after an outage longer than reachGrace. The
 	// delay lets the active instance notice the end of the outage first.
 	reachBackoff = 3 * reachRetry
+
 	// relapseWithin is the period after a backoff in which a new failure doubles the next backoff. Under overload, the
 	// checks of all instances fail intermittently, so one successful check does not make an instance a better choice.
 	relapseWithin = 2 * time.Minute

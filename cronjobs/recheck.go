@@ -12,13 +12,17 @@ import (
 const (
 	// recheckPeriod is how often a failed job checks whether the cluster's verdict has improved. The check makes no requests.
 	recheckPeriod = 10 * time.Second
+
 	// probePeriod is the time between two calls of MayPass for a failed job.
 	probePeriod = time.Minute
+
 	// warningPeriod is the time between two calls of MayPass for an audit that has only warnings. Warnings raise no
 	// alert, and many clusters have them permanently.
 	warningPeriod = 10 * time.Minute
+
 	// putOffFor is the wait before retrying a job that was put off for lack of disk space or memory.
 	putOffFor = time.Hour
+
 	// nearSlot is the period before a job's next slot in which no extra run is started.
 	nearSlot = time.Minute
 )

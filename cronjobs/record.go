@@ -16,8 +16,10 @@ const (
 	// recordTimeout limits the time to write a record. It also applies after a term has ended, when the lease is no
 	// longer renewed.
 	recordTimeout = 10 * time.Second
+
 	// maxUnsaved is the maximum number of unsaved records per job. A store retains the same number of records.
 	maxUnsaved = 100
+
 	// maxRecordWait is how long an unsaved record keeps this instance from handing the cluster over. It is long enough
 	// for a store to restart.
 	maxRecordWait = 10 * time.Minute
@@ -144,6 +146,7 @@ const (
 	// have any cause. Several failures within seconds also prove little: the host may be cut off and about to lose the
 	// lock.
 	unfitAfter = 30 * time.Second
+
 	// unfitFor is how long an instance with failing snapshots leaves the cluster to other instances. It is longer than
 	// the interval of most schedules.
 	unfitFor = 24 * time.Hour

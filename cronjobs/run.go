@@ -23,7 +23,7 @@ type run struct {
 	term       *term
 	job        *job
 	record     status.Record
-	deadline   time.Time                    // the deadline
+	deadline   time.Time
 	nextSlotAt time.Time                    // when the next slot is due; zero if there is no next slot
 	audit      atomic.Pointer[status.Audit] // result of the last audit attempt; atomic because a hung attempt may still set it
 	backup     atomic.Value                 // id of the saved backup, as a string

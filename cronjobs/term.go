@@ -15,8 +15,10 @@ const (
 	// maxSleep is the longest sleep of a job's loop. It limits how late a slot is noticed after a clock change or a
 	// suspend of the host.
 	maxSleep = time.Minute
+
 	// flushPause is the time between two attempts to write records that no store has accepted.
 	flushPause = time.Minute
+
 	// interruptedPause is the pause after a run that did not complete, which usually means that the term is ending.
 	interruptedPause = time.Second
 )

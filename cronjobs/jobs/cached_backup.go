@@ -38,7 +38,7 @@ func (k *cachedBackup) needsRead(l snapshot.Listing) bool {
 func (k *cachedBackup) key() string { return k.lineage + "/" + k.id }
 
 // readBackup reads a backup and its reports into a new cache entry. Fields that cannot be read keep their values from
-// the old entry, before.
+// the previous entry.
 func (w *Worker) readBackup(ctx context.Context, c *openedStore, l snapshot.Listing, before *cachedBackup) (k *cachedBackup) {
 	if before == nil {
 		before = &cachedBackup{}

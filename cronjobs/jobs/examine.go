@@ -161,7 +161,8 @@ type examination struct {
 	// examined maps each backup to the time when its stored bytes were last read, or zero if never. Any verification or
 	// rehearsal report implies such a read.
 	examined map[*snapshot.Backup]time.Time
-	listed   map[string]snapshot.Listing // by backup id
+
+	listed map[string]snapshot.Listing // by backup id
 
 	done        int // number of backups checked
 	undecrypted int // number of backups that could not be decrypted, so only their stored bytes were checked
@@ -275,7 +276,7 @@ func (e *examination) examine(ctx context.Context, b *snapshot.Backup) error {
 	return e.store.Conclude(ctx, b, snapshot.Report{Kind: snapshot.ReportVerification, Time: e.Now(), Checks: checks, Etcdha: e.Version})
 }
 
-// summary describes how many backups were read, and appends the text good if nothing failed. If no backup was read, the
+// summary describes how many backups were read, and appends the given verdict if nothing failed. If no backup was read, the
 // summary explains why, because such a run proves nothing.
 func (e *examination) summary(all []*snapshot.Backup, slot time.Time, good string) string {
 	of := english.Plural(len(all), "backup", "")

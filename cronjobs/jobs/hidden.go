@@ -17,6 +17,7 @@ import (
 const (
 	// searchPeriod is the time between two searches for hidden backups. Each search lists the object versions of the backups.
 	searchPeriod = 5 * time.Minute
+
 	// alarmPeriod is the time between two searches while tampering is suspected. It is shorter than the time between
 	// two observations.
 	alarmPeriod = 30 * time.Second

@@ -52,8 +52,10 @@ type Options struct {
 	Random        io.Reader // source of random ids; must allow concurrent reads
 	AcceptForeign string    // name of another tool's snapshot to accept even if it is suspicious
 	SaveMembers   bool      // whether to save the member list in the state directory, for later processes
+
 	// Now returns the current time. It must be monotonic, like time.Now.
 	Now func() time.Time
+
 	Log *slog.Logger
 
 	// Finder finds the members of the cluster if its endpoints do not answer. If it is nil, the worker makes its own.
@@ -70,8 +72,10 @@ type Worker struct {
 	cluster config.Cluster
 	etcd    etcdclient.Config
 	finder  *endpoints.Finder
+
 	// id is etcd's cluster id, learned from the endpoints or from the backups. It is 0 until known.
 	id atomic.Uint64
+
 	// observed is the last observation of the members, or nil.
 	observed atomic.Pointer[membership.Observation]
 

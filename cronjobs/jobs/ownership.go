@@ -17,6 +17,7 @@ const (
 	// ownerTimeout limits a request to a member when deciding which backups belong to this cluster. It is short,
 	// because the stores must also be read while the cluster is down.
 	ownerTimeout = time.Second
+
 	// ownerPeriod is how long an [ownership] stays valid while the store's backups are unchanged.
 	ownerPeriod = 30 * time.Second
 )

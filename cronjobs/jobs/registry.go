@@ -32,9 +32,12 @@ const registryRequest = 2 * time.Second
 type RegistryOptions struct {
 	Instance                   string
 	LeaseDuration, RetryPeriod time.Duration // see [election.Options]
+
 	// Now returns the current time. It must be monotonic, like time.Now.
 	Now func() time.Time
+
 	Log *slog.Logger
+
 	// Finder finds the members if the configured endpoints do not respond. If it is nil, the registry creates its own.
 	Finder *endpoints.Finder
 }

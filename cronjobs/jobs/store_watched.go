@@ -93,7 +93,7 @@ func (w *watchedStore) Open(ctx context.Context, key string) (io.ReadCloser, err
 	return &watchedReader{inner: r, ctx: ctx, cancel: cancel, calls: w.calls}, nil
 }
 
-// ReadRange implements [storage.Ranger]. It reads into its own buffer, since an abandoned read may still write to it.
+// ReadRange implements [storage.Ranger]. It reads into a private buffer, so that an abandoned read cannot write to p later.
 func (w *watchedStore) ReadRange(ctx context.Context, key string, p []byte, offset int64) error {
 	ranger, ok := w.Store.(storage.Ranger)
 	if !ok {

@@ -42,6 +42,7 @@ type Stores struct {
 	buckets map[config.Store]*watchedStore
 	stale   map[config.Store]bool                       // buckets to be opened again
 	opening map[config.Store]*timer.Call[*watchedStore] // open calls in progress, shared by concurrent callers
+
 	// calls holds the call tracker of each store. The pointers are weak, so that calls in progress keep a tracker
 	// alive, even after the last worker has closed.
 	calls map[config.Store]weak.Pointer[callTracker]
