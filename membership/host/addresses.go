@@ -23,13 +23,14 @@ func Addresses() (own []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot list this host's addresses: %w", err)
 	}
+
 	for _, a := range addresses {
 		own = append(own, strings.Split(a.String(), "/")[0])
 	}
 	return own, nil
 }
 
-// hasAddress reports whether a result of [Addresses] contains an IP address, in whichever form that is written.
+// hasAddress reports whether addresses, a result of [Addresses], contains an IP address in any notation.
 func hasAddress(addresses []string, address string) bool {
 	ip := net.ParseIP(address)
 	return ip != nil && slices.Contains(addresses, ip.String())
@@ -42,8 +43,8 @@ func IsLocal(endpoint string) bool {
 	return etcdclient.OnLoopback(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), isOwn)
 }
 
-// IsOfAnotherHost reports whether etcd neither advertises nor listens at an address of this host, as on the clone of a member.
-// It gives a DNS name the benefit of the doubt.
+// IsOfAnotherHost reports whether etcd neither advertises nor listens at an address of this host, as happens on a clone
+// of a member's machine. A DNS name is assumed to belong to this host.
 func IsOfAnotherHost(flags []string) bool {
 	advertised := etcdflags.Values(flags, "initial-advertise-peer-urls")
 
@@ -56,37 +57,42 @@ func IsOfAnotherHost(flags []string) bool {
 	return len(advertised) > 0
 }
 
-// IsNamed reports whether a name or an address is that of this host.
+// IsNamed reports whether a host name or an IP address belongs to this host.
 func IsNamed(ctx context.Context, name string) bool {
 	own, _ := Addresses()
 	hostname, _ := os.Hostname()
 	return name == hostname || etcdclient.IsLoopback(name) || IsAt(ctx, "ssh://"+net.JoinHostPort(name, "22"), own)
 }
 
-// IsAt reports whether the host of a URL is one of some addresses.
+// IsAt reports whether the host in a URL is, or resolves to, one of the given IP addresses.
 func IsAt(ctx context.Context, rawURL string, addresses []string) bool {
 	u, err := url.Parse(rawURL)
 	if err != nil {
 		return false
 	}
+
 	if net.ParseIP(u.Hostname()) != nil {
 		return hasAddress(addresses, u.Hostname())
 	}
+
 	resolved, _ := LookupHost(ctx, u.Hostname())
 	return slices.ContainsFunc(resolved, func(address string) bool { return hasAddress(addresses, address) })
 }
 
-// PeerURLLike returns the peer URL for this host in a cluster with another one. Its address is the one with which this host reaches that.
+// PeerURLLike returns a peer URL for this host, with the scheme and port of another member's peer URL. Its address is
+// the source address that this host uses to reach that member.
 func PeerURLLike(other string) ([]string, error) {
 	u, err := url.Parse(other)
 	if err != nil {
 		return nil, err
 	}
-	route, err := net.Dial("udp", u.Host) // sends nothing
+
+	route, err := net.Dial("udp", u.Host) // dialing UDP sends no packet
 	if err != nil {
 		return nil, fail.WithHint(fmt.Errorf("cannot determine this host's address: %w", err), "give --peer-urls")
 	}
 	defer route.Close()
+
 	address, _, err := net.SplitHostPort(route.LocalAddr().String())
 	return []string{u.Scheme + "://" + net.JoinHostPort(address, u.Port())}, err
 }

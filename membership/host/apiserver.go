@@ -14,19 +14,20 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// Root is the root of this host.
+// Root is the root file system of this host.
 var Root fs.FS = os.DirFS("/")
 
 // StoppedAPIServer is where [Control.Stop] keeps the manifest of an apiserver that must not run.
 const StoppedAPIServer = staticpod.AsideDir + "/kube-apiserver.yaml"
 
-// FindAPIServer returns the file of the apiserver on this host, also if that is stopped, or nil if there is none, if it cannot be read, or if
-// there are several that use other servers.
+// FindAPIServer returns the manifest or unit of this host's apiserver, even if the apiserver is stopped. It returns nil
+// if no such file can be read, or if several files list different etcd servers.
 func FindAPIServer() (found *etcdservers.File) {
 	names, err := etcdservers.Find(Root)
 	if err == nil && len(names) == 0 {
 		names = []string{StoppedAPIServer}
 	}
+
 	for _, name := range names {
 		f, err := ReadServers(name)
 		if err != nil || len(f.Servers) == 0 {
@@ -45,7 +46,7 @@ func IsStacked(f *etcdservers.File) bool {
 	return !slices.ContainsFunc(f.Servers, func(url string) bool { return !IsLocal(url) })
 }
 
-// APIServerReady returns nil if the apiserver of this host is ready, and else the reason.
+// APIServerReady returns nil if this host's apiserver is ready. Otherwise, the error says why it is not.
 func APIServerReady(ctx context.Context, f *etcdservers.File) error {
 	return apiserver.NewProber(f).Ready(ctx, apiserver.OwnAddress(f))
 }
@@ -54,6 +55,7 @@ func APIServerReady(ctx context.Context, f *etcdservers.File) error {
 func (c *Control) AwaitAPIServer(ctx context.Context, f *etcdservers.File) error {
 	quiet, began := *c, c.Now()
 	quiet.Waiting = func(why string) { c.Waiting(timer.Reason("kube-apiserver is not ready yet", why, c.Now().Sub(began))) }
+
 	return quiet.await(ctx, OnlyAPIServer(ctx), func() (string, error) {
 		if err := APIServerReady(ctx, f); err != nil {
 			return err.Error(), nil //nolint:nilerr // it is the reason to wait
@@ -65,7 +67,8 @@ func (c *Control) AwaitAPIServer(ctx context.Context, f *etcdservers.File) error
 // AwaitControllers waits until kube-controller-manager and kube-scheduler run, if this host has them.
 func (c *Control) AwaitControllers(ctx context.Context) error {
 	for _, p := range APIServer(ctx)[1:] {
-		s, _ := p.manager.state(ctx) // without a runtime that answers, only the manifest is known
+		// If the container runtime does not answer, the state still says whether a manifest exists.
+		s, _ := p.manager.state(ctx)
 		if !s.exists {
 			continue
 		}
@@ -76,11 +79,11 @@ func (c *Control) AwaitControllers(ctx context.Context) error {
 	return nil
 }
 
-// ReadServers reads a file by its absolute path. An error of a refusal gets a hint.
+// ReadServers reads the list of etcd servers from the apiserver file at an absolute path. Errors go through [WithRemedy].
 func ReadServers(name string) (*etcdservers.File, error) {
 	f, err := etcdservers.Read(Root, name)
 	if missing, ok := err.(*fs.PathError); ok { //nolint:errorlint // a wrapped one has a message of its own
-		err = &fs.PathError{Op: missing.Op, Path: name, Err: missing.Err} // a path of fs.FS has no slash
+		err = &fs.PathError{Op: missing.Op, Path: name, Err: missing.Err} // fs.FS omits the leading slash
 	}
 	return f, WithRemedy(err)
 }

@@ -25,42 +25,48 @@ func CheckNewMember(ctx context.Context, setup *etcdflags.Setup, peerURL string)
 	if err := checkCertificates(setup); err != nil {
 		return err
 	}
+
 	client, outgoing := tlsFiles(setup, "peer-"), tlsFiles(setup, "peer-client-")
 	client.Cert, client.Key = cmp.Or(outgoing.Cert, client.Cert), cmp.Or(outgoing.Key, client.Key)
 	if client.Cert == "" || client.CACert == "" || IsNotHTTPS(peerURL) {
 		return nil
 	}
+
 	err := handshake(ctx, client, strings.TrimPrefix(peerURL, "https://"))
 	if _, is := errors.AsType[x509.UnknownAuthorityError](err); is {
 		return fail.WithHint(fmt.Errorf("%s is not the CA used by the member at %s", client.CACert, peerURL), certificateHint)
 	}
-	if alert, is := errors.AsType[*net.OpError](err); is && alert.Op == "remote error" { // as crypto/tls reports an alert
+	if alert, is := errors.AsType[*net.OpError](err); is && alert.Op == "remote error" { // crypto/tls reports a TLS alert this way
 		return fail.WithHint(fmt.Errorf("the member at %s rejects the certificate %s: %w", peerURL, client.Cert, alert), certificateHint)
 	}
 	return nil
 }
 
-// handshake connects to a peer, and waits for an answer: with TLS 1.3, a server refuses a certificate only after the client has finished.
+// handshake connects to a peer and waits for a response. The wait is needed with TLS 1.3, where a server rejects a
+// certificate only after the client has finished its handshake.
 func handshake(ctx context.Context, client etcdclient.Config, address string) error {
 	security, err := client.TLS()
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
 	defer cancel()
+
 	conn, err := (&tls.Dialer{Config: security}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	_, _ = conn.Write([]byte("GET /version HTTP/1.0\r\n\r\n")) // the error of Read has the reason
+
+	_, _ = conn.Write([]byte("GET /version HTTP/1.0\r\n\r\n")) // if the write fails, Read reports why
 	_, err = conn.Read(make([]byte, 1))
 	return err
 }
 
 const certificateHint = "install certificates for this host that are signed by the cluster's CA, and repeat the command"
 
-// tlsFiles returns the files on this host for the flags with a prefix. A file whose path is not known is "".
+// tlsFiles returns the host paths of the TLS files in etcd's flags with a prefix, such as "peer-". An unknown path is "".
 func tlsFiles(setup *etcdflags.Setup, prefix string) etcdclient.Config {
 	file := func(name string) string { return setup.OnHost(setup.Value(prefix + name)) }
 	files := etcdclient.Config{CACert: file("trusted-ca-file")}
@@ -84,10 +90,12 @@ func checkListener(setup *etcdflags.Setup, prefix, urlFlag string) error {
 	if files.Cert == "" || len(urls) == 0 {
 		return nil
 	}
+
 	pair, err := textfile.KeyPair(files.Cert, files.Key)
 	if err != nil {
 		return fmt.Errorf("cannot load the certificate %s and its private key: %w", files.Cert, err)
 	}
+
 	if files.CACert != "" && !HasContent(files.CACert) {
 		return fmt.Errorf("the CA %s is missing", files.CACert)
 	}
@@ -97,13 +105,15 @@ func checkListener(setup *etcdflags.Setup, prefix, urlFlag string) error {
 	return nil
 }
 
-// CertificateFault returns why a certificate is not valid now, or for none of the URLs at which other hosts see it.
+// CertificateFault returns why a certificate is invalid, or "" if it is valid. The certificate must be current, and
+// must match at least one of the HTTPS URLs. Loopback URLs are ignored.
 func CertificateFault(cert *x509.Certificate, urls []string) (fault string, expired bool) {
 	isExempt := func(url string) bool { return IsNotHTTPS(url) || etcdclient.OnLoopback(url) }
 	hosts := etcdclient.Hosts(slices.DeleteFunc(slices.Clone(urls), isExempt)...)
 	if len(hosts) > 0 && !slices.ContainsFunc(hosts, func(name string) bool { return cert.VerifyHostname(name) == nil }) {
 		return "was issued for another host: " + cert.VerifyHostname(hosts[0]).Error(), false
 	}
+
 	switch now := time.Now(); { //nolint:forbidigo // TLS uses this clock
 	case now.After(cert.NotAfter):
 		return "expired on " + cert.NotAfter.Format(time.RFC3339), true

@@ -10,8 +10,10 @@ import (
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
-// Clients returns the running static pods that mount a file which kubeadm renews, except those of [Etcd] and [APIServer]. They may
-// read it only once, as kube-vip does with admin.conf. They are only for [Control.Restart].
+// Clients returns the running static pods that mount a file which kubeadm renews. Such a pod may read the file only at
+// startup, as kube-vip does with admin.conf.
+//
+// The result excludes [Etcd] and [APIServer], and may be passed only to [Control.Restart].
 func Clients(ctx context.Context) (all []*Program) {
 	renewed := renewedFiles()
 	for _, pod := range otherManifests("") {
@@ -19,8 +21,9 @@ func Clients(ctx context.Context) (all []*Program) {
 		if isOwn || !pod.Restarts || !mountsAny(pod, renewed) {
 			continue
 		}
+
 		manager := &staticPod{name: pod.Name, inPlace: pod.Path}
-		if s, unknown := manager.state(ctx); s.run != "" || unknown != nil { // the restart reports that error
+		if s, unknown := manager.state(ctx); s.run != "" || unknown != nil { // Restart will report an unknown state
 			all = append(all, &Program{Name: pod.Name, manager: manager, grace: etcdGrace, foreign: true})
 		}
 	}
@@ -41,13 +44,14 @@ func mountsAny(pod *staticpod.Pod, files []string) bool {
 	return false
 }
 
-// holds reports whether a path is a file or a directory above it. Both may lead through links.
+// pathContains reports whether source is the file itself or one of its parent directories. Symbolic links are followed.
 func holds(source, file string) bool {
-	mounted, _ := os.Stat(source) // a missing file equals no other
+	mounted, _ := os.Stat(source) // SameFile returns false for nil
 	resolved, err := filepath.EvalSymlinks(file)
 	if err != nil {
 		return false
 	}
+
 	for name, last := resolved, ""; name != last; name, last = filepath.Dir(name), name {
 		if info, _ := os.Stat(name); os.SameFile(mounted, info) {
 			return true
@@ -56,7 +60,8 @@ func holds(source, file string) bool {
 	return false
 }
 
-// awaitStart waits until a program runs. A client may keep exiting until the API is back, so that is only reported.
+// awaitStart waits until a program runs. A pod from [Clients] may keep exiting until the API is back, so its failure is
+// printed instead of returned.
 func (c *Control) awaitStart(ctx context.Context, p *Program, before state) error {
 	switch err := c.await(ctx, p, c.starting(ctx, p, before)); {
 	case err != nil && !p.foreign:

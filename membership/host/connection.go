@@ -21,29 +21,36 @@ import (
 const (
 	// KubeadmPKI is the default of [CertificatesDir].
 	KubeadmPKI = kubeadm.PKI
-	// DefaultEndpoint is that of etcdctl.
+
+	// DefaultEndpoint is etcdctl's default endpoint.
 	DefaultEndpoint = "127.0.0.1:2379"
 )
 
-// Connection connects as the programs of this host do; see [FindEtcd]. Where they use a member on this host, that is the only endpoint. If it
-// does not answer, the other members come first.
+// Connection fills config with the settings that this host's programs use to reach etcd; see [FindEtcd]. If they use a
+// local member, only that member's endpoint is kept. If the local member does not answer, the other members are listed
+// before it.
 func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config) {
 	found, source := OwnConnection()
 	if source == "" {
 		return
 	}
+
 	log.Debug("using this host's etcd connection settings", "from", source, "endpoints", strings.Join(found.Endpoints, ","),
 		"cert", found.Cert)
 	config.Endpoints, config.CACert, config.Cert, config.Key = found.Endpoints, found.CACert, found.Cert, found.Key
+
 	own := slices.IndexFunc(found.Endpoints, IsLocal)
 	if own < 0 {
 		return
 	}
+
 	config.Endpoints = found.Endpoints[own : own+1]
 	err := config.Answers(ctx, found.Endpoints[own])
 	if err == nil {
 		return
 	}
+
+	// The local member is down, so find the other members in its data directory.
 	stored := MembersIn(ctx, log, cmp.Or(etcdflags.OfHost("/").DataDir(), datadir.Default), found.Endpoints[own])
 	others := slices.DeleteFunc(slices.Concat(found.Endpoints, stored.URLs), IsLocal)
 	slices.Sort(others)
@@ -58,7 +65,7 @@ func OwnConnection() (found etcdclient.Config, source string) {
 	return FindEtcd(FindAPIServer(), etcdflags.OfHost("/"), CertificatesDir())
 }
 
-// CheckHasEtcd returns a usage error if the Kubernetes of this host is known to keep its data elsewhere.
+// CheckHasEtcd returns a usage error if Kubernetes on this host keeps its data in SQLite instead of etcd.
 func CheckHasEtcd() error {
 	setup := etcdflags.OfHost("/")
 	if !setup.UsesSQLite() {
@@ -68,8 +75,11 @@ func CheckHasEtcd() error {
 		"see %s; to use a different etcd, pass --endpoints", setup.Installer.Page)
 }
 
-// FindEtcd returns how the programs of a host reach etcd, and what says so, or "" if nothing does. An installer comes first, and then the apiserver: the host may
-// run another etcd, too. Next is the etcd that kubelet or systemd runs, and then what kubeadm writes.
+// FindEtcd returns the settings with which a host's programs reach etcd. source says where they were found, or is "" if
+// nothing was found.
+//
+// It tries the installer, the apiserver, etcd's own flags and kubeadm's default files, in that order. The apiserver
+// comes before etcd's flags because the host may also run an unrelated etcd.
 func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found etcdclient.Config, source string) {
 	if i := setup.Installer; i != nil && HasContent(i.Cert) {
 		// During a reset, k3s runs a temporary etcd without TLS.
@@ -79,6 +89,7 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 		}
 		return etcdclient.Config{Endpoints: []string{ownURL(listening)}, CACert: i.CACert, Cert: i.Cert, Key: i.Key}, i.Name
 	}
+
 	kubeadm, isKubeadm := etcdclient.Kubeadm(pki)
 	if f != nil {
 		found.Endpoints, source = f.Servers, f.Path
@@ -90,13 +101,16 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 	} else if isKubeadm {
 		return kubeadm, pki
 	}
+
 	if isKubeadm && slices.ContainsFunc(found.Endpoints, IsLocal) && !slices.ContainsFunc(found.Endpoints, IsNotHTTPS) {
-		found.CACert, found.Cert, found.Key = kubeadm.CACert, kubeadm.Cert, kubeadm.Key // made for clients with all permissions
+		// Prefer kubeadm's client certificate, which has all permissions.
+		found.CACert, found.Cert, found.Key = kubeadm.CACert, kubeadm.Cert, kubeadm.Key
 	}
 	return found, source
 }
 
-// clientCertificate returns the certificate of etcd's server or, if that is only for servers, the one with which it connects to its peers.
+// clientCertificate returns a certificate of etcd that a client can use: the server certificate or, if that allows only
+// server authentication, the peer certificate.
 func clientCertificate(setup *etcdflags.Setup) (cert, key string) {
 	value := func(name string) string { return fileOf(setup, name) }
 	chain, err := etcdclient.CertificatesIn(value("cert-file"))
@@ -107,12 +121,13 @@ func clientCertificate(setup *etcdflags.Setup) (cert, key string) {
 	return value("cert-file"), value("key-file")
 }
 
-// fileOf returns the file of a setting. If its path on the host is not known, the name stays, so that an error shows it.
+// fileOf returns the host path of the file in an etcd setting. If the host path is unknown, it returns the setting's
+// value, so that an error can show it.
 func fileOf(setup *etcdflags.Setup, setting string) string {
 	return cmp.Or(setup.OnHost(setup.Value(setting)), setup.Value(setting))
 }
 
-// ownURL returns the URL at which a client on the same host reaches an etcd, among those at which that listens.
+// ownURL converts etcd's listen URLs to one URL that a client on the same host can dial.
 func ownURL(listening []string) string {
 	own := listening[max(0, slices.IndexFunc(listening, etcdclient.OnLoopback))]
 	return strings.NewReplacer("//0.0.0.0:", "//127.0.0.1:", "//[::]:", "//[::1]:").Replace(own)
@@ -127,5 +142,5 @@ func LoopbackURL(cluster, member uint64) string {
 	return ownURL(listening)
 }
 
-// IsNotHTTPS reports whether an endpoint has another scheme than https, or none.
+// IsNotHTTPS reports whether an endpoint lacks the scheme https.
 func IsNotHTTPS(endpoint string) bool { return !strings.HasPrefix(endpoint, "https://") }

@@ -16,40 +16,48 @@ import (
 // ErrExits means that a program was started, and ends again and again.
 var ErrExits = errors.New("ends after each start")
 
-// DefaultWait is longer than kubelet takes to start on an overloaded host, and to pull an image.
+// DefaultWait is the default for Control.Wait. It gives kubelet time to start on an overloaded host and to pull an image.
 const DefaultWait = 3 * time.Minute
 
 const (
 	pollInterval = 250 * time.Millisecond
-	// settleTime is how long a process has to run to count as started. With wrong flags or damaged data, most end sooner.
+
+	// settleTime is how long a process must run to count as started. With wrong flags or damaged data, most processes
+	// exit sooner.
 	settleTime = 2 * time.Second
-	// exitDelay is how long a busy container runtime may report a process that has ended.
+
+	// exitDelay is how long a busy container runtime may still report an exited process as running.
 	exitDelay = 15 * time.Second
-	// maxExits allows for one failure, after which kubelet starts a container again at once. After the second one, its back-off begins.
+
+	// maxExits is the number of exits after which a start has failed. kubelet restarts a container immediately after
+	// the first exit, and begins its back-off after the second.
 	maxExits = 2
 )
 
-// Control stops and starts the programs of this host. Calls on one host take turns. Each may be repeated, also after it was killed.
+// Control stops and starts the programs of this host. A lock serializes the calls on one host. Every call is safe to
+// repeat, even after the process was killed.
 //
-// It does not rely on kubelet to act on a manifest. A kubelet that has not reached an apiserver since it started ends no pod, and so does not start
-// a changed one. A running kubelet may have a start under way, or a back-off of five minutes. Control therefore ends containers itself, and restarts
-// kubelet, which then knows only the manifests that are in place. The restart ends no container.
+// Control does not rely on kubelet to act on a manifest. A kubelet that has not reached an apiserver since it started
+// stops no pods, and so does not start a changed pod either. A running kubelet may be in the middle of a start, or in a
+// back-off of five minutes. Control therefore stops containers itself and restarts kubelet, which then knows only the
+// current manifests. Restarting kubelet does not stop any container.
 type Control struct {
-	Wait    time.Duration // limit of each wait
-	Kills   bool          // programs get no time to shut down
+	Wait    time.Duration // time limit for each wait
+	Kills   bool          // kill programs without a grace period
 	Did     func(what string)
 	Waiting func(why string)
 	Now     func() time.Time
 }
 
-// Stop ends programs in this order. Afterwards nothing starts them again, not even after a reboot, and no process has the db of etcd open.
-// If a process remains, the error is a [fail.ErrUnsafe].
+// Stop stops the programs in the given order, and keeps them from starting again, even after a reboot. Afterwards, no
+// process has etcd's db open. If a process remains, the error is a [fail.ErrUnsafe].
 func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 	unlock, err := c.begin(ctx, programs, false)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
 	hasEndedKubelet := c.Kills && endKubelet(ctx, programs)
 	reread, err := c.disable(ctx, programs)
 	switch {
@@ -61,6 +69,7 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 	if err != nil {
 		return err
 	}
+
 	for _, p := range programs {
 		err := c.await(ctx, p, func() (string, error) { return c.ending(ctx, p), nil })
 		if errors.Is(err, errLimit) {
@@ -74,7 +83,8 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 	return nil
 }
 
-// disable keeps programs from starting again, and kills them if c says so. It reports whether kubelet has to read its manifests anew.
+// disable keeps programs from starting again, and kills them if c.Kills is set. It reports whether kubelet must reread
+// its manifests.
 func (c *Control) disable(ctx context.Context, programs []*Program) (reread bool, _ error) {
 	for _, p := range managed(programs) {
 		again, err := p.manager.disable(ctx, c)
@@ -83,7 +93,9 @@ func (c *Control) disable(ctx context.Context, programs []*Program) (reread bool
 		}
 		reread = reread || again
 	}
-	if c.Kills { // a new kubelet loses seconds for each container that ends while it starts
+
+	// Kill the containers before kubelet restarts. Each container that exits during kubelet's startup delays it by seconds.
+	if c.Kills {
 		var all fail.Group
 		for _, p := range managed(programs) {
 			all.Go(func() { _ = c.end(ctx, p) }) // Stop tries again, and reports a failure
@@ -93,13 +105,14 @@ func (c *Control) disable(ctx context.Context, programs []*Program) (reread bool
 	return reread, nil
 }
 
-// ending ends what runs of a program, and returns why it does not count as stopped yet, or "".
+// tryStop stops a program's processes. It returns why the program is not stopped yet, or "" if it is.
 func (c *Control) ending(ctx context.Context, p *Program) string {
 	var s state
 	var unknown error
 	if p.manager != nil {
 		s, unknown = p.manager.state(ctx)
 	}
+
 	if s.active {
 		if err := c.end(ctx, p); err != nil {
 			return err.Error()
@@ -108,9 +121,11 @@ func (c *Control) ending(ctx context.Context, p *Program) string {
 			return p.Name + " still runs"
 		}
 	}
+
 	if p.sign == nil || !p.exact && unknown == nil {
 		return ""
 	}
+
 	sign := p.sign()
 	if sign != "" && unknown != nil {
 		return fmt.Sprintf("%s, and its container could not be identified: %v", sign, unknown)
@@ -118,8 +133,10 @@ func (c *Control) ending(ctx context.Context, p *Program) string {
 	return sign
 }
 
-// Start enables and starts programs from their manifests or units, and waits until they run. A program that already runs from its current
-// manifest is not restarted. It does not wait until they serve: etcd needs the other members for that. If a program keeps ending, the error is an [ErrExits].
+// Start enables and starts programs from their manifests or units, and waits until they run. A program that already
+// runs from its current manifest is not restarted. If a program keeps exiting, the error is an [ErrExits].
+//
+// Start does not wait until the programs serve requests, because etcd needs the other members for that.
 func (c *Control) Start(ctx context.Context, programs ...*Program) error {
 	unlock, err := c.begin(ctx, programs, true)
 	if err != nil {
@@ -133,7 +150,7 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 	reread := false
 	before := make(map[*Program]state)
 	for _, p := range managed(programs) {
-		s, _ := p.manager.state(ctx) // the wait reports a runtime that does not answer
+		s, _ := p.manager.state(ctx) // awaitStart reports an unreachable container runtime
 		if !s.exists && p.optional {
 			continue
 		}
@@ -142,7 +159,9 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 				"run the command as root on a host that runs %s", p.Name)
 		}
 
-		if p.setup != nil && hasWAL(p.setup) { // otherwise, a missing directory may be all that prevents a new, empty cluster
+		// Create directories only for an etcd that has data. Without data, a missing directory may be all that keeps
+		// etcd from bootstrapping an empty cluster.
+		if p.setup != nil && hasWAL(p.setup) {
 			if err := c.makeDirectories(ctx, p); err != nil {
 				return err
 			}
@@ -154,11 +173,13 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 		}
 		reread, before[p] = reread || again, s
 	}
+
 	if reread && !c.kubeletStarts(ctx, before) {
 		if err := c.restartKubelet(ctx, programs); err != nil {
 			return err
 		}
 	}
+
 	for _, p := range programs {
 		s, enabled := before[p]
 		if !enabled {
@@ -171,12 +192,13 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 	return nil
 }
 
-// starting returns a function that returns why a program does not count as started yet, or "".
+// startProbe returns a function to poll while a program starts. The function returns why the program has not started yet, or "".
 func (c *Control) starting(ctx context.Context, p *Program, before state) func() (string, error) {
 	last, _ := p.manager.state(ctx)
 	last.run = before.run
 	exits := 0
-	var seen time.Time // when its process was first seen
+	var seen time.Time // when the current process was first seen
+
 	return func() (string, error) {
 		s, unknown := p.manager.state(ctx)
 		if unknown != nil {
@@ -185,6 +207,7 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 			}
 			return fmt.Sprintf("%s is not running: %v", p.Name, unknown), nil
 		}
+
 		if s.run != last.run {
 			seen = c.Now()
 		}
@@ -192,6 +215,7 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 			exits++
 		}
 		last = s
+
 		age := c.Now().Sub(cmp.Or(s.since, seen)).Abs() // the clock may have been set back
 		switch {
 		case exits >= maxExits, s.gaveUp:
@@ -203,29 +227,32 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 	}
 }
 
-// Restart ends programs in this order, and starts them in the opposite one. Their manifests stay in place, so that they also come back if the call
-// is killed.
+// Restart stops the programs in the given order, and starts them in reverse order. Their manifests stay in place, so
+// the programs come back even if etcdha is killed.
 func (c *Control) Restart(ctx context.Context, programs ...*Program) error {
 	unlock, err := c.begin(ctx, programs, true)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
 	if err := c.tryKubelet(ctx, programs); err != nil {
 		return err
 	}
+
 	for _, p := range managed(programs) {
 		s, err := p.manager.state(ctx)
 		if err != nil && s.exists {
 			return fmt.Errorf("restart %s: %w", p.Name, err)
 		}
-		if !s.active || !s.exists { // Start reports what is missing
+		if !s.active || !s.exists { // c.start reports a missing manifest or unit
 			continue
 		}
 		if err := c.end(ctx, p); err != nil {
 			return fmt.Errorf("restart %s: %w", p.Name, err)
 		}
 	}
+
 	programs = slices.Clone(programs)
 	slices.Reverse(programs)
 	return c.start(ctx, programs)
@@ -245,7 +272,7 @@ func managed(programs []*Program) []*Program {
 
 var errLimit = errors.New("the time is over")
 
-// await calls why until it returns "". An error ends with the last lines of the program's log.
+// await polls the function why until it returns "". If the wait fails, the error includes the last lines of the program's log.
 func (c *Control) await(ctx context.Context, p *Program, why func() (string, error)) error {
 	for began := c.Now(); ; {
 		reason, err := why()
@@ -259,6 +286,7 @@ func (c *Control) await(ctx context.Context, p *Program, why func() (string, err
 		case c.Now().Sub(began) >= c.Wait:
 			return withLog(ctx, fail.As(errLimit, fmt.Errorf("after %s, %s", c.Wait, reason)), p)
 		}
+
 		c.Waiting(reason)
 		if err := timer.Sleep(ctx, pollInterval); err != nil {
 			return err
@@ -266,7 +294,7 @@ func (c *Control) await(ctx context.Context, p *Program, why func() (string, err
 	}
 }
 
-// errorLines is how many lines of a log an error has.
+// errorLines is the number of log lines included in an error.
 const errorLines = 5
 
 func withLog(ctx context.Context, err error, p *Program) error {

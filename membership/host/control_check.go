@@ -18,14 +18,17 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// begin takes the lock of this host, and refuses programs that cannot be stopped, or started, as they are set up.
+// begin takes the host's lock, and checks that the programs' manifests allow stopping them. If starts is true, it also
+// checks that the programs can be started.
 func (c *Control) begin(ctx context.Context, programs []*Program, starts bool) (unlock func(), err error) {
 	if programs = managed(programs); len(programs) == 0 {
 		return func() {}, nil
 	}
+
 	if unlock, err = c.lock(ctx); err != nil {
 		return nil, err
 	}
+
 	for _, p := range programs {
 		if err := p.manager.check(starts); err != nil && !p.foreign {
 			unlock()
@@ -35,7 +38,8 @@ func (c *Control) begin(ctx context.Context, programs []*Program, starts bool) (
 	return unlock, nil
 }
 
-// lock waits for other calls on this host. The lock is beside the manifests or the units, and a host with neither needs none.
+// lock takes the lock that serializes stops and starts on this host. The lock file is next to the manifests or the
+// units. A host with neither directory needs no lock.
 func (c *Control) lock(ctx context.Context) (unlock func(), err error) {
 	dirs := []string{staticpod.AsideDir, filepath.Dir(UnitFile)}
 	for began := c.Now(); len(dirs) > 0; {
@@ -51,6 +55,7 @@ func (c *Control) lock(ctx context.Context) (unlock func(), err error) {
 		case c.Now().Sub(began) >= c.Wait:
 			return nil, fail.Unsafef("after %s, another etcdha process is still stopping or starting programs on this host", c.Wait)
 		}
+
 		c.Waiting("another etcdha process is stopping or starting programs on this host")
 		if err := timer.Sleep(ctx, pollInterval); err != nil {
 			return nil, err
@@ -59,21 +64,25 @@ func (c *Control) lock(ctx context.Context) (unlock func(), err error) {
 	return func() {}, nil
 }
 
-// tryKubelet restarts kubelet before static pods are ended, and refuses if it does not stay up: nothing would start them again.
+// tryKubelet tests that kubelet survives a restart. Call it before stopping static pods, because only kubelet can start
+// them again.
 func (c *Control) tryKubelet(ctx context.Context, programs []*Program) error {
 	isPod := func(p *Program) bool { _, is := p.manager.(*staticPod); return is && p.Exists(ctx) }
 	if !slices.ContainsFunc(programs, isPod) || !isLoaded(ctx, "kubelet") {
 		return nil
 	}
+
 	if err := systemctl(ctx, "restart", "kubelet"); err != nil {
 		return err
 	}
 	if err := timer.Sleep(ctx, settleTime); err != nil {
 		return err
 	}
+
 	if properties(ctx, "kubelet")["ActiveState"] == "active" {
 		return nil
 	}
+
 	err := fmt.Errorf("nothing was stopped, because kubelet is failing to start; its log ends with:\n  %s", strings.Join(journal(ctx,
 		"kubelet", kubeletLines), "\n  "))
 	return fail.As(fail.ErrUnsafe, err)

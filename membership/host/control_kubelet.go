@@ -9,11 +9,12 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// kubeletPatience is how long a running kubelet may take to start a pod whose manifest has come back. It is long, because a restart
-// in the middle of a start costs a minute.
+// kubeletStartTimeout is how long a running kubelet may take to start a pod whose manifest was put back. It is generous
+// because restarting kubelet in the middle of a pod's start costs a minute.
 const kubeletPatience = 40 * time.Second
 
-// kubeletStarts reports whether kubelet starts stopped pods without a restart, as it does after [Control.Stop].
+// kubeletStarts waits for the running kubelet to start pods that [Control.Stop] has stopped. It returns false if
+// kubelet needs a restart.
 func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) bool {
 	for _, s := range before {
 		if !s.aside || s.active {
@@ -23,6 +24,7 @@ func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) 
 	if properties(ctx, "kubelet")["ActiveState"] != "active" {
 		return false
 	}
+
 	began := c.Now()
 	for p, was := range before {
 		for s, unknown := was, error(nil); s.run == ""; s, unknown = p.manager.state(ctx) {
@@ -36,15 +38,18 @@ func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) 
 	return true
 }
 
-// restartKubelet restarts kubelet so that it starts programs. A new kubelet mounts no volume while it waits for the status of its node
-// (updateReconstructedFromNodeStatus), and an apiserver without etcd lets it wait for a minute, again and again. So such an apiserver
-// is ended, and kubelet starts it with its etcd.
+// restartKubelet restarts kubelet so that it starts the programs.
+//
+// It also stops an apiserver whose only etcd is down. A restarted kubelet mounts no volumes until it has asked for its
+// node's status (updateReconstructedFromNodeStatus), and such an apiserver blocks each attempt for a minute. kubelet
+// then starts the apiserver together with etcd.
 func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error {
 	var hanging []*Program
 	for _, p := range managed(programs) {
 		if p.client == nil {
 			continue
 		}
+
 		own, _ := p.manager.state(ctx)
 		client := p.client()
 		if own.run != "" || client == nil {
@@ -54,9 +59,11 @@ func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error
 			hanging = append(hanging, client)
 		}
 	}
+
 	if err := c.kubelet(ctx, "restart"); err != nil {
 		return err
 	}
+
 	for _, p := range hanging {
 		if err := p.manager.end(ctx, c, 0); err != nil {
 			return fmt.Errorf("restart %s: %w", p.Name, err)
@@ -66,8 +73,9 @@ func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error
 	return nil
 }
 
-// endKubelet ends a kubelet that runs one of these programs, and reports whether it did. It would otherwise stop or restart the
-// containers that are being killed. systemd has to bring kubelet back if this process dies.
+// endKubelet kills kubelet if it runs one of these programs, and reports whether it did. kubelet would otherwise stop
+// or restart the containers that are being killed. Its unit must have Restart=always, so that kubelet comes back if
+// etcdha dies.
 func endKubelet(ctx context.Context, programs []*Program) bool {
 	isEnabledPod := func(p *Program) bool { pod, is := p.manager.(*staticPod); return is && HasContent(pod.inPlace) }
 	if !slices.ContainsFunc(programs, isEnabledPod) {
@@ -76,17 +84,20 @@ func endKubelet(ctx context.Context, programs []*Program) bool {
 	if p := properties(ctx, "kubelet"); p["ActiveState"] != "active" || p["Restart"] != "always" {
 		return false
 	}
-	_ = systemctl(ctx, "kill", "--kill-who=main", "kubelet") // the restart that follows reports a fault
+
+	_ = systemctl(ctx, "kill", "--kill-who=main", "kubelet") // the later restart of kubelet reports any problem
 	return true
 }
 
-// kubelet restarts the unit of kubelet, if the host has one.
+// kubelet runs systemctl restart or try-restart on kubelet's unit, if the host has that unit.
 func (c *Control) kubelet(ctx context.Context, verb string) error {
 	if !isLoaded(ctx, "kubelet") || verb == "try-restart" && IsStopped(ctx, "kubelet") {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.Wait)
 	defer cancel()
+
 	if err := systemctl(ctx, verb, "kubelet"); err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func MembersIn(ctx context.Context, log *slog.Logger, dir, local string) StoredM
 	return stored
 }
 
-// readOwner returns the zero value if the WAL cannot be read within diskTimeout.
+// readOwner reads the cluster ID and the member ID from the WAL. It returns the zero value if that fails or exceeds diskTimeout.
 func readOwner(ctx context.Context, log *slog.Logger, files datadir.Files) datadir.Owner {
 	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
@@ -48,8 +48,8 @@ func readOwner(ctx context.Context, log *slog.Logger, files datadir.Files) datad
 	return owner
 }
 
-// clientURLs returns the client URLs of a member. etcd 3.5.1 to 3.5.19 do not write them to the db. Such a member is expected at
-// the host of its peer URL, with the scheme and the port of local.
+// clientURLs returns a member's client URLs. etcd 3.5.1 to 3.5.19 do not write them to the db. In that case, they are
+// guessed from the hosts of the peer URLs, and the scheme and port of the local endpoint.
 func clientURLs(m dbfile.Member, local string) (urls []string) {
 	like, err := url.Parse(local)
 	if len(m.ClientURLs) > 0 || err != nil {

@@ -23,18 +23,19 @@ func FindDeparture(s *etcdflags.Setup, o *membership.Observation) []membership.F
 	if !o.HasQuorum || owner.Cluster != o.ClusterID || isListed {
 		return nil
 	}
+
 	name := s.Value("name")
 	return []membership.Finding{{Severity: membership.Warning, Code: finding.HostLeft, Member: name, Remedy: cleanUp(s, o),
 		Text: fmt.Sprintf("%s has left the cluster, which serves without it. Its host still has the data of etcd", name)}}
 }
 
-// cleanUp returns what to do about this host after its member was removed.
+// cleanUp returns the advice for this host after its member was removed.
 func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
 	line := cleanUpLine(s, o)
 	switch {
 	case s.Installer != nil:
 		return s.Installer.Members
-	case len(o.Listed()) == 1: // as after --force-new-cluster
+	case len(o.Listed()) == 1: // --force-new-cluster leaves a single member
 		return "to add it again, " + installer.Recover
 	case o.Layout() == advice.ByHand || line == "":
 		return "to stop its etcd for good, run on this host: " + installer.Stop
@@ -42,7 +43,8 @@ func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
 	return "to clean it up, run on a host of the cluster: " + line
 }
 
-// cleanUpLine is [advice.RemovedHost.CleanUp] for this host, with the addresses from which it reaches the members.
+// cleanUpCommand returns the command that cleans up this host; see [advice.RemovedHost.CleanUp]. The host is identified
+// by the addresses from which it reaches the members.
 func cleanUpLine(s *etcdflags.Setup, o *membership.Observation) string {
 	f := FindAPIServer()
 	_, err := fs.Stat(Root, KubeletKubeconfig[1:])
@@ -53,7 +55,7 @@ func cleanUpLine(s *etcdflags.Setup, o *membership.Observation) string {
 		taken = slices.Concat(taken, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...), etcdclient.Hosts(m.ClientURLs...))
 
 		for _, peerURL := range m.PeerURLs {
-			own, _ := PeerURLLike(peerURL) // there may be no route
+			own, _ := PeerURLLike(peerURL) // skip a member to which this host has no route
 			removed.Addresses = append(removed.Addresses, etcdclient.Hosts(own...)...)
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
-// makeDirectories creates the missing directories of an etcd, for its user. That user can seldom create them, and systemd does not
-// start a unit without its working directory. Existing directories stay as they are.
+// makeDirectories creates etcd's missing directories, owned by etcd's user. That user is rarely allowed to create them,
+// and systemd does not start a unit without its working directory. Existing directories are not changed.
 func (c *Control) makeDirectories(ctx context.Context, p *Program) error {
 	if p.setup.HasDynamicUser() {
 		return nil
@@ -41,7 +41,7 @@ func (c *Control) makeDirectories(ctx context.Context, p *Program) error {
 	return nil
 }
 
-// makeDirectory creates a directory that only a user can enter.
+// makeDirectory creates a directory that only the given user can enter.
 func makeDirectory(ctx context.Context, dir, user string) error {
 	if err := atomicfile.MakeParents(dir); err != nil {
 		return err
@@ -51,12 +51,13 @@ func makeDirectory(ctx context.Context, dir, user string) error {
 	}
 
 	if err := chown(ctx, user, dir); err != nil {
-		return errors.Join(err, os.Remove(dir)) // the next attempt would leave it to root
+		// Remove the directory, or the next attempt would skip it and leave it owned by root.
+		return errors.Join(err, os.Remove(dir))
 	}
 	return atomicfile.SyncDir(filepath.Dir(dir))
 }
 
-// systemDirectories are empty on many hosts, but are meant for all programs.
+// systemDirectories lists shared directories that etcd's user must never own, although they are empty on many hosts.
 var systemDirectories = []string{"/home", "/media", "/mnt", "/opt", "/srv", "/var/local", "/var/opt"}
 
 var wordEtcd = regexp.MustCompile(`(^|[^a-z])etcd($|[^a-z])`)
@@ -64,8 +65,8 @@ var wordEtcd = regexp.MustCompile(`(^|[^a-z])etcd($|[^a-z])`)
 // IsNamedAfterEtcd reports whether a path has the word "etcd", as /opt/etcd/ssl and /etc/etcd3.env do.
 func IsNamedAfterEtcd(name string) bool { return wordEtcd.MatchString(name) }
 
-// IsOfEtcd reports whether an existing directory or log is there only for an etcd, so that etcdha may change its owner and mode.
-// That is so if it is named after etcd, or if it is the place for the data or the WAL and holds nothing else.
+// IsOfEtcd reports whether only etcd uses an existing directory or log, so that etcdha may change its owner and mode.
+// The path must be named after etcd, or contain nothing but etcd's data or WAL.
 func IsOfEtcd(setup *etcdflags.Setup, name string) bool {
 	target, err := filepath.EvalSymlinks(name)
 	if err != nil || slices.Contains(systemDirectories, target) {
@@ -77,10 +78,10 @@ func IsOfEtcd(setup *etcdflags.Setup, name string) bool {
 	return IsNamedAfterEtcd(target) || holdsOnly(filepath.Join(setup.DataDir(), "member")) || holdsOnly(filepath.Clean(wal))
 }
 
-// DisksToTakeOver returns the existing directories that a new member's user gets at its start.
+// DisksToTakeOver returns the existing directories that must be given to etcd's user before a new member starts.
 //
-// A new disk belongs to root, so etcd's user takes over the data directory. etcd builds its WAL directory under another name and
-// renames it, so the user also takes over the directory above that, unless it holds other files.
+// The data directory is included because a new disk belongs to root. The parent of the WAL directory is included,
+// unless it holds other files, because etcd builds the WAL under a temporary name and renames it.
 func DisksToTakeOver(setup *etcdflags.Setup, user string) []string {
 	if isRoot(user) || setup.HasDynamicUser() || setup.DataDir() == "" {
 		return nil
@@ -130,7 +131,8 @@ func belongsToRoot(name string) bool {
 // isRoot reports whether a result of [Program.User] stands for root.
 func isRoot(user string) bool { return slices.Contains([]string{"", "root", "0"}, user) }
 
-// chown gives a directory of root to a user. It runs the host's program, which also knows the users of a directory service.
+// chown changes a directory's owner from root to user. It runs the chown program, which also knows users from LDAP and
+// similar services.
 func chown(ctx context.Context, user, dir string) error {
 	if isRoot(user) {
 		return nil
@@ -146,6 +148,6 @@ func chown(ctx context.Context, user, dir string) error {
 // hasWAL reports whether the WAL directory of an etcd has files. Without them, etcd starts as a new member.
 func hasWAL(setup *etcdflags.Setup) bool {
 	wal, _ := setup.WALDir()
-	files, _ := os.ReadDir(cmp.Or(wal, datadir.In(setup.DataDir()).WAL)) // it may be missing
+	files, _ := os.ReadDir(cmp.Or(wal, datadir.In(setup.DataDir()).WAL)) // a missing directory counts as empty
 	return len(files) > 0
 }

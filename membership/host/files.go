@@ -25,13 +25,13 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// HasContent reports whether a file has content, which may be unreadable.
+// HasContent reports whether a file contains more than white space. It returns true for a file that exists but cannot be read.
 func HasContent(name string) bool {
 	text, err := textfile.Read(name)
 	return len(bytes.TrimSpace(text)) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
 }
 
-// WriteFile writes a file whole or not at all. Owner, mode and attributes of an existing one stay.
+// WriteFile writes a file atomically. An existing file keeps its owner, mode and attributes.
 func WriteFile(name, text string) error {
 	err := apiserver.ReplaceFile(name, []byte(text))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -49,38 +49,44 @@ func createFile(name, text string) error {
 			return err
 		}
 	}
+
 	f, err := atomicfile.Create(name)
 	if err != nil {
 		return err
 	}
 	defer f.Abort()
+
 	if _, err := io.WriteString(f, text); err != nil {
 		return err
 	}
 	return f.CommitNew()
 }
 
-// KeptFiles is [kubeadm.Resolve] that also replaces the word of an installer, such as k3s, by its files on this host.
+// KeptFiles expands the list of files to back up, like [kubeadm.Resolve]. It also replaces the name of an installer,
+// such as k3s, with that installer's files on this host.
 func KeptFiles(list []string) (names, omitted []string, err error) {
 	for _, name := range list {
 		if !installer.IsWord(name) {
 			names = append(names, name)
 			continue
 		}
+
 		i := etcdflags.OfHost("/").Installer
 		if i == nil || i.Word() != name {
 			err = fail.WithHint(fmt.Errorf("this host does not run %s", name),
 				"replace %s with the paths of the files to back up; if you meant a file in the current directory, pass ./%[1]s", name)
 			continue
 		}
+
 		found, skipped := filesearch.OfInstaller("/", i)
 		names, omitted = append(names, found...), append(omitted, skipped...)
 	}
+
 	names, skipped, unresolved := kubeadm.Resolve(names)
 	return names, append(omitted, skipped...), cmp.Or(err, unresolved)
 }
 
-// MissingFiles returns the entries of a list for [KeptFiles] with a file that cannot be read on this host.
+// MissingFiles returns the entries of list that expand to a file that cannot be read on this host; see [KeptFiles].
 func MissingFiles(list []string) []string {
 	isUnreadable := func(name string) bool { return unix.Faccessat(unix.AT_FDCWD, name, unix.R_OK, unix.AT_EACCESS) != nil }
 	return slices.DeleteFunc(slices.Clone(list), func(entry string) bool {
@@ -89,14 +95,14 @@ func MissingFiles(list []string) []string {
 	})
 }
 
-// KeysOfCA returns the files beside the certificate of a CA that have the name of its key, as kubeadm or cfssl write it.
+// KeysOfCA returns the private key files next to a CA certificate. It knows the naming conventions of kubeadm and cfssl.
 func KeysOfCA(certFile string) []string {
 	stem := strings.TrimSuffix(certFile, filepath.Ext(certFile))
 	return slices.DeleteFunc([]string{stem + ".key", stem + "-key.pem"}, func(name string) bool { return !HasContent(name) })
 }
 
-// EssentialFiles returns the files that the unit of a kube-apiserver names and nothing can make again, with the key of its CA.
-// The keys of other CAs are often on one node only.
+// EssentialFiles returns the irreplaceable files that a kube-apiserver's unit names, plus the key of its client CA. The
+// keys of other CAs are omitted, because often only one node has them.
 func EssentialFiles(f *etcdservers.File) (all []string) {
 	unit := installer.Server{Args: f.Args}
 	for _, name := range unit.Values(append([]string{"etcd-cafile"}, filesearch.EssentialFlags...)...) {
@@ -104,9 +110,11 @@ func EssentialFiles(f *etcdservers.File) (all []string) {
 			all = append(all, name)
 		}
 	}
+
 	for _, name := range unit.Values("client-ca-file") {
 		all = append(all, KeysOfCA(name)...)
 	}
+
 	slices.Sort(all)
 	return slices.Compact(all)
 }
