@@ -53,7 +53,8 @@ func APIServerReady(ctx context.Context, f *etcdservers.File) error {
 
 // AwaitAPIServer waits until the apiserver of this host is ready.
 func (c *Control) AwaitAPIServer(ctx context.Context, f *etcdservers.File) error {
-	quiet, began := *c, c.Now()
+	quiet := *c
+	began := c.Now()
 	quiet.Waiting = func(why string) { c.Waiting(timer.Reason("kube-apiserver is not ready yet", why, c.Now().Sub(began))) }
 
 	return quiet.await(ctx, OnlyAPIServer(ctx), func() (string, error) {

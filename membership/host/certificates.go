@@ -26,8 +26,10 @@ func CheckNewMember(ctx context.Context, setup *etcdflags.Setup, peerURL string)
 		return err
 	}
 
-	client, outgoing := tlsFiles(setup, "peer-"), tlsFiles(setup, "peer-client-")
-	client.Cert, client.Key = cmp.Or(outgoing.Cert, client.Cert), cmp.Or(outgoing.Key, client.Key)
+	client := tlsFiles(setup, "peer-")
+	outgoing := tlsFiles(setup, "peer-client-")
+	client.Cert = cmp.Or(outgoing.Cert, client.Cert)
+	client.Key = cmp.Or(outgoing.Key, client.Key)
 	if client.Cert == "" || client.CACert == "" || IsNotHTTPS(peerURL) {
 		return nil
 	}
@@ -86,7 +88,8 @@ func checkCertificates(setup *etcdflags.Setup) error {
 }
 
 func checkListener(setup *etcdflags.Setup, prefix, urlFlag string) error {
-	files, urls := tlsFiles(setup, prefix), slices.DeleteFunc(etcdflags.Values(setup.Flags, urlFlag), IsNotHTTPS)
+	files := tlsFiles(setup, prefix)
+	urls := slices.DeleteFunc(etcdflags.Values(setup.Flags, urlFlag), IsNotHTTPS)
 	if files.Cert == "" || len(urls) == 0 {
 		return nil
 	}

@@ -37,7 +37,10 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 
 	log.Debug("using this host's etcd connection settings", "from", source, "endpoints", strings.Join(found.Endpoints, ","),
 		"cert", found.Cert)
-	config.Endpoints, config.CACert, config.Cert, config.Key = found.Endpoints, found.CACert, found.Cert, found.Key
+	config.Endpoints = found.Endpoints
+	config.CACert = found.CACert
+	config.Cert = found.Cert
+	config.Key = found.Key
 
 	own := slices.IndexFunc(found.Endpoints, IsLocal)
 	if own < 0 {
@@ -54,7 +57,8 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	stored := MembersIn(ctx, log, cmp.Or(etcdflags.OfHost("/").DataDir(), datadir.Default), found.Endpoints[own])
 	others := slices.DeleteFunc(slices.Concat(found.Endpoints, stored.URLs), IsLocal)
 	slices.Sort(others)
-	if others = slices.Compact(others); len(others) > 0 {
+	others = slices.Compact(others)
+	if len(others) > 0 {
 		log.Warn("etcd on this host is not responding: using the other members", "error", err, "endpoints", strings.Join(others, ","))
 		config.Endpoints = append(others, config.Endpoints...)
 	}
@@ -92,10 +96,12 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 
 	kubeadm, isKubeadm := etcdclient.Kubeadm(pki)
 	if f != nil {
-		found.Endpoints, source = f.Servers, f.Path
+		found.Endpoints = f.Servers
+		source = f.Path
 		found.CACert, found.Cert, found.Key = apiserver.Certificates(f)
 	} else if urls := setup.Value("listen-client-urls"); urls != "" {
-		found.Endpoints, source = []string{ownURL(strings.Split(urls, ","))}, "the flags of etcd"
+		found.Endpoints = []string{ownURL(strings.Split(urls, ","))}
+		source = "the flags of etcd"
 		found.CACert = fileOf(setup, "trusted-ca-file")
 		found.Cert, found.Key = clientCertificate(setup)
 	} else if isKubeadm {
@@ -104,7 +110,9 @@ func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found et
 
 	if isKubeadm && slices.ContainsFunc(found.Endpoints, IsLocal) && !slices.ContainsFunc(found.Endpoints, IsNotHTTPS) {
 		// Prefer kubeadm's client certificate, which has all permissions.
-		found.CACert, found.Cert, found.Key = kubeadm.CACert, kubeadm.Cert, kubeadm.Key
+		found.CACert = kubeadm.CACert
+		found.Cert = kubeadm.Cert
+		found.Key = kubeadm.Key
 	}
 	return found, source
 }

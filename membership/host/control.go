@@ -117,7 +117,8 @@ func (c *Control) ending(ctx context.Context, p *Program) string {
 		if err := c.end(ctx, p); err != nil {
 			return err.Error()
 		}
-		if s, unknown = p.manager.state(ctx); s.active {
+		s, unknown = p.manager.state(ctx)
+		if s.active {
 			return p.Name + " still runs"
 		}
 	}
@@ -171,7 +172,8 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 		if err != nil {
 			return fmt.Errorf("start %s: %w", p.Name, err)
 		}
-		reread, before[p] = reread || again, s
+		reread = reread || again
+		before[p] = s
 	}
 
 	if reread && !c.kubeletStarts(ctx, before) {

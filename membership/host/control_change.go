@@ -36,7 +36,8 @@ func (c *Control) RestartWith(ctx context.Context, p *Program, change func() err
 
 	// Finish even after an interrupt, because the old etcd would block the ports of the new etcd.
 	whole := context.WithoutCancel(ctx)
-	if err = change(); err == nil {
+	err = change()
+	if err == nil {
 		err = c.endAfterClient(whole, p)
 	}
 

@@ -21,7 +21,8 @@ import (
 // begin takes the host's lock, and checks that the programs' manifests allow stopping them. If starts is true, it also
 // checks that the programs can be started.
 func (c *Control) begin(ctx context.Context, programs []*Program, starts bool) (unlock func(), err error) {
-	if programs = managed(programs); len(programs) == 0 {
+	programs = managed(programs)
+	if len(programs) == 0 {
 		return func() {}, nil
 	}
 

@@ -79,7 +79,8 @@ func KeptFiles(list []string) (names, omitted []string, err error) {
 		}
 
 		found, skipped := filesearch.OfInstaller("/", i)
-		names, omitted = append(names, found...), append(omitted, skipped...)
+		names = append(names, found...)
+		omitted = append(omitted, skipped...)
 	}
 
 	names, skipped, unresolved := kubeadm.Resolve(names)
