@@ -18,7 +18,8 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// apiPatience is longer than an apiserver takes to serve again after its etcd has restarted, as on the host that was guarded before.
+// apiRestartTimeout is how long to retry the Kubernetes API. The apiserver may still be restarting because another host
+// was just guarded.
 const apiPatience = time.Minute
 
 // Stages shows the progress of a change.
@@ -39,11 +40,13 @@ type Guard struct {
 	Warn     func(warning string)
 	Advise   func(advice string)
 
-	member   *membership.Member // on this host
-	path     string             // of the file to change; "" if it is right
+	member   *membership.Member // the member on this host
+	path     string             // the file to change, or "" if it needs no change
 	old, new []byte
 	kubeadm  *apiserver.KubeClient // nil if kubeadm's configuration need not change
-	stacked  *etcdservers.File     // of an apiserver on this host that serves, and has only this etcd; may be nil
+
+	// stacked is the file of a ready apiserver on this host that uses only this etcd, or nil.
+	stacked *etcdservers.File
 }
 
 // Member returns the member that runs on this host.
@@ -52,10 +55,10 @@ func (g *Guard) Member() *membership.Member { return g.member }
 // HasChanges reports whether a file or kubeadm's configuration has to change.
 func (g *Guard) HasChanges() bool { return g.path != "" || g.kubeadm != nil }
 
-// Restarts reports whether etcd restarts after the change. A unit is read at the next start.
+// Restarts reports whether the change restarts etcd. Only a static pod restarts; a changed unit takes effect at the next start.
 func (g *Guard) Restarts() bool { return g.path != "" && g.Setup.Image != "" }
 
-// Plan finds out what has to change, and shows it. It refuses what [membership.Restart] would refuse.
+// Plan computes and shows the changes. It returns an error if [membership.Restart] would refuse the restart.
 func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stages) error {
 	if g.member = Here(g.Setup, o); g.member == nil {
 		return fail.WithHint(fail.Unsafef("cannot identify the etcd defined in %s. Either it is not running as a member of this "+
@@ -64,23 +67,28 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 	if health := o.Health(g.member); health != membership.Healthy {
 		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "etcdha member status")
 	}
+
 	path, guarded, err := Guarded(g.Setup, g.member)
 	if err != nil {
 		return err
 	}
+
 	if path != "" {
-		if g.old, err = textfile.Read(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in can be new
+		if g.old, err = textfile.Read(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in may not exist yet
 			return err
 		}
 		g.path, g.new = path, []byte(guarded)
 		g.ShowDiff(path, g.old, g.new)
+
 		if i := etcdflags.OfHost("/").Installer; i != nil {
 			g.Warn("each run of " + i.Name + " overwrites this file, so run etcdha member guard again afterwards")
 		}
 	}
+
 	if err := g.planKubeadm(ctx, report); err != nil || !g.Restarts() {
 		return err
 	}
+
 	warning, err := membership.CheckRestart(o, g.member.ID)
 	if warning != "" {
 		g.Warn(warning)
@@ -96,11 +104,12 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 	return nil
 }
 
-// planKubeadm does so for kubeadm's configuration, from which kubeadm upgrade writes the manifest again.
+// planKubeadm computes and shows the change to kubeadm's configuration, from which kubeadm upgrade regenerates the manifest.
 func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 	if g.Setup.Image == "" {
 		return nil
 	}
+
 	client, err := g.KubeClient()
 	if err != nil {
 		return err
@@ -112,6 +121,7 @@ func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 		}
 		return nil
 	}
+
 	for began := g.Now(); ; {
 		_, err := client.ChangeClusterConfiguration(ctx, func(before string) (string, error) {
 			after, err := GuardedByKubeadm(before)
@@ -124,11 +134,12 @@ func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 		switch {
 		case err == nil, errors.Is(err, apiserver.ErrNoKubeadm):
 			return nil
-		case ctx.Err() != nil, fail.Hint(err) != "", g.Now().Sub(began) >= apiPatience: // with a hint, somebody has to do something
+		case ctx.Err() != nil, fail.Hint(err) != "", g.Now().Sub(began) >= apiPatience: // an error with a hint needs user action
 			return err
 		}
+
 		report.Waiting(timer.Reason("the API does not answer yet", err, g.Now().Sub(began)))
-		_ = timer.Sleep(ctx, time.Second) // it fails when ctx ends
+		_ = timer.Sleep(ctx, time.Second) // the next attempt notices a canceled ctx
 	}
 }
 
@@ -157,7 +168,7 @@ func (g *Guard) Apply(ctx context.Context, control *Control, options membership.
 	return ReloadUnits(ctx)
 }
 
-// restart writes the manifest, and waits for the etcd that starts with it, and for the apiserver that needs it.
+// restart writes the new manifest, and waits until etcd and its stacked apiserver have restarted.
 func (g *Guard) restart(ctx context.Context, control *Control, options membership.RestartOptions, report Stages) error {
 	replace := func(stage string, before, after []byte) error {
 		report.Doing(stage + " " + g.path)
@@ -167,10 +178,12 @@ func (g *Guard) restart(ctx context.Context, control *Control, options membershi
 			isWritten = err == nil
 			return err
 		})
+
 		if !isWritten {
 			return err
 		}
-		if err != nil && ctx.Err() == nil { // the wait for its health decides
+		// Only print this error. The later wait for etcd's health decides whether the restart failed.
+		if err != nil && ctx.Err() == nil {
 			report.Done(text.Error(err))
 		}
 		return nil
@@ -180,7 +193,7 @@ func (g *Guard) restart(ctx context.Context, control *Control, options membershi
 	options.Change = func() error { return replace("write", g.old, g.new) }
 	options.Undo = func() error {
 		err := replace("restore", g.new, g.old)
-		if err != nil { // a kubelet that fails must not keep the old file from returning
+		if err != nil { // restore the old file even if kubelet fails
 			return errors.Join(err, g.write(g.new, g.old))
 		}
 		return nil

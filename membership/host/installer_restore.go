@@ -24,8 +24,10 @@ import (
 )
 
 const (
-	// restoreLimit is enough for the largest database on a slow disk, and for the images that RKE2 pulls.
+	// restoreLimit is the time limit of a restore. It allows for the largest database on a slow disk, and for RKE2 to
+	// pull its images.
 	restoreLimit = time.Hour
+
 	// installerExitLimit is the time for an installer to end after a signal, and for its children to close their output.
 	installerExitLimit = 10 * time.Second
 )
@@ -36,17 +38,19 @@ type InstallerRestore struct {
 	program, snapshot string // absolute paths
 }
 
-// PrepareRestore makes all checks, and changes nothing.
+// PrepareRestore checks that this host's installer can restore a snapshot file. It changes nothing.
 func PrepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *InstallerRestore, err error) {
 	i := etcdflags.OfHost("/").Installer
 	if i == nil || i.Recovery == nil {
 		return nil, fail.WithHint(fail.Usagef("found no installation of k0s, k3s or RKE2 on this host"),
 			"install k0s, k3s or RKE2 first; for other clusters, see docs/restore.md")
 	}
+
 	if datadir.InUse(datadir.In(i.DataDir).DB) {
 		stop := strings.Join(i.Recovery.Stop, " && ")
 		return nil, fail.WithHint(fail.Unsafef("cannot restore while %s is running etcd", i.Name), "on every host: %s", stop)
 	}
+
 	if err := checkInstallerSettings(ctx, log, i); err != nil {
 		return nil, err
 	}
@@ -54,6 +58,7 @@ func PrepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *Inst
 		log.Warn("cannot read the flags of "+i.Name+" from a systemd unit, so the restore will not use them", "hint",
 			"if the restore needs those flags, set them in "+i.Server.Config)
 	}
+
 	r := &InstallerRestore{Installer: i}
 	if r.program, err = exec.LookPath(i.Word()); err != nil {
 		return nil, fail.WithHint(err, "add the directory that contains %s to PATH", i.Word())
@@ -62,19 +67,23 @@ func PrepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *Inst
 	return r, err
 }
 
-// checkInstallerSettings refuses the settings of another host. The restore would succeed with them, and the cluster would not work.
+// checkInstallerSettings refuses settings that contain another host's addresses. The restore would succeed with them,
+// but the cluster would not work.
 func checkInstallerSettings(ctx context.Context, log *slog.Logger, i *installer.Installer) error {
 	if i.Server.Unknown != nil {
 		return fmt.Errorf("read the settings of %s: %w", i.Name, i.Server.Unknown)
 	}
+
 	const foreign = "%s in the %s settings is %s, which is not an address of this host"
 	hint := "the settings may come from another host: correct all addresses and names in " +
 		strings.Join(slices.Concat(i.Server.Configs, []string{"the systemd unit"}), " and ")
+
 	names := i.Recovery.PeerAddress
-	address, _, _ := strings.Cut(strings.Join(i.Server.Values(names...), ","), ",") // etcd gets the first one
+	address, _, _ := strings.Cut(strings.Join(i.Server.Values(names...), ","), ",") // etcd uses the first address
 	if isForeignAddress(ctx, address) {
 		return fail.WithHint(fail.Unsafef(foreign, names[0], i.Name, address), "%s", hint)
 	}
+
 	for _, name := range i.Recovery.Own {
 		if address := i.Server.Value(name); isForeignAddress(ctx, address) {
 			return fail.WithHint(fail.Unsafef(foreign, name, i.Name, address),
@@ -82,6 +91,7 @@ func checkInstallerSettings(ctx context.Context, log *slog.Logger, i *installer.
 					"repeat this command, and then add that setting again", hint, name)
 		}
 	}
+
 	for _, name := range i.Recovery.Advertised {
 		if address := i.Server.Value(name); isForeignAddress(ctx, address) {
 			log.Warn(fmt.Sprintf(foreign, name, i.Name, address), "hint", hint)
@@ -94,12 +104,13 @@ func isForeignAddress(ctx context.Context, address string) bool {
 	return address != "" && !net.ParseIP(address).IsUnspecified() && !IsNamed(ctx, strings.TrimSpace(address))
 }
 
-// snapshotOutside returns the absolute path of a snapshot, which must not be in the directory that is set aside.
+// snapshotOutside returns the absolute path of a snapshot file. It refuses a file inside dir, because the restore renames dir.
 func snapshotOutside(file, dir string) (string, error) {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return "", fail.WithHint(fail.Usagef("%s is not a file", file),
 			"to get a snapshot file from the store, run: etcdha snapshot get now %s --kubernetes", installer.SnapshotFile)
 	}
+
 	path, err := filepath.Abs(file)
 	if strings.HasPrefix(path, dir+"/") {
 		return "", fail.WithHint(fail.Usagef("%s is inside %s, which this command will rename", file, dir), "copy it to another directory")
@@ -111,6 +122,7 @@ func snapshotOutside(file, dir string) (string, error) {
 func (r *InstallerRestore) Run(ctx context.Context, suffix string, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, restoreLimit)
 	defer cancel()
+
 	cmd := r.command(ctx, out)
 	if r.Installer.Recovery.TakesArchive {
 		work, err := os.MkdirTemp(filepath.Dir(r.snapshot), ".etcdha-restore-")
@@ -118,15 +130,18 @@ func (r *InstallerRestore) Run(ctx context.Context, suffix string, out io.Writer
 			return err
 		}
 		defer func() { _ = os.RemoveAll(work) }()
+
 		archive, err := r.pack(ctx, work, out)
 		if err != nil {
 			return fmt.Errorf("cannot create the archive that %s restores from: %w", r.Installer.Name, err)
 		}
-		cmd.Dir = work // k0s leaves a copy of its configuration there
+
+		cmd.Dir = work // k0s writes a copy of its configuration to its working directory
 		cmd.Args = append(cmd.Args, "restore", "--data-dir="+r.Installer.Recovery.Root, archive)
 	} else {
 		cmd.Args = append(cmd.Args, r.Installer.ResetArgs(r.snapshot)...)
 	}
+
 	data := r.Installer.Recovery.Data
 	switch err := os.Rename(data, data+"."+suffix); {
 	case err == nil:
@@ -134,31 +149,37 @@ func (r *InstallerRestore) Run(ctx context.Context, suffix string, out io.Writer
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
+
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return r.putBack(data+"."+suffix, fmt.Errorf("%s failed to restore the snapshot: %w", r.Installer.Name, errors.Join(err, ctx.Err())))
 	}
 	return nil
 }
 
-// putBack renames the old data back after a failure, unless the installer has written new ones. It adds a hint to the failure.
+// putBack moves the old data back after a failed restore, unless the installer has written new data. It returns failure
+// with a hint.
 func (r *InstallerRestore) putBack(old string, failure error) error {
 	const repeat = "fix the error, then repeat this command"
 	data := r.Installer.Recovery.Data
-	_, _ = syscall.Rmdir(r.Installer.DataDir), syscall.Rmdir(data) // only if they are empty
+
+	// Rmdir removes the directories only if they are empty.
+	_, _ = syscall.Rmdir(r.Installer.DataDir), syscall.Rmdir(data)
 	if os.Rename(old, data) == nil {
 		return fail.WithHint(failure, "%s; the old data was moved back to %s", repeat, data)
 	}
+
 	return fail.WithHint(failure, "%s; do not start %s before the restore succeeds, because it could bootstrap an empty cluster",
 		repeat, r.Installer.Name)
 }
 
-// command returns the installer with the variables of its unit.
+// command returns a command that runs the installer with the environment of its systemd unit.
 func (r *InstallerRestore) command(ctx context.Context, out io.Writer, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, r.program, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = "/", out, out, os.Environ()
 	for name, value := range r.Installer.Server.Environment {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
+
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, installerExitLimit
 	return cmd
 }
@@ -175,12 +196,14 @@ func (r *InstallerRestore) pack(ctx context.Context, dir string, out io.Writer) 
 	if err != nil {
 		return "", err
 	}
+
 	if err := os.WriteFile(filepath.Join(dir, configName), config, 0o600); err != nil {
 		return "", err
 	}
 	if err := os.Symlink(r.snapshot, filepath.Join(dir, installer.SnapshotFile)); err != nil {
 		return "", err
 	}
+
 	archive := filepath.Join(dir, "k0s-backup.tar.gz")
 	tar := exec.CommandContext(ctx, "tar", "-chzf", archive, "-C", dir, installer.SnapshotFile, configName)
 	tar.Stderr = out

@@ -10,42 +10,47 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Seen is what a host and its cluster show.
+// Seen holds the observations of a host and its cluster that [Decide] needs.
 type Seen struct {
-	PeerURLs []string                // of the member on this host
-	Data     bool                    // there are data of an etcd
-	Owner    datadir.Owner           // of the data; zero: they are damaged
-	Revision int64                   // that the data have reached; 0: not known
-	Members  []quorum.ID             // that the data know; none: not known
-	Cluster  *membership.Observation // of the data, or another one if only that has a quorum; nil: no member answers
+	PeerURLs []string      // peer URLs of the member on this host
+	Data     bool          // the data directory contains etcd data
+	Owner    datadir.Owner // IDs in the local data; zero if the data is damaged
+	Revision int64         // revision of the local data, or 0 if unknown
+	Members  []quorum.ID   // members listed in the local data; empty if unknown
+
+	// Cluster is the cluster that the local data belongs to. If only a different cluster has quorum, Cluster is that
+	// cluster. It is nil if no member answers.
+	Cluster *membership.Observation
 }
 
-// Action is the next thing to do, so that the host has a member with its data.
+// Action is the next step toward a running member on this host.
 type Action string
 
 // Actions of a host.
 const (
 	Nothing Action = "nothing"
-	Start   Action = "start"  // the etcd, which has its data
+	Start   Action = "start"  // start etcd on its existing data
 	Join    Action = "join"   // add the member unless it is a learner already, start it, wait for it, and promote it
-	Remove  Action = "remove" // the member that has lost its data
-	Wait    Action = "wait"   // for the cluster
-	Refuse  Action = "refuse" // to use the data, which are not those of the member
+	Remove  Action = "remove" // remove the member that has lost its data
+	Wait    Action = "wait"   // wait for the cluster to have quorum
+	Refuse  Action = "refuse" // refuse to use data that does not belong to the member
 
-	Mistaken Action = "mistaken" // the member runs, so its data are elsewhere
+	Mistaken Action = "mistaken" // the member is running, so its data must be in another directory
 )
 
 // Decision is what to do, and why.
 type Decision struct {
 	Action Action
-	Member quorum.ID // to remove
-	Serves bool      // an etcd to start becomes healthy, since its cluster has a quorum
+	Member quorum.ID // the member to remove
+	Serves bool      // the cluster has quorum, so the started etcd should become healthy
 	Why    string
 }
 
-// Decide returns what to do next. It never lets an etcd start without data, unless it joins a cluster that has a quorum. With
-// data and without the cluster, the etcd has to start: if all hosts boot together, no cluster answers before they do. Data are
-// refused only if a cluster proves that it has gone on without them.
+// Decide returns the next action for a host.
+//
+// An etcd without data may start only to join a cluster that has quorum. An etcd with data starts even if the cluster
+// does not answer, because all hosts may be booting together. Data is refused only if a running cluster proves it
+// obsolete.
 func Decide(s Seen) Decision {
 	o := s.Cluster
 	if o != nil && o.HasQuorum {
@@ -54,12 +59,14 @@ func Decide(s Seen) Decision {
 		}
 		return withoutData(o, s.PeerURLs)
 	}
+
 	switch {
 	case s.Data:
 		return Decision{Action: Start, Why: "this host has etcd data, but the cluster is not responding"}
 	case o == nil:
 		return Decision{Action: Wait, Why: "this host has no etcd data, and no other member is responding"}
 	}
+
 	if m := at(o, s.PeerURLs); m != nil && m.Status != nil {
 		return mistaken(m)
 	}
@@ -83,6 +90,7 @@ func at(o *membership.Observation, peerURLs []string) *membership.Member {
 func withData(s Seen) Decision {
 	o, m := s.Cluster, s.Cluster.Member(quorum.ID(s.Owner.Member))
 	own := s.Owner.Cluster == o.ClusterID
+
 	switch {
 	case s.Owner == datadir.Owner{}:
 		return Decision{Action: Refuse, Why: "are damaged"}
@@ -107,8 +115,10 @@ func withData(s Seen) Decision {
 	return Decision{Action: Start, Serves: true, Why: "this host has etcd data, but etcd is not running"}
 }
 
-// isAhead reports whether the data can be newer than the cluster that answers. One with the ids of the old cluster and a single member may
-// have been bootstrapped by that member alone, and have grown since.
+// isAhead reports whether the local data may be newer than the cluster that answers.
+//
+// The revision alone does not decide. A single member with the old cluster ID may have bootstrapped on an empty disk,
+// and reached a higher revision since.
 func (s Seen) isAhead() bool {
 	listed, newest := s.Cluster.Listed(), int64(0)
 	for _, m := range listed {
@@ -116,10 +126,11 @@ func (s Seen) isAhead() bool {
 			newest = max(newest, m.Status.Revision)
 		}
 	}
+
 	return s.Revision > newest || s.Owner.Cluster == s.Cluster.ClusterID && len(listed) == 1 && len(s.Members) > 1
 }
 
-// hasBootstrapped reports whether an etcd with the ids of the member answers that has another history.
+// hasBootstrapped reports whether an etcd answers with the member's IDs, but with a different history.
 func hasBootstrapped(o *membership.Observation, m *membership.Member) bool {
 	return m.Status == nil && slices.ContainsFunc(membership.Findings(o), func(f membership.Finding) bool {
 		return f.Member == m.Label() && (f.Code == finding.TwoClusters || f.Code == finding.OtherCluster)

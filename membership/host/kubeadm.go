@@ -11,28 +11,33 @@ import (
 	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
 )
 
-// GuardedByKubeadm returns kubeadm's ClusterConfiguration with which kubeadm upgrade starts etcd so that it bootstraps no cluster. Comments
-// and order stay. With an external etcd, nothing changes.
+// GuardedByKubeadm edits kubeadm's ClusterConfiguration so that etcd cannot bootstrap a new cluster after kubeadm
+// upgrade. Comments and the order of keys are preserved. With an external etcd, nothing changes.
 //
-// kubeadm init for a new cluster fails with it, unless there are data already.
+// kubeadm init fails with the resulting configuration, unless etcd already has data.
 func GuardedByKubeadm(configuration string) (string, error) {
 	return SetByKubeadm(configuration, "initial-cluster-state", "existing")
 }
 
-// SetByKubeadm is [GuardedByKubeadm] for any setting of etcd. The value "" removes it.
+// SetByKubeadm sets a flag of etcd in kubeadm's ClusterConfiguration, as [GuardedByKubeadm] does. An empty value
+// removes the flag.
 func SetByKubeadm(configuration, name, value string) (string, error) {
 	set := func(text string, doc *yaml.Node) (hasChanged bool, _ error) {
 		etcd, err := etcdSection(text, doc)
 		return err == nil && keyIn(etcd, "external") < 0 && setArgument(etcdArguments(doc.Content[0]), name, value), err
 	}
+
 	var doc yaml.Node
 	if changes, err := set(configuration, &doc); !changes {
 		return configuration, err
 	}
+
 	changed, err := encodeKubeadm(&doc)
 	if err != nil {
 		return "", err
 	}
+
+	// Verify the edit: applying it a second time must change nothing.
 	if again, err := set(changed, new(yaml.Node)); again || err != nil {
 		return "", fail.WithHint(fail.Unsafef("etcdha cannot safely edit kubeadm's configuration in the cluster: edit it by hand"),
 			"kubectl -n kube-system edit configmap kubeadm-config: set %s to %s in etcd.local.extraArgs", name, value)
@@ -40,12 +45,13 @@ func SetByKubeadm(configuration, name, value string) (string, error) {
 	return changed, nil
 }
 
-// encodeKubeadm returns a document with the indentation of kubeadm.
+// encodeKubeadm encodes a YAML document with kubeadm's indentation.
 func encodeKubeadm(doc any) (string, error) {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	encoder.CompactSeqIndent()
+
 	if err := encoder.Encode(doc); err != nil {
 		return "", fmt.Errorf("write kubeadm's configuration: %w", err)
 	}
@@ -78,7 +84,7 @@ func removeArgument(arguments *yaml.Node, name string) (hasChanged bool) {
 	return len(arguments.Content) < before
 }
 
-// setArgument sets an argument of a program, and reports whether that changes anything. The value "" removes it.
+// setArgument sets a program's argument, and reports whether anything changed. An empty value removes the argument.
 func setArgument(arguments *yaml.Node, name, value string) bool {
 	if value == "" {
 		return removeArgument(arguments, name)
@@ -86,6 +92,7 @@ func setArgument(arguments *yaml.Node, name, value string) bool {
 	if arguments.Kind == yaml.MappingNode {
 		return setScalar(valueIn(arguments, name, yaml.ScalarNode), value)
 	}
+
 	found, changed := false, false
 	for _, argument := range arguments.Content {
 		if valueIn(argument, "name", yaml.ScalarNode).Value == name {
@@ -96,6 +103,7 @@ func setArgument(arguments *yaml.Node, name, value string) bool {
 	if found {
 		return changed
 	}
+
 	argument := &yaml.Node{Kind: yaml.MappingNode}
 	setScalar(valueIn(argument, "name", yaml.ScalarNode), name)
 	setScalar(valueIn(argument, "value", yaml.ScalarNode), value)
@@ -105,7 +113,8 @@ func setArgument(arguments *yaml.Node, name, value string) bool {
 
 func setScalar(n *yaml.Node, value string) bool {
 	changed := n.Value != value
-	n.Value, n.Tag = value, "!!str" // also if it looks like a number
+	// The tag keeps a value that looks like a number a string.
+	n.Value, n.Tag = value, "!!str"
 	return changed
 }
 
@@ -119,7 +128,7 @@ func keyIn(mapping *yaml.Node, key string) int {
 	return -1
 }
 
-// valueIn returns the value of a key in a mapping. It adds an empty one of this kind if there is none.
+// valueIn returns the value of a key in a mapping. If the key is missing, it adds an empty node of the given kind.
 func valueIn(mapping *yaml.Node, key string, kind yaml.Kind) *yaml.Node {
 	if i := keyIn(mapping, key); i >= 0 {
 		if value := mapping.Content[i+1]; value.Tag == "!!null" && kind != yaml.ScalarNode {
@@ -127,6 +136,7 @@ func valueIn(mapping *yaml.Node, key string, kind yaml.Kind) *yaml.Node {
 		}
 		return mapping.Content[i+1]
 	}
+
 	value := &yaml.Node{Kind: kind}
 	mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, value)
 	return value

@@ -22,15 +22,15 @@ const (
 	reloadFlag     = encryptionFlag + "-automatic-reload"
 )
 
-// KubeadmEncryption is how the Pod of a kube-apiserver has found its keys. The documentation of Kubernetes turns encryption on in
-// the manifest, so the ClusterConfiguration often lacks it.
+// KubeadmEncryption describes how a kube-apiserver Pod is configured for encryption at rest. The ClusterConfiguration
+// often lacks these settings, because the Kubernetes documentation enables encryption by editing the manifest.
 type KubeadmEncryption struct {
-	File string // on the host
+	File string // path of the encryption configuration on the host
 
 	inPod   string
 	reloads bool
 	mounts  staticpod.Mounts
-	names   map[string]string // of the volumes, by their paths in the Pod
+	names   map[string]string // volume names by mount path
 }
 
 func encryptionOf(pod *corev1.Pod) (all []KubeadmEncryption) {
@@ -39,6 +39,7 @@ func encryptionOf(pod *corev1.Pod) (all []KubeadmEncryption) {
 		e := KubeadmEncryption{mounts: make(staticpod.Mounts), names: make(map[string]string)}
 		e.inPod, _ = (&etcdservers.File{Args: args}).Value("--" + encryptionFlag)
 		e.reloads = slices.Contains(args, "--"+reloadFlag) || slices.Contains(args, "--"+reloadFlag+"=true")
+
 		for _, m := range c.VolumeMounts {
 			for _, v := range pod.Spec.Volumes {
 				if at := path.Clean(m.MountPath); v.Name == m.Name && v.HostPath != nil {
@@ -46,6 +47,7 @@ func encryptionOf(pod *corev1.Pod) (all []KubeadmEncryption) {
 				}
 			}
 		}
+
 		if e.File, _ = e.mounts.OnHost(e.inPod); e.File != "" {
 			all = append(all, e)
 		}
@@ -53,7 +55,8 @@ func encryptionOf(pod *corev1.Pod) (all []KubeadmEncryption) {
 	return all
 }
 
-// EncryptionHere returns the newest encryption whose file is on this host, or nil. kube-apiserver does not start without the file.
+// EncryptionHere returns the newest encryption settings whose file exists on this host, or nil. kube-apiserver does not
+// start without the file.
 func (c *KubeadmCluster) EncryptionHere() *KubeadmEncryption {
 	for _, e := range c.Encryption {
 		if HasContent(e.File) {
@@ -63,28 +66,34 @@ func (c *KubeadmCluster) EncryptionHere() *KubeadmEncryption {
 	return nil
 }
 
-// setEncryption adds the flags and volumes of encryption to a ClusterConfiguration, unless it or a patch has the flag.
+// setEncryption adds the flags and volumes for encryption at rest to a ClusterConfiguration. It does nothing if the
+// configuration or a kubeadm patch already sets the flag.
 func (c *KubeadmCluster) setEncryption(root *yaml.Node, patches string) error {
 	e := c.EncryptionHere()
 	if e == nil || isPatched(patches, encryptionFlag) {
 		return nil
 	}
+
 	apiServer := valueIn(root, "apiServer", yaml.MappingNode)
 	arguments := extraArguments(root, apiServer)
 	if hasArgument(arguments, encryptionFlag) {
 		return nil
 	}
+
 	setArgument(arguments, encryptionFlag, e.inPod)
 	if e.reloads {
 		setArgument(arguments, reloadFlag, "true")
 	}
+
 	volumes := valueIn(apiServer, "extraVolumes", yaml.SequenceNode)
 	for _, at := range e.neededMounts() {
 		isSame := func(v *yaml.Node) bool { return path.Clean(valueIn(v, "mountPath", yaml.ScalarNode).Value) == at }
 		if slices.ContainsFunc(volumes.Content, isSame) || isPatched(patches, at) {
 			continue
 		}
-		volume := new(yaml.Node) // it replaces a volume of kubeadm with the same name
+
+		// If kubeadm has a default volume with the same name, this volume replaces it.
+		volume := new(yaml.Node)
 		if err := volume.Encode(map[string]any{"name": e.names[at], "hostPath": e.mounts[at], "mountPath": at, "readOnly": true}); err != nil {
 			return err
 		}
@@ -95,28 +104,30 @@ func (c *KubeadmCluster) setEncryption(root *yaml.Node, patches string) error {
 
 var kmsSocket = regexp.MustCompile(`unix://(/[^\s"',}]+)`)
 
-// neededMounts returns the paths in the Pod of the volumes with the file, and with the sockets that it names.
+// neededMounts returns the mount paths of the volumes that hold the encryption configuration and its KMS sockets.
 func (e *KubeadmEncryption) neededMounts() []string {
 	needed := []string{path.Clean(e.inPod)}
-	content, _ := textfile.Read(e.File) // only root can read it, and run kubeadm
+	content, _ := textfile.Read(e.File) // fails without root, but so does kubeadm
 	for _, found := range kmsSocket.FindAllSubmatch(content, -1) {
 		needed = append(needed, string(found[1]))
 	}
+
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.mounts)), func(at string) bool {
 		return !slices.ContainsFunc(needed, func(name string) bool { return strings.HasPrefix(name+"/", at+"/") })
 	})
 }
 
-// isPatched reports whether a patch of kube-apiserver in a directory has a text.
+// isPatched reports whether any kube-apiserver patch in dir contains text.
 func isPatched(dir, text string) bool {
-	entries, _ := os.ReadDir(dir) // most hosts have none, and kubeadm reports unreadable ones
+	entries, _ := os.ReadDir(dir) // most hosts have no patches, and kubeadm reports unreadable files
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		content, _ := textfile.Read(path.Join(dir, e.Name()))
 		return strings.HasPrefix(e.Name(), "kube-apiserver") && strings.Contains(string(content), text)
 	})
 }
 
-// KubeadmOmitsEncryption reports whether kubeadm would write a kube-apiserver without the encryption at rest that this one has.
+// KubeadmOmitsEncryption reports whether the apiserver uses encryption at rest, and would lose it if kubeadm
+// regenerated its manifest.
 func KubeadmOmitsEncryption(f *etcdservers.File, clusterConfiguration, patches string) bool {
 	_, isEncrypting := f.Value("--" + encryptionFlag)
 	return isEncrypting && !strings.Contains(clusterConfiguration, encryptionFlag) && !isPatched(patches, encryptionFlag)

@@ -6,16 +6,20 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// ExternalEtcdHere returns etcd.external for this host, or nil if etcd is stacked. servers, if there are any, replace its endpoints.
-// The cluster stores the client certificate of one old host. If this host lacks it, the certificate of its own connection is used.
+// ExternalEtcdHere returns kubeadm's etcd.external settings for this host, or nil if etcd is stacked. If servers is not
+// empty, it replaces the endpoints.
+//
+// The stored settings name the client certificate of one old host. If this host lacks that file, it uses its own certificate.
 func (s KubeadmSettings) ExternalEtcdHere(servers []string) *ExternalEtcd {
 	if s.External == nil {
 		return nil
 	}
+
 	here := *s.External
 	if len(servers) > 0 {
 		here.Endpoints = servers
 	}
+
 	if here.CertFile == "" || HasContent(here.CertFile) {
 		return &here
 	}
@@ -25,21 +29,25 @@ func (s KubeadmSettings) ExternalEtcdHere(servers []string) *ExternalEtcd {
 	return &here
 }
 
-// setExternal gives the mapping etcd.external the values of this node. Its other keys stay.
+// setExternal writes this node's endpoints and certificate into the YAML mapping etcd.external. Other keys are preserved.
 func (n KubeadmNode) setExternal(external *yaml.Node) error {
 	if n.External == nil {
 		return nil
 	}
+
 	if n.External.CertFile != "" {
 		setScalar(valueIn(external, "certFile", yaml.ScalarNode), n.External.CertFile)
 		setScalar(valueIn(external, "keyFile", yaml.ScalarNode), n.External.KeyFile)
 	}
+
 	var before []string
 	endpoints := valueIn(external, "endpoints", yaml.SequenceNode)
 	if err := endpoints.Decode(&before); err != nil || slices.Equal(before, n.External.Endpoints) {
 		return err
 	}
-	if i := keyIn(external, "httpEndpoints"); i >= 0 { // they are on the old hosts, too, and default to the endpoints
+
+	// Drop httpEndpoints, which still name the old hosts. kubeadm defaults them to the endpoints.
+	if i := keyIn(external, "httpEndpoints"); i >= 0 {
 		external.Content = slices.Delete(external.Content, i, i+2)
 	}
 	return endpoints.Encode(n.External.Endpoints)

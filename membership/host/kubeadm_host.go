@@ -19,18 +19,20 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// Files of kubelet on a host of kubeadm.
+// Paths of kubelet's files on a kubeadm node.
 const (
 	KubeletKubeconfig  = "/etc/kubernetes/kubelet.conf"
 	KubeletSettings    = kubeadm.KubeletSettings
-	KubeletCertificate = "/var/lib/kubelet/pki/kubelet-client-current.pem" // which kubelet renews
+	KubeletCertificate = "/var/lib/kubelet/pki/kubelet-client-current.pem" // renewed by kubelet itself
 )
 
-// schedulerKubeconfig names the kube-apiserver of its own host.
+// schedulerKubeconfig is the path of kube-scheduler's kubeconfig, which points to the kube-apiserver on the same host.
 const schedulerKubeconfig = "/etc/kubernetes/scheduler.conf"
 
-// ThisNode returns the settings of this host as a control-plane node. The address is that of the peer URLs, if there are any. Otherwise, it is that of
-// the host's kube-apiserver, like the port. A new host takes both from old, the kube-apiservers of the cluster.
+// ThisNode returns this host's settings as a control-plane node.
+//
+// The address and port come from the host's kube-apiserver. A new host takes them from old, the endpoints of the
+// cluster's kube-apiservers. If peerURLs is not empty, its first URL overrides the address.
 func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (KubeadmNode, error) {
 	name, err := NodeName()
 	if err != nil {
@@ -40,10 +42,12 @@ func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (Kub
 	if err != nil {
 		return KubeadmNode{}, err
 	}
+
 	n := KubeadmNode{Name: name, PeerURLs: peerURLs}
 	if _, err := fs.Stat(Root, kubeadm.Patches[1:]); err == nil {
 		n.Patches = kubeadm.Patches
 	}
+
 	endpoint, known := ownEndpoint()
 	switch i := slices.IndexFunc(old, func(e netip.AddrPort) bool { return slices.Contains(own, e.Addr().String()) }); {
 	case known:
@@ -53,6 +57,7 @@ func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (Kub
 	case len(old) > 0:
 		n.Port = old[0].Port()
 	}
+
 	if len(peerURLs) == 0 {
 		return n, nil
 	}
@@ -65,7 +70,8 @@ func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (Kub
 	return n, err
 }
 
-// NodeName returns the name of this host in Kubernetes: that in the certificate of kubelet, also in an expired one, or else the host name.
+// NodeName returns this host's node name in Kubernetes. It reads the name from kubelet's certificate, even if that has
+// expired, and falls back to the host name.
 func NodeName() (string, error) {
 	data, _ := textfile.ReadFS(Root, KubeletCertificate[1:])
 	if chain := textfile.Certificates(data); len(chain) > 0 {
@@ -76,7 +82,7 @@ func NodeName() (string, error) {
 	return strings.ToLower(hostname), err
 }
 
-// ownEndpoint returns the address and the port of the kube-apiserver of this host, also if its manifest is lost.
+// ownEndpoint returns the address and port of this host's kube-apiserver, even if its manifest is lost.
 func ownEndpoint() (netip.AddrPort, bool) {
 	if f := FindAPIServer(); f != nil {
 		address, _ := f.Value("--advertise-address")
@@ -85,6 +91,7 @@ func ownEndpoint() (netip.AddrPort, bool) {
 			return endpoint, true
 		}
 	}
+
 	for _, c := range readKubeconfig(schedulerKubeconfig).Clusters {
 		if endpoint, err := netip.ParseAddrPort(strings.TrimPrefix(c.Cluster.Server, "https://")); err == nil && !endpoint.Addr().IsLoopback() && IsLocal(c.Cluster.Server) {
 			return endpoint, true
@@ -93,7 +100,8 @@ func ownEndpoint() (netip.AddrPort, bool) {
 	return netip.AddrPort{}, false
 }
 
-// EmbeddedKubeletCertificate returns the certificate in [KubeletKubeconfig], in PEM, or nil if that only names a file. Nothing renews an embedded one.
+// EmbeddedKubeletCertificate returns the PEM certificate embedded in [KubeletKubeconfig], or nil if the kubeconfig only
+// names a file. An embedded certificate is never renewed automatically.
 func EmbeddedKubeletCertificate() []byte {
 	for _, u := range readKubeconfig(KubeletKubeconfig).Users {
 		if len(u.User.Certificate) > 0 {
@@ -113,7 +121,7 @@ type kubeconfig struct {
 	}
 }
 
-// readKubeconfig returns an empty kubeconfig if the file cannot be read.
+// readKubeconfig parses a kubeconfig. The result is empty if the file cannot be read.
 func readKubeconfig(name string) (config kubeconfig) {
 	data, _ := textfile.ReadFS(Root, name[1:])
 	if yaml.Unmarshal(data, &config) != nil {
@@ -122,8 +130,8 @@ func readKubeconfig(name string) (config kubeconfig) {
 	return config
 }
 
-// KubeadmWithoutCluster returns as much of the cluster's configuration as kubeadm needs to write a kubeconfig on this host. It has the version of the
-// installed kubeadm, which would otherwise ask the Internet.
+// KubeadmWithoutCluster returns the minimal configuration with which kubeadm can write a kubeconfig on this host. It
+// sets the Kubernetes version to the installed kubeadm's version, so that kubeadm does not look it up on the Internet.
 func KubeadmWithoutCluster(ctx context.Context) (*KubeadmCluster, error) {
 	printed, err := kubeadm.Version(ctx)
 	if err != nil {
@@ -133,6 +141,7 @@ func KubeadmWithoutCluster(ctx context.Context) (*KubeadmCluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubeadm version: %w", err)
 	}
+
 	const form = "apiVersion: %s\nkind: ClusterConfiguration\nkubernetesVersion: v%s\ncertificatesDir: %q\n"
 	return &KubeadmCluster{Configuration: fmt.Sprintf(form, kubeadmversion.API(installed.Minor()), installed, CertificatesDir())}, nil
 }

@@ -20,14 +20,15 @@ import (
 // KubeadmNode has the settings of a control-plane node, which kubeadm does not store in the cluster.
 type KubeadmNode struct {
 	Name     string
-	Address  netip.Addr // zero: kubeadm takes that of the default route
-	Port     uint16     // of kube-apiserver; 0: kubeadm's default
-	Patches  string     // a directory, or ""
-	Socket   string     // of the container runtime, as a path; "": kubeadm detects it
-	Member   string     // name of its member of etcd; "": Name
-	PeerURLs []string   // of that member; none: kubeadm's default. They need an Address.
+	Address  netip.Addr // if zero, kubeadm uses the address of the default route
+	Port     uint16     // kube-apiserver's port, or 0 for kubeadm's default
+	Patches  string     // directory of kubeadm patches, or ""
+	Socket   string     // path of the container runtime's socket; kubeadm detects it if ""
+	Member   string     // name of the node's etcd member; defaults to Name
+	PeerURLs []string   // the member's peer URLs, if not kubeadm's default; requires Address
 
-	External *ExternalEtcd // the endpoints and the client certificate for an external etcd; nil: as in the cluster
+	// External has the endpoints and the client certificate for an external etcd. If nil, the cluster's settings are used.
+	External *ExternalEtcd
 }
 
 // overwritingPhases are the phases of kubeadm init that replace objects of the cluster. show-join-command is included because it depends on them.
@@ -43,10 +44,12 @@ func (c *KubeadmCluster) For(n KubeadmNode) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var doc yaml.Node
 	if err := yaml.Unmarshal([]byte(guarded), &doc); err != nil {
 		return "", fmt.Errorf("read kubeadm's configuration: %w", err)
 	}
+
 	root := doc.Content[0]
 	if etcd := valueIn(root, "etcd", yaml.MappingNode); keyIn(etcd, "external") < 0 {
 		err = n.setMember(root)
@@ -59,6 +62,7 @@ func (c *KubeadmCluster) For(n KubeadmNode) (string, error) {
 	if err := c.setEncryption(root, n.Patches); err != nil {
 		return "", err
 	}
+
 	own, err := encodeKubeadm(c.initConfiguration(n, valueIn(root, "apiVersion", yaml.ScalarNode).Value))
 	if err != nil {
 		return "", err
@@ -67,6 +71,7 @@ func (c *KubeadmCluster) For(n KubeadmNode) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	documents := []string{own, cluster}
 	if c.Kubelet != "" {
 		documents = append(documents, c.Kubelet)
@@ -74,16 +79,16 @@ func (c *KubeadmCluster) For(n KubeadmNode) (string, error) {
 	return strings.Join(documents, "---\n"), nil
 }
 
-// KubeadmSettings are the settings of a ClusterConfiguration that have to fit the host.
+// KubeadmSettings holds the settings of a ClusterConfiguration that must match the host.
 type KubeadmSettings struct {
 	Endpoint string // the controlPlaneEndpoint, or ""
-	DataDir  string // of a stacked etcd
+	DataDir  string // data directory of a stacked etcd
 
 	CertificatesDir string
-	External        *ExternalEtcd // nil: etcd is stacked
+	External        *ExternalEtcd // nil if etcd is stacked
 }
 
-// Settings returns the settings that have to fit the host.
+// Settings parses the [KubeadmSettings] from the cluster's configuration.
 func (c *KubeadmCluster) Settings() (KubeadmSettings, error) {
 	var read struct {
 		Endpoint        string `yaml:"controlPlaneEndpoint"`
@@ -105,11 +110,12 @@ func (c *KubeadmCluster) Settings() (KubeadmSettings, error) {
 }
 
 func (c *KubeadmCluster) initConfiguration(n KubeadmNode, apiVersion string) map[string]any {
-	settings, _ := c.Settings() // it was read before
+	settings, _ := c.Settings() // the caller has already parsed this YAML
 	registration := kubeadm.Registration(n.Name, n.Socket, settings.DataDir)
-	if c.Untainted { // or its workloads could have no node
+	if c.Untainted { // a new taint could leave the workloads without a node
 		registration["taints"] = []string{}
 	}
+
 	endpoint := make(map[string]any)
 	if n.Address.IsValid() {
 		endpoint["advertiseAddress"] = n.Address.String()
@@ -117,6 +123,7 @@ func (c *KubeadmCluster) initConfiguration(n KubeadmNode, apiVersion string) map
 	if n.Port != 0 {
 		endpoint["bindPort"] = n.Port
 	}
+
 	all := map[string]any{
 		"apiVersion": apiVersion, "kind": "InitConfiguration", "nodeRegistration": registration, "localAPIEndpoint": endpoint, "skipPhases": overwritingPhases,
 	}
@@ -126,8 +133,8 @@ func (c *KubeadmCluster) initConfiguration(n KubeadmNode, apiVersion string) map
 	return all
 }
 
-// setMember gives etcd the name and the peer URLs of the member in a ClusterConfiguration. An argument is set if kubeadm would derive another value
-// from the node, or if the configuration has one, which is that of an old host.
+// setMember sets etcd's name and peer URLs in a ClusterConfiguration. It sets an argument only if kubeadm would derive
+// a different value from the node, or if the configuration still has an old host's value.
 func (n KubeadmNode) setMember(root *yaml.Node) error {
 	if len(n.PeerURLs) == 0 {
 		return nil
@@ -135,22 +142,26 @@ func (n KubeadmNode) setMember(root *yaml.Node) error {
 	if !n.Address.IsValid() {
 		return errors.New("the peer URLs must contain the node's address")
 	}
+
 	at := func(port string) string { return "https://" + net.JoinHostPort(n.Address.String(), port) }
 	name, usual := cmp.Or(n.Member, n.Name), at(kubeadmPeerPort)
+
 	var cluster, listen []string
 	for _, peer := range n.PeerURLs {
 		u, err := url.Parse(peer)
 		if err != nil || u.Scheme != "https" || u.Port() == "" {
 			return fmt.Errorf("invalid peer URL %q: kubeadm requires https://HOST:PORT", peer)
 		}
+
 		cluster = append(cluster, name+"="+peer)
-		if net.ParseIP(u.Hostname()) == nil { // etcd listens only on addresses
+		if net.ParseIP(u.Hostname()) == nil { // etcd cannot listen on a DNS name
 			peer = at(u.Port())
 		}
 		if !slices.Contains(listen, peer) {
 			listen = append(listen, peer)
 		}
 	}
+
 	arguments := etcdArguments(root)
 	for _, a := range []struct{ name, value, derived string }{
 		{"name", name, n.Name},
@@ -162,6 +173,7 @@ func (n KubeadmNode) setMember(root *yaml.Node) error {
 			setArgument(arguments, a.name, a.value)
 		}
 	}
+
 	for _, host := range etcdclient.Hosts(n.PeerURLs...) {
 		if host != n.Address.String() && host != n.Name {
 			names := valueIn(localEtcd(root), "peerCertSANs", yaml.SequenceNode)

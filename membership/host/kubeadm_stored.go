@@ -16,22 +16,25 @@ import (
 const (
 	// ControlPlaneRole is the key of the label and of the taint that kubeadm gives a control-plane node.
 	ControlPlaneRole = "node-role.kubernetes.io/control-plane"
+
 	// endpointAnnotation is where kubeadm records the address and the port of a kube-apiserver, on its Pod.
 	endpointAnnotation = "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint"
 )
 
-// KubeadmCluster is what a cluster stores about its setup by kubeadm.
+// KubeadmCluster holds the information about a kubeadm setup that is stored in the cluster itself.
 type KubeadmCluster struct {
-	Configuration string           // the ClusterConfiguration; "": kubeadm has not set up the cluster
+	Configuration string           // the ClusterConfiguration, or "" if kubeadm did not set up the cluster
 	Kubelet       string           // the KubeletConfiguration, or ""
-	APIServers    []netip.AddrPort // the one whose Pod has changed last comes first
+	APIServers    []netip.AddrPort // kube-apiserver endpoints, the most recently changed Pod first
 	Runtimes      []string         // the container runtimes of the control-plane nodes, such as containerd
-	Untainted     bool             // it has control-plane nodes, and none has the taint of one
+	Untainted     bool             // the cluster has control-plane nodes, and none has the control-plane taint
 
-	Encryption []KubeadmEncryption // of the Pods of kube-apiserver, in the order of APIServers
+	// Encryption has the encryption settings of the kube-apiserver Pods, in the order of APIServers.
+	Encryption []KubeadmEncryption
 }
 
-// ReadKubeadmCluster reads a db at a revision. prefix is that of kube-apiserver's keys, and decrypt opens values that are encrypted at rest.
+// ReadKubeadmCluster reads the kubeadm setup from a db at a revision. prefix is kube-apiserver's --etcd-prefix, and
+// decrypt decrypts values that are encrypted at rest.
 func ReadKubeadmCluster(ctx context.Context, db *dbfile.File, revision int64, prefix string, decrypt func(key, value []byte) ([]byte, error)) (*KubeadmCluster, error) {
 	c, tainted := new(KubeadmCluster), false
 	err := db.ForEachLiveAt(ctx, revision, func(r dbfile.Record) (err error) {
@@ -45,6 +48,7 @@ func ReadKubeadmCluster(ctx context.Context, db *dbfile.File, revision int64, pr
 			}
 			return nil
 		}
+
 		var config corev1.ConfigMap
 		switch key, _ := strings.CutPrefix(string(r.Key), strings.TrimSuffix(prefix, "/")+"/"); {
 		case key == "configmaps/kube-system/kubeadm-config":

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
-// ExternalEtcd is etcd.external of kubeadm's ClusterConfiguration. The paths are those on the hosts.
+// ExternalEtcd is the section etcd.external of kubeadm's ClusterConfiguration. Its files are host paths.
 type ExternalEtcd struct {
 	CAFile    string   `yaml:"caFile"`
 	CertFile  string   `yaml:"certFile"`
@@ -26,6 +26,7 @@ func ExternalByKubeadm(configuration string, external ExternalEtcd) (string, err
 	if err != nil || keyIn(etcd, "external") >= 0 {
 		return configuration, err
 	}
+
 	*etcd = yaml.Node{Kind: yaml.MappingNode}
 	if err := valueIn(etcd, "external", yaml.MappingNode).Encode(external); err != nil {
 		return "", err
@@ -33,23 +34,27 @@ func ExternalByKubeadm(configuration string, external ExternalEtcd) (string, err
 	return encodeKubeadm(&doc)
 }
 
-// StackedByKubeadm returns kubeadm's ClusterConfiguration with etcd.local in place of etcd.external. That etcd has the flags, each as
-// --NAME=VALUE, and bootstraps no cluster, as with [GuardedByKubeadm]. If the configuration has a stacked etcd already, nothing changes.
+// StackedByKubeadm returns kubeadm's ClusterConfiguration with etcd.local in place of etcd.external. Each of flags has
+// the form --NAME=VALUE. The local etcd cannot bootstrap a new cluster; see [GuardedByKubeadm]. If etcd is already
+// stacked, nothing changes.
 func StackedByKubeadm(configuration string, flags []string) (string, error) {
 	var doc yaml.Node
 	etcd, err := etcdSection(configuration, &doc)
 	if err != nil || keyIn(etcd, "external") < 0 {
 		return configuration, err
 	}
+
 	*etcd = yaml.Node{Kind: yaml.MappingNode}
 	root := doc.Content[0]
 	setScalar(valueIn(localEtcd(root), "dataDir", yaml.ScalarNode), datadir.Default)
+
 	arguments := etcdArguments(root)
 	for _, flag := range flags {
 		name, value, _ := strings.Cut(strings.TrimPrefix(flag, "--"), "=")
 		setArgument(arguments, name, value)
 	}
 	setArgument(arguments, "initial-cluster-state", "existing")
+
 	return encodeKubeadm(&doc)
 }
 

@@ -17,7 +17,8 @@ const (
 	// tailSize and tailLines are how much of a log is read: enough to get past the stacks that a Go program prints when it panics.
 	tailSize  = 256 << 10
 	tailLines = 500
-	// lineWidth keeps the message and the error in a line of etcd's JSON.
+
+	// lineWidth limits the width of a log line. It is wide enough for the message and the error in etcd's JSON log.
 	lineWidth = 500
 
 	journalTimeout = 10 * time.Second
@@ -30,17 +31,19 @@ func containerLog(path string, lines int) []string {
 		return nil
 	}
 	defer f.Close()
+
 	_, isShort := f.Seek(-tailSize, io.SeekEnd)
-	data, _ := io.ReadAll(io.LimitReader(f, tailSize)) // a part is better than nothing
+	data, _ := io.ReadAll(io.LimitReader(f, tailSize)) // a partial log is better than none
 	entries := strings.Split(string(data), "\n")
 	if isShort == nil {
-		entries = entries[1:] // it is cut
+		entries = entries[1:] // the first line is incomplete
 	}
+
 	var all strings.Builder
 	for _, entry := range entries {
 		if fields := strings.SplitN(entry, " ", 4); len(fields) == 4 {
 			all.WriteString(fields[3])
-			if fields[2] != "P" { // a partial line continues
+			if fields[2] != "P" { // the tag P marks a partial line
 				all.WriteString("\n")
 			}
 		}
@@ -65,6 +68,7 @@ func lastLines(log string, n int) (lines []string) {
 			lines = append(lines, line)
 		}
 	}
+
 	lines = lines[max(0, len(lines)-n):]
 	for i, line := range lines {
 		lines[i] = text.Fit(line, lineWidth)

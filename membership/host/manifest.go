@@ -8,14 +8,14 @@ import (
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
-// manifest is what identifies the container of a static pod's program, which is its first one.
+// manifest identifies the main container of a static pod, which is the pod's first container.
 type manifest struct {
 	namespace, name, container string
 	image                      string
 	args                       []string // command and args
 }
 
-// CheckManifests returns an error if one of these programs has a file in kubelet's directory that is not a manifest, or cannot be read.
+// CheckManifests returns an error if the manifest of one of these programs exists, but is invalid or unreadable.
 func CheckManifests(programs ...string) error {
 	for _, name := range programs {
 		path := staticpod.InPlace(name)
@@ -35,8 +35,8 @@ func readManifest(path string) (manifest, error) {
 	return manifest{namespace: pod.Namespace, name: pod.Name, container: c.Name, image: c.Image, args: c.Args}, err
 }
 
-// isPod reports whether a static pod is that of the manifest. kubelet appends the name of the node, which can be any, so the pod of another
-// manifest, such as etcd-events, can begin with this name, too.
+// isPod reports whether a static pod belongs to this manifest. kubelet names a pod NAME-NODE, so the prefix is not
+// enough: "etcd-events-cp1" also begins with "etcd-".
 func (m manifest) isPod(namespace, name string, otherManifests []string) bool {
 	isLonger := func(other string) bool { return len(other) > len(m.name) && strings.HasPrefix(name, other+"-") }
 	return namespace == m.namespace && strings.HasPrefix(name, m.name+"-") && !slices.ContainsFunc(otherManifests, isLonger)
@@ -55,8 +55,8 @@ func (m manifest) runs(all []cri.Sandbox) (runs []cri.Container) {
 	return runs
 }
 
-// differs reports whether the command line of a process shows that it is not of this manifest. The entrypoint of an image can come first, and
-// kubelet replaces $(NAME) and $$.
+// differs reports whether a process's command line contradicts this manifest. It allows for an image entrypoint before
+// the arguments, and for kubelet's expansion of $(NAME) and $$.
 func (m manifest) differs(process []string) bool {
 	if len(process) == 0 {
 		return false

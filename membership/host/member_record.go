@@ -11,8 +11,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// MemberRecordFile has the [MemberRecord] of a host, in JSON. It is outside of etcd's data directory, so that it outlasts the loss of the
-// data. It is also outside of the service's directory, because only root may decide which hosts get the keys of a cluster.
+// MemberRecordFile is the JSON file with a host's [MemberRecord]. It is outside etcd's data directory, so that it
+// survives a loss of the data. It is also outside the service's directory, because only root may decide which hosts get
+// the cluster's keys.
 const MemberRecordFile = "/var/lib/etcdha-members.json"
 
 // A MemberRecord lists the members of a cluster after the last change that etcdha has made. A recovery needs it if its backup is older
@@ -23,7 +24,7 @@ type MemberRecord struct {
 	At       time.Time       `json:"at"`
 	Members  []dbfile.Member `json:"members"`
 
-	// Removed has the members that this change and earlier ones have removed, unless their address has a member again.
+	// Removed lists the members that etcdha has removed so far. An entry is dropped when a new member reuses its address.
 	Removed []dbfile.Member `json:"removed,omitempty"`
 }
 
@@ -36,6 +37,7 @@ func NewMemberRecord(o *membership.Observation, leaving ...membership.Listed) Me
 			r.Revision = max(r.Revision, m.Status.Revision)
 		}
 	}
+
 	for _, m := range leaving {
 		r.addRemoved(recorded(m))
 	}
@@ -46,7 +48,7 @@ func recorded(m membership.Listed) dbfile.Member {
 	return dbfile.Member{ID: uint64(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.Learner}
 }
 
-// addRemoved adds the members whose address the record does not have yet.
+// addRemoved records members as removed, unless the record already has a member at the same address.
 func (r *MemberRecord) addRemoved(removed ...dbfile.Member) {
 	for _, m := range removed {
 		if !slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), r.hasAddress) {
