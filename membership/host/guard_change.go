@@ -60,7 +60,8 @@ func (g *Guard) Restarts() bool { return g.path != "" && g.Setup.Image != "" }
 
 // Plan computes and shows the changes. It returns an error if [membership.Restart] would refuse the restart.
 func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stages) error {
-	if g.member = Here(g.Setup, o); g.member == nil {
+	g.member = Here(g.Setup, o)
+	if g.member == nil {
 		return fail.WithHint(fail.Unsafef("cannot identify the etcd defined in %s. Either it is not running as a member of this "+
 			"cluster, or its files cannot be read", g.Setup.Path), "to see which members are running, run as root: etcdha member status")
 	}
@@ -74,10 +75,12 @@ func (g *Guard) Plan(ctx context.Context, o *membership.Observation, report Stag
 	}
 
 	if path != "" {
-		if g.old, err = textfile.Read(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in may not exist yet
+		g.old, err = textfile.Read(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in may not exist yet
 			return err
 		}
-		g.path, g.new = path, []byte(guarded)
+		g.path = path
+		g.new = []byte(guarded)
 		g.ShowDiff(path, g.old, g.new)
 
 		if i := etcdflags.OfHost("/").Installer; i != nil {

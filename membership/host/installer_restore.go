@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
@@ -42,8 +43,9 @@ type InstallerRestore struct {
 func PrepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *InstallerRestore, err error) {
 	i := etcdflags.OfHost("/").Installer
 	if i == nil || i.Recovery == nil {
-		return nil, fail.WithHint(fail.Usagef("found no installation of k0s, k3s or RKE2 on this host"),
-			"install k0s, k3s or RKE2 first; for other clusters, see docs/restore.md")
+		names := text.Or(installer.Restorers())
+		return nil, fail.WithHint(fail.Usagef("found no installation of %s on this host", names),
+			"install %s first; for other clusters, see docs/restore.md", names)
 	}
 
 	if datadir.InUse(datadir.In(i.DataDir).DB) {
@@ -60,7 +62,8 @@ func PrepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *Inst
 	}
 
 	r := &InstallerRestore{Installer: i}
-	if r.program, err = exec.LookPath(i.Word()); err != nil {
+	r.program, err = exec.LookPath(i.Word())
+	if err != nil {
 		return nil, fail.WithHint(err, "add the directory that contains %s to PATH", i.Word())
 	}
 	r.snapshot, err = snapshotOutside(file, i.Recovery.Data)
@@ -143,7 +146,8 @@ func (r *InstallerRestore) Run(ctx context.Context, suffix string, out io.Writer
 	}
 
 	data := r.Installer.Recovery.Data
-	switch err := os.Rename(data, data+"."+suffix); {
+	err := os.Rename(data, data+"."+suffix)
+	switch {
 	case err == nil:
 		fmt.Fprintf(out, "set aside: %s.%s\n", data, suffix)
 	case !errors.Is(err, fs.ErrNotExist):
@@ -163,7 +167,8 @@ func (r *InstallerRestore) putBack(old string, failure error) error {
 	data := r.Installer.Recovery.Data
 
 	// Rmdir removes the directories only if they are empty.
-	_, _ = syscall.Rmdir(r.Installer.DataDir), syscall.Rmdir(data)
+	_ = syscall.Rmdir(r.Installer.DataDir)
+	_ = syscall.Rmdir(data)
 	if os.Rename(old, data) == nil {
 		return fail.WithHint(failure, "%s; the old data was moved back to %s", repeat, data)
 	}
@@ -175,12 +180,16 @@ func (r *InstallerRestore) putBack(old string, failure error) error {
 // command returns a command that runs the installer with the environment of its systemd unit.
 func (r *InstallerRestore) command(ctx context.Context, out io.Writer, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, r.program, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = "/", out, out, os.Environ()
+	cmd.Dir = "/"
+	cmd.Stdout = out
+	cmd.Stderr = out
+	cmd.Env = os.Environ()
 	for name, value := range r.Installer.Server.Environment {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
 
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, installerExitLimit
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = installerExitLimit
 	return cmd
 }
 

@@ -88,7 +88,8 @@ func at(o *membership.Observation, peerURLs []string) *membership.Member {
 }
 
 func withData(s Seen) Decision {
-	o, m := s.Cluster, s.Cluster.Member(quorum.ID(s.Owner.Member))
+	o := s.Cluster
+	m := s.Cluster.Member(quorum.ID(s.Owner.Member))
 	own := s.Owner.Cluster == o.ClusterID
 
 	switch {
@@ -120,7 +121,8 @@ func withData(s Seen) Decision {
 // The revision alone does not decide. A single member with the old cluster ID may have bootstrapped on an empty disk,
 // and reached a higher revision since.
 func (s Seen) isAhead() bool {
-	listed, newest := s.Cluster.Listed(), int64(0)
+	listed := s.Cluster.Listed()
+	newest := int64(0)
 	for _, m := range listed {
 		if m.Status != nil {
 			newest = max(newest, m.Status.Revision)

@@ -93,7 +93,8 @@ func setArgument(arguments *yaml.Node, name, value string) bool {
 		return setScalar(valueIn(arguments, name, yaml.ScalarNode), value)
 	}
 
-	found, changed := false, false
+	found := false
+	changed := false
 	for _, argument := range arguments.Content {
 		if valueIn(argument, "name", yaml.ScalarNode).Value == name {
 			found = true
@@ -114,7 +115,8 @@ func setArgument(arguments *yaml.Node, name, value string) bool {
 func setScalar(n *yaml.Node, value string) bool {
 	changed := n.Value != value
 	// The tag keeps a value that looks like a number a string.
-	n.Value, n.Tag = value, "!!str"
+	n.Value = value
+	n.Tag = "!!str"
 	return changed
 }
 

@@ -43,12 +43,14 @@ func encryptionOf(pod *corev1.Pod) (all []KubeadmEncryption) {
 		for _, m := range c.VolumeMounts {
 			for _, v := range pod.Spec.Volumes {
 				if at := path.Clean(m.MountPath); v.Name == m.Name && v.HostPath != nil {
-					e.mounts[at], e.names[at] = path.Join(v.HostPath.Path, m.SubPath), v.Name
+					e.mounts[at] = path.Join(v.HostPath.Path, m.SubPath)
+					e.names[at] = v.Name
 				}
 			}
 		}
 
-		if e.File, _ = e.mounts.OnHost(e.inPod); e.File != "" {
+		e.File, _ = e.mounts.OnHost(e.inPod)
+		if e.File != "" {
 			all = append(all, e)
 		}
 	}

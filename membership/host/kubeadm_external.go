@@ -24,7 +24,8 @@ func (s KubeadmSettings) ExternalEtcdHere(servers []string) *ExternalEtcd {
 		return &here
 	}
 	if own, _ := OwnConnection(); own.Cert != "" {
-		here.CertFile, here.KeyFile = own.Cert, own.Key
+		here.CertFile = own.Cert
+		here.KeyFile = own.Key
 	}
 	return &here
 }

@@ -51,9 +51,11 @@ func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (Kub
 	endpoint, known := ownEndpoint()
 	switch i := slices.IndexFunc(old, func(e netip.AddrPort) bool { return slices.Contains(own, e.Addr().String()) }); {
 	case known:
-		n.Address, n.Port = endpoint.Addr(), endpoint.Port()
+		n.Address = endpoint.Addr()
+		n.Port = endpoint.Port()
 	case i >= 0:
-		n.Address, n.Port = old[i].Addr(), old[i].Port()
+		n.Address = old[i].Addr()
+		n.Port = old[i].Port()
 	case len(old) > 0:
 		n.Port = old[0].Port()
 	}
@@ -93,7 +95,8 @@ func ownEndpoint() (netip.AddrPort, bool) {
 	}
 
 	for _, c := range readKubeconfig(schedulerKubeconfig).Clusters {
-		if endpoint, err := netip.ParseAddrPort(strings.TrimPrefix(c.Cluster.Server, "https://")); err == nil && !endpoint.Addr().IsLoopback() && IsLocal(c.Cluster.Server) {
+		endpoint, err := netip.ParseAddrPort(strings.TrimPrefix(c.Cluster.Server, "https://"))
+		if err == nil && !endpoint.Addr().IsLoopback() && IsLocal(c.Cluster.Server) {
 			return endpoint, true
 		}
 	}

@@ -144,7 +144,8 @@ func (n KubeadmNode) setMember(root *yaml.Node) error {
 	}
 
 	at := func(port string) string { return "https://" + net.JoinHostPort(n.Address.String(), port) }
-	name, usual := cmp.Or(n.Member, n.Name), at(kubeadmPeerPort)
+	name := cmp.Or(n.Member, n.Name)
+	usual := at(kubeadmPeerPort)
 
 	var cluster, listen []string
 	for _, peer := range n.PeerURLs {
