@@ -42,7 +42,7 @@ func CheckHasUnit(ctx context.Context, member datadir.Owner) error {
 		p.linesToWriteUnit(UnitFile, "/etc/etcd.service.env"), p.lineToRestart())
 }
 
-// An etcdProcess is a running etcd, as far as a unit has to repeat it.
+// An etcdProcess holds the properties of a running etcd that a systemd unit must reproduce.
 type etcdProcess struct {
 	procfs.Proc
 	program, workDir  string
@@ -66,7 +66,8 @@ func readEtcdProcess(pid int) (*etcdProcess, error) {
 	}
 
 	p := &etcdProcess{Proc: proc, program: program, workDir: workDir, args: args, environment: environment}
-	p.user, p.group = fmt.Sprint(status.UIDs[1]), fmt.Sprint(status.GIDs[1]) // the effective ones
+	// Index 1 holds the effective user and group IDs.
+	p.user, p.group = fmt.Sprint(status.UIDs[1]), fmt.Sprint(status.GIDs[1])
 	if u, err := user.LookupId(p.user); err == nil {
 		p.user = u.Username
 	}
@@ -76,13 +77,14 @@ func readEtcdProcess(pid int) (*etcdProcess, error) {
 	return p, nil
 }
 
-// canMoveToUnit reports whether systemd could run the process, and does not yet. A container has its own root directory.
+// canMoveToUnit reports whether a new systemd unit could run the process. It returns false for a process that already
+// is a service, or that runs in a container.
 func (p *etcdProcess) canMoveToUnit(ctx context.Context) bool {
-	ourRoot, _ := os.Stat("/") // SameFile takes nil
+	ourRoot, _ := os.Stat("/") // SameFile returns false for nil
 	itsRoot, _ := os.Stat(fmt.Sprintf("/proc/%d/root", p.PID))
 	isPlainEtcd := os.SameFile(ourRoot, itsRoot) && path.Base(p.program) == "etcd"
 
-	groups, _ := p.Cgroups() // without them, it is in no service
+	groups, _ := p.Cgroups() // if the cgroups are unreadable, assume no service
 	isService := slices.ContainsFunc(groups, func(g procfs.Cgroup) bool {
 		return path.Ext(g.Path) == ".service" && properties(ctx, path.Base(g.Path))["MainPID"] == strconv.Itoa(p.PID)
 	})
@@ -90,7 +92,7 @@ func (p *etcdProcess) canMoveToUnit(ctx context.Context) bool {
 		return false
 	}
 
-	// WorkingDirectory= has no quotes, so a line break in it would begin another setting.
+	// WorkingDirectory= does not support quoting, so a line break in the path would inject another setting.
 	fitsInLine := text.Line(p.workDir) == p.workDir && !strings.Contains(p.workDir, `\`)
 	return fitsInLine && properties(ctx, "etcd")["LoadState"] == "not-found"
 }

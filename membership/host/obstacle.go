@@ -17,28 +17,31 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
-// ErrObstacle means that etcd does not run because of its host. Other data would not help.
+// ErrObstacle means that a problem of the host keeps etcd from running. Restoring other data would not help.
 var ErrObstacle = errors.New("a problem on this host prevents etcd from running")
 
-// podRoom is for the small files and the log of a new container.
+// podSpace is the disk space, in bytes, that a new container needs for its small files and its log.
 const podRoom = 1 << 20
 
-// CheckWritable returns an error if a disk that etcd needs is full or read-only. It writes nothing. user is as from [Program.User].
+// CheckWritable returns an error if a disk that etcd needs is full or read-only. It writes nothing. user is the result
+// of [Program.User].
 func CheckWritable(setup *etcdflags.Setup, dataDir, user string) error {
-	walDir, _ := setup.WALDir() // an unknown directory is not judged
+	walDir, _ := setup.WALDir() // an unknown directory is not checked
 	if err := checkRoom(dataDir, user, diskspace.WALSegment); err != nil {
 		return err
 	}
 	if err := checkRoom(walDir, user, diskspace.WALSegment); err != nil || setup.Image == "" {
 		return err
 	}
+
 	if err := checkRoom("/var/lib/kubelet", "root", podRoom); err != nil {
 		return err
 	}
 	return checkRoom("/var/log/pods", "root", podRoom)
 }
 
-// roomFor returns the bytes that a user can write. Root can use the reserve of a disk, and so can a static Pod, whose user is "".
+// freeBytesFor returns how many bytes a user can write to a disk. Root can also use the reserved blocks. A static pod,
+// whose user is "", counts as root.
 func roomFor(user string, disk *unix.Statfs_t) uint64 {
 	const kept = 4096 // blocks that ext4 reports as free, and keeps for itself
 	blocks := disk.Bavail
@@ -51,9 +54,11 @@ func roomFor(user string, disk *unix.Statfs_t) uint64 {
 func checkRoom(dir, user string, need uint64) error {
 	var disk unix.Statfs_t
 	if unix.Statfs(dir, &disk) != nil {
-		return nil // a missing disk is a matter for CheckDisk
+		return nil // CheckDisk reports a missing disk
 	}
-	switch free := roomFor(user, &disk); { // a file system without a limit has a total of 0
+
+	// A file system without a limit reports a total of 0 blocks or inodes.
+	switch free := roomFor(user, &disk); {
 	case errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS):
 		return fail.WithHint(fmt.Errorf("the disk that holds %s is read-only", dir),
 			"see dmesg, remount the disk read-write, and repeat the command")
@@ -75,9 +80,10 @@ func CheckPorts(flags []string) error {
 			if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) {
 				continue
 			}
+
 			switch listener, err := net.Listen("tcp", u.Host); {
 			case err == nil:
-				_ = listener.Close() // it was not used
+				_ = listener.Close()
 			case errors.Is(err, unix.EADDRINUSE):
 				return fail.WithHint(fmt.Errorf("another program listens at %s", u.Host),
 					"stop the process that uses the port, and repeat the command. To find the process: ss -ltnp sport = :%s", u.Port())
@@ -90,12 +96,14 @@ func CheckPorts(flags []string) error {
 	return nil
 }
 
-// checkAddress returns an error if etcd could not listen at an address. No interface needs to have it: a local route is enough.
+// checkAddress returns an error if etcd could not listen at an IP address. A local route is enough, even if no
+// interface has the address.
 func checkAddress(address string) error {
 	return CheckPorts([]string{"--listen-peer-urls=http://" + net.JoinHostPort(address, "0")})
 }
 
-// CheckAddresses returns an error if the host has lost an address at which its etcd listens for peers. It takes none of etcd's ports.
+// CheckAddresses returns an error if the host has lost an address at which its etcd listens for peers. It does not bind
+// etcd's own ports.
 func CheckAddresses(setup *etcdflags.Setup) error {
 	for _, address := range etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-peer-urls")...) {
 		if err := checkAddress(address); err != nil {
@@ -118,7 +126,8 @@ func obstacleOf(ctx context.Context, p *Program, setup *etcdflags.Setup, dataDir
 	if err := checkCertificates(setup); err != nil {
 		return err
 	}
-	if p.manager == nil || p.HasProcess(ctx) { // etcd itself may have the ports
+
+	if p.manager == nil || p.HasProcess(ctx) { // etcd itself may be using the ports
 		return nil
 	}
 	if err := CheckPorts(setup.Flags); !p.HasProcess(ctx) {
@@ -127,7 +136,8 @@ func obstacleOf(ctx context.Context, p *Program, setup *etcdflags.Setup, dataDir
 	return nil
 }
 
-// withCause puts the cause before the error of a start, if the host shows one. The result is then an [ErrObstacle].
+// withCause looks for a problem of the host that explains a failed start. If it finds one, it returns an [ErrObstacle]
+// that wraps err.
 func withCause(ctx context.Context, err error, p *Program) error {
 	if p.obstacle == nil || ctx.Err() != nil {
 		return err
@@ -138,7 +148,7 @@ func withCause(ctx context.Context, err error, p *Program) error {
 	return err
 }
 
-// Explain adds the cause and the end of the log to the error of an etcd that was started, and does not serve.
+// Explain adds the cause and the last log lines to err, which reports that a started etcd does not serve.
 func (s *Service) Explain(ctx context.Context, err error) error {
 	p := s.program()
 	return withCause(ctx, withLog(ctx, err, p), p)

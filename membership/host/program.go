@@ -13,58 +13,72 @@ import (
 
 // Program is a program of the control plane on this host. A [Control] stops and starts it.
 type Program struct {
-	Name string // such as "etcd": also that of its unit, and of its manifest without ".yaml"
+	// Name is the name of the program, such as "etcd". Its unit and its manifest have the same base name.
+	Name string
 
-	manager  manager       // nil: something else starts it
-	grace    time.Duration // between SIGTERM and SIGKILL
-	optional bool          // a host may lack it
-	foreign  bool          // it is not of the control plane, so its faults do not fail a restart
+	manager  manager       // nil if neither kubelet nor systemd starts the program
+	grace    time.Duration // time between SIGTERM and SIGKILL
+	optional bool          // the program may be missing from a host
+	foreign  bool          // not part of the control plane, so its failure does not fail a restart
 
 	// setup is how the host runs an etcd. It is nil for other programs.
 	setup *etcdflags.Setup
 
-	// client returns a static pod on this host that hangs without this program, or nil. It may be nil.
+	// client returns the static pod on this host that hangs while this program is down, if any. The field may be nil.
 	client func() *Program
 
-	// sign returns what shows that the program runs, or "", without asking its manager. It is nil if nothing would show that.
+	// evidence checks whether the program runs, without asking its manager. It returns a description of the evidence,
+	// or "". The field is nil if no such check exists.
 	sign func() string
-	// exact is true if the sign counts whatever the manager says. Otherwise a Pod can cause it, and it counts only while the manager does not answer.
+
+	// isConclusive means that evidence overrides the manager's report. Otherwise, the evidence may come from an
+	// unrelated Pod, and is used only while the manager does not answer.
 	exact bool
+
 	// answers reports whether the program answers a client. It may be nil.
 	answers func(context.Context) bool
+
 	// obstacle returns why the host cannot run the program, if it finds a cause. It may be nil.
 	obstacle func(context.Context) error
 }
 
-// manager is kubelet or systemd, for one program.
+// A manager controls one program through kubelet or systemd.
 type manager interface {
 	// check returns an error if the program has a second manifest. If starts is true, it also rejects an invalid manifest.
 	check(starts bool) error
-	// disable makes sure that nothing starts the program again, and enable undoes that. Both report whether kubelet has to read its manifests anew.
+
+	// disable keeps the program from starting again, and enable undoes that. Both report whether kubelet must reread
+	// its manifests.
 	disable(ctx context.Context, c *Control) (reread bool, err error)
 	enable(ctx context.Context, c *Control) (reread bool, err error)
-	// end ends the processes that run now, within grace.
+
+	// end stops the running processes, and kills them after the grace period.
 	end(ctx context.Context, c *Control, grace time.Duration) error
+
 	state(ctx context.Context) (state, error)
+
 	log(ctx context.Context, lines int) []string
 }
 
-// state is what a manager reports of a program.
+// state is the state of a program, as its manager reports it.
 type state struct {
-	exists bool      // it has a manifest or a unit
-	aside  bool      // its manifest is where kubelet does not look
-	active bool      // it runs, or a start is under way
-	run    string    // identifies the process that runs; "": none does
-	since  time.Time // when that process started; zero: not known
-	stale  bool      // that process is of another manifest than the one in place
-	exit   string    // identifies its last end; "": none is known
-	gaveUp bool      // it has ended, and the manager does not start it again at once
+	exists bool      // the program has a manifest or a unit
+	aside  bool      // the manifest is not in kubelet's directory
+	active bool      // the program is running or starting
+	run    string    // ID of the running process or container, or ""
+	since  time.Time // when the running process started, or zero if unknown
+	stale  bool      // the running process was started from an outdated manifest
+	exit   string    // changes each time the program exits; "" if no exit is known
+	gaveUp bool      // the program has exited, and is not restarted immediately
 }
 
 const (
-	// etcdGrace lets etcd end its requests and hand over the leadership. It does not need that: its WAL has all that it has acknowledged.
+	// etcdGrace is the time that etcd gets to finish its requests and transfer its leadership. Killing etcd sooner
+	// loses nothing, because its WAL has every acknowledged write.
 	etcdGrace = 10 * time.Second
-	// apiServerGrace is short, because an apiserver has no state, and without etcd it would use any grace period.
+
+	// apiServerGrace is the time that an apiserver gets to shut down. It is short because an apiserver has no state,
+	// and without etcd it would use up any grace period.
 	apiServerGrace = 2 * time.Second
 )
 
@@ -77,7 +91,7 @@ func Events() *Program { return ProgramOf(etcdflags.OfEvents("/")) }
 // ProgramOf returns the etcd of a setup.
 func ProgramOf(setup *etcdflags.Setup) *Program {
 	dir := setup.DataDir()
-	if setup.Path == "" && setup.Name != etcdflags.Events { // an etcd that was started by hand may use it
+	if setup.Path == "" && setup.Name != etcdflags.Events { // an etcd started by hand may use the default directory
 		dir = cmp.Or(dir, datadir.Default)
 	}
 	return etcdOf(setup, setup.Path != "" && setup.Image == "", dir)
@@ -90,14 +104,17 @@ func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
 		}
 		return ""
 	}}
+
 	p.obstacle = func(ctx context.Context) error { return obstacleOf(ctx, p, setup, dataDir) }
 	if client, source := FindEtcd(nil, setup, CertificatesDir()); source != "" && len(client.Endpoints) > 0 {
 		p.answers = func(ctx context.Context) bool { return client.Answers(ctx, client.Endpoints[0]) == nil }
 	}
+
 	if isUnit {
 		p.manager = unit(p.Name)
 		return p
 	}
+
 	pod := newStaticPod(p.Name)
 	if setup.Path != "" && setup.Path != pod.inPlace {
 		pod.aside = setup.Path
@@ -117,8 +134,9 @@ func stackedAPIServer() *Program {
 	return &Program{Name: "kube-apiserver", manager: newStaticPod("kube-apiserver")}
 }
 
-// APIServer returns the kube-apiserver of this host, and then its controllers. They stop and start with it, because they remember objects that a
-// restored etcd may not have, and read their certificates only when they start.
+// APIServer returns this host's kube-apiserver, kube-controller-manager and kube-scheduler, in that order. They restart
+// together, because the controllers cache objects that a restored etcd may lack, and read their certificates only at
+// startup.
 func APIServer(ctx context.Context) []*Program {
 	all := []*Program{OnlyAPIServer(ctx)}
 	for _, name := range []string{"kube-controller-manager", "kube-scheduler"} {
@@ -146,7 +164,7 @@ func managerOf(ctx context.Context, name string) manager {
 	return pod
 }
 
-// Runs reports whether the program runs, or a start of it is under way.
+// Runs reports whether the program is running or starting.
 func (p *Program) Runs(ctx context.Context) bool {
 	s, unknown := p.manager.state(ctx)
 	return s.active || unknown != nil && p.sign != nil && p.sign() != ""
@@ -158,7 +176,8 @@ func (p *Program) HasProcess(ctx context.Context) bool {
 	return s.run != "" || unknown != nil && p.sign != nil && p.sign() != ""
 }
 
-// timeToSettle returns how long the program has to run to count as started. A container without its sign may have ended already.
+// timeToSettle returns how long the program must run to count as started. The time is longer for an etcd container that
+// has not opened its db, because that container may have exited already.
 func (p *Program) timeToSettle(s state) time.Duration {
 	isContainer := !s.since.IsZero()
 	if isContainer && p.exact && p.sign() == "" {
@@ -174,7 +193,7 @@ func (p *Program) isServing(ctx context.Context) bool {
 	return p.answers != nil && p.sign() != "" && p.answers(ctx)
 }
 
-// Prepare returns an error if the program could not be stopped and started as it is set up. It pulls the image of a static pod if that is missing.
+// Prepare checks that the program's manifest allows a restart. For a static pod, it also pulls a missing image.
 func (p *Program) Prepare(ctx context.Context) error {
 	if err := p.manager.check(true); err != nil {
 		return err
@@ -198,7 +217,7 @@ func (p *Program) Exists(ctx context.Context) bool {
 	if p.manager == nil {
 		return false
 	}
-	s, _ := p.manager.state(ctx) // it knows this without the runtime
+	s, _ := p.manager.state(ctx) // s.exists is valid even without a container runtime
 	return s.exists
 }
 

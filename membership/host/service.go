@@ -15,19 +15,19 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// UnitFile is the unit that is written for a host without one.
+// UnitFile is the path of the etcd unit that etcdha writes on a host that has no such unit.
 const UnitFile = "/etc/systemd/system/etcd.service"
 
-// ErrStartsLater ends a change in the ExecStartPre= of etcd's unit: systemd starts etcd only after that.
+// ErrStartsLater means that etcdha runs in the ExecStartPre= of etcd's unit. etcd can start only after etcdha has exited.
 var ErrStartsLater = errors.New("systemd will start etcd after this command exits")
 
-// Service is the etcd of a host that joins its cluster.
+// Service controls this host's etcd while it joins a cluster.
 type Service struct {
 	Control
-	Setup           *etcdflags.Setup // has no path if the host has neither a manifest nor a unit yet
-	IsUnit          bool             // systemd runs it
-	IsForeign       bool             // something else runs it, which reads the file of --out
-	Guards          bool             // a new member gets the guard, even if it had none
+	Setup           *etcdflags.Setup // its Path is "" if the host has no manifest or unit yet
+	IsUnit          bool             // systemd runs etcd
+	IsForeign       bool             // another tool runs etcd, from the file that --out writes
+	Guards          bool             // always guard a new member; see [Guarded]
 	DataDir, WALDir string
 }
 
@@ -38,7 +38,7 @@ func (s *Service) Files() datadir.Files {
 	return files
 }
 
-// reread reads the setup again: the manifest moves, and a new host gets its first one.
+// reread reloads the setup, because the manifest may have been moved or created.
 func (s *Service) reread() {
 	if !s.IsForeign {
 		s.Setup = s.Setup.Reread()
@@ -71,19 +71,21 @@ func (s *Service) Start(ctx context.Context) error {
 	return s.Control.Start(ctx, s.program())
 }
 
-// IsAside reports whether the manifest of etcd is where kubelet does not look. Its container may run all the same, until kubelet ends it.
+// IsAside reports whether etcd's manifest is outside kubelet's directory. The container may still run until kubelet stops it.
 func (s *Service) IsAside() bool {
 	s.reread()
 	return s.Setup.Image != "" && filepath.Dir(s.Setup.Path) != staticpod.Dir
 }
 
-// StartNew starts the etcd of a member that was added, for a cluster (NAME=PEER-URL,...). If it was guarded, it is again when it has its data.
+// StartNew starts the etcd of a newly added member. cluster has the form NAME=PEER-URL,... If etcd was guarded before,
+// it is guarded again once it has received its data.
 func (s *Service) StartNew(ctx context.Context, cluster string) error {
 	if s.reread(); s.Setup.Path != "" {
 		if err := s.join(cluster); err != nil {
 			return err
 		}
 	}
+
 	if s.IsUnit {
 		if err := allowSlowStart(s.Setup.Name); err != nil {
 			return err
@@ -111,6 +113,7 @@ func (s *Service) join(cluster string) error {
 	if err != nil || name == "" {
 		return err
 	}
+
 	if err := WriteFile(name, text); err != nil {
 		return err
 	}
@@ -127,7 +130,8 @@ func isGuarded(s *etcdflags.Setup) bool {
 // NeedsGuard reports whether this host has an etcd that is not guarded, and that etcdha may change.
 func NeedsGuard(s *etcdflags.Setup) bool { return s.Path != "" && s.Err == nil && !isGuarded(s) }
 
-// guardNote returns the file that exists while a guarded etcd joins. To join, it has to know the other members.
+// guardMarker returns the path of the file that records that etcd must be guarded after it joins. The guard is off
+// during the join, because etcd needs the list of the other members.
 func (s *Service) guardNote() string {
 	if s.IsUnit {
 		return "/etc/systemd/system/." + s.Setup.Name + "-was-guarded"
@@ -135,15 +139,16 @@ func (s *Service) guardNote() string {
 	return staticpod.AsideDir + "/." + s.Setup.Name + "-was-guarded"
 }
 
-// GuardAgain guards an etcd that was guarded before it joined, as soon as its data name the members. A static pod restarts for that, so call it
-// while the member is a learner.
+// GuardAgain restores the guard of a joining etcd as soon as its db lists the members. A static pod restarts for this
+// change, so call GuardAgain while the member is still a learner.
 func (s *Service) GuardAgain(ctx context.Context) error {
 	if isDue := !s.IsForeign && HasContent(s.guardNote()); !isDue || s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
 		return nil
 	}
+
 	var own *dbfile.Member
 	p := s.program()
-	before, _ := p.manager.state(ctx) // the wait reports a runtime that does not answer
+	before, _ := p.manager.state(ctx) // the wait below reports an unreachable container runtime
 	starting := s.starting(ctx, p, before)
 	err := s.await(ctx, p, func() (string, error) {
 		if own = s.ownMember(ctx); own != nil {
@@ -155,6 +160,7 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	name, text, err := Guarded(s.Setup, &membership.Member{Listed: membership.Listed{Name: own.Name, PeerURLs: own.PeerURLs}})
 	if err == nil && name != "" {
 		if err = WriteFile(name, text); err == nil {
@@ -164,19 +170,23 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.Start(ctx); err != nil { // it ends the container of the earlier manifest, and lets systemd read the unit
+
+	// Start replaces the container of the old manifest, or makes systemd reload the unit.
+	if err := s.Start(ctx); err != nil {
 		return err
 	}
 	return os.Remove(s.guardNote())
 }
 
-// ownMember returns the member of this etcd as its db has it, or nil until that has its name. etcd publishes the name when it has applied
-// the changes of the membership. etcd 3.5 may never write it, so the name comes from its flags.
+// ownMember returns this etcd's entry in the member list of its own db, or nil until the entry has a name. etcd
+// publishes its name after it has applied the membership changes. etcd 3.5 may never write the name, so there it comes
+// from the flags.
 func (s *Service) ownMember(ctx context.Context) *dbfile.Member {
 	owner, err := s.Files().Owner()
 	if err != nil {
 		return nil
 	}
+
 	db := ReadDB(ctx, slog.New(slog.DiscardHandler), s.Files().DB)
 	for _, m := range db.Members {
 		if m.Name == "" && db.ClusterVersion == "3.5.0" {

@@ -8,16 +8,16 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
-// restartTime allows for the restart of kubelet and of a small etcd, and for its new connections to the other members.
+// restartTime estimates how long kubelet and a small etcd take to restart and reconnect to the other members.
 const restartTime = 6 * time.Second
 
-// publishTimeout returns how long etcd waits for its first request: ServerConfig.ReqTimeout in its source.
+// publishTimeout returns how long etcd waits before it publishes its name again. See ServerConfig.ReqTimeout in etcd's source.
 func publishTimeout(setup *etcdflags.Setup) time.Duration {
 	return 5*time.Second + 2*etcdflags.ElectionTimeout(setup.Value("election-timeout"))
 }
 
-// startLearner starts the etcd of a new member. If that has its data and does not answer, it is restarted, provided that this is
-// quicker than to wait. With the default election timeout, it never is.
+// startLearner starts the etcd of a new member. If etcd has received its data but does not answer, it is restarted,
+// provided that a restart is quicker than waiting. With the default election timeout, waiting is always quicker.
 //
 // etcd answers clients once it has applied the request that publishes its name. The leader's snapshot often includes that request.
 // The learner then never applies it, and sends it again only after a timeout.
@@ -26,26 +26,29 @@ func (s *Service) startLearner(ctx context.Context) error {
 	_, isPod := p.manager.(*staticPod)
 	window := publishTimeout(s.Setup) - restartTime
 	mayRestart := isPod && p.answers != nil && window > settleTime
-	if !mayRestart || stackedAPIServer() != nil { // that would have to restart, too
+	if !mayRestart || stackedAPIServer() != nil { // a stacked apiserver would have to restart too
 		return s.Start(ctx)
 	}
+
 	hasData := func(ctx context.Context) bool { return s.ownMember(ctx) != nil }
 	first := *p
-	first.answers = hasData // its start need not wait for more
+	first.answers = hasData // the first start is complete once the data has arrived
 	if err := s.Control.Start(ctx, &first); err != nil {
 		return err
 	}
+
 	if !s.hangsWithData(ctx, p, window, hasData) {
-		return s.Control.Start(ctx, p) // which notices an etcd that keeps exiting
+		return s.Control.Start(ctx, p) // Start detects an etcd that keeps exiting
 	}
+
 	s.Did("etcd has its data, and restarts so that it answers sooner")
 	return s.killAndStart(ctx, p)
 }
 
-// hangsWithData reports whether a process that is younger than window has its data, and lets a request time out. A refusal does
-// not count: a learner of etcd 3.5 refuses the request.
+// hangsWithData reports whether etcd has received its data but lets requests time out. It checks only while the process
+// is younger than window. A refused request does not count, because learners of etcd 3.5 refuse the request.
 func (c *Control) hangsWithData(ctx context.Context, p *Program, window time.Duration, hasData func(context.Context) bool) bool {
-	started, _ := p.manager.state(ctx) // an unknown time is long ago
+	started, _ := p.manager.state(ctx) // on error, the zero start time skips the loop
 	for c.Now().Sub(started.since).Abs() < window {
 		hadData, asked := hasData(ctx), c.Now()
 		if p.isServing(ctx) || c.Now().Sub(asked) < pollInterval {
@@ -58,13 +61,15 @@ func (c *Control) hangsWithData(ctx context.Context, p *Program, window time.Dur
 	return false
 }
 
-// killAndStart is [Control.Restart] for a program that serves nobody, and that kubelet has just started.
+// killAndStart restarts a program without a grace period. Use it only for a program that kubelet has just started and
+// that has no clients.
 func (c *Control) killAndStart(ctx context.Context, p *Program) error {
 	unlock, err := c.lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
 	if err := p.manager.end(ctx, c, 0); err != nil {
 		return fmt.Errorf("restart %s: %w", p.Name, err)
 	}

@@ -25,7 +25,8 @@ const (
 	DefaultPeerURL = "http://localhost:2380"
 )
 
-// CheckDir refuses a directory that only systemd or kubelet can find: it would seem to be empty.
+// CheckDir refuses a relative path, or a path with variables that only systemd or kubelet can expand. etcdha would
+// mistake such a directory for empty.
 func CheckDir(flag, dir string) error {
 	if dir == "" || filepath.IsAbs(dir) && !strings.ContainsAny(dir, "$%") {
 		return nil
@@ -33,13 +34,15 @@ func CheckDir(flag, dir string) error {
 	return fail.WithHint(fail.Usagef("the directory %q is a relative path, or contains $ or %%", dir), "pass the full path with --%s", flag)
 }
 
-// OtherClientURLs returns the client URLs of the members that an etcd with these flags was started to join, in the form of its own.
+// OtherClientURLs guesses the client URLs of the other members in etcd's --initial-cluster. It assumes that they use
+// the same scheme and port as this etcd.
 func OtherClientURLs(flags []string) (urls []string) {
 	own, _ := etcdflags.Value(flags, "advertise-client-urls")
 	like, err := url.Parse(strings.Split(own, ",")[0])
 	if err != nil || own == "" {
 		return nil
 	}
+
 	for _, member := range etcdflags.Values(flags, "initial-cluster") {
 		_, peer, _ := strings.Cut(member, "=")
 		if u, err := url.Parse(peer); err == nil && !IsLocal(peer) {
@@ -52,9 +55,11 @@ func OtherClientURLs(flags []string) (urls []string) {
 // ImageVersion returns the version of etcd in the tag of an image, or "".
 func ImageVersion(image string) string { return etcdversion.OfImage(image) }
 
-// Directories returns the data directory of an etcd that etcdha may change, and its WAL directory if that is set. A host without any etcd
-// gets the usual data directory. If one of them is not known, the error is a [fail.ErrUsage]. An error of [CheckDisk] comes
-// with the directories.
+// Directories returns the data directory of an etcd that etcdha may change, and its WAL directory if one is configured.
+// A host without etcd gets the default data directory.
+//
+// If a directory is unknown, the error is a [fail.ErrUsage]. If [CheckDisk] fails, both the directories and the error
+// are returned.
 func Directories(setup *etcdflags.Setup) (data, wal string, err error) {
 	wal, known := setup.WALDir()
 	switch {
@@ -67,6 +72,7 @@ func Directories(setup *etcdflags.Setup) (data, wal string, err error) {
 	case setup.DataDir() == "" || !known:
 		return "", "", fail.WithHint(UnknownData(setup), "set --data-dir to an absolute path in that file")
 	}
+
 	if err := CheckDisk(setup.DataDir()); err != nil {
 		return setup.DataDir(), wal, err
 	}
@@ -81,11 +87,13 @@ func UnknownData(setup *etcdflags.Setup) error {
 	return fail.Usagef("%s does not specify the etcd data directory on this host: %v", cmp.Or(setup.Path, "the manifest"), setup.Unknown)
 }
 
-// CheckDisk keeps a disk that is not there from looking empty. dir is a directory of etcd, or "".
+// CheckDisk returns an error if the disk for one of etcd's directories is missing or unreadable, so that the directory
+// is not mistaken for empty. dir may be "".
 func CheckDisk(dir string) error {
 	if dir == "" {
 		return nil
 	}
+
 	member := filepath.Join(dir, "member")
 	for at := member; at != filepath.Dir(at); at = filepath.Dir(at) {
 		_, err := os.Stat(at)
@@ -100,16 +108,18 @@ func CheckDisk(dir string) error {
 			return fail.WithHint(err, "repair or replace that file system")
 		}
 	}
+
 	return mountpoint.Check(member)
 }
 
-// SetupFor returns the etcd of this host that belongs to the cluster at some endpoints, for a command that changes it. Several are told
-// apart by their ports. Without endpoints, it is the main one.
+// SetupFor returns the setup of the local etcd that belongs to the cluster at endpoints, for a command that changes it.
+// If the host runs several instances, the ports select one. Without endpoints, SetupFor returns the main etcd.
 func SetupFor(endpoints []string) (*etcdflags.Setup, error) {
 	main, all := etcdflags.OfHost("/"), etcdflags.All("/")
 	if len(all) < 2 || len(endpoints) == 0 || main.IsManaged() {
 		return main, main.Err
 	}
+
 	all = slices.DeleteFunc(all, func(s *etcdflags.Setup) bool { return !listensLike(s, endpoints) })
 	if len(all) != 1 {
 		return nil, fail.WithHint(fail.Unsafef("this host has several etcd instances, and the endpoint ports do not show which one to use"),

@@ -20,19 +20,20 @@ import (
 // staticPod is the [manager] of a program that kubelet runs.
 type staticPod struct {
 	name           string
-	inPlace, aside string // the paths of its manifest
+	inPlace, aside string // paths of the manifest while the pod is enabled, and while it is stopped
 }
 
 func newStaticPod(name string) *staticPod {
 	return &staticPod{name: name, inPlace: staticpod.InPlace(name), aside: staticpod.Aside(name)}
 }
 
-// check refuses a second manifest of the pod, such as etcd.yaml.bak: kubelet reads every file, and would run the program from that one.
-// To start the program, its own manifest also has to be valid.
+// check refuses a second manifest for the pod, such as etcd.yaml.bak, because kubelet reads every file and might use
+// the wrong one. If starts is true, the pod's own manifest must also be valid.
 func (p *staticPod) check(starts bool) error {
 	if err := CheckManifests(p.name); err != nil && starts {
 		return fail.WithHint(fail.As(fail.ErrUnsafe, err), "as root, correct the file, and repeat the command")
 	}
+
 	own := p.manifest()
 	for _, other := range otherManifests(p.inPlace) {
 		if other.Name == own.name && other.Namespace == own.namespace {
@@ -47,9 +48,10 @@ func (p *staticPod) check(starts bool) error {
 
 func (p *staticPod) disable(ctx context.Context, c *Control) (reread bool, err error) {
 	if !HasContent(p.inPlace) {
-		s, _ := p.state(ctx) // the wait reports a runtime that does not answer
-		return s.active, nil // an earlier call may have ended after the move
+		s, _ := p.state(ctx) // Stop reports an unreachable container runtime
+		return s.active, nil // an earlier call may have been killed after moving the manifest
 	}
+
 	// The older manifest is kept as a hard link, because the move below replaces it.
 	if err := os.Link(p.aside, fmt.Sprintf("%s.%d", p.aside, c.Now().UnixNano())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
@@ -59,7 +61,7 @@ func (p *staticPod) disable(ctx context.Context, c *Control) (reread bool, err e
 
 func (p *staticPod) enable(ctx context.Context, c *Control) (reread bool, err error) {
 	if !HasContent(p.inPlace) {
-		if err := os.MkdirAll(filepath.Dir(p.inPlace), 0o700); err != nil { // neither kubelet nor kubeadm's phases create it
+		if err := os.MkdirAll(filepath.Dir(p.inPlace), 0o700); err != nil { // neither kubelet nor kubeadm's phases create this directory
 			return false, err
 		}
 		if err := c.move(p.aside, p.inPlace); err != nil {
@@ -67,15 +69,16 @@ func (p *staticPod) enable(ctx context.Context, c *Control) (reread bool, err er
 		}
 		reread = true
 	}
+
 	s, _ := p.state(ctx)
-	if s.stale { // it holds the ports of the new one
+	if s.stale { // the old container blocks the ports
 		c.Waiting("the " + p.name + " started from the previous manifest is shutting down")
 		return true, p.end(ctx, c, etcdGrace)
 	}
 	return reread || s.run == "" || IsStopped(ctx, "kubelet"), nil
 }
 
-// move renames a manifest durably: it must not come back after a power cut.
+// move renames a manifest and syncs both directories, so that a power cut cannot undo the move.
 func (c *Control) move(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err
@@ -105,10 +108,10 @@ func (p *staticPod) state(ctx context.Context) (state, error) {
 		for _, c := range m.runs(all) {
 			d, err := r.Details(ctx, c)
 			switch {
-			case err != nil: // kubelet has just removed it
+			case err != nil: // kubelet has just removed the container
 			case c.Running:
 				s.run, s.since, s.stale = c.ID, d.Started, s.stale || m.differs(d.Args)
-			case c.Exited && !d.Started.IsZero(): // otherwise a restart of kubelet may have interrupted its start
+			case c.Exited && !d.Started.IsZero(): // ignore a start that a restart of kubelet interrupted
 				s.exit = c.ID
 			}
 		}
@@ -121,15 +124,18 @@ func (p *staticPod) pull(ctx context.Context) error {
 	if p.manifest().image == "" {
 		return nil
 	}
+
 	err := p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, _ []cri.Sandbox) error {
 		return fail.WithHint(r.EnsureImage(ctx, m.image), "pull or import that image on this host")
 	})
 	return fail.WithHint(err, "start the container runtime")
 }
 
-// log returns the end of the log of the newest container. If that should run and does not, what kubelet says about it follows.
+// log returns the last lines of the newest container's log. If the pod should be running but is not, kubelet's errors
+// are appended.
 func (p *staticPod) log(ctx context.Context, lines int) (last []string) {
-	_ = p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, all []cri.Sandbox) error { // without the runtime, kubelet's log says why
+	// If the container runtime is down, kubelet's log below gives the reason.
+	_ = p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, all []cri.Sandbox) error {
 		for _, c := range slices.Backward(m.runs(all)) {
 			if d, err := r.Details(ctx, c); err == nil && !m.differs(d.Args) && len(last) == 0 {
 				last = containerLog(d.LogPath, lines)
@@ -137,25 +143,29 @@ func (p *staticPod) log(ctx context.Context, lines int) (last []string) {
 		}
 		return nil
 	})
+
 	s, unknown := p.state(ctx)
 	if s.run != "" || !HasContent(p.inPlace) {
 		return last
 	}
+
 	said := journal(ctx, "kubelet", tailLines)
-	if unknown == nil && properties(ctx, "kubelet")["ActiveState"] == "active" { // most of its lines are about the apiserver that it cannot reach
+	// Keep only the errors about this pod. Most of kubelet's lines are about the unreachable apiserver.
+	if unknown == nil && properties(ctx, "kubelet")["ActiveState"] == "active" {
 		m := p.manifest()
 		said = slices.DeleteFunc(said, func(line string) bool {
 			isAbout := strings.Contains(line, p.inPlace) || strings.Contains(line, m.namespace+"/"+m.name+"-")
-			return !isAbout || !strings.HasPrefix(line, "E") // klog begins an error so
+			return !isAbout || !strings.HasPrefix(line, "E") // klog's error lines begin with E
 		})
 	}
+
 	for _, line := range said[max(0, len(said)-kubeletLines):] {
 		last = append(last, "kubelet: "+line)
 	}
 	return last
 }
 
-// kubeletLines has the error with which kubelet ends, and the two lines of systemd after it.
+// kubeletLines is the number of lines shown from kubelet's log: its fatal error, and the two lines that systemd adds.
 const kubeletLines = 3
 
 var errNoRuntime = errors.New("no container runtime socket was found on this host")
@@ -166,16 +176,19 @@ func (p *staticPod) withSandboxes(ctx context.Context, fn func(*cri.Runtime, man
 	if socket == "" {
 		return errNoRuntime
 	}
+
 	r, err := cri.Open(socket)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+
 	m := p.manifest()
 	var others []string
 	for _, other := range otherManifests(p.inPlace) {
 		others = append(others, other.Name)
 	}
+
 	all, err := r.StaticPods(ctx, func(namespace, name string) bool { return m.isPod(namespace, name, others) })
 	if err != nil {
 		return err
@@ -183,7 +196,7 @@ func (p *staticPod) withSandboxes(ctx context.Context, fn func(*cri.Runtime, man
 	return fn(r, m, all)
 }
 
-// manifest returns that of the pod. If it was deleted, the names are those of kubeadm.
+// manifest returns the pod's manifest. If the file was deleted, it returns kubeadm's default names.
 func (p *staticPod) manifest() manifest {
 	for _, path := range []string{p.inPlace, p.aside} {
 		if m, err := readManifest(path); err == nil {
@@ -195,6 +208,6 @@ func (p *staticPod) manifest() manifest {
 
 // otherManifests returns the other manifests that kubelet runs.
 func otherManifests(own string) []*staticpod.Pod {
-	all, _ := staticpod.All(Root) // without the directory, there are none
+	all, _ := staticpod.All(Root) // a missing directory has no manifests
 	return slices.DeleteFunc(all, func(p *staticpod.Pod) bool { return p.Path == own || len(p.Containers) == 0 })
 }

@@ -26,14 +26,16 @@ func (unit) check(bool) error { return nil }
 
 func (u unit) disable(ctx context.Context, c *Control) (reread bool, err error) {
 	if !IsEnabled(ctx, string(u)) {
-		return false, syncUnitLinks() // a command that was killed may have disabled it
+		return false, syncUnitLinks() // a killed command may have disabled the unit without a sync
 	}
+
 	if err := systemctl(ctx, "disable", string(u)); err != nil {
 		return false, err
 	}
 	if err := syncUnitLinks(); err != nil {
 		return false, err
 	}
+
 	c.Did("systemd will no longer start " + string(u) + " at boot")
 	return false, nil
 }
@@ -42,11 +44,17 @@ func (u unit) enable(ctx context.Context, _ *Control) (reread bool, err error) {
 	if err := ReloadUnits(ctx); err != nil {
 		return false, err
 	}
-	_ = systemctl(ctx, "reset-failed", string(u)) // of its start limit; it fails if systemd has forgotten the unit
+
+	// Reset the start limit. This fails harmlessly if systemd has unloaded the unit.
+	_ = systemctl(ctx, "reset-failed", string(u))
+
+	// Use --no-block, because etcd reports readiness only once its cluster has quorum.
 	if err := systemctl(ctx, "enable", "--now", "--no-block", string(u)); err != nil {
-		return false, err // --no-block: etcd is ready only when its cluster is
+		return false, err
 	}
-	if properties(ctx, string(u))["UnitFileState"] == "static" { // without [Install], enable makes no link, and succeeds
+
+	// For a unit without an [Install] section, systemctl enable succeeds but creates no link.
+	if properties(ctx, string(u))["UnitFileState"] == "static" {
 		if err := systemctl(ctx, "add-wants", BootTarget, string(u)); err != nil {
 			return false, err
 		}
@@ -54,23 +62,24 @@ func (u unit) enable(ctx context.Context, _ *Control) (reread bool, err error) {
 	if err := syncUnitLinks(); err != nil {
 		return false, err
 	}
-	if properties(ctx, string(u))["SubState"] == "auto-restart" { // it would wait for RestartSec=
+
+	if properties(ctx, string(u))["SubState"] == "auto-restart" { // skip the wait of RestartSec=
 		return false, systemctl(ctx, "restart", "--no-block", string(u))
 	}
 	return false, nil
 }
 
-// allowSlowStart lasts until the next boot. A new etcd notifies systemd only when it has its data, and systemd would end it after 90 s.
-// The command that starts it has its own limit.
+// allowSlowStart removes the unit's start timeout until the next boot. A new etcd notifies systemd only after it has
+// received its data, and systemd would kill it after 90 s. The etcdha command has its own time limit.
 func allowSlowStart(unit string) error {
 	const dir = "/run/systemd/system/"
-	if _, err := os.Stat(dir); err != nil { // it shows that systemd runs
+	if _, err := os.Stat(dir); err != nil { // the directory exists only while systemd runs
 		return nil
 	}
 	return WriteFile(dir+unit+".service.d/zz-etcdha-join.conf", "[Service]\nTimeoutStartSec=infinity\n")
 }
 
-// syncUnitLinks makes the links durable that systemctl enable and disable have changed. systemd does not sync them.
+// syncUnitLinks flushes the links that systemctl enable and disable have changed to disk. systemd does not sync them.
 func syncUnitLinks() error {
 	for _, pattern := range []string{"*.wants", "*.requires", "."} {
 		dirs, _ := filepath.Glob(filepath.Join("/etc/systemd/system", pattern)) // the pattern is valid
@@ -87,15 +96,17 @@ func (u unit) end(ctx context.Context, c *Control, grace time.Duration) error {
 	if grace == 0 && !u.runsDirectly(ctx) {
 		grace = etcdGrace
 	}
+
 	if err := systemctl(ctx, "stop", "--no-block", string(u)); err != nil {
 		return err
 	}
+
 	for began, killed := c.Now(), false; c.Now().Sub(began) < 2*grace+time.Second; {
 		if s, err := u.state(ctx); err != nil || !s.active {
 			return err
 		}
 		if !killed && c.Now().Sub(began) >= grace {
-			_ = systemctl(ctx, "kill", "--signal=KILL", string(u)) // it may just have ended
+			_ = systemctl(ctx, "kill", "--signal=KILL", string(u)) // the process may have just exited
 			killed = true
 		}
 		if err := timer.Sleep(ctx, pollInterval); err != nil {
@@ -105,7 +116,8 @@ func (u unit) end(ctx context.Context, c *Control, grace time.Duration) error {
 	return nil
 }
 
-// runsDirectly reports whether the main process of the unit is the program. A container would outlive a docker run that is killed.
+// runsDirectly reports whether the unit's main process is the program itself, and not a wrapper such as docker run.
+// Killing a wrapper would leave its container running.
 func (u unit) runsDirectly(ctx context.Context) bool {
 	program, _ := os.Readlink("/proc/" + properties(ctx, string(u))["MainPID"] + "/exe")
 	return filepath.Base(program) == "etcd" || strings.HasPrefix(filepath.Base(program), "kube-")
@@ -116,12 +128,13 @@ func (u unit) state(ctx context.Context) (state, error) {
 	if p["ActiveState"] == "" {
 		return state{exists: true}, fmt.Errorf("systemctl reports no state for %s", u)
 	}
+
 	s := state{exists: p["LoadState"] != "not-found", active: p["ActiveState"] != "inactive" && p["ActiveState"] != "failed"}
 	if p["MainPID"] != "0" && p["ActiveState"] != "deactivating" {
 		s.run = p["MainPID"]
 	}
 	s.gaveUp = (p["ActiveState"] == "failed" || p["SubState"] == "auto-restart") && p["Job"] == ""
-	s.exit = p["NRestarts"] // for a process that ends between two calls
+	s.exit = p["NRestarts"] // the counter reveals an exit between two polls
 	return s, nil
 }
 
@@ -137,7 +150,7 @@ func IsEnabled(ctx context.Context, unit string) bool {
 	return properties(ctx, unit)["UnitFileState"] == "enabled"
 }
 
-// IsBeforeStart reports whether systemd runs the ExecStartPre= of etcd's unit: it starts etcd when those commands have ended.
+// IsBeforeStart reports whether systemd is currently running a unit's ExecStartPre= commands.
 func IsBeforeStart(ctx context.Context, unit string) bool {
 	return properties(ctx, unit)["SubState"] == "start-pre"
 }
@@ -152,15 +165,17 @@ func isLoaded(ctx context.Context, unit string) bool {
 	return properties(ctx, unit)["LoadState"] == "loaded"
 }
 
-// systemctlTimeout is longer than systemd's default limit for stopping a unit, 90 s.
+// systemctlTimeout limits each call of systemctl. It exceeds systemd's default stop timeout of 90 s.
 const systemctlTimeout = 2 * time.Minute
 
 // properties returns some properties of a unit, or none if systemd does not answer.
 func properties(ctx context.Context, unit string) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
 	defer cancel()
+
 	const names = "LoadState,ActiveState,SubState,UnitFileState,MainPID,NRestarts,Restart,Job,User"
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", unit, "--property="+names).Output()
+
 	all := make(map[string]string)
 	for line := range strings.Lines(string(out)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
@@ -185,6 +200,7 @@ func ReloadUnits(ctx context.Context) error { return systemctl(ctx, "daemon-relo
 func systemctl(ctx context.Context, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
 	defer cancel()
+
 	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}
