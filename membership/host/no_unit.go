@@ -67,7 +67,8 @@ func readEtcdProcess(pid int) (*etcdProcess, error) {
 
 	p := &etcdProcess{Proc: proc, program: program, workDir: workDir, args: args, environment: environment}
 	// Index 1 holds the effective user and group IDs.
-	p.user, p.group = fmt.Sprint(status.UIDs[1]), fmt.Sprint(status.GIDs[1])
+	p.user = fmt.Sprint(status.UIDs[1])
+	p.group = fmt.Sprint(status.GIDs[1])
 	if u, err := user.LookupId(p.user); err == nil {
 		p.user = u.Username
 	}

@@ -81,7 +81,8 @@ func CheckPorts(flags []string) error {
 				continue
 			}
 
-			switch listener, err := net.Listen("tcp", u.Host); {
+			listener, err := net.Listen("tcp", u.Host)
+			switch {
 			case err == nil:
 				_ = listener.Close()
 			case errors.Is(err, unix.EADDRINUSE):

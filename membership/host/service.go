@@ -80,7 +80,8 @@ func (s *Service) IsAside() bool {
 // StartNew starts the etcd of a newly added member. cluster has the form NAME=PEER-URL,... If etcd was guarded before,
 // it is guarded again once it has received its data.
 func (s *Service) StartNew(ctx context.Context, cluster string) error {
-	if s.reread(); s.Setup.Path != "" {
+	s.reread()
+	if s.Setup.Path != "" {
 		if err := s.join(cluster); err != nil {
 			return err
 		}
@@ -151,7 +152,8 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 	before, _ := p.manager.state(ctx) // the wait below reports an unreachable container runtime
 	starting := s.starting(ctx, p, before)
 	err := s.await(ctx, p, func() (string, error) {
-		if own = s.ownMember(ctx); own != nil {
+		own = s.ownMember(ctx)
+		if own != nil {
 			return "", nil
 		}
 		_, exits := starting()
@@ -163,7 +165,8 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 
 	name, text, err := Guarded(s.Setup, &membership.Member{Listed: membership.Listed{Name: own.Name, PeerURLs: own.PeerURLs}})
 	if err == nil && name != "" {
-		if err = WriteFile(name, text); err == nil {
+		err = WriteFile(name, text)
+		if err == nil {
 			s.Did(name + " is guarded against an empty disk")
 		}
 	}

@@ -50,7 +50,8 @@ func (s *Service) startLearner(ctx context.Context) error {
 func (c *Control) hangsWithData(ctx context.Context, p *Program, window time.Duration, hasData func(context.Context) bool) bool {
 	started, _ := p.manager.state(ctx) // on error, the zero start time skips the loop
 	for c.Now().Sub(started.since).Abs() < window {
-		hadData, asked := hasData(ctx), c.Now()
+		hadData := hasData(ctx)
+		asked := c.Now()
 		if p.isServing(ctx) || c.Now().Sub(asked) < pollInterval {
 			return false
 		}

@@ -115,7 +115,8 @@ func CheckDisk(dir string) error {
 // SetupFor returns the setup of the local etcd that belongs to the cluster at endpoints, for a command that changes it.
 // If the host runs several instances, the ports select one. Without endpoints, SetupFor returns the main etcd.
 func SetupFor(endpoints []string) (*etcdflags.Setup, error) {
-	main, all := etcdflags.OfHost("/"), etcdflags.All("/")
+	main := etcdflags.OfHost("/")
+	all := etcdflags.All("/")
 	if len(all) < 2 || len(endpoints) == 0 || main.IsManaged() {
 		return main, main.Err
 	}

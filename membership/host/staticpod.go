@@ -110,7 +110,9 @@ func (p *staticPod) state(ctx context.Context) (state, error) {
 			switch {
 			case err != nil: // kubelet has just removed the container
 			case c.Running:
-				s.run, s.since, s.stale = c.ID, d.Started, s.stale || m.differs(d.Args)
+				s.run = c.ID
+				s.since = d.Started
+				s.stale = s.stale || m.differs(d.Args)
 			case c.Exited && !d.Started.IsZero(): // ignore a start that a restart of kubelet interrupted
 				s.exit = c.ID
 			}
