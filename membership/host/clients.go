@@ -36,7 +36,7 @@ func renewedFiles() []string { return append(kubeadm.Kubeconfigs(), kubeadm.Cert
 func mountsAny(pod *staticpod.Pod, files []string) bool {
 	for _, c := range pod.Containers {
 		for _, source := range c.Mounts {
-			if filepath.IsAbs(source) && slices.ContainsFunc(files, func(file string) bool { return holds(source, file) }) {
+			if filepath.IsAbs(source) && slices.ContainsFunc(files, func(file string) bool { return pathContains(source, file) }) {
 				return true
 			}
 		}
@@ -45,7 +45,7 @@ func mountsAny(pod *staticpod.Pod, files []string) bool {
 }
 
 // pathContains reports whether source is the file itself or one of its parent directories. Symbolic links are followed.
-func holds(source, file string) bool {
+func pathContains(source, file string) bool {
 	mounted, _ := os.Stat(source) // SameFile returns false for nil
 	resolved, err := filepath.EvalSymlinks(file)
 	if err != nil {
@@ -63,7 +63,7 @@ func holds(source, file string) bool {
 // awaitStart waits until a program runs. A pod from [Clients] may keep exiting until the API is back, so its failure is
 // printed instead of returned.
 func (c *Control) awaitStart(ctx context.Context, p *Program, before state) error {
-	switch err := c.await(ctx, p, c.starting(ctx, p, before)); {
+	switch err := c.await(ctx, p, c.startProbe(ctx, p, before)); {
 	case err != nil && !p.foreign:
 		return withCause(ctx, err, p)
 	case err != nil:

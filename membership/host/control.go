@@ -71,8 +71,8 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 	}
 
 	for _, p := range programs {
-		err := c.await(ctx, p, func() (string, error) { return c.ending(ctx, p), nil })
-		if errors.Is(err, errLimit) {
+		err := c.await(ctx, p, func() (string, error) { return c.tryStop(ctx, p), nil })
+		if errors.Is(err, errTimeout) {
 			return fail.WithHint(fail.As(fail.ErrUnsafe, err),
 				"if the container runtime is stopped, start the runtime. Otherwise stop %s by hand. Then repeat the command", p.Name)
 		}
@@ -106,7 +106,7 @@ func (c *Control) disable(ctx context.Context, programs []*Program) (reread bool
 }
 
 // tryStop stops a program's processes. It returns why the program is not stopped yet, or "" if it is.
-func (c *Control) ending(ctx context.Context, p *Program) string {
+func (c *Control) tryStop(ctx context.Context, p *Program) string {
 	var s state
 	var unknown error
 	if p.manager != nil {
@@ -123,15 +123,15 @@ func (c *Control) ending(ctx context.Context, p *Program) string {
 		}
 	}
 
-	if p.sign == nil || !p.exact && unknown == nil {
+	if p.evidence == nil || !p.isConclusive && unknown == nil {
 		return ""
 	}
 
-	sign := p.sign()
-	if sign != "" && unknown != nil {
-		return fmt.Sprintf("%s, and its container could not be identified: %v", sign, unknown)
+	evidence := p.evidence()
+	if evidence != "" && unknown != nil {
+		return fmt.Sprintf("%s, and its container could not be identified: %v", evidence, unknown)
 	}
-	return sign
+	return evidence
 }
 
 // Start enables and starts programs from their manifests or units, and waits until they run. A program that already
@@ -195,7 +195,7 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 }
 
 // startProbe returns a function to poll while a program starts. The function returns why the program has not started yet, or "".
-func (c *Control) starting(ctx context.Context, p *Program, before state) func() (string, error) {
+func (c *Control) startProbe(ctx context.Context, p *Program, before state) func() (string, error) {
 	last, _ := p.manager.state(ctx)
 	last.run = before.run
 	exits := 0
@@ -204,7 +204,7 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 	return func() (string, error) {
 		s, unknown := p.manager.state(ctx)
 		if unknown != nil {
-			if p.sign == nil || p.sign() != "" {
+			if p.evidence == nil || p.evidence() != "" {
 				return "", nil
 			}
 			return fmt.Sprintf("%s is not running: %v", p.Name, unknown), nil
@@ -272,7 +272,7 @@ func managed(programs []*Program) []*Program {
 	return slices.DeleteFunc(slices.Clone(programs), func(p *Program) bool { return p.manager == nil })
 }
 
-var errLimit = errors.New("the time is over")
+var errTimeout = errors.New("the time is over")
 
 // await polls the function why until it returns "". If the wait fails, the error includes the last lines of the program's log.
 func (c *Control) await(ctx context.Context, p *Program, why func() (string, error)) error {
@@ -286,7 +286,7 @@ func (c *Control) await(ctx context.Context, p *Program, why func() (string, err
 		case reason == "":
 			return nil
 		case c.Now().Sub(began) >= c.Wait:
-			return withLog(ctx, fail.As(errLimit, fmt.Errorf("after %s, %s", c.Wait, reason)), p)
+			return withLog(ctx, fail.As(errTimeout, fmt.Errorf("after %s, %s", c.Wait, reason)), p)
 		}
 
 		c.Waiting(reason)

@@ -35,10 +35,10 @@ func (c *Control) RestartWith(ctx context.Context, p *Program, change func() err
 	hasEndedKubelet := endKubelet(ctx, one)
 
 	// Finish even after an interrupt, because the old etcd would block the ports of the new etcd.
-	whole := context.WithoutCancel(ctx)
+	uninterrupted := context.WithoutCancel(ctx)
 	err = change()
 	if err == nil {
-		err = c.endAfterClient(whole, p)
+		err = c.endAfterClient(uninterrupted, p)
 	}
 
 	if err == nil && ctx.Err() == nil {
@@ -46,7 +46,7 @@ func (c *Control) RestartWith(ctx context.Context, p *Program, change func() err
 	}
 
 	if hasEndedKubelet {
-		err = errors.Join(err, c.kubelet(whole, "restart"))
+		err = errors.Join(err, c.kubelet(uninterrupted, "restart"))
 	}
 	return errors.Join(err, ctx.Err())
 }

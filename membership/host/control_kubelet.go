@@ -11,7 +11,7 @@ import (
 
 // kubeletStartTimeout is how long a running kubelet may take to start a pod whose manifest was put back. It is generous
 // because restarting kubelet in the middle of a pod's start costs a minute.
-const kubeletPatience = 40 * time.Second
+const kubeletStartTimeout = 40 * time.Second
 
 // kubeletStarts waits for the running kubelet to start pods that [Control.Stop] has stopped. It returns false if
 // kubelet needs a restart.
@@ -30,7 +30,7 @@ func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) 
 		for s, unknown := was, error(nil); s.run == ""; s, unknown = p.manager.state(ctx) {
 			c.Waiting(p.Name + " is not running yet")
 			hasFailed := unknown != nil || s.exit != "" && s.exit != was.exit
-			if hasFailed || c.Now().Sub(began) >= min(kubeletPatience, c.Wait) || timer.Sleep(ctx, pollInterval) != nil {
+			if hasFailed || c.Now().Sub(began) >= min(kubeletStartTimeout, c.Wait) || timer.Sleep(ctx, pollInterval) != nil {
 				return false
 			}
 		}

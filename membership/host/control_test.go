@@ -19,8 +19,8 @@ func (r lateRuntime) state(context.Context) (state, error) {
 func TestEndedEtcdDoesNotCountAsStarted(t *testing.T) {
 	started := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, tt := range []struct {
-		age        time.Duration
-		sign, want string
+		age            time.Duration
+		evidence, want string
 	}{
 		{time.Second, "the db is locked", "etcd is not running yet"},
 		{3 * time.Second, "the db is locked", ""},
@@ -28,9 +28,9 @@ func TestEndedEtcdDoesNotCountAsStarted(t *testing.T) {
 		{time.Minute, "", ""}, // its db may be elsewhere
 	} {
 		c := &Control{Now: func() time.Time { return started.Add(tt.age) }}
-		p := &Program{Name: "etcd", manager: lateRuntime{started: started}, exact: true, sign: func() string { return tt.sign }}
-		if got, err := c.starting(t.Context(), p, state{})(); got != tt.want || err != nil {
-			t.Errorf("after %s with the sign %q: got %q, %v, want %q", tt.age, tt.sign, got, err, tt.want)
+		p := &Program{Name: "etcd", manager: lateRuntime{started: started}, isConclusive: true, evidence: func() string { return tt.evidence }}
+		if got, err := c.startProbe(t.Context(), p, state{})(); got != tt.want || err != nil {
+			t.Errorf("after %s with the sign %q: got %q, %v, want %q", tt.age, tt.evidence, got, err, tt.want)
 		}
 	}
 }
@@ -49,7 +49,7 @@ func TestOnlyAHangingLearnerRestarts(t *testing.T) {
 	} {
 		var age time.Duration
 		c := &Control{Now: func() time.Time { return started.Add(age) }}
-		p := &Program{manager: lateRuntime{started: started}, sign: func() string { return "the db is locked" }}
+		p := &Program{manager: lateRuntime{started: started}, evidence: func() string { return "the db is locked" }}
 		p.answers = func(context.Context) bool {
 			if age < tt.reply {
 				age += pollInterval

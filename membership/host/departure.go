@@ -31,7 +31,7 @@ func FindDeparture(s *etcdflags.Setup, o *membership.Observation) []membership.F
 
 // cleanUp returns the advice for this host after its member was removed.
 func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
-	line := cleanUpLine(s, o)
+	line := cleanUpCommand(s, o)
 	switch {
 	case s.Installer != nil:
 		return s.Installer.Members
@@ -45,7 +45,7 @@ func cleanUp(s *etcdflags.Setup, o *membership.Observation) string {
 
 // cleanUpCommand returns the command that cleans up this host; see [advice.RemovedHost.CleanUp]. The host is identified
 // by the addresses from which it reaches the members.
-func cleanUpLine(s *etcdflags.Setup, o *membership.Observation) string {
+func cleanUpCommand(s *etcdflags.Setup, o *membership.Observation) string {
 	f := FindAPIServer()
 	_, err := fs.Stat(Root, KubeletKubeconfig[1:])
 	removed := advice.RemovedHost{HasKubelet: err == nil, HasEtcdUnit: s.Unit != nil, UsesOwnEtcd: f != nil && IsStacked(f)}

@@ -20,7 +20,7 @@ import (
 
 // apiRestartTimeout is how long to retry the Kubernetes API. The apiserver may still be restarting because another host
 // was just guarded.
-const apiPatience = time.Minute
+const apiRestartTimeout = time.Minute
 
 // Stages shows the progress of a change.
 type Stages interface {
@@ -137,7 +137,7 @@ func (g *Guard) planKubeadm(ctx context.Context, report Stages) error {
 		switch {
 		case err == nil, errors.Is(err, apiserver.ErrNoKubeadm):
 			return nil
-		case ctx.Err() != nil, fail.Hint(err) != "", g.Now().Sub(began) >= apiPatience: // an error with a hint needs user action
+		case ctx.Err() != nil, fail.Hint(err) != "", g.Now().Sub(began) >= apiRestartTimeout: // an error with a hint needs user action
 			return err
 		}
 

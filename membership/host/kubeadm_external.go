@@ -15,19 +15,19 @@ func (s KubeadmSettings) ExternalEtcdHere(servers []string) *ExternalEtcd {
 		return nil
 	}
 
-	here := *s.External
+	local := *s.External
 	if len(servers) > 0 {
-		here.Endpoints = servers
+		local.Endpoints = servers
 	}
 
-	if here.CertFile == "" || HasContent(here.CertFile) {
-		return &here
+	if local.CertFile == "" || HasContent(local.CertFile) {
+		return &local
 	}
 	if own, _ := OwnConnection(); own.Cert != "" {
-		here.CertFile = own.Cert
-		here.KeyFile = own.Key
+		local.CertFile = own.Cert
+		local.KeyFile = own.Key
 	}
-	return &here
+	return &local
 }
 
 // setExternal writes this node's endpoints and certificate into the YAML mapping etcd.external. Other keys are preserved.

@@ -32,10 +32,10 @@ func containerLog(path string, lines int) []string {
 	}
 	defer f.Close()
 
-	_, isShort := f.Seek(-tailSize, io.SeekEnd)
+	_, seekErr := f.Seek(-tailSize, io.SeekEnd)
 	data, _ := io.ReadAll(io.LimitReader(f, tailSize)) // a partial log is better than none
 	entries := strings.Split(string(data), "\n")
-	if isShort == nil {
+	if seekErr == nil {
 		entries = entries[1:] // the first line is incomplete
 	}
 

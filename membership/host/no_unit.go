@@ -39,7 +39,7 @@ func CheckHasUnit(ctx context.Context, member datadir.Owner) error {
 	return fail.WithHint(fail.Unsafef("etcd (process %d) has no systemd unit, so etcdha could not start it again", pid),
 		"the lines below restart it in a unit, with the same settings and data. Run them as root on that host, on one member at a time.\n"+
 			"First disable any script or supervisor that starts etcd. Afterwards, repeat the command.\n%s &&\n%s",
-		p.linesToWriteUnit(UnitFile, "/etc/etcd.service.env"), p.lineToRestart())
+		p.writeUnitScript(UnitFile, "/etc/etcd.service.env"), p.restartCommand())
 }
 
 // An etcdProcess holds the properties of a running etcd that a systemd unit must reproduce.
@@ -107,10 +107,10 @@ var (
 	etcdVariable = regexp.MustCompile(`^(ETCD_\w+|GO(MAXPROCS|GC|MEMLIMIT|DEBUG))$`)
 )
 
-// linesToWriteUnit returns shell commands that write a unit for the process. They still work if they are indented.
+// writeUnitScript returns shell commands that write a unit for the process. They still work if they are indented.
 //
 // A variable can hold a secret, so the commands copy the values from the process into a file that only root can read.
-func (p *etcdProcess) linesToWriteUnit(unitFile, environmentFile string) string {
+func (p *etcdProcess) writeUnitScript(unitFile, environmentFile string) string {
 	var script strings.Builder
 	unit := []string{"[Unit]", "Description=etcd", "Wants=network-online.target", "After=network-online.target", "[Service]"}
 
@@ -130,8 +130,8 @@ func (p *etcdProcess) linesToWriteUnit(unitFile, environmentFile string) string 
 	return script.String() + "  >" + unitFile
 }
 
-// lineToRestart returns a shell command that ends the process, and starts the unit in its place.
-func (p *etcdProcess) lineToRestart() string {
+// restartCommand returns a shell command that ends the process, and starts the unit in its place.
+func (p *etcdProcess) restartCommand() string {
 	return fmt.Sprintf("systemctl enable etcd && kill %d && timeout 60 tail --pid=%[1]d -f /dev/null && systemctl start etcd", p.PID)
 }
 

@@ -41,7 +41,7 @@ func TestThePrintedUnitHasTheSettingsOfTheProcess(t *testing.T) {
 	p.program, p.args = "/bin/etcd", p.args[3:]
 
 	expect.NoError(t, os.MkdirAll(filepath.Dir(root+UnitFile), 0o700))
-	script := p.linesToWriteUnit(root+UnitFile, "/env")
+	script := p.writeUnitScript(root+UnitFile, "/env")
 	if strings.Contains(script, "hunter2") {
 		t.Errorf("a secret is printed:\n%s", script)
 	}

@@ -21,28 +21,28 @@ import (
 var ErrObstacle = errors.New("a problem on this host prevents etcd from running")
 
 // podSpace is the disk space, in bytes, that a new container needs for its small files and its log.
-const podRoom = 1 << 20
+const podSpace = 1 << 20
 
 // CheckWritable returns an error if a disk that etcd needs is full or read-only. It writes nothing. user is the result
 // of [Program.User].
 func CheckWritable(setup *etcdflags.Setup, dataDir, user string) error {
 	walDir, _ := setup.WALDir() // an unknown directory is not checked
-	if err := checkRoom(dataDir, user, diskspace.WALSegment); err != nil {
+	if err := checkFreeSpace(dataDir, user, diskspace.WALSegment); err != nil {
 		return err
 	}
-	if err := checkRoom(walDir, user, diskspace.WALSegment); err != nil || setup.Image == "" {
+	if err := checkFreeSpace(walDir, user, diskspace.WALSegment); err != nil || setup.Image == "" {
 		return err
 	}
 
-	if err := checkRoom("/var/lib/kubelet", "root", podRoom); err != nil {
+	if err := checkFreeSpace("/var/lib/kubelet", "root", podSpace); err != nil {
 		return err
 	}
-	return checkRoom("/var/log/pods", "root", podRoom)
+	return checkFreeSpace("/var/log/pods", "root", podSpace)
 }
 
 // freeBytesFor returns how many bytes a user can write to a disk. Root can also use the reserved blocks. A static pod,
 // whose user is "", counts as root.
-func roomFor(user string, disk *unix.Statfs_t) uint64 {
+func freeBytesFor(user string, disk *unix.Statfs_t) uint64 {
 	const kept = 4096 // blocks that ext4 reports as free, and keeps for itself
 	blocks := disk.Bavail
 	if isRoot(user) && disk.Bfree > kept {
@@ -51,14 +51,14 @@ func roomFor(user string, disk *unix.Statfs_t) uint64 {
 	return blocks * uint64(disk.Bsize)
 }
 
-func checkRoom(dir, user string, need uint64) error {
+func checkFreeSpace(dir, user string, need uint64) error {
 	var disk unix.Statfs_t
 	if unix.Statfs(dir, &disk) != nil {
 		return nil // CheckDisk reports a missing disk
 	}
 
 	// A file system without a limit reports a total of 0 blocks or inodes.
-	switch free := roomFor(user, &disk); {
+	switch free := freeBytesFor(user, &disk); {
 	case errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS):
 		return fail.WithHint(fmt.Errorf("the disk that holds %s is read-only", dir),
 			"see dmesg, remount the disk read-write, and repeat the command")

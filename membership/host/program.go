@@ -29,11 +29,11 @@ type Program struct {
 
 	// evidence checks whether the program runs, without asking its manager. It returns a description of the evidence,
 	// or "". The field is nil if no such check exists.
-	sign func() string
+	evidence func() string
 
 	// isConclusive means that evidence overrides the manager's report. Otherwise, the evidence may come from an
 	// unrelated Pod, and is used only while the manager does not answer.
-	exact bool
+	isConclusive bool
 
 	// answers reports whether the program answers a client. It may be nil.
 	answers func(context.Context) bool
@@ -98,7 +98,7 @@ func ProgramOf(setup *etcdflags.Setup) *Program {
 }
 
 func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
-	p := &Program{Name: cmp.Or(setup.Name, "etcd"), setup: setup, grace: etcdGrace, exact: true, sign: func() string {
+	p := &Program{Name: cmp.Or(setup.Name, "etcd"), setup: setup, grace: etcdGrace, isConclusive: true, evidence: func() string {
 		if datadir.InUse(datadir.In(dataDir).DB) {
 			return "data directory " + dataDir + " is in use by a running etcd"
 		}
@@ -148,7 +148,7 @@ func APIServer(ctx context.Context) []*Program {
 // OnlyAPIServer returns the kube-apiserver of this host, without its controllers.
 func OnlyAPIServer(ctx context.Context) *Program {
 	const name = "kube-apiserver"
-	return &Program{Name: name, manager: managerOf(ctx, name), grace: apiServerGrace, sign: func() string {
+	return &Program{Name: name, manager: managerOf(ctx, name), grace: apiServerGrace, evidence: func() string {
 		if pid := kubeprocess.Find("/proc", kubeprocess.IsAPIServer); pid != "" {
 			return "process " + pid + " is a kube-apiserver"
 		}
@@ -167,20 +167,20 @@ func managerOf(ctx context.Context, name string) manager {
 // Runs reports whether the program is running or starting.
 func (p *Program) Runs(ctx context.Context) bool {
 	s, unknown := p.manager.state(ctx)
-	return s.active || unknown != nil && p.sign != nil && p.sign() != ""
+	return s.active || unknown != nil && p.evidence != nil && p.evidence() != ""
 }
 
 // HasProcess reports whether the program runs now. Unlike [Program.Runs], it is false between two starts.
 func (p *Program) HasProcess(ctx context.Context) bool {
 	s, unknown := p.manager.state(ctx)
-	return s.run != "" || unknown != nil && p.sign != nil && p.sign() != ""
+	return s.run != "" || unknown != nil && p.evidence != nil && p.evidence() != ""
 }
 
 // timeToSettle returns how long the program must run to count as started. The time is longer for an etcd container that
 // has not opened its db, because that container may have exited already.
 func (p *Program) timeToSettle(s state) time.Duration {
 	isContainer := !s.since.IsZero()
-	if isContainer && p.exact && p.sign() == "" {
+	if isContainer && p.isConclusive && p.evidence() == "" {
 		return exitDelay
 	}
 	return settleTime
@@ -190,7 +190,7 @@ func (p *Program) timeToSettle(s state) time.Duration {
 func (p *Program) isServing(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
-	return p.answers != nil && p.sign() != "" && p.answers(ctx)
+	return p.answers != nil && p.evidence() != "" && p.answers(ctx)
 }
 
 // Prepare checks that the program's manifest allows a restart. For a static pod, it also pulls a missing image.

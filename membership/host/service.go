@@ -96,7 +96,7 @@ func (s *Service) StartNew(ctx context.Context, cluster string) error {
 		return err
 	}
 
-	if !HasContent(s.guardNote()) {
+	if !HasContent(s.guardMarker()) {
 		return s.startLearner(ctx)
 	}
 	if err := s.Start(ctx); err != nil {
@@ -109,7 +109,7 @@ func (s *Service) StartNew(ctx context.Context, cluster string) error {
 func (s *Service) join(cluster string) error {
 	name, text, err := s.Setup.Joining(cluster)
 	if wasGuarded := name != "" && isGuarded(s.Setup); err == nil && (s.Guards || wasGuarded) {
-		err = WriteFile(s.guardNote(), "Once etcd has its data, `etcdha member join` will make the settings of `etcdha member guard`.\n")
+		err = WriteFile(s.guardMarker(), "Once etcd has its data, `etcdha member join` will make the settings of `etcdha member guard`.\n")
 	}
 	if err != nil || name == "" {
 		return err
@@ -133,7 +133,7 @@ func NeedsGuard(s *etcdflags.Setup) bool { return s.Path != "" && s.Err == nil &
 
 // guardMarker returns the path of the file that records that etcd must be guarded after it joins. The guard is off
 // during the join, because etcd needs the list of the other members.
-func (s *Service) guardNote() string {
+func (s *Service) guardMarker() string {
 	if s.IsUnit {
 		return "/etc/systemd/system/." + s.Setup.Name + "-was-guarded"
 	}
@@ -143,14 +143,14 @@ func (s *Service) guardNote() string {
 // GuardAgain restores the guard of a joining etcd as soon as its db lists the members. A static pod restarts for this
 // change, so call GuardAgain while the member is still a learner.
 func (s *Service) GuardAgain(ctx context.Context) error {
-	if isDue := !s.IsForeign && HasContent(s.guardNote()); !isDue || s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
+	if isDue := !s.IsForeign && HasContent(s.guardMarker()); !isDue || s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
 		return nil
 	}
 
 	var own *dbfile.Member
 	p := s.program()
 	before, _ := p.manager.state(ctx) // the wait below reports an unreachable container runtime
-	starting := s.starting(ctx, p, before)
+	starting := s.startProbe(ctx, p, before)
 	err := s.await(ctx, p, func() (string, error) {
 		own = s.ownMember(ctx)
 		if own != nil {
@@ -178,7 +178,7 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 	if err := s.Start(ctx); err != nil {
 		return err
 	}
-	return os.Remove(s.guardNote())
+	return os.Remove(s.guardMarker())
 }
 
 // ownMember returns this etcd's entry in the member list of its own db, or nil until the entry has a name. etcd

@@ -151,17 +151,17 @@ func (p *staticPod) log(ctx context.Context, lines int) (last []string) {
 		return last
 	}
 
-	said := journal(ctx, "kubelet", tailLines)
+	kubeletLog := journal(ctx, "kubelet", tailLines)
 	// Keep only the errors about this pod. Most of kubelet's lines are about the unreachable apiserver.
 	if unknown == nil && properties(ctx, "kubelet")["ActiveState"] == "active" {
 		m := p.manifest()
-		said = slices.DeleteFunc(said, func(line string) bool {
+		kubeletLog = slices.DeleteFunc(kubeletLog, func(line string) bool {
 			isAbout := strings.Contains(line, p.inPlace) || strings.Contains(line, m.namespace+"/"+m.name+"-")
 			return !isAbout || !strings.HasPrefix(line, "E") // klog's error lines begin with E
 		})
 	}
 
-	for _, line := range said[max(0, len(said)-kubeletLines):] {
+	for _, line := range kubeletLog[max(0, len(kubeletLog)-kubeletLines):] {
 		last = append(last, "kubelet: "+line)
 	}
 	return last
