@@ -299,8 +299,14 @@ func (c *Control) await(ctx context.Context, p *Program, why func() (string, err
 // errorLines is the number of log lines included in an error.
 const errorLines = 5
 
+// withLog adds the last lines of a program's log to err.
 func withLog(ctx context.Context, err error, p *Program) error {
-	lines := p.Log(ctx, errorLines)
+	if p.manager == nil {
+		return err
+	}
+
+	// A program that keeps exiting may just have been restarted. Its new startup messages would hide the reason.
+	lines := p.manager.log(ctx, errorLines, errors.Is(err, ErrExits))
 	if len(lines) == 0 {
 		return err
 	}

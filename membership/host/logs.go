@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"os"
 	"os/exec"
@@ -53,10 +54,59 @@ func containerLog(path string, lines int) []string {
 
 // journal returns the last lines of the log of a unit.
 func journal(ctx context.Context, unit string, lines int) []string {
+	return lastLines(readJournal(ctx, unit, "cat", lines), lines)
+}
+
+// journalUntilExit is like journal, but omits an automatic restart of the unit that is still running.
+func journalUntilExit(ctx context.Context, unit string, lines int) []string {
+	return lastLines(messagesUntilExit(readJournal(ctx, unit, "json", lines)), lines)
+}
+
+// readJournal returns the end of a unit's log in an output format of journalctl, or "" if it cannot be read.
+func readJournal(ctx context.Context, unit, format string, lines int) string {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
-	out, _ := exec.CommandContext(ctx, "journalctl", "-q", "-o", "cat", "-n", strconv.Itoa(max(lines, tailLines)), "-u", unit).Output()
-	return lastLines(string(out), lines)
+
+	count := strconv.Itoa(max(lines, tailLines))
+	out, _ := exec.CommandContext(ctx, "journalctl", "-q", "--all", "-o", format, "-n", count, "-u", unit).Output()
+	return string(out)
+}
+
+// Values of MESSAGE_ID in the journal, from systemd's message catalog.
+const (
+	unitFailedID       = "d9b373ed55a64feb8242e02dbe79a49c"
+	unitSucceededID    = "7ad2d189f7e94e70a38c781354912448"
+	restartScheduledID = "5eb03494b6584870a536b337290809b3"
+)
+
+// messagesUntilExit returns the messages of journal entries in JSON, up to the restart that follows the unit's last exit.
+// It does not cut at the exit itself, because the journal may record a process's last output after its exit.
+func messagesUntilExit(entries string) string {
+	var messages []string
+	restart := -1
+
+	for line := range strings.Lines(entries) {
+		var entry struct {
+			ID      string `json:"MESSAGE_ID"`
+			Message string `json:"MESSAGE"`
+		}
+		if json.Unmarshal([]byte(line), &entry) != nil {
+			continue // a binary message is an array
+		}
+
+		switch entry.ID {
+		case restartScheduledID:
+			restart = len(messages)
+		case unitFailedID, unitSucceededID:
+			restart = -1
+		}
+		messages = append(messages, entry.Message)
+	}
+
+	if restart > 0 {
+		messages = messages[:restart]
+	}
+	return strings.Join(messages, "\n")
 }
 
 // stackLine matches the lines of a Go stack, which would hide the message of a panic.

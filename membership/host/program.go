@@ -57,7 +57,8 @@ type manager interface {
 
 	state(ctx context.Context) (state, error)
 
-	log(ctx context.Context, lines int) []string
+	// log returns the last lines of the program's log. If untilExit is true, it omits a run that has not exited yet.
+	log(ctx context.Context, lines int, untilExit bool) []string
 }
 
 // state is the state of a program, as its manager reports it.
@@ -226,5 +227,5 @@ func (p *Program) Log(ctx context.Context, lines int) []string {
 	if p.manager == nil {
 		return nil
 	}
-	return p.manager.log(ctx, lines)
+	return p.manager.log(ctx, lines, false)
 }

@@ -135,10 +135,13 @@ func (p *staticPod) pull(ctx context.Context) error {
 
 // log returns the last lines of the newest container's log. If the pod should be running but is not, kubelet's errors
 // are appended.
-func (p *staticPod) log(ctx context.Context, lines int) (last []string) {
+func (p *staticPod) log(ctx context.Context, lines int, untilExit bool) (last []string) {
 	// If the container runtime is down, kubelet's log below gives the reason.
 	_ = p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, all []cri.Sandbox) error {
 		for _, c := range slices.Backward(m.runs(all)) {
+			if untilExit && !c.Exited {
+				continue
+			}
 			if d, err := r.Details(ctx, c); err == nil && !m.differs(d.Args) && len(last) == 0 {
 				last = containerLog(d.LogPath, lines)
 			}

@@ -138,7 +138,12 @@ func (u unit) state(ctx context.Context) (state, error) {
 	return s, nil
 }
 
-func (u unit) log(ctx context.Context, lines int) []string { return journal(ctx, string(u), lines) }
+func (u unit) log(ctx context.Context, lines int, untilExit bool) []string {
+	if untilExit {
+		return journalUntilExit(ctx, string(u), lines)
+	}
+	return journal(ctx, string(u), lines)
+}
 
 // IsStopped reports whether systemd neither runs a unit nor starts it again before the next boot.
 func IsStopped(ctx context.Context, unit string) bool {

@@ -1,0 +1,34 @@
+package host
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestARestartDoesNotHideWhyAUnitExited(t *testing.T) {
+	entries := map[string]string{
+		"start":   `{"MESSAGE":"start"}`,
+		"fatal":   `{"MESSAGE":"fatal"}`,
+		"binary":  `{"MESSAGE":[0,255]}`,
+		"failed":  `{"MESSAGE":"failed","MESSAGE_ID":"` + unitFailedID + `"}`,
+		"exited":  `{"MESSAGE":"exited","MESSAGE_ID":"` + unitSucceededID + `"}`,
+		"restart": `{"MESSAGE":"restart","MESSAGE_ID":"` + restartScheduledID + `"}`,
+	}
+
+	for log, want := range map[string]string{
+		"start fatal failed restart start":  "start fatal failed",
+		"start failed fatal restart start":  "start failed fatal",
+		"failed restart start fatal failed": "failed restart start fatal failed",
+		"failed restart start exited":       "failed restart start exited",
+		"start binary fatal":                "start fatal",
+	} {
+		var lines []string
+		for word := range strings.FieldsSeq(log) {
+			lines = append(lines, entries[word])
+		}
+
+		if got := messagesUntilExit(strings.Join(lines, "\n")); strings.ReplaceAll(got, "\n", " ") != want {
+			t.Errorf("%s: got %q, want %s", log, got, want)
+		}
+	}
+}
