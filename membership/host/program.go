@@ -168,14 +168,16 @@ func managerOf(ctx context.Context, name string) manager {
 // Runs reports whether the program is running or starting.
 func (p *Program) Runs(ctx context.Context) bool {
 	s, unknown := p.manager.state(ctx)
-	return s.active || unknown != nil && p.evidence != nil && p.evidence() != ""
+	return s.active || unknown != nil && p.hasEvidence()
 }
 
 // HasProcess reports whether the program runs now. Unlike [Program.Runs], it is false between two starts.
 func (p *Program) HasProcess(ctx context.Context) bool {
 	s, unknown := p.manager.state(ctx)
-	return s.run != "" || unknown != nil && p.evidence != nil && p.evidence() != ""
+	return s.run != "" || unknown != nil && p.hasEvidence()
 }
+
+func (p *Program) hasEvidence() bool { return p.evidence != nil && p.evidence() != "" }
 
 // timeToSettle returns how long the program must run to count as started. The time is longer for an etcd container that
 // has not opened its db, because that container may have exited already.
