@@ -25,12 +25,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// keptPresets returns the installers whose files this host has for the cluster.
+// keptPresets returns the names of the file presets, such as "kubeadm", whose files exist on this host and belong to the cluster.
 func keptPresets(ctx context.Context, own *etcdflags.Setup, cluster *snapshot.Cluster) []string {
 	words := []string{kubeadm.Word}
 	if i := own.Installer; i != nil && installer.IsWord(i.Word()) && own.Owner().Cluster == cluster.ID {
 		words = append(words, i.Word())
 	}
+
 	return slices.DeleteFunc(words, func(word string) bool {
 		_, _, err := host.KeptFiles([]string{word})
 		return err != nil || controlplane.CheckKeptFiles(ctx, []string{word}, cluster.ID, option.EndpointsOf(cluster)) != nil
@@ -43,33 +44,36 @@ func keptOfUnit(ctx context.Context, cluster *snapshot.Cluster) (quoted []string
 	if f == nil || f.Form == etcdservers.StaticPod || controlplane.CheckUses(ctx, f, cluster.ID, option.EndpointsOf(cluster)) != nil {
 		return nil
 	}
+
 	for _, name := range host.EssentialFiles(f) {
 		quoted = append(quoted, strconv.Quote(strings.ReplaceAll(name, "$", "$$")))
 	}
 	return quoted
 }
 
-// lackedKeys returns what the backups of a cluster lack if this host takes them.
+// missingKeys describes the cluster keys that a backup from this host would not contain, or returns "".
 func lackedKeys(c config.Cluster) string {
 	return clusterkeys.Set(keptFiles(c).Keys()).Lacks()
 }
 
 // keptFiles returns the files of this host that a backup of a cluster would keep now.
 func keptFiles(c config.Cluster) *snapshot.Files {
-	files, _ := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}.ReadFiles() // the proof reports an error
+	files, _ := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}.ReadFiles() // the test backup reports a read error
 	return cmp.Or(files, new(snapshot.Files))
 }
 
-// reportKeys says if a new control plane could not be built from the backups, and where its keys are. It returns true in that case.
+// reportKeys warns if the backups lack the keys for a new control plane, and says how to add them. It reports whether it warned.
 func (s *setup) reportKeys(ctx context.Context, f *config.File) (lacksFiles bool) {
 	const advice = "the backups lack %s. Unless you keep copies elsewhere, "
+
 	for _, c := range f.Clusters {
 		lacks := lackedKeys(c)
 		if lacks == "" {
 			continue
 		}
+
 		switch nodes := apiServersOf(ctx, c); {
-		case len(nodes) == 0: // it is not of Kubernetes
+		case len(nodes) == 0: // this etcd does not serve Kubernetes
 			continue
 		case slices.ContainsFunc(nodes, func(address string) bool { return host.IsNamed(ctx, address) }):
 			s.doubt("files", advice+"add to files in %s: %s", lacks, s.config, unlisted(c))
@@ -90,6 +94,7 @@ func unlisted(c config.Cluster) string {
 	} else if f != nil {
 		all = host.EssentialFiles(f)
 	}
+
 	all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(c.WithFiles, name) })
 	return cmp.Or(strings.Join(all, ", "), "the paths of the private keys, which were not found on this host")
 }
@@ -100,17 +105,21 @@ func apiServersOf(ctx context.Context, c config.Cluster) (all []string) {
 	found := askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*clientv3.GetResponse, error) {
 		return client.Get(ctx, leases, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithSerializable())
 	})
+
 	for _, kv := range cmp.Or(found, new(clientv3.GetResponse)).Kvs {
 		all = append(all, strings.TrimPrefix(string(kv.Key), leases))
 	}
 	return all
 }
 
-// withKeys returns the hosts that have the files of a control plane, if the configuration keeps them. own is this host's peer address.
+// withKeys filters hosts down to control-plane nodes if the configuration backs up control-plane files. own is this
+// host's peer address.
 func withKeys(ctx context.Context, c config.Cluster, own string, hosts []string) []string {
 	nodes := apiServersOf(ctx, c)
 	isNode := func(name string) bool { return host.IsAt(ctx, "ssh://"+net.JoinHostPort(name, "22"), nodes) }
-	if len(c.WithFiles) == 0 || !isNode(own) { // the members may use another network
+	// If this host's peer address matches no apiserver, the members may use a separate network, and the addresses
+	// cannot be compared.
+	if len(c.WithFiles) == 0 || !isNode(own) {
 		return hosts
 	}
 	return slices.DeleteFunc(hosts, func(name string) bool { return !isNode(name) })

@@ -30,43 +30,43 @@ import (
 //go:embed config.yaml.tmpl
 var configTemplate string
 
-// settings are what the template gets. Files are relative to the configuration.
+// settings is the data for the configuration template. File paths are relative to the configuration file.
 type settings struct {
-	live snapshot.EtcdConfig // the connection of this run
+	live snapshot.EtcdConfig // how this command connects to etcd
 
 	Name, Local string
-	DataDir     string // of the local member, unless it is the usual one
+	DataDir     string // the local member's data directory, or "" for the default
 	Etcd        etcdclient.Config
 	Plain       bool // without TLS
 	Password    string
 	Kubernetes  bool   // this host belongs to a control plane
-	Files       string // words for its keys, with commas
+	Files       string // comma-separated entries for the setting "files"
 	Audit       bool
 
 	URL            string
 	Remote, Locked bool
-	Secrets        map[string]string // files, by the key of the store
+	Secrets        map[string]string // paths of the store's credential files, by setting name
 
 	NodeKey, NodeRecipient, RecoveryRecipient string
 	Webhook, Template, Ping                   string
 	ForChart                                  bool
 
-	contents map[string]string // of the files with secrets
+	contents map[string]string // contents of the secret files, by path
 
 	hadKeys bool  // the cluster has encrypted backups
-	kept    *kept // nil if none of them has an installation
+	kept    *kept // nil unless a backup contains an etcdha installation
 }
 
 const secretsDir = installation.SecretsDir
 
-// addSecret returns the name of a file that will have a value.
+// addSecret records a secret to be written later, and returns the path of its file.
 func (set *settings) addSecret(name, value string) string {
 	file := filepath.Join(secretsDir, name)
 	set.contents[file] = value + "\n"
 	return file
 }
 
-// createConfig writes nothing before etcd and the store have answered.
+// createConfig creates the configuration and its keys. It writes nothing until etcd and the store have answered.
 func (s *setup) createConfig(ctx context.Context) error {
 	set := &settings{Name: s.store.Cluster, Template: s.template, ForChart: s.print == printValues, NodeKey: filepath.Join(secretsDir, "node-key"),
 		Secrets: map[string]string{}, contents: map[string]string{}}
@@ -75,17 +75,20 @@ func (s *setup) createConfig(ctx context.Context) error {
 			return err
 		}
 	}
+
 	node, nodeErr := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey))
 	recovery, recoveryErr := loadKey(s.recoveryKey)
 	ownerErr := s.checkKeyOwner()
 	if err := cmp.Or(nodeErr, recoveryErr, ownerErr); err != nil {
 		return err
 	}
+
 	set.NodeRecipient, set.RecoveryRecipient = node.recipient, recovery.recipient
 	content, err := set.render(s.config)
 	if err != nil {
 		return err
 	}
+
 	if set.kept != nil {
 		return s.restoreConfig(set, content)
 	}
@@ -100,6 +103,7 @@ func (s *setup) writeNew(set *settings, content string, node, recovery key) erro
 		_, err := fmt.Fprintf(console.Verbatim(s.out), "\n%s\n", content)
 		return err
 	}
+
 	files := []file{recovery.file, node.file}
 	for name, secret := range set.contents {
 		files = append(files, file{filepath.Join(filepath.Dir(s.config), name), secret})
@@ -107,18 +111,20 @@ func (s *setup) writeNew(set *settings, content string, node, recovery key) erro
 	if err := s.write(files, content); err != nil {
 		return fail.WithHint(err, "run this command as root, or pass --config FILE")
 	}
+
 	s.ok("keys", "the node key %s stays here for rehearsals; the recovery key %s must be moved off this host", node.name, recovery.name)
 	s.ok("configuration", "%s", s.config)
 	return nil
 }
 
-// write writes the configuration last, so that it names no missing file.
+// write creates the secret files and the configuration. The configuration comes last, so that it never refers to a missing file.
 func (s *setup) write(files []file, content string) error {
 	for _, f := range files {
 		if err := f.create(secret); err != nil {
 			return err
 		}
 	}
+
 	if own, _ := option.HasOwnConfig(s.config); !own {
 		if err := os.Rename(s.config, s.config+".packaged"); err == nil {
 			s.ok("package", "the unedited default configuration was renamed to %s.packaged", s.config)
@@ -127,7 +133,7 @@ func (s *setup) write(files []file, content string) error {
 	return file{s.config, content}.create(secret)
 }
 
-// askStore asks on a terminal if the flags lack the store.
+// askStore prompts for the store if no flag names one and a terminal is available.
 func (s *setup) askStore(ctx context.Context, _ *settings) error {
 	if len(s.store.URLs.Value()) == 0 && console.CanAsk() {
 		url, err := console.Ask(ctx, "Store for the backups, such as s3://bucket/etcd or /var/backups/etcd: ")
@@ -141,13 +147,15 @@ func (s *setup) askStore(ctx context.Context, _ *settings) error {
 			return err
 		}
 	}
+
 	_, err := s.store.KeepOne(s.Call)
 	return err
 }
 
-// askAlerts asks on a terminal for the URLs that neither the flags nor a backup have.
+// askAlerts prompts for the webhook URL and the ping URL, unless a flag or a backup provides them.
 func (s *setup) askAlerts(ctx context.Context, set *settings) error {
-	mayAsk := s.webhook == "" && set.kept == nil && console.CanAsk() // a line with --store and --webhook runs without questions
+	// With --webhook, the command must run without prompts.
+	mayAsk := s.webhook == "" && set.kept == nil && console.CanAsk()
 	for _, q := range []struct {
 		url, file      *string
 		name, question string
@@ -179,26 +187,32 @@ func (s *setup) findEtcd(ctx context.Context, set *settings) error {
 		return err
 	}
 	defer cluster.Close()
+
 	silent := cluster.Discover(ctx)
 	members := len(cluster.Members) + len(silent)
+
 	set.live = etcd
 	set.connect(etcd)
 	s.chooseLocal(ctx, set, cluster)
+
 	own := etcdflags.OfHost("/")
 	isMoved := own.DataDir() != datadir.Default && !own.IsManaged()
 	if isMoved && s.wantsService() && own.Owner().Cluster == cluster.ID {
 		set.DataDir = own.DataDir()
 	}
+
 	set.Kubernetes = host.FindAPIServer() != nil || own.Installer != nil
 	presets := keptPresets(ctx, own, cluster)
 	set.Files = strings.Join(append(presets, keptOfUnit(ctx, cluster)...), ", ")
 	set.Audit = len(presets) > 0 && members >= 3
+
 	s.ok("etcd", "%s, through %s", english.Plural(members, "member", ""), strings.Join(set.Etcd.Endpoints, ", "))
 	s.warnOfV2Keys(cluster)
 	return nil
 }
 
-// warnOfV2Keys needs the files of a member on this host. etcd 3.6 does not start with such keys.
+// warnOfV2Keys warns if a member on this host has keys of the v2 API. Only etcd 3.5 is checked, because 3.6 does not
+// start with such keys.
 func (s *setup) warnOfV2Keys(cluster *snapshot.Cluster) {
 	if !slices.ContainsFunc(cluster.Members, func(m *snapshot.Member) bool { return strings.HasPrefix(m.Status.Version, "3.5.") }) {
 		return
@@ -209,7 +223,7 @@ func (s *setup) warnOfV2Keys(cluster *snapshot.Cluster) {
 	}
 }
 
-// connect takes a connection in the form that a configuration needs: with schemes, and with absolute paths.
+// setConnection stores etcd's connection settings as the configuration needs them: with URL schemes and absolute paths.
 func (set *settings) connect(etcd etcdclient.Config) {
 	for i, endpoint := range etcd.Endpoints {
 		etcd.Endpoints[i] = withScheme(etcd, endpoint)
@@ -219,6 +233,7 @@ func (set *settings) connect(etcd etcdclient.Config) {
 			*name = abs
 		}
 	}
+
 	if etcd.User != "" {
 		set.Password = set.addSecret("password", etcd.Password)
 	}
@@ -236,13 +251,14 @@ func withScheme(etcd etcdclient.Config, endpoint string) string {
 	return "https://" + endpoint
 }
 
-// render returns the configuration, after it has read it as the daemon will.
+// render returns the text of the configuration, after validating it with the daemon's parser.
 func (set *settings) render(path string) (string, error) {
 	functions := template.FuncMap{"quote": config.Quote}
 	var content bytes.Buffer
 	if err := template.Must(template.New("").Funcs(functions).Parse(configTemplate)).Execute(&content, set); err != nil {
 		return "", err
 	}
+
 	_, err := config.Read(path, config.Options{
 		ReadConfig: func(string) ([]byte, error) { return content.Bytes(), nil },
 		ReadFile: func(name string) ([]byte, error) {

@@ -23,7 +23,7 @@ func (f file) create(mode fs.FileMode) error {
 	return hostservice.CreateFile(f.name, f.content, mode)
 }
 
-// key is an identity of age.
+// key is an age private key and its public recipient.
 type key struct {
 	file
 	recipient string
@@ -39,11 +39,13 @@ func loadKey(name string) (key, error) {
 	if _, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable {
 		return key{}, err
 	}
+
 	recipients := identities.Recipients()
 	if len(recipients) == 0 {
 		return key{},
 			fail.WithHint(fail.Usagef("%s exists but is not a key in age-keygen format", name), "give another --recovery-key FILE")
 	}
+
 	content, err := textfile.Read(name)
 	return key{file{name, string(content)}, recipients[0]}, err
 }
@@ -53,6 +55,7 @@ func newKey(name string) (key, error) {
 	if err != nil {
 		return key{}, err
 	}
+
 	content := fmt.Sprintf("# Decrypts etcd backups: etcdha ... --identity FILE\n# public key: %s\n%s\n", identity.Recipient(), identity)
 	return key{file{name, content}, identity.Recipient().String()}, nil
 }

@@ -28,12 +28,12 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// listLimit is enough for a busy member to list the others.
+// listTimeout limits a request to one member. It allows for a busy member.
 const listLimit = 10 * time.Second
 
 func (s *setup) namedHosts() []string { return cmdline.SplitLists(s.hosts.Value()...) }
 
-// setUpHosts starts the service with the proved installation: here, and then on one host after the other.
+// setUpHosts starts the service on this host, and then installs and starts it on each of the other hosts in turn.
 func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	session, err := option.NewSession(s.Call)
 	if err != nil {
@@ -60,6 +60,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 			s.doubt("store", "unless %s is on shared storage, each node will see only its own backups and change log", store.URL)
 		}
 	}
+
 	var failed, hints []string
 	var errs []error
 	for _, h := range hosts {
@@ -74,6 +75,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 			}
 		}
 	}
+
 	if len(failed) == 0 {
 		return nil
 	}
@@ -81,7 +83,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	return fail.ReplaceHint(errors.Join(errs...), "%s", strings.Join(hints, "\n"))
 }
 
-// An otherHost is a host of --hosts.
+// An otherHost is a host named in --hosts, with the result of the login.
 type otherHost struct {
 	name     string
 	machine  *remote.Machine
@@ -140,9 +142,10 @@ func (s *setup) printInstallation(ctx context.Context) error {
 	return json.NewEncoder(s.Stdout).Encode(sent)
 }
 
-// nameUnfinished prints the work that other commands have left on this host, and in the clusters of a configuration.
+// printUnfinished prints the work that other commands have left unfinished on this host and in the configured clusters.
 func (s *setup) nameUnfinished(ctx context.Context, f *config.File) {
-	all := unfinished.OnHost(cmdline.Now(), s.step != stepJoin && remote.IsLocked(cmdline.Now())) // the sender has the lock
+	// During a join, the host's lock belongs to the init that set up this host, so it does not indicate other work.
+	all := unfinished.OnHost(cmdline.Now(), s.step != stepJoin && remote.IsLocked(cmdline.Now()))
 	for _, c := range f.Clusters {
 		askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*struct{}, error) {
 			all = append(all, unfinished.InCluster(ctx, client.ActiveConnection())...)
@@ -152,14 +155,14 @@ func (s *setup) nameUnfinished(ctx context.Context, f *config.File) {
 	option.PrintUnfinished(s.Call, s.out, unfinished.Findings(all...))
 }
 
-// listMembers returns nil if no member of a cluster answers.
+// listMembers returns a cluster's member list, or nil if no member answers.
 func listMembers(ctx context.Context, c config.Cluster) *clientv3.MemberListResponse {
 	return askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*clientv3.MemberListResponse, error) {
 		return client.MemberList(ctx, clientv3.WithSerializable())
 	})
 }
 
-// askAny returns the answer of the first member that gives one, or nil.
+// askAny sends a request to each member in turn, and returns the first successful response, or nil.
 func askAny[T any](ctx context.Context, c config.Cluster, ask func(context.Context, *clientv3.Client) (*T, error)) *T {
 	etcd := option.Settings{Live: &c}.Client()
 	for _, endpoint := range endpoints.NewFinder(&c, slog.New(slog.DiscardHandler)).Complete(ctx, *etcd) {
@@ -167,10 +170,11 @@ func askAny[T any](ctx context.Context, c config.Cluster, ask func(context.Conte
 		if err != nil {
 			continue
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, listLimit)
 		answer, err := ask(ctx, client)
 		cancel()
-		_ = client.Close() // nothing is in flight
+		_ = client.Close() // the request has finished
 		if err == nil {
 			return answer
 		}
@@ -193,6 +197,7 @@ func otherHosts(ctx context.Context, f *config.File) (all []string) {
 		if list == nil {
 			continue
 		}
+
 		var others []string
 		own := ""
 		for _, m := range list.Members {
@@ -203,10 +208,12 @@ func otherHosts(ctx context.Context, f *config.File) (all []string) {
 				own = names[0]
 			}
 		}
+
 		if len(others) < len(list.Members) {
 			all = append(all, withKeys(ctx, c, own, others)...)
 		}
 	}
+
 	slices.Sort(all)
 	return slices.Compact(all)
 }

@@ -1,5 +1,5 @@
-// Package initcmd has etcdha init, which leads from nothing to a protected cluster. Each step keeps what an earlier run has
-// made, so that the command can be repeated.
+// Package initcmd implements etcdha init, which sets up scheduled backups for a cluster. Each step keeps the results of
+// an earlier run, so the command is safe to repeat.
 package initcmd
 
 import (
@@ -44,11 +44,11 @@ const (
 	printPolicy = "policy"
 )
 
-// Values of the hidden --step, with which init runs its parts elsewhere.
+// Values of the hidden flag --step, with which init runs a part of its work in another process.
 const (
-	stepProof = hostservice.ProofStep // as the service
-	stepJoin  = provision.JoinStep    // on another host
-	stepPack  = provision.PackStep    // for the hosts of new members
+	stepProof = hostservice.ProofStep // test the configuration in the service's sandbox
+	stepJoin  = provision.JoinStep    // install the service on another host
+	stepPack  = provision.PackStep    // print the installation for the hosts of new members
 )
 
 // Command returns etcdha init.
@@ -119,7 +119,7 @@ them and on this host. After you change the configuration, run init with --hosts
 type setup struct {
 	*initOptions
 	*cmdline.Call
-	out       io.Writer // for people
+	out       io.Writer // human-readable output
 	installer *hostservice.Installer
 }
 
@@ -127,6 +127,7 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 	if o.config, err = filepath.Abs(o.config); err != nil {
 		return err
 	}
+
 	s := &setup{initOptions: o, Call: c, out: c.Stdout}
 	if o.print != "" {
 		s.out = c.Stderr
@@ -165,6 +166,7 @@ func (s *setup) run(ctx context.Context) error {
 	default:
 		err = s.createConfig(ctx)
 	}
+
 	then := ""
 	if hosts := s.namedHosts(); len(hosts) > 0 {
 		then = "; then start the service here and on " + strings.Join(hosts, ", ")
@@ -177,16 +179,19 @@ func (s *setup) run(ctx context.Context) error {
 
 // keepConfig refuses flags that the existing configuration would silently ignore.
 func (s *setup) keepConfig() error {
-	f, err := option.ReadConfig(s.config) // only the service may have its variables
+	// ReadConfig also works if the configuration uses variables that only the service has.
+	f, err := option.ReadConfig(s.config)
 	if err != nil {
 		return err
 	}
+
 	url := ""
 	if s.IsTyped("store") {
 		if url, err = s.storeURL(); err != nil {
 			return err
 		}
 	}
+
 	for flag, has := range map[string]bool{
 		"store":   slices.ContainsFunc(f.Stores, func(store config.Store) bool { return option.SamePlace(store.URL, url) }),
 		"cluster": slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return c.Name == s.store.Cluster }),
@@ -195,13 +200,14 @@ func (s *setup) keepConfig() error {
 		"endpoints":        slices.ContainsFunc(f.Clusters, s.hasTypedEndpoint),
 		"ping-url":         slices.Contains(pingURLs(f), s.pingURL),
 		"webhook-template": slices.ContainsFunc(f.Webhooks, func(w config.Webhook) bool { return w.Template == s.template }),
-		"recovery-key":     s.hasRecoveryKey(f) || !s.hasKeyFile(), // it was taken away
+		"recovery-key":     s.hasRecoveryKey(f) || !s.hasKeyFile(), // the user may have moved the key off this host
 	} {
 		if s.IsTyped(flag) && !has {
 			return fail.WithHint(fail.Usagef("%s already exists and does not match --%s", s.config, flag),
 				"edit that file, or the secrets file that it refers to, then run etcdha init%s again", s.Repeat("config"))
 		}
 	}
+
 	s.ok("configuration", "%s already exists and was not changed", s.config)
 
 	for _, dir := range option.StoreDirs(f) {
@@ -238,19 +244,21 @@ func (s *setup) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if len(s.namedHosts()) > 0 {
 		err = s.setUpHosts(ctx, f)
 	}
-	if !isReused { // otherwise the init that ran the proof has just printed them
+	if !isReused { // the init that ran the proof has already printed the reminders
 		s.printReminders(f)
 	}
 	if err != nil {
 		return err
 	}
+
 	return s.printNext(ctx, f)
 }
 
-// proveHost prepares the service of this host, and proves the configuration. isReused is as for [setup.proveOnce].
+// proveHost prepares this host's service, and tests the configuration. isReused means that a recent proof was accepted instead.
 func (s *setup) proveHost(ctx context.Context) (_ *config.File, isReused bool, _ error) {
 	f, err := option.ReadConfig(s.config)
 	if err == nil && s.wantsService() {
@@ -275,7 +283,7 @@ func (s *setup) proveHost(ctx context.Context) (_ *config.File, isReused bool, _
 	return f, isReused, err
 }
 
-// proveAndRead runs the proof, and reports whether a recovery could also read its backup, and would have all keys of the cluster.
+// proveAndRead runs the [proof]. It reports whether a recovery could read the test backup, and would find all cluster keys in it.
 func (s *setup) proveAndRead(ctx context.Context, f *config.File) (bool, error) {
 	checks, err := s.prove(ctx)
 	if err != nil {
@@ -296,7 +304,7 @@ func (s *setup) hasKeyFile() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// hasRecoveryKey reports whether the file of --recovery-key is here, and opens the backups of a configuration.
+// hasRecoveryKey reports whether the file in --recovery-key exists, and its key is a recipient in the configuration.
 func (s *setup) hasRecoveryKey(f *config.File) bool {
 	k, err := loadKey(s.recoveryKey)
 	return err == nil && slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return slices.Contains(c.Encryption.Recipients, k.recipient) })

@@ -18,7 +18,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// kept is an installation from a backup.
+// kept is an etcdha installation that was found in a backup.
 type kept struct {
 	installation.Found
 	backups []*snapshot.Backup // all encrypted backups of the cluster, oldest first
@@ -27,7 +27,8 @@ type kept struct {
 const unusableHint = "if a newer version of etcdha took the backup, run init with that version; " +
 	"otherwise write the configuration yourself: docs/daemon.md"
 
-// findKept returns nil without an installation, and if keys were replaced after it.
+// findKept returns the installation that is saved in the backups. It returns nil if none was saved, or if the keys were
+// replaced since.
 func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kept, error) {
 	found, err := installation.Find(backups, key)
 	switch {
@@ -46,17 +47,20 @@ func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kep
 // isSigned reports whether only signed backups are used.
 func (s *setup) isSigned() bool { return len(s.store.VerifyKeys.Value()) > 0 }
 
-// restoreConfig writes the kept installation, with the connection and the credentials of a configuration for this host.
+// restoreConfig writes the installation from a backup. The etcd connection and the credentials come from forHost, a
+// configuration generated for this host.
 func (s *setup) restoreConfig(set *settings, forHost string) error {
 	k, here := set.kept, installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: s.isSigned()}
 	here.IsStore = func(url string) bool { return option.SamePlace(url, set.URL) }
 	for name, content := range set.contents {
 		here.Secrets[name] = []byte(content)
 	}
+
 	omitted, err := k.Fit(here)
 	if err != nil {
 		return err
 	}
+
 	content, f, err := k.Config()
 	if err == nil && !slices.Contains(k.Recipients(), set.RecoveryRecipient) {
 		err = errors.New("the recovery key is not among the encryption recipients in that configuration")
@@ -65,10 +69,12 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 		return fail.WithHint(fail.Verificationf("the etcdha configuration saved in backup %s cannot be used: %v", k.From.ID, err),
 			unusableHint)
 	}
+
 	s.printKept(set, f, omitted)
-	if s.DryRun { // the text can have secrets
+	if s.DryRun { // do not print the configuration, which may contain secrets
 		return nil
 	}
+
 	var files []file
 	for name, secret := range k.Secrets {
 		files = append(files, file{filepath.Join(filepath.Dir(s.config), name), string(secret)})
@@ -76,11 +82,13 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 	if err := s.write(files, content); err != nil {
 		return fail.WithHint(err, "run this command as root, or pass --config FILE")
 	}
+
 	s.ok("configuration", "%s", s.config)
 	return nil
 }
 
-// printKept shows who will get what, since only a signature proves who has written an installation.
+// printKept lists the stores, files and recipients of a restored installation. The user must review them, because an
+// unsigned backup may have been written by anyone.
 func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	k, c := set.kept, f.Clusters[0]
 	s.ok("installation", "from backup %s: %s, %s, %s", k.From.ID,
@@ -91,6 +99,7 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	if len(c.WithFiles) > 0 {
 		s.ok("files", "%s", strings.Join(c.WithFiles, ", "))
 	}
+
 	for _, recipient := range k.Recipients() {
 		isProved := s.isSigned() || recipient == set.RecoveryRecipient
 		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
@@ -105,12 +114,13 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 		s.doubt("recipient", "the key %s decrypts the newest backup, but will not decrypt future backups: add it as a recipient in %s",
 			key, s.config)
 	}
+
 	for _, setting := range omitted {
 		s.doubt("left out", "%s", setting)
 	}
 }
 
-// printNotKept says what does not come back without an installation.
+// printNotKept lists the settings that must be added by hand because no backup contains the installation.
 func (s *setup) printNotKept(set *settings) {
 	missing := []string{"further stores and recipients", "changed schedules"}
 	if set.Ping == "" {
@@ -119,6 +129,7 @@ func (s *setup) printNotKept(set *settings) {
 	if set.Webhook == "" {
 		missing = slices.Insert(missing, 0, "the webhook")
 	}
+
 	s.doubt("installation", "some settings could not be restored from the backups. If you need them, add them to %s: %s",
 		s.config, strings.Join(missing, ", "))
 }

@@ -9,15 +9,17 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// chooseLocal names the member on this host, if it is one of the endpoints. All nodes get the file, so the loopback URL of that
-// member is best. Without one, the endpoints become those of all members, and each daemon finds its own.
-// Endpoints that the user has given stay.
+// chooseLocal sets the endpoint of this host's member, if that member is among the endpoints.
+//
+// All nodes share the configuration, so a loopback URL is preferred. If the member has no loopback URL, the endpoints
+// list all voters, and each daemon finds its own member. Endpoints that the user has given are not changed.
 func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapshot.Cluster) {
 	endpoints := set.Etcd.Endpoints
 	if i := slices.IndexFunc(endpoints, etcdclient.OnLoopback); i >= 0 {
 		set.Local = endpoints[i]
 		return
 	}
+
 	i := slices.IndexFunc(cluster.Members, func(m *snapshot.Member) bool {
 		url := withScheme(set.Etcd, m.Endpoint)
 		return slices.Contains(endpoints, url) && host.IsLocal(url)
@@ -25,9 +27,11 @@ func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapsho
 	if i < 0 {
 		return
 	}
-	if set.Etcd.User == "" { // a password cannot be checked without quorum
+
+	if set.Etcd.User == "" { // etcd cannot check a password without quorum
 		set.Local = s.loopbackOf(ctx, set.Etcd, cluster.ID, cluster.Members[i])
 	}
+
 	switch isGiven := len(s.etcd.Endpoints()) > 0 || s.IsSet("discovery-srv"); {
 	case isGiven:
 	case set.Local != "":
@@ -37,12 +41,14 @@ func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapsho
 	}
 }
 
-// loopbackOf returns the loopback URL at which a member answers, or "". Its certificate may lack that address.
+// loopbackOf returns the loopback URL at which a member answers, or "". It tries the URL, because the member's
+// certificate may not cover it.
 func (s *setup) loopbackOf(ctx context.Context, etcd etcdclient.Config, cluster uint64, m *snapshot.Member) string {
 	url := host.LoopbackURL(cluster, m.ID)
 	if url == "" || host.IsNotHTTPS(url) != host.IsNotHTTPS(withScheme(etcd, m.Endpoint)) {
 		return ""
 	}
+
 	etcd.Endpoints = []string{url}
 	there, err := snapshot.Connect(ctx, etcd, s.Log)
 	if err != nil {
@@ -50,6 +56,7 @@ func (s *setup) loopbackOf(ctx context.Context, etcd etcdclient.Config, cluster 
 		return ""
 	}
 	defer there.Close()
+
 	if there.Member(m.ID) == nil {
 		return ""
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// This file prints what is left to do after init. The steps and their order are those of docs/tutorial.md.
+// This file prints the steps that follow init, in the same order as docs/tutorial.md.
 
 const guardMember = "etcdha member guard"
 
@@ -21,7 +21,7 @@ func needsGuard() bool { return host.NeedsGuard(etcdflags.OfHost("/")) }
 
 func (s *setup) warnOfGuard() {
 	detail := "is missing: if this host's etcd loses its data, it could start a new, empty cluster"
-	if s.step == stepJoin { // the next steps are only about the host of the command
+	if s.step == stepJoin { // the final advice covers only the host where init was typed
 		detail += "; to prevent that, run there: " + guardMember
 	}
 	console.PrintWarning(s.out, "guard", detail)
@@ -52,11 +52,11 @@ func (s *setup) printNext(ctx context.Context, f *config.File) error {
 		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))
 	case len(s.namedHosts()) > 0:
 		s.printLastSteps(isUnguarded)
-	case len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // several instances could not elect one
+	case len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // without etcd, several daemons could not hold an election
 		s.printStart(nil, hostservice.IsUp(ctx), isUnguarded)
 	default:
 		others := otherHosts(ctx, f)
-		if len(others) == 0 { // with an external etcd, the members do not show the nodes
+		if len(others) == 0 { // the member list of an external etcd does not reveal the control-plane nodes
 			console.Printf(s.out, "\nIf there are more control-plane nodes, list them in: %s\n", hostservice.JoinCommand)
 		}
 		s.printStart(others, hostservice.IsUp(ctx), isUnguarded)
@@ -83,7 +83,7 @@ func (s *setup) printStart(others []string, isUpHere, isUnguarded bool) {
 	console.PrintThen(s.out, purpose+":", "etcdha init --hosts "+text.Quote(hosts))
 }
 
-// printLastSteps prints what follows init --hosts. The guard cannot come earlier, because the other nodes may lack etcdha until then.
+// printLastSteps prints the steps after init --hosts. They include member guard, which needs etcdha installed on every node.
 func (s *setup) printLastSteps(isUnguarded bool) {
 	if isUnguarded {
 		console.Printf(s.out, "\nTo guard etcd against an empty disk, run on each node in turn:\n      %s\n", guardMember)

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/storage/s3"
 )
 
-// partitions maps the beginning of a region to its partition of AWS. The SDK does not export its table.
+// partitions maps a region prefix to its AWS partition. The SDK does not export its own table.
 var partitions = map[string]string{"us-gov-": "aws-us-gov", "cn-": "aws-cn", "eusc-": "aws-eusc"}
 
 var amazonDomains = []string{".amazonaws.com", ".amazonaws.com.cn", ".amazonaws.eu", ".api.aws"}
@@ -22,7 +22,7 @@ func isAmazon(s s3.Settings) bool {
 	return slices.ContainsFunc(amazonDomains, func(domain string) bool { return strings.HasSuffix(u.Hostname(), domain) })
 }
 
-// partition returns the second field of the store's ARNs. Other servers than Amazon's use "aws" in every region.
+// partition returns the AWS partition for the store's ARNs. S3 servers other than Amazon's use "aws" in every region.
 func partition(s s3.Settings) string {
 	for region, name := range partitions {
 		inRegion := strings.HasPrefix(s.Region, region) || strings.Contains(s.Endpoint, "."+region)

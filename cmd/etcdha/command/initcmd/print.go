@@ -19,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/storage/s3"
 )
 
-// printValues prints the values of the chart: the text of the configuration, and the files to mount.
+// printValues prints the values for the Helm chart: the configuration, and the files to mount.
 func (s *setup) printValues(f *config.File) error {
 	kept, err := keptFilesValue(f)
 	if err != nil {
@@ -29,6 +29,7 @@ func (s *setup) printValues(f *config.File) error {
 	if err != nil {
 		return err
 	}
+
 	values := "config: |\n"
 	for line := range strings.Lines(string(textfile.Decode(content))) {
 		values += "  " + strings.TrimSuffix(line, "\n") + "\n"
@@ -36,6 +37,7 @@ func (s *setup) printValues(f *config.File) error {
 	if _, err := io.WriteString(console.DataWriter(s.Stdout), values+kept); err != nil {
 		return err
 	}
+
 	console.Printf(s.out, "\nThe chart reads the keys from a Secret:\n  kubectl -n kube-system create secret generic etcdha "+
 		"--from-file=%s\n", text.Quote(filepath.Join(filepath.Dir(s.config), secretsDir)))
 	console.PrintNext(s.out, "helm install etcdha deploy/helm/etcdha -n kube-system --set image.repository=IMAGE --values FILE")
@@ -50,7 +52,7 @@ type statement struct {
 	Condition map[string]map[string]string `json:",omitempty"`
 }
 
-// printPolicy prints the rights that the daemon needs in the store of the flags, or else in those of the configuration.
+// printPolicy prints an IAM policy for the daemon. It covers the store in --store or, without that flag, the configured stores.
 func (s *setup) printPolicy(hasConfig bool) error {
 	url, err := s.storeURL()
 	urls := []string{url}
@@ -60,6 +62,7 @@ func (s *setup) printPolicy(hasConfig bool) error {
 	if err != nil {
 		return err
 	}
+
 	var statements []statement
 	for _, url := range urls {
 		if kind, u, _ := kinds.Find(url); kind.Scheme == s3.Kind.Scheme {
@@ -78,6 +81,7 @@ func (s *setup) printPolicy(hasConfig bool) error {
 		return fail.WithHint(fail.Usagef("an IAM policy applies only to S3 stores"),
 			"docs/storage.md lists the permissions for other stores")
 	}
+
 	encoder := json.NewEncoder(console.DataWriter(s.Stdout))
 	encoder.SetIndent("", "  ")
 	return encoder.Encode(struct {
@@ -91,6 +95,7 @@ func configuredStores(name string) (urls []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, store := range f.Stores {
 		urls = append(urls, store.URL)
 	}
@@ -99,27 +104,33 @@ func configuredStores(name string) (urls []string, _ error) {
 
 const remainingDays = "s3:object-lock-remaining-retention-days"
 
-// rightsIn joins the writer, the reader and the pruner of docs/storage.md.
+// permissionsFor returns the IAM statements that allow writing, reading and pruning backups in a store.
 func rightsIn(s s3.Settings) []statement {
 	allow := func(resource string, actions ...string) statement {
 		return statement{Effect: "Allow", Action: actions, Resource: resource}
 	}
+
 	arn := "arn:" + partition(s)
 	bucket, keys := arn+":s3:::"+s.Bucket, path.Join(s.Prefix, "*")
 	all := []statement{
-		allow(bucket, "s3:ListBucket", "s3:ListBucketVersions", "s3:GetBucketObjectLockConfiguration", "s3:ListBucketMultipartUploads"), // without a condition, so that a missing object is a 404
+		// ListBucket has no prefix condition, so that S3 answers 404 for a missing object.
+		allow(bucket, "s3:ListBucket", "s3:ListBucketVersions", "s3:GetBucketObjectLockConfiguration", "s3:ListBucketMultipartUploads"),
 		allow(bucket+"/"+keys, "s3:GetObject", "s3:GetObjectVersion", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts", "s3:GetObjectRetention", "s3:GetObjectLegalHold"),
 	}
+
 	if s.LockMode != "" {
 		days := strconv.Itoa(int(s.LockFor/duration.Day) + 1)
 		lock := allow(bucket+"/"+keys, "s3:PutObjectRetention")
 		lock.Condition = map[string]map[string]string{"NumericLessThanEquals": {remainingDays: days}}
 		all = append(all, lock)
-		if !isAmazon(s) { // MinIO does not set the key for an upload, so that the limit alone denies each one.
+
+		// MinIO does not set this condition key for uploads, so the limit above would deny every upload.
+		if !isAmazon(s) {
 			lock.Condition = map[string]map[string]string{"Null": {remainingDays: "true"}}
 			all = append(all, lock)
 		}
 	}
+
 	if s.SSEKMSKeyID != "" {
 		key := allow(s.SSEKMSKeyID, "kms:GenerateDataKey", "kms:Decrypt")
 		if _, alias, isAlias := strings.Cut(s.SSEKMSKeyID, "alias/"); isAlias {

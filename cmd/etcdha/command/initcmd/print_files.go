@@ -13,13 +13,15 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// keptFilesValue returns the value keptFiles as YAML, or "". The chart cannot look at a node, and knows only the usual directories.
+// keptFilesValue returns the Helm value keptFiles as YAML, or "". The chart needs this list because it cannot inspect a
+// node, and knows only the default directories.
 func keptFilesValue(f *config.File) (string, error) {
 	var words []string
 	for _, c := range f.Clusters {
 		words = append(words, c.WithFiles...)
 	}
 	words = slices.DeleteFunc(words, func(entry string) bool { return entry != kubeadm.Word && !installer.IsWord(entry) })
+
 	names, _, err := host.KeptFiles(words)
 	if err != nil || len(names) == 0 {
 		return "", err
@@ -27,12 +29,14 @@ func keptFilesValue(f *config.File) (string, error) {
 	if i := etcdflags.OfHost("/").Installer; i != nil {
 		names = slices.Concat(names, i.Server.UnitFiles)
 	}
+
 	var items []string
 	for _, name := range names {
 		if target, err := filepath.EvalSymlinks(name); err == nil { // a unit can name optional files
 			items = append(items, fmt.Sprintf("- %q\n", name), fmt.Sprintf("- %q\n", target))
 		}
 	}
+
 	slices.Sort(items)
 	return "keptFiles:\n" + strings.Join(slices.Compact(items), ""), nil
 }

@@ -14,14 +14,15 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// A proof tries the configuration in this process, with the daemon's own code.
+// A proof tests the configuration by running the daemon's checks and jobs once, in this process.
 type proof struct {
 	*setup
 	report func(snapshot.Check)
 }
 
 func (p proof) run(ctx context.Context) error {
-	ctx = diskspace.With(ctx, diskspace.Routine) // a person waits for this rehearsal
+	// A user is waiting for this rehearsal, so it may use as much disk space as a routine job.
+	ctx = diskspace.With(ctx, diskspace.Routine)
 	service, err := daemoncmd.NewService(p.Call, p.config, nil)
 	if err != nil {
 		return err
@@ -29,12 +30,15 @@ func (p proof) run(ctx context.Context) error {
 	if err := p.check(ctx, service); err != nil {
 		return err
 	}
+
 	for _, job := range []jobname.Name{jobname.Snapshot, jobname.Rehearse, jobname.VerifyForeign} {
 		if err := p.runJob(ctx, service.File(), job); err != nil {
 			return err
 		}
 	}
+
 	p.reportRoom(ctx, service)
+
 	if err := service.TestWebhooks(ctx); err != nil {
 		return fail.WithHint(err, "correct the webhook in %s or in its secrets file, then repeat the command", p.config)
 	}
@@ -44,7 +48,7 @@ func (p proof) run(ctx context.Context) error {
 	return nil
 }
 
-// check reports only what is wrong or doubtful.
+// check runs the daemon's checks, and reports only failures and warnings.
 func (p proof) check(ctx context.Context, service *daemon.Service) error {
 	things, err := service.Check(ctx)
 	for _, t := range things {
@@ -61,12 +65,13 @@ func (p proof) check(ctx context.Context, service *daemon.Service) error {
 	return err
 }
 
-// tolerateMembers turns the failures of single members into warnings if the cluster serves, which its lock shows.
-// New credentials have to reach the other nodes while one is down.
+// tolerateMembers turns the failures of single members into warnings if the lock check has passed, which proves quorum.
+// init must be able to distribute new credentials while one node is down.
 func tolerateMembers(checks snapshot.Checks) {
 	if !slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.Name == "lock" && c.Verdict == snapshot.Match }) {
 		return
 	}
+
 	for i, c := range checks {
 		if c.Verdict == snapshot.Mismatch && slices.Contains([]string{"endpoints", "members", "local", "emergency"}, c.Name) {
 			checks[i].Verdict, checks[i].Detail = snapshot.NotComparable, "warning: "+c.Detail
@@ -78,15 +83,19 @@ func (p proof) runJob(ctx context.Context, f *config.File, job jobname.Name) err
 	if !slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return c.Has(job) }) {
 		return nil
 	}
+
 	service, err := daemoncmd.NewService(p.Call, p.config, &config.Run{Job: job})
 	if err != nil {
 		return err
 	}
+
 	var found keyChecks
 	service.Jobs.OnEncryption = found.add
 	defer found.each(p.report)
+
 	stop := p.Waiting(func() string { return string(job) })
 	defer stop()
+
 	return service.Once(ctx, func(r daemon.Outcome) {
 		if stop(); r.Err == nil {
 			p.report(snapshot.Check{Name: string(job), Verdict: snapshot.Match, Detail: r.Summary})
@@ -94,8 +103,8 @@ func (p proof) runJob(ctx context.Context, f *config.File, job jobname.Name) err
 	})
 }
 
-// keyChecks collects what the rehearsals in all stores find about the keys of Secrets. A missing key does not end the setup: backups
-// without it are better than none.
+// keyChecks collects the rehearsals' checks of the encryption-at-rest keys, without duplicates. A missing key does not
+// fail init, because backups without the key are better than no backups.
 type keyChecks struct {
 	mu     sync.Mutex
 	checks snapshot.Checks
@@ -104,6 +113,7 @@ type keyChecks struct {
 func (k *keyChecks) add(check snapshot.Check) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	check.Seconds = 0
 	if !slices.Contains(k.checks, check) {
 		k.checks = append(k.checks, check)

@@ -13,7 +13,8 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 )
 
-// relayLog repeats the JSON log of the proof in the form of this command's log. Other lines, such as a panic, are printed unchanged.
+// relayLog rewrites the JSON log of the proof's process to this command's logger. Other lines, such as a panic, are
+// printed unchanged.
 func relayLog(ctx context.Context, c *cmdline.Call, log string) {
 	for line := range strings.Lines(log) {
 		var fields map[string]any
@@ -24,6 +25,7 @@ func relayLog(ctx context.Context, c *cmdline.Call, log string) {
 			fmt.Fprint(console.Verbatim(c.Stderr), line)
 			continue
 		}
+
 		var attrs []slog.Attr
 		for _, key := range slices.Sorted(maps.Keys(fields)) {
 			if !slices.Contains([]string{slog.TimeKey, slog.LevelKey, slog.MessageKey}, key) {

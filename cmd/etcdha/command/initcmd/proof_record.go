@@ -19,17 +19,17 @@ import (
 )
 
 const (
-	// proofRecordFile ends with a reboot, and only root can write it.
+	// proofRecordFile is the path of the [proofRecord]. A reboot deletes the file, and only root can write it.
 	proofRecordFile = "/run/etcdha-init.proved"
 
-	// proofLifetime is how long a proof counts. It is enough to put the recovery key away and to set up ssh.
+	// proofLifetime is how long a passed proof can be reused. It leaves time to save the recovery key and to set up ssh.
 	proofLifetime = time.Hour
 )
 
 // A proofRecord is a file with the digest of the installation that has last passed the proof on this host.
 type proofRecord struct {
 	file   string
-	digest string // of the present installation
+	digest string // digest of the current installation
 }
 
 // writtenAt returns when the record was written, or the zero time if it is missing.
@@ -41,30 +41,30 @@ func (r proofRecord) writtenAt() time.Time {
 	return info.ModTime()
 }
 
-// isFresh reports whether the present installation has passed within [proofLifetime].
+// isFresh reports whether the current installation has passed the proof within [proofLifetime].
 func (r proofRecord) isFresh() bool {
 	recorded, err := textfile.Read(r.file)
 	age := cmdline.Now().Sub(r.writtenAt())
 	return err == nil && string(recorded) == r.digest && age.Abs() < proofLifetime
 }
 
-// hasRisk reports whether the kept files have failed to decrypt the objects of the cluster, or could not be tried.
+// hasRisk reports whether the key files in a backup failed to decrypt the cluster's objects, or could not be read.
 func hasRisk(checks snapshot.Checks) bool {
 	return slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys || c.FilesUnread })
 }
 
-// proveOnce calls prove, unless init --hosts follows a proof that has just passed. Without --hosts, the proof is what the user asks for.
-// isReused reports that prove was not called.
+// proveOnce calls prove, unless the command has --hosts and the same installation has just passed. Without --hosts, it
+// always calls prove, because testing is then the command's purpose. isReused means that prove was not called.
 func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error)) (isReused bool, _ error) {
 	if len(s.namedHosts()) > 0 && r.isFresh() {
 		s.ok("proof", "passed on this host at %s UTC, with the same settings and files", r.writtenAt().UTC().Format(time.TimeOnly))
 		return true, nil
 	}
 
-	_ = os.Remove(r.file) // it may not exist
+	_ = os.Remove(r.file) // the file may not exist
 	hasPassed, err := prove()
 	if hasPassed {
-		_ = os.WriteFile(r.file, []byte(r.digest), secret) // without it, the proof is only repeated
+		_ = os.WriteFile(r.file, []byte(r.digest), secret) // if this fails, the next init just repeats the proof
 	}
 	return false, err
 }
@@ -88,7 +88,7 @@ func (s *setup) digestOf(ctx context.Context, f *config.File, unit *systemdunit.
 	for _, c := range f.Clusters {
 		fmt.Fprintf(digest, "%v\n", clusterID(ctx, c))
 
-		files, _ := keptFiles(c).All() // the archive was just made
+		files, _ := keptFiles(c).All() // cannot fail for an archive that was just created
 		for _, kept := range files {
 			fmt.Fprintf(digest, "%q %v %d:%d %q\n", kept.Name, kept.Mode, kept.UID, kept.GID, kept.Data)
 		}

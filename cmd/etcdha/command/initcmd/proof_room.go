@@ -18,18 +18,21 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// reportRoom says what the retention will take in each store on etcd's disk. It leaves out a store that fails.
+// reportDiskSpace estimates the space that the retained backups will use, for each store on etcd's disk. Stores that
+// fail are skipped.
 func (p proof) reportRoom(ctx context.Context, service *daemon.Service) {
 	for _, c := range service.File().Clusters {
 		checks, _ := jobs.AskStores(ctx, c, service.Jobs, func(ctx context.Context, name string, in *snapshot.Catalog) ([]snapshot.Check, error) {
 			if !kinds.IsDirectory(in.Store.String()) {
 				return nil, nil
 			}
+
 			_, place, _ := kinds.Find(in.Store.String())
 			disk, err := diskspace.Of(place.Path)
 			if err != nil || !disk.HasEtcd {
 				return nil, err
 			}
+
 			found, err := in.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})
 			if found.Backup == nil {
 				return nil, err
@@ -37,19 +40,22 @@ func (p proof) reportRoom(ctx context.Context, service *daemon.Service) {
 			listed, err := in.Index(ctx)
 			return []snapshot.Check{roomCheck(c, name, disk, len(listed), found.Backup.Stored.Size)}, err
 		})
+
 		for _, check := range slices.Concat(checks...) {
 			p.report(check)
 		}
 	}
 }
 
-// roomCheck judges a store that has count backups, of which the newest has size bytes.
+// diskSpaceCheck checks whether the retained backups will fit on a disk. The store has count backups, and the newest
+// has size bytes.
 func roomCheck(c config.Cluster, store string, disk diskspace.Disk, count int, size int64) snapshot.Check {
 	check := snapshot.Check{Name: "disk", Verdict: snapshot.NotComparable}
 	if !c.Has(jobname.Prune) {
 		check.Detail = "warning: " + disk.Dir + " shares etcd's disk, and no job prunes it"
 		return check
 	}
+
 	most, room := mostBackups(c, store, cmdline.Now()), max(disk.Free-disk.Reserve, 0)
 	changes := ""
 	if slices.Contains(c.Capture, store) {
@@ -57,27 +63,32 @@ func roomCheck(c config.Cluster, store string, disk diskspace.Disk, count int, s
 	}
 	check.Detail = fmt.Sprintf("%s shares etcd's disk: the retention keeps up to %d backups, about %s%s; there is room for %s more",
 		disk.Dir, most, console.Size(int64(most)*size), changes, console.Size(room))
+
 	if int64(most-count)*size > room {
 		check.Detail = "warning: " + check.Detail + ". Keep fewer backups, or use another disk"
 		return check
 	}
+
 	check.Verdict = snapshot.Match
 	return check
 }
 
-// mostBackups returns how many backups a lineage can have in a store just before a prune, if no backup counts for two rules.
+// mostBackups returns an upper bound for the number of backups of one lineage just before a prune. It assumes that no
+// backup satisfies two retention rules.
 func mostBackups(c config.Cluster, store string, now time.Time) int {
 	keep := c.KeepIn(store)
 	most, period := keep.Last+keep.Hourly+keep.Daily+keep.Weekly+keep.Monthly+keep.Yearly, max(keep.Within, keep.Moments)
-	if slices.Contains(c.Capture, store) { // one backup and the changes after it give every moment
+	if slices.Contains(c.Capture, store) { // with a change log, one backup covers all of keep.Moments
 		most, period = most+1, keep.Within
 	}
+
 	for _, job := range c.Jobs {
 		if job.Name == jobname.Prune {
 			next := job.Schedule.Next(now)
 			period += job.Schedule.Next(next).Sub(next)
 		}
 	}
+
 	for _, job := range c.Jobs {
 		if job.Name == jobname.Snapshot {
 			most += job.Schedule.Between(now, now.Add(period), cronjobs.MaxMissed)

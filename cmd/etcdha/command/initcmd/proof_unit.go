@@ -25,29 +25,30 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// An outcome is what a proof in the sandbox of the service hands back.
+// An outcome is the result of a proof that ran in the service's sandbox.
 type outcome struct {
 	Checks     snapshot.Checks
 	Failure    *remote.Failure
-	Kind       int      // of the failure, as an index of errorKinds, or -1
+	Kind       int      // index of the failure's kind in errorKinds, or -1
 	Variables  []string // the networkVariables that the service has
-	Unwritable []string // directories of stores
+	Unwritable []string // store directories that the service cannot write to
 }
 
 var errorKinds = []error{fail.ErrUsage, fail.ErrVerification, fail.ErrUnsafe, storage.ErrUnavailable}
 
-// networkVariables returns the names of the variables that decide how this process reaches a server.
+// networkVariables returns the names of the proxy and CA variables that are set in this process.
 func networkVariables() []string {
 	return slices.DeleteFunc([]string{
 		"http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "SSL_CERT_FILE", "SSL_CERT_DIR", "AWS_CA_BUNDLE",
 	}, func(name string) bool { return os.Getenv(name) == "" })
 }
 
-// prove runs the proof as the service, if there will be one. It prints the checks, and returns them.
+// prove runs the proof, in the service's sandbox if systemd will run the daemon. It prints the checks, and returns them.
 func (s *setup) prove(ctx context.Context) (snapshot.Checks, error) {
 	if !s.wantsService() {
 		return s.proveHere(ctx)
 	}
+
 	unit := hostservice.LoadUnit()
 	if unit == nil {
 		s.doubt("service", "the systemd unit is masked or unreadable, so the test backup and rehearsal run in this shell")
@@ -60,6 +61,7 @@ func (s *setup) prove(ctx context.Context) (snapshot.Checks, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	console.PrintChecks(s.out, o.Checks)
 	return o.Checks, o.err()
 }
@@ -76,18 +78,20 @@ func (s *setup) proveHere(ctx context.Context) (snapshot.Checks, error) {
 	return checks, err
 }
 
-// readAsRecover reads the backup as root in a new shell, which has neither the user nor the variables of the service.
-// It returns false if that has failed.
+// readAsRecover checks that root can read the backup in a fresh shell, without the service's user and variables. It
+// returns false if the read fails.
 func (s *setup) readAsRecover(ctx context.Context, f *config.File) bool {
 	if os.Geteuid() != 0 || !s.wantsService() {
 		return true
 	}
+
 	for _, c := range f.Clusters {
 		cmd := exec.CommandContext(ctx, s.installer.Program, "recover", "read", "--config="+s.config, "--cluster="+c.Name)
 		cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 			name, _, _ := strings.Cut(v, "=")
 			return !slices.Contains([]string{"PATH", "HOME", "TMPDIR", "AWS_EC2_METADATA_DISABLED"}, name)
 		})
+
 		stop := s.Waiting(func() string { return "read the backup as etcdha recover would" })
 		said, err := cmd.CombinedOutput()
 		stop()
@@ -96,42 +100,49 @@ func (s *setup) readAsRecover(ctx context.Context, f *config.File) bool {
 			return false
 		}
 	}
+
 	s.ok("recover", "root can read the backup in a new shell")
 	return true
 }
 
-// printOutcome is the other end of [hostservice.Installer.Prove].
+// printOutcome runs the proof, and prints its outcome as JSON. [hostservice.Installer.Prove] starts it in the service's sandbox.
 func (s *setup) printOutcome(ctx context.Context) error {
 	o := outcome{Variables: networkVariables()}
 	err := proof{s, func(c snapshot.Check) { o.Checks = append(o.Checks, c) }}.run(ctx)
+
 	o.Failure = remote.NewFailure(err)
 	o.Kind = slices.IndexFunc(errorKinds, func(kind error) bool { return errors.Is(err, kind) })
 	if f, err := option.ReadConfig(s.config); err == nil {
 		o.Unwritable = slices.DeleteFunc(option.StoreDirs(f), func(dir string) bool { return unix.Access(dir, unix.W_OK) == nil })
 	}
+
 	return json.NewEncoder(console.DataWriter(s.Stdout)).Encode(o)
 }
 
-// err returns the failure, with a hint about what this shell has and the service lacks.
+// err returns the proof's failure, if any. Its hint names the permissions and variables that the service lacks.
 func (o *outcome) err() error {
 	if o.Failure == nil {
 		return nil
 	}
+
 	err := fmt.Errorf("as the service: %w", o.Failure)
 	if o.Kind >= 0 {
 		err = fail.As(errorKinds[o.Kind], err)
 	}
+
 	hints := []string{cmp.Or(o.Failure.Hint, "fix the error, then repeat the command")}
 	for _, dir := range o.Unwritable {
 		hints = append(hints,
 			fmt.Sprintf("the service cannot write to %s; if that holds only backups, run: chown -R etcdha: %s", dir, text.Quote(dir)),
 			"on shared storage, such as NFS with root_squash, set the owner on the file server. To see the ids, run: id etcdha")
 	}
+
 	missing := slices.DeleteFunc(networkVariables(), func(name string) bool { return slices.Contains(o.Variables, name) })
 	if len(missing) > 0 {
 		hints = append(hints, fmt.Sprintf("this shell sets %s, but the service does not; to pass these variables to the service, "+
 			"run:", strings.Join(missing, ", ")),
 			fmt.Sprintf("(umask 077; env | grep -E '^(%s)=' >>%s)", strings.Join(missing, "|"), systemd.EnvironmentFile))
 	}
+
 	return fail.WithHint(err, "%s", strings.Join(hints, "\n"))
 }

@@ -24,8 +24,9 @@ if no such node is left, pass your saved recovery key: --recovery-key FILE
 if the existing keys were not created by etcdha init, write the configuration yourself: docs/daemon.md
 to start over with new keys, use another name: --cluster NAME`
 
-// checkRecoveryKey refuses to go on with another key than the cluster's backups have. The key in the safe would open nothing new.
-// With the right key, it looks for their installation.
+// checkRecoveryKey refuses a recovery key that does not decrypt the cluster's existing backups. Otherwise, the key that
+// the user has saved would silently stop working for new backups. If the key is right, checkRecoveryKey looks for an
+// installation in the backups.
 func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *snapshot.Catalog, m *snapshot.Member) error {
 	backups, err := encryptedBackups(ctx, catalog, m)
 	if err != nil {
@@ -37,6 +38,7 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 			"cluster", catalog.Cluster)
 		return nil
 	}
+
 	if backups, err = s.signed(ctx, *catalog, m, backups); err != nil {
 		return err
 	}
@@ -44,6 +46,7 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 	if err != nil {
 		return hasKeys(err)
 	}
+
 	set.hadKeys = true
 	set.kept, err = s.findKept(backups, key)
 	return err
@@ -53,12 +56,13 @@ func hasKeys(why error) error {
 	return fail.WithHint(fail.Usagef("this cluster already has backup keys: %v", why), keptKeysHint)
 }
 
-// signed returns the backups that a --verify-key has signed, or all without that flag.
+// signed returns the backups whose signature matches --verify-key. Without that flag, it returns all backups.
 func (s *setup) signed(ctx context.Context, c snapshot.Catalog, m *snapshot.Member, all []*snapshot.Backup) ([]*snapshot.Backup, error) {
 	verifyKeys, err := keys.Verify(s.store.VerifyKeys.Value())
 	if err != nil || len(verifyKeys) == 0 {
 		return all, err
 	}
+
 	c.VerifyKeys = verifyKeys
 	signed, err := encryptedBackups(ctx, &c, m)
 	if err == nil && len(signed) == 0 {
@@ -67,7 +71,7 @@ func (s *setup) signed(ctx context.Context, c snapshot.Catalog, m *snapshot.Memb
 	return signed, err
 }
 
-// readRecoveryKey returns the one key of --recovery-key, or why it cannot be the recovery key of a backup.
+// readRecoveryKey reads the file in --recovery-key, and checks that it holds exactly the recovery key of backup b.
 func (s *setup) readRecoveryKey(b *snapshot.Backup, set *settings) (*seal.Identities, error) {
 	identities := new(seal.Identities)
 	if !s.IsTyped("recovery-key") && !s.hasKeyFile() {
@@ -76,6 +80,7 @@ func (s *setup) readRecoveryKey(b *snapshot.Backup, set *settings) (*seal.Identi
 	if err := identities.AddFile(s.recoveryKey, nil); err != nil {
 		return nil, err
 	}
+
 	node, _ := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey)) // createConfig reports the error
 	switch public := identities.Recipients(); {
 	case len(public) != 1:
@@ -104,6 +109,7 @@ func encryptedBackups(ctx context.Context, catalog *snapshot.Catalog, m *snapsho
 			return nil, p.Err
 		}
 	}
+
 	own, err := catalog.Whose(ctx, m, all)
 	if err != nil {
 		return nil, err
@@ -118,6 +124,7 @@ func (s *setup) checkKeyOwner() error {
 	if err != nil || s.IsTyped("recovery-key") {
 		return nil
 	}
+
 	owner := int(info.Sys().(*syscall.Stat_t).Uid)
 	if owner == 0 || owner == os.Geteuid() || strconv.Itoa(owner) == os.Getenv("SUDO_UID") {
 		return nil

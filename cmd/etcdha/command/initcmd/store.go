@@ -17,19 +17,22 @@ import (
 	"github.com/etcdha/etcdha/storage/probe"
 )
 
-// storeURL returns the store with all settings of flags and variables, which the service will not have.
+// storeURL returns the store's URL, including all settings from flags and environment variables. The service will see
+// only this URL.
 func (s *setup) storeURL() (string, error) {
 	given, err := s.store.KeepOne(s.Call)
 	if err != nil {
 		return "", err
 	}
+
 	kind, u, known := kinds.Find(option.WithVariables(s.store.WithParams(given)))
 	switch {
-	case !known, strings.Contains(given, ":") && kinds.IsDirectory(given): // opening it gives the error or the hint
+	case !known, strings.Contains(given, ":") && kinds.IsDirectory(given): // opening the store will report an invalid URL
 		return given, nil
 	case kinds.IsDirectory(given):
 		return filepath.Abs(given)
 	}
+
 	short, _, err := kind.Parse(u)
 	return short, err
 }
@@ -42,6 +45,7 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	kind, u, known := kinds.Find(set.URL)
 	set.Remote, set.Locked = !kinds.IsDirectory(set.URL), known && u.Query().Has("lock-mode")
 	set.addCredentials(kind.Credentials)
+
 	if !set.Remote {
 		if err := s.previewTakeover(u.Path); err != nil {
 			return err
@@ -50,11 +54,14 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	if s.DryRun {
 		return s.previewName(ctx, set)
 	}
-	if s.wantsService() { // it cannot read the files in the home of root
+
+	// Ignore the AWS files in root's home directory, because the service cannot read them.
+	if s.wantsService() {
 		if err := errors.Join(os.Setenv("AWS_CONFIG_FILE", os.DevNull), os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)); err != nil {
 			return err
 		}
 	}
+
 	store, err := s.store.Open(ctx, s.Call, set.URL, true)
 	if err != nil {
 		return err
@@ -62,6 +69,7 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	if err := s.checkName(ctx, set, store); err != nil {
 		return err
 	}
+
 	var missing, optionalRight error
 	stop := s.Waiting(func() string { return "check " + store.String() })
 	err = probe.Run(ctx, store, probe.Options{Now: cmdline.Now, Random: cmdline.Random, Found: func(f storage.Finding) {
@@ -76,6 +84,7 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 		return fail.WithHint(err, "to see the result of each test: etcdha storage check\n"+
 			"to see the required S3 permissions: etcdha init --print policy")
 	}
+
 	s.ok("store", "%s", store)
 	if optionalRight != nil {
 		s.Log.Warn(optionalRight.Error(), "hint", fail.Hint(optionalRight))
@@ -84,8 +93,9 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	return nil
 }
 
-// previewName is checkName for a dry run, which creates no store, and also works without one. With a recovery key, it
-// has to show the installation that a real run would take, so every error counts.
+// previewName runs checkName during a dry run, without creating the store. An unreachable store is only logged. If a
+// recovery key exists, every error is returned, because the dry run must show the installation that a real run would
+// restore.
 func (s *setup) previewName(ctx context.Context, set *settings) error {
 	if s.hasKeyFile() {
 		store, err := s.store.Open(ctx, s.Call, set.URL, false)
@@ -94,8 +104,10 @@ func (s *setup) previewName(ctx context.Context, set *settings) error {
 		}
 		return s.checkName(ctx, set, store)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, option.LiveTimeout)
 	defer cancel()
+
 	store, err := s.store.Open(ctx, s.Call, set.URL, false)
 	if err == nil {
 		err = s.checkName(ctx, set, store)
@@ -109,8 +121,8 @@ func (s *setup) previewName(ctx context.Context, set *settings) error {
 	return nil
 }
 
-// checkName refuses a name that another cluster has in the store, or that has other keys.
-// Without a recovery key, it leaves a store that fails to the probe, which explains more.
+// checkName refuses a cluster name whose backups belong to another cluster, or are encrypted to other keys. Without a
+// recovery key, it ignores a failure to list the store, which the store's probe explains better.
 func (s *setup) checkName(ctx context.Context, set *settings, store storage.Store) error {
 	catalog := &snapshot.Catalog{Store: store, Cluster: set.Name, Now: cmdline.Now}
 	listed, err := catalog.Index(ctx)
@@ -120,11 +132,13 @@ func (s *setup) checkName(ctx context.Context, set *settings, store storage.Stor
 	if len(listed) == 0 {
 		return nil
 	}
+
 	cluster, err := snapshot.Connect(ctx, set.live, s.Log)
 	if err != nil {
 		return err
 	}
 	defer cluster.Close()
+
 	err = catalog.CheckName(ctx, cluster.Newest())
 	if errors.Is(err, fail.ErrUsage) {
 		return fail.WithHint(err, "give this cluster its own name: add --cluster NAME")
@@ -132,6 +146,7 @@ func (s *setup) checkName(ctx context.Context, set *settings, store storage.Stor
 	if err != nil {
 		return err
 	}
+
 	return s.checkRecoveryKey(ctx, set, catalog, cluster.Newest())
 }
 
