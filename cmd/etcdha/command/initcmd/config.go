@@ -83,7 +83,8 @@ func (s *setup) createConfig(ctx context.Context) error {
 		return err
 	}
 
-	set.NodeRecipient, set.RecoveryRecipient = node.recipient, recovery.recipient
+	set.NodeRecipient = node.recipient
+	set.RecoveryRecipient = recovery.recipient
 	content, err := set.render(s.config)
 	if err != nil {
 		return err
@@ -237,7 +238,8 @@ func (set *settings) connect(etcd etcdclient.Config) {
 	if etcd.User != "" {
 		set.Password = set.addSecret("password", etcd.Password)
 	}
-	set.Etcd, set.Plain = etcd, slices.ContainsFunc(etcd.Endpoints, host.IsNotHTTPS)
+	set.Etcd = etcd
+	set.Plain = slices.ContainsFunc(etcd.Endpoints, host.IsNotHTTPS)
 }
 
 // withScheme returns an endpoint of a connection as a URL.

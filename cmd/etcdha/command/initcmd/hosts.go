@@ -65,11 +65,14 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	var errs []error
 	for _, h := range hosts {
 		name := h.name
-		if err := s.setUpHost(ctx, h, sent); ctx.Err() != nil {
+		err := s.setUpHost(ctx, h, sent)
+		if ctx.Err() != nil {
 			return ctx.Err()
-		} else if err != nil {
+		}
+		if err != nil {
 			console.PrintCheck(s.out, snapshot.Check{Name: "host", Verdict: snapshot.Mismatch, Detail: "could not be set up"})
-			failed, errs = append(failed, name), append(errs, fmt.Errorf("%s: %w", name, err))
+			failed = append(failed, name)
+			errs = append(errs, fmt.Errorf("%s: %w", name, err))
 			if hint := fail.Hint(err); hint != "" {
 				hints = append(hints, name+": "+hint)
 			}

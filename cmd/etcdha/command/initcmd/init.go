@@ -94,7 +94,14 @@ them and on this host. After you change the configuration, run init with --hosts
 				Usage: "`FILE` to write the new recovery key to; " +
 					"to set up etcdha again after losing all nodes, pass your saved key file",
 			},
-			&cli.StringFlag{Name: "config", Destination: &o.config, Value: option.DefaultConfig, Action: cmdline.NotEmpty("config"), Usage: "`FILE` to write", EnvVars: []string{"ETCDHA_CONFIG"}},
+			&cli.StringFlag{
+				Name:        "config",
+				Destination: &o.config,
+				Value:       option.DefaultConfig,
+				Action:      cmdline.NotEmpty("config"),
+				Usage:       "`FILE` to write",
+				EnvVars:     []string{"ETCDHA_CONFIG"},
+			},
 			&cli.StringFlag{
 				Name:        "print",
 				Destination: &o.print,
@@ -124,7 +131,8 @@ type setup struct {
 }
 
 func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error) {
-	if o.config, err = filepath.Abs(o.config); err != nil {
+	o.config, err = filepath.Abs(o.config)
+	if err != nil {
 		return err
 	}
 

@@ -50,7 +50,8 @@ func (s *setup) isSigned() bool { return len(s.store.VerifyKeys.Value()) > 0 }
 // restoreConfig writes the installation from a backup. The etcd connection and the credentials come from forHost, a
 // configuration generated for this host.
 func (s *setup) restoreConfig(set *settings, forHost string) error {
-	k, here := set.kept, installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: s.isSigned()}
+	k := set.kept
+	here := installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: s.isSigned()}
 	here.IsStore = func(url string) bool { return option.SamePlace(url, set.URL) }
 	for name, content := range set.contents {
 		here.Secrets[name] = []byte(content)
@@ -90,7 +91,8 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 // printKept lists the stores, files and recipients of a restored installation. The user must review them, because an
 // unsigned backup may have been written by anyone.
 func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
-	k, c := set.kept, f.Clusters[0]
+	k := set.kept
+	c := f.Clusters[0]
 	s.ok("installation", "from backup %s: %s, %s, %s", k.From.ID,
 		text.Count(len(c.Jobs), "job"), text.Count(len(f.Webhooks), "webhook"), text.Count(len(pingURLs(f)), "ping"))
 	for _, store := range c.Stores {

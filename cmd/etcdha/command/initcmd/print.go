@@ -111,11 +111,15 @@ func rightsIn(s s3.Settings) []statement {
 	}
 
 	arn := "arn:" + partition(s)
-	bucket, keys := arn+":s3:::"+s.Bucket, path.Join(s.Prefix, "*")
+	bucket := arn + ":s3:::" + s.Bucket
+	keys := path.Join(s.Prefix, "*")
 	all := []statement{
 		// ListBucket has no prefix condition, so that S3 answers 404 for a missing object.
-		allow(bucket, "s3:ListBucket", "s3:ListBucketVersions", "s3:GetBucketObjectLockConfiguration", "s3:ListBucketMultipartUploads"),
-		allow(bucket+"/"+keys, "s3:GetObject", "s3:GetObjectVersion", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts", "s3:GetObjectRetention", "s3:GetObjectLegalHold"),
+		allow(bucket,
+			"s3:ListBucket", "s3:ListBucketVersions", "s3:GetBucketObjectLockConfiguration", "s3:ListBucketMultipartUploads"),
+		allow(bucket+"/"+keys,
+			"s3:GetObject", "s3:GetObjectVersion", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload",
+			"s3:ListMultipartUploadParts", "s3:GetObjectRetention", "s3:GetObjectLegalHold"),
 	}
 
 	if s.LockMode != "" {
@@ -134,7 +138,8 @@ func rightsIn(s s3.Settings) []statement {
 	if s.SSEKMSKeyID != "" {
 		key := allow(s.SSEKMSKeyID, "kms:GenerateDataKey", "kms:Decrypt")
 		if _, alias, isAlias := strings.Cut(s.SSEKMSKeyID, "alias/"); isAlias {
-			key.Resource, key.Condition = "*", map[string]map[string]string{"ForAnyValue:StringEquals": {"kms:ResourceAliases": "alias/" + alias}}
+			key.Resource = "*"
+			key.Condition = map[string]map[string]string{"ForAnyValue:StringEquals": {"kms:ResourceAliases": "alias/" + alias}}
 		} else if !strings.HasPrefix(s.SSEKMSKeyID, "arn:") {
 			key.Resource = arn + ":kms:*:*:key/" + s.SSEKMSKeyID
 		}

@@ -74,7 +74,8 @@ func tolerateMembers(checks snapshot.Checks) {
 
 	for i, c := range checks {
 		if c.Verdict == snapshot.Mismatch && slices.Contains([]string{"endpoints", "members", "local", "emergency"}, c.Name) {
-			checks[i].Verdict, checks[i].Detail = snapshot.NotComparable, "warning: "+c.Detail
+			checks[i].Verdict = snapshot.NotComparable
+			checks[i].Detail = "warning: " + c.Detail
 		}
 	}
 }
@@ -97,7 +98,8 @@ func (p proof) runJob(ctx context.Context, f *config.File, job jobname.Name) err
 	defer stop()
 
 	return service.Once(ctx, func(r daemon.Outcome) {
-		if stop(); r.Err == nil {
+		stop()
+		if r.Err == nil {
 			p.report(snapshot.Check{Name: string(job), Verdict: snapshot.Match, Detail: r.Summary})
 		}
 	})

@@ -56,7 +56,8 @@ func roomCheck(c config.Cluster, store string, disk diskspace.Disk, count int, s
 		return check
 	}
 
-	most, room := mostBackups(c, store, cmdline.Now()), max(disk.Free-disk.Reserve, 0)
+	most := mostBackups(c, store, cmdline.Now())
+	room := max(disk.Free-disk.Reserve, 0)
 	changes := ""
 	if slices.Contains(c.Capture, store) {
 		changes = " plus the captured changes"
@@ -77,9 +78,11 @@ func roomCheck(c config.Cluster, store string, disk diskspace.Disk, count int, s
 // backup satisfies two retention rules.
 func mostBackups(c config.Cluster, store string, now time.Time) int {
 	keep := c.KeepIn(store)
-	most, period := keep.Last+keep.Hourly+keep.Daily+keep.Weekly+keep.Monthly+keep.Yearly, max(keep.Within, keep.Moments)
+	most := keep.Last + keep.Hourly + keep.Daily + keep.Weekly + keep.Monthly + keep.Yearly
+	period := max(keep.Within, keep.Moments)
 	if slices.Contains(c.Capture, store) { // with a change log, one backup covers all of keep.Moments
-		most, period = most+1, keep.Within
+		most = most + 1
+		period = keep.Within
 	}
 
 	for _, job := range c.Jobs {

@@ -39,11 +39,13 @@ func (s *setup) storeURL() (string, error) {
 
 // checkStore tests the store with only the credentials that the configuration will have.
 func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
-	if set.URL, err = s.storeURL(); err != nil {
+	set.URL, err = s.storeURL()
+	if err != nil {
 		return err
 	}
 	kind, u, known := kinds.Find(set.URL)
-	set.Remote, set.Locked = !kinds.IsDirectory(set.URL), known && u.Query().Has("lock-mode")
+	set.Remote = !kinds.IsDirectory(set.URL)
+	set.Locked = known && u.Query().Has("lock-mode")
 	set.addCredentials(kind.Credentials)
 
 	if !set.Remote {
