@@ -47,7 +47,7 @@ the jobs scheduled for the next week. It makes no lasting changes.`,
 	}
 }
 
-// checkedFile is the JSON of all checks.
+// checkedFile is the JSON output of daemon check.
 type checkedFile struct {
 	File   string           `json:"file"`
 	Passed bool             `json:"passed"`
@@ -64,19 +64,23 @@ func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) er
 	if err != nil {
 		return err
 	}
+
 	things, err := s.Check(ctx)
 	if err != nil {
 		return err
 	}
+
 	file := s.File().Path
 	passed := !slices.ContainsFunc(things, func(t daemon.Checked) bool { return t.Checks.Err() != nil })
 	done, err := o.format.Print(c.Stdout, checkedFile{file, passed, things})
 	if !done {
 		printChecked(c.Stdout, s.File(), things)
 	}
+
 	if !passed {
 		return errors.Join(err, fail.WithHint(fail.Verificationf("%s is not ready to be used", file), "see the lines marked FAIL"))
 	}
+
 	if !done && o.offline {
 		console.PrintNext(c.Stdout, "etcdha daemon check --config %s", text.Quote(file))
 	} else if !done {
@@ -97,18 +101,20 @@ func printChecked(w io.Writer, f *config.File, things []daemon.Checked) {
 	}
 }
 
-// printWeek prints a calendar with a row for each job. Each row has the days of the zone of its schedule.
+// printWeek prints a calendar with one row per job. Each row uses the time zone of the job's schedule.
 func printWeek(w io.Writer, jobs []daemon.NextRun) {
 	if len(jobs) == 0 {
 		return
 	}
+
 	days := jobs[0].Week
 	fmt.Fprintf(w, "  %s  %-15s", console.Paint(w, console.Faint, "week"), "")
 	for _, day := range days {
-		date, _ := time.Parse(time.DateOnly, day.Date) // it has this form
+		date, _ := time.Parse(time.DateOnly, day.Date) // the daemon always uses this format
 		fmt.Fprintf(w, " %-7s", date.Format("Mon 2"))
 	}
 	fmt.Fprintln(w, " time zone")
+
 	for _, job := range jobs {
 		fmt.Fprintf(w, "        %-15s", job.Job)
 		for _, day := range days {
@@ -118,7 +124,7 @@ func printWeek(w io.Writer, jobs []daemon.NextRun) {
 	}
 }
 
-// runsOn returns the time of the only run of a day, or the number of its runs.
+// runsOn returns a calendar cell: the time of day if the job runs once on that date, and otherwise the number of runs.
 func runsOn(date string, week []daemon.Day) string {
 	switch i := slices.IndexFunc(week, func(d daemon.Day) bool { return d.Date == date }); {
 	case i < 0:

@@ -34,18 +34,18 @@ const Name = "daemon"
 
 // daemonOptions are the flags of the daemon.
 type daemonOptions struct {
-	once        string          // a job
-	clusters    cli.StringSlice // for once
-	accept      string          // for once
+	once        string          // name of the job to run once
+	clusters    cli.StringSlice // only with --once
+	accept      string          // only with --once
 	grace       time.Duration
 	leaderElect bool
 	service     serviceOptions
-	format      option.Format // for once
+	format      option.Format // only with --once
 
 	result onceResult
 }
 
-// serviceOptions are the flags of the daemon and of its check.
+// serviceOptions are the flags that the commands daemon and daemon check share.
 type serviceOptions struct {
 	config   string
 	instance string
@@ -94,7 +94,7 @@ func configFlag(config *string) cli.Flag {
 		"docs/daemon-config.md describes every setting", EnvVars: []string{"ETCDHA_CONFIG"}}
 }
 
-// findConfig returns the given configuration, or else that of the service.
+// findConfig returns the path of the configuration: the given path, or else the systemd service's default.
 func findConfig(given string) (string, error) {
 	if given == "" && !option.HasDefaultConfig() {
 		return "", fail.WithHint(fail.Usagef("no configuration given"),
@@ -106,12 +106,14 @@ func findConfig(given string) (string, error) {
 
 var usualElection = daemon.Election{Lease: election.DefaultLeaseDuration, Renew: election.DefaultRenewDeadline, Retry: election.DefaultRetryPeriod}
 
-// NewService returns the daemon of a configuration for another command. It takes no lock, and logs only warnings. single may be nil.
+// NewService returns a daemon for use inside another command. It takes no election lock, and logs only warnings. single
+// selects one job to run, and may be nil.
 func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Service, error) {
 	options, err := (&serviceOptions{config: file, election: usualElection}).complete(c)
 	if err != nil {
 		return nil, err
 	}
+
 	options.Elect, options.Single = false, single
 	options.Jobs.Log = console.NewLog(c.Stderr, c.PlainLog, &slog.HandlerOptions{Level: slog.LevelWarn})
 	options.Load = func() (*config.File, error) {
@@ -119,12 +121,14 @@ func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Servi
 		if err != nil {
 			return nil, err
 		}
+
 		endpoints.Fit(f, file == option.DefaultConfig)
 		for i := 0; single != nil && i < len(f.Clusters); i++ {
-			f.Clusters[i].Capture = nil // a single run would warn that it does not capture
+			f.Clusters[i].Capture = nil // avoid the warning that a single run captures no changes
 		}
 		return f, nil
 	}
+
 	return daemon.New(options)
 }
 
@@ -160,7 +164,7 @@ func (o *serviceOptions) electionFlags() []cli.Flag {
 	}
 }
 
-// complete returns the options of the service. The caller may change them.
+// complete converts the flags to the daemon's options, and fills in the defaults.
 func (o *serviceOptions) complete(c *cmdline.Call) (daemon.Options, error) {
 	file, err := findConfig(o.config)
 	if err != nil {
@@ -174,12 +178,14 @@ func (o *serviceOptions) complete(c *cmdline.Call) (daemon.Options, error) {
 	if err != nil {
 		return daemon.Options{}, err
 	}
+
 	instance := o.instance
 	if instance == "" {
 		if instance, err = os.Hostname(); err != nil {
 			return daemon.Options{}, err
 		}
 	}
+
 	return daemon.Options{
 		Config: file, Grace: cronjobs.DefaultGrace, Elect: true, Election: o.election,
 		Jobs: jobs.Options{Instance: instance, MemberCommand: etcd, GuardCommand: guard, Stores: jobs.NewStores(), Version: c.Version, Random: cmdline.Random, Now: cmdline.Now, Log: c.Log},
@@ -187,11 +193,13 @@ func (o *serviceOptions) complete(c *cmdline.Call) (daemon.Options, error) {
 }
 
 func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
-	once := c.IsSet(cmdline.OnceFlag) // also to an empty value
+	once := c.IsSet(cmdline.OnceFlag) // true even if the value is empty
 	var reload <-chan os.Signal
 	if !once {
-		reload = hangups() // before the file is read: each later change is read again
+		// Catch SIGHUP before reading the configuration, so that no later change is missed.
+		reload = hangups()
 	}
+
 	options, err := o.service.complete(c)
 	if err != nil {
 		return err
@@ -200,11 +208,13 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 		return fail.WithHint(fail.Usagef("--accept requires --once verify-foreign"),
 			"to accept a backup that etcdha took, run: etcdha snapshot accept ID")
 	}
+
 	options.Grace, options.Elect, options.Jobs.AcceptForeign = o.grace, o.leaderElect, o.accept
 	options.Jobs.SaveMembers = endpoints.HasStateDir(options.Config)
 	if once {
 		options.Single = &config.Run{Job: jobname.Name(o.once), Clusters: o.clusters.Value()}
 	}
+
 	s, err := daemon.New(options)
 	if err != nil {
 		if once && !c.DryRun {
@@ -212,9 +222,11 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 		}
 		return err
 	}
+
 	if c.Would("run %s for %s", cmp.Or(o.once, "the jobs"), english.Plural(len(s.File().Clusters), "cluster", "")) {
 		return nil
 	}
+
 	if once {
 		return runOnce(ctx, c, s, &o.result)
 	}
@@ -226,10 +238,11 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 }
 
 func runOnce(ctx context.Context, c *cmdline.Call, s *daemon.Service, result *onceResult) error {
-	width := 0 // of the longest name
+	width := 0 // length of the longest cluster name
 	for _, cluster := range s.File().Clusters {
 		width = max(width, len(cluster.Name))
 	}
+
 	return s.Once(ctx, func(r daemon.Outcome) {
 		result.add(c, r)
 		if r.Err != nil {
@@ -240,8 +253,8 @@ func runOnce(ctx context.Context, c *cmdline.Call, s *daemon.Service, result *on
 	})
 }
 
-// hangups returns a channel with the SIGHUPs of the process from now on. One pending signal is enough. They are caught
-// until the process ends: otherwise, a SIGHUP would kill it while the last jobs finish.
+// hangups returns a channel that receives SIGHUP, and buffers one signal. The signal stays caught until the process
+// exits, so that it cannot kill the process while the last jobs finish.
 func hangups() <-chan os.Signal {
 	asked := make(chan os.Signal, 1)
 	signal.Notify(asked, syscall.SIGHUP)

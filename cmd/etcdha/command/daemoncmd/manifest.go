@@ -99,7 +99,8 @@ The command installs nothing and prints no secrets. See docs/kubernetes.md.`,
 
 func (o *manifestOptions) flags() []cli.Flag {
 	format := o.format.FlagOf("`FORM` of the output: yaml, json", option.YAML, option.JSON)
-	format.EnvVars = nil // for people, ETCDHA_WRITE_OUT may select a table
+	// Ignore ETCDHA_WRITE_OUT, which may select a table for other commands.
+	format.EnvVars = nil
 	return []cli.Flag{
 		configFlag(&o.config),
 		&cli.StringFlag{Name: "image", Destination: &o.objects.Image, Usage: "container `IMAGE` with etcdha as its entry point; deploy/Dockerfile builds one"},
@@ -138,7 +139,8 @@ func (o *manifestOptions) flags() []cli.Flag {
 	}
 }
 
-// finishedJobFlags leave an option nil unless its flag is given, so that the chart alone has the defaults.
+// finishedJobFlags returns the flags for cleaning up finished Jobs. An option stays nil unless its flag is given, so
+// that the chart's default applies.
 func (o *manifestOptions) finishedJobFlags() []cli.Flag {
 	setting := func(option **int) func(*cli.Context, int) error {
 		return func(_ *cli.Context, n int) error {
@@ -168,7 +170,8 @@ func printDaemon(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
 }
 
 func printCronJobs(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
-	// Variables such as ETCDHA_STORE are for every command, so only a typed flag replaces the file.
+	// Only a flag on the command line replaces the configuration file. A variable such as ETCDHA_STORE may be set for
+	// other commands.
 	typed := slices.IndexFunc(o.kubeadm.names, func(flag string) bool { return c.IsTyped(flag) })
 	switch hasFile := o.config != "" || option.HasDefaultConfig(); {
 	case typed < 0 && hasFile:
@@ -204,7 +207,8 @@ func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
 	return in, err
 }
 
-// readFlags also chooses the default Secret of a bucket. That Secret is optional, because the nodes may have a role in a cloud.
+// readFlags builds the configuration from flags. For a bucket, it also selects the default credentials Secret. That
+// Secret is optional, because the nodes may have a cloud IAM role.
 func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
 	hasVolume := o.objects.Claim != "" || o.objects.NFS != ""
 	file, text, err := o.kubeadm.config(c, hasVolume)
@@ -214,6 +218,7 @@ func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
 	if err != nil {
 		return input{}, err
 	}
+
 	hasBucket := slices.ContainsFunc(file.Stores, func(s config.Store) bool { return !s.IsDirectory() })
 	if hasBucket && o.objects.CredentialsSecret == "" {
 		o.objects.CredentialsSecret, o.objects.CredentialsOptional = cmp.Or(o.objects.Name, manifest.DefaultName)+"-store", true
@@ -231,11 +236,13 @@ func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) 
 	if o.objects.DBSize, err = parseSize("db-size", o.dbSize); err != nil {
 		return err
 	}
+
 	in, err := read(c)
 	if err != nil {
 		return err
 	}
 	daemon.WarnOfSchedules(c.Log, in.file)
+
 	m, err := render(in.file, in.text, o.objects)
 	if err != nil {
 		return err
@@ -247,6 +254,7 @@ func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) 
 	if err != nil {
 		return err
 	}
+
 	hasCommands := slices.ContainsFunc(m.Prepare(), func(line string) bool { return !strings.HasPrefix(line, "#") })
 	if dir := filepath.Dir(in.file.Path); hasCommands && dir != "." {
 		fmt.Fprintf(c.Stderr, "# To create the Secrets, run these commands in the directory %s:\n", dir)
@@ -254,6 +262,7 @@ func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) 
 	for _, line := range append(m.Prepare(), in.warnings...) {
 		fmt.Fprintln(c.Stderr, line)
 	}
+
 	_, err = console.DataWriter(c.Stdout).Write(data)
 	return err
 }
@@ -263,6 +272,7 @@ func parseSize(flag, size string) (int64, error) {
 	if size == "" {
 		return 0, nil
 	}
+
 	n, err := humanize.ParseBytes(size)
 	if err != nil || n == 0 || n > 1<<50 {
 		return 0, fail.WithHint(fail.Usagef("--%s %q is not a size", flag, size), "for example 8GiB")
@@ -275,10 +285,12 @@ func readWithoutSecrets(path string) (*config.File, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, nil, fail.As(fail.ErrUsage, err)
 	}
+
 	file, err := config.Read(path, config.WithoutSecrets())
 	return file, text, fail.As(fail.ErrUsage, daemon.Titled(err))
 }

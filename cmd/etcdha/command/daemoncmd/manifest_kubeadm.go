@@ -26,7 +26,7 @@ type kubeadmOptions struct {
 	keep     option.Keep
 	files    cli.StringSlice
 
-	names []string // of all these flags
+	names []string // names of the flags above
 }
 
 func (o *kubeadmOptions) flags() []cli.Flag {
@@ -41,17 +41,19 @@ func (o *kubeadmOptions) flags() []cli.Flag {
 		[]cli.Flag{option.WithFilesFlag(&o.files)},
 		o.keep.Flags(),
 	)
-	// A private key cannot go into a ConfigMap. These CronJobs capture no changes, and do not verify a backup again, which the
-	// removal of an old lineage requires.
+
+	// Omit the flags that cannot work here. A signing key must not go into a ConfigMap. --keep-moments needs captured
+	// changes, and --keep-lineages needs re-verified backups; these CronJobs provide neither.
 	unusable := []string{"sign-key", "keep-moments", "keep-lineages"}
 	flags = slices.DeleteFunc(flags, func(f cli.Flag) bool { return slices.Contains(unusable, f.Names()[0]) })
+
 	for _, f := range flags {
 		o.names = append(o.names, f.Names()[0])
 	}
 	return flags
 }
 
-// kubeadmMember is the member on a control-plane node, with the client certificate that kubeadm makes for probes.
+// kubeadmMember is the YAML that connects to a control-plane node's etcd, with kubeadm's health check certificate.
 const kubeadmMember = `  endpoints: [https://127.0.0.1:2379]
   local: https://127.0.0.1:2379
   tls:
@@ -78,6 +80,7 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 			"a CronJob gets its signing key only from a configuration file", variable),
 			"use --config with a file that sets signKeyFile, or unset %s for unsigned backups", variable)
 	}
+
 	d := new(draft)
 	d.add(origin{}, "stores:")
 	var names []string
@@ -89,19 +92,23 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 		names = append(names, name)
 		d.add(origin{flag: "--store"}, "  "+name+": {url: "+config.Quote(o.store.URLForPods(url))+"}")
 	}
+
 	d.add(origin{flag: "--cluster"}, "clusters:\n- name: "+config.Quote(o.store.Cluster))
 	d.add(origin{}, kubeadmMember)
 	d.add(origin{flag: "--store"}, "  stores: ["+strings.Join(names, ", ")+"]")
 	if err := o.addEncryption(d); err != nil {
 		return nil, nil, err
 	}
+
 	o.addJobs(c, d)
 	return d.read()
 }
 
-// addEncryption copies the recipients of files into the configuration. They are public, so they need no Secret.
+// addEncryption adds the files to back up and the recipients to the configuration. Recipient files are inlined, because
+// public keys need no Secret.
 func (o *kubeadmOptions) addEncryption(d *draft) error {
 	const hint = "give a public key: the output of age-keygen -y, or an ssh public key"
+
 	var files []string
 	for _, name := range o.files.Value() {
 		files = append(files, config.Quote(name))
@@ -109,6 +116,7 @@ func (o *kubeadmOptions) addEncryption(d *draft) error {
 	if len(files) > 0 {
 		d.add(origin{"--with-files", "add --encrypt-to RECIPIENT"}, "  files: ["+strings.Join(files, ", ")+"]")
 	}
+
 	if o.seal.Encrypts() {
 		d.add(origin{}, "  encryption:\n    recipients:")
 	}
@@ -127,14 +135,15 @@ func (o *kubeadmOptions) addEncryption(d *draft) error {
 	return nil
 }
 
-// checkNotConfigured refuses a store of this host's configuration: the CronJob would write to it without the encryption, the
-// signature and the locks that the file asks for. The flags need no configuration, so a file that cannot be read is not an error.
+// checkNotConfigured refuses a store that this host's configuration file also uses. The CronJob would write to it
+// without that file's encryption, signatures and locks. The file is optional, so a failure to read it is ignored.
 func (o *kubeadmOptions) checkNotConfigured(configPath string, hasVolume bool) error {
 	var stores []config.Store
 	file, _, err := readWithoutSecrets(configPath)
 	if err == nil {
 		stores = file.Stores
 	}
+
 	for _, store := range stores {
 		isReplacedByVolume := hasVolume && store.IsDirectory()
 		if !isReplacedByVolume && o.store.MayName(store) {
@@ -152,6 +161,7 @@ func readRecipients(name string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	recipients := textfile.Entries(content)
 	if len(recipients) == 0 {
 		return nil, fmt.Errorf("%s has no recipients", name)
@@ -159,11 +169,12 @@ func readRecipients(name string) ([]string, error) {
 	return recipients, nil
 }
 
-// addJobs adds the job snapshot, and a daily job prune if a flag sets the retention.
+// addJobs adds the snapshot job. If a --keep flag is given, it also adds a daily prune job.
 func (o *kubeadmOptions) addJobs(c *cmdline.Call, d *draft) {
 	zone := "    timeZone: " + config.Quote(o.keep.Zone)
 	d.add(origin{flag: "--time-zone"}, "  jobs:\n"+zone)
 	d.add(origin{flag: "--schedule"}, "    snapshot: {schedule: "+config.Quote(o.schedule)+"}")
+
 	p := o.keep.Policy
 	rules := map[string]any{
 		"last": p.Last, "hourly": p.Hourly, "daily": p.Daily, "weekly": p.Weekly, "monthly": p.Monthly, "yearly": p.Yearly,
@@ -173,6 +184,7 @@ func (o *kubeadmOptions) addJobs(c *cmdline.Call, d *draft) {
 	if len(typed) == 0 {
 		return
 	}
+
 	d.add(origin{"--" + typed[0], "for example --keep-last 3 --keep-daily 14"}, `    prune: {schedule: "30 5 * * *"}`)
 	d.add(origin{flag: "--time-zone"}, "  keep:\n"+zone)
 	for _, flag := range typed {
@@ -181,7 +193,7 @@ func (o *kubeadmOptions) addJobs(c *cmdline.Call, d *draft) {
 	}
 }
 
-// warnings returns what the flags leave open, as comments of a shell.
+// warnings returns shell comments about what the user still has to set up, such as encryption or retention.
 func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
 	for _, store := range f.Stores {
 		if filepath.IsAbs(store.CAFile()) {
@@ -192,6 +204,7 @@ func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
 		lines = append(lines, "# The pods do not use "+variable+" from this shell.",
 			"# If the store needs that CA, copy the file to each control-plane node, and add --"+flag+" FILE.")
 	}
+
 	if !o.seal.Encrypts() {
 		lines = append(lines, "# The backups are not encrypted. Add --encrypt-to RECIPIENT.")
 	}
@@ -203,15 +216,16 @@ func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
 	return lines
 }
 
-// A draft is a configuration that remembers the flag behind each line. Package config validates it, and an error names the flag.
+// A draft is a configuration generated from flags. It records which flag produced each line, so that a validation error
+// can name the flag.
 type draft struct {
 	text    []byte
-	origins []origin // by line
+	origins []origin // one entry per line of text
 }
 
 type origin struct {
 	flag string
-	hint string // replaces a hint about keys of the file
+	hint string // replaces the parser's hint, which refers to YAML keys
 }
 
 func (d *draft) add(from origin, lines string) {
@@ -224,12 +238,15 @@ func (d *draft) read() (*config.File, []byte, error) {
 	options := config.WithoutSecrets()
 	options.ReadConfig = func(string) ([]byte, error) { return d.text, nil }
 	file, err := config.Read("config.yaml", options)
+
 	all, isInvalid := errors.AsType[config.Errors](err)
 	if !isInvalid || all[0].Line == 0 {
 		return file, d.text, err
 	}
-	last := all[len(all)-1] // an invalid rule of keep also causes an error in the job prune above it
+
+	// Use the last error. An invalid retention rule also causes a less useful error in the prune job above it.
+	last := all[len(all)-1]
 	from := d.origins[last.Line-1]
-	_, problem, _ := strings.Cut(last.What, ": ") // without the key
+	_, problem, _ := strings.Cut(last.What, ": ") // strip the YAML key
 	return nil, nil, fail.WithHint(fail.Usagef("%s: %s", from.flag, cmp.Or(problem, last.What)), "%s", cmp.Or(from.hint, last.Fix))
 }

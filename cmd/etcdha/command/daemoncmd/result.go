@@ -13,13 +13,13 @@ import (
 type onceResult struct {
 	option.Outcome
 	Job  string      `json:"job"`
-	Runs []runResult `json:"runs"` // in the order in which they ended
+	Runs []runResult `json:"runs"` // in order of completion
 }
 
 type runResult struct {
 	option.Outcome
 	Cluster string  `json:"cluster"`
-	ID      string  `json:"id,omitempty"` // of the backup that the job snapshot has stored
+	ID      string  `json:"id,omitempty"` // ID of the backup, for the snapshot job
 	Summary string  `json:"summary,omitempty"`
 	Seconds float64 `json:"seconds"`
 }
@@ -35,6 +35,6 @@ func runWithResult(ctx context.Context, c *cmdline.Call, o *daemonOptions) error
 func (r *onceResult) add(c *cmdline.Call, run daemon.Outcome) {
 	r.Runs = append(r.Runs, runResult{
 		Outcome: option.NewOutcome(c, run.Err), Cluster: run.Cluster, ID: run.Backup, Summary: run.Summary,
-		Seconds: max(run.Took, 0).Seconds(), // an interrupted run has no end
+		Seconds: max(run.Took, 0).Seconds(), // the duration of an interrupted run is negative
 	})
 }

@@ -40,20 +40,20 @@ code is 0 if all clusters are safe, and 13 if a cluster has a warning or is in d
 	}
 }
 
-// verdictJSON is the verdict on one cluster.
+// verdictJSON is the JSON output of status for one cluster.
 type verdictJSON struct {
 	Cluster  string        `json:"cluster"`
 	Level    string        `json:"level"`
 	Headline string        `json:"headline"`
-	Active   string        `json:"active"` // instance of the daemon; "" if none is known
+	Active   string        `json:"active"` // name of the active daemon, or "" if unknown
 	Reasons  []reasonJSON  `json:"reasons"`
 	Earlier  []lineageJSON `json:"earlierLineages"`
-	Daemons  []daemonJSON  `json:"daemons"` // that can work; null if they are not known
+	Daemons  []daemonJSON  `json:"daemons"` // the working daemons, or null if unknown
 	Keys     string        `json:"keysNote,omitempty"`
 	Files    string        `json:"filesNote,omitempty"`
 
 	verdict status.Verdict
-	active  string // Active, or why it is not known
+	active  string // the active daemon for text output, such as "cp1" or "not known"
 	daemons status.Daemons
 }
 
@@ -118,18 +118,20 @@ func report(w io.Writer, fleet status.Fleet, format *option.Format) error {
 	return nil
 }
 
-// inspect observes the clusters once. read gets the name of the configuration.
+// inspect observes the clusters once. It calls read with the path of the configuration.
 func (o *serviceOptions) inspect(ctx context.Context, c *cmdline.Call, read func(string) (*config.File, error)) (status.Fleet, error) {
 	options, err := o.complete(c)
 	if err != nil {
 		return status.Fleet{}, err
 	}
-	options.Jobs.Log = slog.New(slog.DiscardHandler) // the verdict has the errors
+
+	options.Jobs.Log = slog.New(slog.DiscardHandler) // the verdict reports the errors
 	options.Load = func() (*config.File, error) { return read(options.Config) }
 	s, err := daemon.New(options)
 	if err != nil {
 		return status.Fleet{}, err
 	}
+
 	fleet := s.Inspect(ctx)
 	return fleet, ctx.Err()
 }
@@ -141,6 +143,7 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON) {
 		for _, r := range v.Reasons {
 			reasons = append(reasons, reasonJSON{r.Level.String(), r.Text, r.Hint})
 		}
+
 		verdicts = append(verdicts, verdictJSON{
 			cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons, earlierLineages(cluster),
 			daemonsJSON(cluster.KnownDaemons()), keysNote(cluster), cluster.KeysNote(), v, activeDaemon(cluster), cluster.KnownDaemons(),
@@ -149,7 +152,8 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON) {
 	return verdicts
 }
 
-// activeDaemon names the active daemon for people. The election is in etcd, so it can only be read from a cluster that serves.
+// activeDaemon returns the name of the active daemon, or says why it is unknown. The election is stored in etcd, so
+// reading it needs quorum.
 func activeDaemon(c status.Cluster) string {
 	switch {
 	case c.Offline:
@@ -160,7 +164,7 @@ func activeDaemon(c status.Cluster) string {
 	return cmp.Or(c.Active, "none seen")
 }
 
-// keysNote names the keys of encryption at rest that the user has to keep, or returns "".
+// keysNote returns a note about encryption-at-rest keys that the user must keep outside the backups, or "".
 func keysNote(c status.Cluster) string {
 	stage := c.Encryption()
 	if stage.Verdict == "" || stage.Verdict == string(snapshot.Match) || stage.LacksKeys {
@@ -172,10 +176,12 @@ func keysNote(c status.Cluster) string {
 func (v verdictJSON) print(w io.Writer) {
 	colours := map[string]string{status.Safe.String(): console.Green, status.Warning.String(): console.Yellow, status.Danger.String(): console.Red}
 	mark := func(level string) string { return console.Paint(w, colours[level], fmt.Sprintf("%-7s", level)) }
+
 	console.Printf(w, "%s (active daemon: %s)\n", v.Cluster, v.active)
 	if len(v.Reasons) == 0 {
 		console.Printf(w, "  %s  %s\n", mark(v.Level), v.Headline)
 	}
+
 	for _, r := range v.verdict.Causes {
 		console.Printf(w, "  %s  %s\n", mark(r.Level.String()), strings.ReplaceAll(r.Text, "\n", "; "))
 		for _, detail := range r.Details {
@@ -185,6 +191,7 @@ func (v verdictJSON) print(w io.Writer) {
 			console.Printf(w, "           %s\n", strings.TrimSpace(line))
 		}
 	}
+
 	if len(v.daemons) > 0 {
 		console.Printf(w, "  daemons  %s\n", v.daemons.String())
 	}

@@ -17,7 +17,7 @@ type lineageJSON struct {
 	Lineage string    `json:"lineage"`
 	Backups int       `json:"backups"`
 	Bytes   int64     `json:"backupBytes"`
-	Changes *int64    `json:"changeBytes"` // null: not known
+	Changes *int64    `json:"changeBytes"` // null if unknown
 	Newest  time.Time `json:"newest"`
 }
 
@@ -31,11 +31,12 @@ func earlierLineages(c status.Cluster) []lineageJSON {
 	return all
 }
 
-// printLineages sums up all stores in one line. The JSON has each lineage.
+// printLineages prints one line with the total size of the earlier lineages in all stores. The JSON output has the details.
 func printLineages(w io.Writer, earlier []lineageJSON) {
 	if len(earlier) == 0 {
 		return
 	}
+
 	names, backups, bytes, bound := make(map[string]bool), 0, int64(0), ""
 	for _, l := range earlier {
 		names[l.Lineage], backups, bytes = true, backups+l.Backups, bytes+l.Bytes
@@ -45,6 +46,7 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 			bytes += *l.Changes
 		}
 	}
+
 	console.Printf(w, "  note     %s: %s, %s%s; keep.lineages lets them expire\n",
 		text.Count(len(names), "earlier lineage"), text.Count(backups, "backup"), bound, humanize.IBytes(uint64(bytes)))
 }

@@ -24,16 +24,18 @@ func (v *Verdict) String() string {
 	return fmt.Sprintf("Verdict of etcdha status: %s: %s", v.Level, text.Line(v.Headline))
 }
 
-// StartVerdict begins to observe the configured cluster of a command. wait returns within limit, and returns nil if the command is
-// not about the members and the backups of such a cluster.
+// StartVerdict starts computing the verdict of etcdha status in the background. wait returns the verdict within limit.
+// It returns nil unless the command uses both the members and the stores of one configured cluster.
 func StartVerdict(ctx context.Context, c *cmdline.Call, s option.Settings, limit time.Duration) (wait func() *Verdict) {
 	if s.Live == nil || s.Cluster != s.Live {
 		return func() *Verdict { return nil }
 	}
+
 	done := make(chan *Verdict, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
+
 		v, err := timer.Within(ctx, c.Log, 0, func() (status.Verdict, error) { return judgeConfigured(ctx, c, s) })
 		switch {
 		case ctx.Err() != nil:
@@ -44,6 +46,7 @@ func StartVerdict(ctx context.Context, c *cmdline.Call, s option.Settings, limit
 			done <- &Verdict{v.Level.String(), v.Headline}
 		}
 	}()
+
 	return func() *Verdict { return <-done }
 }
 
