@@ -104,7 +104,11 @@ func findConfig(given string) (string, error) {
 	return cmp.Or(given, option.DefaultConfig), nil
 }
 
-var usualElection = daemon.Election{Lease: election.DefaultLeaseDuration, Renew: election.DefaultRenewDeadline, Retry: election.DefaultRetryPeriod}
+var usualElection = daemon.Election{
+	Lease: election.DefaultLeaseDuration,
+	Renew: election.DefaultRenewDeadline,
+	Retry: election.DefaultRetryPeriod,
+}
 
 // NewService returns a daemon for use inside another command. It takes no election lock, and logs only warnings. single
 // selects one job to run, and may be nil.
@@ -114,7 +118,8 @@ func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Servi
 		return nil, err
 	}
 
-	options.Elect, options.Single = false, single
+	options.Elect = false
+	options.Single = single
 	options.Jobs.Log = console.NewLog(c.Stderr, c.PlainLog, &slog.HandlerOptions{Level: slog.LevelWarn})
 	options.Load = func() (*config.File, error) {
 		f, err := config.Read(file, config.Options{Run: single})
@@ -188,7 +193,16 @@ func (o *serviceOptions) complete(c *cmdline.Call) (daemon.Options, error) {
 
 	return daemon.Options{
 		Config: file, Grace: cronjobs.DefaultGrace, Elect: true, Election: o.election,
-		Jobs: jobs.Options{Instance: instance, MemberCommand: etcd, GuardCommand: guard, Stores: jobs.NewStores(), Version: c.Version, Random: cmdline.Random, Now: cmdline.Now, Log: c.Log},
+		Jobs: jobs.Options{
+			Instance:      instance,
+			MemberCommand: etcd,
+			GuardCommand:  guard,
+			Stores:        jobs.NewStores(),
+			Version:       c.Version,
+			Random:        cmdline.Random,
+			Now:           cmdline.Now,
+			Log:           c.Log,
+		},
 	}, nil
 }
 
@@ -209,7 +223,9 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 			"to accept a backup that etcdha took, run: etcdha snapshot accept ID")
 	}
 
-	options.Grace, options.Elect, options.Jobs.AcceptForeign = o.grace, o.leaderElect, o.accept
+	options.Grace = o.grace
+	options.Elect = o.leaderElect
+	options.Jobs.AcceptForeign = o.accept
 	options.Jobs.SaveMembers = endpoints.HasStateDir(options.Config)
 	if once {
 		options.Single = &config.Run{Job: jobname.Name(o.once), Clusters: o.clusters.Value()}

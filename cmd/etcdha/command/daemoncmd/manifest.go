@@ -103,10 +103,25 @@ func (o *manifestOptions) flags() []cli.Flag {
 	format.EnvVars = nil
 	return []cli.Flag{
 		configFlag(&o.config),
-		&cli.StringFlag{Name: "image", Destination: &o.objects.Image, Usage: "container `IMAGE` with etcdha as its entry point; deploy/Dockerfile builds one"},
-		&cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: &o.objects.Namespace, Value: manifest.DefaultNamespace, Usage: "`NAMESPACE` of the objects"},
+		&cli.StringFlag{
+			Name:        "image",
+			Destination: &o.objects.Image,
+			Usage:       "container `IMAGE` with etcdha as its entry point; deploy/Dockerfile builds one",
+		},
+		&cli.StringFlag{
+			Name:        "namespace",
+			Aliases:     []string{"n"},
+			Destination: &o.objects.Namespace,
+			Value:       manifest.DefaultNamespace,
+			Usage:       "`NAMESPACE` of the objects",
+		},
 		&cli.StringFlag{Name: "name", Destination: &o.objects.Name, Value: manifest.DefaultName, Usage: "`NAME` of the objects"},
-		&cli.StringFlag{Name: "db-size", Destination: &o.dbSize, Value: humanize.IBytes(manifest.DefaultDBSize), Usage: "`SIZE` of the largest db to expect, usually its quota; it determines the memory limit"},
+		&cli.StringFlag{
+			Name:        "db-size",
+			Destination: &o.dbSize,
+			Value:       humanize.IBytes(manifest.DefaultDBSize),
+			Usage:       "`SIZE` of the largest db to expect, usually its quota; it determines the memory limit",
+		},
 		&cli.StringFlag{
 			Name:        "credentials-secret",
 			Destination: &o.objects.CredentialsSecret,
@@ -221,7 +236,8 @@ func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
 
 	hasBucket := slices.ContainsFunc(file.Stores, func(s config.Store) bool { return !s.IsDirectory() })
 	if hasBucket && o.objects.CredentialsSecret == "" {
-		o.objects.CredentialsSecret, o.objects.CredentialsOptional = cmp.Or(o.objects.Name, manifest.DefaultName)+"-store", true
+		o.objects.CredentialsSecret = cmp.Or(o.objects.Name, manifest.DefaultName) + "-store"
+		o.objects.CredentialsOptional = true
 	}
 	return input{file, text, o.kubeadm.warnings(file)}, nil
 }
@@ -233,7 +249,8 @@ func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) 
 	var err error
 	o.objects.Kind = manifest.Kind(o.kind)
 	o.objects.Tolerations = strings.Join(o.tolerations.Value(), ",")
-	if o.objects.DBSize, err = parseSize("db-size", o.dbSize); err != nil {
+	o.objects.DBSize, err = parseSize("db-size", o.dbSize)
+	if err != nil {
 		return err
 	}
 

@@ -230,7 +230,8 @@ type origin struct {
 
 func (d *draft) add(from origin, lines string) {
 	for line := range strings.Lines(lines + "\n") {
-		d.text, d.origins = append(d.text, line...), append(d.origins, from)
+		d.text = append(d.text, line...)
+		d.origins = append(d.origins, from)
 	}
 }
 

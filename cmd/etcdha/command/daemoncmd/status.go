@@ -82,7 +82,8 @@ type reasonJSON struct {
 func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 	stop := c.Waiting(func() string { return "query the members and the stores" })
 	fleet, err := o.service.inspect(ctx, c, option.ReadConfig)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	return report(c.Stdout, fleet, &o.format)

@@ -37,9 +37,14 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 		return
 	}
 
-	names, backups, bytes, bound := make(map[string]bool), 0, int64(0), ""
+	names := make(map[string]bool)
+	backups := 0
+	bytes := int64(0)
+	bound := ""
 	for _, l := range earlier {
-		names[l.Lineage], backups, bytes = true, backups+l.Backups, bytes+l.Bytes
+		names[l.Lineage] = true
+		backups = backups + l.Backups
+		bytes = bytes + l.Bytes
 		if l.Changes == nil {
 			bound = "at least "
 		} else {
