@@ -65,16 +65,16 @@ func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) er
 		return err
 	}
 
-	things, err := s.Check(ctx)
+	results, err := s.Check(ctx)
 	if err != nil {
 		return err
 	}
 
 	file := s.File().Path
-	passed := !slices.ContainsFunc(things, func(t daemon.Checked) bool { return t.Checks.Err() != nil })
-	done, err := o.format.Print(c.Stdout, checkedFile{file, passed, things})
+	passed := !slices.ContainsFunc(results, func(t daemon.Checked) bool { return t.Checks.Err() != nil })
+	done, err := o.format.Print(c.Stdout, checkedFile{file, passed, results})
 	if !done {
-		printChecked(c.Stdout, s.File(), things)
+		printChecked(c.Stdout, s.File(), results)
 	}
 
 	if !passed {
@@ -89,9 +89,9 @@ func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) er
 	return err
 }
 
-func printChecked(w io.Writer, f *config.File, things []daemon.Checked) {
+func printChecked(w io.Writer, f *config.File, results []daemon.Checked) {
 	console.Printf(w, "%s: %s, %s\n", f.Path, english.Plural(len(f.Clusters), "cluster", ""), english.Plural(len(f.Stores), "store", ""))
-	for _, t := range things {
+	for _, t := range results {
 		console.Printf(w, "\n%s %s\n", t.Kind, t.Name)
 		console.PrintChecks(w, t.Checks)
 		for _, next := range t.Next {

@@ -104,7 +104,7 @@ func findConfig(given string) (string, error) {
 	return cmp.Or(given, option.DefaultConfig), nil
 }
 
-var usualElection = daemon.Election{
+var defaultElection = daemon.Election{
 	Lease: election.DefaultLeaseDuration,
 	Renew: election.DefaultRenewDeadline,
 	Retry: election.DefaultRetryPeriod,
@@ -113,7 +113,7 @@ var usualElection = daemon.Election{
 // NewService returns a daemon for use inside another command. It takes no election lock, and logs only warnings. single
 // selects one job to run, and may be nil.
 func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Service, error) {
-	options, err := (&serviceOptions{config: file, election: usualElection}).complete(c)
+	options, err := (&serviceOptions{config: file, election: defaultElection}).complete(c)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ type statusOptions struct {
 
 // StatusCommand returns etcdha status.
 func StatusCommand() *cli.Command {
-	o := &statusOptions{service: serviceOptions{election: usualElection}}
+	o := &statusOptions{service: serviceOptions{election: defaultElection}}
 	return &cli.Command{
 		Name:      "status",
 		Usage:     "show whether each cluster is safe, like the daemon's status page",

@@ -51,7 +51,7 @@ func StartVerdict(ctx context.Context, c *cmdline.Call, s option.Settings, limit
 }
 
 func judgeConfigured(ctx context.Context, c *cmdline.Call, s option.Settings) (status.Verdict, error) {
-	o := serviceOptions{config: s.File, election: usualElection}
+	o := serviceOptions{config: s.File, election: defaultElection}
 	fleet, err := o.inspect(ctx, c, func(string) (*config.File, error) { return s.Alone(), nil })
 	if err != nil {
 		return status.Verdict{}, err

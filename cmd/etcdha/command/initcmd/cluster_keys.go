@@ -52,7 +52,7 @@ func keptOfUnit(ctx context.Context, cluster *snapshot.Cluster) (quoted []string
 }
 
 // missingKeys describes the cluster keys that a backup from this host would not contain, or returns "".
-func lackedKeys(c config.Cluster) string {
+func missingKeys(c config.Cluster) string {
 	return clusterkeys.Set(keptFiles(c).Keys()).Lacks()
 }
 
@@ -67,7 +67,7 @@ func (s *setup) reportKeys(ctx context.Context, f *config.File) (lacksFiles bool
 	const advice = "the backups lack %s. Unless you keep copies elsewhere, "
 
 	for _, c := range f.Clusters {
-		lacks := lackedKeys(c)
+		lacks := missingKeys(c)
 		if lacks == "" {
 			continue
 		}
@@ -76,9 +76,9 @@ func (s *setup) reportKeys(ctx context.Context, f *config.File) (lacksFiles bool
 		case len(nodes) == 0: // this etcd does not serve Kubernetes
 			continue
 		case slices.ContainsFunc(nodes, func(address string) bool { return host.IsNamed(ctx, address) }):
-			s.doubt("files", advice+"add to files in %s: %s", lacks, s.config, unlisted(c))
+			s.warn("files", advice+"add to files in %s: %s", lacks, s.config, unlisted(c))
 		default:
-			s.doubt("files", advice+"run the service on the control-plane nodes, and not here. To set them up: etcdha init --hosts %s",
+			s.warn("files", advice+"run the service on the control-plane nodes, and not here. To set them up: etcdha init --hosts %s",
 				lacks, strings.Join(nodes, ","))
 		}
 		lacksFiles = true

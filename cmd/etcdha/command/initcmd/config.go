@@ -121,7 +121,7 @@ func (s *setup) writeNew(set *settings, content string, node, recovery key) erro
 // write creates the secret files and the configuration. The configuration comes last, so that it never refers to a missing file.
 func (s *setup) write(files []file, content string) error {
 	for _, f := range files {
-		if err := f.create(secret); err != nil {
+		if err := f.create(secretMode); err != nil {
 			return err
 		}
 	}
@@ -131,7 +131,7 @@ func (s *setup) write(files []file, content string) error {
 			s.ok("package", "the unedited default configuration was renamed to %s.packaged", s.config)
 		}
 	}
-	return file{s.config, content}.create(secret)
+	return file{s.config, content}.create(secretMode)
 }
 
 // askStore prompts for the store if no flag names one and a terminal is available.
@@ -193,7 +193,7 @@ func (s *setup) findEtcd(ctx context.Context, set *settings) error {
 	members := len(cluster.Members) + len(silent)
 
 	set.live = etcd
-	set.connect(etcd)
+	set.setConnection(etcd)
 	s.chooseLocal(ctx, set, cluster)
 
 	own := etcdflags.OfHost("/")
@@ -225,7 +225,7 @@ func (s *setup) warnOfV2Keys(cluster *snapshot.Cluster) {
 }
 
 // setConnection stores etcd's connection settings as the configuration needs them: with URL schemes and absolute paths.
-func (set *settings) connect(etcd etcdclient.Config) {
+func (set *settings) setConnection(etcd etcdclient.Config) {
 	for i, endpoint := range etcd.Endpoints {
 		etcd.Endpoints[i] = withScheme(etcd, endpoint)
 	}

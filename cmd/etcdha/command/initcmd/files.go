@@ -16,8 +16,8 @@ import (
 // file is a file that init creates.
 type file struct{ name, content string }
 
-// secret is the mode of a file that only its owner may read.
-const secret fs.FileMode = 0o600
+// secretMode is the mode of a file that only its owner may read.
+const secretMode fs.FileMode = 0o600
 
 func (f file) create(mode fs.FileMode) error {
 	return hostservice.CreateFile(f.name, f.content, mode)

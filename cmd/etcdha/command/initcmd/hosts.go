@@ -29,7 +29,7 @@ import (
 )
 
 // listTimeout limits a request to one member. It allows for a busy member.
-const listLimit = 10 * time.Second
+const listTimeout = 10 * time.Second
 
 func (s *setup) namedHosts() []string { return cmdline.SplitLists(s.hosts.Value()...) }
 
@@ -57,7 +57,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	}
 	for _, store := range f.Stores {
 		if store.IsDirectory() {
-			s.doubt("store", "unless %s is on shared storage, each node will see only its own backups and change log", store.URL)
+			s.warn("store", "unless %s is on shared storage, each node will see only its own backups and change log", store.URL)
 		}
 	}
 
@@ -146,7 +146,7 @@ func (s *setup) printInstallation(ctx context.Context) error {
 }
 
 // printUnfinished prints the work that other commands have left unfinished on this host and in the configured clusters.
-func (s *setup) nameUnfinished(ctx context.Context, f *config.File) {
+func (s *setup) printUnfinished(ctx context.Context, f *config.File) {
 	// During a join, the host's lock belongs to the init that set up this host, so it does not indicate other work.
 	all := unfinished.OnHost(cmdline.Now(), s.step != stepJoin && remote.IsLocked(cmdline.Now()))
 	for _, c := range f.Clusters {
@@ -174,7 +174,7 @@ func askAny[T any](ctx context.Context, c config.Cluster, ask func(context.Conte
 			continue
 		}
 
-		ctx, cancel := context.WithTimeout(ctx, listLimit)
+		ctx, cancel := context.WithTimeout(ctx, listTimeout)
 		answer, err := ask(ctx, client)
 		cancel()
 		_ = client.Close() // the request has finished

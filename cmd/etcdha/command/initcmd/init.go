@@ -279,7 +279,7 @@ func (s *setup) proveHost(ctx context.Context) (_ *config.File, isReused bool, _
 	if needsGuard() {
 		s.warnOfGuard()
 	}
-	s.nameUnfinished(ctx, f)
+	s.printUnfinished(ctx, f)
 
 	if !s.wantsService() || s.step == stepJoin {
 		_, err := s.proveAndRead(ctx, f)

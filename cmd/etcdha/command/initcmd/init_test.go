@@ -102,7 +102,7 @@ func TestASecondRunRefusesFlagsThatItWouldIgnore(t *testing.T) {
 	configure(t, endpoint, webhook)
 	other, err := loadKey("other.key")
 	expect.NoError(t, err)
-	expect.NoError(t, other.create(secret))
+	expect.NoError(t, other.create(secretMode))
 	before := filesHere(t)
 	for flag, values := range map[string]struct{ same, other string }{
 		"--store":        {"./backups/", "elsewhere"},

@@ -35,10 +35,10 @@ func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kep
 	case found.From == nil || !isRecipient(key.Recipients()[0], found.From):
 		return nil, nil
 	case errors.Is(err, seal.ErrNoIdentity):
-		return nil, hasKeys(fmt.Errorf("%s is not the recovery key: it can decrypt the data in backup %s, "+
+		return nil, existingKeysError(fmt.Errorf("%s is not the recovery key: it can decrypt the data in backup %s, "+
 			"but not the etcdha configuration saved in that backup", s.recoveryKey, found.From.ID))
 	case errors.Is(err, installation.ErrOutdated):
-		s.doubt("left out", "%v", err)
+		s.warn("left out", "%v", err)
 		return nil, nil
 	}
 	return &kept{found, backups}, fail.WithHint(err, unusableHint)
@@ -51,13 +51,13 @@ func (s *setup) isSigned() bool { return len(s.store.VerifyKeys.Value()) > 0 }
 // configuration generated for this host.
 func (s *setup) restoreConfig(set *settings, forHost string) error {
 	k := set.kept
-	here := installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: s.isSigned()}
-	here.IsStore = func(url string) bool { return option.SamePlace(url, set.URL) }
+	local := installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: s.isSigned()}
+	local.IsStore = func(url string) bool { return option.SamePlace(url, set.URL) }
 	for name, content := range set.contents {
-		here.Secrets[name] = []byte(content)
+		local.Secrets[name] = []byte(content)
 	}
 
-	omitted, err := k.Fit(here)
+	omitted, err := k.Fit(local)
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	for _, recipient := range k.Recipients() {
 		isProved := s.isSigned() || recipient == set.RecoveryRecipient
 		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
-			s.doubt("recipient", "%s is not a recipient of backup %s, but new backups will be encrypted to this key: "+
+			s.warn("recipient", "%s is not a recipient of backup %s, but new backups will be encrypted to this key: "+
 				"make sure that this key is yours",
 				recipient, k.backups[i].ID)
 		} else {
@@ -113,12 +113,12 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 		}
 	}
 	for _, key := range k.Missing {
-		s.doubt("recipient", "the key %s decrypts the newest backup, but will not decrypt future backups: add it as a recipient in %s",
+		s.warn("recipient", "the key %s decrypts the newest backup, but will not decrypt future backups: add it as a recipient in %s",
 			key, s.config)
 	}
 
 	for _, setting := range omitted {
-		s.doubt("left out", "%s", setting)
+		s.warn("left out", "%s", setting)
 	}
 }
 
@@ -132,10 +132,10 @@ func (s *setup) printNotKept(set *settings) {
 		missing = slices.Insert(missing, 0, "the webhook")
 	}
 
-	s.doubt("installation", "some settings could not be restored from the backups. If you need them, add them to %s: %s",
+	s.warn("installation", "some settings could not be restored from the backups. If you need them, add them to %s: %s",
 		s.config, strings.Join(missing, ", "))
 }
 
-func (s *setup) doubt(step, format string, args ...any) {
+func (s *setup) warn(step, format string, args ...any) {
 	console.PrintCheck(s.out, snapshot.Check{Name: step, Verdict: snapshot.NotComparable, Detail: fmt.Sprintf(format, args...)})
 }

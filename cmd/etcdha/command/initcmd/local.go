@@ -50,14 +50,14 @@ func (s *setup) loopbackOf(ctx context.Context, etcd etcdclient.Config, cluster 
 	}
 
 	etcd.Endpoints = []string{url}
-	there, err := snapshot.Connect(ctx, etcd, s.Log)
+	local, err := snapshot.Connect(ctx, etcd, s.Log)
 	if err != nil {
 		s.Log.Debug("cannot reach etcd on its loopback URL; not using that URL", "error", err)
 		return ""
 	}
-	defer there.Close()
+	defer local.Close()
 
-	if there.Member(m.ID) == nil {
+	if local.Member(m.ID) == nil {
 		return ""
 	}
 	return url

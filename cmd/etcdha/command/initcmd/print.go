@@ -70,7 +70,7 @@ func (s *setup) printPolicy(hasConfig bool) error {
 			if err != nil {
 				return err
 			}
-			statements = append(statements, rightsIn(settings)...)
+			statements = append(statements, permissionsFor(settings)...)
 			if settings.LockMode != "" && !isAmazon(settings) {
 				console.Printf(s.out, "If %s is on MinIO, this policy does not limit the Object Lock retention period.\n"+
 					"Anyone who has this policy could then lock the objects that they upload for years.\n", settings.Bucket)
@@ -105,7 +105,7 @@ func configuredStores(name string) (urls []string, _ error) {
 const remainingDays = "s3:object-lock-remaining-retention-days"
 
 // permissionsFor returns the IAM statements that allow writing, reading and pruning backups in a store.
-func rightsIn(s s3.Settings) []statement {
+func permissionsFor(s s3.Settings) []statement {
 	allow := func(resource string, actions ...string) statement {
 		return statement{Effect: "Allow", Action: actions, Resource: resource}
 	}

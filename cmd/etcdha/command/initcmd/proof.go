@@ -37,7 +37,7 @@ func (p proof) run(ctx context.Context) error {
 		}
 	}
 
-	p.reportRoom(ctx, service)
+	p.reportDiskSpace(ctx, service)
 
 	if err := service.TestWebhooks(ctx); err != nil {
 		return fail.WithHint(err, "correct the webhook in %s or in its secrets file, then repeat the command", p.config)
@@ -50,8 +50,8 @@ func (p proof) run(ctx context.Context) error {
 
 // check runs the daemon's checks, and reports only failures and warnings.
 func (p proof) check(ctx context.Context, service *daemon.Service) error {
-	things, err := service.Check(ctx)
-	for _, t := range things {
+	results, err := service.Check(ctx)
+	for _, t := range results {
 		tolerateMembers(t.Checks)
 		for _, check := range t.Checks {
 			if check.Verdict == snapshot.Mismatch || check.Verdict == snapshot.NotComparable {

@@ -64,7 +64,7 @@ func (s *setup) proveOnce(r proofRecord, prove func() (hasPassed bool, _ error))
 	_ = os.Remove(r.file) // the file may not exist
 	hasPassed, err := prove()
 	if hasPassed {
-		_ = os.WriteFile(r.file, []byte(r.digest), secret) // if this fails, the next init just repeats the proof
+		_ = os.WriteFile(r.file, []byte(r.digest), secretMode) // if this fails, the next init just repeats the proof
 	}
 	return false, err
 }

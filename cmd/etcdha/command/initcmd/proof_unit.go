@@ -46,13 +46,13 @@ func networkVariables() []string {
 // prove runs the proof, in the service's sandbox if systemd will run the daemon. It prints the checks, and returns them.
 func (s *setup) prove(ctx context.Context) (snapshot.Checks, error) {
 	if !s.wantsService() {
-		return s.proveHere(ctx)
+		return s.proveInProcess(ctx)
 	}
 
 	unit := hostservice.LoadUnit()
 	if unit == nil {
-		s.doubt("service", "the systemd unit is masked or unreadable, so the test backup and rehearsal run in this shell")
-		return s.proveHere(ctx)
+		s.warn("service", "the systemd unit is masked or unreadable, so the test backup and rehearsal run in this shell")
+		return s.proveInProcess(ctx)
 	}
 
 	o := new(outcome)
@@ -66,8 +66,8 @@ func (s *setup) prove(ctx context.Context) (snapshot.Checks, error) {
 	return o.Checks, o.err()
 }
 
-// proveHere runs the proof in this process.
-func (s *setup) proveHere(ctx context.Context) (snapshot.Checks, error) {
+// proveInProcess runs the proof in this process.
+func (s *setup) proveInProcess(ctx context.Context) (snapshot.Checks, error) {
 	var checks snapshot.Checks
 	report := func(c snapshot.Check) {
 		console.PrintCheck(s.out, c)
@@ -93,10 +93,10 @@ func (s *setup) readAsRecover(ctx context.Context, f *config.File) bool {
 		})
 
 		stop := s.Waiting(func() string { return "read the backup as etcdha recover would" })
-		said, err := cmd.CombinedOutput()
+		output, err := cmd.CombinedOutput()
 		stop()
 		if err != nil {
-			s.doubt("recover", "etcdha recover could not read the backup in a new shell of root: %s", strings.TrimSpace(string(said)))
+			s.warn("recover", "etcdha recover could not read the backup in a new shell of root: %s", strings.TrimSpace(string(output)))
 			return false
 		}
 	}

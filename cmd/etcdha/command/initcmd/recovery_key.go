@@ -44,7 +44,7 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 	}
 	key, err := s.readRecoveryKey(backups[len(backups)-1], set)
 	if err != nil {
-		return hasKeys(err)
+		return existingKeysError(err)
 	}
 
 	set.hadKeys = true
@@ -52,7 +52,7 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 	return err
 }
 
-func hasKeys(why error) error {
+func existingKeysError(why error) error {
 	return fail.WithHint(fail.Usagef("this cluster already has backup keys: %v", why), keptKeysHint)
 }
 

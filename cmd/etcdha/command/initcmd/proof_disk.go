@@ -20,7 +20,7 @@ import (
 
 // reportDiskSpace estimates the space that the retained backups will use, for each store on etcd's disk. Stores that
 // fail are skipped.
-func (p proof) reportRoom(ctx context.Context, service *daemon.Service) {
+func (p proof) reportDiskSpace(ctx context.Context, service *daemon.Service) {
 	for _, c := range service.File().Clusters {
 		checks, _ := jobs.AskStores(ctx, c, service.Jobs, func(ctx context.Context, name string, in *snapshot.Catalog) ([]snapshot.Check, error) {
 			if !kinds.IsDirectory(in.Store.String()) {
@@ -38,7 +38,7 @@ func (p proof) reportRoom(ctx context.Context, service *daemon.Service) {
 				return nil, err
 			}
 			listed, err := in.Index(ctx)
-			return []snapshot.Check{roomCheck(c, name, disk, len(listed), found.Backup.Stored.Size)}, err
+			return []snapshot.Check{diskSpaceCheck(c, name, disk, len(listed), found.Backup.Stored.Size)}, err
 		})
 
 		for _, check := range slices.Concat(checks...) {
@@ -49,7 +49,7 @@ func (p proof) reportRoom(ctx context.Context, service *daemon.Service) {
 
 // diskSpaceCheck checks whether the retained backups will fit on a disk. The store has count backups, and the newest
 // has size bytes.
-func roomCheck(c config.Cluster, store string, disk diskspace.Disk, count int, size int64) snapshot.Check {
+func diskSpaceCheck(c config.Cluster, store string, disk diskspace.Disk, count int, size int64) snapshot.Check {
 	check := snapshot.Check{Name: "disk", Verdict: snapshot.NotComparable}
 	if !c.Has(jobname.Prune) {
 		check.Detail = "warning: " + disk.Dir + " shares etcd's disk, and no job prunes it"
@@ -57,15 +57,15 @@ func roomCheck(c config.Cluster, store string, disk diskspace.Disk, count int, s
 	}
 
 	most := mostBackups(c, store, cmdline.Now())
-	room := max(disk.Free-disk.Reserve, 0)
+	free := max(disk.Free-disk.Reserve, 0)
 	changes := ""
 	if slices.Contains(c.Capture, store) {
 		changes = " plus the captured changes"
 	}
 	check.Detail = fmt.Sprintf("%s shares etcd's disk: the retention keeps up to %d backups, about %s%s; there is room for %s more",
-		disk.Dir, most, console.Size(int64(most)*size), changes, console.Size(room))
+		disk.Dir, most, console.Size(int64(most)*size), changes, console.Size(free))
 
-	if int64(most-count)*size > room {
+	if int64(most-count)*size > free {
 		check.Detail = "warning: " + check.Detail + ". Keep fewer backups, or use another disk"
 		return check
 	}
