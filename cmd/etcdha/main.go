@@ -9,7 +9,7 @@ import (
 	"os/signal"
 	"runtime"
 	"syscall"
-	_ "time/tzdata" // schedules need time zones, and an image from scratch has none
+	_ "time/tzdata" // schedules need time zones, which a scratch image lacks
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -32,8 +32,8 @@ const (
 	exitInterrupted  = 130
 )
 
-// The main thread stays idle. Linux hands it every signal, even while it hangs in a system call on a lost share, where no handler can
-// run. Only a lock in init keeps the other goroutines off that thread.
+// Keep the main thread idle. Linux delivers signals to that thread even while it hangs on a lost network share, and no
+// handler can run then. Only a LockOSThread call in init keeps other goroutines off the main thread.
 func init() { runtime.LockOSThread() }
 
 func main() {
@@ -46,19 +46,22 @@ func run() int {
 	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	switch {
 	case command.Reloads(os.Args):
-		signal.Ignore(syscall.SIGHUP) // until the daemon handles it: the configuration has not been read yet
-	case !signal.Ignored(syscall.SIGHUP): // as nohup does
+		// Ignore SIGHUP until the daemon handles it. The configuration has not been read yet, so no reload is lost.
+		signal.Ignore(syscall.SIGHUP)
+	case !signal.Ignored(syscall.SIGHUP): // respect nohup
 		ending = append(ending, syscall.SIGHUP)
 	}
-	// Not stopped at the end: a closed terminal sends a second signal, which would kill the process.
+
+	// Do not defer stop. A closed terminal sends a second signal, which would then kill the process.
 	ctx, stop := signal.NotifyContext(context.Background(), ending...)
 	go func() {
 		<-ctx.Done()
-		// A closed terminal sends SIGHUP several times. The signals are caught and dropped, because one could
-		// still end the process while the runtime changes to ignoring them.
+		// A closed terminal sends SIGHUP several times. Catch and drop these signals, because signal.Ignore leaves a
+		// short window in which a signal still kills the process.
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-		stop() // a second signal of another kind ends the process at once
+		stop() // a second SIGINT or SIGTERM ends the process immediately
 	}()
+
 	err := command.Run(ctx, command.HideSecrets(os.Args), version)
 	code := exitCode(ctx, err)
 	switch {
@@ -75,7 +78,7 @@ func exitCode(ctx context.Context, err error) int {
 	switch {
 	case err == nil:
 		return exitDone
-	case ctx.Err() != nil: // the interrupt is the cause of any error
+	case ctx.Err() != nil: // after an interrupt, any error is only its consequence
 		return exitInterrupted
 	case errors.Is(err, fail.ErrUsage):
 		return exitUsage

@@ -17,28 +17,30 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// The command line and the environment, before the parser reads them.
+// This file checks and reorders the command line and the environment before urfave/cli parses them.
 
 // arguments are the parts of a command line.
 type arguments struct {
-	path  []string // the commands
-	flags []string // with their values
-	rest  []string
+	path  []string            // the command and its subcommands
+	flags []string            // the flags, each followed by its value
+	rest  []string            // the positional arguments
 	given map[string][]string // the values of each flag
 	known map[string]bool     // the flags of the command
 	help  *cli.Command        // the command or topic to explain, or nil
 
-	command    *cli.Command // the last one of path
-	lacksValue string       // the last flag, if the line ends before its value
+	command    *cli.Command // the last command in path
+	lacksValue string       // name of a flag at the end of the line whose value is missing
 }
 
-// takeApart finds flags anywhere in a command line, as etcdctl and its users do. "help COMMAND" means the flag --help.
+// splitArgs splits a command line into commands, flags and arguments. Flags may appear anywhere, as with etcdctl. "help
+// COMMAND" is treated as --help.
 func takeApart(app *cli.App, args []string) (arguments, error) {
 	at := &cli.Command{Name: app.Name, HelpName: app.Name, Usage: app.Usage, UsageText: app.UsageText, Subcommands: app.Commands, Action: cmdline.Group}
 	if len(args) > 0 && args[0] == "help" {
 		at.Subcommands = slices.Concat(at.Subcommands, helpTopics())
 		args = append(args[1:len(args):len(args)], "--help")
 	}
+
 	flags, sure := cmdline.FlagsBelow(at), true
 	a := arguments{given: make(map[string][]string)}
 	help := false
@@ -52,6 +54,7 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 			help = true
 			continue
 		}
+
 		if len(arg) > 1 && arg[0] == '-' {
 			arg = separateValue(arg, flags)
 			a.flags = append(a.flags, arg)
@@ -72,18 +75,22 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 			a.given[name] = append(a.given[name], value)
 			continue
 		}
+
 		if c := find(at.Subcommands, arg); c != nil && len(a.rest) == 0 {
 			a.path = append(a.path, arg)
 			at, flags = c, cmdline.FlagsBelow(c)
 			continue
 		}
+
 		// After an unknown flag, arg may be the value of that flag.
 		if len(a.rest) == 0 && sure && len(at.Subcommands) > 0 && at.ArgsUsage == "" {
 			return a, a.unknownCommand(app, at, arg)
 		}
 		a.rest = append(a.rest, arg)
 	}
-	at = new(*at) // a copy, because the parser would prefix a HelpName again
+
+	// Set HelpName on a copy, because urfave/cli would add the prefix a second time.
+	at = new(*at)
 	a.known, a.command = flags, at
 	at.HelpName = cmp.Or(at.HelpName, app.Name+" "+strings.Join(a.path, " "))
 	if help || len(at.Flags) == 0 && len(at.Subcommands) > 0 && len(a.flags)+len(a.rest) == 0 {
@@ -92,11 +99,13 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 	return a, nil
 }
 
-// unknownCommand explains a word that is not a subcommand. In "--once -o json", the cause is that --once has consumed -o.
+// unknownCommand returns the error for a word that is not a subcommand. The real cause may be a missing flag value: in
+// "--once -o json", --once consumes -o.
 func (a arguments) unknownCommand(app *cli.App, at *cli.Command, word string) error {
 	path := strings.Join(append([]string{app.Name}, a.path...), " ")
 	flags := cmdline.FlagsBelow(at)
 	isFlag := func(value string) bool { return strings.HasPrefix(value, "-") && flags[strings.TrimLeft(value, "-")] }
+
 	for _, name := range slices.Sorted(maps.Keys(a.given)) {
 		if slices.ContainsFunc(a.given[name], isFlag) {
 			return missingValue(path, name)
@@ -109,27 +118,31 @@ func missingValue(command, flag string) error {
 	return fail.WithHint(fail.Usagef("%s needs a value", cmdline.Dashed(flag)), "%s --help", command)
 }
 
-// checkFlags refuses an unknown flag, and a flag without its value. The parser would take an argument as that value.
+// checkFlags refuses unknown flags and flags without a value. urfave/cli would take the next argument as the missing value.
 func (a arguments) checkFlags() error {
 	names := slices.Sorted(maps.Keys(a.given))
-	for _, name := range names { // such a flag may have hidden the subcommand, to which the other flags belong
+
+	// First report a flag that no subcommand knows. It may have hidden the subcommand to which the other flags belong.
+	for _, name := range names {
 		if _, ok := a.known[name]; !ok {
 			return cmdline.UnknownFlag(a.command, name)
 		}
 	}
+
 	own := cmdline.FlagsBelow(&cli.Command{Flags: a.command.Flags})
 	for _, name := range names {
 		if _, ok := own[name]; !ok {
 			return cmdline.UnknownFlag(a.command, name)
 		}
 	}
+
 	if own[a.lacksValue] {
 		return missingValue(a.command.HelpName, a.lacksValue)
 	}
 	return a.checkDurations()
 }
 
-// checkDurations explains what the parser only calls a parse error.
+// checkDurations refuses an invalid duration with a helpful message. urfave/cli would only say "parse error".
 func (a arguments) checkDurations() error {
 	for _, f := range a.command.Flags {
 		_, isDuration := f.(*cli.DurationFlag)
@@ -142,8 +155,8 @@ func (a arguments) checkDurations() error {
 	return nil
 }
 
-// limitArgs refuses more arguments than the ArgsUsage of a command has words, unless that has "...". The error does not repeat
-// the stray argument, which may be a password.
+// limitArgs wraps an action so that it refuses extra arguments. The limit is the number of words in the command's
+// ArgsUsage, unless ArgsUsage contains "...". The error does not quote the extra argument, which may be a password.
 func limitArgs(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		name, usage := c.Command.HelpName, c.Command.ArgsUsage
@@ -157,6 +170,7 @@ func limitArgs(action cli.ActionFunc) cli.ActionFunc {
 		case len(c.Command.Subcommands) > 0:
 			return cmdline.Group(c)
 		}
+
 		hint := name + " --help"
 		isPlace := strings.Contains(c.Args().First(), "/") || option.IsDir(c.Args().First())
 		if isPlace && cmdline.FlagsBelow(c.Command)["store"] {
@@ -181,7 +195,7 @@ func separateValue(arg string, takesValue map[string]bool) string {
 // asksForHelp reports whether an argument is the flag --help. It is never the value of another flag.
 func asksForHelp(arg string) bool { return slices.Contains([]string{"--help", "-help", "-h"}, arg) }
 
-// inOrder returns the command line in the order of the parser: commands, flags, arguments.
+// inOrder returns the command line in the order that urfave/cli requires: commands, flags, arguments.
 func (a arguments) inOrder() []string {
 	out := slices.Concat(a.path, a.flags)
 	if len(a.rest) > 0 && strings.HasPrefix(a.rest[0], "-") {
@@ -206,12 +220,14 @@ func HideSecrets(args []string) []string {
 	for i, arg := range args {
 		kept[i] = strings.Clone(arg)
 	}
+
 	for i, arg := range kept {
 		name, value, inline := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		row := slices.IndexFunc(option.ConnectionTable, func(f option.ConnectionFlag) bool { return f.Name == name && f.Secret != nil })
 		if !strings.HasPrefix(arg, "-") || row < 0 {
 			continue
 		}
+
 		at := i
 		if !inline {
 			if at++; at == len(args) {
@@ -230,14 +246,15 @@ func blank(s string, offset int) {
 	if len(s) == 0 {
 		return
 	}
+
 	b := unsafe.Slice(unsafe.StringData(s), len(s))
 	for i := offset; i < len(b); i++ {
 		b[i] = 'x'
 	}
 }
 
-// protecting are flags whose variables must not be empty. Otherwise, a missing Secret
-// would silently turn encryption, signatures or locks off.
+// securityFlags lists the flags whose environment variables must not be empty. Otherwise, a missing Secret would
+// silently turn off encryption, signatures or locks.
 var protecting = append([]string{"encrypt-to", "recipients-file", "sign-key", "verify-key"}, protectingParams()...)
 
 func protectingParams() []string {
@@ -261,7 +278,7 @@ func unsetEmpty() error {
 		if slices.ContainsFunc(protecting, func(flag string) bool { return cmdline.Env(flag)[0] == name }) {
 			return fail.WithHint(fail.Usagef("%s is empty", name), "unset it if you do not need this option")
 		}
-		_ = os.Unsetenv(name) // fails only for names that no environment has
+		_ = os.Unsetenv(name) // fails only for an invalid name
 	}
 	return nil
 }

@@ -14,12 +14,11 @@
 //
 //	func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error
 //
-// Flags that several commands have are in package [option]. What a command needs besides comes with its [cmdline.Call]. A
-// value that is wrong by itself is refused by the Action of its flag, before the command runs. No function that does work
-// gets a [cli.Context].
+// Flags that several commands share are in package [option]. A command gets everything else from its [cmdline.Call].
+// A flag's Action refuses an invalid value before the command runs. Functions that do the work never get a [cli.Context].
 //
-// The ArgsUsage of a command limits the number of its arguments. One meaning has one flag in all commands. A flag that is
-// renamed keeps its released name as an alias; the help shows only aliases of one letter.
+// A command's ArgsUsage limits the number of its arguments. All commands use the same flag for the same meaning. A renamed
+// flag keeps its released name as an alias, but the help shows only one-letter aliases.
 //
 // Imports run one way: this package, the groups, option, cmdline, console.
 package command
@@ -65,6 +64,7 @@ func Run(ctx context.Context, args []string, version string) error {
 	if len(args) > 1 && args[1] == cmdline.RecoverHost {
 		return remote.Serve(ctx, os.Stdin, os.Stdout)
 	}
+
 	if err := refuseKeyInArguments(args); err != nil {
 		return err
 	}
@@ -76,18 +76,23 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	if len(args) == 0 {
 		return app.RunContext(ctx, args)
 	}
+
 	last := len(args) - 1
-	if args[last] == completionFlag { // as the value of a flag or behind an argument, it would not stop the parser from running the command
+	// For shell completion, pass only the command path. After an argument, or as a flag's value, the completion flag
+	// would not keep urfave/cli from running the command.
+	if args[last] == completionFlag {
 		line, err := takeApart(app, args[1:last])
 		if err != nil {
 			return err
 		}
 		return app.RunContext(ctx, slices.Concat(args[:1], line.path, args[last:]))
 	}
+
 	line, err := takeApart(app, args[1:])
 	if err != nil {
 		return err
 	}
+
 	app.Writer, app.ErrWriter = console.NewScreen(app.Writer), console.NewScreen(app.ErrWriter)
 	if line.help != nil {
 		printHelp(app.Writer, line.help)
@@ -96,9 +101,11 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	if _, ok := line.given["version"]; ok || len(line.path) == 0 && len(line.given["v"]) > 0 {
 		return printVersion(app)
 	}
+
 	if err := line.checkFlags(); err != nil {
 		return err
 	}
+
 	if slices.Equal(line.path, []string{"snapshot", "prune"}) {
 		option.UnsetMalformedConnection()
 	}
@@ -108,6 +115,7 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	if err := unsetEmpty(); err != nil {
 		return err
 	}
+
 	cmdline.SetMetadata(app, cmdline.GivenFlags, line.given)
 	return app.RunContext(ctx, append([]string{args[0]}, line.inOrder()...))
 }
@@ -118,6 +126,7 @@ func newAppWith(version string, commands []*cli.Command) *cli.App {
 	if version == "" {
 		version = buildVersion()
 	}
+
 	app := &cli.App{
 		Name:  "etcdha",
 		Usage: "back up, restore and change etcd clusters",
@@ -134,10 +143,11 @@ etcdha audit`,
 		DisableSliceFlagSeparator: true, // a comma may be part of a directory's name
 		Writer:                    os.Stdout,
 		ErrWriter:                 os.Stderr,
-		ExitErrHandler:            func(*cli.Context, error) {}, // main decides
+		ExitErrHandler:            func(*cli.Context, error) {}, // main chooses the exit code
 		Action:                    cmdline.Group,
 		Commands:                  commands,
 	}
+
 	option.AddSettings(app)
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
 		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, cmdline.Logged(limitArgs(checked(option.AddToHints(c.Action))))
@@ -149,7 +159,7 @@ etcdha audit`,
 	return app
 }
 
-// commands returns the top commands, in the order and the groups of the help.
+// commands returns the top-level commands, grouped and ordered as in the help.
 func commands() []*cli.Command {
 	return slices.Concat(
 		forTask("Get started", democmd.Command(), initcmd.Command(), daemoncmd.StatusCommand()),
@@ -187,10 +197,11 @@ func usageError(c *cli.Context, err error, _ bool) error {
 	return fail.WithHint(fail.As(fail.ErrUsage, err), "%s --help", c.Command.HelpName)
 }
 
-// checked checks the flags before it runs an action.
+// checked wraps an action so that the store and file flags are validated first, and a panic becomes an error.
 func checked(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) (err error) {
 		defer fail.Recover(cmdline.NewLog(c), &err) // a panic would exit with 2, the code of a usage error
+
 		if err := option.CheckStoreParams(c); err != nil {
 			return err
 		}

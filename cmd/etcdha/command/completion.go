@@ -9,11 +9,11 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// completionFlag is the last word of a command line that a shell wants to be completed. The parser knows it.
+// completionFlag is the last argument of a shell's completion request. urfave/cli handles it.
 const completionFlag = "--generate-bash-completion"
 
-// The shells get the completions from the program, so that they are up to date. If $SHELL is zsh, the parser adds a
-// description to each command.
+// bashCompletion asks the binary for the completions, so that they are always up to date. It sets $SHELL because
+// urfave/cli adds a description to each command if $SHELL is zsh.
 const bashCompletion = `_etcdha() {
   local cur="${COMP_WORDS[COMP_CWORD]}"
   local words=("${COMP_WORDS[@]:0:COMP_CWORD}")
@@ -24,7 +24,7 @@ const bashCompletion = `_etcdha() {
 complete -o filenames -F _etcdha etcdha
 `
 
-// zshCompletion works as a file in $fpath, which zsh runs as the function _etcdha, and with source after compinit.
+// zshCompletion is the completion script for zsh. It works both as the file _etcdha in $fpath, and when sourced after compinit.
 const zshCompletion = `#compdef etcdha
 _etcdha() {
   local -a typed=("${(@Q)words[1,CURRENT-1]}") found
@@ -58,6 +58,7 @@ etcdha completion fish > ~/.config/fish/completions/etcdha.fish`,
 				return fail.WithHint(fail.Usagef("no completion for shell %q: use bash, zsh or fish", shell),
 					"source <(etcdha completion bash)")
 			}
+
 			_, err := fmt.Fprint(console.DataWriter(c.App.Writer), script)
 			return err
 		},

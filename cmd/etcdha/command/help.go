@@ -21,10 +21,11 @@ const (
 	maxNameWidth = 26
 )
 
-// printHelp prints a command or a topic. Lines to run, which are its UsageText, come first.
+// printHelp prints the help of a command or a topic. The examples in its UsageText come first.
 func printHelp(w io.Writer, c *cli.Command) {
 	w = console.Verbatim(w)
 	width := min(console.Width(w), maxHelpWidth)
+
 	fmt.Fprintln(w, console.Wrap(c.HelpName+" - ", c.Usage, width))
 	if c.UsageText != "" {
 		fmt.Fprintln(w)
@@ -33,6 +34,7 @@ func printHelp(w io.Writer, c *cli.Command) {
 	if form := synopsis(c); form != "" {
 		fmt.Fprintf(w, "\nUsage: %s\n", form)
 	}
+
 	for paragraph := range strings.SplitSeq(c.Description, "\n\n") {
 		if isPreformatted(paragraph) {
 			fmt.Fprintf(w, "\n%s\n", paragraph)
@@ -40,19 +42,21 @@ func printHelp(w io.Writer, c *cli.Command) {
 			fmt.Fprintf(w, "\n%s\n", console.Wrap("", strings.ReplaceAll(paragraph, "\n", " "), width))
 		}
 	}
+
 	for _, section := range helpSections(c) {
 		section.print(w, width)
 	}
 }
 
-// isPreformatted reports whether a paragraph of a description is a table, or has lines to run.
+// isPreformatted reports whether a paragraph contains a table or commands, and so must not be rewrapped.
 func isPreformatted(paragraph string) bool { return strings.Contains(paragraph, "  ") }
 
-// synopsis returns the form of a command line, or "" for a topic.
+// synopsis returns a command's usage line, or "" for a help topic.
 func synopsis(c *cli.Command) string {
 	if c.Action == nil {
 		return ""
 	}
+
 	form := c.HelpName
 	if len(c.VisibleFlags()) > 0 {
 		form += " [FLAGS]"
@@ -67,7 +71,7 @@ type helpSection struct {
 	Title string
 	Rows  []helpRow
 
-	minNameWidth int // aligns the list with others
+	minNameWidth int // minimum width of the first column, to align several lists
 }
 
 type helpRow struct{ Name, Text string }
@@ -79,6 +83,7 @@ func (s helpSection) print(w io.Writer, width int) {
 			column = max(column, len(row.Name))
 		}
 	}
+
 	fmt.Fprintf(w, "\n%s:\n", s.Title)
 	for _, row := range s.Rows {
 		if len(row.Name) > column {
@@ -101,14 +106,15 @@ func commandSections(c *cli.Command) (sections []helpSection) {
 		last.Rows = append(last.Rows, helpRow{name, sub.Usage})
 		column = max(column, len(name))
 	}
+
 	for i := range sections {
 		sections[i].minNameWidth = column
 	}
 	return sections
 }
 
-// helpSections returns the subcommands of a command and its own flags. The others have the name of a topic as their
-// category, and the topic explains them.
+// helpSections returns the lists on a command's help page: its subcommands, its own flags, and the topics of its shared
+// flags. A shared flag has the name of its help topic as its category.
 func helpSections(c *cli.Command) []helpSection {
 	own, shared := helpSection{Title: "Flags"}, helpSection{Title: "Flags shared by many commands"}
 	var topics []string
@@ -119,29 +125,33 @@ func helpSections(c *cli.Command) []helpSection {
 		}
 		topics = append(topics, topic)
 	}
+
 	for _, topic := range helpTopics() {
 		if isRoot := c.HelpName == c.Name; isRoot || topic.Name != c.Name && slices.Contains(topics, topic.Name) {
 			shared.Rows = append(shared.Rows, helpRow{topic.HelpName, topic.Usage})
 		}
 	}
+
 	return slices.DeleteFunc(append(commandSections(c), own, shared), func(s helpSection) bool { return len(s.Rows) == 0 })
 }
 
-// flagRow returns what the library says of a flag, without defaults that go without saying. The page of a topic
-// says how its variables are called.
+// flagRow returns the help for one flag, without zero defaults. On a topic's page, it also omits the environment
+// variables, which the topic's description explains.
 func flagRow(f cli.Flag, topic string) helpRow {
 	forms, usage, _ := strings.Cut(f.String(), "\t")
-	first, _, _ := strings.Cut(forms, " [ ") // a flag that may be repeated is there twice
+	first, _, _ := strings.Cut(forms, " [ ") // urfave/cli prints a repeatable flag twice
 	first, _, _ = strings.Cut(first, ", -")
 	names, placeholder, _ := strings.Cut(first, " ")
+
 	for _, alias := range f.Names()[1:] {
 		if len(alias) == 1 { // longer aliases are old spellings
 			names += ", -" + alias
 		}
 	}
-	if cmdline.TakesValue(f) { // the library also gives a placeholder to a switch with an optional value
+	if cmdline.TakesValue(f) { // urfave/cli also prints a placeholder for a switch with an optional value
 		names += " " + placeholder
 	}
+
 	if topic != "" {
 		usage, _, _ = strings.Cut(usage, " [$")
 	}

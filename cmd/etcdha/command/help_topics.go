@@ -10,7 +10,8 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// helpTopics returns the pages of "etcdha help TOPIC": commands without an action, whose flags many commands have.
+// helpTopics returns the pages of "etcdha help TOPIC". Each is a command without an action that describes a group of
+// shared flags.
 func helpTopics() []*cli.Command {
 	topics := []*cli.Command{
 		{
@@ -42,6 +43,7 @@ Each flag can be set through an environment variable, such as ETCDHA_IDENTITY fo
 			Flags: slices.Concat(option.WithoutSettings(new(option.Seal).KeyFlags()), new(option.Store).KeyFlags()),
 		},
 	}
+
 	for _, kind := range kinds.All {
 		topic := &cli.Command{Name: kind.Scheme, Usage: kind.Help.Summary, UsageText: kind.Help.Examples, Description: kind.Help.Text}
 		for _, param := range kind.Params {
@@ -51,6 +53,7 @@ Each flag can be set through an environment variable, such as ETCDHA_IDENTITY fo
 			topics = append(topics, topic)
 		}
 	}
+
 	topics = append(topics, cmdline.LogTopic())
 	for _, topic := range topics {
 		topic.HelpName, topic.Hidden = "etcdha help "+topic.Name, true

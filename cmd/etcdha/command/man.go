@@ -16,13 +16,14 @@ func manCommand() *cli.Command {
 		Usage:     "print the man page, which covers every command",
 		UsageText: "etcdha man > /usr/local/share/man/man1/etcdha.1",
 		Action: func(c *cli.Context) error {
-			_, err := io.WriteString(console.DataWriter(c.App.Writer), manPage(newApp(c.App.Version))) // the parser has added its flags to c.App
+			// Use a new app, because urfave/cli has added its own flags to c.App.
+			_, err := io.WriteString(console.DataWriter(c.App.Writer), manPage(newApp(c.App.Version)))
 			return err
 		},
 	}
 }
 
-// The parts of the man page that no help has. The macros are those of man(7).
+// The fixed header and footer of the man page, in man(7) macros.
 const (
 	manHead = `.TH ETCDHA 1 "" etcdha "User Commands"
 .nh
@@ -46,14 +47,16 @@ https://github.com/etcdha/etcdha
 `
 )
 
-// manPage returns the help of all commands and topics as roff. The parser's own page omits descriptions and arguments, and names
-// a subcommand by its last word only.
+// manPage returns the help of all commands and topics as roff. The generator of urfave/cli is not used, because it
+// omits descriptions and arguments, and shows only the last word of a subcommand.
 func manPage(app *cli.App) string {
 	w := new(strings.Builder)
 	fmt.Fprintf(w, manHead, roff(app.Usage))
 	manLines(w, app.UsageText)
+
 	fmt.Fprintln(w, ".SH COMMANDS")
 	manCommands(w, app.Name, app.VisibleCommands())
+
 	fmt.Fprintln(w, ".SH FLAGS SHARED BY MANY COMMANDS")
 	for _, topic := range helpTopics() {
 		manHelp(w, topic)
@@ -69,13 +72,14 @@ func manCommands(w io.Writer, parent string, commands []*cli.Command) {
 	}
 }
 
-// manHelp writes what [printHelp] prints.
+// manHelp is the roff version of [printHelp].
 func manHelp(w io.Writer, c *cli.Command) {
 	fmt.Fprintf(w, ".SS %s\n%s\n", roff(c.HelpName), roff(c.Usage))
 	manLines(w, c.UsageText)
 	if form := synopsis(c); form != "" {
 		fmt.Fprintf(w, ".PP\nUsage: %s\n", roff(form))
 	}
+
 	for paragraph := range strings.SplitSeq(c.Description, "\n\n") {
 		if isPreformatted(paragraph) {
 			manLines(w, paragraph)
@@ -83,6 +87,7 @@ func manHelp(w io.Writer, c *cli.Command) {
 			fmt.Fprintf(w, ".PP\n%s\n", roff(paragraph))
 		}
 	}
+
 	for _, section := range helpSections(c) {
 		fmt.Fprintf(w, ".PP\n%s:\n", section.Title)
 		for _, row := range section.Rows {
@@ -91,14 +96,15 @@ func manHelp(w io.Writer, c *cli.Command) {
 	}
 }
 
-// manLines writes text whose line breaks and spaces stay.
+// manLines writes preformatted text.
 func manLines(w io.Writer, text string) {
 	if text != "" {
 		fmt.Fprintf(w, ".PP\n.RS 4\n.nf\n%s\n.fi\n.RE\n", roff(text))
 	}
 }
 
-// roffEscapes keeps the characters that roff would read as requests, or print as typographic ones that no shell knows.
+// roffEscapes escapes the characters that roff would interpret, or would replace with typographic characters that break
+// pasted commands.
 var roffEscapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, `"`, `\(dq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`, "\n.", "\n\\&.")
 
 func roff(text string) string { return roffEscapes.Replace("\n" + text)[1:] }

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// No flag takes a private key itself. Errors and logs would repeat it as the name of a file, so it is refused before any command runs.
+// No flag takes a private key as its value. Such a value is refused before any command runs, because errors and logs
+// would print it as a file name.
 
 const privateKeyHint = "put the key in a file that only you can read, and pass the file name instead"
 

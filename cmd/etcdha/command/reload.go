@@ -7,12 +7,13 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 )
 
-// Reloads reports whether a command line starts a long-running daemon. There, SIGHUP reloads the configuration. It ends
-// any other command.
+// Reloads reports whether a command line starts the long-running daemon, which reloads its configuration on SIGHUP.
+// SIGHUP ends every other command.
 func Reloads(args []string) bool {
-	if !slices.Contains(args, daemoncmd.Name) { // saves most commands the parsing of all flags
+	if !slices.Contains(args, daemoncmd.Name) { // fast path that avoids building the command tree
 		return false
 	}
+
 	line, err := takeApart(newApp(""), args[1:])
 	_, once := line.given[cmdline.OnceFlag]
 	return err == nil && slices.Equal(line.path, []string{daemoncmd.Name}) && !once

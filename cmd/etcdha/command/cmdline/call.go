@@ -1,5 +1,5 @@
-// Package cmdline gives a command what the user typed, as a [Call], and checks single values of flags. It also has what
-// all commands take from the process: the log, the clock, and the child processes that this binary can be.
+// Package cmdline passes the parsed command line to a command as a [Call], and validates single flag values. It also
+// provides the process-wide logger and clock, and the hidden commands that run this binary as a child process.
 package cmdline
 
 import (
@@ -15,26 +15,28 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// A Call is what a command gets besides its options: how the user typed it, and where it prints, logs and asks.
+// A Call is one invocation of a command. It holds the typed command line, and the console for output and prompts.
 type Call struct {
 	Line
 	console.Console
-	Version  string // of etcdha
+	Version  string // etcdha's version
 	DryRun   bool   // see [Call.Would]
-	SpoolDir string // of --spool-dir; "" means the temporary directory
+	SpoolDir string // value of --spool-dir; "" means the temporary directory
 
 	Configured Configured
-	Commands   map[string]Takes  // all of the program, by names such as "snapshot save"
-	Note       func(line string) // prints a plain line on stderr, or logs it if the log is JSON; it has the level info
+	Commands   map[string]Takes // all commands, by names such as "snapshot save"
+
+	// Note prints a plain line to stderr at the info level. With a JSON log, it logs the line instead.
+	Note func(line string)
 }
 
-// Takes lists the groups of typed flags that are added to a command in a hint.
+// Takes says which groups of flags a command accepts. A hint that suggests the command repeats the user's flags of these groups.
 type Takes struct{ Config, Store, Connection, Login bool }
 
 // SetCommands sets [Call.Commands].
 func SetCommands(app *cli.App, commands map[string]Takes) { SetMetadata(app, commandsKey, commands) }
 
-// SetMetadata sets a value for the calls of an app that does not run yet.
+// SetMetadata stores a value in an app's metadata, even before the app runs.
 func SetMetadata(app *cli.App, key string, value any) {
 	if app.Metadata == nil {
 		app.Metadata = make(map[string]any)
@@ -42,13 +44,15 @@ func SetMetadata(app *cli.App, key string, value any) {
 	app.Metadata[key] = value
 }
 
-// Configured is what the configuration means for the commands that a command prints.
+// Configured describes which flags a suggested next command needs, given the configuration file.
 type Configured struct {
-	Store, Identity bool     // they need no flag for it
-	Endpoints       []string // they need these, because they may lack the flags that have chosen the cluster
+	Store, Identity bool // the configuration provides the store, or the private key
+
+	// Endpoints must be passed to the next command, which may not accept the flags that selected this cluster.
+	Endpoints []string
 }
 
-// SetConfigured sets [Call.Configured] of the command that runs.
+// SetConfigured sets [Call.Configured] for the running command.
 func SetConfigured(c *cli.Context, configured Configured) { c.App.Metadata[configuredKey] = configured }
 
 // DryRunFlag returns --dry-run for a command that calls [Call.Would].
@@ -61,7 +65,7 @@ func YesFlag(yes *bool) *cli.BoolFlag {
 	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Destination: yes, Usage: "answer yes to confirmation prompts"}
 }
 
-// Would reports whether this is a dry run, and then says what the command would do next.
+// Would reports whether this is a dry run. If so, it prints what the command would do next.
 func (c *Call) Would(format string, args ...any) bool {
 	if c.DryRun {
 		console.Printf(c.Stdout, "Would "+format+". Nothing was changed.\n", args...)
@@ -69,17 +73,18 @@ func (c *Call) Would(format string, args ...any) bool {
 	return c.DryRun
 }
 
-// Action returns the action of a command: a function and the options that its flags set.
+// Action adapts a command's function and its options struct to urfave/cli.
 func Action[Options any](run func(context.Context, *Call, Options) error, o Options) cli.ActionFunc {
 	return func(c *cli.Context) error { return run(c.Context, NewCall(c), o) }
 }
 
-// UrgentAction is [Action] for a part of a restore. It may use the disk space that other commands leave to etcd.
+// UrgentAction is like [Action], for a command that takes part in a restore. Such a command may use the disk space that
+// other commands reserve for etcd.
 func UrgentAction[Options any](run func(context.Context, *Call, Options) error, o Options) cli.ActionFunc {
 	return func(c *cli.Context) error { return run(diskspace.With(c.Context, diskspace.Urgent), NewCall(c), o) }
 }
 
-// NewCall returns the call of the command that the parser has found.
+// NewCall returns the [Call] for a parsed command.
 func NewCall(c *cli.Context) *Call {
 	configured, _ := c.App.Metadata[configuredKey].(Configured)
 	commands, _ := c.App.Metadata[commandsKey].(map[string]Takes)
@@ -89,20 +94,21 @@ func NewCall(c *cli.Context) *Call {
 	}
 }
 
-// A Line is what the user typed.
+// A Line is the command line as the user typed it.
 type Line struct {
 	Name  string              // the command, such as "etcdha snapshot save"
-	Args  []string            // its arguments
-	Typed map[string][]string // the values that each flag has on the command line, by the name of the flag
-	set   []string            // the flags that are on the command line or have a variable
+	Args  []string            // the positional arguments
+	Typed map[string][]string // the values on the command line, by flag name
+	set   []string            // the flags that are set on the command line or in the environment
 
 	Flags    []string        // all flags of the command
-	switches map[string]bool // those without a value
+	switches map[string]bool // the flags that take no value
 }
 
 func newLine(c *cli.Context) Line {
 	l := Line{Name: c.Command.HelpName, Args: c.Args().Slice(), Typed: make(map[string][]string), switches: make(map[string]bool)}
-	set := c.LocalFlagNames() // IsSet would search all flags for each flag
+	set := c.LocalFlagNames() // faster than calling c.IsSet for each flag
+
 	for _, flag := range c.Command.Flags {
 		name := flag.Names()[0]
 		l.Flags = append(l.Flags, name)
@@ -117,17 +123,17 @@ func newLine(c *cli.Context) Line {
 	return l
 }
 
-// IsTyped reports whether one of the flags is on the command line. Variables do not count: they apply to
-// every command, and the user may not think of them.
+// IsTyped reports whether any of the flags is on the command line. Environment variables do not count, because they
+// apply to every command, and the user may have forgotten them.
 func (l *Line) IsTyped(flags ...string) bool {
 	return slices.ContainsFunc(flags, func(flag string) bool { return len(l.Typed[flag]) > 0 })
 }
 
-// IsSet reports whether a flag is on the command line or has a variable. Options call it where the default
-// has another meaning than the same value from the user.
+// IsSet reports whether a flag is set on the command line or in the environment. It distinguishes a default from the
+// same value given by the user.
 func (l *Line) IsSet(flag string) bool { return slices.Contains(l.set, flag) }
 
-// Repeat returns flags as they are on the command line, for a command to run next.
+// Repeat formats the given flags as the user typed them, for use in a suggested command.
 func (l *Line) Repeat(flags ...string) string {
 	s := ""
 	for _, flag := range flags {
@@ -145,7 +151,7 @@ func (l *Line) Repeat(flags ...string) string {
 	return s
 }
 
-// OneArg returns the only argument.
+// OneArg returns the only positional argument, or a usage error that asks for what.
 func (l *Line) OneArg(what string) (string, error) {
 	if len(l.Args) != 1 || l.Args[0] == "" {
 		return "", fail.WithHint(fail.Usagef("%s takes one argument: %s", l.Name, what), "%s --help", l.Name)
@@ -159,8 +165,7 @@ func Given(c *cli.Context, name string) []string {
 	return flags[name]
 }
 
-// GivenFlags is the key of the typed flags in the metadata of an app. The parser does not distinguish them
-// from variables.
+// GivenFlags is the metadata key for the flags on the command line. urfave/cli cannot tell them from environment variables.
 const GivenFlags = "given"
 
 const configuredKey, commandsKey = "configured", "commands"

@@ -2,7 +2,7 @@ package cmdline
 
 import "github.com/urfave/cli/v2"
 
-// Group is the action of a command that has only subcommands. Without an argument, its help is shown.
+// Group is the action of a command that has only subcommands. It reports an unknown subcommand.
 func Group(c *cli.Context) error {
 	return UnknownCommand(c.App, c.Command.HelpName, c.Command.Subcommands, c.Args().First())
 }
@@ -15,9 +15,8 @@ func Walk(commands []*cli.Command, f func(*cli.Command)) {
 	}
 }
 
-// FlagsBelow returns the flags of a command and of its subcommands, and whether the next argument
-// is the value of the flag. It is if it is for one of the commands: --cluster is a name in most
-// commands, and a switch in those of etcdctl.
+// FlagsBelow maps each flag of a command and its subcommands to whether the flag takes a value. If the commands
+// disagree, it does: --cluster takes a name in most commands, but is a switch in the etcdctl-compatible commands.
 func FlagsBelow(c *cli.Command) map[string]bool {
 	flags := make(map[string]bool)
 	Walk([]*cli.Command{c}, func(c *cli.Command) {
@@ -30,7 +29,7 @@ func FlagsBelow(c *cli.Command) map[string]bool {
 	return flags
 }
 
-// TakesValue reports whether the next argument is the value of a flag. The parser does not ask a generic one.
+// TakesValue reports whether a flag consumes the next argument. Unlike urfave/cli, it recognizes a generic flag that is a switch.
 func TakesValue(f cli.Flag) bool {
 	if g, ok := f.(*cli.GenericFlag); ok {
 		b, ok := g.Value.(interface{ IsBoolFlag() bool })

@@ -15,7 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// The log on stderr, and --quiet. Every command has these flags.
+// This file sets up the log on stderr and --quiet. Every command has these flags.
 
 const categoryLog = "log"
 
@@ -50,16 +50,18 @@ The variables ETCDHA_LOG_FORMAT and ETCDHA_LOG_LEVEL set these two flags.`,
 // NewLog returns the log that the flags of a command ask for. On a terminal, its text has no timestamps.
 func NewLog(c *cli.Context) *slog.Logger {
 	level := slog.LevelInfo
-	if c.Bool("quiet") || c.IsSet(OnceFlag) { // a single run prints its result
+	if c.Bool("quiet") || c.IsSet(OnceFlag) { // daemon --once prints its result instead
 		level = slog.LevelWarn
 	}
 	if name := c.String("log-level"); name != "" {
-		_ = level.UnmarshalText([]byte(name)) // the flag has checked it
+		_ = level.UnmarshalText([]byte(name)) // already validated by the flag
 	}
+
 	o := &slog.HandlerOptions{Level: level}
 	if logsJSON(c) {
 		return slog.New(slog.NewJSONHandler(console.DataWriter(c.App.ErrWriter), o))
 	}
+
 	if console.IsTerminal(os.Stderr) {
 		o.ReplaceAttr = func(groups []string, a slog.Attr) slog.Attr {
 			if len(groups) == 0 && a.Key == slog.TimeKey {
@@ -71,11 +73,11 @@ func NewLog(c *cli.Context) *slog.Logger {
 	return console.NewLog(console.Unheld(c.App.ErrWriter), logsPlain(c), o)
 }
 
-// services run until they are stopped. Their log is their output.
+// services lists the commands that run until they are stopped. Their only output is their log.
 var services = []string{"etcdha daemon", "etcdha snapshot capture", "etcdha restore follow", "etcdha apiserver follow"}
 
-// logsPlain reports whether a person reads the output, and has not asked for a log.
-// The member commands print their plans and steps to stderr, so their log is plain in a file, too.
+// logsPlain reports whether to log plain sentences instead of key=value lines. That is the default on a terminal. The
+// member commands also use it in a file, because their log is mixed with their plans and steps.
 func logsPlain(c *cli.Context) bool {
 	isService := slices.Contains(services, c.Command.HelpName) && !c.IsSet(OnceFlag)
 	wantsLog := c.IsSet("log-level") || c.IsSet("log-format")
@@ -89,7 +91,7 @@ func PrintError(err error) {
 	fmt.Fprintf(w, "etcdha: %s\n%s", text.Error(err), console.Hint(w, fail.Hint(err)))
 }
 
-// note is [Call.Note].
+// note implements [Call.Note].
 func note(c *cli.Context, line string) {
 	if log := NewLog(c); logsJSON(c) {
 		log.Info(line)
@@ -103,17 +105,21 @@ func logsJSON(c *cli.Context) bool { return c.String("log-format") == "json" }
 // ErrLogged marks an error that is in the log already, so that it must not be printed.
 var ErrLogged = errors.New("logged")
 
-// Logged applies --quiet to an action. A log in JSON gets its error, so that no other text is among the lines.
+// Logged wraps an action to implement --quiet. With a JSON log, it also logs the action's error, so that stderr
+// contains only JSON.
 func Logged(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		var held *console.HeldText
-		if asks := console.CanAsk() && hasFlag(c.Command, "yes") && !c.Bool("yes"); c.Bool("quiet") && !asks { // a question needs its plan
+		// Do not hide the output if the command may prompt, because the user must see the plan first.
+		if asks := console.CanAsk() && hasFlag(c.Command, "yes") && !c.Bool("yes"); c.Bool("quiet") && !asks {
 			held = console.HoldText(c.App.Writer, c.App.ErrWriter)
 		}
+
 		err := action(c)
 		if err == nil {
 			return nil
 		}
+
 		if held != nil {
 			held.Show()
 		}

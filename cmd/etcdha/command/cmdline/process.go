@@ -21,15 +21,16 @@ var (
 	Operator           = UserAndHost
 	Random   io.Reader = rand.Reader
 
-	Sleep func(context.Context, time.Duration) error // nil: a timer
+	Sleep func(context.Context, time.Duration) error // if nil, a real timer is used
 )
 
-// UserAndHost names this operator to others, who may have to wait.
+// UserAndHost identifies this process as user@host with its PID. Other operators see it while they wait for a lock.
 func UserAndHost() string {
 	name := "somebody"
 	if u, err := user.Current(); err == nil {
 		name = u.Username
 	}
+
 	host, err := os.Hostname()
 	if err != nil {
 		host = "an unknown host"
@@ -37,14 +38,14 @@ func UserAndHost() string {
 	return fmt.Sprintf("%s@%s (pid %d)", name, host, os.Getpid())
 }
 
-// ThrowawayMember runs the built-in etcd. Members of throwaway clusters are child processes
-// of this binary, unless --etcd names another one.
+// ThrowawayMember is the hidden command that runs the built-in etcd. Members of throwaway clusters use it, unless
+// --etcd names another binary.
 const ThrowawayMember = "throwaway-member"
 
-// SnapshotGuard runs a guard for the copy of a db file; see [snapshot.GuardConnection].
+// SnapshotGuard is the hidden command that runs [snapshot.GuardConnection] while a db file is copied.
 const SnapshotGuard = "snapshot-guard"
 
-// RecoverHost runs on its host the commands that etcdha recover sends; see package remote.
+// RecoverHost is the hidden command that executes the steps that etcdha sends over ssh; see package remote.
 const RecoverHost = "recover-host"
 
 // OwnGuard returns the command that runs this binary as a [SnapshotGuard].
@@ -53,7 +54,7 @@ func OwnGuard() ([]string, error) {
 	return []string{self, SnapshotGuard}, err
 }
 
-// EtcdCommand returns the command that runs a member of a throwaway cluster. etcd is "" for the built-in one.
+// EtcdCommand returns the command that runs a member of a throwaway cluster. If etcd is "", the built-in etcd is used.
 func EtcdCommand(etcd string) ([]string, error) {
 	if etcd != "" {
 		return GivenCommand("etcd", etcd)
@@ -65,7 +66,7 @@ func EtcdCommand(etcd string) ([]string, error) {
 	return []string{self, ThrowawayMember}, nil
 }
 
-// GivenCommand returns the command of a binary that a flag names.
+// GivenCommand resolves the binary that a flag names to an absolute path.
 func GivenCommand(flag, binary string) ([]string, error) {
 	path, err := exec.LookPath(binary)
 	if err == nil {
@@ -77,7 +78,7 @@ func GivenCommand(flag, binary string) ([]string, error) {
 	return []string{path}, nil
 }
 
-// RunShell runs a command of the user. Its output goes to stderr, because stdout has only the results of etcdha.
+// RunShell runs a shell command. Its output goes to stderr, because stdout is reserved for etcdha's results.
 func RunShell(ctx context.Context, command string, stdin io.Reader, stderr io.Writer) error {
 	cmd := exec.CommandContext(ctx, "sh", "-c", command)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, console.Unwrapped(stderr), console.Unwrapped(stderr)

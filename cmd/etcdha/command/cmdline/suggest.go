@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// synonyms are the words of restic, Velero and others for our commands.
+// synonyms maps command names from restic, Velero and other tools to etcdha's commands.
 var synonyms = map[string][]string{
 	"backup": {"save"}, "create": {"save"}, "take": {"save"},
 	"backups": {"list"}, "snapshots": {"list"}, "ls": {"list"},
@@ -40,10 +40,12 @@ func didYouMean(found []string) string {
 	return fmt.Sprintf("did you mean %s? ", strings.Join(found[:min(len(found), maxSuggestions)], ", or "))
 }
 
-// suggest prefers the right word to a similar one, and the group to the rest of the tree.
+// suggest returns the commands that the user may have meant by word. It prefers the closest spelling, and then commands
+// in the same group.
 func suggest(app *cli.App, group string, commands []*cli.Command, word string) []string {
 	near, all := paths(group, commands), paths(app.Name, app.VisibleCommands())
-	for wrong := range max(1, len(word)/2) + 1 { // letters; two swapped ones count twice
+	// Allow more and more typos. Two swapped letters count as two.
+	for wrong := range max(1, len(word)/2) + 1 {
 		for _, candidates := range [][]string{near[:len(commands)], near, all} {
 			found := slices.DeleteFunc(slices.Clone(candidates), func(path string) bool {
 				name := path[strings.LastIndexByte(path, ' ')+1:]
@@ -57,7 +59,7 @@ func suggest(app *cli.App, group string, commands []*cli.Command, word string) [
 	return nil
 }
 
-// paths returns the command lines of some commands, and after them those of their subcommands.
+// paths returns the full names of the commands, followed by the full names of their subcommands.
 func paths(parent string, commands []*cli.Command) []string {
 	var own, below []string
 	for _, c := range commands {

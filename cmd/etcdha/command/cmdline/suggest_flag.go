@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// flagSynonyms are the words of other programs, and of our other commands, for a flag.
+// flagSynonyms maps flag names from other programs and other commands to the flags to suggest.
 var flagSynonyms = map[string][]string{
 	"repo": {"store"}, "r": {"store"}, "bucket": {"store"}, "storage": {"store"},
 	"json": {"write-out"}, "yaml": {"write-out"}, "format": {"write-out"},
@@ -21,7 +21,7 @@ var flagSynonyms = map[string][]string{
 	"encryption-provider-config": {"encryption-config"}, "initial-advertise-peer-urls": {"peer-urls"},
 }
 
-// minFlagPart is the length from which a part of a name suggests the whole name.
+// minFlagPart is the minimum length of a partial flag name for which the full name is suggested.
 const minFlagPart = 3
 
 // UnknownFlag returns the error for a flag that a command does not have. It suggests similar flags.
@@ -45,10 +45,11 @@ func Dashed(name string) string {
 	return "--" + name
 }
 
-// suggestFlags returns the flags that match the strictest rule that any flag matches.
+// suggestFlags returns flags similar to the typed name. It tries several rules, from strict to loose, and stops at the
+// first rule that matches.
 func suggestFlags(flags []cli.Flag, typed string) (found []string) {
 	word := strings.ReplaceAll(strings.ToLower(typed), "_", "-")
-	within := func(wrong int) func(string) bool { // letters; two swapped ones count twice
+	within := func(wrong int) func(string) bool { // edit distance; two swapped letters count as two
 		return func(name string) bool {
 			return smetrics.WagnerFischer(word, name, 1, 1, 1) <= min(wrong, (len(word)-1)/2)
 		}
@@ -57,6 +58,7 @@ func suggestFlags(flags []cli.Flag, typed string) (found []string) {
 	hasPart := func(name string) bool { return len(word) >= minFlagPart && strings.Contains("-"+name, "-"+word) }
 	isPart := func(name string) bool { return strings.HasPrefix(word, name+"-") }
 	isShuffled := func(name string) bool { return slices.Equal(sortedLetters(word), sortedLetters(name)) }
+
 	for _, matches := range []func(string) bool{isSynonym, isShuffled, within(1), hasPart, within(2), isPart} {
 		for _, f := range flags {
 			if name := Dashed(f.Names()[0]); slices.ContainsFunc(f.Names(), matches) && !slices.Contains(found, name) {

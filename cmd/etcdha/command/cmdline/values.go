@@ -11,10 +11,10 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Checks of one value. They are the Action of a flag, which runs before the command if the flag is set.
+// This file validates single flag values. A validator is the flag's Action, which runs before the command if the flag is set.
 
-// NotEmpty refuses an empty value, such as that of an unset variable of the shell. With it, the command would
-// do something else than the user wants.
+// NotEmpty refuses an empty value, which usually comes from an unset shell variable. The command would otherwise
+// silently use a default.
 func NotEmpty(flag string) func(*cli.Context, string) error {
 	return func(_ *cli.Context, value string) error { return RefuseEmpty(flag, value) }
 }
@@ -35,7 +35,7 @@ func RefuseEmpty(flag string, values ...string) error {
 // IsBlank reports whether a value is empty or has only white space.
 func IsBlank(value string) bool { return strings.TrimSpace(value) == "" }
 
-// OneOf refuses other values than these.
+// OneOf refuses a value that is not in the list.
 func OneOf(flag string, values ...string) func(*cli.Context, string) error {
 	return func(_ *cli.Context, value string) error {
 		if slices.Contains(values, value) {
@@ -46,7 +46,7 @@ func OneOf(flag string, values ...string) func(*cli.Context, string) error {
 	}
 }
 
-// Positive refuses a time of 0 and less.
+// Positive refuses a duration that is zero or negative.
 func Positive(flag string) func(*cli.Context, time.Duration) error {
 	return func(_ *cli.Context, value time.Duration) error {
 		if value <= 0 {
@@ -75,7 +75,7 @@ func ParseTime(flag, value string) (time.Time, error) {
 	return t, nil
 }
 
-// SplitLists returns the values of comma-separated lists, without the spaces with which people type and paste them.
+// SplitLists splits comma-separated lists. It trims spaces, and drops empty values.
 func SplitLists(lists ...string) []string {
 	var all []string
 	for _, list := range lists {
@@ -88,7 +88,7 @@ func SplitLists(lists ...string) []string {
 	return all
 }
 
-// Env returns the variables of a flag. The first one that is set applies.
+// Env returns the names of a flag's environment variables, in order of precedence.
 func Env(flag string) []string {
 	name := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 	return []string{"ETCDHA_" + name, "ETCDCTL_" + name}

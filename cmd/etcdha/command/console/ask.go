@@ -26,6 +26,7 @@ func Approve(ctx context.Context, yes bool, question string) error {
 	if yes || !CanAsk() {
 		return nil
 	}
+
 	answer, err := Ask(ctx, question+" Type yes: ")
 	if err != nil {
 		return err
@@ -43,11 +44,13 @@ func AskSecret(ctx context.Context, prompt string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	terminal := int(tty.Fd())
 	state, err := term.GetState(terminal)
 	if err != nil {
 		return nil, errors.Join(err, tty.Close())
 	}
+
 	secret, err := answer(ctx, tty, prompt, func() ([]byte, error) {
 		secret, err := term.ReadPassword(terminal)
 		fmt.Fprintln(io.Writer(tty))
@@ -65,6 +68,7 @@ func askLine(ctx context.Context, question string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	line, err := answer(ctx, tty, question, func() (string, error) { return bufio.NewReader(tty).ReadString('\n') })
 	if errors.Is(err, io.EOF) {
 		err = nil
@@ -84,10 +88,11 @@ func openTerminal() (*os.File, error) {
 func answer[T any](ctx context.Context, tty *os.File, prompt string, read func() (T, error)) (T, error) {
 	fmt.Fprint(NewScreen(tty), prompt)
 	value, err := timer.Start(func() (T, error) {
-		// Closed here, because a read ends only with a line or with the process.
+		// Close the terminal in this goroutine, because the read cannot be canceled.
 		defer tty.Close()
 		return read()
 	}).Wait(ctx, 0, nil)
+
 	if errors.Is(err, timer.ErrAbandoned) {
 		fmt.Fprintln(io.Writer(tty))
 		err = ctx.Err()

@@ -10,10 +10,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// Text for people. Write errors are ignored: the command does not fail because its output was
-// closed.
+// The functions in this file ignore write errors, so that a closed output does not fail the command.
 
-// marks show a verdict to people. All have the same width.
+// marks has the label and color of each verdict. All labels have the same width.
 var marks = map[snapshot.Verdict]struct{ text, colour string }{
 	snapshot.Match:         {"ok  ", Green},
 	snapshot.Mismatch:      {"FAIL", Red},
@@ -21,12 +20,13 @@ var marks = map[snapshot.Verdict]struct{ text, colour string }{
 	snapshot.NotAsked:      {"skip", Faint},
 }
 
-// PrintCheck prints a check when it is done.
+// PrintCheck prints the result of a check on one line.
 func PrintCheck(w io.Writer, check snapshot.Check) {
 	mark := marks[check.Verdict]
 	if check.LacksKeys {
 		mark.text, mark.colour = "RISK", Red
 	}
+
 	took := Elapsed(w, time.Duration(check.Seconds*float64(time.Second)))
 	fmt.Fprintf(w, "  %s  %-15s %s%s\n", Paint(w, mark.colour, mark.text), check.Name, text.Line(check.Detail), took)
 	if check.LacksKeys {
@@ -34,7 +34,7 @@ func PrintCheck(w io.Writer, check snapshot.Check) {
 	}
 }
 
-// PrintWarning prints a line among checks about a protection that is missing.
+// PrintWarning prints a warning in the same columns as [PrintCheck].
 func PrintWarning(w io.Writer, name, detail string) {
 	fmt.Fprintf(w, "  %s  %-15s %s\n", Paint(w, Yellow, "warn"), name, text.Line(detail))
 }
@@ -53,7 +53,7 @@ type ChecksOutput struct {
 	Checks   snapshot.Checks `json:"checks"`
 }
 
-// Role is the role of a member in its cluster.
+// Role describes a member's Raft role, such as "leader".
 func Role(m *snapshot.Member) string {
 	switch {
 	case m.IsLeader():

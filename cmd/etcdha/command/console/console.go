@@ -1,4 +1,4 @@
-// Package console prints text for people, and asks them. All text goes through a screen, which escapes the characters
+// Package console prints human-readable text and prompts. All text goes through a screen, which escapes the characters
 // that control a terminal, and wraps prose to its width. Tables go to [Verbatim], and data for programs to [DataWriter].
 package console
 
@@ -20,11 +20,11 @@ import (
 // A Console is where a command prints, logs and asks.
 type Console struct {
 	Stdin          io.Reader
-	Stdout, Stderr io.Writer // for people; data goes to DataWriter(stdout)
+	Stdout, Stderr io.Writer // human-readable text; write data to DataWriter(Stdout)
 	Log            *slog.Logger
 	Now            func() time.Time
 	Bars           bool // progress is shown by a bar, and not in the log
-	PlainLog       bool // the log has sentences for people; see [NewLog]
+	PlainLog       bool // log plain sentences; see [NewLog]
 }
 
 // progressTick is the interval of progress messages in the log.
@@ -36,6 +36,7 @@ func (c *Console) Progress(what string) func(done, total int64) {
 	if c.Bars {
 		return barProgress(what)
 	}
+
 	last := c.Now()
 	return func(done, total int64) {
 		if t := c.Now(); t.Sub(last) >= progressTick {
@@ -54,7 +55,7 @@ func barProgress(what string) func(done, total int64) {
 				progressbar.OptionShowBytes(true), progressbar.OptionUseIECUnits(true),
 				progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish(),
 				progressbar.OptionFullWidth(), progressbar.OptionSetRenderBlankState(true))
-			if done < total { // no time has passed from which a speed would follow
+			if done < total { // too early to compute a speed
 				return
 			}
 		}
@@ -62,7 +63,8 @@ func barProgress(what string) func(done, total int64) {
 	}
 }
 
-// Waiting shows a text and the time so far until stop is called: in one line on a terminal, otherwise in the log.
+// Waiting shows a status text until stop is called. On a terminal, it updates one line with the elapsed time.
+// Otherwise, it logs periodically.
 func (c *Console) Waiting(state func() string) (stop func()) {
 	const clearLine = "\r\x1b[K"
 	ctx, cancel := context.WithCancel(context.Background())
@@ -74,11 +76,13 @@ func (c *Console) Waiting(state func() string) (stop func()) {
 			}
 			return
 		}
+
 		for seconds := 1; timer.Sleep(ctx, time.Second) == nil; seconds++ {
 			shown := text.Fit(state(), Width(os.Stderr)-len(" [10000s] "))
 			fmt.Fprintf(io.Writer(os.Stderr), "%s%s [%ds]\r", clearLine, shown, seconds)
 		}
 		fmt.Fprint(io.Writer(os.Stderr), clearLine)
 	})
+
 	return func() { cancel(); showing.Wait() }
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// A Cell is text of one line with a colour, which does not count as width.
+// A Cell is one line of text and its color. The color codes do not count toward the width.
 type Cell struct{ Text, Colour string }
 
 // A Grid has rows of cells. All rows have the same columns. A row of one cell is a title.
 type Grid [][]Cell
 
-// ScreenWidth is that of a terminal on which nobody has changed anything.
+// ScreenWidth is the default width of a terminal, in columns.
 const ScreenWidth = 80
 
 // Heading returns the first row of a grid.
@@ -35,6 +35,7 @@ func (g Grid) Print(w io.Writer, widths []int) {
 			if len(row) > 1 {
 				shown = text.Fit(c.Text, widths[i])
 			}
+
 			gap := 0
 			if i < len(row)-1 {
 				gap = widths[i] - text.Width(shown) + 2
@@ -48,7 +49,7 @@ func (g Grid) Print(w io.Writer, widths []int) {
 	}
 }
 
-// Widths returns the widths of the columns. If they do not fit on the screen, the first one is shortened.
+// Widths returns the width of each column. If the grid does not fit on the screen, the first column is narrowed.
 func (g Grid) Widths() []int {
 	var widths []int
 	for _, row := range g {
@@ -62,10 +63,12 @@ func (g Grid) Widths() []int {
 			widths[i] = max(widths[i], text.Width(text.Line(c.Text)))
 		}
 	}
+
 	total := -2
 	for _, width := range widths {
 		total += width + 2
 	}
+
 	const least = 12
 	if total > ScreenWidth {
 		widths[0] = max(widths[0]-(total-ScreenWidth), min(widths[0], least))

@@ -6,10 +6,10 @@ import (
 	"sync"
 )
 
-// maxHeld limits the memory for the text of a command that runs for long, in bytes. The oldest text is dropped.
+// maxHeld limits the buffered output of a long-running command, in bytes. The oldest text is dropped.
 const maxHeld = 1 << 20
 
-// HeldText is what a quiet command has printed for people, in its order.
+// HeldText buffers the output of a command with --quiet, so that it can be shown if the command fails.
 type HeldText struct {
 	mu     sync.Mutex
 	writes []heldWrite
@@ -19,18 +19,20 @@ type HeldText struct {
 func (h *HeldText) add(to io.Writer, text []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	h.writes, h.size = append(h.writes, heldWrite{to, bytes.Clone(text)}), h.size+len(text)
 	for h.size > maxHeld && len(h.writes) > 1 {
 		h.writes, h.size = h.writes[1:], h.size-len(h.writes[0].text)
 	}
 }
 
-// Show prints the text that was kept back.
+// Show prints the buffered output.
 func (h *HeldText) Show() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for _, w := range h.writes {
-		_, _ = w.to.Write(w.text) // the error of the command matters more
+		_, _ = w.to.Write(w.text) // the command is already failing with a more important error
 	}
 }
 
@@ -39,7 +41,7 @@ type heldWrite struct {
 	text []byte
 }
 
-// HoldText makes screens keep their text back.
+// HoldText makes the screens buffer their output instead of printing it.
 func HoldText(screens ...io.Writer) *HeldText {
 	h := new(HeldText)
 	for _, w := range screens {

@@ -47,11 +47,12 @@ func (h plainHandler) Handle(_ context.Context, r slog.Record) error {
 	default:
 		line = Paint(h.w, Faint, line)
 	}
-	_, err := fmt.Fprintf(h.w, "%s\n%s", line, Hint(h.w, hint)) // one write, so that records do not mix
+
+	_, err := fmt.Fprintf(h.w, "%s\n%s", line, Hint(h.w, hint)) // a single write keeps concurrent records apart
 	return err
 }
 
-// sentence returns a message with its attributes as one line, and the hint among them.
+// sentence formats a log message and its attributes as one line. The hint attributes are returned separately.
 func sentence(message string, attrs []slog.Attr) (line, hint string) {
 	var details, causes, hints []string
 	for _, a := range attrs {
@@ -59,6 +60,7 @@ func sentence(message string, attrs []slog.Attr) (line, hint string) {
 		if value.Any() == nil || value.String() == "" {
 			continue
 		}
+
 		switch a.Key {
 		case "hint", "command":
 			hints = append(hints, value.String())
@@ -68,6 +70,7 @@ func sentence(message string, attrs []slog.Attr) (line, hint string) {
 			details = append(details, a.Key+": "+value.String())
 		}
 	}
+
 	if len(details) > 0 {
 		message += " (" + strings.Join(details, ", ") + ")"
 	}

@@ -22,7 +22,7 @@ func Elapsed(w io.Writer, took time.Duration) string {
 	return Paint(w, Faint, fmt.Sprintf("  %.1fs", took.Seconds()))
 }
 
-// NewColumns returns a table without lines. [PrintRow] adds a row, and Flush prints all.
+// NewColumns returns a table without borders. [PrintRow] adds a row, and Flush prints the table.
 func NewColumns(w io.Writer) *tabwriter.Writer {
 	return tabwriter.NewWriter(Verbatim(w), 0, 0, 2, ' ', 0)
 }
@@ -36,7 +36,7 @@ func PrintRow(tab *tabwriter.Writer, cells ...any) {
 	fmt.Fprintln(tab, strings.Join(row, "\t"))
 }
 
-// PrintGrid prints a table with lines, as etcdctl and etcdutl do.
+// PrintGrid prints a table with borders, as etcdctl and etcdutl do.
 func PrintGrid(w io.Writer, header []string, rows [][]string) {
 	config := tablewriter.NewConfigBuilder().WithRowAlignment(tw.AlignRight)
 	t := tablewriter.NewTable(Verbatim(w), tablewriter.WithConfig(config.Build()))
@@ -47,8 +47,7 @@ func PrintGrid(w io.Writer, header []string, rows [][]string) {
 	_ = t.Render()
 }
 
-// Printf prints text for people. Each argument stays on one line, whatever is in it: only the format
-// has line breaks.
+// Printf prints human-readable text. Line breaks in the arguments are escaped, so only the format can start a new line.
 func Printf(w io.Writer, format string, args ...any) {
 	for i, arg := range args {
 		switch arg := arg.(type) {
@@ -75,7 +74,7 @@ func PrintNext(w io.Writer, format string, args ...any) {
 	Printf(Verbatim(w), "\n%s  %s\n", Paint(w, Faint, "next"), fmt.Sprintf(format, args...))
 }
 
-// PrintThen is [PrintNext] if something has to be done before the command. first may be "".
+// PrintThen is like [PrintNext], but prints an instruction before the command. first may be "".
 func PrintThen(w io.Writer, first, command string) {
 	if first != "" {
 		Printf(w, "\n%s", first)
