@@ -41,7 +41,8 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 		args = append(args[1:len(args):len(args)], "--help")
 	}
 
-	flags, sure := cmdline.FlagsBelow(at), true
+	flags := cmdline.FlagsBelow(at)
+	sure := true
 	a := arguments{given: make(map[string][]string)}
 	help := false
 	for i := 0; i < len(args); i++ {
@@ -78,7 +79,8 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 
 		if c := find(at.Subcommands, arg); c != nil && len(a.rest) == 0 {
 			a.path = append(a.path, arg)
-			at, flags = c, cmdline.FlagsBelow(c)
+			at = c
+			flags = cmdline.FlagsBelow(c)
 			continue
 		}
 
@@ -91,7 +93,8 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 
 	// Set HelpName on a copy, because urfave/cli would add the prefix a second time.
 	at = new(*at)
-	a.known, a.command = flags, at
+	a.known = flags
+	a.command = at
 	at.HelpName = cmp.Or(at.HelpName, app.Name+" "+strings.Join(a.path, " "))
 	if help || len(at.Flags) == 0 && len(at.Subcommands) > 0 && len(a.flags)+len(a.rest) == 0 {
 		a.help = at
@@ -159,7 +162,8 @@ func (a arguments) checkDurations() error {
 // ArgsUsage, unless ArgsUsage contains "...". The error does not quote the extra argument, which may be a password.
 func limitArgs(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		name, usage := c.Command.HelpName, c.Command.ArgsUsage
+		name := c.Command.HelpName
+		usage := c.Command.ArgsUsage
 		limit := len(strings.Fields(usage))
 		switch {
 		case c.NArg() <= limit, strings.Contains(usage, "..."):
@@ -230,7 +234,8 @@ func HideSecrets(args []string) []string {
 
 		at := i
 		if !inline {
-			if at++; at == len(args) {
+			at++
+			if at == len(args) {
 				break
 			}
 			value = kept[at]

@@ -93,7 +93,8 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 		return err
 	}
 
-	app.Writer, app.ErrWriter = console.NewScreen(app.Writer), console.NewScreen(app.ErrWriter)
+	app.Writer = console.NewScreen(app.Writer)
+	app.ErrWriter = console.NewScreen(app.ErrWriter)
 	if line.help != nil {
 		printHelp(app.Writer, line.help)
 		return nil
@@ -150,7 +151,9 @@ etcdha audit`,
 
 	option.AddSettings(app)
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
-		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, cmdline.Logged(limitArgs(checked(option.AddToHints(c.Action))))
+		c.HideHelpCommand = true
+		c.OnUsageError = usageError
+		c.Action = cmdline.Logged(limitArgs(checked(option.AddToHints(c.Action))))
 		if isGroup := len(c.Subcommands) > 0 && len(c.Flags) == 0; !isGroup {
 			c.Flags = append(c.Flags, cmdline.LogFlags()...)
 		}

@@ -98,7 +98,8 @@ func (s helpSection) print(w io.Writer, width int) {
 func commandSections(c *cli.Command) (sections []helpSection) {
 	column := 0
 	for _, sub := range c.VisibleCommands() {
-		title, name := cmp.Or(sub.Category, "Commands"), strings.Join(sub.Names(), ", ")
+		title := cmp.Or(sub.Category, "Commands")
+		name := strings.Join(sub.Names(), ", ")
 		if len(sections) == 0 || sections[len(sections)-1].Title != title {
 			sections = append(sections, helpSection{Title: title})
 		}
@@ -116,7 +117,8 @@ func commandSections(c *cli.Command) (sections []helpSection) {
 // helpSections returns the lists on a command's help page: its subcommands, its own flags, and the topics of its shared
 // flags. A shared flag has the name of its help topic as its category.
 func helpSections(c *cli.Command) []helpSection {
-	own, shared := helpSection{Title: "Flags"}, helpSection{Title: "Flags shared by many commands"}
+	own := helpSection{Title: "Flags"}
+	shared := helpSection{Title: "Flags shared by many commands"}
 	var topics []string
 	for _, f := range c.VisibleFlags() {
 		topic := f.(cli.CategorizableFlag).GetCategory()

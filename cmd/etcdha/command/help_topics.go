@@ -56,7 +56,8 @@ Each flag can be set through an environment variable, such as ETCDHA_IDENTITY fo
 
 	topics = append(topics, cmdline.LogTopic())
 	for _, topic := range topics {
-		topic.HelpName, topic.Hidden = "etcdha help "+topic.Name, true
+		topic.HelpName = "etcdha help " + topic.Name
+		topic.Hidden = true
 	}
 	return topics
 }

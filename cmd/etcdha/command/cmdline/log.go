@@ -26,7 +26,11 @@ func LogFlags() []cli.Flag {
 			EnvVars: []string{"ETCDHA_LOG_FORMAT"}, Usage: "`FORM` of the log on stderr: text or json"},
 		&cli.StringFlag{Name: "log-level", Category: categoryLog, Action: OneOf("log-level", "debug", "info", "warn", "error"),
 			EnvVars: []string{"ETCDHA_LOG_LEVEL"}, Usage: "lowest `LEVEL` that is logged: debug, info, warn or error (default: info)"},
-		&cli.BoolFlag{Name: "quiet", Category: categoryLog, Usage: "show the normal output only if the command fails (useful for cron)"},
+		&cli.BoolFlag{
+			Name:     "quiet",
+			Category: categoryLog,
+			Usage:    "show the normal output only if the command fails (useful for cron)",
+		},
 	}
 }
 
@@ -111,7 +115,8 @@ func Logged(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		var held *console.HeldText
 		// Do not hide the output if the command may prompt, because the user must see the plan first.
-		if asks := console.CanAsk() && hasFlag(c.Command, "yes") && !c.Bool("yes"); c.Bool("quiet") && !asks {
+		asks := console.CanAsk() && hasFlag(c.Command, "yes") && !c.Bool("yes")
+		if c.Bool("quiet") && !asks {
 			held = console.HoldText(c.App.Writer, c.App.ErrWriter)
 		}
 

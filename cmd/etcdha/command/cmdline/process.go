@@ -81,6 +81,8 @@ func GivenCommand(flag, binary string) ([]string, error) {
 // RunShell runs a shell command. Its output goes to stderr, because stdout is reserved for etcdha's results.
 func RunShell(ctx context.Context, command string, stdin io.Reader, stderr io.Writer) error {
 	cmd := exec.CommandContext(ctx, "sh", "-c", command)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, console.Unwrapped(stderr), console.Unwrapped(stderr)
+	cmd.Stdin = stdin
+	cmd.Stdout = console.Unwrapped(stderr)
+	cmd.Stderr = console.Unwrapped(stderr)
 	return cmd.Run()
 }

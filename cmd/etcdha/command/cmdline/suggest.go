@@ -43,7 +43,8 @@ func didYouMean(found []string) string {
 // suggest returns the commands that the user may have meant by word. It prefers the closest spelling, and then commands
 // in the same group.
 func suggest(app *cli.App, group string, commands []*cli.Command, word string) []string {
-	near, all := paths(group, commands), paths(app.Name, app.VisibleCommands())
+	near := paths(group, commands)
+	all := paths(app.Name, app.VisibleCommands())
 	// Allow more and more typos. Two swapped letters count as two.
 	for wrong := range max(1, len(word)/2) + 1 {
 		for _, candidates := range [][]string{near[:len(commands)], near, all} {
@@ -64,7 +65,8 @@ func paths(parent string, commands []*cli.Command) []string {
 	var own, below []string
 	for _, c := range commands {
 		path := cmp.Or(c.HelpName, parent+" "+c.Name) // topics have a HelpName
-		own, below = append(own, path), append(below, paths(path, c.VisibleCommands())...)
+		own = append(own, path)
+		below = append(below, paths(path, c.VisibleCommands())...)
 	}
 	return append(own, below...)
 }

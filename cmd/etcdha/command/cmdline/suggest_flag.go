@@ -26,7 +26,8 @@ const minFlagPart = 3
 
 // UnknownFlag returns the error for a flag that a command does not have. It suggests similar flags.
 func UnknownFlag(c *cli.Command, name string) error {
-	flags, hint := c.VisibleFlags(), c.HelpName+" --help lists the flags"
+	flags := c.VisibleFlags()
+	hint := c.HelpName + " --help lists the flags"
 	if isGroup := len(c.Flags) == 0; isGroup {
 		hint = c.HelpName + " --help lists the commands"
 		if _, ok := FlagsBelow(c)[name]; ok {

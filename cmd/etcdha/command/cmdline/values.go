@@ -80,7 +80,8 @@ func SplitLists(lists ...string) []string {
 	var all []string
 	for _, list := range lists {
 		for value := range strings.SplitSeq(list, ",") {
-			if value = strings.TrimSpace(value); value != "" {
+			value = strings.TrimSpace(value)
+			if value != "" {
 				all = append(all, value)
 			}
 		}

@@ -24,7 +24,8 @@ var marks = map[snapshot.Verdict]struct{ text, colour string }{
 func PrintCheck(w io.Writer, check snapshot.Check) {
 	mark := marks[check.Verdict]
 	if check.LacksKeys {
-		mark.text, mark.colour = "RISK", Red
+		mark.text = "RISK"
+		mark.colour = Red
 	}
 
 	took := Elapsed(w, time.Duration(check.Seconds*float64(time.Second)))

@@ -20,9 +20,11 @@ func (h *HeldText) add(to io.Writer, text []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	h.writes, h.size = append(h.writes, heldWrite{to, bytes.Clone(text)}), h.size+len(text)
+	h.writes = append(h.writes, heldWrite{to, bytes.Clone(text)})
+	h.size = h.size + len(text)
 	for h.size > maxHeld && len(h.writes) > 1 {
-		h.writes, h.size = h.writes[1:], h.size-len(h.writes[0].text)
+		h.size -= len(h.writes[0].text)
+		h.writes = h.writes[1:]
 	}
 }
 
