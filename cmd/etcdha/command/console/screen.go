@@ -16,8 +16,8 @@ import (
 // On a terminal, it wraps the lines of each write.
 type screen struct {
 	io.Writer
-	colour string    // starts a colour; random, so that no other text contains it
-	held   *HeldText // keeps the text back; nil without --quiet
+	colour string    // placeholder for a color escape; random, so that printed text cannot forge it
+	held   *HeldText // buffers the output; nil without --quiet
 
 	verbatim bool // lines are never wrapped
 }
@@ -30,6 +30,7 @@ func (s *screen) Write(p []byte) (int, error) {
 	if !s.verbatim && IsTerminal(s) {
 		shown = wrapLines(shown, Width(s))
 	}
+
 	if s.held != nil {
 		s.held.add(s.Writer, []byte(shown))
 	} else if _, err := io.WriteString(s.Writer, shown); err != nil {
@@ -46,7 +47,7 @@ func Unwrapped(w io.Writer) io.Writer {
 	return w
 }
 
-// Unheld returns a screen that shows its text at once, in spite of --quiet.
+// Unheld returns a screen that prints immediately, even with --quiet.
 func Unheld(w io.Writer) io.Writer {
 	if s, ok := w.(*screen); ok {
 		return &screen{Writer: s.Writer, colour: s.colour, verbatim: s.verbatim}
@@ -86,7 +87,7 @@ func Width(w io.Writer) int {
 	return ScreenWidth
 }
 
-// Colours, which are used only on a terminal.
+// ANSI color codes, which are used only on a terminal.
 const (
 	Green  = "32"
 	Red    = "31"

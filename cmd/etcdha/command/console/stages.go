@@ -16,13 +16,14 @@ type Stages struct {
 
 	mu  sync.Mutex
 	why string    // last reason for waiting
-	at  time.Time // when it was printed
+	at  time.Time // when that reason was last printed
 }
 
-// Doing prints the stage that begins.
+// Doing prints the name of a stage when it begins.
 func (r *Stages) Doing(stage string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.why = ""
 	Printf(r.stderr, "-> %s\n", stage)
 }
@@ -31,10 +32,12 @@ func (r *Stages) Doing(stage string) {
 func (r *Stages) Waiting(why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	t := r.now()
 	if why == r.why && t.Sub(r.at) < RepeatAfter {
 		return
 	}
+
 	r.why, r.at = why, t
 	Printf(r.stderr, "   %s\n", Paint(r.stderr, Faint, "waiting: "+why))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// minTextWidth is the number of columns that an indent leaves for the text.
+// minTextWidth is the minimum number of columns that remain for text after an indent.
 const minTextWidth = 20
 
 const colourPattern = `\x1b\[\d+m`
@@ -52,6 +52,7 @@ func Wrap(head, prose string, width int) string {
 	out.WriteString(head)
 	column := shownWidth(head)
 	indent := min(column, max(width-minTextWidth, 0))
+
 	for prose != "" {
 		rest := strings.TrimLeft(prose, " ")
 		gap, unit := prose[:len(prose)-len(rest)], rest[:unbreakable(rest)]
@@ -60,6 +61,7 @@ func Wrap(head, prose string, width int) string {
 		if canBreak && column > width {
 			gap, column = "\n"+strings.Repeat(" ", indent), indent+shownWidth(unit)
 		}
+
 		out.WriteString(gap + unit)
 		prose = rest[len(unit):]
 	}

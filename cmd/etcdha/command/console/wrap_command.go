@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// Hints and remedies are plain strings, which also go into JSON, logs and webhooks. So a command in a sentence has no markup, and
-// is recognised by its program. In doubt, text counts as a command: a long line does no harm, but half a pasted command can.
+// This file finds the commands in a sentence, so that wrapping does not break them. Hints have no markup, because they
+// also go into JSON, logs and webhooks. A command is therefore recognized by its program name. Ambiguous text counts as
+// a command: a long line does no harm, but half a pasted command can.
 
-// programs begin the commands that messages suggest.
+// programs matches the names of the programs that messages suggest.
 const programs = `etcdha|etcdctl|etcdutl|kubectl|kubeadm|crictl|helm|k0s|k3s|rke2|talosctl|oc|ansible-playbook|` +
 	`systemctl|journalctl|age|age-keygen|openssl|ssh|ssh-keygen|scp|zstd|aws|az|curl|` +
 	`sudo|export|unset|source|umask|cd|cp|mv|rm|ln|mkdir|chmod|chown|mount|env|docker`
@@ -17,7 +18,8 @@ const programs = `etcdha|etcdctl|etcdutl|kubectl|kubeadm|crictl|helm|k0s|k3s|rke
 const opening = `^(` + colourPattern + ")*[(\"`]?"
 
 var (
-	// commandStart also matches a variable, two names that are frequent in prose, and any program with a short flag.
+	// commandStart matches the start of a command: a known program, a variable assignment, or any word followed by a
+	// short flag. "etcd" and "install" are common in prose, so they must be followed by a flag, a path or a quote.
 	commandStart = regexp.MustCompile(opening + `((\S*bin/)?(` + programs + `) |[A-Z_][A-Z0-9_]*=|(etcd|install) [-/']|[a-z]+ -[a-zA-Z]\b)`)
 
 	// scriptStart matches shell syntax that extends to the end of the line: a comment, a test, a group or a loop.
@@ -25,13 +27,14 @@ var (
 
 	shellWord = regexp.MustCompile(`^('[^']*'|"([^"\\]|\\.)*"|\\.|[^ ])*`)
 
-	// proseWord keeps a flag with its placeholder, a number with its unit, a default with its value, and a word with [Elapsed].
+	// proseWord matches one unbreakable word of prose. It keeps a flag with its placeholder, a number with its unit, a
+	// default with its value, and a word with the [Elapsed] time after it.
 	proseWord = regexp.MustCompile(`^(--[\w-]+ [A-Z]{2}|\(?[\d.]+ ([KMGT]iB|%)|\(default: )?[^ ]*(  \d+\.\ds[^ ]*)?`)
 
 	sentenceEnd = regexp.MustCompile(`[^.][.?]$`)
 )
 
-// sentenceWords show that the sentence around a command goes on.
+// sentenceWords are English words that mark the end of a command inside a sentence.
 var sentenceWords = strings.Fields("says shows prints finds and or but if as that which the this its is are " +
 	"has does can cannot would of on in to for with")
 
@@ -40,6 +43,7 @@ func unbreakable(s string) int {
 	if !startsCommand(s) {
 		return len(proseWord.FindString(s))
 	}
+
 	for rest := s; !scriptStart.MatchString(rest); {
 		word := shellWord.FindString(rest)
 		end := len(s) - len(rest) + len(word)
@@ -53,7 +57,7 @@ func unbreakable(s string) int {
 
 func startsCommand(s string) bool { return commandStart.MatchString(s) || scriptStart.MatchString(s) }
 
-// endsCommand reports whether rest is prose. It follows word, with which the command ends so far.
+// endsCommand reports whether a command ends at its last word, so that rest is prose.
 func endsCommand(command, word, rest string) bool {
 	next, _, _ := strings.Cut(rest, " ")
 	switch {
@@ -64,6 +68,7 @@ func endsCommand(command, word, rest string) bool {
 	case strings.HasSuffix(word, ","), sentenceEnd.MatchString(word):
 		return !strings.HasPrefix(next, "-")
 	}
+
 	mayTakeValue := strings.HasPrefix(word, "-") && !strings.Contains(word, "=")
 	return !mayTakeValue && slices.Contains(sentenceWords, next)
 }

@@ -26,15 +26,18 @@ func (d *demo) save(ctx context.Context) error {
 		return err
 	}
 	d.catalog = &snapshot.Catalog{Store: store, Cluster: "demo", Now: cmdline.Now}
+
 	cluster, err := snapshot.Connect(ctx, d.live.Config(), d.Log)
 	if err != nil {
 		return err
 	}
 	defer cluster.Close()
+
 	member, err := cluster.Choose(ctx, false)
 	if err != nil {
 		return err
 	}
+
 	var saved *snapshot.Saved
 	_, err = d.client.writeDuring(ctx, "/demo/backup/", func() (err error) {
 		saved, err = snapshot.Save(ctx, snapshot.SaveOptions{
@@ -45,6 +48,7 @@ func (d *demo) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	d.backup = saved.Stores[0].Backup
 	d.ok("%s from %s: %s, stored as %s", d.backup.ID, member.Name, console.Size(saved.Size), console.Size(d.backup.Stored.Size))
 	console.PrintCheck(d.Stdout, saved.Stores[0].Check)
@@ -60,6 +64,7 @@ func (d *demo) rehearse(ctx context.Context) error {
 	if !d.keep {
 		options.Keep = d.disaster
 	}
+
 	checks, _, err := source.FromBackup(d.catalog, d.backup, cmdline.Now).Rehearse(ctx, options)
 	if err != nil {
 		return err
@@ -67,7 +72,7 @@ func (d *demo) rehearse(ctx context.Context) error {
 	return checks.Err()
 }
 
-// disaster destroys the first cluster while the restored one runs, and shows what the restored one holds.
+// disaster destroys the original cluster, and checks that the restored cluster serves the data of the backup.
 func (d *demo) disaster(ctx context.Context, restored *throwaway.Cluster) error {
 	d.live.Kill()
 	for _, m := range d.live.Members {
@@ -76,11 +81,13 @@ func (d *demo) disaster(ctx context.Context, restored *throwaway.Cluster) error 
 		}
 	}
 	d.print(console.Red, "gone", "the first cluster is dead and its data removed")
+
 	c, err := dial(restored)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+
 	count, err := c.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithRev(d.backup.Revision))
 	if err != nil {
 		return err
@@ -88,10 +95,12 @@ func (d *demo) disaster(ctx context.Context, restored *throwaway.Cluster) error 
 	if count.Count != d.backup.TotalKeys {
 		return fmt.Errorf("the restored cluster has %d keys, but the backup has %d", count.Count, d.backup.TotalKeys)
 	}
+
 	pod, err := c.Get(ctx, samplePod)
 	if err != nil || len(pod.Kvs) != 1 {
 		return errors.Join(fmt.Errorf("%s is missing", samplePod), err)
 	}
+
 	d.ok("the restored cluster serves all %d keys of the backup", count.Count)
 	return nil
 }

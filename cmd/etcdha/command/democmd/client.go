@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	writePause     = 20 * time.Millisecond // leaves the processor to the members
-	requestTimeout = 3 * time.Second       // several elections of a throwaway cluster
+	writePause     = 20 * time.Millisecond // leaves CPU time to the members
+	requestTimeout = 3 * time.Second       // long enough for several elections
 )
 
 // client stands in for kube-apiserver.
 type client struct{ *clientv3.Client }
 
-// dial connects to all of the first members, so that writes continue when one is lost.
+// dial connects to all initial members, so that writes continue if one member is lost.
 func dial(cluster *throwaway.Cluster) (client, error) {
 	config := cluster.Config()
 	c, err := config.Dial(config.Endpoints[0])
@@ -52,10 +52,12 @@ func (c client) write(ctx context.Context, op clientv3.Op) error {
 	})
 }
 
-// writeDuring writes numbered keys under a prefix, at least one, until work returns. It returns how many writes were acknowledged.
+// writeDuring keeps writing numbered keys under a prefix while work runs. It returns the number of acknowledged writes,
+// which is at least one on success.
 func (c client) writeDuring(ctx context.Context, prefix string, work func() error) (acknowledged int, err error) {
 	working, done := context.WithCancel(ctx)
 	defer done()
+
 	var writer errgroup.Group
 	writer.Go(func() error {
 		for more := true; more; more = timer.Sleep(working, writePause) == nil {
@@ -67,6 +69,7 @@ func (c client) writeDuring(ctx context.Context, prefix string, work func() erro
 		}
 		return nil
 	})
+
 	err = work()
 	done()
 	if writeErr := writer.Wait(); err == nil {
@@ -85,10 +88,12 @@ func (c client) checkWrites(ctx context.Context, prefix string, acknowledged int
 	if err != nil {
 		return err
 	}
+
 	values := make(map[string]string)
 	for _, kv := range found.Kvs {
 		values[string(kv.Key)] = string(kv.Value)
 	}
+
 	for i := range acknowledged {
 		if number := strconv.Itoa(i); values[prefix+number] != number {
 			return fail.Verificationf("the acknowledged write of %s was lost", prefix+number)

@@ -18,9 +18,9 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 )
 
-// The demonstration writes what the API server of a small cluster would.
+// The demo writes objects like those in a small Kubernetes cluster.
 const (
-	apps        = 100       // each has a Pod, a Secret and an Event
+	apps        = 100       // each app has a Pod, a Secret and an Event
 	eventTTL    = time.Hour // the default of kube-apiserver
 	samplePod   = "/registry/pods/default/web-7"
 	greetingKey = "/registry/configmaps/default/greeting"
@@ -36,11 +36,13 @@ func (c client) fill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for i := range apps {
 		if err := c.createApp(ctx, fmt.Sprintf("web-%d", i), lease.ID); err != nil {
 			return err
 		}
 	}
+
 	if _, err := c.Compact(ctx, apps, clientv3.WithCompactPhysical()); err != nil {
 		return err
 	}
@@ -61,7 +63,7 @@ func (c client) loseGreeting(ctx context.Context) error {
 	return c.renewLease(ctx)
 }
 
-// renewLease writes the Lease of a node. snapshot log takes the time of a change from the Leases before and after it.
+// renewLease writes a node's Lease. "etcdha snapshot log" dates a change by the Leases written before and after it.
 func (c client) renewLease(ctx context.Context) error {
 	return c.create(ctx, "Lease", "node-1", &coordinationv1.Lease{
 		TypeMeta:   metav1.TypeMeta{APIVersion: coordinationv1.SchemeGroupVersion.String()},
@@ -94,10 +96,12 @@ func (c client) create(ctx context.Context, kind, name string, o object, options
 	o.SetNamespace(cmp.Or(o.GetNamespace(), metav1.NamespaceDefault))
 	o.SetName(name)
 	o.SetCreationTimestamp(metav1.NewTime(cmdline.Now()))
+
 	var value bytes.Buffer
 	if err := protobuf.NewSerializer(nil, nil).Encode(o, &value); err != nil {
 		return fmt.Errorf("encode %s %s: %w", kind, name, err)
 	}
+
 	key := fmt.Sprintf("/registry/%ss/%s/%s", strings.ToLower(kind), o.GetNamespace(), name)
 	return c.write(ctx, clientv3.OpPut(key, value.String(), options...))
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// stepTimeout is far more than a step takes on a busy host.
+// stepTimeout limits one step of the demo. It is generous, even for a busy host.
 const stepTimeout = 5 * time.Minute
 
 // demoOptions are the flags of demo.
@@ -52,7 +52,7 @@ docs/first-steps.md is a tutorial for the cluster that --keep leaves running.`,
 type demo struct {
 	*cmdline.Call
 	*demoOptions
-	command []string // runs etcd
+	command []string // the command that starts etcd
 
 	live    *throwaway.Cluster
 	client  client
@@ -65,25 +65,29 @@ func runDemo(ctx context.Context, c *cmdline.Call, o *demoOptions) (err error) {
 	if d.command, err = cmdline.EtcdCommand(o.etcd); err != nil {
 		return err
 	}
+
 	throwaway.Sweep(os.TempDir())
 	d.live, err = throwaway.New(throwaway.Options{
 		Members: 3, Command: d.command, Token: "demo", Quota: 2 << 30, Now: cmdline.Now,
-		ValidFor: 365 * duration.Day, // etcdha status reports certificates that expire soon
+		ValidFor: 365 * duration.Day, // long enough to avoid an expiry warning from etcdha status
 	})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.live.Close()) }()
+
 	if d.client, err = dial(d.live); err != nil {
 		return err
 	}
 	defer d.client.Close()
+
 	if err := d.runSteps(ctx); err != nil {
 		return err
 	}
 	if d.keep {
 		return d.keepRunning(ctx)
 	}
+
 	fmt.Fprint(d.Stdout, `
   etcdha demo --keep                     # try the commands yourself
   etcdha snapshot save --store DIR       # on a control-plane node: one backup
@@ -114,6 +118,7 @@ func (d *demo) runSteps(ctx context.Context) error {
 		}
 		fmt.Fprintln(d.Stdout)
 	}
+
 	fmt.Fprintf(d.Stdout, "%s in %.1f s.\n", console.Paint(d.Stdout, console.Green, "Done"), cmdline.Now().Sub(started).Seconds())
 	return nil
 }
@@ -131,14 +136,17 @@ func (d *demo) startCluster(ctx context.Context) error {
 	if err := d.live.Start(ctx); err != nil {
 		return err
 	}
+
 	cluster, err := snapshot.Connect(ctx, d.live.Config(), d.Log)
 	if err != nil {
 		return err
 	}
 	defer cluster.Close()
+
 	for _, m := range cluster.Members {
 		d.ok("%s  %s  etcd %s, %s", m.Name, m.Endpoint, m.Status.Version, console.Role(m))
 	}
+
 	if err := d.client.fill(ctx); err != nil {
 		return fmt.Errorf("write the Kubernetes objects: %w", err)
 	}

@@ -21,10 +21,10 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// followPause is short enough that a new member seems to start at once.
+// followPause is the interval at which the demo checks for added members.
 const followPause = time.Second
 
-// config is for the daemon and the commands of docs/first-steps.md. Its schedules are short enough to watch.
+// config is the configuration file for docs/first-steps.md. Its jobs run often enough to watch.
 const config = `server: {listen: "127.0.0.1:%d"}
 stores:
   local: {url: %q}
@@ -44,8 +44,8 @@ clusters:
     health: {schedule: "@every 10s"}
 `
 
-// variables first clear all settings of the shell, which could lead the tutorial to a real cluster. DEMO is among them because zsh
-// refuses an unset without names.
+// variables is the shell snippet that points etcdha at the demo. It first unsets all existing settings, which could
+// lead to a real cluster. DEMO is listed because zsh refuses unset without a name.
 const variables = `
   unset DEMO $(env | cut -d= -f1 | sed -nE '/^ETCD(HA|CTL)_/p')
   export DEMO=%s
@@ -64,13 +64,16 @@ func (d *demo) keepRunning(ctx context.Context) error {
 		return err
 	}
 	defer release()
+
 	if err := d.writeConfig(ports[0]); err != nil {
 		return fmt.Errorf("write the configuration: %w", err)
 	}
-	d.Stdout = console.Unheld(d.Stdout) // the user needs the variables in spite of --quiet
+
+	d.Stdout = console.Unheld(d.Stdout) // the user needs the variables even with --quiet
 	if err := d.printVariables(ports[0]); err != nil {
 		return err
 	}
+
 	for timer.Sleep(ctx, followPause) == nil {
 		if len(d.connection().Endpoints) == 0 {
 			return errors.New("all members of the demo have stopped")
@@ -92,6 +95,7 @@ func (d *demo) writeConfig(pagePort int) error {
 	if err != nil {
 		return err
 	}
+
 	path := func(name string) string { return filepath.Join(dir, name) }
 	content := fmt.Appendf(nil, config, pagePort, path("backups"), strings.Join(d.connection().Endpoints, ", "),
 		path("ca.crt"), path("client.crt"), path("client.key"), key.Recipient(), path("backup.key"))
@@ -110,6 +114,7 @@ func (d *demo) printVariables(pagePort int) error {
 	if err := cmp.Or(err5, err6, err); err != nil {
 		return err
 	}
+
 	fmt.Fprintln(d.Stdout, "The cluster runs until Ctrl-C. Paste these lines into another terminal:")
 	fmt.Fprintf(d.Stdout, variables, text.Quote(dir), strings.Join(d.connection().Endpoints, ","), m5.PeerURL, m6.PeerURL, pagePort)
 	console.PrintNext(d.Stdout, "etcdha snapshot save")
@@ -121,16 +126,19 @@ func (d *demo) startAdded(ctx context.Context) error {
 	connection := d.connection()
 	etcd := membership.Connect(connection, cmdline.Now)
 	defer etcd.Close()
+
 	o, err := membership.Observe(ctx, etcd, membership.ObserveOptions{Endpoints: connection.Endpoints, Now: cmdline.Now})
 	if err != nil {
 		return err
 	}
+
 	for _, m := range o.Members {
 		server := d.serverAt(m.PeerURLs)
 		if m.Started() || server == nil || !server.Exited() {
 			continue
 		}
-		if err := os.RemoveAll(server.DataDir); err != nil { // of a removed member with the same URL
+
+		if err := os.RemoveAll(server.DataDir); err != nil { // a removed member with the same URL may have left data
 			return err
 		}
 		if err := d.live.Join(server, membership.NewMember(o, m.ID, server.Name).InitialCluster); err != nil {

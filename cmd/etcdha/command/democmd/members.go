@@ -20,7 +20,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// connection returns a connection to the members that run.
+// connection returns the client configuration for the running members.
 func (d *demo) connection() etcdclient.Config {
 	config := d.live.Config()
 	config.Endpoints = nil
@@ -32,14 +32,15 @@ func (d *demo) connection() etcdclient.Config {
 	return config
 }
 
-// change takes the steps to a goal, as the member commands do.
+// change changes the membership until it reaches goal, as the member commands do.
 func (d *demo) change(ctx context.Context, goal membership.Goal) (*membership.Observation, error) {
 	config := d.connection()
 	etcd := membership.Connect(config, cmdline.Now)
 	defer etcd.Close()
+
 	e := membership.Executor{
 		Client: etcd, Endpoints: config.Endpoints, Who: cmdline.Operator(), Now: cmdline.Now, OnStep: d.onStep,
-		PromotesOnOldEtcd: true, // the etcd of --etcd is never upgraded
+		PromotesOnOldEtcd: true, // the demo's etcd is never upgraded, so the upgrade bug cannot occur
 	}
 	return e.Run(ctx, goal)
 }
@@ -61,14 +62,17 @@ func (d *demo) onStep(_ context.Context, e membership.Event) error {
 func (d *demo) refuseRemoval(ctx context.Context) error {
 	d.live.KillMember(d.live.Members[2])
 	d.print(console.Red, "gone", "m3 was killed")
+
 	d.client.SetEndpoints(d.connection().Endpoints...)
 	if err := d.client.write(ctx, clientv3.OpPut("/demo/alive", "")); err != nil { // m3 may have been the leader
 		return fmt.Errorf("wait for a leader: %w", err)
 	}
+
 	_, err := d.change(ctx, membership.Remove("m2"))
 	if _, refused := errors.AsType[*quorum.Refusal](err); !refused {
 		return errors.Join(errors.New("expected the removal of m2 to be refused"), err)
 	}
+
 	d.ok("refused: %v", err)
 	return nil
 }
@@ -79,6 +83,7 @@ func (d *demo) replaceMember(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	writes, err := d.client.writeDuring(ctx, prefix, func() error {
 		o, err := d.change(ctx, membership.Replace("m3", m4.Name, []string{m4.PeerURL}))
 		if err == nil {
@@ -89,11 +94,13 @@ func (d *demo) replaceMember(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	onlyM4, err := d.live.Config().Dial(m4.ClientURL)
 	if err != nil {
 		return err
 	}
 	defer onlyM4.Close()
+
 	if err := (client{onlyM4}).checkWrites(ctx, prefix, writes); err != nil {
 		return err
 	}
@@ -101,7 +108,7 @@ func (d *demo) replaceMember(ctx context.Context) error {
 	return nil
 }
 
-// manifest is a static pod that no kubelet runs.
+// manifest is a sample static pod of kube-apiserver. The demo edits it, but never runs it.
 const manifest = `apiVersion: v1
 kind: Pod
 metadata: {name: kube-apiserver, namespace: kube-system}
@@ -126,8 +133,10 @@ func (d *demo) rewire(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	etcd := controlplane.Open(d.connection(), "", membership.ObserveOptions{Now: cmdline.Now})
 	defer etcd.Close()
+
 	var observed *apiserver.Membership
 	err = retry(ctx, func(ctx context.Context) (err error) {
 		observed, err = etcd.Observe(ctx)
@@ -136,11 +145,13 @@ func (d *demo) rewire(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	wish := apiserver.Wish{Current: before.Servers, Members: observed.Members, Topology: apiserver.External, Secure: true}
 	choice, err := apiserver.Choose(wish)
 	if err != nil || apiserver.SameServers(before.Servers, choice.Servers) {
 		return err
 	}
+
 	if err := new(apiserver.Site).Write(before, choice.Servers); err != nil {
 		return err
 	}
@@ -148,6 +159,7 @@ func (d *demo) rewire(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	d.ok("changed --etcd-servers in %s:", filepath.Base(after.Path))
 	fmt.Fprintln(console.Verbatim(d.Stdout), console.Paint(d.Stdout, console.Red, "      - "+strings.Join(before.Servers, ",")))
 	fmt.Fprintln(console.Verbatim(d.Stdout), console.Paint(d.Stdout, console.Green, "      + "+strings.Join(after.Servers, ",")))

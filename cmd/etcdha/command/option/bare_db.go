@@ -13,7 +13,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// CheckBareDB refuses the db of a running etcd, and warns of what another db from a data directory can lack.
+// CheckBareDB checks a db file that comes from a data directory. It refuses the db of a running etcd, and warns if the
+// WAL next to the db may have newer writes.
 func CheckBareDB(ctx context.Context, c *cmdline.Call, src *source.Source) error {
 	if err := refuseInUse(src); err != nil {
 		return err
@@ -33,7 +34,7 @@ func refuseInUse(src *source.Source) error {
 		"take a snapshot instead: etcdha snapshot save FILE")
 }
 
-// salvageLine returns how to use a db with the WAL that is beside it, or "".
+// salvageHint explains how to combine a db with the WAL next to it. It returns "" if there is no WAL.
 func salvageLine(ctx context.Context, src *source.Source) string {
 	dir, packed := src.MemberDir(ctx)
 	salvage := "make a snapshot that includes the newest writes from the WAL: etcdha restore salvage " + text.Quote(dir) + " --out FILE"
@@ -49,7 +50,8 @@ func salvageLine(ctx context.Context, src *source.Source) string {
 	return salvage
 }
 
-// WithWAL leads to the WAL that is beside a db without a digest, if a restore has refused that.
+// WithWAL improves the error for a db that a restore has refused because it has no digest. If a WAL is next to the db,
+// the hint suggests a salvage.
 func WithWAL(ctx context.Context, src *source.Source, err error) error {
 	if !errors.Is(err, dbfile.ErrNoDigest) {
 		return err

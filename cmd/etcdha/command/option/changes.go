@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// OpenStores opens all stores, unless they are open.
+// OpenStores opens all stores on the first call, and returns them.
 func (o *Source) OpenStores(ctx context.Context, c *cmdline.Call) (_ *source.Stores, err error) {
 	if o.Stores == nil {
 		o.Stores, err = o.Store.OpenAll(ctx, c, 0)
@@ -28,12 +28,13 @@ func (o *Source) OpenStores(ctx context.Context, c *cmdline.Call) (_ *source.Sto
 	return o.Stores, err
 }
 
-// Choose asks all stores what a restore would give, and warns of what was passed over.
+// Choose selects the backup or moment that matches q across all stores, and warns about any candidates that were skipped.
 func (o *Source) Choose(ctx context.Context, c *cmdline.Call, q source.Query) (*source.Choice, error) {
 	stores, err := o.OpenStores(ctx, c)
 	if err != nil {
 		return nil, err
 	}
+
 	q.Live = o.Live(c)
 	if o.Standby != nil {
 		q.Standby = o.Standby.Lineage
@@ -42,6 +43,7 @@ func (o *Source) Choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 	if err != nil {
 		return nil, o.Store.WithNearby(ctx, c, err, stores.Open...)
 	}
+
 	source.WarnOfPassed(c.Log, choice.Passed)
 	if (q.Ref == snapshot.Latest || q.Ref == source.Now) && !q.HasMoment() {
 		if err := o.checkNewest(ctx, c, q.Ref, choice); err != nil {
@@ -51,18 +53,20 @@ func (o *Source) Choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 	if choice.Moment == nil || q.Ref != source.Now {
 		choice.Catalog.WarnOfSuspicious(q.Ref, choice.Backup, choice.Later)
 	}
+
 	if len(o.Store.URLs.Value()) > 1 {
 		c.Log.Info("using the store with the newest data", "store", choice.Catalog.Store.String(), "id", choice.Backup.ID)
 	}
 	return choice, nil
 }
 
-// choose opens what a query means.
+// choose is like [Source.Choose], but returns a source that reads the choice.
 func (o *Source) choose(ctx context.Context, c *cmdline.Call, q source.Query) (*source.Source, error) {
 	choice, err := o.Choose(ctx, c, q)
 	if err != nil {
 		return nil, err
 	}
+
 	if q.Ref == source.Now && !q.HasMoment() {
 		WarnOfFork(c, choice)
 		if choice.Moment == nil {
@@ -72,16 +76,19 @@ func (o *Source) choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 	return o.FromChoice(c, choice), nil
 }
 
-// WarnOfFork warns that the cluster has left a history.
+// WarnOfFork warns if newer backups belong to another lineage than the chosen state, because the cluster was restored
+// or re-created.
 func WarnOfFork(c *cmdline.Call, choice *source.Choice) {
 	fork := choice.Fork()
 	if fork == nil {
 		return
 	}
+
 	attributes := []any{"until", InUTC(choice.History.Complete()), "newer", fork.ID, "from", fork.Writer()}
 	if !fork.Trusted() {
 		attributes = append(attributes, "suspicious", fork.Suspicious)
 	}
+
 	c.Log.Warn("'now' is NOT the newest state: the cluster was restored or re-created. "+
 		"The backups taken after that belong to another lineage (cluster history)",
 		append(attributes, "hint",
@@ -112,36 +119,40 @@ func warnOfClock(c *cmdline.Call, m *replay.Moment) {
 	}
 }
 
-// WarnOfLaterChanges warns that a restore of a backup leaves out changes that the store has.
+// WarnOfLaterChanges warns if the store has captured changes that are newer than the backup being restored.
 func WarnOfLaterChanges(ctx context.Context, c *cmdline.Call, src *source.Source) {
 	if !src.IsBackup() || src.Backup.Kind != snapshot.KindOrdinary {
 		return
 	}
+
 	end, err := src.Choice.Continued(ctx)
 	if err != nil || end.Revision <= src.LastRevision() {
-		return // the backup does not depend on the log
+		return // an unreadable change log does not affect the restore of a backup
 	}
+
 	c.Log.Warn("the store also has the changes captured after this backup was taken, but they will not be restored",
 		"revisions", end.Revision-src.LastRevision(), "until", end.Until.UTC().Format(time.RFC3339),
 		"hint", fmt.Sprintf("to restore them too, use 'now' instead of the backup id, or add --rev %d", end.Revision))
 }
 
-// IsDamagedOrGone reports whether an error means that what was read from a store is damaged or gone.
+// IsDamagedOrGone reports whether err means that a stored object is damaged, missing or unreachable.
 func IsDamagedOrGone(err error) bool {
 	return errors.Is(err, fail.ErrVerification) || errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrNotExist)
 }
 
-// TryCopies calls use for a source. While that finds it damaged or gone, it calls use for the same state in the other stores.
-// A failed call must leave nothing behind.
+// TryCopies calls use with src. If the backup is damaged or missing, it retries with each copy in the other stores. use
+// must clean up after a failure.
 func (o *Source) TryCopies(c *cmdline.Call, src *source.Source, use func(*source.Source) error) error {
 	err := use(src)
 	if src.Choice == nil {
 		return err
 	}
+
 	for _, other := range src.Choice.Copies {
 		if !IsDamagedOrGone(err) {
 			break
 		}
+
 		c.Log.Warn("this copy of the backup is unusable: trying the copy in "+other.Catalog.Store.String(), "error", err)
 		next := o.FromChoice(c, other)
 		next.Moment = src.Moment

@@ -20,7 +20,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// DefaultConfig is the configuration of the service.
+// DefaultConfig is the path of the systemd service's configuration.
 const DefaultConfig = endpoints.ServiceConfig
 
 // HasDefaultConfig reports whether this user can see [DefaultConfig].
@@ -29,16 +29,19 @@ func HasDefaultConfig() bool {
 	return err == nil
 }
 
-// ReadConfig reads the configuration of the daemon for a person. Variables and files that only the service has are
-// [config.Placeholder], because the lack of a webhook must not stop a recovery. Its certificates are replaced by those of this host.
+// ReadConfig reads the daemon's configuration for an interactive command.
+//
+// Variables and files that only the service can read become [config.Placeholder], so that a missing webhook secret
+// cannot block a recovery. Certificates with a placeholder are replaced by this host's own.
 func ReadConfig(path string) (*config.File, error) { return readConfig(path, path == DefaultConfig) }
 
-// readConfig passes isOfService to [endpoints.Fit].
+// readConfig implements [ReadConfig]. For isOfService, see [endpoints.Fit].
 func readConfig(path string, isOfService bool) (*config.File, error) {
 	f, err := config.Read(path, config.Options{}.OrPlaceholders())
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, daemon.Titled(err))
 	}
+
 	endpoints.Fit(f, isOfService)
 	for i := range f.Clusters {
 		if c := &f.Clusters[i]; isUnknown(c.CACert, c.Cert, c.Key) {
@@ -58,10 +61,11 @@ func hostConnection() etcdclient.Config {
 	return found
 }
 
-// comments matches lines that say nothing to the daemon.
+// comments matches comment lines and empty lines.
 var comments = regexp.MustCompile(`(?m)^(#.*)?\n`)
 
-// HasOwnConfig reports whether a configuration exists, and has other settings than that of the package.
+// HasOwnConfig reports whether a configuration file exists, and differs from the default file that the deb or rpm
+// package installs.
 func HasOwnConfig(path string) (bool, error) {
 	content, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -70,7 +74,8 @@ func HasOwnConfig(path string) (bool, error) {
 	return comments.ReplaceAllString(string(content), "") != comments.ReplaceAllString(systemd.Config, ""), err
 }
 
-// withOtherMembers returns the endpoints of a connection to a configured cluster, after other members if none of them answers.
+// withOtherMembers returns the endpoints for a configured cluster. If no configured endpoint answers, other known
+// members are put in front.
 func withOtherMembers(ctx context.Context, log *slog.Logger, cluster *config.Cluster, etcd etcdclient.Config) []string {
 	all := endpoints.NewFinder(cluster, log).Complete(ctx, etcd)
 	if others := all[:len(all)-len(etcd.Endpoints)]; len(others) > 0 {

@@ -28,38 +28,42 @@ const CategoryConnection = "connection"
 
 // Connection has etcdctl's flags for how to reach etcd.
 type Connection struct {
-	Client                     etcdclient.Config // what the flags set directly
+	Client                     etcdclient.Config // the settings that flags set directly
 	endpoints                  cli.StringSlice
-	domain, service            string // of SRV records
+	domain, service            string // for discovery by DNS SRV records
 	insecureDiscovery          bool
 	passwordFile, passwordText string
 	Hex                        bool // etcdctl's --hex: print ids as hexadecimal strings
 	isOfAPIServer              bool
 
-	// These are set from the configuration.
+	// The fields below come from the configuration file.
 	zones           map[string]string
 	cluster         *config.Cluster // nil if the user has given endpoints
 	isConfigured    bool            // the configuration file describes this cluster
-	isOfHost        bool            // its cluster is that of this host
-	hasFileIdentity bool            // Client has its certificates or its user
-	undecided       error           // it has several clusters, and nothing else names members
+	isOfHost        bool            // the configured cluster is this host's cluster
+	hasFileIdentity bool            // Client has certificates or a user from the file
+	undecided       error           // set if the file has several clusters, and no flag selects one
 }
 
-// A ConnectionFlag is a flag for the connection to etcd. What the commands do with it follows from
-// its row in ConnectionTable.
+// A ConnectionFlag describes one flag for the connection to etcd. It is a row of [ConnectionTable].
 type ConnectionFlag struct {
 	Name, alias string
 	usage       string
-	value       any                       // the default, if it is not the zero value
-	field       func(*Connection) any     // returns a pointer to the field that gets the value; its type is that of the flag
-	Secret      func(value string) string // returns the part of the value that is never shown; nil if there is none
-	address     bool                      // selects the members to connect to
-	nonEmpty    bool                      // an empty value on the command line is an error: it would select other members
-	identity    bool                      // selects a certificate or a CA: kubeadm's certificates are not used
-	anyCluster  bool                      // its variables also apply to the etcd of an apiserver, which may be another cluster
+	value       any // the default, if it is not the zero value
+
+	// field returns a pointer to the flag's destination. The pointer's type determines the flag's type.
+	field func(*Connection) any
+
+	// Secret returns the part of a value that must never be shown. It is nil if the flag holds no secret.
+	Secret func(value string) string
+
+	address    bool // selects the members to connect to
+	nonEmpty   bool // an empty value is an error, because it would select other members
+	identity   bool // selects a certificate or a CA, in place of kubeadm's
+	anyCluster bool // the flag's variables also apply to an apiserver's etcd, which may be another cluster
 }
 
-// ConnectionTable has etcdctl's names, defaults and variables.
+// ConnectionTable lists the connection flags, with the same names, defaults and variables as in etcdctl.
 var ConnectionTable = []ConnectionFlag{
 	{Name: "endpoints", field: func(o *Connection) any { return &o.endpoints }, address: true,
 		usage: "`URL`s of members, comma separated (default: the endpoints that this host uses, or 127.0.0.1:2379)"},
@@ -93,11 +97,12 @@ func afterColon(value string) string {
 
 // Flags returns etcdctl's flags for the connection.
 func (o *Connection) Flags() []cli.Flag {
-	// etcdctl's, accepted so that its command lines work. Only --hex has an effect.
+	// These flags are accepted for compatibility with etcdctl. Only --hex has an effect.
 	flags := []cli.Flag{
 		&cli.BoolFlag{Name: "debug", Hidden: true}, &cli.BoolFlag{Name: "hex", Destination: &o.Hex, Hidden: true},
 		&cli.IntFlag{Name: "max-request-bytes", Hidden: true}, &cli.IntFlag{Name: "max-recv-bytes", Hidden: true},
 	}
+
 	for _, row := range ConnectionTable {
 		flags = append(flags, row.flag(o))
 	}
@@ -105,7 +110,7 @@ func (o *Connection) Flags() []cli.Flag {
 }
 
 func (f ConnectionFlag) flag(o *Connection) cli.Flag {
-	aliases := strings.Fields(f.alias) // none if it is empty
+	aliases := strings.Fields(f.alias) // empty if there is no alias
 	switch field := f.field(o).(type) {
 	case *bool:
 		value, _ := f.value.(bool)
@@ -126,16 +131,16 @@ func (f ConnectionFlag) flag(o *Connection) cli.Flag {
 	}
 }
 
-// UnsetMalformedConnection unsets the variables of the connection that a command would refuse. It is for a command that can do without
-// a connection, and has to run before the parser.
+// UnsetMalformedConnection unsets the connection variables that have invalid values. Call it before parsing the flags
+// of a command that also works without a connection.
 func UnsetMalformedConnection() {
 	for _, row := range ConnectionTable {
-		for _, name := range cmdline.Env(row.Name) { // in the order in which the parser looks
+		for _, name := range cmdline.Env(row.Name) { // in order of precedence
 			value := os.Getenv(name)
 			isParsed := row.flag(new(Connection)).Apply(new(flag.FlagSet)) == nil
 			isRefused := textfile.HasPrivateKey(value) || row.nonEmpty && cmdline.IsBlank(value)
 			if !isParsed || isRefused {
-				_ = os.Unsetenv(name) // fails only for names that no environment has
+				_ = os.Unsetenv(name) // fails only for an invalid name
 			}
 		}
 	}
@@ -173,8 +178,9 @@ func repeatRows(c *cmdline.Call, repeats func(ConnectionFlag) bool) string {
 		if f.Name == "endpoints" && len(c.Configured.Endpoints) > 0 {
 			s += " --endpoints " + text.Quote(strings.Join(c.Configured.Endpoints, ","))
 		}
+
 		for _, value := range c.Typed[f.Name] {
-			if f.Secret != nil { // "NAME:" would be a name with an empty password
+			if f.Secret != nil { // also drop the colon, because "NAME:" means an empty password
 				value = strings.TrimSuffix(strings.TrimSuffix(value, f.Secret(value)), ":")
 			}
 			if _, ok := f.field(new(Connection)).(*bool); ok {
@@ -187,13 +193,17 @@ func repeatRows(c *cmdline.Call, repeats func(ConnectionFlag) bool) string {
 	return s
 }
 
-// Config returns how to connect. Without [Settings] that select members or a CA, it is the connection of
-// this host; see [host.FindEtcd]. With https:// URLs alone, it uses the certificates of kubeadm, or else those of the etcd or apiserver of this host.
+// Config returns the settings for connecting to etcd.
+//
+// If no flag or configuration selects members or a CA, it uses this host's connection; see [host.FindEtcd]. If only
+// https:// endpoints are given, it adds kubeadm's certificates, or else the certificates of this host's etcd or
+// apiserver.
 func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
 	config := o.Client
 	if err := o.findEndpoints(ctx, c, &config); err != nil {
 		return config, err
 	}
+
 	identified := o.hasFileIdentity || replacesHost(ctx, c, config)
 	switch {
 	case o.undecided != nil:
@@ -223,6 +233,7 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		}
 	}
+
 	err := o.readPassword(ctx, c, &config)
 	if err == nil && o.cluster != nil {
 		config.Endpoints = withOtherMembers(ctx, c.Log, o.cluster, config)
@@ -230,7 +241,8 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 	return config, err
 }
 
-// announce says what etcdha has found on this host, unless the line about the configuration file has already named the cluster.
+// announce logs which connection was detected on this host. It uses the debug level if the configuration file has
+// already been announced.
 func (o *Connection) announce(c *cmdline.Call, line string) {
 	if o.isConfigured {
 		c.Log.Debug(line)
@@ -246,36 +258,41 @@ func hasOwnTLS(c *cmdline.Call) bool {
 	return slices.ContainsFunc(ConnectionTable, func(f ConnectionFlag) bool { return f.identity && c.IsSet(f.Name) })
 }
 
-// replacesHost reports whether the user's flags take the place of this host's connection. A login adds to that connection, unless
-// etcd answers without it.
+// replacesHost reports whether the user's flags replace this host's connection settings. TLS flags always do. --user
+// alone does only if etcd is reachable without the host's settings.
 func replacesHost(ctx context.Context, c *cmdline.Call, config etcdclient.Config) bool {
 	if hasOwnTLS(c) || !c.IsSet("user") {
 		return hasOwnTLS(c)
 	}
+
 	config.User = ""
 	if len(config.Endpoints) == 0 {
 		config.Endpoints = []string{host.DefaultEndpoint}
 	}
+
 	own, _ := host.OwnConnection()
 	return len(own.Endpoints) == 0 || slices.ContainsFunc(config.Endpoints, func(url string) bool { return config.Answers(ctx, url) == nil })
 }
 
-// Endpoints returns the endpoints that the user or the file has given, unless the file means those of this host.
+// Endpoints returns the endpoints from the flags or the configuration file. It is empty if this host's own endpoints
+// should be used.
 func (o *Connection) Endpoints() []string { return cmdline.SplitLists(o.endpoints.Value()...) }
 
 // findEndpoints sets --endpoints, or finds the members by --discovery-srv, which has priority as in
 // etcdctl. The flag --endpoints has priority over the variable of --discovery-srv.
 func (o *Connection) findEndpoints(ctx context.Context, c *cmdline.Call, config *etcdclient.Config) (err error) {
 	config.Endpoints = o.Endpoints()
-	if slices.ContainsFunc(config.Endpoints, func(url string) bool { return strings.Contains(url, "@") }) { // never shown
+	if slices.ContainsFunc(config.Endpoints, func(url string) bool { return strings.Contains(url, "@") }) { // the error must not quote the URL
 		return fail.WithHint(fail.Usagef("--endpoints: a URL must not contain a password"),
 			"give --user, and --password-file or ETCDHA_PASSWORD")
 	}
+
 	if o.domain == "" || c.IsTyped("endpoints") && !c.IsTyped("discovery-srv") {
 		return nil
 	}
 	if !o.insecureDiscovery {
-		config.ServerName = o.domain // as in etcdctl: a forged DNS answer is then no way to impersonate a member
+		// As in etcdctl, verify the domain, so that a forged DNS answer cannot impersonate a member.
+		config.ServerName = o.domain
 	}
 	config.Endpoints, err = etcdclient.Discover(ctx, o.domain, o.service, o.insecureDiscovery)
 	return err
@@ -284,8 +301,8 @@ func (o *Connection) findEndpoints(ctx context.Context, c *cmdline.Call, config 
 // likeAddress matches etcdctl's variables that select members, and names that resemble them.
 var likeAddress = regexp.MustCompile(`^ETCDCTL_.*(ENDPOINT|PEERS|DISCOVERY)`)
 
-// checkVariables refuses variables that seem to select members and have no effect, such as
-// ETCDCTL_ENDPOINT of etcdctl 2: the default endpoint, or the member on this host, may be another etcd.
+// checkVariables refuses variables that look as if they select members, but are ignored, such as etcdctl 2's
+// ETCDCTL_ENDPOINT. The command might otherwise act on the wrong etcd.
 func checkVariables() error {
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")
@@ -301,6 +318,7 @@ func (o *Connection) readPassword(ctx context.Context, c *cmdline.Call, config *
 	if config.User == "" {
 		return nil
 	}
+
 	if o.passwordFile != "" {
 		data, err := textfile.Read(o.passwordFile)
 		if err != nil {
@@ -309,6 +327,7 @@ func (o *Connection) readPassword(ctx context.Context, c *cmdline.Call, config *
 		config.Password = textfile.FirstLine(data)
 		return nil
 	}
+
 	// A password in the flag --user has priority over the environment.
 	var hasPassword bool
 	if config.User, config.Password, hasPassword = strings.Cut(config.User, ":"); hasPassword {
@@ -318,6 +337,7 @@ func (o *Connection) readPassword(ctx context.Context, c *cmdline.Call, config *
 	if config.Password != "" || c.IsSet("password") {
 		return nil
 	}
+
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return fail.WithHint(fail.Usagef("no password for user %q", config.User), "pass --password-file, or set ETCDHA_PASSWORD")
 	}

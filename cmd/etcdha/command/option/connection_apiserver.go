@@ -17,10 +17,12 @@ func (o *Connection) FlagsOfAPIServer() []cli.Flag {
 	return o.Flags()
 }
 
-// ConfigOfAPIServer returns the connection to the etcd behind servers. It uses the apiserver's own
-// certificates, unless flags override them. It ignores environment variables for the connection,
-// because they may be for another etcd, and lock and marks must be in that of the apiserver. Only
-// user and password may come from variables, so that the password is not on the command line.
+// ConfigOfAPIServer returns the connection to an apiserver's etcd servers. It uses the apiserver's own certificates,
+// unless flags override them.
+//
+// Environment variables for endpoints and certificates are ignored. They may point to another etcd, while the lock and
+// the marks must be stored in the apiserver's etcd. The user and the password may come from variables, to keep the
+// password off the command line.
 func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *etcdservers.File, servers []string) (etcdclient.Config, error) {
 	typed := *o
 	for _, flag := range ConnectionTable {
@@ -28,15 +30,17 @@ func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *
 			flag.reset(&typed)
 		}
 	}
+
 	config := typed.Client
 	ca, cert, key := apiserver.Certificates(f)
 	if !c.IsTyped("cacert") {
 		config.CACert = ca
 	}
-	if c.IsTyped("cert", "key") { // they belong together, even if one is in a variable
+	if c.IsTyped("cert", "key") { // keep the pair together, even if one half comes from a variable
 		cert, key = o.Client.Cert, o.Client.Key
 	}
 	config.Cert, config.Key = cert, key
+
 	if config.Endpoints = servers; c.IsTyped("endpoints", "discovery-srv") {
 		if err := o.findEndpoints(ctx, c, &config); err != nil {
 			return config, err

@@ -44,7 +44,7 @@ func (o *DB) Flags() []cli.Flag {
 // Prefix is the prefix of kube-apiserver's keys.
 type Prefix struct {
 	Value   string
-	IsKnown bool // it was given or found, and is not just the default
+	IsKnown bool // Value was given or detected, and is not just the default
 }
 
 // Flag returns --etcd-prefix.
@@ -53,7 +53,7 @@ func (p *Prefix) Flag() cli.Flag {
 		Usage: "`PREFIX` of kube-apiserver's keys: its --etcd-prefix", Action: func(*cli.Context, string) error { p.IsKnown = true; return nil }}
 }
 
-// In returns the prefix that the user has given, or else that of a db.
+// In returns the prefix from --etcd-prefix or, without that flag, detects the prefix in a db.
 func (p *Prefix) In(ctx context.Context, db *dbfile.File) (_ string, err error) {
 	if !p.IsKnown {
 		p.Value, err = objects.FindPrefix(ctx, db)
@@ -77,7 +77,7 @@ func (o *Encryption) Flag() cli.Flag {
 		EnvVars: []string{"ETCDHA_ENCRYPTION_CONFIG"}}
 }
 
-// Read reads the keys. Without the flag, the result has none.
+// Read loads the keys from the file. Without the flag, it returns a Decrypter without keys.
 func (o *Encryption) Read() (*kubernetes.Decrypter, error) {
 	if *o == "" {
 		return new(kubernetes.Decrypter), nil
@@ -85,8 +85,8 @@ func (o *Encryption) Read() (*kubernetes.Decrypter, error) {
 	return kubernetes.ReadEncryptionConfig(string(*o))
 }
 
-// SplitArguments splits [FILE|ID] [TYPE[/NAME]]. A single argument is a FILE or ID if there is such a file, or if no type can
-// be called so.
+// SplitArguments splits the arguments [FILE|ID] [TYPE[/NAME]]. A single argument is taken as FILE|ID if such a file
+// exists, or if it cannot be the name of a type.
 func SplitArguments(args []string) (from, what string, err error) {
 	switch len(args) {
 	case 0:
@@ -119,10 +119,11 @@ type OpenDB struct {
 	Name  string
 	Close func() error
 
-	atMoment bool // a log has led to the state that was chosen
+	atMoment bool // the change log was replayed up to the requested state
 }
 
-// Open opens the snapshot that from names, and verifies it. Without from, it is the newest backup, or the one that has the state.
+// Open opens and verifies the snapshot named by from. If from is "", it opens the backup that contains the requested
+// state, or else the newest backup.
 func (o *DB) Open(ctx context.Context, c *cmdline.Call, from string, state *State) (*OpenDB, error) {
 	if o.Now {
 		if from != "" {
@@ -133,10 +134,12 @@ func (o *DB) Open(ctx context.Context, c *cmdline.Call, from string, state *Stat
 	if IsDir(from) {
 		return o.openDir(ctx, c, from)
 	}
+
 	src, err := o.Find(ctx, c, from, state)
 	if err != nil {
 		return nil, err
 	}
+
 	var in *OpenDB
 	err = o.Source.TryCopies(c, src, func(src *source.Source) (err error) {
 		in, err = o.verify(ctx, c, src)
@@ -148,12 +151,13 @@ func (o *DB) Open(ctx context.Context, c *cmdline.Call, from string, state *Stat
 	return in, err
 }
 
-// OpenHistory opens a snapshot for a command that needs only the DB, and of that only the changes since the newest compaction.
-// If a backup can be read in parts, and that is much faster, the rest is not verified.
+// OpenHistory opens a snapshot for a command that reads only the changes since the last compaction. If a partial read
+// of the backup is much faster, the other parts are neither read nor verified.
 func (o *DB) OpenHistory(ctx context.Context, c *cmdline.Call, src *source.Source) (*OpenDB, error) {
 	if !src.IsBackup() {
 		return o.verify(ctx, c, src)
 	}
+
 	h, err := src.Catalog.OpenHistory(ctx, src.Backup, o.spoolDir)
 	if errors.Is(err, snapshot.ErrWhole) {
 		if err != snapshot.ErrWhole { //nolint:errorlint // a wrapped one has a cause
@@ -164,18 +168,21 @@ func (o *DB) OpenHistory(ctx context.Context, c *cmdline.Call, src *source.Sourc
 	if err != nil {
 		return nil, err
 	}
+
 	c.Log.Info("the backup was not fully verified: etcdha read only the parts that contain the latest changes", "read",
 		console.Size(h.Read), "of", console.Size(src.Backup.Stored.Size))
 	return &OpenDB{Verification: &snapshot.Verification{DB: h.DB}, Name: src.Name, Close: h.Close}, nil
 }
 
-// verify refuses a damaged snapshot. A damaged report, hold or archive of files beside it is only a warning, as for a restore.
+// verify opens a snapshot, and refuses it if it is damaged. As in a restore, damage to the backup's reports, holds or
+// host files is only a warning.
 func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*OpenDB, error) {
 	in, err := src.Verify(ctx, o.spoolDir)
 	if err != nil {
 		return nil, err
 	}
-	if in.Report != nil && !in.DB.HasDigest() { // it was copied from a data directory
+
+	if in.Report != nil && !in.DB.HasDigest() {
 		c.Log.Warn("the db has no digest, so it is probably a file copied from a data directory, not a snapshot. " +
 			"If etcd was running during the copy, keys may be missing")
 		if err := CheckBareDB(ctx, c, src); err != nil {
@@ -183,6 +190,7 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 		}
 		return &OpenDB{Verification: in.Verification, Name: src.Name, Close: in.Close}, nil
 	}
+
 	err = in.Readable()
 	if err == nil {
 		err = in.Checks.ContentErr()
@@ -195,6 +203,7 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 		}
 		return nil, errors.Join(err, in.Close())
 	}
+
 	if err := in.Checks.Err(); err != nil {
 		c.Log.Warn("the snapshot is intact, but another part of the backup is damaged", "error", err)
 	}
@@ -224,14 +233,17 @@ func (o *DB) Take(ctx context.Context, c *cmdline.Call) (*OpenDB, error) {
 		return nil, err
 	}
 	defer cluster.Close()
+
 	member, err := ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false)
 	if err != nil {
 		return nil, err
 	}
+
 	spool, err := snapshot.NewSpoolFor(ctx, o.spoolDir, member.Status.DbSize)
 	if err != nil {
 		return nil, err
 	}
+
 	var v *snapshot.Verification
 	_, err = snapshot.Save(ctx, snapshot.SaveOptions{
 		Member: member, Out: spool, SpoolDir: o.spoolDir, LiveHash: snapshot.LiveOff,
@@ -243,5 +255,6 @@ func (o *DB) Take(ctx context.Context, c *cmdline.Call) (*OpenDB, error) {
 	if err != nil {
 		return nil, errors.Join(err, spool.Close())
 	}
+
 	return &OpenDB{Verification: v, Name: "a snapshot of now", Close: spool.Close}, nil
 }

@@ -17,16 +17,17 @@ import (
 // snapshotName matches the name of a snapshot, which may be packed or encrypted.
 var snapshotName = regexp.MustCompile(`\.db(\.(gz|zst|xz|bz2|zip|age|gpg))*$`)
 
-// maxNamed limits the snapshots in a hint.
+// maxNamed is the maximum number of snapshots that a hint lists.
 const maxNamed = 3
 
-// NameSnapshots returns a usage error with the command for each snapshot in a directory, or nil if it has none. Kubespray and
-// OpenShift leave such directories.
+// NameSnapshots returns a usage error that lists the snapshot files in a directory, or nil if there are none. Kubespray
+// and OpenShift create such directories.
 func NameSnapshots(c *cmdline.Call, dir string) error {
 	found := snapshotsIn(dir)
 	if len(found) == 0 {
 		return nil
 	}
+
 	var lines []string
 	for _, name := range found[:min(len(found), maxNamed)] {
 		if len(c.Args) > 0 && c.Args[0] == dir {
@@ -37,11 +38,12 @@ func NameSnapshots(c *cmdline.Call, dir string) error {
 	if isDataDir(dir) {
 		lines = append(lines, "it also has the files of a member, which may be newer: etcdha restore salvage "+text.Quote(dir)+" --out FILE")
 	}
+
 	return fail.WithHint(fail.Usagef("%s is a directory with %s", dir, text.Count(len(found), "snapshot file")),
 		"name the file; the newest is first:\n%s", strings.Join(lines, "\n"))
 }
 
-// isDataDir reports whether a directory has a member's WAL or db, as a salvage reads them.
+// isDataDir reports whether a directory looks like an etcd data directory that can be salvaged.
 func isDataDir(dir string) bool {
 	return slices.ContainsFunc([]string{"member", "snap", "wal"}, func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
@@ -56,13 +58,14 @@ func snapshotsIn(dir string) (found []string) {
 		names, _ := fs.Glob(tree, pattern) // the patterns are valid
 		for _, name := range names {
 			info, err := fs.Stat(tree, name)
-			isSnapshot := snapshotName.MatchString(name) && !strings.HasSuffix(name, ".snap.db") // etcd sends those to its peers
+			isSnapshot := snapshotName.MatchString(name) && !strings.HasSuffix(name, ".snap.db") // *.snap.db files are Raft snapshots between peers
 			if err == nil && info.Mode().IsRegular() && isSnapshot {
 				name = filepath.Join(dir, name)
 				found, changed[name] = append(found, name), info.ModTime().UnixNano()
 			}
 		}
 	}
+
 	slices.SortStableFunc(found, func(a, b string) int { return cmp.Compare(changed[b], changed[a]) })
 	return slices.Compact(found)
 }

@@ -1,6 +1,7 @@
-// Package option has the flags that several commands share, with what they open: a [Connection] to etcd, a [Store], a
-// [Source] of a restore, a [Moment] in its history, the [Format] of the output. A command has an option as a field, and
-// adds the flags of the option to its own. The [Settings] complete the options from the configuration.
+// Package option has the flags that several commands share, and opens the things that they name: a [Connection] to
+// etcd, a [Store], the [Source] of a restore, a [Moment] in its history, and the output [Format]. A command embeds an
+// option as a field, and appends the option's flags to its own. [Settings] fill in the options from the configuration
+// file.
 //
-// Commands to run next repeat the flags of the command that prints them; see [AddTypedFlags].
+// A suggested next command repeats the flags of the current command; see [AddTypedFlags].
 package option

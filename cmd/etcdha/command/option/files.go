@@ -45,11 +45,12 @@ func SameFile(a, b string) bool {
 	return err == nil && os.SameFile(first, second)
 }
 
-// ReadTarget reads the file of --target; - is stdin.
+// ReadTarget reads the file named by --target. The name "-" means stdin.
 func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 	if name == "" {
 		return membership.Target{}, fail.WithHint(fail.Usagef("member apply needs --target"), "see docs/membership.md for an example file")
 	}
+
 	read := func() ([]byte, error) { return textfile.Read(name) }
 	if name == "-" {
 		read = func() ([]byte, error) { return textfile.ReadAll("stdin", stdin) }
@@ -58,6 +59,7 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 	if err != nil {
 		return membership.Target{}, fail.As(fail.ErrUsage, fmt.Errorf("read --target: %w", err))
 	}
+
 	target, err := membership.ParseTarget(data)
 	if err != nil {
 		return target, fmt.Errorf("--target %s: %w", name, err)
@@ -65,9 +67,7 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 	return target, nil
 }
 
-// Files of a host that are kept in backups: snapshot save --with-files, and restore files.
-
-// WithFilesFlag returns --with-files.
+// WithFilesFlag returns --with-files, which adds host files to a backup.
 func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
 		Usage: "`FILE` to include in an encrypted backup; may be repeated. Instead of a file, name an installer " +
