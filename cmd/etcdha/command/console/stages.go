@@ -38,7 +38,8 @@ func (r *Stages) Waiting(why string) {
 		return
 	}
 
-	r.why, r.at = why, t
+	r.why = why
+	r.at = t
 	Printf(r.stderr, "   %s\n", Paint(r.stderr, Faint, "waiting: "+why))
 }
 

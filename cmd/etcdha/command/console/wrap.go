@@ -55,11 +55,13 @@ func Wrap(head, prose string, width int) string {
 
 	for prose != "" {
 		rest := strings.TrimLeft(prose, " ")
-		gap, unit := prose[:len(prose)-len(rest)], rest[:unbreakable(rest)]
+		gap := prose[:len(prose)-len(rest)]
+		unit := rest[:unbreakable(rest)]
 		column += len(gap) + shownWidth(unit)
 		canBreak := gap != "" && unit != ""
 		if canBreak && column > width {
-			gap, column = "\n"+strings.Repeat(" ", indent), indent+shownWidth(unit)
+			gap = "\n" + strings.Repeat(" ", indent)
+			column = indent + shownWidth(unit)
 		}
 
 		out.WriteString(gap + unit)

@@ -41,7 +41,11 @@ func Command() *cli.Command {
 kube-apiserver, and restores the backup. It removes all its files when it ends.
 docs/first-steps.md is a tutorial for the cluster that --keep leaves running.`,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "keep", Destination: &o.keep, Usage: "leave the cluster running until interrupted, and print its variables"},
+			&cli.BoolFlag{
+				Name:        "keep",
+				Destination: &o.keep,
+				Usage:       "leave the cluster running until interrupted, and print its variables",
+			},
 			option.EtcdFlag(&o.etcd),
 		},
 		Action: cmdline.Action(runDemo, o),
@@ -62,7 +66,8 @@ type demo struct {
 
 func runDemo(ctx context.Context, c *cmdline.Call, o *demoOptions) (err error) {
 	d := &demo{Call: c, demoOptions: o}
-	if d.command, err = cmdline.EtcdCommand(o.etcd); err != nil {
+	d.command, err = cmdline.EtcdCommand(o.etcd)
+	if err != nil {
 		return err
 	}
 
@@ -76,7 +81,8 @@ func runDemo(ctx context.Context, c *cmdline.Call, o *demoOptions) (err error) {
 	}
 	defer func() { err = errors.Join(err, d.live.Close()) }()
 
-	if d.client, err = dial(d.live); err != nil {
+	d.client, err = dial(d.live)
+	if err != nil {
 		return err
 	}
 	defer d.client.Close()

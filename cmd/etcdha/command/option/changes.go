@@ -101,7 +101,9 @@ func (o *Source) FromChoice(c *cmdline.Call, choice *source.Choice) *source.Sour
 	choice.Catalog.Progress = c.Progress("fetch")
 	if m := choice.Moment; m != nil {
 		warnOfClock(c, m)
-		m.Standby, m.Lenient, m.Progress = o.Standby, o.Lenient, c.Progress("changes")
+		m.Standby = o.Standby
+		m.Lenient = o.Lenient
+		m.Progress = c.Progress("changes")
 	}
 	return choice.Source(cmdline.Now)
 }

@@ -46,7 +46,9 @@ func readConfig(path string, isOfService bool) (*config.File, error) {
 	for i := range f.Clusters {
 		if c := &f.Clusters[i]; isUnknown(c.CACert, c.Cert, c.Key) {
 			own := hostConnection()
-			c.CACert, c.Cert, c.Key = own.CACert, own.Cert, own.Key
+			c.CACert = own.CACert
+			c.Cert = own.Cert
+			c.Key = own.Key
 		}
 	}
 	return f, nil

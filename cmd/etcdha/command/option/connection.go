@@ -67,27 +67,83 @@ type ConnectionFlag struct {
 var ConnectionTable = []ConnectionFlag{
 	{Name: "endpoints", field: func(o *Connection) any { return &o.endpoints }, address: true,
 		usage: "`URL`s of members, comma separated (default: the endpoints that this host uses, or 127.0.0.1:2379)"},
-	{Name: "discovery-srv", alias: "d", field: func(o *Connection) any { return &o.domain }, address: true, nonEmpty: true, usage: "`DOMAIN` whose SRV records name the members, instead of --endpoints"},
-	{Name: "discovery-srv-name", field: func(o *Connection) any { return &o.service }, address: true, usage: "`NAME` of the service in the SRV records"},
+	{
+		Name:     "discovery-srv",
+		alias:    "d",
+		field:    func(o *Connection) any { return &o.domain },
+		address:  true,
+		nonEmpty: true,
+		usage:    "`DOMAIN` whose SRV records name the members, instead of --endpoints",
+	},
+	{
+		Name:    "discovery-srv-name",
+		field:   func(o *Connection) any { return &o.service },
+		address: true,
+		usage:   "`NAME` of the service in the SRV records",
+	},
 	{Name: "insecure-discovery", value: true, field: func(o *Connection) any { return &o.insecureDiscovery }, address: true,
 		usage: "also use the http:// servers listed in the SRV records"},
 
-	{Name: "cacert", field: func(o *Connection) any { return &o.Client.CACert }, identity: true, usage: "CA `FILE` of the servers' certificates"},
+	{
+		Name:     "cacert",
+		field:    func(o *Connection) any { return &o.Client.CACert },
+		identity: true,
+		usage:    "CA `FILE` of the servers' certificates",
+	},
 	{Name: "cert", field: func(o *Connection) any { return &o.Client.Cert }, identity: true, usage: "client certificate `FILE`"},
 	{Name: "key", field: func(o *Connection) any { return &o.Client.Key }, identity: true, usage: "client key `FILE`"},
-	{Name: "insecure-skip-tls-verify", field: func(o *Connection) any { return &o.Client.InsecureSkipVerify }, identity: true, usage: "do not verify the servers' certificates"},
-	{Name: "insecure-transport", value: true, field: func(o *Connection) any { return &o.Client.InsecureTransport }, usage: "connect without TLS if no certificate is given"},
+	{
+		Name:     "insecure-skip-tls-verify",
+		field:    func(o *Connection) any { return &o.Client.InsecureSkipVerify },
+		identity: true,
+		usage:    "do not verify the servers' certificates",
+	},
+	{
+		Name:  "insecure-transport",
+		value: true,
+		field: func(o *Connection) any { return &o.Client.InsecureTransport },
+		usage: "connect without TLS if no certificate is given",
+	},
 
-	{Name: "password-file", field: func(o *Connection) any { return &o.passwordFile }, anyCluster: true, usage: "`FILE` whose first line is the password"},
+	{
+		Name:       "password-file",
+		field:      func(o *Connection) any { return &o.passwordFile },
+		anyCluster: true,
+		usage:      "`FILE` whose first line is the password",
+	},
 	{Name: "user", field: func(o *Connection) any { return &o.Client.User }, Secret: afterColon, anyCluster: true,
 		usage: "`NAME[:PASSWORD]`; prompts for the password if it is omitted"},
-	{Name: "password", field: func(o *Connection) any { return &o.passwordText }, Secret: func(value string) string { return value }, anyCluster: true, usage: "`PASSWORD`; --password-file is safer"},
+	{
+		Name:       "password",
+		field:      func(o *Connection) any { return &o.passwordText },
+		Secret:     func(value string) string { return value },
+		anyCluster: true,
+		usage:      "`PASSWORD`; --password-file is safer",
+	},
 
-	{Name: "dial-timeout", value: 2 * time.Second, field: func(o *Connection) any { return &o.Client.DialTimeout }, anyCluster: true, usage: "`TIME` limit for logging in"},
-	{Name: "command-timeout", value: 5 * time.Second, field: func(o *Connection) any { return &o.Client.CommandTimeout }, anyCluster: true, usage: "`TIME` limit for one short request"},
+	{
+		Name:       "dial-timeout",
+		value:      2 * time.Second,
+		field:      func(o *Connection) any { return &o.Client.DialTimeout },
+		anyCluster: true,
+		usage:      "`TIME` limit for logging in",
+	},
+	{
+		Name:       "command-timeout",
+		value:      5 * time.Second,
+		field:      func(o *Connection) any { return &o.Client.CommandTimeout },
+		anyCluster: true,
+		usage:      "`TIME` limit for one short request",
+	},
 	{Name: "keepalive-time", value: 2 * time.Second, field: func(o *Connection) any { return &o.Client.KeepAliveTime },
 		anyCluster: true, usage: "`TIME` between keepalive pings"},
-	{Name: "keepalive-timeout", value: 6 * time.Second, field: func(o *Connection) any { return &o.Client.KeepAliveTimeout }, anyCluster: true, usage: "`TIME` after which an unanswered ping closes the connection"},
+	{
+		Name:       "keepalive-timeout",
+		value:      6 * time.Second,
+		field:      func(o *Connection) any { return &o.Client.KeepAliveTimeout },
+		anyCluster: true,
+		usage:      "`TIME` after which an unanswered ping closes the connection",
+	},
 }
 
 func afterColon(value string) string {
@@ -114,14 +170,44 @@ func (f ConnectionFlag) flag(o *Connection) cli.Flag {
 	switch field := f.field(o).(type) {
 	case *bool:
 		value, _ := f.value.(bool)
-		return &cli.BoolFlag{Name: f.Name, Aliases: aliases, Value: value, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.Name), Category: CategoryConnection}
+		return &cli.BoolFlag{
+			Name:        f.Name,
+			Aliases:     aliases,
+			Value:       value,
+			Destination: field,
+			Usage:       f.usage,
+			EnvVars:     cmdline.Env(f.Name),
+			Category:    CategoryConnection,
+		}
 	case *time.Duration:
 		value, _ := f.value.(time.Duration)
-		return &cli.DurationFlag{Name: f.Name, Aliases: aliases, Value: value, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.Name), Category: CategoryConnection}
+		return &cli.DurationFlag{
+			Name:        f.Name,
+			Aliases:     aliases,
+			Value:       value,
+			Destination: field,
+			Usage:       f.usage,
+			EnvVars:     cmdline.Env(f.Name),
+			Category:    CategoryConnection,
+		}
 	case *cli.StringSlice:
-		return &cli.StringSliceFlag{Name: f.Name, Aliases: aliases, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.Name), Category: CategoryConnection}
+		return &cli.StringSliceFlag{
+			Name:        f.Name,
+			Aliases:     aliases,
+			Destination: field,
+			Usage:       f.usage,
+			EnvVars:     cmdline.Env(f.Name),
+			Category:    CategoryConnection,
+		}
 	case *string:
-		flag := &cli.StringFlag{Name: f.Name, Aliases: aliases, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.Name), Category: CategoryConnection}
+		flag := &cli.StringFlag{
+			Name:        f.Name,
+			Aliases:     aliases,
+			Destination: field,
+			Usage:       f.usage,
+			EnvVars:     cmdline.Env(f.Name),
+			Category:    CategoryConnection,
+		}
 		if f.nonEmpty {
 			flag.Action = cmdline.NotEmpty(f.Name)
 		}
@@ -227,10 +313,14 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 	case !identified && !slices.ContainsFunc(config.Endpoints, host.IsNotHTTPS):
 		if found, ok := etcdclient.Kubeadm(host.CertificatesDir()); ok {
 			o.announce(c, "Using the certificate "+found.Cert)
-			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
+			config.CACert = found.CACert
+			config.Cert = found.Cert
+			config.Key = found.Key
 		} else if found, _ := host.OwnConnection(); found.Cert != "" {
 			o.announce(c, "Using the certificate "+found.Cert)
-			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
+			config.CACert = found.CACert
+			config.Cert = found.Cert
+			config.Key = found.Key
 		}
 	}
 
@@ -330,7 +420,8 @@ func (o *Connection) readPassword(ctx context.Context, c *cmdline.Call, config *
 
 	// A password in the flag --user has priority over the environment.
 	var hasPassword bool
-	if config.User, config.Password, hasPassword = strings.Cut(config.User, ":"); hasPassword {
+	config.User, config.Password, hasPassword = strings.Cut(config.User, ":")
+	if hasPassword {
 		return nil
 	}
 	config.Password = o.passwordText

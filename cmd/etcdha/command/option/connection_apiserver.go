@@ -37,11 +37,14 @@ func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *
 		config.CACert = ca
 	}
 	if c.IsTyped("cert", "key") { // keep the pair together, even if one half comes from a variable
-		cert, key = o.Client.Cert, o.Client.Key
+		cert = o.Client.Cert
+		key = o.Client.Key
 	}
-	config.Cert, config.Key = cert, key
+	config.Cert = cert
+	config.Key = key
 
-	if config.Endpoints = servers; c.IsTyped("endpoints", "discovery-srv") {
+	config.Endpoints = servers
+	if c.IsTyped("endpoints", "discovery-srv") {
 		if err := o.findEndpoints(ctx, c, &config); err != nil {
 			return config, err
 		}

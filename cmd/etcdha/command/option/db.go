@@ -64,7 +64,13 @@ func (p *Prefix) In(ctx context.Context, db *dbfile.File) (_ string, err error) 
 
 // NamespaceFlag returns --namespace.
 func NamespaceFlag(namespace *string) cli.Flag {
-	return &cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: namespace, Action: cmdline.NotEmpty("namespace"), Usage: "only this `NAMESPACE`"}
+	return &cli.StringFlag{
+		Name:        "namespace",
+		Aliases:     []string{"n"},
+		Destination: namespace,
+		Action:      cmdline.NotEmpty("namespace"),
+		Usage:       "only this `NAMESPACE`",
+	}
 }
 
 // Encryption is the file with the keys of encryption at rest.

@@ -53,7 +53,8 @@ func isDataDir(dir string) bool {
 
 // snapshotsIn returns the files that are named like snapshots, in a directory or one level below it, the newest first.
 func snapshotsIn(dir string) (found []string) {
-	tree, changed := os.DirFS(dir), make(map[string]int64)
+	tree := os.DirFS(dir)
+	changed := make(map[string]int64)
 	for _, pattern := range []string{"*.db", "*.db.*", "*/*.db", "*/*.db.*"} {
 		names, _ := fs.Glob(tree, pattern) // the patterns are valid
 		for _, name := range names {
@@ -61,7 +62,8 @@ func snapshotsIn(dir string) (found []string) {
 			isSnapshot := snapshotName.MatchString(name) && !strings.HasSuffix(name, ".snap.db") // *.snap.db files are Raft snapshots between peers
 			if err == nil && info.Mode().IsRegular() && isSnapshot {
 				name = filepath.Join(dir, name)
-				found, changed[name] = append(found, name), info.ModTime().UnixNano()
+				found = append(found, name)
+				changed[name] = info.ModTime().UnixNano()
 			}
 		}
 	}

@@ -32,7 +32,12 @@ func OutFlag(out *string) *cli.StringFlag {
 
 // RenderFlag returns --render, which chooses how a member is started.
 func RenderFlag(form *string, usage string) *cli.StringFlag {
-	return &cli.StringFlag{Name: "render", Destination: form, Action: cmdline.OneOf("render", membership.RenderFlags, membership.RenderStaticPod, membership.RenderSystemd), Usage: usage}
+	return &cli.StringFlag{
+		Name:        "render",
+		Destination: form,
+		Action:      cmdline.OneOf("render", membership.RenderFlags, membership.RenderStaticPod, membership.RenderSystemd),
+		Usage:       usage,
+	}
 }
 
 // SameFile reports whether both paths exist and lead to the same file.
