@@ -16,39 +16,41 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// A Format is the form of the output: --write-out.
+// A Format is an output format, as chosen by --write-out.
 type Format string
 
-// The forms of the output.
+// The output formats.
 const (
 	Simple Format = "simple"
-	Table  Format = "table" // as simple, but what etcdctl and etcdutl print is a table
+	Table  Format = "table" // like Simple, but with a table wherever etcdctl or etcdutl print one
 	JSON   Format = "json"
 	YAML   Format = "yaml"
-	Fields Format = "fields" // only of the endpoint commands, as in etcdctl
-	SVG    Format = "svg"    // only of commands that draw
+	Fields Format = "fields" // only for the endpoint commands, as in etcdctl
+	SVG    Format = "svg"    // only for commands that draw a diagram
 )
 
 var writeOutAliases = []string{"w", "o", "output"}
 
-// Flag returns --write-out with the forms that most commands have.
+// Flag returns --write-out with the formats that most commands support.
 func (f *Format) Flag() cli.Flag {
 	return f.FlagOf("`FORM` of the output: simple, table, json, yaml", Simple, Table, JSON, YAML)
 }
 
-// FlagOf returns the flag of a command that has other forms. The first one is the default.
+// FlagOf returns --write-out with the given formats. The first format is the default.
 func (f *Format) FlagOf(usage string, forms ...Format) *cli.StringFlag {
 	var names []string
 	for _, form := range forms {
 		names = append(names, string(form))
 	}
+
 	return &cli.StringFlag{
 		Name: "write-out", Aliases: writeOutAliases, Destination: (*string)(f), Value: names[0],
 		Action: checkForm(names), Usage: usage, EnvVars: cmdline.Env("write-out"),
 	}
 }
 
-// checkForm refuses other forms. In many programs, -o names a file.
+// checkForm returns a validator that refuses unknown formats. Its hint mentions --out, because -o names an output file
+// in many programs.
 func checkForm(names []string) func(*cli.Context, string) error {
 	return func(c *cli.Context, form string) error {
 		err := cmdline.OneOf("write-out", names...)(c, form)
@@ -67,25 +69,27 @@ func UnusedWriteOutFlag() cli.Flag {
 // ForPeople reports whether the output is for people, not for programs.
 func (f Format) ForPeople() bool { return f != JSON && f != YAML }
 
-// Print prints v for programs. If the output is for people, it does nothing, and the caller prints text.
+// Print prints v as JSON or YAML, and reports whether it did. For any other format, the caller must print text.
 func (f Format) Print(stdout io.Writer, v any) (done bool, err error) {
 	if f.ForPeople() {
 		return false, nil
 	}
+
 	data, err := json.Marshal(v)
 	if err == nil && f == YAML {
 		data, err = yaml.JSONToYAML(data)
 	} else if err == nil {
 		data = append(data, '\n')
 	}
+
 	if err == nil {
 		_, err = console.DataWriter(stdout).Write(data)
 	}
 	return true, err
 }
 
-// A LongList prints items for programs one after the other, so that it can be longer than the memory. The result is that of
-// [Format.Print] for a slice.
+// A LongList streams a JSON or YAML list item by item, so that the list need not fit in memory. The output is the same
+// as [Format.Print] gives for a slice.
 type LongList struct {
 	Form   Format
 	Stdout io.Writer
@@ -103,6 +107,7 @@ func (l *LongList) Add(item any) error {
 		}
 		data = append([]byte(before), data...)
 	}
+
 	if err == nil {
 		_, err = console.DataWriter(l.Stdout).Write(data)
 	}
@@ -110,7 +115,7 @@ func (l *LongList) Add(item any) error {
 	return err
 }
 
-// End ends the list.
+// End closes the list.
 func (l *LongList) End() error {
 	switch {
 	case l.items == 0:
@@ -130,6 +135,7 @@ func (f Format) PrintRows(w io.Writer, header []string, rows [][]string) {
 			row[i] = text.Line(cell)
 		}
 	}
+
 	if f == Table {
 		console.PrintGrid(w, header, rows)
 		return

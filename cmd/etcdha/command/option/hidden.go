@@ -11,28 +11,32 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// FindBackups chooses the only cluster of a store, and shows the backups which somebody has hidden in a store with versions. If no
-// other backup is left, it shows all deleted ones: a prune never removes the newest.
+// FindBackups prepares a catalog for reading. It selects the store's only cluster, and reveals the backups that were
+// hidden in a versioned store. If no backup is left at all, it reveals every deleted backup, because a prune never
+// removes the newest.
 func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
 	store := catalog.Store
 	versions, ok := store.(storage.Versioner)
 	if !ok {
 		return o.findCluster(ctx, c, catalog)
 	}
+
 	listed, err := catalog.Index(ctx)
 	if err != nil {
 		return err
 	}
 	isEmpty, cluster := len(listed) == 0, catalog.Cluster
-	if isEmpty && !o.HasCluster(c) { // hidden clusters count for the choice of one
+	if isEmpty && !o.HasCluster(c) { // also search other names, whose backups may all be hidden
 		others, _ := catalog.Clusters(ctx)
 		isEmpty, cluster = len(others) == 0, ""
 	}
+
 	view := &hidden.View{All: o.Deleted, Now: cmdline.Now, Log: c.Log}
 	if err = view.Find(ctx, versions, cluster); err == nil && isEmpty && len(view.Backups()) == 0 {
 		view.All = true
 		err = view.Find(ctx, versions, cluster)
 	}
+
 	lacksRight := errors.Is(err, storage.ErrNoVersions) && fail.Hint(err) != ""
 	switch {
 	case err != nil && o.Deleted:
@@ -43,6 +47,7 @@ func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snaps
 		catalog.Store = view.Show(store)
 		warnOfHidden(c, view, store)
 	}
+
 	if len(listed) > 0 {
 		return nil
 	}
@@ -56,20 +61,24 @@ func warnOfHidden(c *cmdline.Call, view *hidden.View, store storage.Store) {
 	}
 }
 
-// ShowHidden lets a writer see the hidden backups of a store, so that it continues their lineage. They appear with each call of find.
+// ShowHidden lets a save see the hidden backups in a store, so that it continues their lineage. Call find to search for them.
 func ShowHidden(c *cmdline.Call, catalog *snapshot.Catalog) (find func(context.Context)) {
 	versions, ok := catalog.Store.(storage.Versioner)
 	if !ok {
 		return func(context.Context) {}
 	}
+
 	view := &hidden.View{Now: cmdline.Now, Log: c.Log}
 	catalog.Store = view.Show(catalog.Store)
+
 	return func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, hidden.Patience)
 		defer cancel()
-		if err := view.Find(ctx, versions, catalog.Cluster); err != nil { // a new backup matters more
+
+		if err := view.Find(ctx, versions, catalog.Cluster); err != nil { // a failed search must not prevent the new backup
 			c.Log.Debug("cannot search for deleted backups", "error", err)
 		}
+
 		view.ForgetChanges()
 		warnOfHidden(c, view, catalog.Store)
 	}

@@ -11,9 +11,9 @@ import (
 
 // Keep has the flags of a retention policy.
 type Keep struct {
-	Policy retention.Policy // the flags set only its numbers
+	Policy retention.Policy // the flags set only the counts, such as Daily
 
-	Within, Moments, Lineages, Zone string // as typed
+	Within, Moments, Lineages, Zone string // unparsed flag values
 }
 
 // Flags returns the --keep flags and --time-zone.
@@ -53,7 +53,8 @@ func (o *Keep) Flags() []cli.Flag {
 	}
 }
 
-// ConfiguredKeep returns the rules that the configuration has for the store at a URL, and reports whether it names that store.
+// ConfiguredKeep returns the retention policy that the configuration has for a store. It returns false if the store is
+// not configured.
 func (o *Store) ConfiguredKeep(rawURL string) (retention.Policy, bool) {
 	cluster := o.Settings.Cluster
 	if cluster == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// Kubeconfig is the file with which a command changes kubeadm's configuration in the cluster.
+// Kubeconfig is the path of the kubeconfig that a command uses to change kubeadm's configuration in the cluster.
 type Kubeconfig string
 
 // Flag returns --kubeconfig. Its help says for which purpose the file is used.
@@ -32,6 +32,7 @@ func (o Kubeconfig) Client() (*apiserver.KubeClient, error) {
 	if name == "" {
 		return nil, nil
 	}
+
 	client, err := apiserver.OpenKube(name)
 	if err != nil && o != "" {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("--kubeconfig: %w", err))

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
-// Login has the flags of a user alone, for a command whose steps find the members on their hosts.
+// Login has only the user and password flags. It is for commands that connect to etcd from each member's own host.
 type Login struct{ flags Connection }
 
 // Flags returns --user and the flags of its password.
@@ -28,19 +28,21 @@ func (f ConnectionFlag) isLogin() bool {
 	return slices.Contains([]string{"user", "password", "password-file"}, f.Name)
 }
 
-// Read returns the user, which may be "", and the password. It removes the password from the lines that repeat the command.
+// Read returns the user, which may be "", and the password. It also removes the password from c, so that suggested
+// commands do not show it.
 func (o *Login) Read(ctx context.Context, c *cmdline.Call) (user, password string, err error) {
 	config := etcdclient.Config{User: o.flags.Client.User}
 	hasPassword := strings.Contains(config.User, ":") || o.flags.passwordFile != "" || o.flags.passwordText != ""
-	if !hasPassword && !c.IsTyped("user") { // a variable alone causes no prompt
+	if !hasPassword && !c.IsTyped("user") { // never prompt for a user that comes only from the environment
 		return "", "", nil
 	}
+
 	err = o.flags.readPassword(ctx, c, &config)
 	delete(c.Typed, "password")
 	if c.IsTyped("user") {
 		name, _, _ := strings.Cut(config.User, ":")
 		c.Typed["user"] = []string{name}
-	} else if err != nil { // the variable may be meant for etcdctl alone
+	} else if err != nil { // the variable may be meant only for etcdctl
 		c.Log.Warn("going on without the user of the environment", "error", err)
 		return "", "", nil
 	}

@@ -30,10 +30,12 @@ var ConnectMembers = func(config etcdclient.Config) MemberClient {
 // MemberClient is a connection to a cluster.
 type MemberClient interface {
 	membership.Client
-	// Registry returns what kube-apiservers and operators write for each other.
+	// Registry returns access to the records that kube-apiservers and operators keep in etcd.
 	Registry(endpoints []string) apiserver.Registry
-	// Unfinished returns the change of members that the cluster has a record of.
+
+	// Unfinished returns the unfinished membership change that is recorded in etcd, if any.
 	Unfinished(ctx context.Context, o *membership.Observation) []unfinished.Work
+
 	Close()
 }
 
@@ -47,12 +49,12 @@ func (c etcdMembers) Unfinished(ctx context.Context, o *membership.Observation) 
 	return unfinished.Observed(ctx, c.EtcdClient, o)
 }
 
-// Members has the flags for how to reach a cluster, and where its members are.
+// Members has the flags for connecting to a cluster, and for the failure zones of its members.
 type Members struct {
 	Zones  cli.StringSlice // NAME=ZONE
 	Etcd   Connection
-	Joins  bool     // the etcd on this host may be of another cluster: it is asked last
-	Others []string // more endpoints
+	Joins  bool     // ask this host's etcd last, because it may belong to another cluster
+	Others []string // additional endpoints, which are tried first
 
 	// KeepsCertificates lets the command connect after it has deleted its own certificates.
 	KeepsCertificates bool
@@ -74,6 +76,7 @@ func (o *Members) Open(ctx context.Context, c *cmdline.Call) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	config.Endpoints = slices.Concat(o.Others, config.Endpoints)
 	if o.Joins {
 		here := slices.DeleteFunc(slices.Clone(config.Endpoints), func(url string) bool { return !host.IsLocal(url) })
@@ -82,16 +85,18 @@ func (o *Members) Open(ctx context.Context, c *cmdline.Call) (*Cluster, error) {
 	if o.KeepsCertificates {
 		config = etcdclient.KeepCertificates(config)
 	}
+
 	return &Cluster{Client: ConnectMembers(config), Config: config, Endpoints: config.Endpoints, Zones: zones, configured: o.Etcd.zones}, nil
 }
 
-// Observe looks at the cluster once. It refuses zones of unknown members.
+// Observe connects, and observes the cluster once. It refuses a --zone for an unknown member.
 func (o *Members) Observe(ctx context.Context, c *cmdline.Call) (*membership.Observation, error) {
 	m, err := o.Open(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	defer m.Client.Close()
+
 	seen, err := m.Observe(ctx)
 	if err != nil {
 		return nil, err
@@ -101,16 +106,16 @@ func (o *Members) Observe(ctx context.Context, c *cmdline.Call) (*membership.Obs
 
 // Cluster is the connection of a command to a cluster.
 type Cluster struct {
-	Config    etcdclient.Config // of Client
+	Config    etcdclient.Config // the settings of Client
 	Client    MemberClient
 	Endpoints []string
 	Zones     map[string]string // given by the user
-	ID        uint64            // its id; 0: that of the first endpoint that answers
+	ID        uint64            // the expected cluster ID; if 0, the first endpoint that answers decides
 
-	configured map[string]string // zones of the file, which may name members that are gone
+	configured map[string]string // zones from the configuration file, which may name removed members
 }
 
-// AllZones returns the zone of each member: the given one, or else that of the file.
+// AllZones returns the zone of each member. A zone from --zone overrides the configuration file.
 func (m *Cluster) AllZones() map[string]string {
 	all := make(map[string]string)
 	maps.Copy(all, m.configured)
@@ -118,8 +123,8 @@ func (m *Cluster) AllZones() map[string]string {
 	return all
 }
 
-// Observe looks at the cluster once. With a CORRUPT alarm, it also compares the data of the
-// members, because the alarm may name the wrong one. A member without a hash is not known to be right.
+// Observe observes the cluster once. During a CORRUPT alarm, it also compares the members' hashes, because the alarm
+// may name the wrong member. A member that returns no hash is not assumed to be intact.
 func (m *Cluster) Observe(ctx context.Context) (*membership.Observation, error) {
 	o, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
 	if err == nil && o.Alarmed(membership.Corrupt) {
@@ -129,12 +134,13 @@ func (m *Cluster) Observe(ctx context.Context) (*membership.Observation, error) 
 	return o, err
 }
 
-// ObserveLeader also returns the leader, for a request that needs quorum.
+// ObserveLeader is like [Cluster.Observe], and also returns the leader. It fails if the cluster has no quorum.
 func (m *Cluster) ObserveLeader(ctx context.Context) (*membership.Observation, *membership.Member, error) {
 	seen, err := m.Observe(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	leader := seen.Member(seen.Leader)
 	switch {
 	case !seen.HasQuorum:
@@ -171,8 +177,8 @@ func ParseZones(pairs []string) (map[string]string, error) {
 	return zones, nil
 }
 
-// CheckZones refuses the zone of an unknown member. The member that was meant would have
-// none, and the cluster would seem to be spread better than it is.
+// CheckZones refuses a zone for an unknown member. After such a typo, the intended member would have no zone, and the
+// cluster would look better spread than it is.
 func CheckZones(o *membership.Observation, zones map[string]string, new []string) error {
 	for _, name := range slices.Sorted(maps.Keys(zones)) {
 		if slices.Contains(new, name) {
@@ -185,7 +191,7 @@ func CheckZones(o *membership.Observation, zones map[string]string, new []string
 	return nil
 }
 
-// orderOfRecovery is the order in which nothing is lost that could be kept.
+// orderOfRecovery lists the ways to recover a cluster, beginning with the way that loses the least data.
 const orderOfRecovery = `If no member is running, ` + installer.Recover + `
 To recover manually, follow this order (docs/restore.md):
 1. start every etcd whose data directory still exists; if a majority starts, nothing is lost
@@ -193,12 +199,13 @@ To recover manually, follow this order (docs/restore.md):
 3. only if a majority will never start: etcdha restore salvage DIR... with all remaining data directories
 4. only if no data directory is left: etcdha restore now --kubernetes`
 
-// WithRecoveryOrder adds the order to the hint of an error, if nothing runs at any endpoint. A member that refuses a password or a
-// certificate is not lost.
+// WithRecoveryOrder adds the recovery steps to an error's hint if etcd is down at every endpoint. A member that only
+// rejects a password or a certificate needs no recovery.
 func WithRecoveryOrder(err error) error {
 	if !etcdclient.Down(err) {
 		return err
 	}
+
 	order := orderOfRecovery
 	if i := etcdflags.OfHost("/").ManagerOf(0); i != nil {
 		order = i.MemberHint() + "\nif a majority will never start, " + i.RecoverHint()

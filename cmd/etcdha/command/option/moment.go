@@ -17,13 +17,13 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// Moment chooses a moment in the history of a snapshot, or in the log after it.
+// Moment has the flags that select a point in time, either in a snapshot's history or in the change log after it.
 type Moment struct {
 	at       string
 	Revision int64
-	Decrypt  func(key, value []byte) ([]byte, error) // for leases that are encrypted at rest; it may be nil
+	Decrypt  func(key, value []byte) ([]byte, error) // decrypts Leases that are encrypted at rest; may be nil
 
-	time   time.Time // of at
+	time   time.Time // the parsed value of --at
 	chosen int64     // the revision of the moment, once the snapshot was read
 }
 
@@ -43,22 +43,24 @@ func (o *Moment) Flags() []cli.Flag {
 // IsGiven reports whether the user has chosen a moment.
 func (o *Moment) IsGiven(c *cmdline.Call) bool { return c.IsSet("at") || c.IsSet("rev") }
 
-// Repeat returns the flags that choose the same moment of src, for a command to run next. A log goes on growing.
+// Repeat returns the flags that select the same moment in a suggested command. For a change log, it pins the revision,
+// because the log keeps growing.
 func (o *Moment) Repeat(c *cmdline.Call, src *source.Source) string {
 	if revision := src.LogRevision(); revision > 0 {
 		return fmt.Sprintf(" --rev %d", revision)
 	}
-	if o.at != "" { // it may have been relative to now
+	if o.at != "" { // print an absolute time, because --at may have been relative
 		return " --at " + o.time.Format(time.RFC3339Nano)
 	}
 	return c.Repeat("rev")
 }
 
-// OpenOnly opens the only argument. With a moment, the argument can be omitted.
+// OpenOnly opens the snapshot in the command's only argument. With --at or --rev, the argument is optional.
 func (o *Moment) OpenOnly(ctx context.Context, c *cmdline.Call, from *Source) (*source.Source, error) {
 	if o.IsGiven(c) && len(c.Args) == 0 {
 		return o.Open(ctx, c, from, "")
 	}
+
 	arg, err := c.OneArg(FileOrID)
 	if err != nil {
 		return nil, err
@@ -71,9 +73,10 @@ func (o *Moment) Open(ctx context.Context, c *cmdline.Call, from *Source, arg st
 	if err := o.Check(c); err != nil {
 		return nil, err
 	}
-	if arg == "" && !o.IsGiven(c) { // as from a variable that is not set
+	if arg == "" && !o.IsGiven(c) { // probably an unset shell variable
 		return nil, fail.Usagef("%s is empty", FileOrID)
 	}
+
 	if arg == "" || arg == source.Now && o.IsGiven(c) {
 		src, err = o.find(ctx, c, from)
 	} else {
@@ -85,7 +88,7 @@ func (o *Moment) Open(ctx context.Context, c *cmdline.Call, from *Source, arg st
 	return src, err
 }
 
-// Use cuts a snapshot at the moment, if the user has chosen one and no log leads there.
+// Use makes src cut its snapshot at the selected moment. It does nothing if src reaches the moment by replaying the change log.
 func (o *Moment) Use(c *cmdline.Call, src *source.Source) {
 	if o.IsGiven(c) && src.LogRevision() == 0 {
 		src.Moment = o.choose
@@ -104,14 +107,15 @@ func (o *Moment) Check(c *cmdline.Call) (err error) {
 	case c.IsSet("rev"):
 		return nil
 	}
+
 	o.time, err = cmdline.ParseTime("at", o.at)
-	if err == nil && o.time.IsZero() { // it would mean no moment
+	if err == nil && o.time.IsZero() { // the zero time would mean that --at was not given
 		return fail.Usagef("--at %s is too far in the past: no backup can be that old", o.at)
 	}
 	return err
 }
 
-// find returns the moment from the log or, if that does not have it, the backup whose history has it.
+// find returns a source for the moment. It prefers the change log, and falls back to a backup whose history contains the moment.
 func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*source.Source, error) {
 	src, err := from.choose(ctx, c, o.query(source.Now))
 	if errors.Is(err, source.ErrNoMoment) {
@@ -121,6 +125,7 @@ func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*sour
 	if err != nil {
 		return nil, err
 	}
+
 	if lineage := src.Backup.Cluster.Lineage; len(src.Choice.Lineages) > 1 {
 		c.Log.Warn("several lineages (histories of the cluster) contain the requested moment", "using", lineage, "hint",
 			"choose a lineage (newest first): "+src.Choice.LineageFlags())
@@ -138,20 +143,23 @@ func (o *Moment) query(ref string) source.Query {
 	return source.Query{Ref: ref, Revision: o.Revision, Time: o.time}
 }
 
-// choose is the restore.Moment.
+// choose returns the revision of the moment in a db. It implements restore.Moment.
 func (o *Moment) choose(ctx context.Context, db *dbfile.File) (int64, error) {
 	o.chosen = o.Revision
 	if o.at == "" {
 		return o.chosen, nil
 	}
+
 	timeline, err := objects.ReadTimeline(ctx, db, o.Decrypt)
 	if err != nil {
 		return 0, err
 	}
+
 	last, _ := timeline.Time(math.MaxInt64)
 	if o.time.After(last.Add(LeaseGap)) {
 		return 0, fail.WithHint(fail.Usagef("the snapshot ends at %s", InUTC(last)), "omit --at to use the whole snapshot")
 	}
+
 	revision, ok := timeline.Revision(o.time)
 	if !ok {
 		_, first := timeline.Time(0)
@@ -160,12 +168,13 @@ func (o *Moment) choose(ctx context.Context, db *dbfile.File) (int64, error) {
 				"which selects the last backup before that time",
 			InUTC(first), InUTC(o.time))
 	}
+
 	o.chosen = revision
 	return revision, nil
 }
 
-// LeaseGap is the longest time that a cluster with a running control plane renews no lease. Kubelets renew theirs every ten
-// seconds.
+// LeaseGap is the longest expected time between two Lease renewals in a running cluster. Each kubelet renews its Lease
+// every ten seconds.
 const LeaseGap = time.Minute
 
 // InUTC returns a time in the form that --at takes. It rounds up, so that the moment is not before t.
@@ -173,7 +182,7 @@ func InUTC(t time.Time) string {
 	return t.Add(time.Second - 1).UTC().Truncate(time.Second).Format(time.RFC3339)
 }
 
-// Print prints at which revision the data was cut, and what was not.
+// Print prints the revision at which the snapshot was cut, and the data that cannot be rolled back.
 func (o *Moment) Print(w io.Writer) {
 	if o.chosen > 0 {
 		fmt.Fprintf(w, "  moment     revision %d; users, alarms and the cluster version have no history, "+
@@ -181,7 +190,7 @@ func (o *Moment) Print(w io.Writer) {
 	}
 }
 
-// State chooses which state of the history in a snapshot is meant. Without one, it is the newest.
+// State has the flags that select a past state in a snapshot. Without any of them, the newest state is used.
 type State struct {
 	Moment Moment
 	before int64
@@ -218,6 +227,7 @@ func (o *State) RevisionIn(ctx context.Context, c *cmdline.Call, in *OpenDB) (in
 	if !o.isGiven(c) || in.atMoment {
 		return last, nil
 	}
+
 	revision, err := o.Moment.choose(ctx, in.DB)
 	if err == nil && (revision < first || revision > last) {
 		err = fail.WithHint(fail.Usagef("%s does not have revision %d", in.Name, revision), "it has every revision from %d to %d",

@@ -35,19 +35,20 @@ func (o *Store) WithNearby(ctx context.Context, c *cmdline.Call, err error, stor
 	return fail.As(ErrNearby, fail.ReplaceHint(err, "%s", hint))
 }
 
-// WarnOfNearby is [Store.WithNearby] for a command that succeeds with an empty store.
+// WarnOfNearby logs the hint of [Store.WithNearby] as a warning. It is for commands that succeed with an empty store.
 func (o *Store) WarnOfNearby(ctx context.Context, c *cmdline.Call, stores ...source.Store) {
 	if hint := o.nearbyHint(ctx, c, stores); hint != "" {
 		c.Log.Warn("the URL of the store may be wrong", "hint", hint)
 	}
 }
 
-// nearbyHint returns a hint with the flags that lead to backups. It is "" if one of the stores has backups, or none are nearby.
+// nearbyHint returns a hint with the flags for backups in a parent or child path. It returns "" if one of the stores
+// has backups, or if none are nearby.
 func (o *Store) nearbyHint(ctx context.Context, c *cmdline.Call, stores []source.Store) string {
 	ctx, cancel := context.WithTimeout(ctx, nearbyLimit)
 	defer cancel()
 
-	lines, _ := timer.Within(ctx, c.Log, time.Second, func() (lines []string, _ error) { // a mount nearby may hang
+	lines, _ := timer.Within(ctx, c.Log, time.Second, func() (lines []string, _ error) { // a nearby mount may hang
 		for _, s := range stores {
 			listed, err := s.Catalog.Index(ctx)
 			if err != nil || len(listed) > 0 {
@@ -88,7 +89,8 @@ func (o *Store) nearbyFlags(ctx context.Context, s source.Store) (lines []string
 	return lines
 }
 
-// storeFlags returns the flags that select a location, with the settings of rawURL. They omit the cluster that is selected already.
+// storeFlags returns the flags that select a location, with the settings of rawURL. It omits --cluster if that cluster
+// is already selected.
 func storeFlags(rawURL string, l source.Location, selected string) string {
 	flags := "--store " + text.Quote(withPath(rawURL, l.Store))
 	if l.Cluster != selected {
@@ -119,7 +121,7 @@ func withPath(rawURL, dir string) string {
 
 	u.Path = strings.TrimSuffix(dir, "/")
 	short, _, err := kind.Parse(u)
-	if err != nil { // opening it fails, with this error
+	if err != nil { // opening the store will report this error
 		return u.String()
 	}
 	return short

@@ -16,7 +16,7 @@ import (
 
 // checkNewest applies [source.LatestPolicy]. If the choice is ambiguous, the error has a command line for each candidate.
 func (o *Source) checkNewest(ctx context.Context, c *cmdline.Call, ref string, choice *source.Choice) error {
-	isRestored := len(c.Args) == 0 || c.Args[0] == ref // and not what a preview compares with
+	isRestored := len(c.Args) == 0 || c.Args[0] == ref // false for the second snapshot of a preview
 	policy := source.LatestPolicy{
 		Stores:         o.Stores,
 		Live:           o.Live(c),
@@ -60,7 +60,7 @@ func candidate(what string, b *snapshot.Backup, line string) string {
 	return fmt.Sprintf("%s (%s, %s), from %s:\n  %s", what, age, text.Count(b.TotalKeys, "key"), text.Line(b.Writer()), line)
 }
 
-// lineFor returns the command line with the id of a choice, and the end of its changes.
+// commandFor returns the current command line, changed to select exactly this backup and revision.
 func lineFor(c *cmdline.Call, choice *source.Choice) string {
 	if choice.Moment == nil {
 		return Retype(c, choice.Backup.ID)

@@ -13,18 +13,19 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Commands in hints, remedies and "next" lines get the flags with which the command that prints them was typed. Without
-// them, a removal would go to the cluster that is the default, and a verification to no store.
+// This file copies the user's flags into the commands that hints and remedies suggest. Without those flags, a suggested
+// removal could hit the default cluster, and a suggested verification would have no store.
 
 var (
-	// commandName matches the words at the beginning of a command that can be its name.
+	// commandName matches the one or two words that may form a command's name.
 	commandName = regexp.MustCompile(`^([a-z-]+)(?: [a-z-]+)?`)
-	// fileArgument matches what follows that name if the first argument is a file, which needs no store.
+
+	// fileArgument matches the rest of a command whose first argument is a file. Such a command needs no store.
 	fileArgument = regexp.MustCompile(`^(?: --\S+)* (?:FILE|\S+\.db)\b`)
 )
 
-// AddTypedFlags adds the typed flags to every command in a text, unless the command has them already. The flags follow the name of the
-// command, because a text does not show where the arguments end.
+// AddTypedFlags adds the user's flags to every etcdha command in a text that lacks them. The flags go directly after
+// the command's name, because the end of a command in a sentence is unknown.
 func AddTypedFlags(c *cmdline.Call, text string) string {
 	if c.IsSet("identity") || c.Configured.Identity {
 		text = strings.ReplaceAll(text, " --identity FILE", "")
@@ -32,6 +33,7 @@ func AddTypedFlags(c *cmdline.Call, text string) string {
 	if c.IsSet("store") || c.Configured.Store {
 		text = strings.ReplaceAll(text, " --store=URL", "")
 	}
+
 	parts := strings.SplitAfter(text, "etcdha ")
 	for i := 1; i < len(parts); i++ {
 		name, takes := findCommand(c, parts[i])
@@ -39,6 +41,7 @@ func AddTypedFlags(c *cmdline.Call, text string) string {
 		if strings.HasPrefix(rest, " --help") {
 			continue
 		}
+
 		has := func(flag string) bool { return strings.Contains(rest, " --"+flag) }
 		flags := ""
 		if takes.Connection {
@@ -53,6 +56,7 @@ func AddTypedFlags(c *cmdline.Call, text string) string {
 		if takes.Config && !has("config") {
 			flags += c.Repeat("config")
 		}
+
 		parts[i] = name + flags + parts[i][len(name):]
 	}
 	return strings.Join(parts, "")
@@ -60,7 +64,7 @@ func AddTypedFlags(c *cmdline.Call, text string) string {
 
 // findCommand returns the command with which a text begins, or "".
 func findCommand(c *cmdline.Call, text string) (string, cmdline.Takes) {
-	for _, name := range commandName.FindStringSubmatch(text) { // two words, and then one
+	for _, name := range commandName.FindStringSubmatch(text) { // try two words first, and then one
 		if takes, ok := c.Commands[name]; ok {
 			return name, takes
 		}
@@ -68,9 +72,9 @@ func findCommand(c *cmdline.Call, text string) (string, cmdline.Takes) {
 	return "", cmdline.Takes{}
 }
 
-// takes returns the flags of another command that mean the same for this one.
+// takes returns the groups of flags that a command with these options can inherit from the command that suggests it.
 func (o options) takes() cmdline.Takes {
-	if o.etcd != nil && o.etcd.isOfAPIServer { // it is typed on the host of an apiserver, which has its own settings
+	if o.etcd != nil && o.etcd.isOfAPIServer { // such a command runs on an apiserver's host, which has its own settings
 		return cmdline.Takes{}
 	}
 	hasStore := o.store != nil && !o.store.IsArgument && !o.store.WritesIfTyped
@@ -82,6 +86,7 @@ func repeatStore(c *cmdline.Call, has func(flag string) bool) (flags string) {
 	if !slices.Contains(c.Flags, "store") {
 		return ""
 	}
+
 	for _, flag := range WithoutSettings(new(Store).Flags()) {
 		if name := flag.Names()[0]; !has(name) {
 			flags += c.Repeat(name)
@@ -90,7 +95,7 @@ func repeatStore(c *cmdline.Call, has func(flag string) bool) (flags string) {
 	return flags
 }
 
-// AddToHints adds the flags to the commands in the hints of an action.
+// AddToHints wraps an action so that [AddTypedFlags] is applied to the hint of its error.
 func AddToHints(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		err := action(c)
@@ -102,7 +107,7 @@ func AddToHints(action cli.ActionFunc) cli.ActionFunc {
 	}
 }
 
-// AddToRemedies adds the flags to the commands in remedies.
+// AddToRemedies returns a copy of findings with [AddTypedFlags] applied to each remedy.
 func AddToRemedies(c *cmdline.Call, findings []membership.Finding) []membership.Finding {
 	all := make([]membership.Finding, 0, len(findings))
 	for _, f := range findings {
@@ -128,6 +133,7 @@ func Retype(c *cmdline.Call, arg string) string {
 	others := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool {
 		return flag == "config" || slices.ContainsFunc(ConnectionTable, func(row ConnectionFlag) bool { return row.Name == flag })
 	})
+
 	line := c.Name + " " + text.Quote(arg)
 	for _, further := range c.Args[min(1, len(c.Args)):] {
 		line += " " + text.Quote(further)

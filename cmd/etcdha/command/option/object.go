@@ -18,7 +18,8 @@ import (
 	"github.com/etcdha/etcdha/storage/s3"
 )
 
-// ObjectURL names an argument that is another tool's object in a bucket. A [FileOrID] can also be one.
+// ObjectURL is the placeholder for an argument that names another tool's snapshot in a bucket. A [FileOrID] argument
+// accepts such a URL too.
 const ObjectURL = objectScheme + "BUCKET/KEY"
 
 const objectScheme = "s3://"
@@ -36,7 +37,7 @@ func IsObject(arg string) bool {
 // An Object is an object in a bucket that is open for reading. The caller closes it.
 type Object struct {
 	io.ReadCloser
-	Name string // its URL, with the settings that another command needs to open it
+	Name string // the object's URL, including the settings needed to open it
 	Size int64  // bytes
 }
 
@@ -75,7 +76,7 @@ func (o *Object) Download(ctx context.Context, c *cmdline.Call, w io.Writer) err
 	return nil
 }
 
-// fromObject downloads an object into a spool, which has no name and disappears with the process.
+// fromObject downloads an object to an unnamed temporary file, which disappears when the process exits.
 func (o *Store) fromObject(ctx context.Context, c *cmdline.Call, arg string) (*source.Source, error) {
 	object, err := o.OpenObject(ctx, c, arg)
 	if err != nil {
@@ -98,11 +99,11 @@ func (o *Store) fromObject(ctx context.Context, c *cmdline.Call, arg string) (*s
 	return src, nil
 }
 
-// bucket is a whole bucket, opened with the settings of an argument, the flags and the variables.
+// bucket is a whole S3 bucket, opened with the settings from the URL, the flags and the environment.
 type bucket struct{ *s3.Store }
 
-// openBucket opens the bucket of an object, and returns the object's key. As for other clients of S3, the key is not
-// percent-encoded. It ends at the last question mark, where the settings begin.
+// openBucket opens the bucket in an object's URL, and returns the object's key. As in other S3 clients, the key is not
+// percent-encoded. The key ends at the last question mark, where the settings begin.
 func (o *Store) openBucket(ctx context.Context, c *cmdline.Call, arg string) (_ bucket, key string, _ error) {
 	place, query := strings.TrimPrefix(arg, objectScheme), ""
 	if i := strings.LastIndex(place, "?"); i >= 0 {

@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// maxListed limits the search for the object that the user has meant: ten requests to S3.
+	// maxListed is the number of objects that are listed to suggest alternatives. Listing them takes ten S3 requests.
 	maxListed = 10_000
 
-	// maxShown limits the objects in a hint.
+	// maxShown is the maximum number of objects that a hint lists.
 	maxShown = 10
 )
 
-// explainMissing returns the error for a key without an object. The host may have no other client for S3, so the hint shows
-// what the bucket has there.
+// explainMissing returns the error for a key that names no object. The hint lists nearby objects, because the host may
+// have no other S3 client.
 func (b bucket) explainMissing(ctx context.Context, key string) error {
 	dir := key
 	if key != "" && !strings.HasSuffix(key, "/") {
@@ -69,8 +69,11 @@ func (b bucket) describe(dir string, objects []storage.Object) string {
 	var stores []source.Location
 	var others []storage.Object
 	for _, o := range objects {
-		isHidden := strings.Contains("/"+strings.TrimPrefix(o.Key, dir), "/.") // k3s keeps a namesake of each snapshot in .metadata
-		if l, _ := source.Locate(o.Key); l.ID != "" {                          // a dated directory alone can look like a lineage
+		// Skip hidden directories. In .metadata, k3s keeps a file with the same name as each snapshot.
+		isHidden := strings.Contains("/"+strings.TrimPrefix(o.Key, dir), "/.")
+
+		// Require a backup ID, because another tool's dated directory can look like a lineage.
+		if l, _ := source.Locate(o.Key); l.ID != "" {
 			stores = append(stores, l)
 		} else if !isHidden && o.Size > 0 {
 			others = append(others, o)
@@ -80,7 +83,8 @@ func (b bucket) describe(dir string, objects []storage.Object) string {
 	var lines []string
 	if len(stores) > 0 {
 		lines = append(lines, b.storeHint(stores[0]))
-		others = slices.DeleteFunc(others, func(o storage.Object) bool { // such as the records of jobs
+		// Omit the other objects of etcdha's store, such as job records.
+		others = slices.DeleteFunc(others, func(o storage.Object) bool {
 			return strings.HasPrefix("/"+o.Key, path.Join(stores[0].Store, stores[0].Cluster)+"/")
 		})
 	}
@@ -100,7 +104,7 @@ func (b bucket) describe(dir string, objects []storage.Object) string {
 
 // newest returns a line for each of the newest objects.
 func (b bucket) newest(objects []storage.Object) (lines []string) {
-	slices.Reverse(objects) // of objects from the same second, the last name is first
+	slices.Reverse(objects) // for equal times, sort by descending name
 	slices.SortStableFunc(objects, func(a, b storage.Object) int { return b.Modified.Compare(a.Modified) })
 
 	for _, o := range objects[:min(len(objects), maxShown)] {
@@ -115,7 +119,8 @@ func (b bucket) storeHint(l source.Location) string {
 		"  etcdha snapshot list " + storeFlags(b.URL().String(), l, DefaultName)
 }
 
-// checkNotOurs refuses an object in a store of etcdha, unless it is the data of a backup, whose manifest may be lost.
+// checkNotOurs refuses an object that belongs to one of etcdha's own backups. The backup's db is allowed with a
+// warning, because its manifest may be lost.
 func (b bucket) checkNotOurs(c *cmdline.Call, key string) error {
 	l, isOurs := source.Locate(key)
 	if !isOurs || l.ID == "" {

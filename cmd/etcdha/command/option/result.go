@@ -9,15 +9,16 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// ResultFlag returns --write-out for a command that calls [Format.PrintResult]. The flag has no variable: scripts that set
-// ETCDCTL_WRITE_OUT for other commands rely on the text of these.
+// ResultFlag returns --write-out for a command that calls [Format.PrintResult]. The flag ignores the environment,
+// because scripts that set ETCDCTL_WRITE_OUT still expect text from these commands.
 func (f *Format) ResultFlag() *cli.StringFlag {
 	flag := f.FlagOf("`FORM` of the output: simple, json, yaml", Simple, Table, JSON, YAML)
 	check := flag.Action
 	flag.Value, flag.EnvVars = "", nil
+
 	flag.Action = func(c *cli.Context, form string) error {
 		switch Format(form) {
-		case "", Fields, "protobuf": // etcdctl saves and restores with these, and prints text
+		case "", Fields, "protobuf": // etcdctl accepts these formats for save and restore, and prints text
 			return nil
 		}
 		return check(c, form)
@@ -25,7 +26,7 @@ func (f *Format) ResultFlag() *cli.StringFlag {
 	return flag
 }
 
-// Outcome has the fields with which every result begins.
+// Outcome has the fields that every JSON result shares.
 type Outcome struct {
 	Passed bool   `json:"passed"`
 	DryRun bool   `json:"dryRun,omitempty"`
@@ -47,15 +48,17 @@ func (o *Outcome) set(to Outcome) { *o = to }
 // A Result is a pointer to a struct that embeds [Outcome].
 type Result interface{ set(Outcome) }
 
-// PrintResult calls run, which fills in the result. If the output is for programs, the text of run goes to stderr, and
-// stdout gets the result as one document, even if run fails.
+// PrintResult calls run, which fills in result. For JSON or YAML, the text that run prints goes to stderr, and the
+// result goes to stdout as one document, even if run fails.
 func (f Format) PrintResult(c *cmdline.Call, result Result, run func() error) error {
 	if f.ForPeople() {
 		return run()
 	}
+
 	stdout := c.Stdout
 	c.Stdout = c.Stderr
 	err := run()
+
 	result.set(NewOutcome(c, err))
 	_, printErr := f.Print(stdout, result)
 	return cmp.Or(err, printErr)

@@ -18,9 +18,10 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Salvage is a plan for some data directories, with the snapshots that it has opened. Close it after use.
+// Salvage is a plan for salvaging data directories, together with the snapshots that it has opened. Close it after use.
 type Salvage struct {
 	*salvage.Plan
+
 	// Newest is the newest trusted backup in the stores, or nil.
 	Newest *snapshot.Backup
 
@@ -35,31 +36,36 @@ func IsDir(arg string) bool {
 	return err == nil && info.IsDir()
 }
 
-// OpenSalvage plans the salvage of the directories among args. The files among them and the backups in the stores are more sources.
+// OpenSalvage plans the salvage of the directories in args. Snapshot files in args and the backups in the stores serve
+// as additional sources.
 func (o *Store) OpenSalvage(ctx context.Context, c *cmdline.Call, args []string, spoolDir string, options salvage.Options) (_ *Salvage, err error) {
 	sources := &source.SalvageSources{SpoolDir: spoolDir, Log: c.Log, Now: cmdline.Now, NewProgress: c.Progress}
 	s := &Salvage{call: c, sources: sources, opened: []io.Closer{sources}}
 	defer func() {
 		if err != nil {
-			_ = s.Close() // err says more
+			_ = s.Close() // err is the more useful error
 		}
 	}()
+
 	options.Snapshots = func(cluster uint64) iter.Seq[salvage.Snapshot] { return sources.Snapshots(ctx, cluster) }
 	identities := func() (*seal.Identities, error) { return o.identitiesForFile(ctx, c) }
 	for _, arg := range args {
 		if info, err := os.Stat(arg); err != nil || !info.Mode().IsRegular() || !slices.ContainsFunc(args, IsDir) {
-			options.Dirs = append(options.Dirs, arg) // the plan says what is wrong with it
+			options.Dirs = append(options.Dirs, arg) // the plan reports an invalid directory
 		} else if err := sources.AddFile(ctx, arg, identities); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := s.openStores(ctx, o); err != nil {
 		c.Log.Warn("cannot read the backups, so the data directories will not be compared with them", "error", err)
 	}
+
 	c.Log.Info("checking the raft logs and the dbs")
 	if s.Plan, err = salvage.OpenWith(ctx, options); err != nil {
 		return nil, err
 	}
+
 	s.opened = append(s.opened, s.Plan)
 	s.keepApart(o)
 	return s, nil
@@ -79,6 +85,7 @@ func (s *Salvage) WriteTemporary(ctx context.Context) (file string, result *salv
 	if err != nil {
 		return "", nil, err
 	}
+
 	s.opened = append(s.opened, dir)
 	file = filepath.Join(dir.Path, "snapshot.db")
 	result, err = s.Write(ctx, file)
@@ -93,6 +100,7 @@ func (s *Salvage) openStores(ctx context.Context, o *Store) error {
 	if len(o.URLs.Value()) == 0 {
 		return nil
 	}
+
 	stores, err := o.OpenAll(ctx, s.call, listTimeout)
 	if err != nil {
 		return err
@@ -101,12 +109,13 @@ func (s *Salvage) openStores(ctx context.Context, o *Store) error {
 	return err
 }
 
-// openDir opens all that is left in a data directory, and warns unless that is everything.
+// openDir salvages a data directory into a temporary snapshot, and opens it. It warns if data may be missing.
 func (o *DB) openDir(ctx context.Context, c *cmdline.Call, dir string) (*OpenDB, error) {
 	s, err := o.Source.Store.OpenSalvage(ctx, c, []string{dir}, o.spoolDir, salvage.Options{AcceptPartial: true})
 	if err != nil {
 		return nil, err
 	}
+
 	hint := "etcdha restore salvage --accept-missing " + text.Quote(dir)
 	if len(s.Doubtful) > 0 {
 		c.Log.Warn("omitting values that look damaged", "keys", len(s.Doubtful), "first", s.Doubtful[0], "hint", hint)
@@ -118,6 +127,7 @@ func (o *DB) openDir(ctx context.Context, c *cmdline.Call, dir string) (*OpenDB,
 	if s.OtherKeys == salvage.Prefix {
 		c.Log.Warn("the data directory may be missing the newest writes", "hint", hint)
 	}
+
 	var in *OpenDB
 	file, _, err := s.WriteTemporary(ctx)
 	if err == nil {

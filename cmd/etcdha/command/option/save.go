@@ -15,7 +15,8 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// ChooseMember returns the member that gives the snapshot. This program guards the copy of a db on this host.
+// ChooseMember returns the member to take the snapshot from. If the db is copied on this host, a child process of
+// etcdha guards the copy.
 func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot.Host, emergency bool) (_ *snapshot.Member, err error) {
 	diskspace.AddDataDir(host.DataDir)
 	if host.Guard, err = cmdline.OwnGuard(); err != nil {
@@ -24,13 +25,14 @@ func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot
 	return cluster.ChooseOnHost(ctx, host, emergency)
 }
 
-// OpenToSave opens the stores that get a backup, and returns the URLs of the available ones. lost has the
-// errors of the unavailable ones, which are reported after the save if something else gets the snapshot.
+// OpenToSave opens the stores for a new backup, and returns the URLs of the available stores. unavailable joins the
+// errors of the other stores, for the caller to report after the save.
 func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.SaveOptions) (urls []string, lost, err error) {
 	wanted := o.URLs.Value()
-	if len(wanted) == 0 { // a FILE needs no keys
+	if len(wanted) == 0 { // saving only to a file needs no keys
 		return nil, nil, nil
 	}
+
 	keys, err := o.NewCatalog(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -39,6 +41,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: omit the slash and what follows it. That part selects a lineage "+
 			"(one history of the cluster), which snapshot save determines automatically", o.Cluster), "pass only the cluster name")
 	}
+
 	stores, errs := openTargets(ctx, c, o, keys.Cluster, s.File != "" || s.Out != nil)
 	for i, url := range wanted {
 		catalog := *keys
@@ -53,6 +56,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		if slices.ContainsFunc(s.Catalogs, func(other *snapshot.Catalog) bool { return other.Store.String() == catalog.Store.String() }) {
 			return nil, nil, fail.Usagef("--store %s is given twice", catalog.Store)
 		}
+
 		s.Catalogs, urls = append(s.Catalogs, &catalog), append(urls, url)
 		if s.Seal.Recipients == nil && o.mayLackKeys {
 			c.Log.Warn("this backup is NOT encrypted: the configuration file was ignored, or has no encryption keys "+
@@ -66,11 +70,12 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 	return urls, lost, nil
 }
 
-// openTargets opens the stores of a save concurrently. Beside another target, a store also has to answer a request in time.
-// Otherwise that target would wait for all of its retries.
+// openTargets opens the stores of a save concurrently. If the save has several targets, each store must also answer a
+// test request in time. Otherwise, a dead store's retries would delay the other targets.
 func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string, hasFile bool) ([]storage.Store, []error) {
 	urls := o.URLs.Value()
 	stores, errs := make([]storage.Store, len(urls)), make([]error, len(urls))
+
 	var opening fail.Group
 	for i, url := range urls {
 		opening.Go(func() {
@@ -79,7 +84,7 @@ func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string,
 				return
 			}
 			_, errs[i] = answerOf(ctx, c, url, func(ctx context.Context) (any, error) {
-				_, _ = changelog.Exists(ctx, stores[i], cluster) // the save reports a refusal
+				_, _ = changelog.Exists(ctx, stores[i], cluster) // only a timeout matters here; the save reports other errors
 				return nil, ctx.Err()
 			})
 		})

@@ -37,7 +37,7 @@ func (o *Seal) Flags() []cli.Flag {
 	)
 }
 
-// KeyFlags returns the flags without those of the compression.
+// KeyFlags returns the flags for encryption and signatures.
 func (o *Seal) KeyFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "encrypt-to", Destination: &o.Recipients, Action: cmdline.NoneEmpty("encrypt-to"), Usage: "`RECIPIENT` that can decrypt the backup: age1..., ssh-ed25519 ... or ssh-rsa ...; may be repeated", EnvVars: []string{"ETCDHA_ENCRYPT_TO"}, Category: CategoryKeys},
@@ -47,8 +47,8 @@ func (o *Seal) KeyFlags() []cli.Flag {
 	}
 }
 
-// CheckPlain refuses encryption and signatures on the command line, which a FILE does not support. Variables are
-// for stores: protects reports whether there are any.
+// CheckPlain refuses encryption and signing flags on the command line, because a plain snapshot file supports neither.
+// protects reports whether such keys are set elsewhere, for example in the environment.
 func (o *Seal) CheckPlain(c *cmdline.Call) (protects bool, err error) {
 	for _, flag := range []string{"encrypt-to", "recipients-file", "sign-key"} {
 		if c.IsTyped(flag) {
@@ -74,6 +74,7 @@ func (o *Seal) Apply(s *snapshot.SaveOptions) error {
 	if err != nil {
 		return err
 	}
+
 	s.Seal.Recipients, err = keys.Recipients(keys.Option{Name: "--encrypt-to", Values: o.Recipients.Value()}, keys.Option{Name: "--recipients-file", Values: o.RecipientFiles.Value()})
 	if err != nil {
 		return err
@@ -83,6 +84,7 @@ func (o *Seal) Apply(s *snapshot.SaveOptions) error {
 			return err
 		}
 	}
+
 	return o.Compress(s)
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// NewSession returns the way of a command onto the hosts.
+// NewSession returns a session for running steps on other hosts over ssh.
 func NewSession(c *cmdline.Call) (*remote.Session, error) {
 	self, err := os.Executable()
 	return &remote.Session{

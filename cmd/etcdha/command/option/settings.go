@@ -19,19 +19,21 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// Settings say what the configuration contributes to one command. They are resolved once, before the command runs: flags come
-// first, then variables, the file, and the host. The zero value means that no file is used.
+// Settings hold what the configuration file contributes to one command. They are resolved once, before the command
+// runs. The order of precedence is flags, environment variables, the file, and the host's own setup. The zero value
+// means that no file is used.
 type Settings struct {
 	File      string
-	IsDefault bool            // the user has not named the file
-	Cluster   *config.Cluster // whose backups the command is about; may be nil
-	Live      *config.Cluster // whose members the command connects to; may be nil
+	IsDefault bool            // File is the default, and was not named by the user
+	Cluster   *config.Cluster // the cluster whose backups the command uses; may be nil
+	Live      *config.Cluster // the cluster whose members the command connects to; may be nil
+
 	// HostIsOther means that this host runs the etcd of another cluster. It is set only for a command with [Store.NamesHosts].
 	HostIsOther bool
 
-	content        config.File // its other stores have credentials, too
+	content        config.File // the whole file, for the credentials of its other stores
 	isRequired     bool        // the user has named the file, or the command has no store without it
-	isChosenByFlag bool        // --store or --cluster has chosen Live among several
+	isChosenByFlag bool        // --store or --cluster selected Live from several clusters
 }
 
 // Alone returns the configuration without the other clusters. s.Cluster must not be nil.
@@ -41,7 +43,7 @@ func (s Settings) Alone() *config.File {
 	return &f
 }
 
-// options are those of one command that the configuration can complete. Each may be nil.
+// options holds the options of one command that the configuration file can fill in. Each may be nil.
 type options struct {
 	store *Store
 	seal  *Seal
@@ -49,7 +51,7 @@ type options struct {
 	login *Login
 }
 
-// A marker among the flags of an option tells [AddSettings] that a command has this option. The parser ignores it.
+// A marker is a dummy flag that tells [AddSettings] which options a command has. urfave/cli ignores it.
 type marker struct {
 	cli.BoolFlag
 	options
@@ -60,7 +62,7 @@ func markerOf(o options) cli.Flag { return &marker{cli.BoolFlag{Hidden: true}, o
 // Apply implements [cli.Flag].
 func (*marker) Apply(*flag.FlagSet) error { return nil }
 
-// WithoutSettings returns the flags of options that the configuration must not complete.
+// WithoutSettings removes the markers from flags, so that the configuration file does not fill in their options.
 func WithoutSettings(flags []cli.Flag) []cli.Flag {
 	return slices.DeleteFunc(flags, func(f cli.Flag) bool { _, ok := f.(*marker); return ok })
 }
@@ -79,6 +81,7 @@ func AddSettings(app *cli.App) {
 			add(parent+command.Name+" ", command.Subcommands)
 		}
 	}
+
 	add("", app.Commands)
 	cmdline.SetCommands(app, takes)
 }
@@ -103,6 +106,7 @@ func (o options) addTo(command *cli.Command) {
 			"read no configuration",
 		DefaultText: DefaultConfig,
 	})
+
 	action := command.Action
 	command.Action = func(c *cli.Context) error {
 		call := cmdline.NewCall(c)
@@ -110,17 +114,19 @@ func (o options) addTo(command *cli.Command) {
 		if err != nil {
 			return err
 		}
+
 		if cluster := cmp.Or(s.Cluster, s.Live); cluster != nil {
 			call.Note("Using " + s.File + ", cluster " + cluster.Name)
 		} else if s.File != "" {
 			call.Note("Using " + s.File)
 		}
+
 		cmdline.SetConfigured(c, s.configured())
 		return action(c)
 	}
 }
 
-// resolve completes the options from the named or the default file, or from what recover has sent.
+// resolve fills in the options from the configuration file or, in a remote step, from the settings that etcdha recover has sent.
 func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Settings, error) {
 	received, err := remote.Receive()
 	if err != nil {
@@ -129,14 +135,18 @@ func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Se
 	if received != nil {
 		return Settings{}, o.receive(ctx, c, received)
 	}
+
 	_, err = os.Stat(DefaultConfig)
 	hasNone := named == "" && errors.Is(err, fs.ErrNotExist)
 	if hasNone || named == os.DevNull {
 		return Settings{}, nil
 	}
+
 	r := o.request(ctx, c)
 	s := Settings{File: cmp.Or(named, DefaultConfig), IsDefault: named == "", isRequired: named != "" || r.lacksStore()}
-	changesHosts := o.store != nil && o.store.NamesHosts != nil // then only addresses show that this host belongs to the cluster
+
+	// A command that changes hosts must not assume that this host belongs to the configured cluster. Only the addresses decide.
+	changesHosts := o.store != nil && o.store.NamesHosts != nil
 	f, err := readConfig(s.File, s.File == DefaultConfig && !changesHosts)
 	if err != nil {
 		if o.store != nil {
@@ -144,10 +154,11 @@ func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Se
 		}
 		return Settings{}, s.tolerate(c, err)
 	}
+
 	return o.apply(ctx, c, r, s, f)
 }
 
-// apply completes the options from a file, as far as the command is about it.
+// apply fills in the options from a configuration file, if the command refers to a cluster or store in that file.
 func (o options) apply(ctx context.Context, c *cmdline.Call, r *request, s Settings, f *config.File) (Settings, error) {
 	s.content = *f
 	if err := r.choose(&s, f); err != nil {
@@ -160,28 +171,31 @@ func (o options) apply(ctx context.Context, c *cmdline.Call, r *request, s Setti
 			c.Log.Warn(err.Error(), "hint", fail.Hint(err))
 		}
 	}
+
 	if cmp.Or(s.Cluster, s.Live) == nil && !slices.ContainsFunc(f.Stores, r.namesStore) {
 		o.store.useIdentitiesForFiles(f)
 		return Settings{}, nil
 	}
+
 	if cluster := cmp.Or(s.Cluster, s.Live); cluster != nil && o.store != nil && o.store.NamesHosts != nil {
 		s.HostIsOther = s.IsDefault && r.hasMembers() && !r.isLive(cluster)
 	}
 	if s.Live != nil && len(f.Clusters) > 1 && o.store != nil {
 		s.isChosenByFlag = !r.givesMembers && c.IsTyped("cluster", "store")
 	}
+
 	o.seal.use(s)
 	err := o.store.use(ctx, c, s, r.saves)
 	if err == nil {
 		err = o.etcd.use(ctx, c, s)
 	}
-	if o.store != nil && o.store.Settings.Cluster != s.Cluster { // the command means other backups after all
+	if o.store != nil && o.store.Settings.Cluster != s.Cluster { // the store option has chosen backups under another name
 		return Settings{File: s.File}, err
 	}
 	return s, err
 }
 
-// tolerate turns an error of the file into a warning, if the command can do without the file.
+// tolerate turns an error in the configuration file into a warning if the command can work without the file.
 func (s Settings) tolerate(c *cmdline.Call, err error) error {
 	if err == nil || s.isRequired {
 		return err
@@ -190,7 +204,8 @@ func (s Settings) tolerate(c *cmdline.Call, err error) error {
 	return nil
 }
 
-// checkKnown refuses values that only the service has; see [ReadConfig]. The user can give them with a flag.
+// checkKnown refuses a value that is a placeholder because only the service can read it; see [ReadConfig]. The hint
+// names the flag to pass instead.
 func checkKnown(flag string, values ...string) error {
 	if !isUnknown(values...) {
 		return nil
@@ -199,7 +214,7 @@ func checkKnown(flag string, values ...string) error {
 	return fail.WithHint(err, "pass the flag yourself, or run etcdha daemon check to see what is missing")
 }
 
-// configured returns what the file gives to the commands that this one prints.
+// configured reports which flags the configuration file makes unnecessary in suggested commands.
 func (s Settings) configured() (c cmdline.Configured) {
 	if cluster := cmp.Or(s.Cluster, s.Live); cluster != nil {
 		c.Store, c.Identity = len(cluster.Stores) > 0, len(readable(cluster.Encryption.IdentityFiles)) > 0

@@ -14,18 +14,18 @@ import (
 // A Need says what a command does if the user gives no store.
 type Need int
 
-// The needs of a command.
+// The values of Need.
 const (
-	NeedsStore   Need = iota // it fails, unless the configuration has a store
-	MayUseStore              // it is about members, a host or a file, and uses the stores of their cluster
-	TriesStore               // as MayUseStore, and it only warns if the settings of those stores cannot be used
-	WantsNoStore             // it uses none
+	NeedsStore   Need = iota // the command fails unless the configuration has a store
+	MayUseStore              // the command works on members, a host or a file, and uses their cluster's stores if it has any
+	TriesStore               // like MayUseStore, but unusable store settings are only a warning
+	WantsNoStore             // the command uses no store
 )
 
-// Optional is [Store.Need] of a command that always works without a store.
+// Optional is the [Store.Need] for a command that always works without a store.
 func Optional(*cmdline.Call) Need { return MayUseStore }
 
-// UnlessFiles is [Store.Need] of a command whose arguments are files or backups.
+// UnlessFiles is the [Store.Need] for a command that needs a store unless all its arguments are files.
 func UnlessFiles(c *cmdline.Call) Need {
 	if len(c.Args) > 0 && countFiles(c.Args) == len(c.Args) {
 		return MayUseStore
@@ -33,7 +33,7 @@ func UnlessFiles(c *cmdline.Call) Need {
 	return NeedsStore
 }
 
-// need allows for the name of an object behind a file.
+// need requires a store unless any argument is a file. The other argument may name a Kubernetes object.
 func (o *DB) need(c *cmdline.Call) Need {
 	if o.Now || countFiles(c.Args) > 0 {
 		return MayUseStore
@@ -44,18 +44,18 @@ func (o *DB) need(c *cmdline.Call) Need {
 // countFiles returns how many arguments need no store: readable files, and objects.
 func countFiles(args []string) int { return len(readable(args)) + len(filter(args, IsObject)) }
 
-// A request is what the flags, the variables and the host say about the subject of a command.
+// A request describes which cluster and stores a command refers to, according to its flags, the environment and the host.
 type request struct {
 	need         Need
 	saves        bool   // the command adds backups of the members to its stores
-	name         string // of the cluster; "" if none is given
+	name         string // the cluster's name, or "" if none is given
 	givesStores  bool
 	givesMembers bool
-	namesHosts   bool // the members are on other hosts, which the command has yet to see
+	namesHosts   bool // the members are on other hosts that have not been contacted yet
 
 	namesStore func(config.Store) bool
-	hasMembers func() bool                // the user has given members, or the host has some
-	isLive     func(*config.Cluster) bool // those members belong to the cluster; it may ask the cluster
+	hasMembers func() bool                // reports whether the user or this host provides endpoints
+	isLive     func(*config.Cluster) bool // reports whether the endpoints belong to a cluster; may contact it
 }
 
 func (o options) request(ctx context.Context, c *cmdline.Call) *request {
@@ -71,6 +71,7 @@ func (o options) request(ctx context.Context, c *cmdline.Call) *request {
 			r.name = store.Cluster
 		}
 	}
+
 	r.name, _, _ = strings.Cut(r.name, "/")
 	r.addMembers(ctx, c, o.etcd)
 	return r
@@ -79,7 +80,7 @@ func (o options) request(ctx context.Context, c *cmdline.Call) *request {
 // lacksStore reports whether the command would fail without the stores of a file.
 func (r *request) lacksStore() bool { return r.need == NeedsStore && !r.givesStores }
 
-// choose sets the clusters that the command is about. It returns an error if the user has to choose one.
+// choose sets s.Live and s.Cluster. It returns an error if the user must select a cluster.
 func (r *request) choose(s *Settings, f *config.File) error {
 	var named []*config.Cluster
 	for i := range f.Clusters {
@@ -88,7 +89,8 @@ func (r *request) choose(s *Settings, f *config.File) error {
 		}
 	}
 	owners := filter(named, func(c *config.Cluster) bool { return slices.ContainsFunc(c.Stores, r.namesStore) })
-	// A line that works without the file never gets other members from it.
+
+	// If a command would work without the configuration file, the file must not redirect it to other members.
 	ignoresHost := s.isRequired || r.namesHosts
 	fileGivesMembers := !r.givesMembers && (ignoresHost || !r.hasMembers())
 	switch {
@@ -99,6 +101,7 @@ func (r *request) choose(s *Settings, f *config.File) error {
 	case s.IsDefault || r.givesMembers:
 		s.Live = only(filter(named, r.isLive))
 	}
+
 	switch {
 	case r.givesStores:
 		s.Cluster = r.chooseBackups(s, owners)
@@ -106,6 +109,7 @@ func (r *request) choose(s *Settings, f *config.File) error {
 	case r.need != WantsNoStore:
 		s.Cluster = r.chooseBackups(s, named)
 	}
+
 	if fileGivesMembers && s.Live == nil {
 		return r.undecided(f)
 	}
@@ -117,7 +121,7 @@ func (r *request) choose(s *Settings, f *config.File) error {
 	return nil
 }
 
-// chooseBackups returns the candidate whose backups are meant, or nil.
+// chooseBackups returns the cluster whose backups the command refers to, or nil.
 func (r *request) chooseBackups(s *Settings, candidates []*config.Cluster) *config.Cluster {
 	isAboutMembers := r.saves || r.need != NeedsStore
 	anyMembersFit := !s.IsDefault || !isAboutMembers
@@ -139,6 +143,7 @@ func (r *request) undecided(f *config.File) error {
 	for _, cluster := range f.Clusters {
 		names = append(names, cluster.Name)
 	}
+
 	err := fail.Usagef("choose one of the clusters configured in %s: %s", f.Path, strings.Join(names, ", "))
 	if r.name != "" {
 		return fail.WithHint(err, "the configuration has no cluster %q. If a store has backups under that name, "+
