@@ -101,7 +101,8 @@ func (l *LongList) Add(item any) error {
 	data, err := json.Marshal(item)
 	if err == nil && l.Form == YAML {
 		data, err = yaml.JSONToYAML(slices.Concat([]byte("["), data, []byte("]")))
-	} else if before := "["; err == nil {
+	} else if err == nil {
+		before := "["
 		if l.items > 0 {
 			before = ","
 		}

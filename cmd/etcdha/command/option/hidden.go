@@ -25,14 +25,17 @@ func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snaps
 	if err != nil {
 		return err
 	}
-	isEmpty, cluster := len(listed) == 0, catalog.Cluster
+	isEmpty := len(listed) == 0
+	cluster := catalog.Cluster
 	if isEmpty && !o.HasCluster(c) { // also search other names, whose backups may all be hidden
 		others, _ := catalog.Clusters(ctx)
-		isEmpty, cluster = len(others) == 0, ""
+		isEmpty = len(others) == 0
+		cluster = ""
 	}
 
 	view := &hidden.View{All: o.Deleted, Now: cmdline.Now, Log: c.Log}
-	if err = view.Find(ctx, versions, cluster); err == nil && isEmpty && len(view.Backups()) == 0 {
+	err = view.Find(ctx, versions, cluster)
+	if err == nil && isEmpty && len(view.Backups()) == 0 {
 		view.All = true
 		err = view.Find(ctx, versions, cluster)
 	}

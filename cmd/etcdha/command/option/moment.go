@@ -223,7 +223,8 @@ func (o *State) Check(c *cmdline.Call) error {
 
 // RevisionIn returns the revision of the state in a snapshot.
 func (o *State) RevisionIn(ctx context.Context, c *cmdline.Call, in *OpenDB) (int64, error) {
-	first, last := max(in.Report.CompactRevision, 1), in.Report.CurrentRevision()
+	first := max(in.Report.CompactRevision, 1)
+	last := in.Report.CurrentRevision()
 	if !o.isGiven(c) || in.atMoment {
 		return last, nil
 	}

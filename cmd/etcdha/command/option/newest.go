@@ -48,7 +48,8 @@ func (o *Source) suspiciousError(c *cmdline.Call, ref string, choice *source.Cho
 }
 
 func (o *Source) otherNameError(c *cmdline.Call, ref string, choice *source.Choice, other *source.OtherName) error {
-	name, line := other.Name, Retype(c, ref)+" --cluster "
+	name := other.Name
+	line := Retype(c, ref) + " --cluster "
 	err := fail.Usagef("%q is ambiguous: the store has newer backups of this cluster under the name %s", ref, name)
 	return fail.WithHint(err, "run the line for the state that you want:\n%s\n%s",
 		candidate("under the name "+name, other.Newest, line+text.Quote(name)+o.Store.MissingIdentity(other.Newest)),

@@ -105,7 +105,8 @@ type bucket struct{ *s3.Store }
 // openBucket opens the bucket in an object's URL, and returns the object's key. As in other S3 clients, the key is not
 // percent-encoded. The key ends at the last question mark, where the settings begin.
 func (o *Store) openBucket(ctx context.Context, c *cmdline.Call, arg string) (_ bucket, key string, _ error) {
-	place, query := strings.TrimPrefix(arg, objectScheme), ""
+	place := strings.TrimPrefix(arg, objectScheme)
+	query := ""
 	if i := strings.LastIndex(place, "?"); i >= 0 {
 		place, query = place[:i], place[i:]
 	}

@@ -14,7 +14,8 @@ import (
 func (f *Format) ResultFlag() *cli.StringFlag {
 	flag := f.FlagOf("`FORM` of the output: simple, json, yaml", Simple, Table, JSON, YAML)
 	check := flag.Action
-	flag.Value, flag.EnvVars = "", nil
+	flag.Value = ""
+	flag.EnvVars = nil
 
 	flag.Action = func(c *cli.Context, form string) error {
 		switch Format(form) {
@@ -38,7 +39,8 @@ type Outcome struct {
 func NewOutcome(c *cmdline.Call, err error) Outcome {
 	o := Outcome{Passed: err == nil, DryRun: c.DryRun}
 	if err != nil {
-		o.Error, o.Hint = err.Error(), AddTypedFlags(c, fail.Hint(err))
+		o.Error = err.Error()
+		o.Hint = AddTypedFlags(c, fail.Hint(err))
 	}
 	return o
 }

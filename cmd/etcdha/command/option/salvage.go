@@ -62,7 +62,8 @@ func (o *Store) OpenSalvage(ctx context.Context, c *cmdline.Call, args []string,
 	}
 
 	c.Log.Info("checking the raft logs and the dbs")
-	if s.Plan, err = salvage.OpenWith(ctx, options); err != nil {
+	s.Plan, err = salvage.OpenWith(ctx, options)
+	if err != nil {
 		return nil, err
 	}
 

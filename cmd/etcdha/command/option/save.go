@@ -19,7 +19,8 @@ import (
 // etcdha guards the copy.
 func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot.Host, emergency bool) (_ *snapshot.Member, err error) {
 	diskspace.AddDataDir(host.DataDir)
-	if host.Guard, err = cmdline.OwnGuard(); err != nil {
+	host.Guard, err = cmdline.OwnGuard()
+	if err != nil {
 		return nil, err
 	}
 	return cluster.ChooseOnHost(ctx, host, emergency)
@@ -45,7 +46,8 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 	stores, errs := openTargets(ctx, c, o, keys.Cluster, s.File != "" || s.Out != nil)
 	for i, url := range wanted {
 		catalog := *keys
-		catalog.Store, err = stores[i], errs[i]
+		catalog.Store = stores[i]
+		err = errs[i]
 		if errors.Is(err, storage.ErrUnavailable) {
 			lost = errors.Join(lost, err)
 			continue
@@ -57,7 +59,8 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 			return nil, nil, fail.Usagef("--store %s is given twice", catalog.Store)
 		}
 
-		s.Catalogs, urls = append(s.Catalogs, &catalog), append(urls, url)
+		s.Catalogs = append(s.Catalogs, &catalog)
+		urls = append(urls, url)
 		if s.Seal.Recipients == nil && o.mayLackKeys {
 			c.Log.Warn("this backup is NOT encrypted: the configuration file was ignored, or has no encryption keys "+
 				"for this cluster and store",
@@ -74,7 +77,8 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 // test request in time. Otherwise, a dead store's retries would delay the other targets.
 func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string, hasFile bool) ([]storage.Store, []error) {
 	urls := o.URLs.Value()
-	stores, errs := make([]storage.Store, len(urls)), make([]error, len(urls))
+	stores := make([]storage.Store, len(urls))
+	errs := make([]error, len(urls))
 
 	var opening fail.Group
 	for i, url := range urls {

@@ -40,9 +40,30 @@ func (o *Seal) Flags() []cli.Flag {
 // KeyFlags returns the flags for encryption and signatures.
 func (o *Seal) KeyFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "encrypt-to", Destination: &o.Recipients, Action: cmdline.NoneEmpty("encrypt-to"), Usage: "`RECIPIENT` that can decrypt the backup: age1..., ssh-ed25519 ... or ssh-rsa ...; may be repeated", EnvVars: []string{"ETCDHA_ENCRYPT_TO"}, Category: CategoryKeys},
-		&cli.StringSliceFlag{Name: "recipients-file", Destination: &o.RecipientFiles, Action: cmdline.NoneEmpty("recipients-file"), Usage: "`FILE` with one recipient on each line; may be repeated", EnvVars: []string{"ETCDHA_RECIPIENTS_FILE"}, Category: CategoryKeys},
-		&cli.StringFlag{Name: "sign-key", Destination: &o.SignKey, Action: cmdline.NotEmpty("sign-key"), Usage: "`FILE` with an Ed25519 private key (PEM) that signs the manifest", EnvVars: []string{"ETCDHA_SIGN_KEY"}, Category: CategoryKeys},
+		&cli.StringSliceFlag{
+			Name:        "encrypt-to",
+			Destination: &o.Recipients,
+			Action:      cmdline.NoneEmpty("encrypt-to"),
+			Usage:       "`RECIPIENT` that can decrypt the backup: age1..., ssh-ed25519 ... or ssh-rsa ...; may be repeated",
+			EnvVars:     []string{"ETCDHA_ENCRYPT_TO"},
+			Category:    CategoryKeys,
+		},
+		&cli.StringSliceFlag{
+			Name:        "recipients-file",
+			Destination: &o.RecipientFiles,
+			Action:      cmdline.NoneEmpty("recipients-file"),
+			Usage:       "`FILE` with one recipient on each line; may be repeated",
+			EnvVars:     []string{"ETCDHA_RECIPIENTS_FILE"},
+			Category:    CategoryKeys,
+		},
+		&cli.StringFlag{
+			Name:        "sign-key",
+			Destination: &o.SignKey,
+			Action:      cmdline.NotEmpty("sign-key"),
+			Usage:       "`FILE` with an Ed25519 private key (PEM) that signs the manifest",
+			EnvVars:     []string{"ETCDHA_SIGN_KEY"},
+			Category:    CategoryKeys,
+		},
 		markerOf(options{seal: o}),
 	}
 }
@@ -75,12 +96,16 @@ func (o *Seal) Apply(s *snapshot.SaveOptions) error {
 		return err
 	}
 
-	s.Seal.Recipients, err = keys.Recipients(keys.Option{Name: "--encrypt-to", Values: o.Recipients.Value()}, keys.Option{Name: "--recipients-file", Values: o.RecipientFiles.Value()})
+	s.Seal.Recipients, err = keys.Recipients(
+		keys.Option{Name: "--encrypt-to", Values: o.Recipients.Value()},
+		keys.Option{Name: "--recipients-file", Values: o.RecipientFiles.Value()},
+	)
 	if err != nil {
 		return err
 	}
 	if o.SignKey != "" {
-		if s.SignKey, err = snapshot.ReadSignKey(o.SignKey); err != nil {
+		s.SignKey, err = snapshot.ReadSignKey(o.SignKey)
+		if err != nil {
 			return err
 		}
 	}
@@ -90,6 +115,7 @@ func (o *Seal) Apply(s *snapshot.SaveOptions) error {
 
 // Compress sets only how a backup is compressed.
 func (o *Seal) Compress(s *snapshot.SaveOptions) error {
-	s.Seal.Compression, s.Seal.Level = seal.Compression(o.compression), o.level
+	s.Seal.Compression = seal.Compression(o.compression)
+	s.Seal.Level = o.level
 	return fail.As(fail.ErrUsage, s.Seal.Check())
 }

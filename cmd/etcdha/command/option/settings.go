@@ -217,7 +217,8 @@ func checkKnown(flag string, values ...string) error {
 // configured reports which flags the configuration file makes unnecessary in suggested commands.
 func (s Settings) configured() (c cmdline.Configured) {
 	if cluster := cmp.Or(s.Cluster, s.Live); cluster != nil {
-		c.Store, c.Identity = len(cluster.Stores) > 0, len(readable(cluster.Encryption.IdentityFiles)) > 0
+		c.Store = len(cluster.Stores) > 0
+		c.Identity = len(readable(cluster.Encryption.IdentityFiles)) > 0
 	}
 	if s.isChosenByFlag {
 		c.Endpoints = s.Live.Endpoints

@@ -61,9 +61,11 @@ type request struct {
 func (o options) request(ctx context.Context, c *cmdline.Call) *request {
 	r := &request{need: WantsNoStore, name: os.Getenv("ETCDHA_CLUSTER"), namesStore: func(config.Store) bool { return false }}
 	if store := o.store; store != nil {
-		r.need, r.saves = store.need(c), o.seal != nil && o.etcd != nil
+		r.need = store.need(c)
+		r.saves = o.seal != nil && o.etcd != nil
 		given := store.given(c)
-		r.givesStores, r.namesHosts = len(given) > 0, store.NamesHosts != nil && store.NamesHosts()
+		r.givesStores = len(given) > 0
+		r.namesHosts = store.NamesHosts != nil && store.NamesHosts()
 		r.namesStore = func(s config.Store) bool {
 			return slices.ContainsFunc(given, func(url string) bool { return store.means(url, s) })
 		}
