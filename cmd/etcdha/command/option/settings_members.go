@@ -18,10 +18,12 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// addMembers adds the members to which a command would connect without a file. etcd is nil if the command is about this host.
+// addMembers records the members that a command would connect to without a configuration file. etcd is nil for a
+// command that works on this host.
 func (r *request) addMembers(ctx context.Context, c *cmdline.Call, etcd *Connection) {
 	etcd = cmp.Or(etcd, new(Connection))
 	r.givesMembers = etcd.givesMembers()
+
 	endpoints := sync.OnceValue(func() []string { return etcd.ownEndpoints(ctx, c) })
 	r.hasMembers = func() bool { return len(endpoints()) > 0 || checkVariables() != nil }
 	r.isLive = func(cluster *config.Cluster) bool {
@@ -29,7 +31,8 @@ func (r *request) addMembers(ctx context.Context, c *cmdline.Call, etcd *Connect
 	}
 }
 
-// lacksTLS reports whether a plain etcd has the address of a cluster with TLS. The file of the package has that of kubeadm on any host.
+// lacksTLS reports whether an etcd without TLS answers at the address of a cluster that is configured with TLS. This
+// happens with the packaged default configuration, which assumes kubeadm's address on every host.
 func lacksTLS(ctx context.Context, endpoint string, cluster *config.Cluster) bool {
 	if slices.ContainsFunc(cluster.Endpoints, host.IsNotHTTPS) || !host.IsNotHTTPS(endpoint) {
 		return false
@@ -39,19 +42,22 @@ func lacksTLS(ctx context.Context, endpoint string, cluster *config.Cluster) boo
 
 func (o *Connection) givesMembers() bool { return len(o.Endpoints()) > 0 || o.domain != "" }
 
-// ownEndpoints returns the endpoints of [Connection.Config] without a file, or nil if nothing listens at the default.
+// ownEndpoints returns the endpoints that [Connection.Config] would use without a configuration file. It returns nil if
+// that is the default endpoint, and nothing listens there.
 func (o *Connection) ownEndpoints(ctx context.Context, c *cmdline.Call) []string {
 	if o.givesMembers() {
 		var given etcdclient.Config
-		_ = o.findEndpoints(ctx, c, &given) // the command reports it
+		_ = o.findEndpoints(ctx, c, &given) // the command reports this error later
 		return given.Endpoints
 	}
 	if checkVariables() != nil {
 		return nil
 	}
+
 	if own := hostConnection().Endpoints; len(own) > 0 && !isIdentified(c) {
 		return own
 	}
+
 	conn, err := (&net.Dialer{Timeout: LiveTimeout}).DialContext(ctx, "tcp", host.DefaultEndpoint)
 	if err != nil {
 		return nil
@@ -60,12 +66,13 @@ func (o *Connection) ownEndpoints(ctx context.Context, c *cmdline.Call) []string
 	return []string{host.DefaultEndpoint}
 }
 
-// belong reports whether one of the endpoints is known to be that of a member of the cluster. Addresses decide, because two clusters
-// can have the same id. The credentials of the cluster go only to its own endpoints.
+// belongToCluster reports whether any of the endpoints is known to be a member of the cluster. It compares addresses,
+// because two clusters can have the same ID. The cluster's credentials are sent only to its own endpoints.
 func belong(ctx context.Context, endpoints []string, cluster *config.Cluster) bool {
 	if len(endpoints) == 0 {
 		return false
 	}
+
 	known := append([]string{cluster.Local}, cluster.Endpoints...)
 	listening := etcdflags.Values(etcdflags.OfHost("/").Flags, "listen-client-urls")
 	for _, ofOneCluster := range [][]string{listening, hostConnection().Endpoints} {
@@ -76,6 +83,7 @@ func belong(ctx context.Context, endpoints []string, cluster *config.Cluster) bo
 	if overlap(ctx, endpoints, known) {
 		return true
 	}
+
 	client := clientOf(cluster)
 	if overlap(ctx, known, hostConnection().Endpoints) {
 		client.Endpoints = hostEndpoints(ctx, slog.New(slog.DiscardHandler))
@@ -89,16 +97,18 @@ func overlap(ctx context.Context, a, b []string) bool {
 	if len(a) == 0 || len(b) == 0 {
 		return false
 	}
+
 	common := func(a, b []string) bool {
 		return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 	}
 	return common(a, b) || common(addresses(ctx, a), addresses(ctx, b))
 }
 
-// addresses returns HOST:PORT for the name of each endpoint, and for the addresses of that name.
+// addresses returns each endpoint as HOST:PORT, once with its host name and once with each IP address of that name.
 func addresses(ctx context.Context, endpoints []string) (all []string) {
 	ctx, cancel := context.WithTimeout(ctx, LiveTimeout)
 	defer cancel()
+
 	for _, endpoint := range endpoints {
 		if _, rest, ok := strings.Cut(endpoint, "://"); ok {
 			endpoint = rest
@@ -107,7 +117,8 @@ func addresses(ctx context.Context, endpoints []string) (all []string) {
 		if err != nil {
 			continue
 		}
-		resolved, _ := host.LookupHost(ctx, name) // without DNS, the names are compared
+
+		resolved, _ := host.LookupHost(ctx, name) // if DNS fails, only the name is compared
 		for _, address := range append(resolved, strings.ToLower(name)) {
 			all = append(all, net.JoinHostPort(address, port))
 		}
@@ -122,22 +133,23 @@ func clientOf(c *config.Cluster) etcdclient.Config {
 	}
 }
 
-// hostEndpoints returns the endpoints of this host, with the other members if its own does not answer.
+// hostEndpoints returns the endpoints that this host uses. The other members are included if the local member does not answer.
 func hostEndpoints(ctx context.Context, log *slog.Logger) []string {
 	own := etcdclient.Config{InsecureTransport: true}
 	host.Connection(ctx, log, &own)
 	return own.Endpoints
 }
 
-// use completes the connection from the file.
+// use fills in the connection from the configuration file.
 func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error {
 	if o == nil || s.Live == nil {
 		return nil
 	}
+
 	o.isConfigured, o.zones = true, s.Live.Zones
 	file, own, endpoints := clientOf(s.Live), hostConnection(), o.Endpoints()
 	if !o.givesMembers() {
-		// The connection of a host falls back on the other members, and is therefore better than the same endpoints.
+		// Prefer the host's own connection to the same endpoints from the file, because it falls back to the other members.
 		o.isOfHost = overlap(ctx, file.Endpoints, own.Endpoints) && !isIdentified(c)
 		if !o.isOfHost {
 			if err := checkKnown("endpoints", file.Endpoints...); err != nil {
@@ -147,6 +159,7 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 		}
 		o.cluster = s.Live
 	}
+
 	if o.isOfHost {
 		endpoints = []string{own.Endpoints[max(0, slices.IndexFunc(own.Endpoints, host.IsLocal))]}
 	}
@@ -158,12 +171,13 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 	return s.tolerate(c, o.useIdentity(c, s, file))
 }
 
-// checkLogin returns an error if a member refuses the user or the certificate of the file, and accepts the connection of this host.
+// checkLogin returns an error if a member rejects the credentials from the configuration file, but accepts this host's own.
 func (o *Connection) checkLogin(ctx context.Context, endpoints []string, file, own etcdclient.Config) error {
 	isOther := file.User != "" || file.Cert != own.Cert
 	if givesLogin := o.Client.User != "" || o.Client.Cert != ""; givesLogin || !isOther {
 		return nil
 	}
+
 	own.CACert, own.InsecureTransport = cmp.Or(o.Client.CACert, own.CACert), o.Client.InsecureTransport
 	for _, endpoint := range endpoints {
 		if err := file.Answers(ctx, endpoint); err == nil || own.Answers(ctx, endpoint) == nil {
@@ -173,13 +187,14 @@ func (o *Connection) checkLogin(ctx context.Context, endpoints []string, file, o
 	return nil
 }
 
-// useIdentity takes the certificates and the user of the file, where the flags have none.
+// useIdentity takes the certificates and the user from the configuration file, unless flags set them.
 func (o *Connection) useIdentity(c *cmdline.Call, s Settings, file etcdclient.Config) error {
 	named := filter([]string{file.CACert, file.Cert, file.Key}, func(name string) bool { return name != "" })
 	hasOther := o.isOfHost || !s.isRequired
-	if len(readable(named)) < len(named) && hasOther { // such as the files of a pod, or of a lost host
+	if len(readable(named)) < len(named) && hasOther { // the files may exist only in a pod, or on a lost host
 		return nil
 	}
+
 	givesCertificate := o.Client.Cert != "" && (c.IsTyped("cert") || !o.isOfAPIServer) // see ConfigOfAPIServer
 	o.Client.CACert, o.Client.Cert = cmp.Or(o.Client.CACert, file.CACert), cmp.Or(o.Client.Cert, file.Cert)
 	o.Client.Key = cmp.Or(o.Client.Key, file.Key)
@@ -187,10 +202,12 @@ func (o *Connection) useIdentity(c *cmdline.Call, s Settings, file etcdclient.Co
 		o.Client.InsecureSkipVerify = file.InsecureSkipVerify
 	}
 	o.hasFileIdentity = len(named) > 0 || file.InsecureSkipVerify
-	hasUser := o.Client.User != "" || givesCertificate && !s.isRequired // etcd takes the name in a certificate
+
+	hasUser := o.Client.User != "" || givesCertificate && !s.isRequired // etcd takes the user name from the certificate
 	if file.User == "" || hasUser {
 		return nil
 	}
+
 	givesPassword := c.IsSet("password") || o.passwordFile != ""
 	if err := checkKnown("user", file.User); err != nil {
 		return err
@@ -200,6 +217,7 @@ func (o *Connection) useIdentity(c *cmdline.Call, s Settings, file etcdclient.Co
 	} else if !givesPassword && !s.isRequired {
 		return err
 	}
+
 	o.Client.User, o.hasFileIdentity = file.User, true
 	return nil
 }

@@ -12,17 +12,21 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// useName takes the name of the cluster from the file. Without the default file, a line with --store means the backups named
-// default. If the store has such backups, the line may still mean them.
+// useName takes the cluster's name from the configuration file.
+//
+// Without a file, --store selects the backups under the name "default". If the store has such backups, a command that
+// only reads the default file implicitly may still mean them.
 func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, saves bool) {
 	if o.HasCluster(c) {
 		return
 	}
+
 	s := o.Settings
 	o.Cluster, o.isNamed = s.Cluster.Name, true
 	if !s.IsDefault || saves || o.Cluster == DefaultName {
 		return
 	}
+
 	unnamed := o.index(ctx, c, given, DefaultName)
 	if len(unnamed) == 0 {
 		return
@@ -31,18 +35,20 @@ func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, sa
 		o.dropName(c, "using the backups that this store holds under the cluster name "+DefaultName)
 		return
 	}
+
 	c.Log.Warn("using the backups stored under the cluster name "+o.Cluster+
 		", and ignoring this cluster's backups under the name "+DefaultName,
 		"hint", "to use the ignored backups, add --cluster "+DefaultName)
 }
 
-// dropName goes back to the default name.
+// dropName reverts to the default cluster name, and warns with the reason.
 func (o *Store) dropName(c *cmdline.Call, why string) {
 	c.Log.Warn(why, "hint", "to use the backups of the cluster configured in "+o.Settings.File+", add --cluster "+o.Cluster)
 	o.Cluster, o.isNamed, o.Settings.Cluster = DefaultName, false, nil
 }
 
-// meansUnnamed reports whether an argument is the id of an unnamed backup, or whether one of them is of another cluster.
+// meansUnnamed reports whether a command probably means the backups under the default name. That is the case if an
+// argument is the ID of such a backup, or if one of them belongs to another cluster.
 func meansUnnamed(args []string, unnamed, named []snapshot.Listing) bool {
 	isArgument := func(l snapshot.Listing) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(l.ID, arg) })
@@ -50,6 +56,7 @@ func meansUnnamed(args []string, unnamed, named []snapshot.Listing) bool {
 	if slices.ContainsFunc(named, isArgument) {
 		return false
 	}
+
 	own := make(map[string]bool)
 	for _, l := range named {
 		own[clusterID(l.Lineage)] = true
@@ -62,12 +69,12 @@ func clusterID(lineage string) string {
 	return id
 }
 
-// index lists the backups with a name in some stores. The command itself reports a store that fails.
+// index lists the backups under a cluster name in the given stores. It ignores errors, which the command itself reports later.
 func (o *Store) index(ctx context.Context, c *cmdline.Call, urls []string, name string) (all []snapshot.Listing) {
 	for _, url := range urls {
 		limited, cancel := context.WithTimeout(ctx, listTimeout)
 		stop := c.Waiting(func() string { return "list " + source.Place(url) })
-		copied := *o // an abandoned call goes on reading it
+		copied := *o // an abandoned call may keep reading its copy
 		listed, _ := timer.Within(limited, c.Log, 0, func() ([]snapshot.Listing, error) {
 			store, err := copied.Open(limited, c, url, false)
 			if err != nil {
@@ -77,12 +84,13 @@ func (o *Store) index(ctx context.Context, c *cmdline.Call, urls []string, name 
 		})
 		stop()
 		cancel()
+
 		all = append(all, listed...)
 	}
 	return all
 }
 
-// keepApart prevents the default file from giving its name to the data directories of another cluster.
+// keepApart drops the cluster name of the default configuration if the data directories belong to a different cluster.
 func (s *Salvage) keepApart(o *Store) {
 	isImplied := o.isNamed && o.Settings.IsDefault && o.Cluster != DefaultName
 	if !isImplied || s.Newest == nil || len(s.Members) == 0 {

@@ -15,7 +15,8 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// receive completes the options of a step that recover runs on this host. The configuration of this host does not count.
+// receive fills in the options from the settings that etcdha recover has sent to this host. This host's own
+// configuration is ignored.
 func (o options) receive(ctx context.Context, c *cmdline.Call, r *remote.Received) (err error) {
 	s := Settings{File: "the settings of recover"}
 	if r.Login != nil {
@@ -26,6 +27,7 @@ func (o options) receive(ctx context.Context, c *cmdline.Call, r *remote.Receive
 	if o.store != nil {
 		o.store.Settings = s
 	}
+
 	return errors.Join(o.store.receive(c, r), o.seal.receive(r), o.etcd.use(ctx, c, s))
 }
 
@@ -35,6 +37,7 @@ func receiveLogin(r *remote.Received) (*config.Cluster, error) {
 	ca, caErr := r.Save("ca.crt", login.CACert)
 	cert, certErr := r.Save("client.crt", login.Cert)
 	key, keyErr := r.Save("client.key", login.Key)
+
 	return &config.Cluster{
 		Endpoints: own.Endpoints, CACert: cmp.Or(ca, own.CACert), Cert: cmp.Or(cert, own.Cert), Key: cmp.Or(key, own.Key),
 		User: login.User, Password: config.Secret(login.Password), InsecureTransport: true, InsecureSkipVerify: login.InsecureSkipVerify,
@@ -46,6 +49,7 @@ func (o *Store) receive(c *cmdline.Call, r *remote.Received) error {
 	if o == nil || len(b.Stores) == 0 {
 		return nil
 	}
+
 	var urls []string
 	o.cacheDir = b.CacheDir
 	o.received = make(map[string]map[string]string)
@@ -61,14 +65,17 @@ func (o *Store) receive(c *cmdline.Call, r *remote.Received) error {
 		}
 		urls, o.received[store.URL] = append(urls, store.URL), secrets
 	}
+
 	if b.Cluster != "" && !o.HasCluster(c) {
 		o.Cluster, o.isNamed = b.Cluster, true
 	}
+
 	identities, identityErr := saveKeys(r, "identity", b.Identities...)
 	verifyKeys, verifyErr := saveKeys(r, "verify-key", b.VerifyKeys...)
 	setDefault(&o.URLs, urls)
 	setDefault(&o.Identities, identities)
 	setDefault(&o.VerifyKeys, verifyKeys)
+
 	return errors.Join(identityErr, verifyErr)
 }
 
@@ -96,7 +103,7 @@ func saveKeys(r *remote.Received, kind string, keys ...[]byte) (files []string, 
 	return files, nil
 }
 
-// Client returns how the settings connect to etcd, or nil if they do not say.
+// Client returns the configured connection to etcd, or nil if the configuration has none for this command.
 func (s Settings) Client() *etcdclient.Config {
 	if s.Live == nil {
 		return nil
@@ -104,25 +111,28 @@ func (s Settings) Client() *etcdclient.Config {
 	return new(clientOf(s.Live))
 }
 
-// Login returns what other hosts need to connect as the file does, or nil. It omits values that are missing here. It also omits the
-// certificate of this host, since each host has its own.
+// Login returns the configured credentials that other hosts need to connect to etcd, or nil. It omits values that
+// cannot be read here. It also omits this host's certificate, because each host has its own.
 func (s Settings) Login() *remote.Login {
 	if s.Live == nil {
 		return nil
 	}
+
 	file, own := clientOf(s.Live), hostConnection()
 	login := &remote.Login{InsecureSkipVerify: file.InsecureSkipVerify}
 	if !isUnknown(file.User, file.Password) {
 		login.User, login.Password = file.User, file.Password
 	}
+
 	cert, certErr := textfile.Read(file.Cert)
 	key, keyErr := textfile.Read(file.Key)
 	if file.Cert != own.Cert && cmp.Or(certErr, keyErr) == nil {
 		login.Cert, login.Key = cert, key
 	}
 	if file.CACert != own.CACert {
-		login.CACert, _ = textfile.Read(file.CACert) // otherwise that of each host counts
+		login.CACert, _ = textfile.Read(file.CACert) // if unreadable, each host uses its own CA file
 	}
+
 	hasFiles := len(login.Cert)+len(login.CACert) > 0
 	if login.User == "" && !hasFiles && !login.InsecureSkipVerify {
 		return nil
@@ -130,7 +140,7 @@ func (s Settings) Login() *remote.Login {
 	return login
 }
 
-// Addresses returns the endpoints of a cluster by name and by address, as URLs without a scheme. It omits those on loopback.
+// Addresses returns a cluster's endpoints, by name and by IP address, as URLs without a scheme. Loopback endpoints are omitted.
 func Addresses(ctx context.Context, cluster *config.Cluster) (urls []string) {
 	for _, address := range addresses(ctx, append([]string{cluster.Local}, cluster.Endpoints...)) {
 		urls = append(urls, "//"+address)

@@ -31,7 +31,7 @@ func (o *Store) need(c *cmdline.Call) Need {
 	return o.Need(c)
 }
 
-// given returns the stores of the command line, or else that of the variable.
+// given returns the stores from the command line or, if there are none, from ETCDHA_STORE.
 func (o *Store) given(c *cmdline.Call) []string {
 	if o.IsArgument && len(c.Args) > 0 {
 		return c.Args
@@ -39,22 +39,25 @@ func (o *Store) given(c *cmdline.Call) []string {
 	return o.URLs.Value()
 }
 
-// use completes the stores, the name and the keys from the file.
+// use fills in the stores, the cluster name and the keys from the configuration file.
 func (o *Store) use(ctx context.Context, c *cmdline.Call, s Settings, saves bool) error {
 	if o == nil {
 		return nil
 	}
+
 	s.isRequired = s.isRequired && o.need(c) != TriesStore
 	o.Settings = s
 	given := o.given(c)
 	if err := o.complete(given); err != nil {
 		return err
 	}
+
 	if s.Cluster == nil {
 		encryptsElsewhere := s.Live != nil && s.Live.Encryption.Encrypts()
 		o.mayLackKeys = len(o.completed) > 0 || encryptsElsewhere
 		return nil
 	}
+
 	if len(given) == 0 {
 		var urls []string
 		for _, store := range s.Cluster.Stores {
@@ -65,17 +68,20 @@ func (o *Store) use(ctx context.Context, c *cmdline.Call, s Settings, saves bool
 		}
 		o.URLs, o.areConfigured = *cli.NewStringSlice(urls...), true
 	}
+
 	setDefault(&o.Identities, s.usableIdentities(c, s.Cluster.Encryption.IdentityFiles))
 	o.useName(ctx, c, given, saves)
 	return o.useVerifyKeys(c, s)
 }
 
-// useVerifyKeys takes all keys of the file or none: with only some, the backups that the others have signed would be refused.
+// useVerifyKeys takes either all or none of the configured verification keys. With only some, backups signed by the
+// other keys would be refused.
 func (o *Store) useVerifyKeys(c *cmdline.Call, s Settings) error {
 	files := s.Cluster.Encryption.VerifyKeyFiles
 	if len(o.VerifyKeys.Value()) > 0 {
 		return nil
 	}
+
 	err := checkKnown("verify-key", files...)
 	if err == nil && !s.isRequired {
 		_, err = keys.Verify(files)
@@ -83,11 +89,12 @@ func (o *Store) useVerifyKeys(c *cmdline.Call, s Settings) error {
 	if err != nil {
 		return s.tolerate(c, fmt.Errorf("signatures cannot be checked: %w", err))
 	}
+
 	setDefault(&o.VerifyKeys, files)
 	return nil
 }
 
-// complete adds the parameters of the file to the given stores. It refuses a URL that could mean two of them.
+// complete adds the configured URL parameters to the given stores. It refuses a URL that matches two configured stores.
 func (o *Store) complete(given []string) error {
 	o.completed = make(map[string]string)
 	for _, url := range given {
@@ -98,6 +105,7 @@ func (o *Store) complete(given []string) error {
 		if len(meant) == 0 {
 			continue
 		}
+
 		if last := meant[len(meant)-1]; !last.IsDirectory() && !SamePlace(meant[0].URL, last.URL) {
 			err := fail.Usagef("--store is ambiguous: it matches the stores %s and %s in %s", meant[0].Name, last.Name, o.Settings.File)
 			return fail.WithHint(err, "omit --store to use all stores, or add the endpoint to the store URL")
@@ -115,14 +123,16 @@ func (o *Store) WarnOfOthers(c *cmdline.Call) {
 	}
 }
 
-// usableIdentities omits missing files: the configuration may be all that was brought to a new host. A command that needs one asks for it.
+// usableIdentities returns the configured private key files that exist. A new host may have only the configuration
+// file. A command that needs a missing key reports that later.
 func (s Settings) usableIdentities(c *cmdline.Call, files []string) []string {
 	return filter(readable(files), func(name string) bool {
 		if s.isRequired {
 			return true
 		}
+
 		err := new(seal.Identities).AddFile(name, func(string) ([]byte, error) { return nil, errors.New("needs a passphrase") })
-		_ = s.tolerate(c, err) // it only warns here
+		_ = s.tolerate(c, err) // only logs a warning here
 		return err == nil
 	})
 }
@@ -137,11 +147,12 @@ func (o *Store) useIdentitiesForFiles(f *config.File) {
 	}
 }
 
-// use completes the keys from the file. If one is missing here, only a new backup fails.
+// use fills in the encryption and signing keys from the configuration file. A missing key file fails only when a backup is saved.
 func (o *Seal) use(s Settings) {
 	if o == nil || s.Cluster == nil {
 		return
 	}
+
 	file := s.Cluster.Encryption
 	if !o.Encrypts() {
 		setDefault(&o.Recipients, file.Recipients)
@@ -150,7 +161,8 @@ func (o *Seal) use(s Settings) {
 	o.SignKey = cmp.Or(o.SignKey, file.SignKeyFile)
 }
 
-// IsImplied reports whether only the default file names the stores. A command that can do without them then only warns if they fail.
+// IsImplied reports whether the stores come only from the default configuration file. If so, a command that does not
+// need them treats their failure as a warning.
 func (o *Store) IsImplied() bool { return o.areConfigured && o.Settings.IsDefault }
 
 // Secrets returns the credentials that the settings have for a store, or nil.
@@ -164,14 +176,15 @@ func (o *Store) Secrets(rawURL string) map[string]string {
 	return nil
 }
 
-// credentialsFor returns the store of the file whose credentials apply to a URL, or nil. If the user gives a single store and
-// credentials in variables, the default file does not replace them.
+// credentialsFor returns the configured store whose credentials apply to a URL, or nil. If the user gives a single
+// store, credentials in the environment take precedence over the default configuration file.
 func (o *Store) credentialsFor(rawURL string) *config.Store {
 	s := o.Settings
 	all := s.content.Stores
 	if s.Cluster != nil { // two clusters can have their own credentials for one store
 		all = slices.Concat(s.Cluster.Stores, all)
 	}
+
 	i := slices.IndexFunc(all, func(store config.Store) bool { return SamePlace(o.WithParams(store.URL), o.WithParams(rawURL)) })
 	givesOne := !o.areConfigured && len(o.URLs.Value()) < 2
 	if usesVariables := s.IsDefault && givesOne && shellHasCredentials(rawURL); i < 0 || usesVariables {
@@ -184,7 +197,7 @@ func lacksSecret(store *config.Store) bool {
 	return isUnknown(slices.Collect(maps.Values(store.Secrets()))...)
 }
 
-// WarnOfMissingSecret explains why a store will probably say that it has no credentials.
+// WarnOfMissingSecret warns if a store's configured credentials cannot be read on this host.
 func (o *Store) WarnOfMissingSecret(c *cmdline.Call, rawURL string) {
 	if store := o.credentialsFor(rawURL); store != nil && lacksSecret(store) && !shellHasCredentials(rawURL) {
 		c.Log.Warn("the credentials of store "+store.Name+" are in a file or environment variable that cannot be read on this host",
@@ -200,12 +213,14 @@ func shellHasCredentials(rawURL string) bool {
 	return hasProfile || slices.ContainsFunc(kind.Credentials.Secrets, isExported)
 }
 
-// means reports whether a given URL names a store of the file. It may omit parameters, even the endpoint, unless the
-// environment has credentials: those may be for a bucket with the same name at the default endpoint.
+// matches reports whether a given URL names a configured store. The URL may omit parameters, even the endpoint. If the
+// environment has credentials, the endpoint must match, because they may be for a bucket of the same name on the
+// default endpoint.
 func (o *Store) means(given string, store config.Store) bool {
 	if kinds.IsDirectory(given) && store.IsDirectory() {
 		return SamePlace(given, store.URL) || sameDirectory(placeOf(given), placeOf(store.URL))
 	}
+
 	given = WithVariables(o.WithParams(given))
 	if !shellHasCredentials(given) {
 		given = inherit(given, store.URL)
@@ -213,10 +228,12 @@ func (o *Store) means(given string, store config.Store) bool {
 	return SamePlace(given, WithVariables(o.WithParams(store.URL)))
 }
 
-// sameDirectory recognizes links and bind mounts. It gives up on a network file system whose server is gone.
+// sameDirectory reports whether two paths are the same directory, even through links or bind mounts. It returns false
+// if a network file system hangs.
 func sameDirectory(a, b string) bool {
 	same := make(chan bool, 1)
 	go func() { same <- SameFile(a, b) }()
+
 	select {
 	case ok := <-same:
 		return ok
@@ -225,7 +242,7 @@ func sameDirectory(a, b string) bool {
 	}
 }
 
-// inherit adds the parameters of another URL that a URL lacks.
+// inherit returns rawURL with its missing parameters copied from other.
 func inherit(rawURL, other string) string {
 	_, from, ok := kinds.Find(other)
 	if !ok || isUnknown(other) {
@@ -234,7 +251,7 @@ func inherit(rawURL, other string) string {
 	return addParams(rawURL, func(_ storage.Kind, name string) string { return from.Query().Get(name) })
 }
 
-// WithVariables adds the parameters that a URL lacks and the variables of its provider have, such as AWS_REGION.
+// WithVariables returns a store URL with its missing parameters taken from the provider's variables, such as AWS_REGION.
 func WithVariables(rawURL string) string {
 	return addParams(rawURL, func(kind storage.Kind, name string) string { return kind.Credentials.Getenv(name) })
 }
@@ -247,6 +264,7 @@ func placeOf(rawURL string) string {
 	if !known {
 		return rawURL
 	}
+
 	_, place, err := kind.Parse(u)
 	if kinds.IsDirectory(rawURL) {
 		place, err = filepath.Abs(u.Path)
@@ -268,8 +286,8 @@ func readable(names []string) []string {
 	return filter(names, func(name string) bool { return unix.Faccessat(unix.AT_FDCWD, name, unix.R_OK, unix.AT_EACCESS) == nil })
 }
 
-// MayName reports whether one of the given URLs can name a store of a configuration. A URL without an endpoint matches any
-// endpoint, because a pod can get that from its Secret.
+// MayName reports whether any given URL could name a configured store. A URL without an endpoint matches every
+// endpoint, because a pod can get the endpoint from its Secret.
 func (o *Store) MayName(store config.Store) bool {
 	return slices.ContainsFunc(o.URLs.Value(), func(url string) bool { return o.means(inherit(o.WithParams(url), store.URL), store) })
 }

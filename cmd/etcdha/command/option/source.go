@@ -32,10 +32,10 @@ type Source struct {
 	Store Store
 	Etcd  Connection
 
-	Standby  *replay.Standby // in the data directory of a restore; nil if there is none
+	Standby  *replay.Standby // the standby copy in the target data directory, or nil
 	Restores bool            // set by a command that restores, or previews a restore; see checkNewest
-	Lenient  bool            // changes are applied although a HashKV differs
-	Stores   *source.Stores  // nil until they are opened
+	Lenient  bool            // apply changes even if a HashKV check fails
+	Stores   *source.Stores  // nil until OpenStores is called
 
 	live *snapshot.EtcdConfig // nil until the live cluster is asked
 }
@@ -51,7 +51,7 @@ func (o *Source) Flags() []cli.Flag {
 	return slices.Concat(o.Store.Flags(), []cli.Flag{o.Store.DeletedFlag()}, o.Etcd.Flags())
 }
 
-// OpenOnly opens the only argument.
+// OpenOnly opens the snapshot in the command's only argument.
 func (o *Source) OpenOnly(ctx context.Context, c *cmdline.Call) (*source.Source, error) {
 	arg, err := c.OneArg(FileOrID)
 	if err != nil {
@@ -65,7 +65,7 @@ func (o *Source) Open(ctx context.Context, c *cmdline.Call, arg string) (*source
 	return o.open(ctx, c, source.Query{Ref: arg})
 }
 
-// open is [Source.Open] with a moment, which does not apply to a file.
+// open is like [Source.Open], but the query can select a moment. The moment is ignored for a file.
 func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*source.Source, error) {
 	arg, urls := q.Ref, o.Store.URLs.Value()
 	if IsObject(arg) {
@@ -86,7 +86,7 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 		src, err := source.FromFile(arg, o.Store.identitiesToUnpack(ctx, c, arg), cmdline.Now)
 		return src, WithPermission(err)
 	case errors.Is(err, fs.ErrPermission) && filepath.Base(arg) == arg && len(urls) > 0:
-		// The working directory is closed to this user, as /root is after runuser.
+		// This user cannot read the working directory, such as /root after runuser. Treat the argument as a backup ID.
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, WithPermission(err)
 	case missingDir(arg) != "":
@@ -94,11 +94,12 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 	case len(urls) == 0:
 		return nil, fail.WithHint(fail.Usagef("no file %s", arg), "to select a backup by its id, give --store or set ETCDHA_STORE")
 	}
+
 	src, err := o.choose(ctx, c, q)
 	return src, o.withLineages(c, arg, err)
 }
 
-// identitiesToUnpack returns the function that a source calls if its file is packed.
+// identitiesToUnpack returns the callback that provides the private keys when a source unpacks a compressed or encrypted file.
 func (o *Store) identitiesToUnpack(ctx context.Context, c *cmdline.Call, name string) func() (*seal.Identities, error) {
 	return func() (*seal.Identities, error) {
 		c.Log.Info("unpacking", "file", name)
@@ -140,7 +141,7 @@ func linesForLineages(c *cmdline.Call, arg string, several *snapshot.LineagesErr
 	var lines []string
 	for _, b := range slices.Backward(several.Newest) {
 		line := Retype(c, b.ID)
-		if arg != snapshot.Latest { // only latest means the newest backup
+		if arg != snapshot.Latest { // only "latest" can be replaced by the newest backup's ID
 			line = Retype(c, arg) + " --cluster " + text.Quote(several.Cluster+"/"+b.Cluster.Lineage)
 		}
 		lines = append(lines, "from "+text.Line(b.Writer())+":", "  "+line)
@@ -162,7 +163,7 @@ func missingDir(file string) string {
 	return cmp.Or(missingDir(dir), dir)
 }
 
-// LiveTimeout is short, because the live cluster is used only to choose a lineage, and
+// LiveTimeout limits a request to the live cluster. It is short because the cluster only helps to choose a lineage, and
 // does not answer in a disaster.
 const LiveTimeout = 2 * time.Second
 
@@ -190,11 +191,13 @@ func (o *Source) Connector(c *cmdline.Call) func(context.Context) (*snapshot.Clu
 	}
 }
 
-// Connector is [Source.Connector] for a command without the flags of a connection. It returns nil if the file names no members.
+// Connector is like [Source.Connector], for a command without connection flags. It returns nil if the configuration has
+// no endpoints.
 func (s Settings) Connector() func(context.Context) (*snapshot.Cluster, error) {
 	if s.Cluster == nil || len(s.Cluster.Endpoints) == 0 {
 		return nil
 	}
+
 	config := clientOf(s.Cluster)
 	config.CommandTimeout = LiveTimeout
 	return func(ctx context.Context) (*snapshot.Cluster, error) { return ConnectBriefly(ctx, config) }
@@ -206,7 +209,7 @@ func ConnectBriefly(ctx context.Context, config snapshot.EtcdConfig) (*snapshot.
 	return snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
 }
 
-// liveConfig reads the options of the connection once: that may ask for a password.
+// liveConfig returns the connection to the live cluster. The result is cached, because reading it may prompt for a password.
 func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.EtcdConfig, error) {
 	if o.live == nil {
 		config, err := o.Etcd.Config(ctx, c)
@@ -218,8 +221,10 @@ func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.Etcd
 	return *o.live, nil
 }
 
-// KubernetesBump returns a bump that leads above every revision in the backups of the cluster. A backup can be restored a
-// second time, after the first restored cluster was raised and went on. Until that one has a backup, only the user knows it.
+// KubernetesBump returns a revision bump that exceeds every revision in the cluster's backups.
+//
+// An earlier restore of the same backup may have reached higher revisions. Unless that cluster was backed up, only the
+// user knows them, so the function logs a reminder.
 func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
 	if src.Backup == nil {
 		c.Log.Info("if you have restored this file before, use a larger --bump-revision, so that revisions do not go backwards. "+
@@ -227,10 +232,12 @@ func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (u
 			"bump-revision", restore.KubernetesBump)
 		return restore.KubernetesBump, nil
 	}
+
 	highest, err := src.HighestRevision(ctx)
 	if err != nil {
 		return 0, err
 	}
+
 	bump := restore.KubernetesBumpAbove(max(src.Backup.Revision, src.LogRevision()), highest)
 	c.Log.Info("if you have restored this backup before, you may need a higher revision bump: "+
 		"etcdha knows the revisions that the restored cluster used only if you took a backup after that restore",

@@ -23,10 +23,10 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// DefaultName is that of a cluster which the user has not named.
+// DefaultName is the cluster name that is used if the user gives none.
 const DefaultName = "default"
 
-// Store chooses a store, the backups of one cluster in it, and the keys that open them.
+// Store has the flags that select the stores, one cluster's backups in them, and the keys for these backups.
 type Store struct {
 	URLs       cli.StringSlice
 	Cluster    string // NAME or NAME/LINEAGE
@@ -37,26 +37,26 @@ type Store struct {
 	Need          func(*cmdline.Call) Need // set by the command; nil means [NeedsStore]
 	IsArgument    bool                     // set by a command whose argument is a store
 	Deletes       bool                     // set by a command that removes backups without naming them
-	WritesIfTyped bool                     // set by a command that only reads the stores, unless they are on its command line
-	NamesHosts    func() bool              // set by a command that can be about other hosts
+	WritesIfTyped bool                     // set by a command that writes only to stores on its command line
+	NamesHosts    func() bool              // set by a command that can work on other hosts
 	Settings      Settings
 
-	areConfigured  bool                         // URLs are from the file
-	isNamed        bool                         // Cluster is from the file
-	mayLackKeys    bool                         // the file is ignored, or its keys are for another cluster or store
-	completed      map[string]string            // given URLs, with the parameters that the file has for them
-	identitiesFrom string                       // the file that has given Identities, although the command is not about its cluster
-	received       map[string]map[string]string // the credentials that recover has sent, by URL
-	cacheDir       string                       // which recover has sent
+	areConfigured  bool                         // URLs come from the configuration file
+	isNamed        bool                         // Cluster comes from the configuration file
+	mayLackKeys    bool                         // the configuration is ignored, or its keys are for another cluster or store
+	completed      map[string]string            // maps each given URL to that URL with the configured parameters
+	identitiesFrom string                       // the configuration file, if only Identities come from it
+	received       map[string]map[string]string // credentials sent by etcdha recover, by store URL
+	cacheDir       string                       // download cache chosen by etcdha recover
 	params         []*StoreParam
-	identities     *seal.Identities // once they were read: a pipe gives them only once
+	identities     *seal.Identities // cached, because a pipe can be read only once
 }
 
 // Flags returns --store, --cluster, the keys, and the parameters of all kinds of store.
 func (o *Store) Flags() []cli.Flag { return o.FlagsFor("`URL` or directory of the backups") }
 
-// FlagsFor returns the flags with another usage of --store. The flag can be repeated for every command,
-// so that [Store.KeepOne] can report a second store.
+// FlagsFor is like [Store.Flags], with a custom help text for --store. Every command accepts --store repeatedly, so
+// that [Store.KeepOne] can refuse a second store.
 func (o *Store) FlagsFor(usage string) []cli.Flag {
 	return append(slices.Insert(o.PlaceFlags(usage), 2, o.KeyFlags()...), markerOf(options{store: o}))
 }
@@ -73,6 +73,7 @@ func (o *Store) PlaceFlags(usage string) []cli.Flag {
 			EnvVars:     []string{"ETCDHA_CLUSTER"},
 		},
 	}
+
 	o.params = StoreParams()
 	for _, p := range o.params {
 		flags = append(flags, p.Flag())
@@ -113,7 +114,7 @@ func (o *Store) VerifyKeyFlag() cli.Flag {
 	}
 }
 
-// IsTyped reports whether the command line names a store. A store of the environment is for every command.
+// IsTyped reports whether --store is on the command line. ETCDHA_STORE does not count, because it applies to every command.
 func (o *Store) IsTyped(c *cmdline.Call) bool { return c.IsTyped("store") }
 
 // HasCluster reports whether the user or the file has chosen a cluster.
@@ -127,12 +128,13 @@ func (o *Store) CheckGiven() error {
 	return nil
 }
 
-// KeepOne returns the store of a command that changes only one: the given one, or the first one of the file. It drops the others, and
-// says so.
+// KeepOne returns the store for a command that changes only one store. Of several configured stores, it keeps the
+// first, and warns. Several --store flags are an error.
 func (o *Store) KeepOne(c *cmdline.Call) (string, error) {
 	if err := o.CheckGiven(); err != nil {
 		return "", err
 	}
+
 	all := o.URLs.Value()
 	if len(all) > 1 && !o.areConfigured {
 		return "", fail.Usagef("--store is given %d times, but %s accepts only one store", len(all), c.Name)
@@ -150,22 +152,25 @@ func (o *Store) OpenCatalog(ctx context.Context, c *cmdline.Call, rawURL string)
 	if err != nil {
 		return nil, err
 	}
+
 	catalog.Log = c.Log
 	catalog.Store, err = o.Open(ctx, c, rawURL, false)
 	return catalog, err
 }
 
-// findCluster chooses the cluster for a command that removes nothing. Without --cluster, a store that has no
-// backups under the default name and those of exactly one other cluster means that one.
+// findCluster selects the store's only cluster if --cluster is not set, and the default name has no backups. Commands
+// that delete backups must not use it.
 func (o *Store) findCluster(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
 	if o.HasCluster(c) {
 		return nil
 	}
+
 	listed, err := catalog.Index(ctx)
 	if err != nil || len(listed) > 0 {
 		return err
 	}
-	// Without the right to list the whole store, the default stays.
+
+	// Keep the default name if the credentials cannot list the whole store.
 	if clusters, err := catalog.Clusters(ctx); err == nil && len(clusters) == 1 {
 		c.Log.Info("using the only cluster in the store", "cluster", clusters[0])
 		catalog.Cluster = clusters[0]
@@ -179,6 +184,7 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 	if storage.CheckElement(cluster) != nil || lineage != "" && storage.CheckElement(lineage) != nil {
 		return nil, fail.Usagef("--cluster %q: the name may contain only letters, digits, dots, dashes and underscores", o.Cluster)
 	}
+
 	catalog := &snapshot.Catalog{Cluster: cluster, Lineage: lineage, Now: cmdline.Now, CacheDir: o.cacheDir}
 	var err error
 	if catalog.VerifyKeys, err = keys.Verify(o.VerifyKeys.Value()); err != nil {
@@ -187,6 +193,7 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 		}
 		return nil, err
 	}
+
 	if o.identities == nil || o.identities.Len() == 0 {
 		o.identities, err = o.readIdentities(ctx)
 	}
@@ -201,9 +208,10 @@ func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create
 	store, err := answerOf(ctx, c, rawURL, func(context.Context) (storage.Store, error) {
 		return kinds.Open(ctx, o.WithParams(rawURL), create, open)
 	})
+
 	if err == nil && create {
 		exposed.Warn(c.Log, store.String())
-		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // perhaps an earlier version has made it
+		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // an older etcdha may have created this directory from a mistyped URL
 			c.Log.Warn("this store is a local directory, not a bucket, because it does not begin with s3://; "+
 				"for a bucket, use s3://bucket/prefix", "store", store.String())
 		}
@@ -227,7 +235,7 @@ func (o *Store) readIdentities(ctx context.Context) (*seal.Identities, error) {
 	})
 }
 
-// Repeat returns the flags for the same backups and keys, for a command to run next.
+// Repeat returns the flags that select the same backups and keys in a suggested command.
 func (o *Store) Repeat(c *cmdline.Call) string {
 	if len(o.URLs.Value()) == 0 {
 		return c.Repeat("config", "identity")
@@ -243,7 +251,7 @@ func (o *Store) RepeatForSave(c *cmdline.Call, rawURL string) string {
 	return " --store " + text.Quote(o.urlToType(c, rawURL)) + c.Repeat("config", "cluster")
 }
 
-// RepeatFor is [Store.Repeat] for some stores. It omits those of the environment or the configuration.
+// RepeatFor is like [Store.Repeat], for the given stores. It omits a store that comes from the environment or the configuration.
 func (o *Store) RepeatFor(c *cmdline.Call, rawURLs ...string) (s string) {
 	for _, rawURL := range rawURLs {
 		url := o.urlToType(c, rawURL)
@@ -253,6 +261,7 @@ func (o *Store) RepeatFor(c *cmdline.Call, rawURLs ...string) (s string) {
 			s += " --store " + text.Quote(url)
 		}
 	}
+
 	if isOfEndpoints := o.isNamed && c.IsTyped("endpoints", "discovery-srv"); isOfEndpoints {
 		s += " --cluster " + text.Quote(o.Cluster)
 	}
@@ -279,6 +288,7 @@ func NoBackups(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog)
 	case err != nil:
 		return err
 	}
+
 	log.Info("no backups", "store", catalog.Store.String())
 	return nil
 }

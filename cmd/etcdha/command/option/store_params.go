@@ -54,6 +54,7 @@ func (p *StoreParam) Flag() cli.Flag {
 	for _, name := range p.names() {
 		variables = append(variables, cmdline.Env(name)[0])
 	}
+
 	if p.Param.Bool {
 		return &cli.BoolFlag{Name: p.Name(), Aliases: aliases, Destination: &p.on, Usage: p.Param.Usage, EnvVars: variables, Category: p.Kind.Scheme}
 	}
@@ -67,7 +68,8 @@ func (p *StoreParam) value() string {
 	return p.text
 }
 
-// WithParams adds the parameters that the flags, and then the file, have for a store. A parameter of the URL itself wins.
+// WithParams returns a store URL with its missing parameters filled in, first from the flags and then from the
+// configuration file.
 func (o *Store) WithParams(rawURL string) string {
 	return addParams(cmp.Or(o.completed[rawURL], rawURL), func(kind storage.Kind, name string) string {
 		for _, p := range o.params {
@@ -79,7 +81,7 @@ func (o *Store) WithParams(rawURL string) string {
 	})
 }
 
-// addParams adds the parameters that a URL lacks, unless their value is "". A malformed URL is returned as it is: opening it fails.
+// addParams adds the non-empty parameters that a URL lacks. A malformed URL is returned unchanged, and fails when it is opened.
 func addParams(rawURL string, valueOf func(kind storage.Kind, name string) string) string {
 	kind, u, ok := kinds.Find(rawURL)
 	if !ok || len(kind.Params) == 0 {
@@ -89,6 +91,7 @@ func addParams(rawURL string, valueOf func(kind storage.Kind, name string) strin
 	if err != nil {
 		return rawURL
 	}
+
 	for _, p := range kind.Params {
 		if value := valueOf(kind, p.Name); value != "" && !query.Has(p.Name) {
 			query.Set(p.Name, value)
@@ -104,7 +107,8 @@ func (o *Store) urlToType(c *cmdline.Call, rawURL string) string {
 	return o.urlIf(rawURL, func(p *StoreParam) bool { return c.IsTyped(p.Name()) })
 }
 
-// URLElsewhere is [Store.urlToType] for another host, which may not have the variables of this one.
+// URLElsewhere returns a store's URL for use on another host. It includes the parameters from this host's environment
+// and configuration.
 func (o *Store) URLElsewhere(rawURL string) string {
 	return o.urlIf(rawURL, func(p *StoreParam) bool { return p.value() != "" || o.completed[rawURL] != "" })
 }
@@ -120,7 +124,8 @@ func (o *Store) URLForPods(rawURL string) string {
 	})
 }
 
-// CAIgnoredByPods returns a variable that [Store.URLForPods] ignores for a store without a CA file, and the flag to use instead.
+// CAIgnoredByPods returns the name of a CA variable that is set, but that [Store.URLForPods] ignores, and the flag to
+// use instead.
 func (o *Store) CAIgnoredByPods() (variable, flag string) {
 	for _, rawURL := range o.URLs.Value() {
 		kind, u, ok := kinds.Find(o.URLForPods(rawURL))
@@ -136,12 +141,13 @@ func (o *Store) CAIgnoredByPods() (variable, flag string) {
 	return "", ""
 }
 
-// urlIf returns the URL of a store with all parameters if one of them is needed, and otherwise as it is.
+// urlIf returns a store's URL with all its parameters if needed is true for any parameter. Otherwise, it returns rawURL.
 func (o *Store) urlIf(rawURL string, needed func(*StoreParam) bool) string {
 	kind, u, ok := kinds.Find(o.WithParams(rawURL))
 	if !ok || !slices.ContainsFunc(o.params, func(p *StoreParam) bool { return p.Kind.Scheme == kind.Scheme && needed(p) }) {
 		return rawURL
 	}
+
 	short, _, err := kind.Parse(u)
 	if err != nil {
 		return rawURL
@@ -156,7 +162,7 @@ func CheckStoreParams(c *cli.Context) error {
 		for _, name := range p.names() {
 			if len(cmdline.Given(c, name)) > 0 && !slices.ContainsFunc(texts(c), func(text string) bool {
 				kind, _, _ := kinds.Find(text)
-				return kind.Scheme == p.Kind.Scheme || strings.HasPrefix(text, p.Kind.Scheme+"://") // a key need not be valid in a URL
+				return kind.Scheme == p.Kind.Scheme || strings.HasPrefix(text, p.Kind.Scheme+"://") // an object's key may not parse as a URL
 			}) {
 				return fail.WithHint(fail.Usagef("--%s needs a store on %s, but no such store was given", name, p.Kind.Name),
 					"omit the flag, or give a store such as %s", p.Kind.Example)
@@ -166,7 +172,7 @@ func CheckStoreParams(c *cli.Context) error {
 	return nil
 }
 
-// AddCredentials gives the commands on other hosts the variables with the credentials for a store, and the files that they name.
+// AddCredentials copies a store's credential variables, and the files that they name, into the environment for other hosts.
 func AddCredentials(s remote.Environment, rawURL string) (err error) {
 	kind, _, _ := kinds.Find(rawURL)
 	for _, variable := range os.Environ() {
@@ -187,7 +193,8 @@ func IsCredential(kind storage.Kind, variable string) bool {
 	return slices.ContainsFunc(kind.Credentials.Variables, func(pattern string) bool { ok, _ := path.Match(pattern, variable); return ok })
 }
 
-// CheckFiles refuses a URL in place of a FILE, unless a file has that name, or the command can read an object there.
+// CheckFiles refuses a URL where a command expects a local file. It allows an existing file of that name, and an S3
+// object if the command can read objects.
 func CheckFiles(c *cli.Context) error {
 	if isURL(c.String("out")) {
 		return refuseURL(c, c.String("out"))
@@ -228,7 +235,7 @@ func refuseURL(c *cli.Context, url string) error {
 		"to copy another tool's object from S3 to this host: etcdha snapshot get %s FILE", ObjectURL)
 }
 
-// texts returns the arguments and the values of all flags that are text.
+// stringValues returns the positional arguments and the values of all string flags.
 func texts(c *cli.Context) []string {
 	all := c.Args().Slice()
 	for _, flag := range c.Command.Flags {

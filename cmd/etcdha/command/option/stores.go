@@ -16,18 +16,20 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// OpenAll opens all stores for a command that removes nothing. It finds hidden backups, and the only cluster of the stores. It fails
-// only if no store can be opened. limit is [source.Stores.Limit].
+// OpenAll opens all stores for a command that deletes nothing; see [Store.FindBackups]. It fails only if no store can
+// be opened. limit becomes [source.Stores.Limit].
 func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duration) (*source.Stores, error) {
 	if err := o.CheckGiven(); err != nil {
 		return nil, err
 	}
-	keys, err := o.NewCatalog(ctx) // without a limit, because it may ask for a passphrase
+
+	keys, err := o.NewCatalog(ctx) // no time limit, because it may prompt for a passphrase
 	if err != nil {
 		return nil, err
 	}
 	keys.Log = c.Log
 	o.WarnOfOthers(c)
+
 	stores := &source.Stores{Limit: limit, Log: c.Log}
 	err = stores.Add(ctx, o.URLs.Value(), func(ctx context.Context, url string) (_ *snapshot.Catalog, err error) {
 		catalog := *keys
@@ -46,23 +48,26 @@ func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duratio
 	return stores, nil
 }
 
-// agreeOnCluster gives all catalogs the same cluster, after each has looked for the only one of its store.
+// agreeOnCluster makes all catalogs use the same cluster name, after each store has selected a name on its own.
 func agreeOnCluster(ctx context.Context, stores *source.Stores, cluster string) error {
 	if !slices.ContainsFunc(stores.Open, func(s source.Store) bool { return s.Catalog.Cluster != stores.Open[0].Catalog.Cluster }) {
 		return nil
 	}
+
 	found, err := source.Read(ctx, stores, func(ctx context.Context, s source.Store) ([]string, error) {
 		if listed, err := s.Catalog.Index(ctx); len(listed) == 0 {
 			return nil, err
 		}
 		return []string{s.Catalog.Cluster}, nil
 	})
+
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(found...))))
 	if len(names) == 1 {
 		cluster = names[0]
 	} else if len(names) > 1 && !slices.Contains(names, cluster) {
 		return fail.WithHint(fail.Usagef("the stores hold different clusters: %s", strings.Join(names, ", ")), "--cluster NAME chooses one")
 	}
+
 	for _, s := range stores.Open {
 		s.Catalog.Cluster = cluster
 	}
@@ -82,15 +87,17 @@ func (o *Store) Ping(ctx context.Context, c *cmdline.Call, limit time.Duration) 
 	})
 }
 
-// answerTimeout allows a server to answer late, and a file system to be mounted on its first use.
+// answerTimeout limits a short call to a store. It allows for a slow server, and for a file system that is mounted on first use.
 const answerTimeout = 30 * time.Second
 
-// answerOf makes a short call to a store, and abandons it if it hangs, as on a mount whose server is gone.
+// callStore makes a short call to a store. It abandons a call that hangs, for example on a dead network mount.
 func answerOf[T any](ctx context.Context, c *cmdline.Call, url string, call func(context.Context) (T, error)) (T, error) {
 	limited, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+
 	slow := time.AfterFunc(answerTimeout/6, func() { c.Log.Info("waiting for a store", "store", source.Place(url)) })
 	defer slow.Stop()
+
 	value, err := timer.Within(limited, c.Log, 0, func() (T, error) { return call(limited) })
 	switch {
 	case err == nil || limited.Err() == nil:

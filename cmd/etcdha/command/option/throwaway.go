@@ -20,7 +20,7 @@ func SpoolFlag(dir *string) cli.Flag {
 		"(default: the temporary directory)", EnvVars: []string{"ETCDHA_SPOOL_DIR"}}
 }
 
-// NewSpoolDir returns a new directory for temporary files, and removes those of killed processes.
+// NewSpoolDir creates a directory for temporary files. It first removes the directories that killed processes have left.
 func NewSpoolDir(parent string) (*throwaway.Dir, error) {
 	throwaway.Sweep(cmp.Or(parent, os.TempDir()))
 	return throwaway.NewDir(parent)

@@ -13,9 +13,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// A Writer saves the backups of a command, with the same contents as those of the daemon.
+// A Writer saves backups for a command, with the same contents as the daemon's backups.
 type Writer struct {
-	// Fails makes a backup without all configured files an error, after it is stored. Otherwise that is a warning.
+	// Fails makes Save return an error, instead of a warning, if a configured file is missing. The backup is stored either way.
 	Fails bool
 
 	contents backup.Contents
@@ -23,7 +23,8 @@ type Writer struct {
 	settings Settings
 }
 
-// NewWriter returns a writer for the values of --with-files, or else for the configured files. It refuses typed files that it cannot read.
+// NewWriter returns a writer that includes the files from --with-files, or else the configured files. It fails if a
+// file from --with-files cannot be read.
 func (s Settings) NewWriter(c *cmdline.Call, typed []string) (*Writer, error) {
 	w := &Writer{contents: backup.Contents{Log: c.Log, Level: slog.LevelDebug}, areTyped: len(typed) > 0, settings: s}
 	if isOther := s.IsDefault && s.Live != s.Cluster; s.Cluster != nil && !isOther {
@@ -32,6 +33,7 @@ func (s Settings) NewWriter(c *cmdline.Call, typed []string) (*Writer, error) {
 	if !w.areTyped {
 		return w, nil
 	}
+
 	w.contents.Files = typed
 	first := w.contents
 	first.Level, w.contents.Log = slog.LevelInfo, slog.New(slog.DiscardHandler)
@@ -48,17 +50,20 @@ func (w *Writer) SaveFrom(ctx context.Context, config etcdclient.Config, s snaps
 		return nil, err
 	}
 	defer cluster.Close()
+
 	if s.Member, err = ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false); err != nil {
 		return nil, err
 	}
 	return w.Save(ctx, s, EndpointsOf(cluster))
 }
 
-// Save is [snapshot.Save] with the files and the installation. endpoints are the client URLs of the cluster of s.Member.
+// Save calls [snapshot.Save], and adds the host files and etcdha's installation. endpoints are the client URLs of
+// s.Member's cluster.
 func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []string) (*snapshot.Saved, error) {
 	if !w.areTyped && (len(s.Catalogs) == 0 || s.Seal.Recipients == nil) {
 		return snapshot.Save(ctx, s)
 	}
+
 	var unkept, err error
 	s.Files, unkept = w.contents.ReadFiles()
 	fails := w.Fails && w.settings.isRequired
@@ -70,9 +75,12 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []s
 	if unkept != nil && w.areTyped {
 		return nil, fmt.Errorf("--with-files: %w", unkept)
 	}
-	if s.Installation, err = w.contents.SealInstallation(ctx, s.Seal.Recipients); err != nil { // the line may have other keys
+
+	// Sealing can fail if the command uses other keys than the configuration.
+	if s.Installation, err = w.contents.SealInstallation(ctx, s.Seal.Recipients); err != nil {
 		s.Log.Debug("the backup does not include the configuration and its secrets", "error", err)
 	}
+
 	saved, err := snapshot.Save(ctx, s)
 	switch {
 	case saved == nil || unkept == nil:
