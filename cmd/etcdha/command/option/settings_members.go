@@ -146,8 +146,11 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 		return nil
 	}
 
-	o.isConfigured, o.zones = true, s.Live.Zones
-	file, own, endpoints := clientOf(s.Live), hostConnection(), o.Endpoints()
+	o.isConfigured = true
+	o.zones = s.Live.Zones
+	file := clientOf(s.Live)
+	own := hostConnection()
+	endpoints := o.Endpoints()
 	if !o.givesMembers() {
 		// Prefer the host's own connection to the same endpoints from the file, because it falls back to the other members.
 		o.isOfHost = overlap(ctx, file.Endpoints, own.Endpoints) && !isIdentified(c)
@@ -178,7 +181,8 @@ func (o *Connection) checkLogin(ctx context.Context, endpoints []string, file, o
 		return nil
 	}
 
-	own.CACert, own.InsecureTransport = cmp.Or(o.Client.CACert, own.CACert), o.Client.InsecureTransport
+	own.CACert = cmp.Or(o.Client.CACert, own.CACert)
+	own.InsecureTransport = o.Client.InsecureTransport
 	for _, endpoint := range endpoints {
 		if err := file.Answers(ctx, endpoint); err == nil || own.Answers(ctx, endpoint) == nil {
 			return err
@@ -196,7 +200,8 @@ func (o *Connection) useIdentity(c *cmdline.Call, s Settings, file etcdclient.Co
 	}
 
 	givesCertificate := o.Client.Cert != "" && (c.IsTyped("cert") || !o.isOfAPIServer) // see ConfigOfAPIServer
-	o.Client.CACert, o.Client.Cert = cmp.Or(o.Client.CACert, file.CACert), cmp.Or(o.Client.Cert, file.Cert)
+	o.Client.CACert = cmp.Or(o.Client.CACert, file.CACert)
+	o.Client.Cert = cmp.Or(o.Client.Cert, file.Cert)
 	o.Client.Key = cmp.Or(o.Client.Key, file.Key)
 	if !c.IsSet("insecure-skip-tls-verify") && !c.IsSet("cacert") {
 		o.Client.InsecureSkipVerify = file.InsecureSkipVerify
@@ -218,6 +223,7 @@ func (o *Connection) useIdentity(c *cmdline.Call, s Settings, file etcdclient.Co
 		return err
 	}
 
-	o.Client.User, o.hasFileIdentity = file.User, true
+	o.Client.User = file.User
+	o.hasFileIdentity = true
 	return nil
 }

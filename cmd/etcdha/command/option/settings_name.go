@@ -22,7 +22,8 @@ func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, sa
 	}
 
 	s := o.Settings
-	o.Cluster, o.isNamed = s.Cluster.Name, true
+	o.Cluster = s.Cluster.Name
+	o.isNamed = true
 	if !s.IsDefault || saves || o.Cluster == DefaultName {
 		return
 	}
@@ -44,7 +45,9 @@ func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, sa
 // dropName reverts to the default cluster name, and warns with the reason.
 func (o *Store) dropName(c *cmdline.Call, why string) {
 	c.Log.Warn(why, "hint", "to use the backups of the cluster configured in "+o.Settings.File+", add --cluster "+o.Cluster)
-	o.Cluster, o.isNamed, o.Settings.Cluster = DefaultName, false, nil
+	o.Cluster = DefaultName
+	o.isNamed = false
+	o.Settings.Cluster = nil
 }
 
 // meansUnnamed reports whether a command probably means the backups under the default name. That is the case if an

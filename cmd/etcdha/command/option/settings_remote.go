@@ -20,7 +20,8 @@ import (
 func (o options) receive(ctx context.Context, c *cmdline.Call, r *remote.Received) (err error) {
 	s := Settings{File: "the settings of recover"}
 	if r.Login != nil {
-		if s.Live, err = receiveLogin(r); err != nil {
+		s.Live, err = receiveLogin(r)
+		if err != nil {
 			return err
 		}
 	}
@@ -33,7 +34,8 @@ func (o options) receive(ctx context.Context, c *cmdline.Call, r *remote.Receive
 
 // receiveLogin returns the connection of this host, with the user and the certificates that were sent.
 func receiveLogin(r *remote.Received) (*config.Cluster, error) {
-	login, own := r.Login, hostConnection()
+	login := r.Login
+	own := hostConnection()
 	ca, caErr := r.Save("ca.crt", login.CACert)
 	cert, certErr := r.Save("client.crt", login.Cert)
 	key, keyErr := r.Save("client.key", login.Key)
@@ -63,11 +65,13 @@ func (o *Store) receive(c *cmdline.Call, r *remote.Received) error {
 			}
 			secrets[name] = file
 		}
-		urls, o.received[store.URL] = append(urls, store.URL), secrets
+		urls = append(urls, store.URL)
+		o.received[store.URL] = secrets
 	}
 
 	if b.Cluster != "" && !o.HasCluster(c) {
-		o.Cluster, o.isNamed = b.Cluster, true
+		o.Cluster = b.Cluster
+		o.isNamed = true
 	}
 
 	identities, identityErr := saveKeys(r, "identity", b.Identities...)
@@ -118,16 +122,19 @@ func (s Settings) Login() *remote.Login {
 		return nil
 	}
 
-	file, own := clientOf(s.Live), hostConnection()
+	file := clientOf(s.Live)
+	own := hostConnection()
 	login := &remote.Login{InsecureSkipVerify: file.InsecureSkipVerify}
 	if !isUnknown(file.User, file.Password) {
-		login.User, login.Password = file.User, file.Password
+		login.User = file.User
+		login.Password = file.Password
 	}
 
 	cert, certErr := textfile.Read(file.Cert)
 	key, keyErr := textfile.Read(file.Key)
 	if file.Cert != own.Cert && cmp.Or(certErr, keyErr) == nil {
-		login.Cert, login.Key = cert, key
+		login.Cert = cert
+		login.Key = key
 	}
 	if file.CACert != own.CACert {
 		login.CACert, _ = textfile.Read(file.CACert) // if unreadable, each host uses its own CA file

@@ -66,7 +66,8 @@ func (o *Store) use(ctx context.Context, c *cmdline.Call, s Settings, saves bool
 		if err := checkKnown("store", urls...); err != nil {
 			return s.tolerate(c, err)
 		}
-		o.URLs, o.areConfigured = *cli.NewStringSlice(urls...), true
+		o.URLs = *cli.NewStringSlice(urls...)
+		o.areConfigured = true
 	}
 
 	setDefault(&o.Identities, s.usableIdentities(c, s.Cluster.Encryption.IdentityFiles))
@@ -143,7 +144,8 @@ func (o *Store) useIdentitiesForFiles(f *config.File) {
 		return
 	}
 	if files := readable(f.Clusters[0].Encryption.IdentityFiles); len(files) > 0 {
-		o.Identities, o.identitiesFrom = *cli.NewStringSlice(files...), f.Path
+		o.Identities = *cli.NewStringSlice(files...)
+		o.identitiesFrom = f.Path
 	}
 }
 

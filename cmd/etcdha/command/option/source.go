@@ -67,7 +67,8 @@ func (o *Source) Open(ctx context.Context, c *cmdline.Call, arg string) (*source
 
 // open is like [Source.Open], but the query can select a moment. The moment is ignored for a file.
 func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*source.Source, error) {
-	arg, urls := q.Ref, o.Store.URLs.Value()
+	arg := q.Ref
+	urls := o.Store.URLs.Value()
 	if IsObject(arg) {
 		return o.Store.fromObject(ctx, c, arg)
 	}

@@ -64,7 +64,13 @@ func (o *Store) FlagsFor(usage string) []cli.Flag {
 // PlaceFlags is [Store.FlagsFor] without the keys and the configuration.
 func (o *Store) PlaceFlags(usage string) []cli.Flag {
 	flags := []cli.Flag{
-		&cli.StringSliceFlag{Name: "store", Destination: &o.URLs, Action: cmdline.NoneEmpty("store"), Usage: usage, EnvVars: []string{"ETCDHA_STORE"}},
+		&cli.StringSliceFlag{
+			Name:        "store",
+			Destination: &o.URLs,
+			Action:      cmdline.NoneEmpty("store"),
+			Usage:       usage,
+			EnvVars:     []string{"ETCDHA_STORE"},
+		},
 		&cli.StringFlag{
 			Name:        "cluster",
 			Destination: &o.Cluster,
@@ -187,7 +193,8 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 
 	catalog := &snapshot.Catalog{Cluster: cluster, Lineage: lineage, Now: cmdline.Now, CacheDir: o.cacheDir}
 	var err error
-	if catalog.VerifyKeys, err = keys.Verify(o.VerifyKeys.Value()); err != nil {
+	catalog.VerifyKeys, err = keys.Verify(o.VerifyKeys.Value())
+	if err != nil {
 		if o.Settings.File != "" {
 			err = fail.WithHint(err, "give --verify-key FILE, or ignore the settings in %s with --config %s", o.Settings.File, os.DevNull)
 		}

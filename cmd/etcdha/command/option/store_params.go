@@ -56,9 +56,24 @@ func (p *StoreParam) Flag() cli.Flag {
 	}
 
 	if p.Param.Bool {
-		return &cli.BoolFlag{Name: p.Name(), Aliases: aliases, Destination: &p.on, Usage: p.Param.Usage, EnvVars: variables, Category: p.Kind.Scheme}
+		return &cli.BoolFlag{
+			Name:        p.Name(),
+			Aliases:     aliases,
+			Destination: &p.on,
+			Usage:       p.Param.Usage,
+			EnvVars:     variables,
+			Category:    p.Kind.Scheme,
+		}
 	}
-	return &cli.StringFlag{Name: p.Name(), Aliases: aliases, Destination: &p.text, Action: cmdline.NotEmpty(p.Name()), Usage: p.Param.Usage, EnvVars: variables, Category: p.Kind.Scheme}
+	return &cli.StringFlag{
+		Name:        p.Name(),
+		Aliases:     aliases,
+		Destination: &p.text,
+		Action:      cmdline.NotEmpty(p.Name()),
+		Usage:       p.Param.Usage,
+		EnvVars:     variables,
+		Category:    p.Kind.Scheme,
+	}
 }
 
 func (p *StoreParam) value() string {
@@ -178,7 +193,8 @@ func AddCredentials(s remote.Environment, rawURL string) (err error) {
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
 		if value != "" && slices.Contains(kind.Credentials.Files, name) {
-			if s.Files[name], err = textfile.Read(value); err != nil {
+			s.Files[name], err = textfile.Read(value)
+			if err != nil {
 				return fail.Usagef("%s: %w", name, err)
 			}
 		} else if IsCredential(kind, name) {

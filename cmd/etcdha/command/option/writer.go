@@ -28,7 +28,9 @@ type Writer struct {
 func (s Settings) NewWriter(c *cmdline.Call, typed []string) (*Writer, error) {
 	w := &Writer{contents: backup.Contents{Log: c.Log, Level: slog.LevelDebug}, areTyped: len(typed) > 0, settings: s}
 	if isOther := s.IsDefault && s.Live != s.Cluster; s.Cluster != nil && !isOther {
-		w.contents.Files, w.contents.Config, w.contents.Cluster = s.Cluster.WithFiles, s.File, s.Cluster
+		w.contents.Files = s.Cluster.WithFiles
+		w.contents.Config = s.File
+		w.contents.Cluster = s.Cluster
 	}
 	if !w.areTyped {
 		return w, nil
@@ -36,7 +38,8 @@ func (s Settings) NewWriter(c *cmdline.Call, typed []string) (*Writer, error) {
 
 	w.contents.Files = typed
 	first := w.contents
-	first.Level, w.contents.Log = slog.LevelInfo, slog.New(slog.DiscardHandler)
+	first.Level = slog.LevelInfo
+	w.contents.Log = slog.New(slog.DiscardHandler)
 	if _, err := first.ReadFiles(); err != nil {
 		return nil, fmt.Errorf("--with-files: %w", err)
 	}
@@ -51,7 +54,8 @@ func (w *Writer) SaveFrom(ctx context.Context, config etcdclient.Config, s snaps
 	}
 	defer cluster.Close()
 
-	if s.Member, err = ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false); err != nil {
+	s.Member, err = ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false)
+	if err != nil {
 		return nil, err
 	}
 	return w.Save(ctx, s, EndpointsOf(cluster))
@@ -69,7 +73,9 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []s
 	fails := w.Fails && w.settings.isRequired
 	if s.Files != nil {
 		if foreign := w.contents.CheckOwner(ctx, s.Member.Status.Header.ClusterId, endpoints); foreign != nil {
-			s.Files, unkept, fails = nil, foreign, w.Fails
+			s.Files = nil
+			unkept = foreign
+			fails = w.Fails
 		}
 	}
 	if unkept != nil && w.areTyped {
@@ -77,7 +83,8 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []s
 	}
 
 	// Sealing can fail if the command uses other keys than the configuration.
-	if s.Installation, err = w.contents.SealInstallation(ctx, s.Seal.Recipients); err != nil {
+	s.Installation, err = w.contents.SealInstallation(ctx, s.Seal.Recipients)
+	if err != nil {
 		s.Log.Debug("the backup does not include the configuration and its secrets", "error", err)
 	}
 
