@@ -34,15 +34,15 @@ type arguments struct {
 
 // splitArgs splits a command line into commands, flags and arguments. Flags may appear anywhere, as with etcdctl. "help
 // COMMAND" is treated as --help.
-func takeApart(app *cli.App, args []string) (arguments, error) {
-	at := &cli.Command{Name: app.Name, HelpName: app.Name, Usage: app.Usage, UsageText: app.UsageText, Subcommands: app.Commands, Action: cmdline.Group}
+func splitArgs(app *cli.App, args []string) (arguments, error) {
+	current := &cli.Command{Name: app.Name, HelpName: app.Name, Usage: app.Usage, UsageText: app.UsageText, Subcommands: app.Commands, Action: cmdline.Group}
 	if len(args) > 0 && args[0] == "help" {
-		at.Subcommands = slices.Concat(at.Subcommands, helpTopics())
+		current.Subcommands = slices.Concat(current.Subcommands, helpTopics())
 		args = append(args[1:len(args):len(args)], "--help")
 	}
 
-	flags := cmdline.FlagsBelow(at)
-	sure := true
+	flags := cmdline.FlagsBelow(current)
+	allKnown := true
 	a := arguments{given: make(map[string][]string)}
 	help := false
 	for i := 0; i < len(args); i++ {
@@ -61,7 +61,7 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 			a.flags = append(a.flags, arg)
 			name, value, inline := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 			takesValue, known := flags[name]
-			sure = sure && known
+			allKnown = allKnown && known
 			switch {
 			case inline:
 			case !takesValue:
@@ -77,27 +77,27 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 			continue
 		}
 
-		if c := find(at.Subcommands, arg); c != nil && len(a.rest) == 0 {
+		if c := find(current.Subcommands, arg); c != nil && len(a.rest) == 0 {
 			a.path = append(a.path, arg)
-			at = c
+			current = c
 			flags = cmdline.FlagsBelow(c)
 			continue
 		}
 
 		// After an unknown flag, arg may be the value of that flag.
-		if len(a.rest) == 0 && sure && len(at.Subcommands) > 0 && at.ArgsUsage == "" {
-			return a, a.unknownCommand(app, at, arg)
+		if len(a.rest) == 0 && allKnown && len(current.Subcommands) > 0 && current.ArgsUsage == "" {
+			return a, a.unknownCommand(app, current, arg)
 		}
 		a.rest = append(a.rest, arg)
 	}
 
 	// Set HelpName on a copy, because urfave/cli would add the prefix a second time.
-	at = new(*at)
+	current = new(*current)
 	a.known = flags
-	a.command = at
-	at.HelpName = cmp.Or(at.HelpName, app.Name+" "+strings.Join(a.path, " "))
-	if help || len(at.Flags) == 0 && len(at.Subcommands) > 0 && len(a.flags)+len(a.rest) == 0 {
-		a.help = at
+	a.command = current
+	current.HelpName = cmp.Or(current.HelpName, app.Name+" "+strings.Join(a.path, " "))
+	if help || len(current.Flags) == 0 && len(current.Subcommands) > 0 && len(a.flags)+len(a.rest) == 0 {
+		a.help = current
 	}
 	return a, nil
 }
@@ -260,9 +260,9 @@ func blank(s string, offset int) {
 
 // securityFlags lists the flags whose environment variables must not be empty. Otherwise, a missing Secret would
 // silently turn off encryption, signatures or locks.
-var protecting = append([]string{"encrypt-to", "recipients-file", "sign-key", "verify-key"}, protectingParams()...)
+var securityFlags = append([]string{"encrypt-to", "recipients-file", "sign-key", "verify-key"}, securityParams()...)
 
-func protectingParams() []string {
+func securityParams() []string {
 	var names []string
 	for _, p := range option.StoreParams() {
 		if p.Param.Protects {
@@ -280,7 +280,7 @@ func unsetEmpty() error {
 		if value != "" || !strings.HasPrefix(name, "ETCDHA_") && !strings.HasPrefix(name, "ETCDCTL_") {
 			continue
 		}
-		if slices.ContainsFunc(protecting, func(flag string) bool { return cmdline.Env(flag)[0] == name }) {
+		if slices.ContainsFunc(securityFlags, func(flag string) bool { return cmdline.Env(flag)[0] == name }) {
 			return fail.WithHint(fail.Usagef("%s is empty", name), "unset it if you do not need this option")
 		}
 		_ = os.Unsetenv(name) // fails only for an invalid name

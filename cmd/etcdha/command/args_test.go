@@ -29,7 +29,7 @@ func TestFlagsAnywhere(t *testing.T) {
 		"snapshot status -- -f.db":                        "snapshot status -- -f.db",
 		"member add m4 --peer-urls https://10.0.0.4:2380": "member add --peer-urls https://10.0.0.4:2380 m4",
 	} {
-		a, err := takeApart(newApp("test"), strings.Fields(line))
+		a, err := splitArgs(newApp("test"), strings.Fields(line))
 		if got := strings.Join(a.inOrder(), " "); err != nil || got != want {
 			t.Errorf("%s is parsed as\n  %s (%v), want\n  %s", line, got, err, want)
 		}

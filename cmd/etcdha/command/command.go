@@ -81,14 +81,14 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	// For shell completion, pass only the command path. After an argument, or as a flag's value, the completion flag
 	// would not keep urfave/cli from running the command.
 	if args[last] == completionFlag {
-		line, err := takeApart(app, args[1:last])
+		line, err := splitArgs(app, args[1:last])
 		if err != nil {
 			return err
 		}
 		return app.RunContext(ctx, slices.Concat(args[:1], line.path, args[last:]))
 	}
 
-	line, err := takeApart(app, args[1:])
+	line, err := splitArgs(app, args[1:])
 	if err != nil {
 		return err
 	}

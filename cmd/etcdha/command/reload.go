@@ -14,7 +14,7 @@ func Reloads(args []string) bool {
 		return false
 	}
 
-	line, err := takeApart(newApp(""), args[1:])
+	line, err := splitArgs(newApp(""), args[1:])
 	_, once := line.given[cmdline.OnceFlag]
 	return err == nil && slices.Equal(line.path, []string{daemoncmd.Name}) && !once
 }

@@ -22,7 +22,7 @@ func TestEveryCommandIsWalked(t *testing.T) {
 	walked := []string{"init", "cronjob manifest"} // they make a configuration from their flags
 	walked = append(walked, "recover read")        // only init runs it, with --config
 	for _, line := range regexp.MustCompile(`(?m)^threeways .* etcdha (.*)$`).FindAllStringSubmatch(string(content), -1) {
-		typed, err := takeApart(newApp(""), strings.Fields(line[1]))
+		typed, err := splitArgs(newApp(""), strings.Fields(line[1]))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -46,11 +46,11 @@ func suggest(app *cli.App, group string, commands []*cli.Command, word string) [
 	near := paths(group, commands)
 	all := paths(app.Name, app.VisibleCommands())
 	// Allow more and more typos. Two swapped letters count as two.
-	for wrong := range max(1, len(word)/2) + 1 {
+	for typos := range max(1, len(word)/2) + 1 {
 		for _, candidates := range [][]string{near[:len(commands)], near, all} {
 			found := slices.DeleteFunc(slices.Clone(candidates), func(path string) bool {
 				name := path[strings.LastIndexByte(path, ' ')+1:]
-				return !slices.Contains(synonyms[word], name) && smetrics.WagnerFischer(word, name, 1, 1, 1) > wrong
+				return !slices.Contains(synonyms[word], name) && smetrics.WagnerFischer(word, name, 1, 1, 1) > typos
 			})
 			if len(found) > 0 {
 				return found

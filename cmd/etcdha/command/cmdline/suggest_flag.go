@@ -50,9 +50,9 @@ func Dashed(name string) string {
 // first rule that matches.
 func suggestFlags(flags []cli.Flag, typed string) (found []string) {
 	word := strings.ReplaceAll(strings.ToLower(typed), "_", "-")
-	within := func(wrong int) func(string) bool { // edit distance; two swapped letters count as two
+	within := func(typos int) func(string) bool { // edit distance; two swapped letters count as two
 		return func(name string) bool {
-			return smetrics.WagnerFischer(word, name, 1, 1, 1) <= min(wrong, (len(word)-1)/2)
+			return smetrics.WagnerFischer(word, name, 1, 1, 1) <= min(typos, (len(word)-1)/2)
 		}
 	}
 	isSynonym := func(name string) bool { return slices.Contains(flagSynonyms[word], name) }

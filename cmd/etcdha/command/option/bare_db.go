@@ -19,8 +19,8 @@ func CheckBareDB(ctx context.Context, c *cmdline.Call, src *source.Source) error
 	if err := refuseInUse(src); err != nil {
 		return err
 	}
-	if whole := salvageLine(ctx, src); whole != "" {
-		c.Log.Warn("the db may be missing the newest writes", "hint", whole)
+	if hint := salvageHint(ctx, src); hint != "" {
+		c.Log.Warn("the db may be missing the newest writes", "hint", hint)
 	}
 	return nil
 }
@@ -35,7 +35,7 @@ func refuseInUse(src *source.Source) error {
 }
 
 // salvageHint explains how to combine a db with the WAL next to it. It returns "" if there is no WAL.
-func salvageLine(ctx context.Context, src *source.Source) string {
+func salvageHint(ctx context.Context, src *source.Source) string {
 	dir, packed := src.MemberDir(ctx)
 	salvage := "make a snapshot that includes the newest writes from the WAL: etcdha restore salvage " + text.Quote(dir) + " --out FILE"
 
@@ -59,8 +59,8 @@ func WithWAL(ctx context.Context, src *source.Source, err error) error {
 	if used := refuseInUse(src); used != nil {
 		return used
 	}
-	if whole := salvageLine(ctx, src); whole != "" {
-		return fail.ReplaceHint(err, "%s", whole)
+	if hint := salvageHint(ctx, src); hint != "" {
+		return fail.ReplaceHint(err, "%s", hint)
 	}
 	return err
 }

@@ -64,7 +64,7 @@ func (o *Store) ConfiguredKeep(rawURL string) (retention.Policy, bool) {
 	// An exact match comes first, because a URL without an endpoint can mean buckets of the same name on several servers.
 	i := slices.IndexFunc(cluster.Stores, func(s config.Store) bool { return SamePlace(o.WithParams(rawURL), s.URL) })
 	if i < 0 {
-		i = slices.IndexFunc(cluster.Stores, func(s config.Store) bool { return o.means(rawURL, s) })
+		i = slices.IndexFunc(cluster.Stores, func(s config.Store) bool { return o.matches(rawURL, s) })
 	}
 	if i < 0 {
 		return retention.Policy{}, false

@@ -79,8 +79,8 @@ func (o *Members) Open(ctx context.Context, c *cmdline.Call) (*Cluster, error) {
 
 	config.Endpoints = slices.Concat(o.Others, config.Endpoints)
 	if o.Joins {
-		here := slices.DeleteFunc(slices.Clone(config.Endpoints), func(url string) bool { return !host.IsLocal(url) })
-		config.Endpoints = append(slices.DeleteFunc(config.Endpoints, host.IsLocal), here...)
+		local := slices.DeleteFunc(slices.Clone(config.Endpoints), func(url string) bool { return !host.IsLocal(url) })
+		config.Endpoints = append(slices.DeleteFunc(config.Endpoints, host.IsLocal), local...)
 	}
 	if o.KeepsCertificates {
 		config = etcdclient.KeepCertificates(config)

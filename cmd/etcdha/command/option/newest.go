@@ -43,7 +43,7 @@ func (o *Source) suspiciousError(c *cmdline.Call, ref string, choice *source.Cho
 	return fail.WithHint(err, "run the line for the state that you want:\n%s\n%s\n"+
 		"if the newer backups have the right data, make %q select them from now on:\n  %s",
 		candidate("the newest backup, which is suspicious", newer, Retype(c, newer.ID)),
-		candidate("the last trusted backup", choice.Backup, lineFor(c, choice)),
+		candidate("the last trusted backup", choice.Backup, commandFor(c, choice)),
 		ref, "etcdha snapshot accept "+newer.ID+o.Store.Repeat(c))
 }
 
@@ -62,7 +62,7 @@ func candidate(what string, b *snapshot.Backup, line string) string {
 }
 
 // commandFor returns the current command line, changed to select exactly this backup and revision.
-func lineFor(c *cmdline.Call, choice *source.Choice) string {
+func commandFor(c *cmdline.Call, choice *source.Choice) string {
 	if choice.Moment == nil {
 		return Retype(c, choice.Backup.ID)
 	}

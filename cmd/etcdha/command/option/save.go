@@ -28,7 +28,7 @@ func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot
 
 // OpenToSave opens the stores for a new backup, and returns the URLs of the available stores. unavailable joins the
 // errors of the other stores, for the caller to report after the save.
-func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.SaveOptions) (urls []string, lost, err error) {
+func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.SaveOptions) (urls []string, unavailable, err error) {
 	wanted := o.URLs.Value()
 	if len(wanted) == 0 { // saving only to a file needs no keys
 		return nil, nil, nil
@@ -49,7 +49,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		catalog.Store = stores[i]
 		err = errs[i]
 		if errors.Is(err, storage.ErrUnavailable) {
-			lost = errors.Join(lost, err)
+			unavailable = errors.Join(unavailable, err)
 			continue
 		}
 		if err != nil {
@@ -70,7 +70,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 			WarnUnencrypted(c.Log, url, catalog.Store)
 		}
 	}
-	return urls, lost, nil
+	return urls, unavailable, nil
 }
 
 // openTargets opens the stores of a save concurrently. If the save has several targets, each store must also answer a
@@ -87,7 +87,7 @@ func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string,
 			if isAlone := len(urls) == 1 && !hasFile; errs[i] != nil || isAlone {
 				return
 			}
-			_, errs[i] = answerOf(ctx, c, url, func(ctx context.Context) (any, error) {
+			_, errs[i] = callStore(ctx, c, url, func(ctx context.Context) (any, error) {
 				_, _ = changelog.Exists(ctx, stores[i], cluster) // only a timeout matters here; the save reports other errors
 				return nil, ctx.Err()
 			})

@@ -67,7 +67,7 @@ func (o options) request(ctx context.Context, c *cmdline.Call) *request {
 		r.givesStores = len(given) > 0
 		r.namesHosts = store.NamesHosts != nil && store.NamesHosts()
 		r.namesStore = func(s config.Store) bool {
-			return slices.ContainsFunc(given, func(url string) bool { return store.means(url, s) })
+			return slices.ContainsFunc(given, func(url string) bool { return store.matches(url, s) })
 		}
 		if store.HasCluster(c) {
 			r.name = store.Cluster

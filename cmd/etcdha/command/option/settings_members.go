@@ -27,7 +27,7 @@ func (r *request) addMembers(ctx context.Context, c *cmdline.Call, etcd *Connect
 	endpoints := sync.OnceValue(func() []string { return etcd.ownEndpoints(ctx, c) })
 	r.hasMembers = func() bool { return len(endpoints()) > 0 || checkVariables() != nil }
 	r.isLive = func(cluster *config.Cluster) bool {
-		return belong(ctx, endpoints(), cluster) && !lacksTLS(ctx, endpoints()[0], cluster)
+		return belongToCluster(ctx, endpoints(), cluster) && !lacksTLS(ctx, endpoints()[0], cluster)
 	}
 }
 
@@ -68,7 +68,7 @@ func (o *Connection) ownEndpoints(ctx context.Context, c *cmdline.Call) []string
 
 // belongToCluster reports whether any of the endpoints is known to be a member of the cluster. It compares addresses,
 // because two clusters can have the same ID. The cluster's credentials are sent only to its own endpoints.
-func belong(ctx context.Context, endpoints []string, cluster *config.Cluster) bool {
+func belongToCluster(ctx context.Context, endpoints []string, cluster *config.Cluster) bool {
 	if len(endpoints) == 0 {
 		return false
 	}

@@ -99,7 +99,7 @@ func (o *Store) useVerifyKeys(c *cmdline.Call, s Settings) error {
 func (o *Store) complete(given []string) error {
 	o.completed = make(map[string]string)
 	for _, url := range given {
-		meant := filter(o.Settings.content.Stores, func(store config.Store) bool { return o.means(url, store) })
+		meant := filter(o.Settings.content.Stores, func(store config.Store) bool { return o.matches(url, store) })
 		if exact := filter(meant, func(store config.Store) bool { return SamePlace(o.WithParams(url), store.URL) }); len(exact) > 0 {
 			meant = exact
 		}
@@ -218,7 +218,7 @@ func shellHasCredentials(rawURL string) bool {
 // matches reports whether a given URL names a configured store. The URL may omit parameters, even the endpoint. If the
 // environment has credentials, the endpoint must match, because they may be for a bucket of the same name on the
 // default endpoint.
-func (o *Store) means(given string, store config.Store) bool {
+func (o *Store) matches(given string, store config.Store) bool {
 	if kinds.IsDirectory(given) && store.IsDirectory() {
 		return SamePlace(given, store.URL) || sameDirectory(placeOf(given), placeOf(store.URL))
 	}
@@ -291,5 +291,5 @@ func readable(names []string) []string {
 // MayName reports whether any given URL could name a configured store. A URL without an endpoint matches every
 // endpoint, because a pod can get the endpoint from its Secret.
 func (o *Store) MayName(store config.Store) bool {
-	return slices.ContainsFunc(o.URLs.Value(), func(url string) bool { return o.means(inherit(o.WithParams(url), store.URL), store) })
+	return slices.ContainsFunc(o.URLs.Value(), func(url string) bool { return o.matches(inherit(o.WithParams(url), store.URL), store) })
 }

@@ -175,7 +175,7 @@ func (o *Store) urlIf(rawURL string, needed func(*StoreParam) bool) string {
 func CheckStoreParams(c *cli.Context) error {
 	for _, p := range StoreParams() {
 		for _, name := range p.names() {
-			if len(cmdline.Given(c, name)) > 0 && !slices.ContainsFunc(texts(c), func(text string) bool {
+			if len(cmdline.Given(c, name)) > 0 && !slices.ContainsFunc(stringValues(c), func(text string) bool {
 				kind, _, _ := kinds.Find(text)
 				return kind.Scheme == p.Kind.Scheme || strings.HasPrefix(text, p.Kind.Scheme+"://") // an object's key may not parse as a URL
 			}) {
@@ -252,7 +252,7 @@ func refuseURL(c *cli.Context, url string) error {
 }
 
 // stringValues returns the positional arguments and the values of all string flags.
-func texts(c *cli.Context) []string {
+func stringValues(c *cli.Context) []string {
 	all := c.Args().Slice()
 	for _, flag := range c.Command.Flags {
 		switch flag := flag.(type) {

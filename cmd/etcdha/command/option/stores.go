@@ -91,7 +91,7 @@ func (o *Store) Ping(ctx context.Context, c *cmdline.Call, limit time.Duration) 
 const answerTimeout = 30 * time.Second
 
 // callStore makes a short call to a store. It abandons a call that hangs, for example on a dead network mount.
-func answerOf[T any](ctx context.Context, c *cmdline.Call, url string, call func(context.Context) (T, error)) (T, error) {
+func callStore[T any](ctx context.Context, c *cmdline.Call, url string, call func(context.Context) (T, error)) (T, error) {
 	limited, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 

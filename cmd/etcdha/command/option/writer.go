@@ -68,18 +68,18 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []s
 		return snapshot.Save(ctx, s)
 	}
 
-	var unkept, err error
-	s.Files, unkept = w.contents.ReadFiles()
+	var filesErr, err error
+	s.Files, filesErr = w.contents.ReadFiles()
 	fails := w.Fails && w.settings.isRequired
 	if s.Files != nil {
 		if foreign := w.contents.CheckOwner(ctx, s.Member.Status.Header.ClusterId, endpoints); foreign != nil {
 			s.Files = nil
-			unkept = foreign
+			filesErr = foreign
 			fails = w.Fails
 		}
 	}
-	if unkept != nil && w.areTyped {
-		return nil, fmt.Errorf("--with-files: %w", unkept)
+	if filesErr != nil && w.areTyped {
+		return nil, fmt.Errorf("--with-files: %w", filesErr)
 	}
 
 	// Sealing can fail if the command uses other keys than the configuration.
@@ -90,12 +90,12 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []s
 
 	saved, err := snapshot.Save(ctx, s)
 	switch {
-	case saved == nil || unkept == nil:
+	case saved == nil || filesErr == nil:
 	case fails:
-		err = errors.Join(err, fail.ReplaceHint(backup.Incomplete(s.Files, unkept),
+		err = errors.Join(err, fail.ReplaceHint(backup.Incomplete(s.Files, filesErr),
 			"the db is stored. Correct the files in %s, or run this on a control-plane host of that cluster", w.settings.File))
 	default:
-		s.Log.Warn("the backup omits files that are listed in "+w.settings.File, "error", unkept)
+		s.Log.Warn("the backup omits files that are listed in "+w.settings.File, "error", filesErr)
 	}
 	return saved, err
 }
