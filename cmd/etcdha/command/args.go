@@ -35,7 +35,14 @@ type arguments struct {
 // splitArgs splits a command line into commands, flags and arguments. Flags may appear anywhere, as with etcdctl. "help
 // COMMAND" is treated as --help.
 func splitArgs(app *cli.App, args []string) (arguments, error) {
-	current := &cli.Command{Name: app.Name, HelpName: app.Name, Usage: app.Usage, UsageText: app.UsageText, Subcommands: app.Commands, Action: cmdline.Group}
+	current := &cli.Command{
+		Name:        app.Name,
+		HelpName:    app.Name,
+		Usage:       app.Usage,
+		UsageText:   app.UsageText,
+		Subcommands: app.Commands,
+		Action:      cmdline.Group,
+	}
 	if len(args) > 0 && args[0] == "help" {
 		current.Subcommands = slices.Concat(current.Subcommands, helpTopics())
 		args = append(args[1:len(args):len(args)], "--help")
@@ -85,7 +92,8 @@ func splitArgs(app *cli.App, args []string) (arguments, error) {
 		}
 
 		// After an unknown flag, arg may be the value of that flag.
-		if len(a.rest) == 0 && allKnown && len(current.Subcommands) > 0 && current.ArgsUsage == "" {
+		needsSubcommand := len(current.Subcommands) > 0 && current.ArgsUsage == ""
+		if len(a.rest) == 0 && allKnown && needsSubcommand {
 			return a, a.unknownCommand(app, current, arg)
 		}
 		a.rest = append(a.rest, arg)
@@ -96,7 +104,9 @@ func splitArgs(app *cli.App, args []string) (arguments, error) {
 	a.known = flags
 	a.command = current
 	current.HelpName = cmp.Or(current.HelpName, app.Name+" "+strings.Join(a.path, " "))
-	if help || len(current.Flags) == 0 && len(current.Subcommands) > 0 && len(a.flags)+len(a.rest) == 0 {
+
+	isGroup := len(current.Flags) == 0 && len(current.Subcommands) > 0
+	if help || isGroup && len(a.flags)+len(a.rest) == 0 {
 		a.help = current
 	}
 	return a, nil
