@@ -44,7 +44,8 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if c.Would("accept %s", b.ID) {
 		return nil
 	}
-	var accepted []string // in the store that has the most
+
+	var accepted []string // the longest result of any store
 	for _, stored := range copies {
 		ids, storeErr := stored.catalog.Accept(ctx, stored.Backup, o.record(c), cmdline.Random)
 		err = errors.Join(err, storeErr)
@@ -55,6 +56,7 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
+
 	switch n := len(accepted); n {
 	case 0:
 		return o.retireOthers(ctx, c, copies)
@@ -69,9 +71,10 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	return nil
 }
 
-// retireOthers gives the name to the cluster of a trusted backup, in each store that has its lineage.
+// retireOthers makes "latest" refer to the cluster of a trusted backup, in each store that has the backup's lineage.
 func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies []storedBackup) (err error) {
-	if stores := o.source.Stores; stores != nil { // a capture takes its backups into one store only
+	// Include the stores without a copy of this backup, because a capture saves its backups to only one store.
+	if stores := o.source.Stores; stores != nil {
 		for _, s := range stores.Open {
 			hasCopy := slices.ContainsFunc(copies, func(b storedBackup) bool { return b.catalog.Store.String() == s.Catalog.Store.String() })
 			if !hasCopy {
@@ -80,13 +83,15 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 			}
 		}
 	}
+
 	for _, stored := range copies {
 		if err := checkNotTakenOver(ctx, stored.catalog); err != nil {
-			// The name replaces a typed lineage, in which "latest" would mean the other cluster.
+			// The hint passes the bare cluster name. In a lineage that the user has typed, "latest" would mean the other cluster.
 			return fail.WithHint(err, "if this cluster lacks data, see docs/recover.md. Otherwise save as usual, and accept that backup:\n"+
 				"etcdha snapshot save --cluster %s\netcdha snapshot accept latest --cluster %[1]s", stored.catalog.Cluster)
 		}
 	}
+
 	isChanged := false
 	for _, stored := range copies {
 		retired, storeErr := stored.catalog.RetireOthers(ctx, stored.Backup, o.record(c), cmdline.Random)
@@ -97,13 +102,15 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 				stored.catalog.Cluster, lineage, stored.catalog.Store.String(), stored.ID)
 		}
 	}
+
 	if err == nil && !isChanged {
 		fmt.Fprintf(c.Stdout, "%s is already trusted: nothing to do\n", copies[0].ID)
 	}
 	return err
 }
 
-// checkNotTakenOver refuses a store in which the live cluster has no lineage left, so that "latest" cannot mean that cluster.
+// checkNotTakenOver returns an error if another cluster has taken over the live cluster's lineage in a store. "latest"
+// cannot refer to the live cluster until it has a new backup.
 func checkNotTakenOver(ctx context.Context, catalog *snapshot.Catalog) error {
 	live, err := catalog.WhoseLive(ctx, nil) // RetireOthers reports a store that fails
 	if err == nil && live.Lineage == "" && live.NeedsBackup {
@@ -139,7 +146,7 @@ func printSuspicious(w io.Writer, b, trusted *snapshot.Backup, flags string) {
 	console.PrintNext(w, "etcdha recover --dry-run%s", flags)
 }
 
-// warnOfSuspicious is printSuspicious for the log, which --quiet does not hide.
+// warnOfSuspicious logs the warning of printSuspicious. Unlike printed text, it is shown even with --quiet.
 func warnOfSuspicious(c *cmdline.Call, stored snapshot.Stored, flags string) {
 	b := stored.Backup
 	hint := "if this is expected: etcdha snapshot accept " + b.ID + flags

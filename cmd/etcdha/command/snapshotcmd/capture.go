@@ -61,6 +61,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if err := changelog.CheckInterval(o.interval); err != nil {
 		return fail.Usagef("--interval %v", err)
 	}
+
 	s := snapshot.SaveOptions{SpoolDir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version}
 	if err := o.seal.Apply(&s); err != nil {
 		return err
@@ -72,6 +73,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if c.Would("capture into %s every %s", o.store.URLs.Value()[0], o.interval) {
 		return nil
 	}
+
 	if _, lost, err := option.OpenToSave(ctx, c, &o.store, &s); err != nil || lost != nil {
 		return cmp.Or(err, lost)
 	}
@@ -79,6 +81,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if err != nil {
 		return err
 	}
+
 	var status capture.Status
 	err = capture.Run(ctx, capture.Options{
 		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Interval: o.interval, Now: cmdline.Now, Log: c.Log,
@@ -97,17 +100,19 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 		c.Log.Warn("the newest changes have not been written to the store", "revision", status.Revision, "error", status.Err)
 		return status.Err
 	}
+
 	console.Printf(c.Stdout, "Captured up to revision %d in %s\n", status.Revision, s.Catalogs[0].Store)
 	console.PrintNext(c.Stdout, "etcdha snapshot verify now%s", o.store.Repeat(c))
 	return nil
 }
 
-// saveBase takes the backup that a log continues.
+// saveBase takes the base backup for a change log.
 func saveBase(ctx context.Context, c *cmdline.Call, w *option.Writer, config etcdclient.Config, s snapshot.SaveOptions) error {
 	saved, err := w.SaveFrom(ctx, config, s)
 	if err != nil {
 		return err
 	}
+
 	b := saved.Stores[0].Backup
 	c.Log.Info("backup taken", "id", b.ID)
 	if !b.Trusted() {

@@ -55,8 +55,8 @@ need an --identity. --sign-key re-signs the copies of signed backups.`,
 	}
 }
 
-// keyFlags are those of a save, but variables and the file name no recipients: they are for new backups, and a copy is the same
-// byte for byte unless the user asks for another.
+// keyFlags returns the key flags of snapshot save, but ignores recipients from the environment and the configuration.
+// Those recipients are meant for new backups; a copy is re-encrypted only on request.
 func (o *copyOptions) keyFlags() []cli.Flag {
 	flags := option.WithoutSettings(o.seal.KeyFlags())
 	for _, flag := range flags {
@@ -72,6 +72,7 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		return fail.WithHint(fail.Usagef("snapshot copy requires --to URL and either one backup ID or --all"),
 			"etcdha snapshot copy latest --to s3://bucket/prefix")
 	}
+
 	seal, err := o.encryption(c)
 	if err != nil {
 		return err
@@ -80,13 +81,16 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	if err != nil {
 		return err
 	}
+
+	// A dry run stops here, because opening the target may create it.
 	if c.Would("copy %s, skipping any that the target store already has", english.Plural(len(backups), "backup",
-		"")) { // opening the target can create it
+		"")) {
 		for _, b := range backups {
 			o.result.add(c, b.ID, snapshot.Copied{}, nil)
 		}
 		return unreadable
 	}
+
 	to, err := o.source.Store.Open(ctx, c, o.to, true)
 	if err != nil {
 		return fmt.Errorf("--to: %w", err)
@@ -95,10 +99,12 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		return fail.WithHint(fail.Usagef("--to is the same store as the source, and existing backups cannot be encrypted in place"),
 			"write the encrypted copies to another directory or prefix")
 	}
+
 	o.warn(ctx, c, backups, to, seal)
 	if err := cmp.Or(o.copyTo(ctx, c, backups, to, seal), unreadable); err != nil {
 		return err
 	}
+
 	console.PrintNext(c.Stdout, "etcdha snapshot list%s", o.source.Store.RepeatFor(c, o.to))
 	return nil
 }
@@ -108,8 +114,9 @@ func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []store
 	if seal.Recipients == nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.Encryption == nil }) {
 		option.WarnUnencrypted(c.Log, o.to, to)
 	}
+
 	hasChanges := func(s source.Store) bool {
-		captured, _ := changelog.Exists(ctx, s.Catalog.Store, s.Catalog.Cluster) // the copies do not depend on it
+		captured, _ := changelog.Exists(ctx, s.Catalog.Store, s.Catalog.Cluster) // an error only suppresses this warning
 		return captured
 	}
 	if slices.ContainsFunc(o.source.Stores.Open, hasChanges) {
@@ -119,7 +126,7 @@ func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []store
 	}
 }
 
-// encryption reads the keys with which backups are encrypted on their way.
+// encryption reads the keys for re-encrypting and re-signing the copies.
 func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) {
 	if !o.seal.Encrypts() {
 		if c.IsTyped("sign-key") {
@@ -127,12 +134,14 @@ func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) 
 		}
 		return snapshot.CopyOptions{}, nil
 	}
+
 	var s snapshot.SaveOptions
 	err := o.seal.Apply(&s)
 	return snapshot.CopyOptions{Recipients: s.Seal.Recipients, SignKey: s.SignKey}, err
 }
 
-// backups returns the backups to copy, each from the first store that has it. unreadable reports the others.
+// backups returns the backups to copy, each from the first store that has it. unreadable is set if some backups cannot
+// be read in any store.
 func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []storedBackup, unreadable, _ error) {
 	if !o.all {
 		if c.Args[0] == source.Now {
@@ -146,6 +155,7 @@ func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []store
 		}
 		return []storedBackup{{choice.Backup, choice.Catalog}}, nil, nil
 	}
+
 	stores, err := o.source.OpenStores(ctx, c)
 	if err != nil {
 		return nil, nil, err
@@ -157,6 +167,7 @@ func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []store
 	if err != nil {
 		return nil, nil, err
 	}
+
 	source.WarnOfPassed(c.Log, stores.Failed)
 	all, unreadable = firstCopies(stores.Open, contents)
 	if len(all) == 0 && unreadable == nil {
@@ -177,6 +188,7 @@ func firstCopies(stores []source.Store, contents []content) (all []storedBackup,
 		}
 		problems = append(problems, in.problems...)
 	}
+
 	problems = slices.DeleteFunc(problems, func(p snapshot.Problem) bool { return seen[p.ID] })
 	if len(problems) == 0 {
 		return all, nil
@@ -190,6 +202,7 @@ func firstCopies(stores []source.Store, contents []content) (all []storedBackup,
 func (o *copyOptions) copyTo(ctx context.Context, c *cmdline.Call, all []storedBackup, to storage.Store, seal snapshot.CopyOptions) error {
 	w := c.Stdout
 	o.result.To = to.String()
+
 	var failed []error
 	for _, b := range all {
 		b.catalog.Progress = c.Progress("copy")

@@ -37,6 +37,7 @@ func deleteBackup(ctx context.Context, c *cmdline.Call, o *deleteOptions) error 
 	if len(c.Args) != 1 || c.Args[0] == "" {
 		return fail.WithHint(fail.Usagef("snapshot delete takes one argument: ID"), "to remove backups by age, use etcdha snapshot prune")
 	}
+
 	url, err := o.source.Store.KeepOne(c)
 	if err != nil {
 		return err
@@ -45,6 +46,7 @@ func deleteBackup(ctx context.Context, c *cmdline.Call, o *deleteOptions) error 
 	if err != nil {
 		return err
 	}
+
 	plan, err := catalog.PlanDelete(ctx, b, cmdline.Now())
 	if err != nil || c.Would("delete %s", b.ID) {
 		return err
@@ -52,6 +54,7 @@ func deleteBackup(ctx context.Context, c *cmdline.Call, o *deleteOptions) error 
 	if err := console.Approve(ctx, o.yes, "Delete "+b.ID+"?"); err != nil {
 		return err
 	}
+
 	if err := plan.ApplyAll(ctx, snapshot.ApplyOptions{}); err != nil {
 		return err
 	}

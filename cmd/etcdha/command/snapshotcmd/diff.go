@@ -56,6 +56,7 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 	if len(c.Args) != want {
 		return fail.WithHint(fail.Usagef("snapshot diff compares two snapshots, or one with the running cluster"), "etcdha snapshot diff FILE|ID FILE|ID, or etcdha snapshot diff FILE|ID --now")
 	}
+
 	d := kubernetes.DiffOptions{All: o.all}
 	var err error
 	if d.Selector, err = objects.NewSelector("", o.namespace); err != nil {
@@ -64,6 +65,7 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 	if d.Decrypter, err = o.encryption.Read(); err != nil {
 		return err
 	}
+
 	older, newer := o.look, o.look
 	older.Now = false
 	before, err := older.Open(ctx, c, c.Args[0], new(option.State))
@@ -71,11 +73,13 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 		return err
 	}
 	defer before.Close()
+
 	after, err := newer.Open(ctx, c, append(c.Args, "")[1], new(option.State))
 	if err != nil {
 		return err
 	}
 	defer after.Close()
+
 	if d.Prefix, err = o.look.Prefix.In(ctx, before.DB); err != nil {
 		return err
 	}
@@ -84,12 +88,14 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 			return err
 		}
 	}
+
 	if o.format.ForPeople() {
 		return kubernetes.Diff(ctx, before.DB, after.DB, d, func(found kubernetes.Difference) error {
 			printDifference(c, found)
 			return nil
 		})
 	}
+
 	out := &option.LongList{Form: o.format, Stdout: c.Stdout}
 	if err := kubernetes.Diff(ctx, before.DB, after.DB, d, func(found kubernetes.Difference) error { return out.Add(found) }); err != nil {
 		return err
@@ -97,7 +103,7 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 	return out.End()
 }
 
-// tellOtherKeys counts the keys that belong neither to Kubernetes nor to etcdha, because the comparison omits them.
+// reportOtherKeys prints the number of keys that belong to neither Kubernetes nor etcdha, because the comparison omits them.
 func tellOtherKeys(ctx context.Context, c *cmdline.Call, prefix string, before, after *dbfile.File) error {
 	var counts [2]int
 	for i, db := range []*dbfile.File{before, after} {
@@ -112,6 +118,7 @@ func tellOtherKeys(ctx context.Context, c *cmdline.Call, prefix string, before, 
 			return err
 		}
 	}
+
 	if counts != [2]int{} {
 		console.Printf(console.Unheld(c.Stderr), "Keys outside of Kubernetes are not compared: %d before, %d after.\n", counts[0], counts[1])
 	}
@@ -127,6 +134,7 @@ func printDifference(c *cmdline.Call, d kubernetes.Difference) {
 	if d.Unread != "" {
 		console.Printf(c.Stdout, "    %s\n", d.Unread)
 	}
+
 	for _, field := range d.Fields {
 		if field.Before == nil && field.After == nil {
 			console.Printf(console.Verbatim(c.Stdout), "    %s\n", field.Field)
@@ -141,6 +149,6 @@ func valueOf(value any) string {
 	if value == nil {
 		return "(none)"
 	}
-	text, _ := json.Marshal(value) // it comes from JSON
+	text, _ := json.Marshal(value) // cannot fail for a value that was decoded from JSON
 	return string(text)
 }

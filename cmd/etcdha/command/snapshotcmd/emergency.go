@@ -12,9 +12,11 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// joinBackups lets an emergency backup join those of its cluster, with their name and protection. It removes a store where that is not
-// possible: "latest" would find two clusters there, or the Secrets would be in plain text beside encrypted backups. lost has the reasons,
-// except if something else gets the snapshot and the command line names no store.
+// joinBackups makes an emergency backup use the same cluster name and protection as the existing backups in each store.
+//
+// It drops a store where that is impossible. Otherwise, "latest" would find two clusters, or plaintext Secrets would
+// lie next to encrypted backups. lost has the reasons, unless the snapshot also goes to a file and --store was not
+// typed.
 func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, urls []string) (left []string, lost error) {
 	var joined []*snapshot.Catalog
 	for i, catalog := range s.Catalogs {
@@ -29,6 +31,7 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterI
 			lost = errors.Join(lost, fmt.Errorf("store %s: %w", catalog.Store, err))
 		}
 	}
+
 	if s.Catalogs = joined; len(joined) == 0 {
 		s.Files = nil
 	}
@@ -44,17 +47,19 @@ func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint6
 		}
 		catalog.Cluster = name
 	}
+
 	listed, err := catalog.Index(ctx)
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(listed, func(a, b snapshot.Listing) int { return strings.Compare(b.ID, a.ID) }) // an id begins with its time
+	slices.SortFunc(listed, func(a, b snapshot.Listing) int { return strings.Compare(b.ID, a.ID) }) // newest first; an ID begins with its time
+
 	var unreadable error
 	for _, l := range listed {
 		b, err := catalog.Read(ctx, l)
 		switch {
 		case err != nil:
-			unreadable = fmt.Errorf("read backup %s: %w", l.ID, err) // an older one may say it
+			unreadable = fmt.Errorf("read backup %s: %w", l.ID, err) // try an older backup
 			continue
 		case b.Kind != snapshot.KindOrdinary:
 			continue
@@ -67,22 +72,25 @@ func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint6
 		}
 		return nil
 	}
+
 	if s.Seal.Recipients != nil {
-		return nil // encrypted in any case, so that the unreadable backups cannot ask for more
+		return nil // the new backup is encrypted anyway, so unreadable backups do not matter
 	}
 	return unreadable
 }
 
-// nameIn returns the name under which a store has backups of the cluster with the given id: that of the catalog, or else the only other one.
-// In a store without backups, it is that of the catalog.
+// nameIn returns the name under which a store has backups with the given cluster ID. It prefers the catalog's name, and
+// otherwise requires exactly one match. For an empty store, it returns the catalog's name.
 func nameIn(ctx context.Context, catalog *snapshot.Catalog, clusterID uint64) (string, error) {
 	if has, err := hasCluster(ctx, catalog, catalog.Cluster, clusterID); has || err != nil {
 		return catalog.Cluster, err
 	}
+
 	all, err := catalog.Clusters(ctx)
 	if err != nil {
 		return "", fail.WithHint(err, "add --cluster NAME with the cluster's name in the store")
 	}
+
 	var names []string
 	for _, name := range all {
 		has, err := hasCluster(ctx, catalog, name, clusterID)
@@ -93,6 +101,7 @@ func nameIn(ctx context.Context, catalog *snapshot.Catalog, clusterID uint64) (s
 			names = append(names, name)
 		}
 	}
+
 	switch {
 	case len(all) == 0:
 		return catalog.Cluster, nil

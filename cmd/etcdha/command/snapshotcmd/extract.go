@@ -78,18 +78,22 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 	if err := o.state.Check(c); err != nil {
 		return err
 	}
+
 	in, err := o.look.Open(ctx, c, from, &o.state)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
+
 	if e.Revision, err = o.state.RevisionIn(ctx, c, in); err != nil {
 		return err
 	}
+
 	out := console.DataWriter(c.Stdout)
 	if o.keys != "" {
 		return extractKeys(ctx, in.DB, o.keys, e.Revision, out)
 	}
+
 	if e.Prefix, err = o.look.Prefix.In(ctx, in.DB); err != nil {
 		return err
 	}
@@ -102,6 +106,7 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		defer present.Close()
 		e.Present = present.DB
 	}
+
 	result, err := kubernetes.Extract(ctx, in.DB, e, func(manifest []byte) error {
 		_, err := fmt.Fprintf(out, "---\n%s", manifest)
 		return err
@@ -120,6 +125,7 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 	case o.raw && (o.missing || o.changed):
 		return e, fail.Usagef("--raw prints objects exactly as stored, and cannot be combined with --missing or --changed")
 	}
+
 	e = kubernetes.ExtractOptions{
 		MadeAnew: strings.Contains(what, "/"), KeepAddresses: o.keepAddresses, Raw: o.raw, Missing: o.missing, Changed: o.changed,
 	}
@@ -153,6 +159,7 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 	if r.Twice {
 		c.Log.Info("kubectl rejects custom resources until their CRD exists: apply the output twice, so that the first run creates the CRDs")
 	}
+
 	switch {
 	case r.Unread > 0:
 		return fmt.Errorf("%s could not be read:\n  %w", text.Count(r.Unread, "object"), errors.Join(r.Errors...))
@@ -169,7 +176,7 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 	return fail.WithHint(fmt.Errorf("no such object exists at revision %d", revision), "an earlier backup may have it: etcdha snapshot list")
 }
 
-// extractKeys prints puts for etcdctl txn, one a line.
+// extractKeys prints one put command per key, in the input format of etcdctl txn.
 func extractKeys(ctx context.Context, db *dbfile.File, prefix string, revision int64, out io.Writer) error {
 	found := false
 	err := db.ForEachLiveAt(ctx, revision, func(r dbfile.Record) error {
@@ -180,6 +187,7 @@ func extractKeys(ctx context.Context, db *dbfile.File, prefix string, revision i
 		_, err := fmt.Fprintf(out, "put -- %q %q\n", r.Key, r.Value)
 		return err
 	})
+
 	if err == nil && !found {
 		err = fmt.Errorf("no key begins with %s at revision %d", text.Quote(prefix), revision)
 	}

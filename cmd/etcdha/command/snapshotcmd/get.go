@@ -47,7 +47,7 @@ it is unpacked and verified too.`,
 			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump,
 				Usage: "add `N` to the revision, instead of the amount that --kubernetes adds"},
 			cmdline.DryRunFlag(),
-			option.SpoolFlag(new(string)), // for the download of an object, which asks the call
+			option.SpoolFlag(new(string)), // read through Call.SpoolDir when an object is downloaded
 		}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(get, o),
 	}
@@ -62,9 +62,10 @@ func unlessObject(c *cmdline.Call) option.Need {
 }
 
 func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
-	if o.kubernetes { // an installer will restore the file
+	if o.kubernetes { // this file is part of a restore by an installer
 		ctx = diskspace.With(ctx, diskspace.Urgent)
 	}
+
 	if o.moment.IsGiven(c) && len(c.Args) == 1 && !option.IsObject(c.Args[0]) {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
 			return fail.WithHint(fail.Usagef("the output file %s already exists (a single argument is treated as the output file)",
@@ -75,10 +76,12 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 		}
 		return getMoment(ctx, c, o, "", c.Args[0])
 	}
+
 	if len(c.Args) != 2 {
 		return fail.WithHint(fail.Usagef("snapshot get takes two arguments: ID FILE"), "etcdha snapshot get latest snapshot.db")
 	}
 	id, file := c.Args[0], c.Args[1]
+
 	if bumps := o.kubernetes || o.bump > 0; bumps || o.moment.IsGiven(c) || id == source.Now {
 		if option.SameFile(id, file) {
 			return fail.Usagef("%s is both the source and the output: choose another output FILE", file)
@@ -88,6 +91,7 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if option.IsObject(id) {
 		return getObject(ctx, c, o, id, file)
 	}
+
 	src, err := o.source.OpenBackup(ctx, c, id)
 	if err != nil {
 		return err
@@ -96,20 +100,23 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if c.Would("write %s to %s", b.ID, file) {
 		return nil
 	}
+
 	write := func(src *source.Source) error { return src.Catalog.Get(ctx, src.Backup, file) }
 	if err := o.source.TryCopies(c, src, write); err != nil {
 		return fmt.Errorf("get %s: %w", b.ID, err)
 	}
+
 	console.Printf(c.Stdout, "%s written to %s, and its checksum verified\n", b.ID, file)
 	console.PrintNext(c.Stdout, "etcdha snapshot verify %s", text.Quote(file))
 	return nil
 }
 
-// getMoment writes a backup as it was at another moment. Without an id, it is the backup that leads there.
+// getMoment writes a snapshot of the selected moment to a file. If id is "", it finds the backup that covers the moment.
 func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file string) error {
 	if err := checkOutput(file); err != nil {
 		return err
 	}
+
 	src, err := o.moment.Open(ctx, c, &o.source, id)
 	if err != nil {
 		return err
@@ -119,6 +126,7 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 			return err
 		}
 	}
+
 	return o.source.TryCopies(c, src, func(src *source.Source) error { return o.write(ctx, c, src, file) })
 }
 
@@ -132,7 +140,7 @@ func checkOutput(file string) error {
 
 const outputHint = "choose a FILE in a directory with more free space"
 
-// write builds the snapshot beside its file.
+// write builds the snapshot in the output file's directory, and then renames it into place.
 func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Source, file string) error {
 	in, err := src.Input(ctx, c.Progress("fetch"))
 	if err != nil {
@@ -143,6 +151,7 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 			"which will be valid even if the source is damaged",
 			"hint", "for a data directory, use etcdha restore salvage, which also reads the WAL")
 	}
+
 	dir := filepath.Dir(file)
 	if err := diskspace.Check(ctx, dir, 2*in.Size+in.Size/8, outputHint); err != nil {
 		return err
@@ -150,11 +159,13 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 	if c.Would("write %s to %s", src.Name, file) {
 		return nil
 	}
+
 	f, err := atomicfile.Create(file)
 	if err != nil {
 		return err
 	}
 	defer f.Abort()
+
 	report, err := restore.BumpSnapshot(ctx, in, src.Moment, o.bump, dir, f)
 	if err == nil {
 		err = f.Commit()
@@ -162,6 +173,7 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 	if err != nil {
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
+
 	console.Printf(c.Stdout, "%s written to %s, with the data as of revision %d\n", src.Name, file, report.CurrentRevision())
 	if o.bump > 0 {
 		console.Printf(c.Stdout, "bumped to revision %d; all earlier revisions are marked as compacted\n",

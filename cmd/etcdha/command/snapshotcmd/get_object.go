@@ -11,8 +11,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// getObject copies another tool's object to a file. It does not unpack it, so that it also serves the formats that need
-// another program.
+// getObject copies another tool's object to a file. The object is not unpacked, so formats that need another program work too.
 func getObject(ctx context.Context, c *cmdline.Call, o *getOptions, arg, file string) error {
 	if err := checkOutput(file); err != nil {
 		return err

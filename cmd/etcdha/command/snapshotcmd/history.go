@@ -20,16 +20,17 @@ import (
 // listedPeriod is a row of the history.
 type listedPeriod struct {
 	snapshot.Period
-	Suspicious bool `json:"suspicious,omitempty"` // all backups of its lineage are
+	Suspicious bool `json:"suspicious,omitempty"` // every backup of the lineage is suspicious
 }
 
-// listHistory lists the periods of which every moment can be restored.
+// listHistory lists the time ranges that allow a point-in-time restore.
 func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *source.Stores, all *content) error {
 	for _, h := range all.lineages {
 		if h.Damage() != nil {
 			c.Log.Warn("the change log is damaged", "error", h.Damage())
 		}
 	}
+
 	periods, trusted := all.periods()
 	if done, err := o.format.Print(c.Stdout, periods); done {
 		return err
@@ -42,6 +43,7 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *s
 			"\nThe newest lineage (history of the cluster) is marked suspicious, because its backups may be missing data.\n"+
 				"A restore to \"now\" therefore selects the previous lineage. If the data is correct, run: etcdha snapshot accept ID\n")
 	}
+
 	flags := o.store.Repeat(c) + o.store.MissingIdentity(all.sound...)
 	if len(trusted) > 1 {
 		choice, err := stores.Choose(ctx, source.Query{Ref: snapshot.Latest, Unattended: true, AnyLineage: true})
@@ -54,11 +56,13 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *s
 			s.Catalog.Lineage = newest
 		}
 	}
+
 	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s", printLoss(ctx, c.Stdout, stores), flags)
 	return nil
 }
 
-// periods joins those of all stores, and returns the trusted lineages. The lineage with the newest backup is the last.
+// periods merges the restorable periods of all stores, and lists the trusted lineages. The lineage with the newest
+// backup comes last.
 func (in *content) periods() (all []listedPeriod, trusted []string) {
 	var names []string
 	parts, isTrusted, isCounted := make(map[string][]snapshot.Period), make(map[string]bool), make(map[string]bool)
@@ -70,10 +74,12 @@ func (in *content) periods() (all []listedPeriod, trusted []string) {
 			parts[name], isCounted[name+b.ID] = append(parts[name], b.Period()), true
 		}
 	}
+
 	for _, h := range in.lineages {
 		name := h.Lineage()
 		parts[name], isTrusted[name] = append(parts[name], h.Periods()...), isTrusted[name] || h.Trusted()
 	}
+
 	all = []listedPeriod{}
 	for _, name := range names {
 		for _, p := range snapshot.Periods(parts[name]) {
@@ -83,7 +89,7 @@ func (in *content) periods() (all []listedPeriod, trusted []string) {
 	return all, slices.DeleteFunc(names, func(name string) bool { return !isTrusted[name] })
 }
 
-// isFarFuture reports whether the date of a backup says nothing about its place among the others.
+// isFarFuture reports whether a backup is dated so far in the future that its date cannot be used for ordering.
 func isFarFuture(b *snapshot.Backup) bool {
 	return (&snapshot.Catalog{Now: cmdline.Now}).IsFarFuture(b.Started)
 }
@@ -100,11 +106,13 @@ func withoutDamaged(ctx context.Context, catalog *snapshot.Catalog, backups []*s
 			return err
 		})
 	}
+
 	err := reading.Wait()
 	return slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return b == nil }), err
 }
 
-// printLoss says what a restore of now would lose, if changes were captured. It returns the name of the newest state that can be restored.
+// printLoss prints how much a restore to "now" would lose, if changes were captured. It returns "now" or "latest",
+// whichever is the newest restorable state.
 func printLoss(ctx context.Context, w io.Writer, stores *source.Stores) string {
 	now, err := stores.Choose(ctx, source.Query{Ref: source.Now})
 	if err != nil {
@@ -113,6 +121,7 @@ func printLoss(ctx context.Context, w io.Writer, stores *source.Stores) string {
 	if err != nil || now.History == nil {
 		return snapshot.Latest
 	}
+
 	h := now.History
 	switch loss := cmdline.Now().Sub(h.Complete()); {
 	case len(h.Periods()) == 0:
@@ -122,6 +131,7 @@ func printLoss(ctx context.Context, w io.Writer, stores *source.Stores) string {
 	default:
 		fmt.Fprintf(w, "\nRestoring to \"now\" would lose at most the last %s.\n", roundUp(loss))
 	}
+
 	if now.Moment == nil {
 		return snapshot.Latest
 	}
@@ -133,7 +143,7 @@ func roundUp(d time.Duration) time.Duration {
 	return (d + step - 1).Truncate(step)
 }
 
-// printHistory has a column for the lineage if there are several.
+// printHistory prints the periods as a table. The lineage column appears only if there are several lineages.
 func printHistory(w io.Writer, periods []listedPeriod) error {
 	forked := slices.ContainsFunc(periods, func(p listedPeriod) bool { return p.Lineage != periods[0].Lineage })
 	tab := console.NewColumns(w)
@@ -142,6 +152,7 @@ func printHistory(w io.Writer, periods []listedPeriod) error {
 		heading = append(heading, "LINEAGE")
 	}
 	console.PrintRow(tab, heading...)
+
 	for i, p := range periods {
 		hole, lineage := "-", p.Lineage
 		switch {
@@ -153,6 +164,7 @@ func printHistory(w io.Writer, periods []listedPeriod) error {
 		if p.Suspicious {
 			lineage += " (suspicious)"
 		}
+
 		since, until := formatPeriod(p.Period)
 		row := []any{since, until, fmt.Sprintf("%d to %d", p.First, p.Last), p.Backups, hole, lineage}
 		console.PrintRow(tab, row[:len(heading)]...)

@@ -57,12 +57,14 @@ func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil || c.Would("hold %s", copies[0].ID) {
 		return err
 	}
+
 	for _, b := range copies {
 		err = errors.Join(err, b.catalog.Hold(ctx, b.Backup, o.record(c), cmdline.Random))
 	}
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintf(c.Stdout, "%s is on hold%s: prune will not remove it until you release the hold\n", copies[0].ID, o.where(copies))
 	console.PrintNext(c.Stdout, "etcdha snapshot release %s%s", copies[0].ID, o.source.Store.Repeat(c))
 	return nil
@@ -73,6 +75,7 @@ func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
+
 	id := copies[0].ID
 	copies = slices.DeleteFunc(copies, func(b storedBackup) bool { return !b.Held() })
 	if len(copies) == 0 {
@@ -81,21 +84,24 @@ func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if c.Would("release %s", id) {
 		return nil
 	}
+
 	for _, b := range copies {
 		err = errors.Join(err, b.catalog.Release(ctx, b.Backup, o.record(c)))
 	}
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintf(c.Stdout, "the hold on %s was released%s: the retention policy applies again\n", id, o.where(copies))
 	return nil
 }
 
-// where names the stores of some copies, if another store has failed and may have one, too.
+// where returns " only in STORE, ..." if another store has failed and may also have a copy. Otherwise, it returns "".
 func (o *holdOptions) where(copies []storedBackup) string {
 	if o.source.Stores == nil || len(o.source.Stores.Failed) == 0 {
 		return ""
 	}
+
 	var stores []string
 	for _, b := range copies {
 		stores = append(stores, b.catalog.Store.String())
@@ -109,7 +115,7 @@ type storedBackup struct {
 	catalog *snapshot.Catalog
 }
 
-// copies returns the backup in the arguments from each store that has it, and at least one.
+// copies returns every store's copy of the backup that the command's argument names. On success, the result is not empty.
 func (o *holdOptions) copies(ctx context.Context, c *cmdline.Call) (all []storedBackup, _ error) {
 	id, err := c.OneArg("ID")
 	if err != nil {
@@ -118,8 +124,9 @@ func (o *holdOptions) copies(ctx context.Context, c *cmdline.Call) (all []stored
 	if err := o.source.Store.CheckGiven(); err != nil {
 		return nil, err
 	}
+
 	urls := o.source.Store.URLs.Value()
-	if len(urls) > 1 && id != source.Now { // that is not a backup, as each store will say
+	if len(urls) > 1 && id != source.Now { // "now" is not a backup, and is refused below
 		choice, err := o.source.Choose(ctx, c, source.Query{Ref: id})
 		if err != nil {
 			return nil, err
@@ -132,6 +139,7 @@ func (o *holdOptions) copies(ctx context.Context, c *cmdline.Call) (all []stored
 			urls = append(urls, other.URL)
 		}
 	}
+
 	for _, url := range urls {
 		catalog, b, err := o.backup(ctx, c, url, id)
 		if err != nil {
@@ -152,6 +160,7 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id strin
 		return nil, nil, fail.WithHint(fail.Usagef("%s does not apply to deleted backups", c.Name),
 			"to keep a deleted backup, copy it to another store with etcdha snapshot copy --deleted")
 	}
+
 	option.ShowHidden(c, catalog)(ctx)
 	catalog.Connect = o.source.Connector(c)
 	b, err := catalog.Resolve(ctx, id, o.source.Live(c))

@@ -49,19 +49,23 @@ func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 			return err
 		}
 	}
+
 	in, err := o.look.Open(ctx, c, from, new(option.State))
 	if err != nil {
 		return err
 	}
 	defer in.Close()
+
 	prefix, err := o.look.Prefix.In(ctx, in.DB)
-	if err != nil { // the sizes are of use without objects, too
+	if err != nil { // the sizes are still useful
 		c.Log.Warn("objects are not counted", "error", err, "hint", fail.Hint(err))
 	}
+
 	usage, err := kubernetes.Inspect(ctx, in.DB, in.Report, cmp.Or(prefix, objects.DefaultPrefix))
 	if err != nil {
 		return err
 	}
+
 	if o.format == option.SVG {
 		_, err := console.DataWriter(c.Stdout).Write(drawUsage(in.Name, usage))
 		return err
@@ -87,12 +91,13 @@ func drawUsage(name string, u *kubernetes.Usage) []byte {
 	return treemap.SVG(fmt.Sprintf("%s: %s", name, console.Size(u.Size)), tiles)
 }
 
-// typeOf returns the type of a share, or what its keys are.
+// typeOf returns the Kubernetes type of a share, or a label for keys outside Kubernetes.
 func typeOf(s kubernetes.Share) string { return cmp.Or(s.Type, "(other keys)") }
 
 func printUsage(c *cmdline.Call, u *kubernetes.Usage) {
 	console.Printf(c.Stdout, "%s: %s of objects, %s of history that compaction would remove, %s of free space\n\n", console.Size(u.Size),
 		console.Size(u.Live), console.Size(u.History), console.Size(u.Free))
+
 	rows := console.Grid{console.Heading("type", "namespace", "objects", "size")}
 	const most = 20
 	for _, share := range u.Types[:min(len(u.Types), most)] {
@@ -102,6 +107,7 @@ func printUsage(c *cmdline.Call, u *kubernetes.Usage) {
 	if more := len(u.Types) - most; more > 0 {
 		console.Printf(c.Stdout, "and %d more; -w json lists them all\n", more)
 	}
+
 	for _, list := range []struct {
 		title   string
 		objects []kubernetes.ObjectSize

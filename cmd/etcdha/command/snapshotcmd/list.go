@@ -54,14 +54,14 @@ type listed struct {
 	*snapshot.Manifest
 	Held         bool             `json:"held"`
 	Trusted      bool             `json:"trusted"`                // not suspicious, or accepted
-	Verification *snapshot.Report `json:"verification,omitempty"` // the latest
-	Rehearsal    *snapshot.Report `json:"rehearsal,omitempty"`    // the latest
+	Verification *snapshot.Report `json:"verification,omitempty"` // the latest verification
+	Rehearsal    *snapshot.Report `json:"rehearsal,omitempty"`    // the latest rehearsal
 	Hidden       *hidden.Backup   `json:"hidden,omitempty"`
-	Stores       []string         `json:"stores,omitempty"` // that have it, if there are several
+	Stores       []string         `json:"stores,omitempty"` // the stores with a copy, if several stores are listed
 }
 
-// verified says when the backup was last verified, and how it was found. Its save verifies it first. A rehearsal does it again, and counts
-// more than a later check of only the stored bytes.
+// verified returns the column VERIFIED: the time and result of the last verification. The save counts as the first
+// verification. A passed rehearsal counts too, and outranks a later check of only the stored bytes.
 func (l listed) verified() string {
 	v, r := l.Verification, l.Rehearsal
 	if r != nil && r.Sound() && (v == nil || r.Time.After(v.Time) || v.Sound() && !v.Reached(snapshot.RungStructure)) {
@@ -80,7 +80,7 @@ type unreadable struct {
 	Error   string `json:"unreadable"`
 }
 
-// parallelReports limits the concurrent requests of a list.
+// parallelReports is the number of backups whose reports are read concurrently.
 const parallelReports = 8
 
 func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
@@ -93,10 +93,12 @@ func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 		return err
 	}
 	source.WarnOfPassed(c.Log, stores.Failed)
+
 	whole := merge(all)
 	if o.history && len(whole.backups) > 0 {
 		return listHistory(ctx, c, o, stores, whole)
 	}
+
 	for _, p := range whole.problems {
 		c.Log.Warn("entry not readable", "id", p.ID, "error", p.Err)
 	}
@@ -105,6 +107,7 @@ func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 			return err
 		}
 	}
+
 	if done, err := o.format.Print(c.Stdout, listOutput(whole.rows, whole.problems)); done || len(whole.rows) == 0 {
 		return err
 	}
@@ -130,6 +133,7 @@ func withReports(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalo
 	rows := make([]listed, len(backups))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelReports)
+
 	for i, b := range backups {
 		group.Go(func() (err error) {
 			rows[i].Manifest, rows[i].Held, rows[i].Trusted = b.Manifest, b.Held(), b.Trusted()
@@ -143,8 +147,7 @@ func withReports(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalo
 	return rows, group.Wait()
 }
 
-// listOutput is the list for programs. It includes unreadable backups, so that
-// counts are right.
+// listOutput returns the list for JSON and YAML. It includes unreadable backups, so that scripts count correctly.
 func listOutput(rows []listed, problems []snapshot.Problem) []any {
 	out := []any{}
 	for _, r := range rows {
@@ -167,8 +170,8 @@ func report(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog, b 
 	return r, err
 }
 
-// printList prints one line for each backup, oldest first. If there are several lineages, each has a
-// heading NAME/LINEAGE, the value for --cluster and its directory in the store, and the members that it had.
+// printList prints one line per backup, oldest first. With several lineages, each gets a heading with NAME/LINEAGE and
+// its members. NAME/LINEAGE is both the value for --cluster and the directory in the store.
 func printList(w io.Writer, rows []listed) error {
 	tab := console.NewColumns(w)
 	several := slices.ContainsFunc(rows, func(r listed) bool { return r.Cluster.Lineage != rows[0].Cluster.Lineage })
@@ -183,6 +186,7 @@ func printList(w io.Writer, rows []listed) error {
 		if begins {
 			fmt.Fprintln(tab, "ID\tREVISION\tKEYS\tDB\tSTORED\tLIVE\tVERIFIED\tREHEARSED")
 		}
+
 		id := r.ID
 		if r.Kind != snapshot.KindOrdinary {
 			id += " (" + r.Kind + ")"
@@ -196,20 +200,23 @@ func printList(w io.Writer, rows []listed) error {
 		if r.Hidden != nil {
 			id += " (" + r.Hidden.String() + ")"
 		}
+
 		console.PrintRow(tab, id, r.Revision, r.TotalKeys, console.Size(r.DB.Size), console.Size(r.Stored.Size), r.HashKV.Live, r.verified(), proven(r.Rehearsal))
 	}
 	return tab.Flush()
 }
 
-// membersOf returns the names of the members that a lineage had, in the order in which they came. Two clusters with the same name differ in
-// them.
+// membersOf returns the names of all members that a lineage has had, in order of appearance. They help to tell apart
+// two clusters with the same name.
 func membersOf(rows []listed, lineage string) []string {
 	var names []string
 	for _, r := range rows {
 		if r.Cluster.Lineage != lineage {
 			continue
 		}
-		for _, m := range slices.Concat(r.Members, []snapshot.StoredMember{{ID: r.Member.ID, Name: r.Member.Name}}) { // earlier versions kept only the second one
+
+		// An old manifest records only the member that the snapshot came from.
+		for _, m := range slices.Concat(r.Members, []snapshot.StoredMember{{ID: r.Member.ID, Name: r.Member.Name}}) {
 			if name := cmp.Or(m.Name, m.ID); !slices.Contains(names, name) {
 				names = append(names, name)
 			}
@@ -224,6 +231,7 @@ func proven(r *snapshot.Report) string {
 	if r == nil {
 		return "-"
 	}
+
 	at := toTheMinute(r.Time)
 	switch {
 	case !r.Sound():

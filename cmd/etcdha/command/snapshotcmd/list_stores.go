@@ -14,16 +14,16 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// content is what a list shows of one store, or of all.
+// content holds the data that snapshot list shows for one store, or merged for all stores.
 type content struct {
 	store    string
 	backups  []*snapshot.Backup // oldest first
 	problems []snapshot.Problem
 	rows     []listed           // without --history
-	sound    []*snapshot.Backup // with --history: not found damaged
-	lineages []*replay.History  // of those
+	sound    []*snapshot.Backup // with --history: the backups not known to be damaged
+	lineages []*replay.History  // with --history: the histories of the sound backups
 
-	// suspicious is the newest backup of one store if it is suspicious, and trusted is the last trusted one. Both may be nil.
+	// suspicious is the store's newest backup, if that backup is suspicious. trusted is the last trusted backup. Both may be nil.
 	suspicious, trusted *snapshot.Backup
 }
 
@@ -32,6 +32,7 @@ func (o *listOptions) read(ctx context.Context, c *cmdline.Call, catalog *snapsh
 	if in.backups, in.problems, err = catalog.List(ctx); err != nil {
 		return nil, err
 	}
+
 	if o.history {
 		if in.sound, err = withoutDamaged(ctx, catalog, slices.Clone(in.backups)); err == nil {
 			in.lineages, err = replay.Lineages(ctx, catalog, in.sound)
@@ -62,7 +63,8 @@ func (o *listOptions) read(ctx context.Context, c *cmdline.Call, catalog *snapsh
 	return in, err
 }
 
-// merge returns the content of all stores. A backup has one row, from the first store that has it, so that programs can count them.
+// merge combines the contents of all stores. Each backup gets a single row, from the first store that has it, so that
+// scripts can count backups.
 func merge(all []*content) *content {
 	whole, rowOf := new(content), make(map[string]int)
 	for _, in := range all {
@@ -76,6 +78,7 @@ func merge(all []*content) *content {
 			}
 		}
 	}
+
 	byStart := func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) }
 	slices.SortStableFunc(whole.backups, byStart)
 	slices.SortStableFunc(whole.sound, byStart)
@@ -83,11 +86,12 @@ func merge(all []*content) *content {
 	return whole
 }
 
-// noBackups returns an error unless an empty list is the whole truth.
+// noBackups explains an empty list. It returns an error if a store has failed, or if the name or the URL is probably wrong.
 func noBackups(ctx context.Context, c *cmdline.Call, o *option.Store, stores *source.Stores) error {
 	if len(stores.Failed) > 0 {
 		return stores.Failed[0].Reason
 	}
+
 	for _, s := range stores.Open {
 		if err := option.NoBackups(ctx, c.Log, s.Catalog); err != nil {
 			return o.WithNearby(ctx, c, err, stores.Open...)

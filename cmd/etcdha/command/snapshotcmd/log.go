@@ -63,6 +63,7 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 	if err != nil {
 		return err
 	}
+
 	l := kubernetes.LogOptions{Prefix: o.look.Prefix.Value, All: o.all || what != ""}
 	if l.Selector, err = objects.NewSelector(what, o.namespace); err != nil {
 		return fail.As(fail.ErrUsage, err)
@@ -75,19 +76,22 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 			return err
 		}
 	}
+
 	return o.print(ctx, c, from, l)
 }
 
-// print reads the changes a second time if they turn out to have another prefix. Captured changes have no db in which to find it first.
+// print reads and prints the changes. If their keys turn out to use another prefix, it starts again with that prefix.
+// The prefix cannot be detected in advance, because captured changes come without a db.
 func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l kubernetes.LogOptions) error {
 	out := newChangeList(c, o.format)
 	r := &logReader{logOptions: o, Call: c, log: kubernetes.NewLog(l, out.print), since: l.Since}
 	if err := r.read(ctx, from); err != nil {
 		if r.log.Revision() > 0 {
-			_ = r.log.Flush() // the changes before the error are true
+			_ = r.log.Flush() // still print the changes that were read before the error
 		}
 		return err
 	}
+
 	switch found, err := r.log.FoundPrefix(); {
 	case o.look.Prefix.IsKnown, found == l.Prefix:
 	case err != nil:
@@ -96,17 +100,18 @@ func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l 
 		l.Prefix, o.look.Prefix.IsKnown = found, true
 		return o.print(ctx, c, from, l)
 	}
+
 	if err := r.log.Flush(); err != nil {
 		return err
 	}
 	return out.end()
 }
 
-// changeList prints changes. It keeps none of them, because there can be more than fit into memory.
+// changeList prints changes as they arrive. It does not keep them, because they may not fit in memory.
 type changeList struct {
 	*cmdline.Call
 	form    option.Format
-	long    *option.LongList // for programs
+	long    *option.LongList // for JSON and YAML
 	widths  []int
 	started bool
 }
@@ -117,7 +122,7 @@ func newChangeList(c *cmdline.Call, form option.Format) *changeList {
 
 var changeHeading = console.Heading("time", "revision", "change", "object", "by")
 
-// print prints the next changes. Columns can become wider than they were for earlier ones.
+// print prints the next batch of changes. A column may be wider than in earlier batches.
 func (l *changeList) print(changes []kubernetes.Change) error {
 	if !l.form.ForPeople() {
 		for _, change := range changes {
@@ -127,6 +132,7 @@ func (l *changeList) print(changes []kubernetes.Change) error {
 		}
 		return nil
 	}
+
 	var rows console.Grid
 	if !l.started {
 		rows, l.started = append(rows, changeHeading), true
@@ -134,6 +140,7 @@ func (l *changeList) print(changes []kubernetes.Change) error {
 	for _, change := range changes {
 		rows = append(rows, l.row(change))
 	}
+
 	for _, row := range rows {
 		l.measure(row)
 	}
@@ -166,6 +173,7 @@ func timeOf(c kubernetes.Change) string {
 	case c.To.IsZero():
 		return "after " + c.From.UTC().Format(time.DateTime)
 	}
+
 	half := c.To.Sub(c.From) / 2
 	at := c.From.Add(half).UTC().Format(time.DateTime)
 	if half >= time.Second/2 {
