@@ -95,7 +95,8 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 	isChanged := false
 	for _, stored := range copies {
 		retired, storeErr := stored.catalog.RetireOthers(ctx, stored.Backup, o.record(c), cmdline.Random)
-		err, isChanged = errors.Join(err, storeErr), isChanged || len(retired) > 0
+		err = errors.Join(err, storeErr)
+		isChanged = isChanged || len(retired) > 0
 		for _, lineage := range retired {
 			console.Printf(c.Stdout, "lineage %s/%s is marked as no longer in use in store %s; its backups are kept.\n\"latest\" now "+
 				"selects backups of the cluster that backup %s came from\n",

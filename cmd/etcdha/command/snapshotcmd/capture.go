@@ -87,7 +87,8 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Interval: o.interval, Now: cmdline.Now, Log: c.Log,
 		Save: func(ctx context.Context, newLineage bool) error {
 			s := s
-			s.NewLineage, s.Progress = newLineage, c.Progress("snapshot")
+			s.NewLineage = newLineage
+			s.Progress = c.Progress("snapshot")
 			return saveBase(ctx, c, writer, config, s)
 		},
 		FindHidden: option.ShowHidden(c, s.Catalogs[0]),

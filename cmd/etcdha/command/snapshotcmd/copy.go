@@ -47,8 +47,17 @@ With --encrypt-to, the copies are encrypted. Backups that are encrypted to other
 need an --identity. --sign-key re-signs the copies of signed backups.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
-			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "copy all backups of the cluster; with --cluster NAME/LINEAGE, only those of that lineage"},
-			&cli.StringFlag{Name: "to", Destination: &o.to, Action: cmdline.NotEmpty("to"), Usage: "`URL` or directory of the target store"},
+			&cli.BoolFlag{
+				Name:        "all",
+				Destination: &o.all,
+				Usage:       "copy all backups of the cluster; with --cluster NAME/LINEAGE, only those of that lineage",
+			},
+			&cli.StringFlag{
+				Name:        "to",
+				Destination: &o.to,
+				Action:      cmdline.NotEmpty("to"),
+				Usage:       "`URL` or directory of the target store",
+			},
 			o.format.ResultFlag(),
 		}, o.keyFlags(), o.source.Flags()),
 		Action: cmdline.Action(copyWithResult, o),
@@ -83,8 +92,7 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	}
 
 	// A dry run stops here, because opening the target may create it.
-	if c.Would("copy %s, skipping any that the target store already has", english.Plural(len(backups), "backup",
-		"")) {
+	if c.Would("copy %s, skipping any that the target store already has", english.Plural(len(backups), "backup", "")) {
 		for _, b := range backups {
 			o.result.add(c, b.ID, snapshot.Copied{}, nil)
 		}
@@ -183,7 +191,8 @@ func firstCopies(stores []source.Store, contents []content) (all []storedBackup,
 	for i, in := range contents {
 		for _, b := range in.backups {
 			if !seen[b.ID] {
-				seen[b.ID], all = true, append(all, storedBackup{b, stores[i].Catalog})
+				seen[b.ID] = true
+				all = append(all, storedBackup{b, stores[i].Catalog})
 			}
 		}
 		problems = append(problems, in.problems...)
@@ -215,9 +224,12 @@ func (o *copyOptions) copyTo(ctx context.Context, c *cmdline.Call, all []storedB
 			fmt.Fprintf(w, "  %s  %s\n", console.Paint(w, console.Red, "FAIL"), b.ID)
 			failed = append(failed, err)
 		case copied.Damaged != nil:
+			state := "already exists"
+			if copied.Data {
+				state = "copied"
+			}
 			fmt.Fprintf(w, "  %s  %s  %s, but damaged metadata was skipped (such as a report, or a hold that prevents pruning)\n",
-				console.Paint(w, console.Yellow, "part"), b.ID,
-				map[bool]string{true: "copied", false: "already exists"}[copied.Data])
+				console.Paint(w, console.Yellow, "part"), b.ID, state)
 			failed = append(failed, copied.Damaged)
 		case copied.Data:
 			fmt.Fprintf(w, "  %s  %s  %s copied and read back\n", console.Paint(w, console.Green, "ok  "), b.ID, console.Size(b.Stored.Size))

@@ -59,14 +59,17 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 
 	d := kubernetes.DiffOptions{All: o.all}
 	var err error
-	if d.Selector, err = objects.NewSelector("", o.namespace); err != nil {
+	d.Selector, err = objects.NewSelector("", o.namespace)
+	if err != nil {
 		return err
 	}
-	if d.Decrypter, err = o.encryption.Read(); err != nil {
+	d.Decrypter, err = o.encryption.Read()
+	if err != nil {
 		return err
 	}
 
-	older, newer := o.look, o.look
+	older := o.look
+	newer := o.look
 	older.Now = false
 	before, err := older.Open(ctx, c, c.Args[0], new(option.State))
 	if err != nil {
@@ -80,7 +83,8 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 	}
 	defer after.Close()
 
-	if d.Prefix, err = o.look.Prefix.In(ctx, before.DB); err != nil {
+	d.Prefix, err = o.look.Prefix.In(ctx, before.DB)
+	if err != nil {
 		return err
 	}
 	if o.namespace == "" {

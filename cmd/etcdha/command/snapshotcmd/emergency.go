@@ -23,7 +23,8 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterI
 		err := o.join(ctx, c, clusterID, s, catalog)
 		switch {
 		case err == nil:
-			joined, left = append(joined, catalog), append(left, urls[i])
+			joined = append(joined, catalog)
+			left = append(left, urls[i])
 		case errors.Is(err, fail.ErrUsage) && (s.File != "" || s.Out != nil) && !o.store.IsTyped(c):
 			c.Log.Warn("the emergency backup is saved only to the file, not to this store", "store", catalog.Store.String(), "reason",
 				err, "hint", fail.Hint(err))
@@ -32,7 +33,8 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterI
 		}
 	}
 
-	if s.Catalogs = joined; len(joined) == 0 {
+	s.Catalogs = joined
+	if len(joined) == 0 {
 		s.Files = nil
 	}
 	return left, lost

@@ -45,13 +45,21 @@ covers the requested revision or time. Secrets are printed in plain text.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
 		}, o.state.Flags(), []cli.Flag{
-			&cli.BoolFlag{Name: "missing", Destination: &o.missing, Usage: "print only objects that are missing from the running cluster"},
+			&cli.BoolFlag{
+				Name:        "missing",
+				Destination: &o.missing,
+				Usage:       "print only objects that are missing from the running cluster",
+			},
 			&cli.BoolFlag{
 				Name:        "changed",
 				Destination: &o.changed,
 				Usage:       "print only objects that have changed in the running cluster, as input for kubectl replace",
 			},
-			&cli.BoolFlag{Name: "keep-addresses", Destination: &o.keepAddresses, Usage: "keep allocated addresses and node ports of Services"},
+			&cli.BoolFlag{
+				Name:        "keep-addresses",
+				Destination: &o.keepAddresses,
+				Usage:       "keep allocated addresses and node ports of Services",
+			},
 			&cli.BoolFlag{Name: "raw", Destination: &o.raw, Usage: "print everything as it was stored, status and uids included"},
 			&cli.StringFlag{
 				Name:        "prefix",
@@ -85,7 +93,8 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 	}
 	defer in.Close()
 
-	if e.Revision, err = o.state.RevisionIn(ctx, c, in); err != nil {
+	e.Revision, err = o.state.RevisionIn(ctx, c, in)
+	if err != nil {
 		return err
 	}
 
@@ -94,7 +103,8 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		return extractKeys(ctx, in.DB, o.keys, e.Revision, out)
 	}
 
-	if e.Prefix, err = o.look.Prefix.In(ctx, in.DB); err != nil {
+	e.Prefix, err = o.look.Prefix.In(ctx, in.DB)
+	if err != nil {
 		return err
 	}
 	e.Present = in.DB
@@ -129,7 +139,8 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 	e = kubernetes.ExtractOptions{
 		MadeAnew: strings.Contains(what, "/"), KeepAddresses: o.keepAddresses, Raw: o.raw, Missing: o.missing, Changed: o.changed,
 	}
-	if e.Selector, err = objects.NewSelector(what, o.namespace); err != nil {
+	e.Selector, err = objects.NewSelector(what, o.namespace)
+	if err != nil {
 		return e, fail.As(fail.ErrUsage, err)
 	}
 	e.Decrypter, err = o.encryption.Read()

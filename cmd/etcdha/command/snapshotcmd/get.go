@@ -80,7 +80,8 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if len(c.Args) != 2 {
 		return fail.WithHint(fail.Usagef("snapshot get takes two arguments: ID FILE"), "etcdha snapshot get latest snapshot.db")
 	}
-	id, file := c.Args[0], c.Args[1]
+	id := c.Args[0]
+	file := c.Args[1]
 
 	if bumps := o.kubernetes || o.bump > 0; bumps || o.moment.IsGiven(c) || id == source.Now {
 		if option.SameFile(id, file) {
@@ -122,7 +123,8 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 		return err
 	}
 	if o.kubernetes && o.bump == 0 {
-		if o.bump, err = option.KubernetesBump(ctx, c, src); err != nil {
+		o.bump, err = option.KubernetesBump(ctx, c, src)
+		if err != nil {
 			return err
 		}
 	}

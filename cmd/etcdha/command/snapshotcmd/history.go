@@ -65,19 +65,23 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *s
 // backup comes last.
 func (in *content) periods() (all []listedPeriod, trusted []string) {
 	var names []string
-	parts, isTrusted, isCounted := make(map[string][]snapshot.Period), make(map[string]bool), make(map[string]bool)
+	parts := make(map[string][]snapshot.Period)
+	isTrusted := make(map[string]bool)
+	isCounted := make(map[string]bool)
 	for _, b := range in.sound {
 		if name := b.Cluster.Lineage; b.Kind == snapshot.KindOrdinary && !isCounted[name+b.ID] {
 			if isDated := !isFarFuture(b); isDated || len(parts[name]) == 0 {
 				names = append(slices.DeleteFunc(names, func(other string) bool { return other == name }), name)
 			}
-			parts[name], isCounted[name+b.ID] = append(parts[name], b.Period()), true
+			parts[name] = append(parts[name], b.Period())
+			isCounted[name+b.ID] = true
 		}
 	}
 
 	for _, h := range in.lineages {
 		name := h.Lineage()
-		parts[name], isTrusted[name] = append(parts[name], h.Periods()...), isTrusted[name] || h.Trusted()
+		parts[name] = append(parts[name], h.Periods()...)
+		isTrusted[name] = isTrusted[name] || h.Trusted()
 	}
 
 	all = []listedPeriod{}
@@ -154,7 +158,8 @@ func printHistory(w io.Writer, periods []listedPeriod) error {
 	console.PrintRow(tab, heading...)
 
 	for i, p := range periods {
-		hole, lineage := "-", p.Lineage
+		hole := "-"
+		lineage := p.Lineage
 		switch {
 		case i > 0 && periods[i-1].Lineage != p.Lineage:
 			hole = "fork"

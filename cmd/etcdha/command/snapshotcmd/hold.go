@@ -134,7 +134,8 @@ func (o *holdOptions) copies(ctx context.Context, c *cmdline.Call) (all []stored
 		if failed := o.source.Stores.Failed; len(failed) > 0 && o.source.Store.IsTyped(c) {
 			return nil, failed[0].Reason
 		}
-		id, urls = choice.Backup.ID, []string{choice.URL}
+		id = choice.Backup.ID
+		urls = []string{choice.URL}
 		for _, other := range choice.Copies {
 			urls = append(urls, other.URL)
 		}

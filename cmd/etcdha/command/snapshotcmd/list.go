@@ -63,7 +63,8 @@ type listed struct {
 // verified returns the column VERIFIED: the time and result of the last verification. The save counts as the first
 // verification. A passed rehearsal counts too, and outranks a later check of only the stored bytes.
 func (l listed) verified() string {
-	v, r := l.Verification, l.Rehearsal
+	v := l.Verification
+	r := l.Rehearsal
 	if r != nil && r.Sound() && (v == nil || r.Time.After(v.Time) || v.Sound() && !v.Reached(snapshot.RungStructure)) {
 		v = r
 	}
@@ -136,9 +137,12 @@ func withReports(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalo
 
 	for i, b := range backups {
 		group.Go(func() (err error) {
-			rows[i].Manifest, rows[i].Held, rows[i].Trusted = b.Manifest, b.Held(), b.Trusted()
+			rows[i].Manifest = b.Manifest
+			rows[i].Held = b.Held()
+			rows[i].Trusted = b.Trusted()
 			rows[i].Hidden = hidden.Lookup(catalog.Store, b.ID)
-			if rows[i].Verification, err = report(ctx, log, catalog, b, snapshot.ReportVerification); err == nil {
+			rows[i].Verification, err = report(ctx, log, catalog, b, snapshot.ReportVerification)
+			if err == nil {
 				rows[i].Rehearsal, err = report(ctx, log, catalog, b, snapshot.ReportRehearsal)
 			}
 			return err

@@ -29,12 +29,14 @@ type content struct {
 
 func (o *listOptions) read(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (_ *content, err error) {
 	in := &content{store: catalog.Store.String()}
-	if in.backups, in.problems, err = catalog.List(ctx); err != nil {
+	in.backups, in.problems, err = catalog.List(ctx)
+	if err != nil {
 		return nil, err
 	}
 
 	if o.history {
-		if in.sound, err = withoutDamaged(ctx, catalog, slices.Clone(in.backups)); err == nil {
+		in.sound, err = withoutDamaged(ctx, catalog, slices.Clone(in.backups))
+		if err == nil {
 			in.lineages, err = replay.Lineages(ctx, catalog, in.sound)
 		}
 		return in, err
@@ -66,15 +68,19 @@ func (o *listOptions) read(ctx context.Context, c *cmdline.Call, catalog *snapsh
 // merge combines the contents of all stores. Each backup gets a single row, from the first store that has it, so that
 // scripts can count backups.
 func merge(all []*content) *content {
-	whole, rowOf := new(content), make(map[string]int)
+	whole := new(content)
+	rowOf := make(map[string]int)
 	for _, in := range all {
-		whole.backups, whole.problems = append(whole.backups, in.backups...), append(whole.problems, in.problems...)
-		whole.sound, whole.lineages = append(whole.sound, in.sound...), append(whole.lineages, in.lineages...)
+		whole.backups = append(whole.backups, in.backups...)
+		whole.problems = append(whole.problems, in.problems...)
+		whole.sound = append(whole.sound, in.sound...)
+		whole.lineages = append(whole.lineages, in.lineages...)
 		for _, r := range in.rows {
 			if i, ok := rowOf[r.ID]; ok && len(all) > 1 {
 				whole.rows[i].Stores = append(whole.rows[i].Stores, in.store)
 			} else {
-				rowOf[r.ID], whole.rows = len(whole.rows), append(whole.rows, r)
+				rowOf[r.ID] = len(whole.rows)
+				whole.rows = append(whole.rows, r)
 			}
 		}
 	}

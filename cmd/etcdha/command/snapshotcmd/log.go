@@ -65,14 +65,17 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 	}
 
 	l := kubernetes.LogOptions{Prefix: o.look.Prefix.Value, All: o.all || what != ""}
-	if l.Selector, err = objects.NewSelector(what, o.namespace); err != nil {
+	l.Selector, err = objects.NewSelector(what, o.namespace)
+	if err != nil {
 		return fail.As(fail.ErrUsage, err)
 	}
-	if l.Decrypter, err = o.encryption.Read(); err != nil {
+	l.Decrypter, err = o.encryption.Read()
+	if err != nil {
 		return err
 	}
 	if o.since != "" {
-		if l.Since, err = cmdline.ParseTime("since", o.since); err != nil {
+		l.Since, err = cmdline.ParseTime("since", o.since)
+		if err != nil {
 			return err
 		}
 	}
@@ -97,7 +100,8 @@ func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l 
 	case err != nil:
 		return err
 	default:
-		l.Prefix, o.look.Prefix.IsKnown = found, true
+		l.Prefix = found
+		o.look.Prefix.IsKnown = true
 		return o.print(ctx, c, from, l)
 	}
 
@@ -135,7 +139,8 @@ func (l *changeList) print(changes []kubernetes.Change) error {
 
 	var rows console.Grid
 	if !l.started {
-		rows, l.started = append(rows, changeHeading), true
+		rows = append(rows, changeHeading)
+		l.started = true
 	}
 	for _, change := range changes {
 		rows = append(rows, l.row(change))
