@@ -16,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
-// logReader adds the snapshots and the captured changes that a user means to a log.
+// logReader feeds the selected snapshots and captured changes into a [kubernetes.Log].
 type logReader struct {
 	*logOptions
 	*cmdline.Call
@@ -25,10 +25,12 @@ type logReader struct {
 	reached snapshot.Period // most recently read period
 }
 
-// read adds the snapshot that from names, or a snapshot of now, or all that the store has since a time.
+// read adds the changes from one source: the snapshot named by from, the running cluster, or everything in the store
+// since --since.
 func (r *logReader) read(ctx context.Context, from string) (err error) {
 	hasMoment := r.moment.IsGiven(r.Call)
 	meansStore := (from == "" || from == source.Now) && len(r.look.Source.Store.URLs.Value()) > 0
+
 	var src *source.Source
 	switch {
 	case hasMoment && r.look.Now:
@@ -49,6 +51,7 @@ func (r *logReader) read(ctx context.Context, from string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if from == "" && src.IsBackup() {
 		sayEnd(r.Call, src.Backup, r.since)
 	}
@@ -60,6 +63,7 @@ func (r *logReader) readStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	catalog, history := now.Catalog, now.History
 	backups, unreadable, err := catalog.ResolveSince(ctx, r.since, r.look.Source.Live(r.Call))
 	for _, p := range unreadable {
@@ -68,6 +72,7 @@ func (r *logReader) readStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var spans []changelog.Span
 	if history != nil {
 		spans = history.Spans(r.since)
@@ -80,10 +85,11 @@ func (r *logReader) readStore(ctx context.Context) error {
 		}
 		backups = append(backups, now.Backup)
 	}
+
 	return r.addInOrder(ctx, catalog, backups, history, spans)
 }
 
-// addInOrder adds the parts of a captured log, and from the backups what lies between them.
+// addInOrder adds the spans of the change log, and fills the gaps between them from the backups.
 func (r *logReader) addInOrder(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, h *replay.History, spans []changelog.Span) error {
 	for _, s := range spans {
 		if s.Since.After(r.since) {
@@ -96,39 +102,43 @@ func (r *logReader) addInOrder(ctx context.Context, catalog *snapshot.Catalog, b
 			return err
 		}
 	}
+
 	if n := len(backups); n > 0 && backups[n-1].Period().Last > r.reached.Last {
 		sayEnd(r.Call, backups[n-1], r.since)
 	}
 	return r.addBackups(ctx, catalog, backups, math.MaxInt64)
 }
 
-// lookBack is how long before --since a captured log is read, for the deletions that had begun.
+// lookBack is how far before --since the change log is read, to find deletions that were already in progress.
 const lookBack = 10 * time.Minute
 
 func (r *logReader) addSpan(ctx context.Context, h *replay.History, s changelog.Span) error {
 	if s.Damage != nil {
 		r.Log.Warn("the change log is damaged", "error", s.Damage)
 	}
+
 	before := r.log.Revision()
 	err := h.ForEachChange(ctx, s, r.since.Add(-lookBack), r.log.Add)
-	if err != nil && r.log.Revision() == before { // the time before may have other keys
+	if err != nil && r.log.Revision() == before { // the older changes may be encrypted to other keys
 		return h.ForEachChange(ctx, s, r.since, r.log.Add)
 	}
 	return err
 }
 
-// addBackups adds the revisions up to until that were not read yet.
+// addBackups adds the backups' revisions that have not been read yet, up to the revision until.
 func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, until int64) error {
 	for _, b := range backups {
 		p := b.Period()
 		if p.Last = min(p.Last, until); p.Last <= r.reached.Last || p.First >= until {
 			continue
 		}
-		own := *catalog // all have the same keys, so that a passphrase is asked for once
+
+		own := *catalog // the copy shares the keys, so a passphrase is asked for only once
 		own.Progress = r.Progress("fetch")
 		r.advance(p)
+
 		err := r.addSnapshot(ctx, source.FromBackup(&own, b, cmdline.Now), until)
-		if errors.Is(err, fail.ErrUsage) && until < math.MaxInt64 { // the captured changes after it have their own times
+		if errors.Is(err, fail.ErrUsage) && until < math.MaxInt64 { // the captured changes that follow can still be listed
 			r.Log.Warn("cannot read the history in a backup, so its changes may be missing from the list", "id", b.ID, "error", err)
 		} else if err != nil {
 			return err
@@ -137,7 +147,7 @@ func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, b
 	return nil
 }
 
-// advance notes the next period, and warns of a hole before it.
+// advance moves on to the next period, and warns of a gap before it.
 func (r *logReader) advance(next snapshot.Period) {
 	if r.reached.Last > 0 && next.First > r.reached.Last {
 		r.Log.Warn("the list has a gap: no backup contains the changes in this period", "from", option.InUTC(r.reached.Until), "to",
@@ -154,9 +164,10 @@ func (r *logReader) addSnapshot(ctx context.Context, src *source.Source, until i
 	return r.addDB(ctx, in, until)
 }
 
-// addDB closes the db.
+// addDB adds the history in a db to the log, and closes the db.
 func (r *logReader) addDB(ctx context.Context, in *option.OpenDB, until int64) error {
 	defer in.Close()
+
 	isFirst := r.log.Revision() == 0
 	extent, err := r.log.AddDB(ctx, in.DB, until)
 	if err == nil && isFirst && !r.since.IsZero() {
@@ -165,7 +176,7 @@ func (r *logReader) addDB(ctx context.Context, in *option.OpenDB, until int64) e
 	return err
 }
 
-// warnOfMissing warns of changes since a time that a snapshot does not have.
+// warnOfMissing warns if a snapshot's history does not cover the time of --since.
 func warnOfMissing(c *cmdline.Call, changes kubernetes.Extent, since time.Time) {
 	if since.After(changes.Last.Add(option.LeaseGap)) {
 		c.Log.Warn("the snapshot's history ends before the --since time", "end", option.InUTC(changes.Last))
@@ -176,10 +187,10 @@ func warnOfMissing(c *cmdline.Call, changes kubernetes.Extent, since time.Time) 
 	}
 }
 
-// leaseRenewal is how often a kubelet renews its lease. The first time in a history can be so much later than its first change.
+// leaseRenewal is how often a kubelet renews its Lease. The first timestamp in a history can lag its first change by this much.
 const leaseRenewal = 10 * time.Second
 
-// sayEnd says which changes are too new for a log of backups.
+// logEnd logs that the list ends with the newest backup, and lacks later changes.
 func sayEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
 	if newest.Started.Before(since) {
 		c.Log.Warn("no backup has been taken since the --since time; for the latest changes, use --now", "since", option.InUTC(since),

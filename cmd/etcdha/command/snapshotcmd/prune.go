@@ -66,6 +66,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	if err := o.complete(c, url); err != nil {
 		return err
 	}
+
 	catalog, err := o.source.Store.OpenCatalog(ctx, c, url)
 	if err != nil {
 		return err
@@ -75,6 +76,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	if err != nil {
 		return err
 	}
+
 	if len(plan.Decisions)+len(plan.Problems)+len(plan.Leftovers) == 0 { // perhaps the cluster name or the URL is wrong
 		store := source.Store{URL: url, Catalog: catalog}
 		if err := option.NoBackups(ctx, c.Log, catalog); err != nil {
@@ -87,6 +89,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 			source.WarnOfOtherName(c.Log, other, "to prune them: "+o.retype(c))
 		}
 	}
+
 	if o.format.ForPeople() {
 		printPlan(c.Stdout, catalog, plan, o.keep.Policy)
 		o.printExpiry(c, catalog, plan)
@@ -94,6 +97,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	if o.apply {
 		err = applyPlan(ctx, c.Stdout, plan, o.format)
 	}
+
 	if done, jsonErr := o.format.Print(c.Stdout, planOutput(plan, o.apply && err == nil)); done {
 		return errors.Join(err, jsonErr)
 	}
@@ -109,17 +113,20 @@ func (o *pruneOptions) retype(c *cmdline.Call) string {
 	for _, f := range o.keep.Flags() {
 		keep = append(keep, f.Names()[0])
 	}
-	connection := strings.TrimPrefix(option.RepeatConnection(c), c.Repeat("config")) // the store repeats that flag
+	connection := strings.TrimPrefix(option.RepeatConnection(c), c.Repeat("config")) // Store.Repeat already includes --config
 	return "etcdha snapshot prune" + c.Repeat(keep...) + o.source.Store.Repeat(c) + connection
 }
 
-// plan asks the cluster of the command line or the configuration. The etcd of this host or of the environment may have nothing to do
-// with the store, so it is asked only to choose among lineages that are being written.
+// plan computes the prune plan, and consults the live cluster that the flags or the configuration name.
+//
+// An etcd that is found on this host or in the environment may be unrelated to the store. It is used only to choose
+// among several active lineages.
 func (o *pruneOptions) plan(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (*snapshot.PrunePlan, error) {
 	plan := func(connect func(context.Context) (*snapshot.Cluster, error)) (*snapshot.PrunePlan, error) {
 		catalog.Connect = connect
 		return catalog.PlanPrune(ctx, o.keep.Policy, cmdline.Now())
 	}
+
 	if c.IsTyped("endpoints", "discovery-srv") {
 		return plan(func(ctx context.Context) (*snapshot.Cluster, error) {
 			cluster, err := o.source.Connector(c)(ctx)
@@ -132,6 +139,7 @@ func (o *pruneOptions) plan(ctx context.Context, c *cmdline.Call, catalog *snaps
 	if configured := o.source.Store.Settings.Connector(); configured != nil {
 		return plan(configured)
 	}
+
 	listed, err := catalog.Index(ctx)
 	if err != nil {
 		return nil, err
@@ -146,7 +154,7 @@ func (o *pruneOptions) plan(ctx context.Context, c *cmdline.Call, catalog *snaps
 	return plan(nil)
 }
 
-// printExpiry prints the line that removes the earlier lineages, if no rule does.
+// printExpiry prints the command that removes earlier lineages, unless the policy already lets them expire.
 func (o *pruneOptions) printExpiry(c *cmdline.Call, catalog *snapshot.Catalog, plan *snapshot.PrunePlan) {
 	if len(plan.Others) == 0 || o.keep.Policy.Lineages > 0 || catalog.Lineage != "" {
 		return
@@ -159,7 +167,7 @@ func (o *pruneOptions) printExpiry(c *cmdline.Call, catalog *snapshot.Catalog, p
 	}
 }
 
-// applyPlan removes what the plan says. People see each removal.
+// applyPlan carries out a prune plan. In text output, it prints each removal.
 func applyPlan(ctx context.Context, w io.Writer, plan *snapshot.PrunePlan, f option.Format) error {
 	var o snapshot.ApplyOptions
 	if f.ForPeople() {
@@ -173,9 +181,9 @@ func applyPlan(ctx context.Context, w io.Writer, plan *snapshot.PrunePlan, f opt
 	return plan.ApplyAll(ctx, o)
 }
 
-// complete reads the rest of the policy for the store at url, and checks it.
+// complete builds and validates the retention policy for the store at url.
 func (o *pruneOptions) complete(c *cmdline.Call, url string) (err error) {
-	// The rules of the file count all together or not at all. --keep-lineages adds to them.
+	// Any --keep flag replaces all configured rules. Only --keep-lineages adds to them.
 	hasRule := c.IsTyped("keep-within", "keep-moments",
 		"keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly")
 	if configured, ok := o.source.Store.ConfiguredKeep(url); ok && !hasRule {
@@ -184,6 +192,7 @@ func (o *pruneOptions) complete(c *cmdline.Call, url string) (err error) {
 			o.keep.Zone = configured.Location.String()
 		}
 	}
+
 	for _, rule := range []struct {
 		flag, text string
 		value      *time.Duration
@@ -199,6 +208,7 @@ func (o *pruneOptions) complete(c *cmdline.Call, url string) (err error) {
 			return fail.As(fail.ErrUsage, fmt.Errorf("--keep-%s: %w", rule.flag, err))
 		}
 	}
+
 	if o.keep.Policy.Location, err = time.LoadLocation(o.keep.Zone); err != nil || o.keep.Zone == "" || o.keep.Zone == "Local" {
 		return fail.WithHint(fail.Usagef("--time-zone %q is not known", o.keep.Zone), "use a name such as UTC or Europe/Berlin")
 	}
@@ -213,6 +223,7 @@ func printPlan(w io.Writer, catalog *snapshot.Catalog, plan *snapshot.PrunePlan,
 	remove := len(plan.Remove())
 	console.Printf(w, "Plan for %s/%s in %s: keep %d, remove %d (time zone: %s)\n\n",
 		catalog.Cluster, plan.Lineage, catalog.Store, len(plan.Decisions)-remove, remove, policy.Location)
+
 	tab := console.NewColumns(w)
 	for _, d := range plan.Decisions {
 		action := "keep"
@@ -240,13 +251,14 @@ func printPlan(w io.Writer, catalog *snapshot.Catalog, plan *snapshot.PrunePlan,
 	for _, l := range plan.Leftovers {
 		console.PrintRow(tab, "  LEFTOVER", l.Name, "since "+l.Since.UTC().Format("2006-01-02 15:04Z"))
 	}
-	_ = tab.Flush() // as with all text for people
+
+	_ = tab.Flush() // write errors of text output are ignored
 }
 
 // planJSON is the plan as -w json prints it.
 type planJSON struct {
 	Lineage   string         `json:"lineage"`
-	Applied   bool           `json:"applied"` // and nothing failed
+	Applied   bool           `json:"applied"` // the plan was applied without errors
 	Backups   []decisionJSON `json:"backups"`
 	Others    []string       `json:"otherLineages"`
 	Problems  []problemJSON  `json:"unreadable"`
@@ -272,6 +284,7 @@ func planOutput(plan *snapshot.PrunePlan, applied bool) planJSON {
 		Lineage: plan.Lineage, Applied: applied,
 		Backups: []decisionJSON{}, Others: []string{}, Problems: []problemJSON{}, Leftovers: []string{},
 	}
+
 	if plan.Changes != nil {
 		out.Changes = plan.Changes.Name
 	}
@@ -290,5 +303,6 @@ func planOutput(plan *snapshot.PrunePlan, applied bool) planJSON {
 	for _, l := range plan.Leftovers {
 		out.Leftovers = append(out.Leftovers, l.Name)
 	}
+
 	return out
 }

@@ -18,7 +18,7 @@ import (
 type saveResult struct {
 	option.Outcome
 	ID         string          `json:"id,omitempty"`
-	Stores     []string        `json:"stores"` // that have the backup
+	Stores     []string        `json:"stores"` // the stores that received the backup
 	File       string          `json:"file,omitempty"`
 	Revision   int64           `json:"revision,omitempty"`
 	TotalKeys  *int64          `json:"totalKeys,omitempty"`
@@ -27,7 +27,8 @@ type saveResult struct {
 	Checks     snapshot.Checks `json:"checks,omitempty"`
 }
 
-// formatFlag only warns of an unknown form after -w, because released versions accept any form there. They have no -o.
+// formatFlag returns --write-out for snapshot save. An unknown format after -w is only a warning, because released
+// versions accept it. After -o, which those versions lack, it is an error.
 func (o *saveOptions) formatFlag() cli.Flag {
 	flag := o.format.ResultFlag()
 	check := flag.Action
@@ -36,6 +37,7 @@ func (o *saveOptions) formatFlag() cli.Flag {
 		if err == nil {
 			return nil
 		}
+
 		hint := "use -w json or -w yaml; to write a file: etcdha snapshot save " + text.Quote(form)
 		if len(cmdline.Given(c, "o"))+len(cmdline.Given(c, "output")) > 0 {
 			return fail.WithHint(fail.Usagef("unknown output format %q", form), "%s", hint)
@@ -47,10 +49,11 @@ func (o *saveOptions) formatFlag() cli.Flag {
 }
 
 func saveWithResult(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
-	if slices.Contains(c.Args, "-") && !o.format.ForPeople() { // not an error, because released versions accept this line
+	if slices.Contains(c.Args, "-") && !o.format.ForPeople() { // only a warning, because released versions accept this combination
 		c.Log.Warn("--write-out has no effect, because the snapshot goes to stdout")
 		o.format = option.Simple
 	}
+
 	o.result.Stores = []string{}
 	return o.format.PrintResult(c, &o.result, func() error { return save(ctx, c, o) })
 }
@@ -60,6 +63,7 @@ func (r *saveResult) add(saved *snapshot.Saved, file string) {
 	if saved.File {
 		r.File = file
 	}
+
 	for _, stored := range saved.Stores {
 		if stored.Err != nil {
 			continue

@@ -33,10 +33,11 @@ type saveOptions struct {
 	format               option.Format
 
 	result         saveResult
-	printsManifest bool // in place of the text for people
+	printsManifest bool // print the manifest as JSON instead of the usual text
 }
 
-// RecoverSaveCommand returns what recover --at runs on a host, because it has to know the backup.
+// RecoverSaveCommand returns the hidden save command that etcdha recover runs on a host. It prints the manifest, so
+// that recover can identify the backup.
 func RecoverSaveCommand() *cli.Command {
 	o := &saveOptions{printsManifest: true}
 	command := newSaveCommand(o)
@@ -55,6 +56,7 @@ func newSaveCommand(o *saveOptions) *cli.Command {
 		}
 		return option.NeedsStore
 	}
+
 	return &cli.Command{
 		Name:  "save",
 		Usage: "take a snapshot from a member, verify it, and store it",
@@ -103,8 +105,9 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		return err
 	}
 	if s.Out != nil {
-		signal.Ignore(syscall.SIGPIPE) // a closed pipe is an error, and the stores still get their backup
+		signal.Ignore(syscall.SIGPIPE) // a closed pipe must not kill the process before the stores have their backup
 	}
+
 	writer, err := o.store.Settings.NewWriter(c, o.files.Value())
 	if err != nil {
 		return err
@@ -113,6 +116,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	if c.Would("save a snapshot to %s", strings.Join(slices.Concat(c.Args, o.store.URLs.Value()), ", ")) {
 		return nil
 	}
+
 	urls, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if err != nil {
 		return err
@@ -124,8 +128,9 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		if s.File == "" && s.Out == nil {
 			return lost
 		}
-		writer = new(option.Writer) // FILE still gets the snapshot, and lost is reported at the end
+		writer = new(option.Writer) // FILE still gets the snapshot; the stores' errors are returned at the end
 	}
+
 	config, err := o.etcd.Config(ctx, c)
 	if err != nil {
 		return err
@@ -135,6 +140,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		return err
 	}
 	defer cluster.Close()
+
 	if s.Emergency && len(urls) > 0 {
 		var refused error
 		urls, refused = o.joinBackups(ctx, c, cluster.ID, &s, urls)
@@ -142,12 +148,14 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 			return lost
 		}
 	}
+
 	if s.Member, err = option.ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.From(o.from), DataDir: o.dataDir}, s.Emergency); err != nil {
 		return err
 	}
 	if !s.Member.OnHost() {
 		c.Log.Info("streaming", "member", s.Member.String(), "role", console.Role(s.Member), "size", console.Size(s.Member.Status.DbSize))
 	}
+
 	saved, err := writer.Save(ctx, s, option.EndpointsOf(cluster))
 	if saved != nil {
 		o.result.add(saved, s.File)
@@ -158,11 +166,12 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 
 func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snapshot.Saved, urls []string) error {
 	for i, stored := range saved.Stores {
-		isShown := c.Bars && console.IsTerminal(c.Stdout) // cron lines discard the result
+		isShown := c.Bars && console.IsTerminal(c.Stdout) // cron jobs usually discard stdout
 		if stored.Err == nil && !stored.Backup.Trusted() && !isShown {
 			warnOfSuspicious(c, stored, o.store.RepeatFor(c, urls[i]))
 		}
 	}
+
 	w := c.Stdout
 	if s.Out != nil {
 		w = c.Stderr
@@ -176,7 +185,7 @@ func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snap
 	return nil
 }
 
-// chooseTarget sets where the snapshot goes beside the stores, and how it is sealed.
+// chooseTarget sets the output file or stdout, and the options for compression and encryption.
 func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) error {
 	switch {
 	case len(c.Args)+len(o.store.URLs.Value()) == 0:
@@ -189,6 +198,7 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 	default:
 		s.Out = console.DataWriter(c.Stdout)
 	}
+
 	if len(o.store.URLs.Value()) > 0 {
 		return o.seal.Apply(s)
 	}
@@ -205,8 +215,9 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 
 func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snapshot.Saved) {
 	if saved.File {
-		fmt.Fprintf(w, "Snapshot saved at %s\n", text.Line(args[0])) // etcdctl's words
+		fmt.Fprintf(w, "Snapshot saved at %s\n", text.Line(args[0])) // the same wording as etcdctl
 	}
+
 	checks := saved.Checks
 	for _, stored := range saved.Stores {
 		if stored.Err != nil {
@@ -219,6 +230,7 @@ func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snaps
 		}
 		checks = append(snapshot.Checks{stored.Check}, checks...)
 	}
+
 	if s.Emergency {
 		fmt.Fprintln(w, console.Paint(w, console.Yellow, "EMERGENCY: the snapshot has only one member's data, and may lack writes that "+
 			"other members had. \"latest\" never selects an emergency backup"))
@@ -237,6 +249,7 @@ func printAfterSave(w io.Writer, c *cmdline.Call, o *saveOptions, s snapshot.Sav
 		}
 		return
 	}
+
 	suspicious := false
 	for i, stored := range saved.Stores {
 		if stored.Err == nil && !stored.Backup.Trusted() {
@@ -247,6 +260,7 @@ func printAfterSave(w io.Writer, c *cmdline.Call, o *saveOptions, s snapshot.Sav
 	if suspicious {
 		return
 	}
+
 	b := saved.Stores[first].Backup
 	console.PrintNext(w, "etcdha restore rehearse %s%s%s", b.ID, o.store.RepeatFor(c, urls[first]), o.store.MissingIdentity(b))
 }

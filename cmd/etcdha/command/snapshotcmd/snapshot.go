@@ -7,7 +7,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 )
 
-// Command returns etcdha snapshot. restore is its subcommand of that name, which etcdctl has in this group.
+// Command returns etcdha snapshot. restore becomes the subcommand "snapshot restore", for compatibility with etcdctl.
 func Command(restore *cli.Command) *cli.Command {
 	return &cli.Command{
 		Name:   "snapshot",

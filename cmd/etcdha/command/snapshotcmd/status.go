@@ -37,7 +37,7 @@ etcdha snapshot status s3://backups/k3s/etcd-snapshot-cp1-1734796800.zip`,
 	}
 }
 
-// statusOutput begins with etcdutl's fields, under etcdutl's names.
+// statusOutput is the JSON output of snapshot status. Its first five fields match etcdutl's.
 type statusOutput struct {
 	Hash      uint32 `json:"hash"`
 	Revision  int64  `json:"revision"`
@@ -46,7 +46,7 @@ type statusOutput struct {
 	Version   string `json:"version"`
 
 	CompactRevision int64           `json:"compactRevision"`
-	HashKV          uint32          `json:"hashKV"` // at revision and compactRevision
+	HashKV          uint32          `json:"hashKV"` // computed for Revision and CompactRevision
 	SizeInUse       int64           `json:"sizeInUse"`
 	RaftTerm        uint64          `json:"raftTerm"`
 	RaftIndex       uint64          `json:"raftIndex"`
@@ -82,15 +82,18 @@ func status(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 		return err
 	}
 	defer in.Close()
+
 	if err := in.Readable(); err != nil {
 		return err
 	}
+
 	out := newStatusOutput(in.Report)
 	if done, err := o.format.Print(c.Stdout, out); !done {
 		printStatus(c.Stdout, out, o.format)
 	} else if err != nil {
 		return err
 	}
+
 	// A readable snapshot is printed even if a check failed.
 	return in.Checks.Err()
 }
@@ -101,10 +104,12 @@ func printStatus(w io.Writer, o statusOutput, f option.Format) {
 		fmt.Sprintf("%x", o.Hash), fmt.Sprint(o.Revision), fmt.Sprint(o.TotalKey), humanize.Bytes(uint64(o.TotalSize)), o.Version,
 	}})
 	fmt.Fprintln(w)
+
 	tab := console.NewColumns(w)
 	line := func(name, format string, args ...any) {
 		console.PrintRow(tab, "  "+name, fmt.Sprintf(format, args...))
 	}
+
 	line("compact revision", "%d", o.CompactRevision)
 	line("HashKV", "%08x", o.HashKV)
 	line("in use", "%s of %s", console.Size(o.SizeInUse), console.Size(o.TotalSize))
@@ -118,7 +123,7 @@ func printStatus(w io.Writer, o statusOutput, f option.Format) {
 	line("alarms", "%s", orNone(o.Alarms))
 	line("authentication", "%s", map[bool]string{true: "on", false: "off"}[o.Auth])
 	line("values", "%s", describe(o.Values))
-	_ = tab.Flush() // as with all text for people
+	_ = tab.Flush() // write errors of text output are ignored
 }
 
 func orNone(s []string) string {

@@ -56,6 +56,7 @@ func checkStorage(ctx context.Context, c *cmdline.Call, o *storageCheckOptions) 
 	if err != nil {
 		return err
 	}
+
 	if o.format.ForPeople() {
 		console.Printf(c.Stdout, "%s\n", store)
 	}
@@ -67,6 +68,7 @@ func checkStorage(ctx context.Context, c *cmdline.Call, o *storageCheckOptions) 
 			console.PrintCheck(c.Stdout, check)
 		}
 	}})
+
 	if _, jsonErr := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: store.String(), Passed: err == nil && checks.Err() == nil, Checks: checks}); jsonErr != nil {
 		return jsonErr
 	}

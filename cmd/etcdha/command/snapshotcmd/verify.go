@@ -71,6 +71,7 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 		return err
 	}
 	defer in.Close()
+
 	if o.live.on {
 		checks, err := o.compareLive(ctx, c, src, in)
 		if err != nil {
@@ -78,14 +79,19 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 		}
 		in.Checks = append(in.Checks, checks...)
 	}
+
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	var wrongKey error // a user who gives no identity has asked only for the stored bytes, whatever keys the configuration has
+
+	// A key that cannot decrypt the backup is an error only with --identity. Without that flag, verifying the stored
+	// bytes is enough.
+	var wrongKey error
 	if c.IsSet("identity") {
 		wrongKey = in.Readable()
 	}
 	passed := cmp.Or(in.Checks.Err(), wrongKey) == nil
+
 	done, err := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: passed, Checks: in.Checks})
 	if err != nil {
 		return err
@@ -94,10 +100,12 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 		console.Printf(c.Stdout, "%s\n", src.Name)
 		console.PrintChecks(c.Stdout, in.Checks)
 	}
+
 	err = src.Record(ctx, snapshot.Report{Kind: snapshot.ReportVerification, Time: cmdline.Now(), Checks: in.Checks, Etcdha: c.Version})
 	if err := cmp.Or(err, wrongKey); err != nil || done {
 		return err
 	}
+
 	if in.Report == nil {
 		console.PrintThen(c.Stdout, "Only the stored bytes were verified. To verify the rest:", option.Retype(c, src.Name)+" --identity FILE")
 	} else {
@@ -116,6 +124,7 @@ func (o *verifyOptions) compareLive(ctx context.Context, c *cmdline.Call, src *s
 		return snapshot.Checks{{Name: snapshot.RungLive, Verdict: snapshot.NotAsked,
 			Detail: "needs --identity FILE to decrypt the snapshot"}}, nil
 	}
+
 	cluster, err := o.connect(ctx, c, src)
 	if errors.Is(err, fail.ErrUsage) || ctx.Err() != nil {
 		return nil, err
@@ -124,6 +133,7 @@ func (o *verifyOptions) compareLive(ctx context.Context, c *cmdline.Call, src *s
 		return snapshot.Checks{{Name: snapshot.RungLive, Verdict: snapshot.NotComparable, Detail: err.Error()}}, nil
 	}
 	defer cluster.Close()
+
 	if src.Backup == nil && !cluster.Shares(ctx, in.Report.Members) {
 		return nil,
 			fail.WithHint(fail.Usagef("the endpoints belong to cluster %x, which has none of the members in the snapshot", cluster.ID),
@@ -132,7 +142,7 @@ func (o *verifyOptions) compareLive(ctx context.Context, c *cmdline.Call, src *s
 	return cluster.Live(ctx, in.DB, in.Report, savedFrom(src.Backup), o.live.all, cmdline.Now), nil
 }
 
-// connect connects to the live cluster, and refuses another cluster than the backup's.
+// connect connects to the live cluster. It fails if the backup belongs to a different cluster.
 func (o *verifyOptions) connect(ctx context.Context, c *cmdline.Call, src *source.Source) (*snapshot.Cluster, error) {
 	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
@@ -142,6 +152,7 @@ func (o *verifyOptions) connect(ctx context.Context, c *cmdline.Call, src *sourc
 	if err != nil || src.Backup == nil {
 		return cluster, err
 	}
+
 	if err := checkSameCluster(ctx, src, cluster); err != nil {
 		cluster.Close()
 		return nil, err
@@ -149,13 +160,14 @@ func (o *verifyOptions) connect(ctx context.Context, c *cmdline.Call, src *sourc
 	return cluster, nil
 }
 
-// checkSameCluster returns an error unless the backup is of the lineage of the live cluster.
+// checkSameCluster returns an error unless the backup belongs to the live cluster's lineage.
 func checkSameCluster(ctx context.Context, src *source.Source, cluster *snapshot.Cluster) error {
 	if fmt.Sprintf("%x", cluster.ID) != src.Backup.Cluster.ID {
 		return fail.WithHint(fail.Usagef("the endpoints belong to cluster %x, but the backup belongs to cluster %s",
 			cluster.ID, src.Backup.Cluster.ID),
 			"give the endpoints of the cluster that the backup came from")
 	}
+
 	same, err := src.Catalog.SameLife(ctx, src.Backup, cluster.Newest().Status)
 	if err == nil && !same {
 		return fail.WithHint(fail.Usagef("the live cluster has the same id, but was restored or recreated after the backup"),

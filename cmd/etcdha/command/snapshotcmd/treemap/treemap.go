@@ -1,7 +1,7 @@
 // Package treemap draws weights as an SVG picture: each is a rectangle whose area is its share of the whole.
 //
-// The picture follows the reader's choice of light or dark colours, and needs no fonts, scripts or other files. Labels that
-// others have chosen stay text.
+// The picture adapts to a light or dark color scheme, and needs no fonts, scripts or other files. Labels are escaped,
+// so they may contain untrusted text.
 package treemap
 
 import (
@@ -14,14 +14,14 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// Tile is a part of the whole.
+// A Tile is one rectangle of the treemap.
 type Tile struct {
 	Label, Detail string
 	Weight        int64
 	Faint         bool
 }
 
-// Size of the picture, and the least tile that has room for a line of text, in pixels.
+// The size of the picture, and the minimum size of a tile with a label, in pixels.
 const (
 	width, height           = 1200, 720
 	labelWidth, labelHeight = 56, 22
@@ -37,10 +37,11 @@ rect.faint { fill: #eef0f3; }
 }
 `
 
-// SVG draws the tiles. Those without weight are left out.
+// SVG draws the tiles. Tiles without a positive weight are omitted.
 func SVG(title string, tiles []Tile) []byte {
 	tiles = slices.DeleteFunc(slices.Clone(tiles), func(t Tile) bool { return t.Weight <= 0 })
 	slices.SortStableFunc(tiles, func(a, b Tile) int { return cmp.Compare(b.Weight, a.Weight) })
+
 	var out bytes.Buffer
 	fmt.Fprintf(&out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%[1]d" height="%[2]d" role="img">`+"\n", width, height)
 	fmt.Fprintf(&out, "<title>%s</title>\n<style>\n%s</style>\n", escaped(title), style)
@@ -51,7 +52,8 @@ func SVG(title string, tiles []Tile) []byte {
 
 type area struct{ x, y, width, height float64 }
 
-// draw gives each half of the weight its part of the area, cut across the longer side.
+// draw lays out the tiles recursively. It splits them into two groups of about equal weight, and divides the area along
+// its longer side.
 func draw(out *bytes.Buffer, tiles []Tile, a area) {
 	if len(tiles) <= 1 {
 		for _, tile := range tiles {
@@ -59,6 +61,7 @@ func draw(out *bytes.Buffer, tiles []Tile, a area) {
 		}
 		return
 	}
+
 	var total, first float64
 	for _, tile := range tiles {
 		total += float64(tile.Weight)
@@ -68,6 +71,7 @@ func draw(out *bytes.Buffer, tiles []Tile, a area) {
 		first += float64(tiles[n].Weight)
 		n++
 	}
+
 	one, other := a, a
 	if share := first / total; a.width > a.height {
 		one.width = a.width * share
@@ -76,6 +80,7 @@ func draw(out *bytes.Buffer, tiles []Tile, a area) {
 		one.height = a.height * share
 		other.y, other.height = a.y+one.height, a.height-one.height
 	}
+
 	draw(out, tiles[:n], one)
 	draw(out, tiles[n:], other)
 }
@@ -85,6 +90,7 @@ func drawTile(out *bytes.Buffer, t Tile, a area) {
 	if t.Faint {
 		class = ` class="faint"`
 	}
+
 	fmt.Fprintf(out, `<svg x="%.1f" y="%.1f" width="%.1f" height="%.1f"><rect width="100%%" height="100%%"%s/>`, a.x, a.y, a.width, a.height, class)
 	fmt.Fprintf(out, "<title>%s: %s</title>", escaped(t.Label), escaped(t.Detail))
 	if a.width >= labelWidth && a.height >= labelHeight {
