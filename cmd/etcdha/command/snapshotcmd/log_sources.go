@@ -64,7 +64,8 @@ func (r *logReader) readStore(ctx context.Context) error {
 		return err
 	}
 
-	catalog, history := now.Catalog, now.History
+	catalog := now.Catalog
+	history := now.History
 	backups, unreadable, err := catalog.ResolveSince(ctx, r.since, r.look.Source.Live(r.Call))
 	for _, p := range unreadable {
 		r.Log.Warn("a backup cannot be read, so its changes may be missing from the list", "id", p.ID, "error", p.Err)
@@ -129,7 +130,8 @@ func (r *logReader) addSpan(ctx context.Context, h *replay.History, s changelog.
 func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, until int64) error {
 	for _, b := range backups {
 		p := b.Period()
-		if p.Last = min(p.Last, until); p.Last <= r.reached.Last || p.First >= until {
+		p.Last = min(p.Last, until)
+		if p.Last <= r.reached.Last || p.First >= until {
 			continue
 		}
 

@@ -204,12 +204,14 @@ func (o *pruneOptions) complete(c *cmdline.Call, url string) (err error) {
 		if rule.text == "" {
 			continue
 		}
-		if *rule.value, err = retention.ParseDuration(rule.text); err != nil {
+		*rule.value, err = retention.ParseDuration(rule.text)
+		if err != nil {
 			return fail.As(fail.ErrUsage, fmt.Errorf("--keep-%s: %w", rule.flag, err))
 		}
 	}
 
-	if o.keep.Policy.Location, err = time.LoadLocation(o.keep.Zone); err != nil || o.keep.Zone == "" || o.keep.Zone == "Local" {
+	o.keep.Policy.Location, err = time.LoadLocation(o.keep.Zone)
+	if err != nil || o.keep.Zone == "" || o.keep.Zone == "Local" {
 		return fail.WithHint(fail.Usagef("--time-zone %q is not known", o.keep.Zone), "use a name such as UTC or Europe/Berlin")
 	}
 	if err := o.keep.Policy.Check(); err != nil {

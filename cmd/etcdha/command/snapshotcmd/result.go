@@ -59,7 +59,10 @@ func saveWithResult(ctx context.Context, c *cmdline.Call, o *saveOptions) error 
 }
 
 func (r *saveResult) add(saved *snapshot.Saved, file string) {
-	r.Revision, r.TotalKeys, r.Size, r.Checks = saved.Report.CurrentRevision(), &saved.Report.TotalKeys, saved.Size, saved.Checks
+	r.Revision = saved.Report.CurrentRevision()
+	r.TotalKeys = &saved.Report.TotalKeys
+	r.Size = saved.Size
+	r.Checks = saved.Checks
 	if saved.File {
 		r.File = file
 	}
@@ -68,7 +71,8 @@ func (r *saveResult) add(saved *snapshot.Saved, file string) {
 		if stored.Err != nil {
 			continue
 		}
-		r.ID, r.Suspicious = stored.Backup.ID, cmp.Or(r.Suspicious, stored.Backup.Suspicious)
+		r.ID = stored.Backup.ID
+		r.Suspicious = cmp.Or(r.Suspicious, stored.Backup.Suspicious)
 		r.Stores = append(r.Stores, stored.Catalog.Store.String())
 		r.Checks = append(snapshot.Checks{stored.Check}, r.Checks...)
 	}

@@ -42,8 +42,10 @@ func RecoverSaveCommand() *cli.Command {
 	o := &saveOptions{printsManifest: true}
 	command := newSaveCommand(o)
 	command.Action = cmdline.UrgentAction(saveWithResult, o)
-	command.Hidden, command.Usage = true, "take a backup, and print its manifest (used by etcdha recover)"
-	command.UsageText, command.Description = "", ""
+	command.Hidden = true
+	command.Usage = "take a backup, and print its manifest (used by etcdha recover)"
+	command.UsageText = ""
+	command.Description = ""
 	return command
 }
 
@@ -144,12 +146,17 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	if s.Emergency && len(urls) > 0 {
 		var refused error
 		urls, refused = o.joinBackups(ctx, c, cluster.ID, &s, urls)
-		if lost = errors.Join(lost, refused); refused != nil && len(s.Catalogs) == 0 && s.File == "" && s.Out == nil {
+		lost = errors.Join(lost, refused)
+
+		hasTarget := len(s.Catalogs) > 0 || s.File != "" || s.Out != nil
+		if refused != nil && !hasTarget {
 			return lost
 		}
 	}
 
-	if s.Member, err = option.ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.From(o.from), DataDir: o.dataDir}, s.Emergency); err != nil {
+	local := &snapshot.Host{From: snapshot.From(o.from), DataDir: o.dataDir}
+	s.Member, err = option.ChooseMember(ctx, cluster, local, s.Emergency)
+	if err != nil {
 		return err
 	}
 	if !s.Member.OnHost() {

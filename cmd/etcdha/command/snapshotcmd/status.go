@@ -116,12 +116,21 @@ func printStatus(w io.Writer, o statusOutput, f option.Format) {
 	line("raft", "term %d, index %d", o.RaftTerm, o.RaftIndex)
 	line("cluster version", "%s", o.ClusterVersion)
 	for _, m := range o.Members {
-		line("member", "%s %x %s%s", m.Name, m.ID, strings.Join(m.PeerURLs, ","), map[bool]string{true: " (learner)"}[m.IsLearner])
+		role := ""
+		if m.IsLearner {
+			role = " (learner)"
+		}
+		line("member", "%s %x %s%s", m.Name, m.ID, strings.Join(m.PeerURLs, ","), role)
 	}
 	line("members removed", "%d", o.MembersRemoved)
 	line("leases", "%d", o.Leases)
 	line("alarms", "%s", orNone(o.Alarms))
-	line("authentication", "%s", map[bool]string{true: "on", false: "off"}[o.Auth])
+
+	auth := "off"
+	if o.Auth {
+		auth = "on"
+	}
+	line("authentication", "%s", auth)
 	line("values", "%s", describe(o.Values))
 	_ = tab.Flush() // write errors of text output are ignored
 }

@@ -23,8 +23,10 @@ type Tile struct {
 
 // The size of the picture, and the minimum size of a tile with a label, in pixels.
 const (
-	width, height           = 1200, 720
-	labelWidth, labelHeight = 56, 22
+	width       = 1200
+	height      = 720
+	labelWidth  = 56
+	labelHeight = 22
 )
 
 const style = `text { font-family: system-ui, sans-serif; font-size: 12px; fill: #1d2530; }
@@ -72,13 +74,16 @@ func draw(out *bytes.Buffer, tiles []Tile, a area) {
 		n++
 	}
 
-	one, other := a, a
+	one := a
+	other := a
 	if share := first / total; a.width > a.height {
 		one.width = a.width * share
-		other.x, other.width = a.x+one.width, a.width-one.width
+		other.x = a.x + one.width
+		other.width = a.width - one.width
 	} else {
 		one.height = a.height * share
-		other.y, other.height = a.y+one.height, a.height-one.height
+		other.y = a.y + one.height
+		other.height = a.height - one.height
 	}
 
 	draw(out, tiles[:n], one)
