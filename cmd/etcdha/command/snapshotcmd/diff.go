@@ -25,12 +25,12 @@ type diffOptions struct {
 	all        bool
 	format     option.Format
 	encryption option.Encryption
-	look       option.DB
+	db         option.DB
 }
 
 func diffCommand() *cli.Command {
 	o := new(diffOptions)
-	o.look.Source.Store.Need = option.UnlessFiles
+	o.db.Source.Store.Need = option.UnlessFiles
 	return &cli.Command{
 		Name:  "diff",
 		Usage: "compare the Kubernetes objects in two snapshots, field by field",
@@ -43,14 +43,14 @@ listed, but their data is not printed.`,
 			option.NamespaceFlag(&o.namespace),
 			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also show changes made by controllers"},
 			o.encryption.Flag(), o.format.Flag(),
-		}, o.look.Flags()),
+		}, o.db.Flags()),
 		Action: cmdline.Action(compareSnapshots, o),
 	}
 }
 
 func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) error {
 	want := 2
-	if o.look.Now {
+	if o.db.Now {
 		want = 1
 	}
 	if len(c.Args) != want {
@@ -68,8 +68,8 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 		return err
 	}
 
-	older := o.look
-	newer := o.look
+	older := o.db
+	newer := o.db
 	older.Now = false
 	before, err := older.Open(ctx, c, c.Args[0], new(option.State))
 	if err != nil {
@@ -83,12 +83,12 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 	}
 	defer after.Close()
 
-	d.Prefix, err = o.look.Prefix.In(ctx, before.DB)
+	d.Prefix, err = o.db.Prefix.In(ctx, before.DB)
 	if err != nil {
 		return err
 	}
 	if o.namespace == "" {
-		if err := tellOtherKeys(ctx, c, d.Prefix, before.DB, after.DB); err != nil {
+		if err := reportOtherKeys(ctx, c, d.Prefix, before.DB, after.DB); err != nil {
 			return err
 		}
 	}
@@ -108,7 +108,7 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 }
 
 // reportOtherKeys prints the number of keys that belong to neither Kubernetes nor etcdha, because the comparison omits them.
-func tellOtherKeys(ctx context.Context, c *cmdline.Call, prefix string, before, after *dbfile.File) error {
+func reportOtherKeys(ctx context.Context, c *cmdline.Call, prefix string, before, after *dbfile.File) error {
 	var counts [2]int
 	for i, db := range []*dbfile.File{before, after} {
 		err := db.ForEachLive(ctx, func(r dbfile.Record) error {

@@ -27,7 +27,7 @@ type extractOptions struct {
 	missing, changed   bool
 	encryption         option.Encryption
 	state              option.State
-	look               option.DB
+	db                 option.DB
 }
 
 func extractCommand() *cli.Command {
@@ -68,7 +68,7 @@ covers the requested revision or time. Secrets are printed in plain text.`,
 				Usage:       "print all etcd keys that begin with `KEY`, as lines for etcdctl txn",
 			},
 			o.encryption.Flag(),
-		}, o.look.Flags()),
+		}, o.db.Flags()),
 		Action: cmdline.Action(extract, o),
 	}
 }
@@ -87,7 +87,7 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		return err
 	}
 
-	in, err := o.look.Open(ctx, c, from, &o.state)
+	in, err := o.db.Open(ctx, c, from, &o.state)
 	if err != nil {
 		return err
 	}
@@ -103,13 +103,13 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		return extractKeys(ctx, in.DB, o.keys, e.Revision, out)
 	}
 
-	e.Prefix, err = o.look.Prefix.In(ctx, in.DB)
+	e.Prefix, err = o.db.Prefix.In(ctx, in.DB)
 	if err != nil {
 		return err
 	}
 	e.Present = in.DB
-	if (o.missing || o.changed) && !o.look.Now {
-		present, err := o.look.Take(ctx, c)
+	if (o.missing || o.changed) && !o.db.Now {
+		present, err := o.db.Take(ctx, c)
 		if err != nil {
 			return fmt.Errorf("read the running cluster: %w", err)
 		}

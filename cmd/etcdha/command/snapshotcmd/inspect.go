@@ -22,7 +22,7 @@ import (
 // inspectOptions are the flags of snapshot inspect.
 type inspectOptions struct {
 	format option.Format
-	look   option.DB
+	db     option.DB
 }
 
 func inspectCommand() *cli.Command {
@@ -36,7 +36,7 @@ etcdha snapshot inspect backup.db -w svg > space.svg`,
 		Flags: slices.Concat([]cli.Flag{
 			o.format.FlagOf("`FORM` of the output: simple, json, yaml, svg (a chart of space used by type and namespace)",
 				option.Simple, option.Table, option.JSON, option.YAML, option.SVG),
-		}, o.look.Flags()),
+		}, o.db.Flags()),
 		Action: cmdline.Action(inspect, o),
 	}
 }
@@ -50,13 +50,13 @@ func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 		}
 	}
 
-	in, err := o.look.Open(ctx, c, from, new(option.State))
+	in, err := o.db.Open(ctx, c, from, new(option.State))
 	if err != nil {
 		return err
 	}
 	defer in.Close()
 
-	prefix, err := o.look.Prefix.In(ctx, in.DB)
+	prefix, err := o.db.Prefix.In(ctx, in.DB)
 	if err != nil { // the sizes are still useful
 		c.Log.Warn("objects are not counted", "error", err, "hint", fail.Hint(err))
 	}

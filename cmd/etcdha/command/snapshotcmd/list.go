@@ -71,7 +71,7 @@ func (l listed) verified() string {
 	if v == nil {
 		return toTheMinute(l.Finished)
 	}
-	return proven(v)
+	return formatReport(v)
 }
 
 // unreadable is an entry whose manifest cannot be read or lacks a valid signature.
@@ -95,27 +95,27 @@ func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 	}
 	source.WarnOfPassed(c.Log, stores.Failed)
 
-	whole := merge(all)
-	if o.history && len(whole.backups) > 0 {
-		return listHistory(ctx, c, o, stores, whole)
+	merged := merge(all)
+	if o.history && len(merged.backups) > 0 {
+		return listHistory(ctx, c, o, stores, merged)
 	}
 
-	for _, p := range whole.problems {
+	for _, p := range merged.problems {
 		c.Log.Warn("entry not readable", "id", p.ID, "error", p.Err)
 	}
-	if len(whole.rows)+len(whole.problems) == 0 {
+	if len(merged.rows)+len(merged.problems) == 0 {
 		if err := noBackups(ctx, c, &o.store, stores); err != nil {
 			return err
 		}
 	}
 
-	if done, err := o.format.Print(c.Stdout, listOutput(whole.rows, whole.problems)); done || len(whole.rows) == 0 {
+	if done, err := o.format.Print(c.Stdout, listOutput(merged.rows, merged.problems)); done || len(merged.rows) == 0 {
 		return err
 	}
 	if len(o.store.URLs.Value()) > 1 {
 		return o.printStores(c, stores.Open, all)
 	}
-	err = printList(c.Stdout, whole.rows)
+	err = printList(c.Stdout, merged.rows)
 	all[0].printIfSuspicious(c.Stdout, o.store.Repeat(c))
 	return err
 }
@@ -205,7 +205,7 @@ func printList(w io.Writer, rows []listed) error {
 			id += " (" + r.Hidden.String() + ")"
 		}
 
-		console.PrintRow(tab, id, r.Revision, r.TotalKeys, console.Size(r.DB.Size), console.Size(r.Stored.Size), r.HashKV.Live, r.verified(), proven(r.Rehearsal))
+		console.PrintRow(tab, id, r.Revision, r.TotalKeys, console.Size(r.DB.Size), console.Size(r.Stored.Size), r.HashKV.Live, r.verified(), formatReport(r.Rehearsal))
 	}
 	return tab.Flush()
 }
@@ -231,7 +231,7 @@ func membersOf(rows []listed, lineage string) []string {
 
 func toTheMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04Z") }
 
-func proven(r *snapshot.Report) string {
+func formatReport(r *snapshot.Report) string {
 	if r == nil {
 		return "-"
 	}

@@ -68,28 +68,28 @@ func (o *listOptions) read(ctx context.Context, c *cmdline.Call, catalog *snapsh
 // merge combines the contents of all stores. Each backup gets a single row, from the first store that has it, so that
 // scripts can count backups.
 func merge(all []*content) *content {
-	whole := new(content)
+	merged := new(content)
 	rowOf := make(map[string]int)
 	for _, in := range all {
-		whole.backups = append(whole.backups, in.backups...)
-		whole.problems = append(whole.problems, in.problems...)
-		whole.sound = append(whole.sound, in.sound...)
-		whole.lineages = append(whole.lineages, in.lineages...)
+		merged.backups = append(merged.backups, in.backups...)
+		merged.problems = append(merged.problems, in.problems...)
+		merged.sound = append(merged.sound, in.sound...)
+		merged.lineages = append(merged.lineages, in.lineages...)
 		for _, r := range in.rows {
 			if i, ok := rowOf[r.ID]; ok && len(all) > 1 {
-				whole.rows[i].Stores = append(whole.rows[i].Stores, in.store)
+				merged.rows[i].Stores = append(merged.rows[i].Stores, in.store)
 			} else {
-				rowOf[r.ID] = len(whole.rows)
-				whole.rows = append(whole.rows, r)
+				rowOf[r.ID] = len(merged.rows)
+				merged.rows = append(merged.rows, r)
 			}
 		}
 	}
 
 	byStart := func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) }
-	slices.SortStableFunc(whole.backups, byStart)
-	slices.SortStableFunc(whole.sound, byStart)
-	slices.SortStableFunc(whole.rows, func(a, b listed) int { return a.Started.Compare(b.Started) })
-	return whole
+	slices.SortStableFunc(merged.backups, byStart)
+	slices.SortStableFunc(merged.sound, byStart)
+	slices.SortStableFunc(merged.rows, func(a, b listed) int { return a.Started.Compare(b.Started) })
+	return merged
 }
 
 // noBackups explains an empty list. It returns an error if a store has failed, or if the name or the URL is probably wrong.

@@ -25,7 +25,7 @@ type logOptions struct {
 	format           option.Format
 	encryption       option.Encryption
 	moment           option.Moment
-	look             option.DB
+	db               option.DB
 }
 
 func logCommand() *cli.Command {
@@ -53,7 +53,7 @@ To print an object as it was before a change, run snapshot extract --before REVI
 				Usage:       "also show changes made by controllers, status changes, and each object in a deleted namespace",
 			},
 			o.encryption.Flag(), o.format.Flag(),
-		}, o.moment.Flags(), o.look.Flags()),
+		}, o.moment.Flags(), o.db.Flags()),
 		Action: cmdline.Action(printLog, o),
 	}
 }
@@ -64,7 +64,7 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 		return err
 	}
 
-	l := kubernetes.LogOptions{Prefix: o.look.Prefix.Value, All: o.all || what != ""}
+	l := kubernetes.LogOptions{Prefix: o.db.Prefix.Value, All: o.all || what != ""}
 	l.Selector, err = objects.NewSelector(what, o.namespace)
 	if err != nil {
 		return fail.As(fail.ErrUsage, err)
@@ -96,12 +96,12 @@ func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l 
 	}
 
 	switch found, err := r.log.FoundPrefix(); {
-	case o.look.Prefix.IsKnown, found == l.Prefix:
+	case o.db.Prefix.IsKnown, found == l.Prefix:
 	case err != nil:
 		return err
 	default:
 		l.Prefix = found
-		o.look.Prefix.IsKnown = true
+		o.db.Prefix.IsKnown = true
 		return o.print(ctx, c, from, l)
 	}
 

@@ -29,16 +29,16 @@ type logReader struct {
 // since --since.
 func (r *logReader) read(ctx context.Context, from string) (err error) {
 	hasMoment := r.moment.IsGiven(r.Call)
-	meansStore := (from == "" || from == source.Now) && len(r.look.Source.Store.URLs.Value()) > 0
+	meansStore := (from == "" || from == source.Now) && len(r.db.Source.Store.URLs.Value()) > 0
 
 	var src *source.Source
 	switch {
-	case hasMoment && r.look.Now:
+	case hasMoment && r.db.Now:
 		return fail.Usagef("--now shows the latest changes: omit --at and --rev")
 	case hasMoment:
-		src, err = r.moment.Open(ctx, r.Call, &r.look.Source, from)
-	case r.look.Now || option.IsDir(from):
-		in, err := r.look.Open(ctx, r.Call, from, new(option.State))
+		src, err = r.moment.Open(ctx, r.Call, &r.db.Source, from)
+	case r.db.Now || option.IsDir(from):
+		in, err := r.db.Open(ctx, r.Call, from, new(option.State))
 		if err != nil {
 			return err
 		}
@@ -46,27 +46,27 @@ func (r *logReader) read(ctx context.Context, from string) (err error) {
 	case meansStore && !r.since.IsZero():
 		return r.readStore(ctx)
 	default:
-		src, err = r.look.Find(ctx, r.Call, from, new(option.State))
+		src, err = r.db.Find(ctx, r.Call, from, new(option.State))
 	}
 	if err != nil {
 		return err
 	}
 
 	if from == "" && src.IsBackup() {
-		sayEnd(r.Call, src.Backup, r.since)
+		logEnd(r.Call, src.Backup, r.since)
 	}
 	return r.addSnapshot(ctx, src, math.MaxInt64)
 }
 
 func (r *logReader) readStore(ctx context.Context) error {
-	now, err := r.look.Source.Choose(ctx, r.Call, source.Query{Ref: source.Now, Tolerant: true})
+	now, err := r.db.Source.Choose(ctx, r.Call, source.Query{Ref: source.Now, Tolerant: true})
 	if err != nil {
 		return err
 	}
 
 	catalog := now.Catalog
 	history := now.History
-	backups, unreadable, err := catalog.ResolveSince(ctx, r.since, r.look.Source.Live(r.Call))
+	backups, unreadable, err := catalog.ResolveSince(ctx, r.since, r.db.Source.Live(r.Call))
 	for _, p := range unreadable {
 		r.Log.Warn("a backup cannot be read, so its changes may be missing from the list", "id", p.ID, "error", p.Err)
 	}
@@ -105,7 +105,7 @@ func (r *logReader) addInOrder(ctx context.Context, catalog *snapshot.Catalog, b
 	}
 
 	if n := len(backups); n > 0 && backups[n-1].Period().Last > r.reached.Last {
-		sayEnd(r.Call, backups[n-1], r.since)
+		logEnd(r.Call, backups[n-1], r.since)
 	}
 	return r.addBackups(ctx, catalog, backups, math.MaxInt64)
 }
@@ -159,7 +159,7 @@ func (r *logReader) advance(next snapshot.Period) {
 }
 
 func (r *logReader) addSnapshot(ctx context.Context, src *source.Source, until int64) error {
-	in, err := r.look.OpenHistory(ctx, r.Call, src)
+	in, err := r.db.OpenHistory(ctx, r.Call, src)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func warnOfMissing(c *cmdline.Call, changes kubernetes.Extent, since time.Time) 
 const leaseRenewal = 10 * time.Second
 
 // logEnd logs that the list ends with the newest backup, and lacks later changes.
-func sayEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
+func logEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
 	if newest.Started.Before(since) {
 		c.Log.Warn("no backup has been taken since the --since time; for the latest changes, use --now", "since", option.InUTC(since),
 			"newest", newest.ID)
