@@ -20,14 +20,17 @@ import (
 
 // alarmOptions are the flags of the alarm commands.
 type alarmOptions struct {
-	forceUnsafe string // the reason for ending a CORRUPT alarm, "" if it is not forced
-	format      option.Format
-	cluster     option.Members
+	// forceUnsafe is the user's reason for forcibly disarming a CORRUPT alarm. It is empty without --force-unsafe.
+	forceUnsafe string
+
+	format  option.Format
+	cluster option.Members
 }
 
-// AlarmCommand returns etcdha alarm.
+// AlarmCommand returns the "etcdha alarm" command.
 func AlarmCommand() *cli.Command {
 	list, disarm := new(alarmOptions), new(alarmOptions)
+
 	return &cli.Command{
 		Name:   "alarm",
 		Usage:  "list and disarm etcd alarms",
@@ -63,17 +66,20 @@ func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 	if err != nil {
 		return err
 	}
+
 	if err := o.print(c.Stdout, seen, seen.Alarms); err != nil {
 		return err
 	}
-	for _, a := range seen.Alarms { // what it means, and what ends it
+
+	// Explain what each alarm means and how to clear it.
+	for _, a := range seen.Alarms {
 		f := withHostCommands(seen).AlarmFinding(a)
 		fmt.Fprintf(c.Stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(option.AddTypedFlags(c, f.Remedy), "\n", "\n  "))
 	}
 	return nil
 }
 
-// etcdctlAlarms is the JSON of etcdctl's alarm commands.
+// etcdctlAlarms is the JSON output of etcdctl's alarm commands.
 type etcdctlAlarms struct {
 	Header etcdctlHeader  `json:"header"`
 	Alarms []etcdctlAlarm `json:"alarms,omitempty"`
@@ -81,10 +87,10 @@ type etcdctlAlarms struct {
 
 type etcdctlAlarm struct {
 	MemberID etcdctlID `json:"memberID"`
-	Alarm    int       `json:"alarm"` // etcd's number
+	Alarm    int       `json:"alarm"` // etcd's numeric code for the alarm type
 }
 
-// print prints etcdctl's lines, or its JSON.
+// print prints alarms in etcdctl's text or JSON format.
 func (o *alarmOptions) print(w io.Writer, seen *membership.Observation, alarms []membership.Alarm) error {
 	id := func(n uint64) etcdctlID { return etcdctlID{n, o.cluster.Etcd.Hex} }
 	var out etcdctlAlarms
@@ -92,12 +98,14 @@ func (o *alarmOptions) print(w io.Writer, seen *membership.Observation, alarms [
 	if leader := seen.Member(seen.Leader); leader != nil && leader.Status != nil {
 		out.Header.Revision, out.Header.RaftTerm = leader.Status.Revision, leader.Status.RaftTerm
 	}
+
 	for _, a := range alarms {
 		if o.format.ForPeople() {
 			fmt.Fprintf(w, "memberID:%d alarm:%s\n", uint64(a.MemberID), a.Type)
 		}
 		out.Alarms = append(out.Alarms, etcdctlAlarm{id(uint64(a.MemberID)), alarmNumbers[a.Type]})
 	}
+
 	_, err := o.format.Print(w, out)
 	return err
 }
@@ -110,10 +118,12 @@ func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 		return err
 	}
 	defer m.Client.Close()
+
 	seen, leader, err := m.ObserveLeader(ctx)
 	if err != nil {
 		return err
 	}
+
 	var ended []membership.Alarm
 	var refused error
 	for _, a := range seen.Alarms {
@@ -124,24 +134,27 @@ func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 		if c.Would("disarm %s of %s", a.Type, seen.Label(a.MemberID)) {
 			continue
 		}
+
 		o.warnForced(c, seen, a)
 		if err := m.Client.Disarm(ctx, leader.Endpoint, a); err != nil {
 			return fmt.Errorf("disarm %s of %s: %w", a.Type, seen.Label(a.MemberID), err)
 		}
 		ended = append(ended, a)
 	}
+
 	if slices.ContainsFunc(ended, func(a membership.Alarm) bool { return a.Type == membership.NoSpace }) {
 		warnFull(c, seen)
 	}
 	return errors.Join(o.print(c.Stdout, seen, ended), refused)
 }
 
-// checkDisarm refuses to end a CORRUPT alarm while members have different data, which would
-// differ more with every write.
+// checkDisarm refuses to disarm a CORRUPT alarm while the members have different data, because the data would diverge
+// further with every write.
 func (o *alarmOptions) checkDisarm(seen *membership.Observation, a membership.Alarm) error {
 	if a.Type != membership.Corrupt || seen.Outlived(a) || o.forceUnsafe != "" {
 		return nil
 	}
+
 	f := withHostCommands(seen).AlarmFinding(a)
 	return fail.WithHint(fail.Unsafef("the CORRUPT alarm was not disarmed: %s", f.Text), "%s", f.Remedy)
 }
@@ -153,11 +166,13 @@ func (o *alarmOptions) warnForced(c *cmdline.Call, seen *membership.Observation,
 	}
 }
 
-// warnFull names the members that will raise a NOSPACE alarm again: each one does so with its next write.
+// warnFull warns about the members that will raise a NOSPACE alarm again on their next write. It reports whether the db
+// of a voter is still full.
 func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 	warn := func(format string, args ...any) {
 		console.Printf(console.Unheld(c.Stderr), "%s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), option.AddTypedFlags(c, fmt.Sprintf(format, args...)))
 	}
+
 	for _, m := range seen.Members {
 		switch {
 		case m.Ghost:
@@ -174,6 +189,7 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 			isFull = true
 		}
 	}
+
 	if isFull {
 		remedy := "unless you have just done so: " + etcdflags.OfHost("/").CommandsFor(seen.ClusterID).NearQuota()
 		console.PrintIndented(console.Unheld(c.Stderr), "      ", option.AddTypedFlags(c, remedy))

@@ -16,7 +16,7 @@ import (
 
 // applyOptions are the flags of member apply.
 type applyOptions struct {
-	target  string // a file, or -
+	target  string // a file name, or "-" for stdin
 	wait    time.Duration
 	start   startOptions
 	removal removalOptions
@@ -27,6 +27,7 @@ type applyOptions struct {
 func memberApplyCommand() *cli.Command {
 	o := new(applyOptions)
 	o.ssh.backup.store.Need = option.Optional
+
 	return &cli.Command{
 		Name:  "apply",
 		Usage: "change the cluster's members to match a file, one step at a time",
@@ -53,6 +54,7 @@ func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
 	if err := cmp.Or(o.ssh.check(c), err); err != nil {
 		return err
 	}
+
 	ch := &memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait,
 		goal: membership.Reach(target), shows: allKinds, zones: target.Zones(), target: true, backups: &o.ssh.backup,
@@ -60,6 +62,7 @@ func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
 	if o.ssh.isOn {
 		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) { return r.Reach(target), nil })
 	}
+
 	if !o.step.dryRun {
 		if ch.backupBefore, err = o.ssh.backup.prepare(ctx, c); err != nil {
 			return err

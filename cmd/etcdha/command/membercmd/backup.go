@@ -16,16 +16,19 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// backupOptions are for the backups before and after a change.
+// backupOptions configure the backups before and after a change.
 type backupOptions struct {
 	noBackup bool
-	isNeeded bool // the change cannot be undone
+
+	// isRequired makes a failed backup an error. It is set for a change that cannot be undone.
+	isNeeded bool
+
 	spoolDir string
 	seal     option.Seal
 	store    option.Store
 
 	save          backupFunc // nil until the stores are open
-	hasTriedFirst bool       // the backup before the first step was taken, or has failed
+	hasTriedFirst bool       // the backup before the first step was already attempted
 }
 
 const backupStep = "take a backup"
@@ -50,8 +53,8 @@ func (o *backupOptions) check(c *cmdline.Call) error {
 	return nil
 }
 
-// prepare returns the function that takes a verified backup before the first step, or
-// nil if none is taken. It opens the stores and reads the keys, so that their errors come before the plan.
+// prepare returns the function that takes a verified backup before the first step, or nil if no backup will be taken.
+// It opens the stores and reads the keys right away, so that errors are reported before the plan is shown.
 func (o *backupOptions) prepare(ctx context.Context, c *cmdline.Call) (backupFunc, error) {
 	if o.noBackup {
 		return nil, o.check(c)
@@ -62,17 +65,19 @@ func (o *backupOptions) prepare(ctx context.Context, c *cmdline.Call) (backupFun
 			return nil
 		}, nil
 	}
+
 	if err := o.open(ctx, c); err != nil {
 		o.hasTriedFirst = true
 		return nil, o.tolerate(ctx, c, "continuing without a backup", err)
 	}
+
 	return func(ctx context.Context, config etcdclient.Config) error {
 		o.hasTriedFirst = true
 		return o.tolerate(ctx, c, "the backup has failed", fail.WithHint(o.save(ctx, config), "--no-backup skips the backup"))
 	}, nil
 }
 
-// isOn reports whether the command has a store, and may take backups. o may be nil.
+// isOn reports whether backups are enabled and a store is configured. o may be nil.
 func (o *backupOptions) isOn() bool { return o != nil && !o.noBackup && len(o.store.URLs.Value()) > 0 }
 
 // isDueBefore reports whether a backup will precede the next step.
@@ -85,8 +90,10 @@ func (o *backupOptions) isDueAfter(c *cmdline.Call) bool { return o.isOn() && o.
 
 var errBackupAfter = errors.New("the members were changed, but the backup after the change has failed")
 
-// isMeantForChange reports whether the stores may get the backup after a change. Scripts and runbooks export ETCDHA_STORE for other
-// commands, and pass the keys only to those. A backup by this command would then be unencrypted, or of another cluster.
+// isMeantForChange reports whether the backup after a change may be written to the stores.
+//
+// ETCDHA_STORE alone is not enough. Scripts and runbooks export it for other commands, and pass the encryption keys
+// only to those commands. A backup taken here could therefore be unencrypted, or come from the wrong cluster.
 func (o *backupOptions) isMeantForChange(c *cmdline.Call) bool {
 	s := o.store.Settings
 	isConfigured := s.Cluster != nil && s.Cluster == s.Live
@@ -94,8 +101,8 @@ func (o *backupOptions) isMeantForChange(c *cmdline.Call) bool {
 	return isConfigured || hasBackupBefore || o.store.IsTyped(c)
 }
 
-// saveChanged takes the backup that ends a change, so that a recovery finds the new members. The change is complete by then, so a
-// failure is only a warning, unless the command line names the store. o may be nil.
+// saveChanged takes a backup after a change, so that a recovery finds the new members. Because the change is already
+// complete, a failure is only a warning, unless the store was given on the command line. o may be nil.
 func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config etcdclient.Config, seen *membership.Observation) error {
 	if !o.isOn() {
 		return nil
@@ -106,7 +113,7 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 		return nil
 	}
 
-	// The command may have connected to a member that it has removed.
+	// Connect to the current voters, because the original endpoint may belong to a removed member.
 	config.Endpoints = nil
 	for _, m := range seen.Listed() {
 		if !m.Learner && m.Status != nil {
@@ -144,7 +151,8 @@ func (o *backupOptions) tolerate(ctx context.Context, c *cmdline.Call, warning s
 	return nil
 }
 
-// open sets o.save. It reads the keys only once, because they may come from a pipe.
+// open opens the stores, reads the keys and sets o.save. After a successful call it does nothing, because keys from a
+// pipe can be read only once.
 func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 	if o.save != nil {
 		return nil
@@ -157,6 +165,7 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 	if err := o.seal.Apply(&s); err != nil {
 		return err
 	}
+
 	opened, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if len(opened) > 0 {
 		lost = o.tolerate(ctx, c, "the backup will not be saved to one of the stores", lost)
@@ -164,10 +173,12 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 	if err != nil || lost != nil {
 		return errors.Join(err, lost)
 	}
+
 	for _, catalog := range s.Catalogs {
 		option.ShowHidden(c, catalog)(ctx)
 	}
-	writer, _ := o.store.Settings.NewWriter(c, nil) // only typed files are refused
+
+	writer, _ := o.store.Settings.NewWriter(c, nil) // cannot fail without a list of files
 	o.save = func(ctx context.Context, config etcdclient.Config) error {
 		fmt.Fprintln(c.Stderr, "-> "+backupStep)
 		kept, err := TakeBackup(ctx, writer, config, s)
@@ -179,9 +190,11 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) error {
 	return nil
 }
 
-// TakeBackup saves a backup, and returns what is now in which store. Tests have no real member.
+// TakeBackup saves a backup and returns a line of text for each store that received it. It is a variable because tests
+// have no real etcd to back up.
 var TakeBackup = func(ctx context.Context, w *option.Writer, config etcdclient.Config, o snapshot.SaveOptions) ([]string, error) {
 	saved, err := w.SaveFrom(ctx, config, o)
+
 	var kept []string
 	if saved != nil {
 		for _, stored := range saved.Stores {

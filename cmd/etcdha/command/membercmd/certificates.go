@@ -12,16 +12,19 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// checkNewMember refuses a plan that starts a new member on this host with an etcd or with certificates that would not work.
+// checkNewMember refuses a plan that would start a new member on this host with an unsuitable etcd version or unusable
+// certificates.
 func (ch *memberChange) checkNewMember(ctx context.Context, o *membership.Observation, plan []membership.Planned) error {
 	leader := o.Member(o.Leader)
-	if ch.service == nil || leader == nil || ch.start.onStep != "" { // the hook may install them
+	if ch.service == nil || leader == nil || ch.start.onStep != "" { // an --on-step hook may install etcd and its certificates
 		return nil
 	}
+
 	for _, p := range plan {
 		if p.Step.Kind != quorum.AddLearner {
 			continue
 		}
+
 		setup, otherPaths := etcdflags.Empty("/"), ""
 		if ch.service.Setup.Path != "" {
 			setup = ch.service.Setup
@@ -30,6 +33,7 @@ func (ch *memberChange) checkNewMember(ctx context.Context, o *membership.Observ
 			otherPaths = "\nif the certificates are elsewhere, create a systemd unit or manifest for etcd with their paths, " +
 				"as on the other hosts; etcdha member join will use that file"
 		}
+
 		version := setup.Server().Version
 		if ch.start.out == host.UnitFile {
 			version = etcdflags.ProgramVersion(provision.Program)
@@ -37,6 +41,7 @@ func (ch *memberChange) checkNewMember(ctx context.Context, o *membership.Observ
 		if err := o.CheckNewVersion(version); err != nil && ch.forceUnsafe == "" {
 			return fmt.Errorf("%s was not added: %w", p.Step.Name, err)
 		}
+
 		if err := host.CheckNewMember(ctx, setup, leader.PeerURLs[0]); err != nil {
 			return fail.ReplaceHint(fmt.Errorf("%s was not added: %w", p.Step.Name, err), "%s%s", fail.Hint(err), otherPaths)
 		}

@@ -15,11 +15,11 @@ import (
 	"github.com/etcdha/etcdha/membership/rollout"
 )
 
-// Commands that change one member. What they share is in [memberChange].
+// This file contains the commands that change a single member. Their shared logic is in [memberChange].
 
 const idOrName = "ID|NAME"
 
-// allKinds are the steps for which replace and apply print a line to stdout.
+// allKinds lists the kinds of steps for which "member replace" and "member apply" print a line to stdout.
 var allKinds = []quorum.Kind{quorum.AddLearner, quorum.Promote, quorum.Remove, quorum.Update, quorum.MoveLeader}
 
 func peerURLsFlag(urls *string, usage string) cli.Flag {
@@ -54,6 +54,7 @@ func promoteMember(ctx context.Context, c *cmdline.Call, o *promoteOptions) erro
 	if err != nil {
 		return err
 	}
+
 	return (&memberChange{
 		Call: c, stepOptions: &o.step, backups: &o.backup, goal: membership.Promote(name), shows: []quorum.Kind{quorum.Promote},
 	}).run(ctx)
@@ -86,16 +87,19 @@ func removeMember(ctx context.Context, c *cmdline.Call, o *removeOptions) error 
 	if err := o.ssh.check(c); err != nil {
 		return err
 	}
+
 	if o.ssh.isOn && areHosts(c.Args) {
 		ch := &memberChange{Call: c, stepOptions: &o.step, removal: &o.removal, wait: o.wait}
 		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) {
 			return r.Remove(ctx, cmdline.SplitLists(c.Args...)), nil
 		})
 	}
+
 	name, err := c.OneArg(idOrName)
 	if err != nil {
 		return err
 	}
+
 	return (&memberChange{
 		Call: c, stepOptions: &o.step, removal: &o.removal, wait: o.wait, backups: &o.ssh.backup,
 		goal: membership.Remove(name), shows: []quorum.Kind{quorum.Remove},
@@ -128,10 +132,12 @@ func updateMember(ctx context.Context, c *cmdline.Call, o *updateOptions) error 
 	if err != nil {
 		return err
 	}
+
 	urls := cmdline.SplitLists(o.peerURLs)
 	if len(urls) == 0 {
 		return fail.Usagef("member update needs --peer-urls")
 	}
+
 	return (&memberChange{
 		Call: c, stepOptions: &o.step, backups: &o.backup, goal: membership.Update(name, urls), shows: []quorum.Kind{quorum.Update},
 	}).run(ctx)
@@ -150,7 +156,7 @@ etcdha member move-leader m2`,
 	}
 }
 
-// EtcdctlMoveLeaderCommand is the name of the command in etcdctl.
+// EtcdctlMoveLeaderCommand returns "etcdha move-leader", a hidden alias of "member move-leader" for compatibility with etcdctl.
 func EtcdctlMoveLeaderCommand() *cli.Command {
 	command := moveLeaderCommand()
 	command.Hidden = true
@@ -165,6 +171,7 @@ func moveLeader(ctx context.Context, c *cmdline.Call, o *stepOptions) error {
 			return err
 		}
 	}
+
 	return (&memberChange{Call: c, stepOptions: o, goal: membership.MoveLeader(target), shows: []quorum.Kind{quorum.MoveLeader}}).run(ctx)
 }
 
@@ -172,9 +179,9 @@ func moveLeader(ctx context.Context, c *cmdline.Call, o *stepOptions) error {
 type addOptions struct {
 	peerURLs string
 	learner  bool
-	wait     time.Duration // 0: the member stays a learner
+	wait     time.Duration // if 0, the new member stays a learner
 	start    startOptions
-	removal  removalOptions // only for --ssh
+	removal  removalOptions // used only with --ssh
 	ssh      sshOptions
 	step     stepOptions
 }
@@ -206,6 +213,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 	if err := o.ssh.check(c, "apiservers", "unconfirmed"); err != nil {
 		return err
 	}
+
 	urls := cmdline.SplitLists(o.peerURLs)
 	if isClear := len(urls) == 0 || len(c.Args) == 1; o.ssh.isOn && areHosts(c.Args) && isClear {
 		ch := &memberChange{Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait}
@@ -213,6 +221,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 			return r.Add(ctx, cmdline.SplitLists(c.Args...), urls)
 		})
 	}
+
 	name, err := c.OneArg("NAME")
 	if err != nil {
 		return err
@@ -225,6 +234,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 	if promotes && o.learner {
 		return fail.Usagef("--learner and --wait cannot be used together: --wait promotes the learner to a voter")
 	}
+
 	ch := &memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, wait: o.wait, learner: o.learner, backups: &o.ssh.backup,
 		name: name, goal: membership.Add(name, urls, promotes), shows: []quorum.Kind{quorum.AddLearner},
@@ -234,6 +244,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 	} else {
 		ch.comes = &membership.Step{Name: name, PeerURLs: urls}
 	}
+
 	return ch.run(ctx)
 }
 
@@ -284,12 +295,14 @@ func replaceMember(ctx context.Context, c *cmdline.Call, o *replaceOptions) erro
 	if err := o.ssh.check(c); err != nil {
 		return err
 	}
+
 	if o.ssh.isOn {
 		ch := &memberChange{Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait}
 		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) {
 			return r.Replace(ctx, c.Args[0], c.Args[1], cmdline.SplitLists(o.peerURLs))
 		})
 	}
+
 	return (&memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait, dataDir: o.dataDir, walDir: o.walDir,
 		name: c.Args[1], goal: membership.Replace(c.Args[0], c.Args[1], cmdline.SplitLists(o.peerURLs)), shows: allKinds,

@@ -25,12 +25,12 @@ type compactOptions struct {
 	etcd     option.Connection
 }
 
-// CompactCommand returns etcdha compact.
+// CompactCommand returns the "etcdha compact" command.
 func CompactCommand() *cli.Command {
 	o := new(compactOptions)
 	return &cli.Command{
 		Name:    "compact",
-		Aliases: []string{"compaction"}, // etcdctl's name
+		Aliases: []string{"compaction"}, // the command's name in etcdctl
 		Usage:   "remove the history before a revision (default: all history)",
 		UsageText: `etcdha compact
 etcdha compact 48213100`,
@@ -51,12 +51,14 @@ func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 	if err != nil {
 		return err
 	}
+
 	config, err := o.etcd.Config(ctx, c)
 	if err != nil {
 		return err
 	}
 	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
 	defer m.Client.Close()
+
 	seen, leader, err := m.ObserveLeader(ctx)
 	if err != nil {
 		return err
@@ -65,32 +67,38 @@ func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 	if c.Would("remove the history before revision %d", cmp.Or(revision, newest)) {
 		return nil
 	}
+
 	requests := []compaction{{leader.Endpoint, revision, o.physical}}
 	if revision == 0 {
 		requests = everywhere(seen, newest)
 	}
+
 	for _, r := range requests {
 		err = r.send(ctx, config)
-		if revision == 0 && errors.Is(err, rpctypes.ErrCompacted) { // by the request to the first member, or run twice
+		// The request to the first member, or an earlier run of the command, may have compacted this revision already.
+		if revision == 0 && errors.Is(err, rpctypes.ErrCompacted) {
 			err = nil
 		}
 		if err != nil {
 			return fail.WithHint(err, "the newest revision is %d", newest)
 		}
 	}
+
 	fmt.Fprintln(c.Stdout, "compacted revision", cmp.Or(revision, newest))
 	console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, "etcdha member defrag"))
 	return nil
 }
 
-// compaction is a request to a member. With wait, it ends when that member has removed the history, also if it was asked for that before.
+// compaction is a compaction request for one member. If wait is set, the request blocks until the member has removed
+// the history, even if an earlier request started the compaction.
 type compaction struct {
 	endpoint string
 	revision int64
 	wait     bool
 }
 
-// everywhere returns the requests after which no member that answers has any history: each member waits only for itself.
+// compactionsForAll returns a blocking compaction request for each responding member. A single request is not enough,
+// because a member waits only for its own compaction.
 func everywhere(o *membership.Observation, newest int64) (requests []compaction) {
 	for _, m := range o.Listed() {
 		if m.Status != nil {
@@ -103,8 +111,10 @@ func everywhere(o *membership.Observation, newest int64) (requests []compaction)
 func (r compaction) send(ctx context.Context, config etcdclient.Config) error {
 	done := askEndpoint(ctx, config, r.endpoint, func(ctx context.Context, client *clientv3.Client) (*clientv3.CompactResponse, error) {
 		if r.wait {
-			return client.Compact(ctx, r.revision, clientv3.WithCompactPhysical()) // minutes for gigabytes
+			// This call has no timeout, because compacting gigabytes takes minutes.
+			return client.Compact(ctx, r.revision, clientv3.WithCompactPhysical())
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, config.CommandTimeout)
 		defer cancel()
 		return client.Compact(ctx, r.revision)
@@ -115,15 +125,17 @@ func (r compaction) send(ctx context.Context, config etcdclient.Config) error {
 	return nil
 }
 
-// revisionOrNewest returns the argument REVISION, or 0 without one.
+// revisionOrNewest parses the REVISION argument. If there is no argument, it returns 0, which stands for the newest revision.
 func revisionOrNewest(c *cmdline.Call) (int64, error) {
 	if len(c.Args) == 0 {
 		return 0, nil
 	}
+
 	arg, err := c.OneArg("[REVISION]")
 	if err != nil {
 		return 0, err
 	}
+
 	revision, err := strconv.ParseInt(arg, 10, 64)
 	if err != nil || revision <= 0 {
 		return 0, fail.WithHint(fail.Usagef("%q is not a revision", arg), "to remove all history, run the command without a revision")

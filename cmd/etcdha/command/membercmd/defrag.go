@@ -39,9 +39,11 @@ func defrag(ctx context.Context, c *cmdline.Call, o *option.Members) error {
 		return err
 	}
 	defer m.Client.Close()
+
 	if c.Would("defragment the members at %s, one at a time", strings.Join(m.Endpoints, ", ")) {
 		return nil
 	}
+
 	return membership.Defrag(ctx, membership.DefragOptions{
 		Client: m.Client, Observe: m.ObserveOptions(), Who: cmdline.Operator(),
 		Progress: func(p membership.DefragProgress) { printDefrag(c, p) },
@@ -52,13 +54,16 @@ func defrag(ctx context.Context, c *cmdline.Call, o *option.Members) error {
 // printAfterDefrag prints which failures the cluster survives, and what to run next.
 func printAfterDefrag(c *cmdline.Call, o *membership.Observation) {
 	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, o))
+
 	next := option.NextAfter(membership.Findings(withHostCommands(o)))
 	if o.Alarmed(membership.NoSpace) {
-		next = "etcdha alarm disarm" // etcd before 3.6 does not show whether there is room
+		// Suggest disarming unless a db is known to be full. Before 3.6, etcd does not report its quota.
+		next = "etcdha alarm disarm"
 		if warnFull(c, o) {
 			next = "etcdha snapshot inspect --now"
 		}
 	}
+
 	if next != "" {
 		console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, next))
 	}
@@ -78,7 +83,7 @@ func printDefrag(c *cmdline.Call, p membership.DefragProgress) {
 	}
 }
 
-// EtcdctlDefragCommand takes the flags of etcdctl and works like member defrag.
+// EtcdctlDefragCommand returns the "etcdha defrag" command, which takes etcdctl's flags and works like "member defrag".
 func EtcdctlDefragCommand() *cli.Command {
 	o := new(endpointOptions)
 	return &cli.Command{
@@ -97,7 +102,8 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 	}
 	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
 	defer m.Client.Close()
-	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions()) // for the names
+
+	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions()) // provides the member names
 	if err != nil {
 		return err
 	}
@@ -105,9 +111,11 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 	if len(asked) == 0 {
 		return failed
 	}
+
 	if c.Would("defragment %s", strings.Join(slices.Sorted(maps.Values(asked)), ", ")) {
 		return nil
 	}
+
 	finished := 0
 	var began time.Time
 	var last *membership.Observation
@@ -119,6 +127,7 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 				printDefrag(c, p)
 				return
 			}
+
 			finished++
 			for id, endpoint := range asked {
 				if seen.Label(id) == p.Member {
@@ -134,6 +143,7 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 	if err := errors.Join(err, failed); err != nil {
 		return err
 	}
+
 	printAfterDefrag(c, last)
 	return nil
 }
@@ -147,6 +157,7 @@ func endpointsByID(ctx context.Context, m *option.Cluster, timeout time.Duration
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		status, err := m.Client.Status(ctx, endpoint)
 		cancel()
+
 		if err != nil {
 			failed = append(failed, fmt.Errorf("defragment %w", err))
 		} else if endpoints[status.MemberID] == "" {

@@ -25,7 +25,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// endpointOptions are the flags of commands that ask single members, as in etcdctl.
+// endpointOptions are the flags of the etcdctl-compatible commands that query individual members.
 type endpointOptions struct {
 	everyMember bool
 	revision    int64
@@ -40,15 +40,17 @@ func (o *endpointOptions) flags(own ...cli.Flag) []cli.Flag {
 	}, o.etcd.Flags())
 }
 
-// everyMemberFlag is --cluster of etcdctl. In other commands, that is the name of a cluster in a store.
+// everyMemberFlag returns etcdctl's --cluster flag, which selects all members. In other etcdha commands, --cluster
+// names a cluster in a store.
 func (o *endpointOptions) everyMemberFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "cluster", Destination: &o.everyMember,
 		Usage: "use all members of the cluster, not only those in --endpoints"}
 }
 
-// EndpointCommand prints what etcdctl prints, so that scripts can parse it.
+// EndpointCommand returns the "etcdha endpoint" command. Its output matches etcdctl's, so that existing scripts can parse it.
 func EndpointCommand() *cli.Command {
 	health, status, hash := new(endpointOptions), new(endpointOptions), new(endpointOptions)
+
 	return &cli.Command{
 		Name:   "endpoint",
 		Usage:  "query individual members, as etcdctl does",
@@ -72,8 +74,8 @@ func EndpointCommand() *cli.Command {
 	}
 }
 
-// connection returns how to connect. With --cluster, the endpoints are those of
-// the member list. Without quorum, the list of any member is used.
+// connection returns the client configuration. With --cluster, the endpoints come from the member list. Without quorum,
+// the local list of any responding member is used.
 func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
 	config, err := o.etcd.Config(ctx, c)
 	if err == nil {
@@ -82,8 +84,10 @@ func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcd
 	if err != nil || !o.everyMember {
 		return config, err
 	}
+
 	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
 	defer m.Client.Close()
+
 	list, _, err := listFromAny(ctx, m, true, config.CommandTimeout)
 	if err != nil {
 		var from string
@@ -92,6 +96,7 @@ func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcd
 		}
 		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list from %s\n", from)
 	}
+
 	config.Endpoints = nil
 	for _, m := range list.Members {
 		config.Endpoints = append(config.Endpoints, m.ClientURLs...)
@@ -99,7 +104,7 @@ func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcd
 	return config, nil
 }
 
-// reply is the answer of an endpoint.
+// reply is the result of a request to one endpoint.
 type reply[T any] struct {
 	endpoint string
 	answer   T
@@ -113,6 +118,7 @@ func askEndpoints[T any](ctx context.Context, c *cmdline.Call, o *endpointOption
 	if err != nil {
 		return nil, err
 	}
+
 	all := make([]reply[T], len(config.Endpoints))
 	var group errgroup.Group
 	group.SetLimit(atOnce)
@@ -122,7 +128,8 @@ func askEndpoints[T any](ctx context.Context, c *cmdline.Call, o *endpointOption
 			return nil
 		})
 	}
-	_ = group.Wait() // each answer has its error
+	_ = group.Wait() // errors are recorded in the replies
+
 	return all, ctx.Err()
 }
 
@@ -132,15 +139,16 @@ func askEndpoint[T any](ctx context.Context, config etcdclient.Config, endpoint 
 		return reply[T]{endpoint: endpoint, err: err}
 	}
 	defer client.Close()
+
 	began := cmdline.Now()
 	answer, err := ask(ctx, client)
 	return reply[T]{endpoint, answer, cmdline.Now().Sub(began), config.Diagnose(ctx, endpoint, err)}
 }
 
-// reason returns why an endpoint has not answered, without the name of the endpoint.
+// reason returns the error message of a failed request, without the endpoint prefix.
 func (t reply[T]) reason() string { return strings.TrimPrefix(t.err.Error(), t.endpoint+": ") }
 
-// unanswered prints the endpoints that have not answered, as etcdctl does, and returns an error if there are any.
+// reportFailures prints the failed endpoints in etcdctl's format. It returns an error if any endpoint failed.
 func unanswered[T any](stderr io.Writer, what string, all []reply[T]) error {
 	var hint string
 	missing := 0
@@ -154,6 +162,7 @@ func unanswered[T any](stderr io.Writer, what string, all []reply[T]) error {
 	if missing == 0 {
 		return nil
 	}
+
 	err := fmt.Errorf("failed to get the %s from %d of %d endpoints", what, missing, len(all))
 	if hint == "" {
 		return err
@@ -161,7 +170,7 @@ func unanswered[T any](stderr io.Writer, what string, all []reply[T]) error {
 	return fail.WithHint(err, "%s", hint)
 }
 
-// membersAtOnce limits concurrent requests that are cheap for a member.
+// membersAtOnce is the concurrency limit for cheap requests, such as status and health checks.
 const membersAtOnce = 8
 
 func endpointHealth(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
@@ -169,16 +178,19 @@ func endpointHealth(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 		ctx, cancel := context.WithTimeout(ctx, o.etcd.Client.CommandTimeout)
 		defer cancel()
 		conn := client.ActiveConnection()
-		// A linearizable read needs quorum, even to be refused.
+
+		// A linearizable read needs quorum, so even a "permission denied" response shows that the endpoint is healthy.
 		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("health")})
 		if err != nil && !errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
 			return nil, err
 		}
+
 		return pb.NewMaintenanceClient(conn).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
 	})
 	if err != nil {
 		return err
 	}
+
 	return o.printHealth(c, all)
 }
 
@@ -196,9 +208,10 @@ func (o *endpointOptions) askStatus(ctx context.Context, client *clientv3.Client
 	return pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
 }
 
-// endpointHashKV queries one member at a time. A member applies no writes while it hashes, and
-// continues after the client disconnects. Therefore there is no default time limit, and no other
-// member is queried while one may still be hashing.
+// endpointHashKV prints the hash of each endpoint's data, querying one member at a time.
+//
+// A member applies no writes while it hashes, and it keeps hashing after the client disconnects. Therefore there is no
+// default timeout, and no member is queried while another may still be hashing.
 func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
 	busy := ""
 	all, err := askEndpoints(ctx, c, o, 1, func(ctx context.Context, client *clientv3.Client) (*pb.HashKVResponse, error) {
@@ -206,16 +219,18 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 			return nil, fmt.Errorf("skipped, because another endpoint, %s, may still be computing its hash", busy)
 		}
 		if _, err := o.askStatus(ctx, client); err != nil {
-			return nil, err // it does not hash, either
+			return nil, err // no hash was requested, so the member is not busy
 		}
+
 		if o.etcd.HasTimeout(c) {
 			var cancel func()
 			ctx, cancel = context.WithTimeout(ctx, o.etcd.Client.CommandTimeout)
 			defer cancel()
 		}
+
 		answer, err := pb.NewMaintenanceClient(client.ActiveConnection()).HashKV(ctx, &pb.HashKVRequest{Revision: o.revision})
 		switch grpcstatus.Code(err) {
-		case grpccodes.DeadlineExceeded, grpccodes.Canceled, grpccodes.Unavailable: // not an answer of the member
+		case grpccodes.DeadlineExceeded, grpccodes.Canceled, grpccodes.Unavailable: // the member may still be hashing
 			busy = client.Endpoints()[0]
 		}
 		return answer, err
@@ -223,5 +238,6 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(o.printHashKV(c.Stdout, all), unanswered(c.Stderr, "hash", all))
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// The output is exactly that of etcdctl.
+// The output in this file matches etcdctl's exactly.
 
-// print prints the answers of endpoints in any format of etcdctl.
+// print prints the replies of the endpoints in the selected etcdctl format.
 func (o *endpointOptions) print(w io.Writer, data any, header []string, rows [][]string, fields [][]field) error {
 	if o.format != option.Fields {
 		done, err := o.format.Print(w, data)
@@ -29,6 +29,7 @@ func (o *endpointOptions) print(w io.Writer, data any, header []string, rows [][
 		}
 		return err
 	}
+
 	for _, endpoint := range fields {
 		for _, f := range endpoint {
 			fmt.Fprintf(console.Verbatim(w), "%q : %s\n", f.name, text.Line(fmt.Sprint(f.value)))
@@ -38,7 +39,7 @@ func (o *endpointOptions) print(w io.Writer, data any, header []string, rows [][
 	return nil
 }
 
-// field is a line of -w fields.
+// field is one line of the "-w fields" output format.
 type field struct {
 	name  string
 	value any
@@ -58,7 +59,7 @@ type endpointHealthJSON struct {
 	Error    string `json:"error,omitempty"`
 }
 
-// printHealth returns an error if an endpoint is not healthy.
+// printHealth prints the health of each endpoint. It returns an error if any endpoint is unhealthy.
 func (o *endpointOptions) printHealth(c *cmdline.Call, all []reply[*pb.AlarmResponse]) error {
 	var out []endpointHealthJSON
 	var rows [][]string
@@ -69,10 +70,12 @@ func (o *endpointOptions) printHealth(c *cmdline.Call, all []reply[*pb.AlarmResp
 		if !h.Health {
 			unhealthy = fail.WithHint(errors.New("unhealthy cluster"), "to see what is wrong: etcdha member status")
 		}
+
 		out = append(out, h)
 		rows = append(rows, []string{h.Endpoint, strconv.FormatBool(h.Health), h.Took, h.Error})
 		fields = append(fields, []field{{"Endpoint", strconv.Quote(h.Endpoint)}, {"Health", h.Health}, {"Took", h.Took}, {"Error", h.Error}})
 	}
+
 	if o.format == option.Simple {
 		printHealthLines(c, out)
 		return unhealthy
@@ -122,6 +125,7 @@ func (o *endpointOptions) printStatus(w io.Writer, all []reply[*pb.StatusRespons
 			fields = append(fields, slices.Concat(o.headerFields(t.answer.Header), statusFields(t.endpoint, t.answer)))
 		}
 	}
+
 	return o.print(w, out, []string{
 		"endpoint", "ID", "version", "storage version", "db size", "in use", "percentage not in use", "quota", "is leader", "is learner",
 		"raft term", "raft index", "raft applied index", "errors", "downgrade target version", "downgrade enabled",
@@ -166,5 +170,6 @@ func (o *endpointOptions) printHashKV(w io.Writer, all []reply[*pb.HashKVRespons
 				[]field{{"Endpoint", strconv.Quote(t.endpoint)}, {"Hash", t.answer.Hash}, {"HashRevision", t.answer.HashRevision}}))
 		}
 	}
+
 	return o.print(w, out, []string{"endpoint", "hash", "hash_revision"}, rows, fields)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// restartWait is longer than it takes to end etcd, and to start it again with a large db.
+// restartWait is the default time to wait for a restarted etcd. It is long enough to stop and start an etcd with a large db.
 const restartWait = 3 * time.Minute
 
 // guardOptions are the flags of member guard.
@@ -76,7 +76,8 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 	}
 
 	if !g.HasChanges() {
-		if setup.Image == "" && !o.dryRun { // an earlier call may have ended before it did so
+		// An earlier run may have changed the systemd unit and exited before reloading it.
+		if setup.Image == "" && !o.dryRun {
 			if err := host.ReloadUnits(ctx); err != nil {
 				return err
 			}

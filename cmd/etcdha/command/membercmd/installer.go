@@ -10,8 +10,8 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// checkInstaller refuses to change the members of a cluster that the installer of this host manages. For another installer, it says
-// how the change outlasts its next run.
+// checkInstaller refuses to change the members of a cluster that is managed by this host's installer. If the installer
+// only set up etcd, checkInstaller prints how to keep the installer's next run from undoing the change.
 func (ch *memberChange) checkInstaller(ctx context.Context, m *option.Cluster) error {
 	setup := etcdflags.OfHost("/")
 	switch onlyLeader := slices.Equal(ch.shows, []quorum.Kind{quorum.MoveLeader}); {
@@ -23,6 +23,8 @@ func (ch *memberChange) checkInstaller(ctx context.Context, m *option.Cluster) e
 	case setup.UsesSQLite():
 		return nil
 	}
+
+	// Allow the change if this host's data belongs to a different cluster.
 	o, err := m.Observe(ctx)
 	if own := setup.Owner().Cluster; err != nil || own != 0 && own != o.ClusterID {
 		return err

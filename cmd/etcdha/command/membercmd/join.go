@@ -72,32 +72,34 @@ command waits and does not start etcd. You can repeat the command at any time.`,
 	}
 }
 
-// joiner makes the etcd of this host a member, one action at a time.
+// joiner joins this host's etcd to its cluster, one action at a time.
 type joiner struct {
 	*cmdline.Call
 	*joinOptions
 	service host.Service
 	name    string
 	urls    []string        // peer URLs
-	members *option.Cluster // nil: not connected yet
-	silence error           // why no member answers
-	started bool            // the etcd that has its data
-	stopped bool            // the etcd that has none
-	removed bool            // the member that has lost its data
+	members *option.Cluster // nil until connected
+	silence error           // why no member could be reached
+	started bool            // etcd was started with its existing data
+	stopped bool            // etcd was stopped because it has no data
+	removed bool            // the old member was removed because it lost its data
 	until   time.Time
 
-	runs, ended int // how often a started etcd was seen to have its data open, and not
+	// timesRunning and timesStopped count how often the db was found open or closed after etcd was started.
+	runs, ended int
 }
 
-// notYet is an error that may pass.
+// retryableError marks an error that may go away if the join is retried.
 type notYet struct{ error }
 
 func (e notYet) Unwrap() error { return e.error }
 
-// joinPause is between two looks at a cluster that does not let the member join yet.
+// joinPause is the delay between attempts to join the cluster.
 const joinPause = 5 * time.Second
 
-// startPauses are a minute in which an etcd may not run yet, or not again.
+// startPauses is the number of checks in which a starting or restarting etcd may be found stopped. The pauses between
+// these checks add up to one minute.
 const startPauses = 12
 
 func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
@@ -110,6 +112,7 @@ func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
 		return err
 	}
 	defer j.close()
+
 	for why := ""; ; {
 		again, err := j.next(ctx)
 		if err == nil && (!again || o.step.dryRun) {
@@ -118,13 +121,16 @@ func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
 		if err == nil {
 			continue
 		}
+
 		if _, passes := errors.AsType[notYet](err); !passes || o.step.dryRun || !cmdline.Now().Before(j.until) {
 			return err
 		}
+
 		if why != err.Error() {
 			why = err.Error()
 			console.Printf(c.Stderr, "waiting: %s\n", why)
 		}
+
 		if err := timer.Sleep(ctx, joinPause); err != nil {
 			return err
 		}
@@ -137,20 +143,24 @@ func (j *joiner) close() {
 	}
 }
 
-// next does what is due. again reports whether something remains to be done.
+// runNextAction observes the host and the cluster, and takes the next action of the join. again reports whether more
+// actions remain.
 func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	seen, err := j.see(ctx)
 	if err != nil {
 		return false, err
 	}
+
 	d := host.Decide(seen)
 	if !seen.Data && d.Action != host.Mistaken && !j.stopped && !j.step.dryRun {
+		// Stop an etcd that has no data. It would bootstrap a new cluster, or vote under its old ID as if it still had its data.
 		j.stopped = true
-		return true, j.service.Stop(ctx) // it would bootstrap a cluster, or vote under its old id as if it had its data
+		return true, j.service.Stop(ctx)
 	}
+
 	switch d.Action {
 	case host.Nothing:
-		if j.service.IsAside() && !j.step.dryRun { // kubelet would end it
+		if j.service.IsAside() && !j.step.dryRun { // kubelet would stop an etcd whose manifest was moved aside
 			return true, j.service.Start(ctx)
 		}
 		console.Printf(j.Stderr, "Nothing to do: %s.\n", d.Why)
@@ -158,10 +168,12 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	case host.Start:
 		if damage := j.damage(ctx); damage != nil && d.Serves {
 			return true, j.putAside(ctx, seen.Owner, "are damaged: "+damage.Error())
-		} else if damage != nil { // without this member, the cluster may never get a quorum
+		} else if damage != nil {
+			// Only warn about the damage, because the cluster may never regain quorum without this member.
 			j.Log.Warn("the data are damaged", "error", damage, "hint", "if other members are running, pass their URLs with "+
 				"--endpoints; otherwise run: etcdha restore salvage "+text.Quote(j.service.DataDir))
 		}
+
 		if j.step.dryRun {
 			console.Printf(j.Stderr, "this command would start etcd, if etcd is not running yet. Reason: %s\n", d.Why)
 			return false, nil
@@ -205,13 +217,14 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	}
 }
 
-// checkCredentials returns an error if no member answers because of the certificates or the password. Waiting would not fix that.
+// checkCredentials returns an error if the connection failed because of the certificates or the password. Retrying
+// would not fix such a failure.
 func (j *joiner) checkCredentials() error {
 	var cause error
 	if etcdclient.IsRejected(j.silence) || errors.Is(j.silence, fail.ErrPermanent) {
 		cause = j.silence
 	} else if j.silence != nil && j.members != nil {
-		_, cause = j.members.Config.TLS() // a file may be missing
+		_, cause = j.members.Config.TLS() // a certificate or key file may be missing
 	}
 	if cause == nil {
 		return nil
@@ -225,18 +238,21 @@ func (j *joiner) checkCredentials() error {
 		"run on the host of a member: %s", advice.Hosts.Add(cmp.Or(append(etcdclient.Hosts(j.urls...), advice.NewHost)...)))
 }
 
-// resume starts the etcd of a learner that has data: an earlier call has ended before it could promote it.
+// resume starts the etcd of a learner that already has data. Such a learner remains when an earlier run exits before
+// the promotion.
 func (j *joiner) resume(ctx context.Context) error {
 	if j.service.Setup.Path == "" {
 		return nil
 	}
+
 	if err := j.service.Start(ctx); err != nil && !errors.Is(err, host.ErrStartsLater) {
 		return err
 	}
 	return j.service.GuardAgain(ctx)
 }
 
-// startWithData starts the etcd, and waits for it if the others serve: it cannot start with data of a cluster that it has bootstrapped itself.
+// startWithData starts etcd with its existing data. If the cluster has quorum, startWithData also waits for etcd to
+// respond, because the start fails if the data comes from a cluster that this etcd bootstrapped on its own.
 func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decision) (again bool, err error) {
 	if !j.started {
 		if j.service.Setup.Path == "" && j.start.out != "" && !host.HasContent(j.start.out) {
@@ -255,10 +271,13 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 		}
 		j.started = true
 	}
+
 	if !d.Serves {
 		return false, nil
 	}
-	if datadir.InUse(j.service.Files().DB) { // it may have much to read
+
+	// An etcd that has its db open may still be loading a lot of data, so it gets more time.
+	if datadir.InUse(j.service.Files().DB) {
 		j.runs++
 	} else {
 		j.ended++
@@ -266,11 +285,13 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 	if j.ended <= max(startPauses, j.runs) && cmdline.Now().Add(joinPause).Before(j.until) {
 		return true, notYet{errors.New("etcd on this host is not responding yet")}
 	}
+
 	j.until = cmdline.Now().Add(j.wait)
 	return true, j.failedStart(ctx, seen.Owner, j.service.Explain(ctx, errors.New("etcd does not answer")))
 }
 
-// setUp writes how the etcd is started that has its data, where nothing starts it: the host has a new system disk.
+// setUp writes a manifest or systemd unit for an existing member and starts etcd. This is needed when the host has a
+// new system disk but still has the member's data.
 func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) error {
 	if !d.Serves {
 		return notYet{fail.WithHint(fmt.Errorf("this host has no manifest or systemd unit to start etcd: %s", d.Why),
@@ -278,29 +299,32 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 				"or repeat this command when the other members have quorum, and etcdha will create the file",
 			j.start.out)}
 	}
+
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))
 	report := newStepReporter(&memberChange{Call: j.Call, stepOptions: &j.step, start: j.start, dataDir: j.service.DataDir, walDir: j.service.WALDir})
 	report.findImage(ctx, j.members, seen.Cluster)
 	if err := report.install(seen.Cluster, m.ID, m.Label()); err != nil {
 		return err
 	}
+
 	return j.service.Start(ctx)
 }
 
-// change takes the steps to a goal. A refusal may pass, as while another host joins. backups is nil if another
-// change follows.
+// change runs the membership steps that lead to goal. A refusal is marked as retryable, because its cause may be
+// temporary, such as another host joining. backups is nil if another change follows.
 func (j *joiner) change(ctx context.Context, goal membership.Goal, backups *backupOptions, shows ...quorum.Kind) error {
 	err := (&memberChange{
 		Call: j.Call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows, backups: backups,
 		name: j.name, dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service, rejoins: j.removed,
 	}).run(ctx)
+
 	_, locked := errors.AsType[*membership.LockedError](err)
 	_, isHazard := errors.AsType[*membership.Hazard](err)
 	switch {
 	case errors.Is(err, host.ErrStartsLater):
 		console.Printf(j.Stderr, "systemd will start etcd after this command exits\n")
 		return nil
-	case isHazard, errors.Is(err, errBackupAfter): // a second attempt would not help
+	case isHazard, errors.Is(err, errBackupAfter): // retrying would not help
 		return err
 	case locked, errors.Is(err, fail.ErrUnsafe):
 		return notYet{err}

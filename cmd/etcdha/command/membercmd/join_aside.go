@@ -16,26 +16,28 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// failedStart handles an etcd that does not start with sound data. Its member is replaced only on request, and never if the host is
-// the cause: the new member would not start either.
+// handleFailedStart handles an etcd that does not start although its data is intact. The member is replaced only with
+// --set-aside. It is never replaced if the host caused the failure, because a new member would not start either.
 func (j *joiner) failedStart(ctx context.Context, owner datadir.Owner, err error) error {
 	if j.setAside && !errors.Is(err, host.ErrObstacle) {
 		console.Printf(j.Stderr, "%s\n", text.Error(err))
 		return j.putAside(ctx, owner, "prevent etcd from starting")
 	}
+
 	return fail.WithHint(fail.As(fail.ErrUnsafe, err),
 		`the member was not replaced, because no damage was found in its data
 fix what keeps etcd from starting, and repeat the command; to see more of etcd's log, run on the member's host: etcdha host log etcd
 if the log reports damaged data, replace the data on that host: %s`, j.withSetAside())
 }
 
-// withSetAside returns the command line with --set-aside.
+// withSetAside returns the user's command line with --set-aside added.
 func (j *joiner) withSetAside() string {
 	command := strings.Join(append([]string{j.Name}, j.Args...), " ")
 	return command + j.Repeat("peer-urls", "data-dir", "wal-dir") + " --set-aside" + option.RepeatConnection(j.Call)
 }
 
-// refuse handles data that the cluster has no use for. A host that has left more often needs its clean-up than a new member.
+// handleUnusableData handles data that the cluster cannot use. If the host has left the cluster, the hint suggests
+// cleaning up the host, which users need more often than rejoining.
 func (j *joiner) refuse(ctx context.Context, seen host.Seen, why string) error {
 	err := j.putAside(ctx, seen.Owner, why)
 	if left := host.FindDeparture(j.service.Setup, seen.Cluster); len(left) > 0 && !j.setAside {
@@ -45,7 +47,7 @@ func (j *joiner) refuse(ctx context.Context, seen host.Seen, why string) error {
 	return err
 }
 
-// putAside renames data that are not those of the member, if the user wants that.
+// putAside stops etcd and renames its unusable data. Without --set-aside, it returns an error that suggests the flag.
 func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) error {
 	dir := j.service.DataDir
 	if !j.setAside {
@@ -56,9 +58,11 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 		console.Printf(j.Stderr, "this command would set aside the data in %s, which %s\n", dir, why)
 		return nil
 	}
+
 	if err := j.service.Stop(ctx); err != nil {
 		return err
 	}
+
 	suffix := fmt.Sprintf("%x.%d", owner.Member, cmdline.Now().Unix())
 	if err := membership.MoveAside(dir, suffix); err != nil {
 		return err
@@ -68,6 +72,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 			return err
 		}
 	}
+
 	console.Printf(j.Stderr, "renamed %s/member to %[1]s/member.%s, because its data %s\n", dir, suffix, why)
 	console.Printf(j.Stderr, "If a kube-apiserver has used the old data, restart it once the member is a voter.\n")
 	return nil

@@ -18,12 +18,13 @@ import (
 	"github.com/etcdha/etcdha/restore/salvage"
 )
 
-// newJoiner finds out how this host runs etcd, unless flags say it.
+// newJoiner returns a joiner for this host. Settings that are not given as flags come from etcd's manifest or systemd unit.
 func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	j := &joiner{Call: c, joinOptions: o, urls: cmdline.SplitLists(o.peerURLs), until: cmdline.Now().Add(o.wait)}
 	if len(c.Args) == 1 {
 		j.name = c.Args[0]
 	}
+
 	setup, err := host.SetupFor(o.step.cluster.Etcd.Endpoints())
 	switch {
 	case err != nil && (o.start.render == "" || o.dataDir == ""):
@@ -31,6 +32,7 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	case o.start.render != "":
 		setup = etcdflags.Empty("/")
 	}
+
 	if own := setup.Value("name"); own != "" && j.name != "" && own != j.name {
 		return nil, fail.WithHint(fail.Usagef("%s runs etcd with the name %s, not %s", setup.Path, own, j.name),
 			"omit the NAME argument, or change etcd's name in that file")
@@ -39,14 +41,18 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	if len(j.urls) == 0 {
 		j.urls = etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
 	}
+
 	o.step.cluster.Joins = true
 	if len(o.step.cluster.Etcd.Endpoints()) == 0 && !c.IsSet("discovery-srv") {
 		o.step.cluster.Others = host.OtherClientURLs(setup.Flags)
 	}
+
 	j.service = host.Service{Control: *option.HostControl(c, o.wait), Setup: setup}
 	if err := j.findDirectories(setup); err != nil {
 		return nil, err
 	}
+
+	// If the host has no manifest or unit for etcd, choose the file to create.
 	if setup.Path == "" && o.start.render == "" {
 		o.start.render, o.start.out = membership.RenderSystemd, host.UnitFile
 		if _, err := os.Stat(staticpod.Dir); err == nil {
@@ -57,13 +63,15 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 				"fix the file, or move it away")
 		}
 	}
+
 	j.service.IsUnit = setup.Path != "" && setup.Image == "" || o.start.out == host.UnitFile
 	j.service.IsForeign = setup.Path == "" && o.start.out != host.UnitFile && o.start.out != etcdflags.Manifest
 	j.service.Guards = setup.Path == "" && !j.service.IsForeign
+
 	return j, errors.Join(host.CheckDir("data-dir", j.service.DataDir), host.CheckDir("wal-dir", j.service.WALDir))
 }
 
-// findDirectories takes the directories from the flags, or else from the setup.
+// findDirectories sets the data and WAL directories from the flags, or else from etcd's manifest or unit.
 func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 	own := setup.DataDir()
 	wal, walKnown := setup.WALDir()
@@ -76,6 +84,7 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 		return fail.WithHint(fail.Usagef("--data-dir is %s, but the etcd defined in %s is running with a different data directory, %s",
 			j.dataDir, setup.Path, own), "omit --data-dir")
 	}
+
 	for _, other := range etcdflags.All("/") {
 		if setup.Path != "" && other.Name != setup.Name && !option.SameFile(j.dataDir, own) && option.SameFile(j.dataDir, other.DataDir()) {
 			return fail.WithHint(fail.Usagef("this host has more than one etcd. Data directory %s belongs to the one defined in %s, "+
@@ -84,6 +93,7 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 				"omit --data-dir")
 		}
 	}
+
 	j.service.DataDir, j.service.WALDir = cmp.Or(j.dataDir, own, datadir.Default), cmp.Or(j.walDir, wal)
 	if err := host.CheckDisk(j.service.DataDir); err != nil {
 		return err
@@ -91,19 +101,22 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 	return host.CheckDisk(j.service.WALDir)
 }
 
-// identify finds the name and the peer URLs of the member on this host, unless they are known: those of a listed member at one of its
-// addresses, or else new ones.
+// identify fills in the name and peer URLs of this host's member if they are missing. It copies them from a member that
+// is listed at one of the host's addresses. If there is no such member, it derives them from the host's name and
+// address.
 func (j *joiner) identify(ctx context.Context, o *membership.Observation) error {
 	own, err := host.Addresses()
 	if err != nil {
 		return err
 	}
+
 	var here []*membership.Member
 	for _, m := range o.Listed() {
 		if (j.name == "" || m.Name == j.name) && slices.ContainsFunc(m.PeerURLs, func(u string) bool { return host.IsAt(ctx, u, own) }) {
 			here = append(here, m)
 		}
 	}
+
 	switch {
 	case len(j.urls) > 0:
 	case len(here) > 1:
@@ -115,22 +128,26 @@ func (j *joiner) identify(ctx context.Context, o *membership.Observation) error 
 			return err
 		}
 	}
+
 	if j.name == "" {
 		j.name, err = os.Hostname()
 	}
 	return err
 }
 
-// damage returns what a salvage finds wrong with the data before etcd is started, or nil. Data that are in use are not judged.
+// findDamage runs the salvage checks on the data directory before etcd starts, and returns any damage found. It does
+// not check data that is in use.
 func (j *joiner) damage(ctx context.Context) error {
 	if j.started {
 		return nil
 	}
+
 	plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{j.service.DataDir}, WALDir: j.service.WALDir})
 	if err != nil {
 		j.Log.Debug("cannot check the data directory for damage", "error", err)
 		return nil
 	}
 	defer plan.Close()
+
 	return plan.Members[0].Err()
 }
