@@ -29,7 +29,8 @@ type alarmOptions struct {
 
 // AlarmCommand returns the "etcdha alarm" command.
 func AlarmCommand() *cli.Command {
-	list, disarm := new(alarmOptions), new(alarmOptions)
+	list := new(alarmOptions)
+	disarm := new(alarmOptions)
 
 	return &cli.Command{
 		Name:   "alarm",
@@ -96,7 +97,8 @@ func (o *alarmOptions) print(w io.Writer, seen *membership.Observation, alarms [
 	var out etcdctlAlarms
 	out.Header = etcdctlHeader{ClusterID: id(seen.ClusterID), MemberID: id(uint64(seen.Leader))}
 	if leader := seen.Member(seen.Leader); leader != nil && leader.Status != nil {
-		out.Header.Revision, out.Header.RaftTerm = leader.Status.Revision, leader.Status.RaftTerm
+		out.Header.Revision = leader.Status.Revision
+		out.Header.RaftTerm = leader.Status.RaftTerm
 	}
 
 	for _, a := range alarms {

@@ -25,7 +25,8 @@ func (ch *memberChange) checkNewMember(ctx context.Context, o *membership.Observ
 			continue
 		}
 
-		setup, otherPaths := etcdflags.Empty("/"), ""
+		setup := etcdflags.Empty("/")
+		otherPaths := ""
 		if ch.service.Setup.Path != "" {
 			setup = ch.service.Setup
 		} else {

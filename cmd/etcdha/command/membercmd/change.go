@@ -215,7 +215,8 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 	}
 
 	urls := cmdline.SplitLists(o.peerURLs)
-	if isClear := len(urls) == 0 || len(c.Args) == 1; o.ssh.isOn && areHosts(c.Args) && isClear {
+	isUnambiguous := len(urls) == 0 || len(c.Args) == 1
+	if o.ssh.isOn && areHosts(c.Args) && isUnambiguous {
 		ch := &memberChange{Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait}
 		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) {
 			return r.Add(ctx, cmdline.SplitLists(c.Args...), urls)

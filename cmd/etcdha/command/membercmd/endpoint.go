@@ -49,7 +49,9 @@ func (o *endpointOptions) everyMemberFlag() cli.Flag {
 
 // EndpointCommand returns the "etcdha endpoint" command. Its output matches etcdctl's, so that existing scripts can parse it.
 func EndpointCommand() *cli.Command {
-	health, status, hash := new(endpointOptions), new(endpointOptions), new(endpointOptions)
+	health := new(endpointOptions)
+	status := new(endpointOptions)
+	hash := new(endpointOptions)
 
 	return &cli.Command{
 		Name:   "endpoint",
@@ -91,7 +93,8 @@ func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcd
 	list, _, err := listFromAny(ctx, m, true, config.CommandTimeout)
 	if err != nil {
 		var from string
-		if list, from, _ = listFromAny(ctx, m, false, config.CommandTimeout); from == "" {
+		list, from, _ = listFromAny(ctx, m, false, config.CommandTimeout)
+		if from == "" {
 			return config, fmt.Errorf("cannot fetch endpoints from the member list: %w", err)
 		}
 		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list from %s\n", from)

@@ -14,7 +14,8 @@ import (
 // only set up etcd, checkInstaller prints how to keep the installer's next run from undoing the change.
 func (ch *memberChange) checkInstaller(ctx context.Context, m *option.Cluster) error {
 	setup := etcdflags.OfHost("/")
-	switch onlyLeader := slices.Equal(ch.shows, []quorum.Kind{quorum.MoveLeader}); {
+	onlyLeader := slices.Equal(ch.shows, []quorum.Kind{quorum.MoveLeader})
+	switch {
 	case setup.Installer == nil, onlyLeader, ch.forceUnsafe != "":
 		return nil
 	case !setup.IsManaged():

@@ -122,7 +122,8 @@ func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
 			continue
 		}
 
-		if _, passes := errors.AsType[notYet](err); !passes || o.step.dryRun || !cmdline.Now().Before(j.until) {
+		_, isRetryable := errors.AsType[notYet](err)
+		if !isRetryable || o.step.dryRun || !cmdline.Now().Before(j.until) {
 			return err
 		}
 

@@ -54,9 +54,11 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 
 	// If the host has no manifest or unit for etcd, choose the file to create.
 	if setup.Path == "" && o.start.render == "" {
-		o.start.render, o.start.out = membership.RenderSystemd, host.UnitFile
+		o.start.render = membership.RenderSystemd
+		o.start.out = host.UnitFile
 		if _, err := os.Stat(staticpod.Dir); err == nil {
-			o.start.render, o.start.out = membership.RenderStaticPod, etcdflags.Manifest
+			o.start.render = membership.RenderStaticPod
+			o.start.out = etcdflags.Manifest
 		}
 		if host.HasContent(o.start.out) {
 			return nil, fail.WithHint(fail.Usagef("%s cannot be read, or contains no etcd command", o.start.out),
@@ -94,7 +96,8 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 		}
 	}
 
-	j.service.DataDir, j.service.WALDir = cmp.Or(j.dataDir, own, datadir.Default), cmp.Or(j.walDir, wal)
+	j.service.DataDir = cmp.Or(j.dataDir, own, datadir.Default)
+	j.service.WALDir = cmp.Or(j.walDir, wal)
 	if err := host.CheckDisk(j.service.DataDir); err != nil {
 		return err
 	}
@@ -122,7 +125,8 @@ func (j *joiner) identify(ctx context.Context, o *membership.Observation) error 
 	case len(here) > 1:
 		return fail.Usagef("several members use this host's addresses: specify the member's name or --peer-urls")
 	case len(here) == 1:
-		j.urls, j.name = here[0].PeerURLs, cmp.Or(here[0].Name, j.name)
+		j.urls = here[0].PeerURLs
+		j.name = cmp.Or(here[0].Name, j.name)
 	default:
 		if j.urls, err = host.PeerURLLike(o.Listed()[0].PeerURLs[0]); err != nil {
 			return err
