@@ -23,7 +23,7 @@ import (
 // memberListOptions are the flags of member list.
 type memberListOptions struct {
 	format      option.Format
-	consistency string // l: linearizable, s: serializable
+	consistency string // "l" for linearizable, "s" for serializable
 	cluster     option.Members
 }
 
@@ -56,17 +56,19 @@ func listMembers(ctx context.Context, c *cmdline.Call, o *memberListOptions) err
 		return err
 	}
 	defer m.Client.Close()
+
 	list, endpoint, err := listFromAny(ctx, m, o.consistency == "l", o.cluster.Etcd.Client.CommandTimeout)
 	if err == nil {
 		return o.print(ctx, c, m, list, endpoint)
 	}
+
 	if c.IsTyped("consistency") || o.consistency == "s" {
 		return err
 	}
 	return o.printSurvivors(ctx, c, m, err)
 }
 
-// listFromAny returns the member list of the first endpoint that has one, and that endpoint.
+// listFromAny tries the endpoints in turn. It returns the first member list that it gets, and the endpoint that sent it.
 func listFromAny(ctx context.Context, m *option.Cluster, linearizable bool, timeout time.Duration) (membership.List, string, error) {
 	var (
 		list  membership.List
@@ -75,6 +77,7 @@ func listFromAny(ctx context.Context, m *option.Cluster, linearizable bool, time
 	err := etcdclient.NewEndpoints(m.Endpoints).Try(ctx, func(endpoint string) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
+
 		first = endpoint
 		list, err = m.Client.Members(ctx, endpoint, linearizable)
 		return err
@@ -82,20 +85,22 @@ func listFromAny(ctx context.Context, m *option.Cluster, linearizable bool, time
 	return list, first, err
 }
 
-// printSurvivors prints the lists of the members that answer. If they differ, the cluster has no
-// list, and each one is printed.
+// printSurvivors prints the member list as seen by the members that still respond. If their lists differ, it prints
+// each list and returns an error.
 func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call, m *option.Cluster, why error) error {
 	seen, err := m.Observe(ctx)
 	if errors.Is(err, etcdclient.ErrSearching) {
 		return err
 	}
 	if err != nil || len(seen.Lists) == 0 {
-		return why // it has the error of each endpoint
+		return why // the original error says why each endpoint failed
 	}
+
 	first := seen.Lists[0]
 	if !seen.HasQuorum {
 		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: this list comes from %s and may be out of date\n", holders(seen, first))
 	}
+
 	for _, other := range seen.Lists[1:] {
 		if !first.Same(&other) {
 			fmt.Fprintf(c.Stderr, "another list, of %s:\n", holders(seen, other))
@@ -105,6 +110,7 @@ func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call,
 			err = errors.New("the members report different member lists")
 		}
 	}
+
 	endpoint := ""
 	if m := seen.Member(first.MemberID); m != nil {
 		endpoint = m.Endpoint
@@ -112,7 +118,7 @@ func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call,
 	return errors.Join(o.print(ctx, c, m, first, endpoint), fail.WithHint(err, "etcdha member status"))
 }
 
-// holders returns the names of the members that have this list.
+// holders returns the comma-separated names of the members that report the given member list.
 func holders(o *membership.Observation, list membership.List) string {
 	var names []string
 	for _, other := range o.Lists {
@@ -128,20 +134,23 @@ func (o *memberListOptions) print(ctx context.Context, c *cmdline.Call, m *optio
 		o.format.PrintRows(c.Stdout, []string{"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, memberRows(list.Members))
 		return nil
 	}
-	var status membership.Status // for the term only
+
+	var status membership.Status // needed only for the raft term
 	var err error
-	if slices.ContainsFunc(list.Members, func(m membership.Listed) bool { return m.ID == list.MemberID }) { // else it was removed, and would panic
+	// Do not ask a removed member for its status, because that makes etcd panic.
+	if slices.ContainsFunc(list.Members, func(m membership.Listed) bool { return m.ID == list.MemberID }) {
 		if status, err = m.Client.Status(ctx, endpoint); err != nil {
 			return err
 		}
 	}
+
 	_, err = o.format.Print(c.Stdout, membersOutput(o.cluster.Etcd.Hex, list.ClusterID, list.MemberID, status.RaftTerm, list.Members))
 	return err
 }
 
-// What etcdctl prints about members, exactly as it does: scripts parse it.
+// The member output below matches etcdctl's exactly, because scripts parse it.
 
-// memberRows returns the columns of etcdctl's list.
+// memberRows returns a row for each member, with the columns of "etcdctl member list".
 func memberRows(members []membership.Listed) [][]string {
 	var rows [][]string
 	for _, m := range members {
@@ -157,17 +166,17 @@ func memberRows(members []membership.Listed) [][]string {
 	return rows
 }
 
-// etcdctlMembers is the JSON of etcdctl's member commands.
+// etcdctlMembers is the JSON output of etcdctl's member commands.
 type etcdctlMembers struct {
 	Header  etcdctlHeader   `json:"header"`
-	Member  *etcdctlMember  `json:"member,omitempty"` // that was added
+	Member  *etcdctlMember  `json:"member,omitempty"` // the added member, if any
 	Members []etcdctlMember `json:"members"`
 }
 
 type etcdctlHeader struct {
 	ClusterID etcdctlID `json:"cluster_id"`
 	MemberID  etcdctlID `json:"member_id"`
-	Revision  int64     `json:"revision,omitempty"` // not in answers about members
+	Revision  int64     `json:"revision,omitempty"` // omitted by the member commands
 	RaftTerm  uint64    `json:"raft_term,omitempty"`
 }
 
@@ -179,7 +188,7 @@ type etcdctlMember struct {
 	IsLearner  bool      `json:"isLearner,omitempty"`
 }
 
-// etcdctlID is a number, or with --hex a string, as in etcdctl.
+// etcdctlID is a member or cluster ID. As in etcdctl, it is printed as a decimal number, or as a hexadecimal string with --hex.
 type etcdctlID struct {
 	id  uint64
 	hex bool
@@ -199,7 +208,7 @@ func (i etcdctlID) MarshalJSON() ([]byte, error) {
 	return []byte(i.String()), nil
 }
 
-// membersOutput returns that JSON. from is the member whose answer it is.
+// membersOutput returns a member list in etcdctl's JSON format. from is the member that reported the list.
 func membersOutput(hex bool, cluster uint64, from quorum.ID, term uint64, members []membership.Listed) etcdctlMembers {
 	id := func(n uint64) etcdctlID { return etcdctlID{n, hex} }
 	out := etcdctlMembers{Header: etcdctlHeader{ClusterID: id(cluster), MemberID: id(uint64(from)), RaftTerm: term}, Members: []etcdctlMember{}}
@@ -209,8 +218,8 @@ func membersOutput(hex bool, cluster uint64, from quorum.ID, term uint64, member
 	return out
 }
 
-// stepLine returns what etcdctl prints after a step, or "" if it has no such step. leader is the leader
-// before the step. asLearner means that etcdctl's flag asks for a learner.
+// stepLine returns the line that etcdctl prints after a step, or "" if etcdctl has no such step. leader is the leader
+// before the step. asLearner is the value of --learner.
 func stepLine(o *membership.Observation, p membership.Step, leader quorum.ID, asLearner bool) string {
 	switch p.Kind {
 	case quorum.AddLearner:

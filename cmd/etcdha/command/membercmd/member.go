@@ -1,5 +1,5 @@
-// Package membercmd has the commands that show and change the members of a cluster, and the other commands of etcdctl
-// for a live cluster: alarm, endpoint, compact, defrag and move-leader.
+// Package membercmd implements the commands that show and change the members of a cluster. It also implements the other
+// etcdctl-compatible commands for a live cluster: alarm, endpoint, compact, defrag and move-leader.
 package membercmd
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 )
 
-// Command returns etcdha member.
+// Command returns the "etcdha member" command.
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:   "member",

@@ -10,14 +10,15 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// recordMembers notes the members after a step, for a later recovery. Without --ssh, only this host can keep the record.
+// recordMembers saves the member list after a step, for use by a later recovery. Without --ssh, the list is saved only
+// on this host.
 func (r *stepReporter) recordMembers(ctx context.Context) {
 	if r.rollout != nil {
 		r.rollout.RecordMembers(ctx, r.seen)
 		return
 	}
 
-	// The steps of a recovery have only some of the members.
+	// Record nothing if this command runs as a step of a recovery, because the member list is still incomplete.
 	if remote.IsRequest() || os.Geteuid() != 0 || etcdflags.OfHost("/").Owner().Cluster != r.seen.ClusterID {
 		return
 	}

@@ -18,10 +18,10 @@ import (
 // A planRow is one step of a printed plan.
 type planRow struct {
 	text   string
-	change *membership.Planned // nil for a backup, and for a step on a host
+	change *membership.Planned // nil if the step is a backup or runs on a host
 }
 
-// planRows returns all steps of the command, in the order in which it takes them.
+// planRows returns all steps of the command in execution order.
 func (ch *memberChange) planRows(o *membership.Observation, plan []membership.Planned, onHosts rollout.Steps) (rows []planRow) {
 	add := func(texts ...string) {
 		for _, text := range texts {
@@ -41,7 +41,7 @@ func (ch *memberChange) planRows(o *membership.Observation, plan []membership.Pl
 	switch {
 	case !ch.backups.isDueAfter(ch.Call):
 		add(onHosts.After...)
-	case ch.rollout != nil && ch.rollout.LeavesHere(): // see [stepReporter.finishHosts]
+	case ch.rollout != nil && ch.rollout.LeavesHere(): // back up before this host loses its keys; see [stepReporter.finishHosts]
 		add(backupStep)
 		add(onHosts.After...)
 	default:
@@ -51,8 +51,8 @@ func (ch *memberChange) planRows(o *membership.Observation, plan []membership.Pl
 	return rows
 }
 
-// printSteps prints a plan: each step, and which failures the cluster survives before, during and after each change of
-// the members. The refusal of the first change is the error of the command, and not printed here.
+// printSteps prints each step of a plan, with the cluster's fault tolerance before, during and after each membership
+// change. If the first change is refused, the refusal is not printed here, because the command returns it as its error.
 func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan []membership.Planned, onHosts rollout.Steps) {
 	rows := ch.planRows(o, plan, onHosts)
 	if len(rows) == 0 {
@@ -90,7 +90,7 @@ func (ch *memberChange) printWarnings(w io.Writer, warnings []string) {
 	}
 }
 
-// printNarrowStep prints the cells of a step below each other.
+// printNarrowStep prints a step with each column on its own line, for narrow terminals.
 func printNarrowStep(w io.Writer, number int, row planRow) {
 	console.Printf(w, "%3d  %s\n", number, row.text)
 
@@ -103,11 +103,12 @@ func printNarrowStep(w io.Writer, number int, row planRow) {
 	fmt.Fprintf(w, "     healthy after   %s\n", healthy(p.After))
 }
 
-// planLines returns a header and a line for each step, in columns.
+// planLines formats a plan as a table. It returns the header line followed by a line for each step.
 func planLines(rows []planRow) []string {
 	var table bytes.Buffer
 	tab := console.NewColumns(&table)
 	fmt.Fprintln(tab, "\tSTEP\tHEALTHY BEFORE\tDURING\tHEALTHY AFTER")
+
 	for i, row := range rows {
 		var before, during, after string
 		if p := row.change; p != nil {
@@ -116,11 +117,12 @@ func planLines(rows []planRow) []string {
 		step := strings.Join(strings.Fields(row.text), " ")
 		fmt.Fprintf(tab, "%3d\t%s\t%s\t%s\t%s\n", i+1, step, before, during, after)
 	}
-	_ = tab.Flush() // into memory
+
+	_ = tab.Flush() // writing to memory cannot fail
 	return strings.Split(strings.TrimSuffix(table.String(), "\n"), "\n")
 }
 
-// healthy returns how many voters are healthy, and how many more may fail.
+// formatHealth describes how many voters are healthy and how many more may fail.
 func healthy(n quorum.Count) string {
 	return fmt.Sprintf("%d of %d, %s", n.Able, n.Voters, canLose(n))
 }
@@ -132,7 +134,7 @@ func canLose(n quorum.Count) string {
 	return "QUORUM LOST"
 }
 
-// stepText describes a step.
+// stepText returns the description of a step that is shown to the user.
 func stepText(o *membership.Observation, s membership.Step) string {
 	name := stepName(o, s)
 	switch s.Kind {
@@ -150,12 +152,13 @@ func stepText(o *membership.Observation, s membership.Step) string {
 	return fmt.Sprintf("%s %s", s.Kind, name)
 }
 
-// stepName returns the member of a step, with its id if the name is ambiguous.
+// stepName returns the name of the member that a step applies to. It adds the member ID if the name is ambiguous.
 func stepName(o *membership.Observation, s membership.Step) string {
 	name := s.Name
 	if name == "" {
 		name = o.Label(s.ID)
 	}
+
 	same := 0
 	for _, m := range o.Members {
 		if m.Name == name {
@@ -165,10 +168,11 @@ func stepName(o *membership.Observation, s membership.Step) string {
 	if s.ID != 0 && name != s.ID.String() && same > 1 {
 		name += " (" + s.ID.String() + ")"
 	}
+
 	return text.Line(name)
 }
 
-// stepsJSON is a plan for programs.
+// stepsJSON is the JSON form of a plan.
 type stepsJSON struct {
 	Quorum countJSON  `json:"quorum"`
 	Steps  []stepJSON `json:"steps"`
@@ -177,7 +181,7 @@ type stepsJSON struct {
 type stepJSON struct {
 	Kind     quorum.Kind `json:"kind"`
 	Name     string      `json:"name"`
-	ID       string      `json:"id,omitempty"` // none before it is added
+	ID       string      `json:"id,omitempty"` // empty if the member has not been added yet
 	PeerURLs []string    `json:"peerURLs,omitempty"`
 	Before   countJSON   `json:"before"`
 	During   countJSON   `json:"during"`
@@ -199,6 +203,7 @@ func stepsOutput(o *membership.Observation, plan []membership.Planned) stepsJSON
 		if err := p.Refused(); err != nil {
 			j.Refused = err.Error()
 		}
+
 		out.Steps = append(out.Steps, j)
 	}
 	return out

@@ -15,28 +15,31 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// printMemberStatus prints the state of a cluster, and next, which may be "": what to run after the command.
+// printMemberStatus prints the state of a cluster. If next is not empty, it is suggested as the next command to run.
 func printMemberStatus(w io.Writer, o *membership.Observation, findings []membership.Finding, verdict *daemoncmd.Verdict, next string) {
 	fmt.Fprintln(w, paintSummary(w, o))
 	if verdict != nil {
 		fmt.Fprintln(w, verdict)
 	}
+
 	fmt.Fprintln(w)
 	printMemberTable(w, o)
 	if zones := o.Reported().Zones(); len(zones) > 0 {
 		fmt.Fprintln(w)
 		printZones(w, zones)
 	}
+
 	if len(findings) > 0 {
 		fmt.Fprintln(w)
 	}
 	printCauses(w, findings)
+
 	if next != "" {
 		console.PrintNext(w, "%s", next)
 	}
 }
 
-// paintSummary returns the line that says which failures the cluster survives.
+// paintSummary returns a colored one-line summary of the cluster's fault tolerance.
 func paintSummary(w io.Writer, o *membership.Observation) string {
 	colour := console.Green
 	switch count := o.Reported().Count(); {
@@ -48,21 +51,24 @@ func paintSummary(w io.Writer, o *membership.Observation) string {
 	return console.Paint(w, colour, o.Summary())
 }
 
-// printMemberTable prints a row for each member. It paints whole rows, because a colour in a cell would
-// count as width.
+// printMemberTable prints a row for each member. It colors whole rows, because color codes inside a cell would break
+// the column alignment.
 func printMemberTable(w io.Writer, o *membership.Observation) {
 	var omitted []string
 	if !slices.ContainsFunc(o.Members, func(m membership.Member) bool { return m.Zone != "" }) {
 		omitted = []string{"ZONE"}
 	}
+
+	// Drop columns until the table fits the terminal. Alarms also appear in the findings, and IDs in "member list".
 	lines := memberTable(o, omitted)
 	isTooWide := func(line string) bool { return console.IsTerminal(w) && text.Width(line) > console.Width(w) }
-	for _, column := range []string{"APPLIED", "TERM", "ALARMS", "ID"} { // the findings have the alarms, and member list has the ids
+	for _, column := range []string{"APPLIED", "TERM", "ALARMS", "ID"} {
 		if slices.ContainsFunc(lines, isTooWide) {
 			omitted = append(omitted, column)
 			lines = memberTable(o, omitted)
 		}
 	}
+
 	for i, line := range lines {
 		if colour := rowColour(o, i-1); colour != "" {
 			line = console.Paint(w, colour, line)
@@ -71,7 +77,7 @@ func printMemberTable(w io.Writer, o *membership.Observation) {
 	}
 }
 
-// memberTable returns the header and the rows, without some columns.
+// memberTable returns the header and the rows of the member table, without the omitted columns.
 func memberTable(o *membership.Observation, omitted []string) []string {
 	header := []string{"NAME", "ID", "ROLE", "HEALTH", "VERSION", "DB (IN USE)", "TERM", "APPLIED", "LAG", "ALARMS", "ZONE"}
 	var table strings.Builder
@@ -85,6 +91,7 @@ func memberTable(o *membership.Observation, omitted []string) []string {
 		}
 		fmt.Fprintf(tab, "  %s\n", strings.Join(shown, "\t"))
 	}
+
 	row(header...)
 	for _, m := range o.Members {
 		cells := []string{orDash(m.Name), m.ID.String(), memberRole(o, m), memberHealth(o, &m), "-", "-", "-", "-", "-", "-", orDash(m.Zone)}
@@ -100,15 +107,17 @@ func memberTable(o *membership.Observation, omitted []string) []string {
 		}
 		row(cells...)
 	}
-	_ = tab.Flush() // into memory
+
+	_ = tab.Flush() // writing to memory cannot fail
 	return strings.Split(strings.TrimSuffix(table.String(), "\n"), "\n")
 }
 
-// rowColour returns the colour of a row, "" for none. Row -1 is the header.
+// rowColor returns the color of a table row, or "" for no color. Row -1 is the header.
 func rowColour(o *membership.Observation, row int) string {
 	if row < 0 {
 		return console.Faint
 	}
+
 	switch m := o.Members[row]; {
 	case m.Status == nil || m.Ghost || o.Health(&m) == membership.CorruptData:
 		return console.Red
@@ -130,7 +139,7 @@ func memberRole(o *membership.Observation, m membership.Member) string {
 	return "voter"
 }
 
-// memberHealth returns how fast a member answers, or its problem.
+// memberHealth returns the latency of a healthy member, or the problem of an unhealthy member.
 func memberHealth(o *membership.Observation, m *membership.Member) string {
 	switch health := o.Health(m); {
 	case health == membership.Healthy:
@@ -150,7 +159,8 @@ func latencyUnit(d time.Duration) time.Duration {
 	return time.Millisecond
 }
 
-// reasonAlone returns an error without its endpoint, which the row already shows.
+// shortReason returns the first line of an error without the endpoint prefix, because the table row already identifies
+// the member.
 func reasonAlone(err error) string {
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	if _, reason, ok := strings.Cut(text, ": "); ok && strings.Contains(text[:len(text)-len(reason)], "://") {
@@ -183,31 +193,33 @@ func printZones(w io.Writer, zones []quorum.ZoneLoss) {
 		}
 		fmt.Fprintf(tab, "  without zone %s\t%d of %d healthy\t%s\n", z.Zone, z.Left.Able, z.Left.Voters, verdict)
 	}
-	_ = tab.Flush() // as with all text for people
+	_ = tab.Flush() // write errors are ignored for human-readable output
 }
 
-// severities show the severity of a finding to people. All have the same width.
+// severities maps each severity to its label and color. All labels have the same width.
 var severities = map[membership.Severity]struct{ text, colour string }{
 	membership.Critical: {"FAIL", console.Red},
 	membership.Warning:  {"warn", console.Yellow},
 	membership.Notice:   {"note", console.Faint},
 }
 
-// printNothingToDo says that no member has to be changed, and what is wrong all the same, such as a member whose disk is lost.
+// printNothingToDo prints that no membership change is needed. It also lists remaining problems, such as a member that
+// has lost its disk.
 func printNothingToDo(w io.Writer, findings []membership.Finding) {
 	wrong := slices.DeleteFunc(findings, func(f membership.Finding) bool { return f.Severity == membership.Notice || f.ByChoice })
 	if len(wrong) == 0 {
 		fmt.Fprintln(w, "Nothing to do: the cluster is already in the desired state.")
 		return
 	}
+
 	fmt.Fprintln(w, "Nothing to do, but the cluster has problems:")
 	printCauses(w, wrong)
 }
 
-// printCauses prints one warning for each cause of the findings.
+// printCauses groups the findings by cause, and prints one message for each group.
 func printCauses(w io.Writer, findings []membership.Finding) {
 	for _, c := range observed.Causes(findings) {
-		worst := findings[c.Covers[0]] // the findings are sorted
+		worst := findings[c.Covers[0]] // the findings are sorted by severity
 		printFinding(w, membership.Finding{Severity: worst.Severity, Text: c.Text, Remedy: c.Remedy}, c.Details...)
 	}
 }
@@ -218,6 +230,7 @@ func printFinding(w io.Writer, f membership.Finding, details ...string) {
 	for _, detail := range details {
 		fmt.Fprintf(w, "        - %s\n", strings.ReplaceAll(detail, "\n", " "))
 	}
+
 	if f.Remedy == "" {
 		return
 	}

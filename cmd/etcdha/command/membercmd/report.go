@@ -21,46 +21,47 @@ import (
 	"github.com/etcdha/etcdha/membership/rollout"
 )
 
-// stepReporter prints the progress of a change to stderr, and to stdout what etcdctl
-// would print. It implements [membership.Reporter].
+// stepReporter prints the progress of a change to stderr, and the etcdctl-compatible output to stdout. It implements
+// [membership.Reporter].
 type stepReporter struct {
 	*memberChange
-	plan    []membership.Planned // that was printed last, and what remains of it
+	plan    []membership.Planned // the remaining steps of the last printed plan
 	seen    *membership.Observation
-	leader  quorum.ID          // before the present step
-	gone    membership.Step    // the last removal
+	leader  quorum.ID // the leader before the current step
+	gone    membership.Step
 	added   quorum.ID          // the new member
-	last    membership.Step    // that was taken
-	taken   []membership.Step  // all of them
-	started map[quorum.ID]bool // new members whose start was explained
-	written map[string]string  // content of --out, by member
-	image   string             // of the other members; "": not known
-	why     string             // the last reason for waiting
-	at      time.Time          // when it was printed
-	toDo    map[string]bool    // printed lines of what the user has to do
+	last    membership.Step    // the last completed step
+	taken   []membership.Step  // all completed steps
+	started map[quorum.ID]bool // new members whose start instructions were printed
+	written map[string]string  // content of the --out file, by member name
+	image   string             // the other members' etcd image, or "" if unknown
+	why     string             // the last printed reason for waiting
+	at      time.Time          // when waitReason was printed
+	toDo    map[string]bool    // instructions that were already shown to the user
 
-	left         []string // what --ssh leaves to the user
-	backupErr    error    // of the backup after the change
-	hasShownPlan bool     // see [stepReporter.showPlan]
-	promoted     bool     // the cluster has a new voter
+	left         []string // tasks that remain for the user after an --ssh run
+	backupErr    error    // why the backup after the change failed
+	hasShownPlan bool
+	promoted     bool // the cluster has a new voter
 }
 
 func newStepReporter(ch *memberChange) *stepReporter {
 	return &stepReporter{memberChange: ch, started: make(map[quorum.ID]bool), written: make(map[string]string), toDo: make(map[string]bool)}
 }
 
-// Observed prints the plan, and again when it has changed. With --dry-run, the plan is
-// the result.
+// Observed prints the plan at the start and whenever the plan changes. With --dry-run, the plan is the command's output.
 func (r *stepReporter) Observed(o *membership.Observation, plan []membership.Planned) {
 	r.seen, r.leader = o, o.Leader
 	if len(plan) == 0 {
 		return
 	}
+
 	first := r.plan == nil
 	known := !first && r.remains(plan)
 	r.plan = plan
 
-	awaitsHosts := first && r.rollout != nil // [stepReporter.approveHosts] prints it, with the steps on the hosts
+	// With --ssh, [stepReporter.approveHosts] prints the first plan, together with the steps on the hosts.
+	awaitsHosts := first && r.rollout != nil
 	if known || awaitsHosts {
 		return
 	}
@@ -82,7 +83,7 @@ func (r *stepReporter) showPlan(o *membership.Observation, plan []membership.Pla
 	w := r.Stderr
 	if r.dryRun {
 		if !r.format.ForPeople() {
-			return // it is printed in the end
+			return // finishDryRun prints the machine-readable plan
 		}
 		w = r.Stdout
 	}
@@ -101,8 +102,9 @@ func (r *stepReporter) showPlan(o *membership.Observation, plan []membership.Pla
 func (r *stepReporter) unknownZones(o *membership.Observation, plan []membership.Planned) []string {
 	names := slices.Collect(maps.Keys(r.zones))
 	for _, p := range plan {
-		names = append(names, p.Step.Name) // of a new member
+		names = append(names, p.Step.Name) // a step may name a member that does not exist yet
 	}
+
 	zones, err := option.ParseZones(r.cluster.Zones.Value())
 	if err == nil {
 		err = option.CheckZones(o, zones, names)
@@ -110,11 +112,14 @@ func (r *stepReporter) unknownZones(o *membership.Observation, plan []membership
 	if err == nil {
 		return nil
 	}
+
 	return []string{err.Error() + "; " + fail.Hint(err)}
 }
 
-// remains reports whether a plan is the rest of the printed one. Waits and the present leader do not matter: a learner can lag
-// again, and the leader can change by itself. Neighbouring removals may have another order, which depends on both.
+// isRestOfPlan reports whether plan consists of the last steps of the printed plan.
+//
+// It ignores waits and leadership transfers, because a learner can fall behind again and the leader can change on its
+// own. It also ignores the order of adjacent removals, which depends on lag and leadership.
 func (r *stepReporter) remains(plan []membership.Planned) bool {
 	printed := changes(r.plan)
 	for _, p := range slices.Backward(changes(plan)) {
@@ -125,19 +130,20 @@ func (r *stepReporter) remains(plan []membership.Planned) bool {
 		if i < 0 || !samePlanned(printed[i], p) {
 			return false
 		}
+
 		printed = slices.Delete(printed, i, i+1)
 	}
 	return true
 }
 
-// changes returns the steps that change the members.
+// changes returns the steps of a plan that change the membership.
 func changes(plan []membership.Planned) []membership.Planned {
 	return slices.DeleteFunc(slices.Clone(plan), func(p membership.Planned) bool {
 		return p.Step.Kind == quorum.MoveLeader || p.Step.Kind == quorum.Heal
 	})
 }
 
-// samePlanned compares steps without ids, because a member has one only after it was added.
+// samePlanned reports whether two steps are the same. It ignores member IDs, because a new member has no ID until it is added.
 func samePlanned(a, b membership.Planned) bool {
 	return a.Step.Kind == b.Step.Kind && a.Step.Name == b.Step.Name && slices.Equal(a.Step.PeerURLs, b.Step.PeerURLs)
 }
@@ -146,30 +152,33 @@ func samePlanned(a, b membership.Planned) bool {
 func (r *stepReporter) Doing(p membership.Planned) {
 	w := r.Stderr
 	console.Printf(w, "-> %s\n", stepText(r.seen, p.Step))
+
 	if p.Refused() != nil {
-		r.printWarnings(w, p.Warnings) // once more: it is forced
+		r.printWarnings(w, p.Warnings) // repeat all warnings, because the step is being forced
 	} else {
 		r.printWarnings(w, r.newWarnings(p))
 	}
+
 	if p.Step.Kind == quorum.Heal {
 		r.printStart(r.seen, p.Step)
 	}
 }
 
-// newWarnings returns the warnings of a step that the printed plan did not have.
+// newWarnings returns the warnings of a step that were not already printed with the plan.
 func (r *stepReporter) newWarnings(p membership.Planned) []string {
 	return slices.DeleteFunc(slices.Clone(p.Warnings), func(warning string) bool {
 		return slices.ContainsFunc(r.plan, func(printed membership.Planned) bool { return slices.Contains(printed.Warnings, warning) })
 	})
 }
 
-// Waiting prints the reason for waiting when it changes, and from time to time. It prints once
-// what the user has to do.
+// Waiting prints the reason for waiting whenever it changes, and repeats it periodically. Instructions for the user are
+// printed only once.
 func (r *stepReporter) Waiting(_ membership.Step, why string) {
 	t := cmdline.Now()
 	if why == r.why && t.Sub(r.at) < console.RepeatAfter {
 		return
 	}
+
 	what, toDo, _ := strings.Cut(why, "\n")
 	console.Printf(r.Stderr, "   waiting: %s\n", what)
 	for line := range strings.Lines(toDo) {
@@ -178,15 +187,17 @@ func (r *stepReporter) Waiting(_ membership.Step, why string) {
 		}
 		r.toDo[line] = true
 	}
+
 	r.why, r.at = why, t
 }
 
-// Done prints what etcdctl prints after the step.
+// Done records a completed step and prints the line that etcdctl would print for it.
 func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	leader := r.leader
 	r.seen, r.leader, r.why, r.last = o, o.Leader, "", p.Step
 	clear(r.toDo)
 	r.taken = append(r.taken, p.Step)
+
 	s := p.Step
 	switch s.Kind {
 	case quorum.AddLearner:
@@ -199,16 +210,18 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	case quorum.Heal:
 		r.printForeignPromotion(o, s)
 	}
+
 	line := stepLine(o, s, leader, r.learner)
 	switch {
 	case line == "" || !r.format.ForPeople():
 	case slices.Contains(r.shows, s.Kind) && r.start.render != "" && r.start.out == "":
-		fmt.Fprintln(r.Stdout, "# "+line) // stdout is a file for the new host
+		fmt.Fprintln(r.Stdout, "# "+line) // print a comment, because stdout is the new host's configuration file
 	case slices.Contains(r.shows, s.Kind):
 		fmt.Fprintln(r.Stdout, line)
 	default:
 		fmt.Fprintln(r.Stderr, line)
 	}
+
 	if s.Kind == quorum.AddLearner {
 		if slices.Equal(r.gone.PeerURLs, s.PeerURLs) {
 			r.replaced = r.gone.ID
@@ -217,7 +230,8 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	}
 }
 
-// printForeignPromotion prints the planned promotion of a member if another program, such as kubeadm join, has done it during the wait.
+// printForeignPromotion tells the user if another program, such as kubeadm join, made a planned promotion while etcdha
+// was waiting for the learner.
 func (r *stepReporter) printForeignPromotion(o *membership.Observation, wait membership.Step) {
 	if m := o.Member(wait.ID); m == nil || m.Learner {
 		return
@@ -247,9 +261,11 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 			return err
 		}
 	}
+
 	if !r.format.ForPeople() {
 		return r.printResult(o)
 	}
+
 	w := r.Stderr
 	if r.plan == nil {
 		printNothingToDo(w, option.AddToRemedies(r.Call, membership.Findings(withHostCommands(o))))
@@ -260,31 +276,35 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 			r.printStart(o, membership.Step{Step: quorum.Step{ID: idAt(o, r.comes.PeerURLs)}, Name: r.comes.Name})
 		}
 	}
+
 	r.printCount(o)
 	first, command := r.next(o)
 	console.PrintThen(w, first, option.AddTypedFlags(r.Call, command))
 	return nil
 }
 
-// next returns what to run after the command, and what to do before that, which may be "".
+// suggestNext returns the command that the user should run next. first describes what to do before that command, and
+// may be empty.
 func (r *stepReporter) next(o *membership.Observation) (first, command string) {
-	if r.last.Kind == quorum.Update && r.start.onStep == "" { // else the hook has restarted it
+	if r.last.Kind == quorum.Update && r.start.onStep == "" { // an --on-step hook would have restarted etcd
 		return "The new peer URLs were not tested. If etcd does not listen there yet, run the member restart above. Then:",
 			"etcdha member status"
 	}
+
 	if r.comes != nil {
 		if m := o.Member(idAt(o, r.comes.PeerURLs)); m != nil && m.Learner && m.Status == nil {
 			return "Start " + r.comes.Name + ", and then:", advice.Promote(r.comes.Name)
 		}
 	}
+
 	findings := slices.DeleteFunc(membership.Findings(withHostCommands(o)), func(f membership.Finding) bool {
 		return r.target && f.Code == finding.LearnerReady
 	})
 	return "", cmp.Or(option.NextAfter(findings), "etcdha member status")
 }
 
-// finishDryRun ends a run that was not to act. If a later step of the plan would be
-// refused, that is an error: the plan should not be started.
+// finishDryRun prints the result of a dry run. It returns an error if any step would be refused, because such a plan
+// should not be started.
 func (r *stepReporter) finishDryRun(ctx context.Context, o *membership.Observation, err error) error {
 	if errors.Is(err, errDryRun) {
 		err = r.refused()
@@ -292,6 +312,7 @@ func (r *stepReporter) finishDryRun(ctx context.Context, o *membership.Observati
 			err = r.foresee(ctx, o)
 		}
 	}
+
 	switch {
 	case r.plan == nil && err != nil:
 		return err
@@ -304,7 +325,7 @@ func (r *stepReporter) finishDryRun(ctx context.Context, o *membership.Observati
 	return err
 }
 
-// refused returns why a step of the plan would be refused, or nil.
+// checkRefusals returns an error if a step of the plan would be refused.
 func (r *stepReporter) refused() error {
 	for _, p := range r.plan {
 		if err := p.Refused(); err != nil && r.forceUnsafe == "" {
@@ -314,7 +335,7 @@ func (r *stepReporter) refused() error {
 	return nil
 }
 
-// foresee prints which apiservers the removals of the plan would wait for.
+// previewRemovals prints which apiservers would have to stop using a member before the plan could remove it.
 func (r *stepReporter) foresee(ctx context.Context, o *membership.Observation) error {
 	var removed []membership.Listed
 	var lost []quorum.ID
@@ -326,6 +347,7 @@ func (r *stepReporter) foresee(ctx context.Context, o *membership.Observation) e
 			}
 		}
 	}
+
 	r.apiservers.Lost(lost)
 	used, err := r.apiservers.Foresee(ctx, o.ClusterID, removed)
 	if used != nil {
@@ -342,7 +364,7 @@ func (r *stepReporter) printCount(o *membership.Observation) {
 	fmt.Fprintf(r.Stderr, "\n%s\n", paintSummary(r.Stderr, o))
 }
 
-// printResult prints etcdctl's JSON.
+// printResult prints the final member list in etcdctl's JSON format.
 func (r *stepReporter) printResult(o *membership.Observation) error {
 	var members []membership.Listed
 	var term uint64
@@ -354,12 +376,14 @@ func (r *stepReporter) printResult(o *membership.Observation) error {
 			term = max(term, m.Status.RaftTerm)
 		}
 	}
+
 	out := membersOutput(r.cluster.Etcd.Hex, o.ClusterID, o.Leader, term, members)
 	for i, m := range members {
 		if m.ID == r.added {
 			out.Member = &out.Members[i]
 		}
 	}
+
 	_, err := r.format.Print(r.Stdout, out)
 	return err
 }

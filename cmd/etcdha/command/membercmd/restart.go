@@ -36,6 +36,7 @@ type restartOptions struct {
 func restartCommand() *cli.Command {
 	o := new(restartOptions)
 	o.backup.store.Need = func(*cmdline.Call) option.Need { return option.MayUseStore }
+
 	return &cli.Command{
 		Name:  "restart",
 		Usage: "restart members in turn, to change settings, certificates or the version",
@@ -65,13 +66,16 @@ command stops. After an interruption, repeat the command.`,
 
 func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error) {
 	r = rollout.Request{Members: cmdline.SplitLists(c.Args...), OnlyHere: !o.ssh, Renews: o.renew}
-	if !c.IsTyped("etcd") { // its variable is for rehearsals
+	// Ignore the environment variable for --etcd, which is meant for rehearsals.
+	if !c.IsTyped("etcd") {
 		o.etcd = ""
 	}
+
 	if r.Settings, err = rollout.ParseSettings(o.set.Value()); err != nil {
 		return r, fmt.Errorf("--set: %w", err)
 	}
 	r.Line, r.Flags = o.repeat(c)
+
 	switch sets := len(r.Settings) > 0; {
 	case len(r.Members) < len(c.Args):
 		return r, fail.Usagef("the name of a member is empty")
@@ -80,6 +84,7 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 	case o.etcd == "":
 		return r, nil
 	}
+
 	switch info, err := os.Stat(o.etcd); {
 	case err == nil && info.Mode().IsRegular():
 		r.Binary, err = os.Open(o.etcd)
@@ -92,18 +97,21 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 		"pass the etcd binary from the archive of a release")
 }
 
-// repeat returns the command line for others to continue with, and apart from it the flags that say what changes.
+// resumeCommand returns the command line with which another operator can resume the restart. The flags that specify the
+// change are returned separately.
 func (o *restartOptions) repeat(c *cmdline.Call) (line, flags string) {
 	hostname, _ := os.Hostname()
 	line = "run on " + hostname + ": " + c.Name
 	for _, member := range c.Args {
 		line += " " + text.Quote(member)
 	}
+
 	flags = c.Repeat("set", "renew-certificates", "etcd")
 	if _, err := os.Stat(o.etcd); err == nil {
 		binary, _ := filepath.Abs(o.etcd)
 		flags = " --etcd " + text.Quote(binary)
 	}
+
 	return line + c.Repeat("ssh", "apiservers", "unconfirmed") + option.RepeatConnection(c), flags
 }
 
@@ -115,11 +123,13 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	if request.Binary != nil {
 		defer request.Binary.Close()
 	}
+
 	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer m.Client.Close()
+
 	options, err := rolloutOptions(c, m, o.backup.store.Settings, o.wait)
 	if err == nil {
 		options.Apiservers, err = o.apiservers.find(m, c.Stderr)
@@ -127,8 +137,10 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	if err != nil {
 		return err
 	}
+
 	restarts := rollout.NewRestarts(options, request)
 	defer restarts.Close()
+
 	work, err := restarts.Check(ctx)
 	option.PrintUnfinished(c, c.Stderr, restarts.Unfinished())
 	if err != nil {
@@ -137,11 +149,13 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	if o.dryRun {
 		return o.printPlan(c, restarts, work)
 	}
+
 	backup, err := o.approve(ctx, c, restarts, work)
 	if err != nil {
 		return err
 	}
 	options.Session.Approved()
+
 	done, err := restarts.Run(ctx, backup)
 	switch {
 	case ctx.Err() != nil:
@@ -150,22 +164,26 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	case err != nil:
 		return fail.WithHint(err, continueHint+", on a host that it has changed")
 	}
+
 	return o.printResult(c, work, done)
 }
 
 const alreadyRuns = "Nothing to do: the members already run with this change.\n"
 
-// approve shows the plan and asks. It returns the function that takes the backup, or nil.
+// approve shows the plan and asks for confirmation. It returns the function that takes the backup, or nil if no backup
+// will be taken.
 func (o *restartOptions) approve(ctx context.Context, c *cmdline.Call, r *rollout.Restarts, work *rollout.Work) (backupFunc, error) {
 	if len(work.Lines) == 0 {
 		console.Printf(c.Stderr, alreadyRuns)
 		return nil, nil
 	}
+
 	o.backup.isNeeded = o.etcd != ""
 	backup, err := o.backup.prepare(ctx, c)
 	if err != nil {
 		return nil, err
 	}
+
 	o.printSteps(c, c.Stderr, r, work)
 	fmt.Fprintln(c.Stderr)
 	return backup, console.Approve(ctx, o.yes, "Make this change?")
@@ -185,7 +203,7 @@ func (o *restartOptions) printSteps(c *cmdline.Call, w io.Writer, r *rollout.Res
 	printWork(w, work)
 }
 
-// restartJSON is the output of member restart. A dry run has only the plan.
+// restartJSON is the JSON output of "member restart". A dry run sets only Plan and Warnings.
 type restartJSON struct {
 	Plan      []rollout.Line `json:"plan"`
 	Warnings  []string       `json:"warnings,omitempty"`
@@ -205,9 +223,11 @@ func (o *restartOptions) printPlan(c *cmdline.Call, r *rollout.Restarts, work *r
 
 func (o *restartOptions) printResult(c *cmdline.Call, work *rollout.Work, done rollout.Restarted) error {
 	printLeft(c.Stderr, done.Left)
+
 	if isDone, err := o.format.Print(c.Stdout, restartJSON{work.Lines, work.Warnings, done.Members, done.Left}); isDone {
 		return err
 	}
+
 	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, done.Seen))
 	console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, "etcdha member status"))
 	return nil

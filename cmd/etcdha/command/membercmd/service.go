@@ -17,32 +17,38 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// printService says how the service follows the members, if etcdha init has set it up on this host.
+// printService explains how to install the etcdha service on new hosts and remove it from old hosts. It prints nothing
+// unless "etcdha init" has set up the service on this host.
 func (r *stepReporter) printService(ctx context.Context, o *membership.Observation) {
 	_, err := os.Stat(systemd.InitDropIn)
 	isInstalled := err == nil && option.HasDefaultConfig()
-	joinsHere := r.service != nil // this host stays, and has the service already
+	joinsHere := r.service != nil // a joining host stays in the cluster, and already has the service
 	if !isInstalled || joinsHere || !r.format.ForPeople() {
 		return
 	}
+
 	var members []string
 	for _, m := range o.Listed() {
 		members = append(members, etcdclient.Hosts(m.PeerURLs...)...)
 	}
-	// On a host without a member, the service belongs to the control plane, and not to the hosts of etcd.
+
+	// Print the instructions only if this host runs or ran a member. Otherwise the service is deployed on the control
+	// plane, and the etcd hosts do not need it.
 	isHere := func(name string) bool { return host.IsNamed(ctx, name) }
 	if slices.ContainsFunc(slices.Concat(members, hostsOfSteps(r.taken, quorum.Remove)), isHere) {
 		printServiceLines(r.Stderr, r.taken, members)
 	}
 }
 
-// printServiceLines takes the hosts that have a member after the steps.
+// printServiceLines prints the commands that install or remove the etcdha service after the given steps. members lists
+// the hosts that still run a member.
 func printServiceLines(w io.Writer, taken []membership.Step, members []string) {
 	if added := hostsOfSteps(taken, quorum.AddLearner, quorum.Promote); len(added) > 0 {
 		console.Printf(w, "\nOnce the new member is a voter, install the etcdha service on that member's host. "+
 			"To do so, run this command here, on the current host:\n  etcdha init --hosts %s\n",
 			text.Quote(strings.Join(added, ",")))
 	}
+
 	for _, name := range hostsOfSteps(taken, quorum.Remove) {
 		if !slices.Contains(members, name) {
 			console.Printf(w, "\nIf %s is leaving permanently, stop its etcdha service and delete its secrets. On that host, run:\n"+
@@ -58,6 +64,7 @@ func hostsOfSteps(steps []membership.Step, kinds ...quorum.Kind) (all []string) 
 			all = append(all, names[0])
 		}
 	}
+
 	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), etcdclient.IsLoopback)
 }

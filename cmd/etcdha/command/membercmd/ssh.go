@@ -28,7 +28,7 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// sshOptions are for a command that can also do the work on the hosts.
+// sshOptions are the flags of commands that can also configure the hosts over SSH.
 type sshOptions struct {
 	isOn, controlPlane bool
 	gone               cli.StringSlice
@@ -44,6 +44,7 @@ func (o *sshOptions) flags() []cli.Flag {
 			return option.TriesStore
 		}
 	}
+
 	return append([]cli.Flag{
 		&cli.BoolFlag{Name: "ssh", Destination: &o.isOn,
 			Usage: "log in to the hosts, to set up or stop their etcd and to rewire the apiservers"},
@@ -54,13 +55,14 @@ func (o *sshOptions) flags() []cli.Flag {
 	}, o.backup.flags()...)
 }
 
-// check refuses flags that would have no effect. more are further flags that need --ssh in this command.
+// check refuses flags that would have no effect. The more argument names additional flags that require --ssh.
 func (o *sshOptions) check(c *cmdline.Call, more ...string) error {
 	for _, flag := range append(more, "control-plane", "gone") {
 		if !o.isOn && c.IsTyped(flag) {
 			return fail.Usagef("--%s needs --ssh", flag)
 		}
 	}
+
 	for _, flag := range []string{"render", "out", "learner", "data-dir", "wal-dir"} {
 		if o.isOn && c.IsTyped(flag) {
 			return fail.Usagef("--%s cannot be used with --ssh", flag)
@@ -73,11 +75,13 @@ func areHosts(args []string) bool {
 	return len(args) > 0 && !slices.ContainsFunc(args, cmdline.IsBlank)
 }
 
-// runOverSSH is [memberChange.run] with the work on the hosts. goal returns the goal for the arguments of the command.
+// runOverSSH is like [memberChange.run], but also configures the hosts over SSH. goal builds the membership goal from
+// the command's arguments.
 func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshGoal) (err error) {
 	ch.ssh, ch.sshGoal, ch.shows, ch.wait = o, goal, allKinds, cmp.Or(ch.wait, membership.DefaultWait)
 	ch.backups = &o.backup
-	ch.cluster.KeepsCertificates = true // this host may leave
+	ch.cluster.KeepsCertificates = true // this host may leave the cluster and lose its certificate files
+
 	if !ch.dryRun {
 		if ch.backupBefore, err = o.backup.prepare(ctx, ch.Call); err != nil {
 			return err
@@ -91,20 +95,22 @@ const continueHint = "fix the error, and repeat the command: it continues where 
 
 type sshGoal func(*rollout.Rollout) (membership.Goal, error)
 
-// runWithHosts lets an executor call a rollout, and prints the result.
+// runWithHosts runs the membership steps together with the work on the hosts, and prints the result.
 func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e membership.Executor) (err error) {
 	if err := r.beginRollout(ctx, m); err != nil {
 		return err
 	}
 	defer r.rollout.Close()
+
 	if r.goal, err = r.sshGoal(r.rollout); err != nil {
 		return err
 	}
 	e.Apiservers = r.rollout
-	e.PromotesOnOldEtcd = true // as member join and kubeadm do; the plan warns
+	// Promote learners even on an old etcd version, as "member join" and kubeadm do. The plan shows a warning.
+	e.PromotesOnOldEtcd = true
 
 	o, err := e.Run(ctx, r.goal)
-	if r.plan != nil && !r.hasShownPlan { // it was refused before the steps on the hosts were known
+	if r.plan != nil && !r.hasShownPlan { // the plan was refused before the steps on the hosts were known
 		r.showPlan(r.seen, r.plan, rollout.Steps{})
 	}
 
@@ -113,9 +119,10 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	} else {
 		r.left, err = r.rollout.TakeBack(ctx, e, err)
 	}
+
 	switch {
 	case errors.Is(err, rollout.ErrTakenBack):
-		if r.promoted { // the earlier members stay
+		if r.promoted { // members that were promoted before the failure stay in the cluster
 			err = errors.Join(err, r.backups.saveChanged(ctx, r.Call, m.Config, r.seen))
 		}
 		printLeft(r.Stderr, r.left)
@@ -130,28 +137,33 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	case err != nil:
 		return err
 	}
+
 	printLeft(r.Stderr, r.left)
-	if r.rollout.HasRetiredHere() && r.format.ForPeople() { // its certificates and its configuration may be gone
+	// Suggest no next command on a host that has left, because its certificates and configuration may be gone.
+	if r.rollout.HasRetiredHere() && r.format.ForPeople() {
 		r.printCount(o)
 		console.Printf(r.Stderr, "\nThis host has left the cluster. Go on at a host that stays.\n")
 		return r.backupErr
 	}
+
 	r.repointNext(o)
 	return errors.Join(r.finish(o), r.backupErr)
 }
 
-// repointNext lets the next command connect to the leader after a removal. This one may have connected to the removed member.
-// The settings of the host, which root uses without endpoints, have followed the members.
+// updateNextEndpoints points the suggested next command at the leader after a removal, because the user's endpoint may
+// belong to the removed member. This is unnecessary if root gave no endpoints, because root uses the host's settings,
+// which are already updated.
 func (r *stepReporter) repointNext(o *membership.Observation) {
 	leader := o.Member(o.Leader)
 	usesHost := !r.IsSet("endpoints") && r.rollout.IsRoot
 	if leader == nil || usesHost || !slices.ContainsFunc(r.plan, membership.Planned.Destructive) {
 		return
 	}
+
 	r.Typed["endpoints"] = leader.ClientURLs
 }
 
-// rolloutOptions returns the options that all work on other hosts has.
+// rolloutOptions returns the options shared by all commands that work on other hosts.
 func rolloutOptions(c *cmdline.Call, m *option.Cluster, settings option.Settings, wait time.Duration) (rollout.Options, error) {
 	session, err := option.NewSession(c)
 	return rollout.Options{
@@ -168,27 +180,32 @@ func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) err
 	if err != nil {
 		return err
 	}
+
 	seen, _, err := m.ObserveLeader(ctx)
 	if err != nil {
 		return err
 	}
 	m.ID = seen.ClusterID
+
 	o.Apiservers, o.WholeNodes, o.Gone = ch.apiservers, ch.ssh.controlPlane, cmdline.SplitLists(ch.ssh.gone.Value()...)
 	o.Observe = func(ctx context.Context, endpoints []string) (*membership.Observation, error) {
 		m.Endpoints = endpoints
 		return m.Observe(ctx)
 	}
+
 	ch.rollout, err = rollout.Begin(ctx, o, seen)
 	return err
 }
 
-// approveHosts checks the hosts of a plan, shows the work on them, asks, takes the backup, and prepares the new hosts.
+// approveHosts checks the hosts of a plan, shows the planned work, and asks for confirmation. It then takes the backup
+// and prepares the new hosts.
 func (r *stepReporter) approveHosts(ctx context.Context, seen *membership.Observation, plan []membership.Planned) error {
 	if r.apiservers != nil {
 		if err := r.apiservers.CheckExcused(ctx); err != nil {
 			return err
 		}
 	}
+
 	work, err := r.rollout.Check(ctx, seen, plan)
 	option.PrintUnfinished(r.Call, r.Stderr, r.rollout.Unfinished())
 	if err != nil {
@@ -200,6 +217,7 @@ func (r *stepReporter) approveHosts(ctx context.Context, seen *membership.Observ
 	if r.dryRun {
 		return errDryRun
 	}
+
 	question := "Make this change?"
 	if hosts := strings.Join(work.Unreachable, ","); hosts != "" {
 		if r.yes || !console.CanAsk() {
@@ -212,11 +230,13 @@ func (r *stepReporter) approveHosts(ctx context.Context, seen *membership.Observ
 		return err
 	}
 	r.rollout.Session.Approved()
+
 	if len(plan) > 0 && r.backupBefore != nil {
 		if err := r.backupBefore(ctx, r.rollout.Etcd); err != nil {
 			return fmt.Errorf("cannot take a backup before the first step: %w", err)
 		}
 	}
+
 	return r.rollout.Prepare(ctx)
 }
 
@@ -226,6 +246,7 @@ func (ch *memberChange) printWork(work *rollout.Work) {
 		w = ch.Stdout
 		fmt.Fprintln(w)
 	}
+
 	slices.SortStableFunc(work.Lines, func(a, b rollout.Line) int { return strings.Compare(a.Host, b.Host) })
 	printWork(w, work)
 	if !ch.dryRun {
@@ -242,7 +263,8 @@ func printWork(w io.Writer, work *rollout.Work) {
 	for _, line := range work.Lines {
 		console.PrintRow(tab, "  on "+line.Host, line.What)
 	}
-	_ = tab.Flush() // as with all text for people
+	_ = tab.Flush() // write errors are ignored for human-readable output
+
 	for _, warning := range work.Warnings {
 		console.Printf(w, "  %s  %s\n", console.Paint(w, console.Yellow, "warn"), warning)
 	}
@@ -255,12 +277,13 @@ func printLeft(w io.Writer, left []string) {
 	}
 }
 
-// finishHosts does the work on the hosts after the last step, and takes a backup. If an earlier command has taken that step, it
-// asks first.
+// finishHosts does the remaining work on the hosts after the last membership step, and takes a backup. If an earlier
+// run completed all membership steps, finishHosts first asks for confirmation.
 func (r *stepReporter) finishHosts(ctx context.Context, o *membership.Observation) (err error) {
 	if r.plan == nil && !r.rollout.IsUnfinished() {
 		return nil
 	}
+
 	if r.plan == nil {
 		console.Printf(r.Stderr, "The members have already been changed, but work on the hosts is left.\n\n")
 		r.plan = []membership.Planned{}
@@ -269,7 +292,8 @@ func (r *stepReporter) finishHosts(ctx context.Context, o *membership.Observatio
 		}
 	}
 
-	// The backup comes last, so that it has the finished change. But a host that leaves loses the keys that a backup needs.
+	// The backup normally comes last, so that it includes the whole change. If this host is leaving the cluster, the
+	// backup comes first, because the host is about to lose the backup keys.
 	backUp := sync.OnceFunc(func() { r.backupErr = r.backups.saveChanged(ctx, r.Call, r.rollout.Etcd, o) })
 	if r.rollout.LeavesHere() {
 		backUp()
@@ -289,7 +313,7 @@ func (r *stepReporter) finishHosts(ctx context.Context, o *membership.Observatio
 	return nil
 }
 
-// stepCommand returns what --ssh runs on a host.
+// stepCommand returns the hidden "member step" command, which --ssh runs on each host.
 func stepCommand() *cli.Command {
 	return &cli.Command{
 		Name: "step", Hidden: true, ArgsUsage: "NAME", Usage: "run one step on this host (used by --ssh)",
@@ -308,6 +332,7 @@ func runStep(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 			service.Clients = append(service.Clients, etcdclient.Config{CACert: cluster.CACert, Cert: cluster.Cert, Key: cluster.Key})
 		}
 	}
+
 	local := provision.Local{Control: option.HostControl(c, membership.DefaultWait), Service: service}
 	return local.Serve(ctx, strings.Join(c.Args, ""), console.DataWriter(c.Stdout))
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// startOptions are for a command that needs a new etcd to be started.
+// startOptions are the flags of commands that need a new etcd to be started.
 type startOptions struct{ render, out, onStep string }
 
 func (o *startOptions) flags() []cli.Flag {
@@ -35,8 +35,9 @@ func (o *startOptions) flags() []cli.Flag {
 	}
 }
 
-// printStart prints what the host of a new member needs, once: etcdctl's lines, or the form of
-// --render. With JSON on stdout, it goes to stderr, because a person has to start the etcd.
+// printStart prints the configuration of a new member, at most once per member. It uses etcdctl's format unless
+// --render is given. If stdout is used for JSON, the configuration goes to stderr, because the user still needs it to
+// start etcd.
 func (r *stepReporter) printStart(o *membership.Observation, s membership.Step) {
 	if r.rollout != nil {
 		return
@@ -45,35 +46,38 @@ func (r *stepReporter) printStart(o *membership.Observation, s membership.Step) 
 	if r.start.out != "" || r.service != nil && r.start.render == "" || m == nil || m.Started() || r.started[s.ID] {
 		return
 	}
+
 	n := r.newMember(o, s.ID, s.Name)
 	text := n.Environment()
 	if r.start.render != "" {
 		var err error
 		if text, err = r.render(n); err != nil {
-			text = n.Environment() // it has what matters
+			text = n.Environment() // fall back to the essential settings
 			console.Printf(r.Stderr, "   %v\n", err)
 		}
 	} else {
 		r.printOldHost(n)
 	}
+
 	w := r.Stdout
 	if !r.format.ForPeople() {
 		w = r.Stderr
 	}
 	if r.start.render == membership.RenderStaticPod && len(r.started) > 0 {
-		fmt.Fprintln(w, "---") // a document of its own
+		fmt.Fprintln(w, "---") // start a new YAML document
 	}
 	r.started[s.ID] = true
 	fmt.Fprintf(console.Verbatim(w), "\n%s", text)
 }
 
-// install writes how to start the new member to the file of --out, if its etcd does not run. kubelet may start it at once, so old data
-// have to be out of the way.
+// install writes the configuration of the new member to the --out file, unless the member is already running. Old data
+// must be moved aside first, because kubelet may start etcd immediately.
 func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name string) error {
 	m := o.Member(id)
 	if r.start.out == "" || r.dryRun || m == nil || m.Status != nil {
 		return nil
 	}
+
 	n := r.startedMember(o, m)
 	if !m.Started() {
 		n = r.newMember(o, id, name)
@@ -82,18 +86,20 @@ func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name str
 	if err != nil {
 		return err
 	}
-	r.written[name] = text // in place of an earlier one: its etcd may have to start again
+
+	r.written[name] = text // replace any earlier configuration, because etcd may have to start again
 	var texts []string
 	for _, name := range slices.Sorted(maps.Keys(r.written)) {
 		texts = append(texts, r.written[name])
 	}
 	between := ""
 	if r.start.render == membership.RenderStaticPod {
-		between = "---\n" // a document of its own
+		between = "---\n" // each member gets its own YAML document
 	}
 	if err := host.WriteFile(r.start.out, strings.Join(texts, between)); err != nil {
 		return err
 	}
+
 	console.Printf(r.Stderr, "   %s contains the configuration for starting member %s\n", r.start.out, name)
 	if r.service != nil {
 		console.Printf(r.Stderr, "   only the command line of the other members can be read from here, and not their environment files,\n"+
@@ -102,14 +108,15 @@ func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name str
 	return nil
 }
 
-// newMember returns how to start a member that never ran.
+// newMember returns the start configuration of a member that has never run.
 func (r *stepReporter) newMember(o *membership.Observation, id quorum.ID, name string) membership.StartedMember {
 	n := membership.NewMember(o, id, name)
 	n.OldID, n.DataDir, n.WALDir = r.replaced, cmp.Or(r.dataDir, n.DataDir), cmp.Or(r.walDir, n.WALDir)
 	return n
 }
 
-// startedMember returns how to start a member that ran before. Without its answer, only the command knows its directories.
+// startedMember returns the start configuration of a member that has run before. The command's data and WAL directories
+// take precedence, because a member that is down cannot report its own.
 func (r *stepReporter) startedMember(o *membership.Observation, m *membership.Member) membership.StartedMember {
 	n := membership.RunningMember(o, m)
 	if r.dataDir != "" {
@@ -118,7 +125,8 @@ func (r *stepReporter) startedMember(o *membership.Observation, m *membership.Me
 	return n
 }
 
-// findImage reads which image the cluster uses for etcd. It can be in a registry of its own, and have a tag that no release of etcd has.
+// findImage looks up the etcd image that the cluster uses. The image may come from a private registry, and its tag may
+// not match any etcd release.
 func (r *stepReporter) findImage(ctx context.Context, m *option.Cluster, o *membership.Observation) {
 	registry, ok := m.Client.Registry(m.Endpoints).(interface {
 		EtcdImage(ctx context.Context, version string) (string, error)
@@ -126,13 +134,15 @@ func (r *stepReporter) findImage(ctx context.Context, m *option.Cluster, o *memb
 	if !ok || r.start.render != membership.RenderStaticPod || r.image != "" {
 		return
 	}
+
 	var err error
 	if r.image, err = registry.EtcdImage(ctx, membership.NewMember(o, 0, "").Version); err != nil {
 		console.Printf(r.Stderr, "   cannot determine which etcd image the other members use: %v\n", err)
 	}
 }
 
-// render renders a member with the image that this host uses for the same version, or else with that of the cluster.
+// render returns a member's configuration in the --render format. It uses this host's etcd image if the version
+// matches, and otherwise the cluster's image.
 func (r *stepReporter) render(n membership.StartedMember) (string, error) {
 	n.Image = r.image
 	if image := etcdflags.OfHost("/").Image; host.ImageVersion(image) == n.Version {
@@ -141,12 +151,14 @@ func (r *stepReporter) render(n membership.StartedMember) (string, error) {
 	return n.Render(r.start.render)
 }
 
-// keepFile prints how the new member runs, unless the command has printed how to start it. In earlier runbooks, stdout is the file
-// with which the host starts it, and the shell has emptied that.
+// reprintConfig prints the configuration of a member that has already joined, unless the command has printed it before.
+// Older runbooks redirect stdout to etcd's manifest or unit, so a repeated command would otherwise leave that file
+// empty.
 func (r *stepReporter) keepFile(o *membership.Observation) {
 	if r.start.render == "" || r.start.out != "" || r.dryRun || !r.format.ForPeople() || len(r.started) > 0 || o == nil || r.name == "" {
 		return
 	}
+
 	m, err := o.Named(r.name)
 	if err != nil || len(m.ClientURLs) == 0 {
 		return
@@ -156,17 +168,19 @@ func (r *stepReporter) keepFile(o *membership.Observation) {
 		console.Printf(r.Stderr, "%v\n", err)
 		return
 	}
+
 	console.Printf(r.Stderr, "%s is already a member: printing its configuration to stdout\n", m.Label())
 	fmt.Fprint(console.Verbatim(r.Stdout), text)
 }
 
-// printOldHost prints what to do if an old member ran on the host. It does so for every host, because after
-// a crash nothing shows whether one did.
+// printOldHost explains how to clean up a host on which an old member ran. The advice is printed for every new member,
+// because after a crash etcdha cannot tell whether the host had an old member.
 func (r *stepReporter) printOldHost(n membership.StartedMember) {
 	w := r.Stderr
 	if len(n.Flags) > 0 {
 		console.Printf(console.Verbatim(w), "   Use the same settings as the other members: %s\n", strings.Join(n.Flags, " "))
 	}
+
 	fmt.Fprint(w, `   If an old member ran on that host, remove its unit or manifest before you start the new member.
    If etcd starts with the old flags and an empty data directory, it bootstraps a new cluster.
 `)
@@ -175,19 +189,24 @@ func (r *stepReporter) printOldHost(n membership.StartedMember) {
 	}
 }
 
-// findWAL finds the WAL of the old member on this host. Beside an old WAL, a new etcd takes itself for the old member, and ends.
+// findWAL locates the WAL of the old member on this host. The WAL has to be moved aside, or the new etcd would assume
+// the old member's identity and exit.
 func (ch *memberChange) findWAL(o *membership.Observation) error {
 	if ch.dataDir == "" || ch.walDir != "" {
 		return nil
 	}
-	if ch.walDir = membership.NewMember(o, 0, "").WALDir; ch.walDir != "" { // as on all hosts
+
+	// Use the WAL directory that the other members have in common, if any.
+	if ch.walDir = membership.NewMember(o, 0, "").WALDir; ch.walDir != "" {
 		return nil
 	}
+
 	member := filepath.Join(ch.dataDir, "member")
 	_, none := os.Stat(member)
 	if _, err := os.Stat(filepath.Join(member, "wal")); err == nil || none != nil {
 		return nil
 	}
+
 	for _, m := range o.Members {
 		if m.Status == nil {
 			continue
@@ -201,8 +220,8 @@ func (ch *memberChange) findWAL(o *membership.Observation) error {
 	return nil
 }
 
-// moveOldAside moves the data of another member out of the way of the new etcd. It may be called
-// again after a crash. It does not move data that the new etcd has written.
+// moveOldAside moves the old member's data out of the way of the new etcd. It is safe to call again after a crash,
+// because it does not move data that the new etcd has written.
 func (ch *memberChange) moveOldAside(e membership.Event) error {
 	owner := cmp.Or(membership.DataOwner(ch.dataDir), membership.WALOwner(ch.walDir))
 	suffix := "before-" + e.Member.ID
@@ -214,9 +233,11 @@ func (ch *memberChange) moveOldAside(e membership.Event) error {
 	case ch.replaced != 0:
 		suffix = ch.replaced.String()
 	}
+
 	member := filepath.Join(ch.dataDir, "member")
 	if _, err := os.Lstat(member + ".before-" + e.Member.ID); owner == 0 && err == nil {
-		return nil // an earlier call has moved it: what is there now, the new etcd has left when it could not start
+		// An earlier run has already moved the old data. Any files here are left over from a failed start of the new etcd.
+		return nil
 	}
 	if _, err := os.Lstat(member); err == nil {
 		if err := membership.MoveAside(ch.dataDir, suffix); err != nil {
@@ -224,6 +245,7 @@ func (ch *memberChange) moveOldAside(e membership.Event) error {
 		}
 		console.Printf(ch.Stderr, "   %s is now %s.%s\n", member, member, suffix)
 	}
+
 	if membership.WALOwner(ch.walDir) == 0 {
 		return nil
 	}

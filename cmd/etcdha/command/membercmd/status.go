@@ -22,7 +22,8 @@ import (
 	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
-// verdictWait allows for the timeouts of a cluster without quorum. A store must not keep an operator waiting for longer.
+// verdictWait is how long "member status" waits for the verdict. It allows for the timeouts of a cluster without
+// quorum, but keeps a slow store from delaying the operator any further.
 const verdictWait = 20 * time.Second
 
 // memberStatusOptions are the flags of member status.
@@ -63,8 +64,10 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		return err
 	}
 	defer m.Client.Close()
+
 	waitForVerdict := daemoncmd.StartVerdict(ctx, c, o.store.Settings, verdictWait)
 	before := o.readStore(ctx, c, nil)
+
 	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
 	work := unfinished.OnHost(cmdline.Now(), remote.IsLocked(cmdline.Now()))
 	if hint := unfinished.OutageHint(work); err != nil && hint != "" {
@@ -72,31 +75,37 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	} else if err != nil {
 		return option.WithRecoveryOrder(err)
 	}
+
 	if err := option.CheckZones(seen, m.Zones, nil); err != nil {
 		return err
 	}
 	seen = withHostCommands(seen)
+
 	lost := findLost(ctx, m, seen, before)
 	if lost != nil {
 		lost = findLost(ctx, m, seen, o.withoutOthers(ctx, c, m.Config, before))
 	}
+
 	var differing []membership.Finding
 	var hashErr error
 	if o.hash || seen.Alarmed(membership.Corrupt) {
 		differing, hashErr = membership.AgreeHash(ctx, m.Client, seen)
 	}
+
 	registry := m.Client.Registry(m.Endpoints)
 	change := m.Client.Unfinished(ctx, seen)
 	var withdrawn []membership.Finding
-	if len(change) == 0 { // its lines also clear the marks
+	if len(change) == 0 { // the remedy for an unfinished change also clears the withdrawal marks
 		withdrawn = controlplane.FindWithdrawn(ctx, registry, seen)
 	}
+
 	findings := slices.Concat(unfinished.Findings(append(work, change...)...), membership.Findings(seen), withdrawn,
 		host.FindDeparture(etcdflags.OfHost("/"), seen),
 		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, lost)
 	membership.SortFindings(findings)
 	next := option.AddTypedFlags(c, option.NextAfter(rootsOf(findings)))
 	findings = option.AddToRemedies(c, findings)
+
 	out := statusOf(seen, findings)
 	out.Verdict = waitForVerdict()
 	if done, err := o.format.Print(c.Stdout, out); !done {
@@ -104,13 +113,14 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	} else if err != nil {
 		return err
 	}
+
 	if !seen.HasQuorum {
 		return errors.Join(errors.New("quorum is lost"), hashErr)
 	}
 	return hashErr
 }
 
-// rootsOf returns the findings that no other finding explains.
+// rootsOf returns the root causes: the findings that are not explained by another finding.
 func rootsOf(findings []membership.Finding) (roots []membership.Finding) {
 	for _, c := range observed.Causes(findings) {
 		roots = append(roots, findings[c.Root])
@@ -118,14 +128,14 @@ func rootsOf(findings []membership.Finding) (roots []membership.Finding) {
 	return roots
 }
 
-// JSON of the member commands. Ids are hexadecimal strings, as in all text: many readers round JSON numbers of
-// that size.
+// The types below are the JSON output of the member commands. IDs are hexadecimal strings, as in the text output,
+// because many JSON parsers round 64-bit numbers.
 
 type countJSON struct {
 	Voters    int `json:"voters"`
 	Healthy   int `json:"healthy"`
 	Quorum    int `json:"quorum"`
-	Tolerates int `json:"tolerates"` // negative: so many are missing
+	Tolerates int `json:"tolerates"` // if negative, the number of voters missing for quorum
 }
 
 func countOf(n quorum.Count) countJSON {
@@ -134,7 +144,7 @@ func countOf(n quorum.Count) countJSON {
 
 type zoneLossJSON struct {
 	Zone string    `json:"zone"`
-	Left countJSON `json:"left"` // when it is lost
+	Left countJSON `json:"left"` // the voters that remain if the zone is lost
 }
 
 func zonesOutput(s quorum.State) []zoneLossJSON {
@@ -153,30 +163,30 @@ type memberStatusJSON struct {
 	Members   []memberStateJSON    `json:"members"`
 	Zones     []zoneLossJSON       `json:"zones,omitempty"`
 	Findings  []membership.Finding `json:"findings"`
-	Verdict   *daemoncmd.Verdict   `json:"verdict,omitempty"` // of a configured cluster
+	Verdict   *daemoncmd.Verdict   `json:"verdict,omitempty"` // set only if the cluster is in the configuration file
 }
 
 type memberStateJSON struct {
 	ID          string                 `json:"id"`
 	Name        string                 `json:"name"`
-	Role        string                 `json:"role"` // leader, voter, learner; none: the others have removed it
+	Role        string                 `json:"role"` // "leader", "voter", "learner", or "none" for a removed member
 	Zone        string                 `json:"zone,omitempty"`
 	PeerURLs    []string               `json:"peerURLs"`
 	ClientURLs  []string               `json:"clientURLs"`
 	Answers     bool                   `json:"answers"`
 	CaughtUp    bool                   `json:"caughtUp"`
-	Error       string                 `json:"error,omitempty"` // why it does not answer
-	Seconds     float64                `json:"seconds"`         // until it answered
+	Error       string                 `json:"error,omitempty"` // why the member does not respond
+	Seconds     float64                `json:"seconds"`         // the response time
 	Alarms      []membership.AlarmType `json:"alarms"`
 	Version     string                 `json:"version,omitempty"`
-	DBSize      int64                  `json:"dbSize"`      // bytes
-	DBSizeInUse int64                  `json:"dbSizeInUse"` // bytes
-	DBSizeQuota int64                  `json:"dbSizeQuota"` // bytes; 0: not known
+	DBSize      int64                  `json:"dbSize"`      // in bytes
+	DBSizeInUse int64                  `json:"dbSizeInUse"` // in bytes
+	DBSizeQuota int64                  `json:"dbSizeQuota"` // in bytes, or 0 if unknown
 	Revision    int64                  `json:"revision"`
 	RaftTerm    uint64                 `json:"raftTerm"`
 	RaftIndex   uint64                 `json:"raftIndex"`
 	RaftApplied uint64                 `json:"raftAppliedIndex"`
-	Errors      []string               `json:"errors,omitempty"` // that it reports, other than alarms
+	Errors      []string               `json:"errors,omitempty"` // errors that the member reports, other than alarms
 	Health      membership.Health      `json:"health"`
 }
 
@@ -189,6 +199,7 @@ func statusOf(o *membership.Observation, findings []membership.Finding) memberSt
 	if o.Leader != 0 {
 		out.Leader = o.Leader.String()
 	}
+
 	for _, m := range o.Members {
 		out.Members = append(out.Members, memberStateOf(o, m))
 	}
@@ -200,9 +211,11 @@ func memberStateOf(o *membership.Observation, m membership.Member) memberStateJS
 		ID: m.ID.String(), Name: m.Name, Role: memberRole(o, m), Zone: m.Zone, PeerURLs: m.PeerURLs, ClientURLs: append([]string{}, m.ClientURLs...),
 		CaughtUp: m.CaughtUp, Health: o.Health(&m), Seconds: m.Latency.Round(time.Microsecond).Seconds(), Alarms: append([]membership.AlarmType{}, m.Alarms...),
 	}
+
 	if m.Err != nil {
 		out.Error = m.Err.Error()
 	}
+
 	if st := m.Status; st != nil {
 		out.Answers, out.Version = true, st.Version
 		out.DBSize, out.DBSizeInUse, out.DBSizeQuota = st.DBSize, st.DBSizeInUse, st.DBSizeQuota
@@ -212,7 +225,8 @@ func memberStateOf(o *membership.Observation, m membership.Member) memberStateJS
 	return out
 }
 
-// withHostCommands lets the findings advise the commands of this host's installer, if that runs the cluster.
+// withHostCommands returns an observation whose findings suggest the commands of this host's installer, if the
+// installer manages the cluster.
 func withHostCommands(o *membership.Observation) *membership.Observation {
 	return o.WithCommands(etcdflags.OfHost("/").CommandsFor(o.ClusterID))
 }
