@@ -16,7 +16,8 @@ import (
 // running is also seen to have data.
 func (j *joiner) see(ctx context.Context) (seen host.Seen, err error) {
 	if j.members == nil {
-		if j.members, err = j.step.cluster.Open(ctx, j.Call); errors.Is(err, fail.ErrUsage) {
+		j.members, err = j.step.cluster.Open(ctx, j.Call)
+		if errors.Is(err, fail.ErrUsage) {
 			return seen, err
 		}
 		j.silence = err
@@ -25,7 +26,8 @@ func (j *joiner) see(ctx context.Context) (seen host.Seen, err error) {
 		seen.Cluster, j.silence = j.observe(ctx)
 	}
 
-	if err = ctx.Err(); err == nil {
+	err = ctx.Err()
+	if err == nil {
 		err = j.findData(ctx, &seen)
 	}
 	if err != nil || seen.Cluster == nil {
@@ -34,7 +36,8 @@ func (j *joiner) see(ctx context.Context) (seen host.Seen, err error) {
 
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))
 	if m != nil && len(j.urls) == 0 {
-		j.name, j.urls = cmp.Or(j.name, m.Name), m.PeerURLs
+		j.name = cmp.Or(j.name, m.Name)
+		j.urls = m.PeerURLs
 	}
 	if !seen.Data || m != nil && m.Learner { // only a new member or a learner needs a name and peer URLs
 		err = j.identify(ctx, seen.Cluster)
@@ -51,7 +54,9 @@ func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 	case errors.Is(err, fs.ErrPermission):
 		return err
 	case !errors.Is(err, fs.ErrNotExist):
-		seen.Data, seen.Owner, seen.Revision = true, owner, db.Revision
+		seen.Data = true
+		seen.Owner = owner
+		seen.Revision = db.Revision
 		for _, m := range db.Members {
 			seen.Members = append(seen.Members, quorum.ID(m.ID))
 		}

@@ -112,7 +112,9 @@ func planLines(rows []planRow) []string {
 	for i, row := range rows {
 		var before, during, after string
 		if p := row.change; p != nil {
-			before, during, after = healthy(p.Before), canLose(p.During), healthy(p.After)
+			before = healthy(p.Before)
+			during = canLose(p.During)
+			after = healthy(p.After)
 		}
 		step := strings.Join(strings.Fields(row.text), " ")
 		fmt.Fprintf(tab, "%3d\t%s\t%s\t%s\t%s\n", i+1, step, before, during, after)

@@ -51,7 +51,8 @@ func newStepReporter(ch *memberChange) *stepReporter {
 
 // Observed prints the plan at the start and whenever the plan changes. With --dry-run, the plan is the command's output.
 func (r *stepReporter) Observed(o *membership.Observation, plan []membership.Planned) {
-	r.seen, r.leader = o, o.Leader
+	r.seen = o
+	r.leader = o.Leader
 	if len(plan) == 0 {
 		return
 	}
@@ -188,13 +189,17 @@ func (r *stepReporter) Waiting(_ membership.Step, why string) {
 		r.toDo[line] = true
 	}
 
-	r.why, r.at = why, t
+	r.why = why
+	r.at = t
 }
 
 // Done records a completed step and prints the line that etcdctl would print for it.
 func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	leader := r.leader
-	r.seen, r.leader, r.why, r.last = o, o.Leader, "", p.Step
+	r.seen = o
+	r.leader = o.Leader
+	r.why = ""
+	r.last = p.Step
 	clear(r.toDo)
 	r.taken = append(r.taken, p.Step)
 

@@ -76,7 +76,8 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 	}
 	r.Line, r.Flags = o.repeat(c)
 
-	switch sets := len(r.Settings) > 0; {
+	sets := len(r.Settings) > 0
+	switch {
 	case len(r.Members) < len(c.Args):
 		return r, fail.Usagef("the name of a member is empty")
 	case sets && o.renew, o.etcd != "" && (sets || o.renew):
@@ -85,7 +86,8 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 		return r, nil
 	}
 
-	switch info, err := os.Stat(o.etcd); {
+	info, err := os.Stat(o.etcd)
+	switch {
 	case err == nil && info.Mode().IsRegular():
 		r.Binary, err = os.Open(o.etcd)
 		return r, err
@@ -224,7 +226,8 @@ func (o *restartOptions) printPlan(c *cmdline.Call, r *rollout.Restarts, work *r
 func (o *restartOptions) printResult(c *cmdline.Call, work *rollout.Work, done rollout.Restarted) error {
 	printLeft(c.Stderr, done.Left)
 
-	if isDone, err := o.format.Print(c.Stdout, restartJSON{work.Lines, work.Warnings, done.Members, done.Left}); isDone {
+	isDone, err := o.format.Print(c.Stdout, restartJSON{work.Lines, work.Warnings, done.Members, done.Left})
+	if isDone {
 		return err
 	}
 

@@ -78,7 +78,10 @@ func areHosts(args []string) bool {
 // runOverSSH is like [memberChange.run], but also configures the hosts over SSH. goal builds the membership goal from
 // the command's arguments.
 func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshGoal) (err error) {
-	ch.ssh, ch.sshGoal, ch.shows, ch.wait = o, goal, allKinds, cmp.Or(ch.wait, membership.DefaultWait)
+	ch.ssh = o
+	ch.sshGoal = goal
+	ch.shows = allKinds
+	ch.wait = cmp.Or(ch.wait, membership.DefaultWait)
 	ch.backups = &o.backup
 	ch.cluster.KeepsCertificates = true // this host may leave the cluster and lose its certificate files
 
@@ -187,7 +190,9 @@ func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) err
 	}
 	m.ID = seen.ClusterID
 
-	o.Apiservers, o.WholeNodes, o.Gone = ch.apiservers, ch.ssh.controlPlane, cmdline.SplitLists(ch.ssh.gone.Value()...)
+	o.Apiservers = ch.apiservers
+	o.WholeNodes = ch.ssh.controlPlane
+	o.Gone = cmdline.SplitLists(ch.ssh.gone.Value()...)
 	o.Observe = func(ctx context.Context, endpoints []string) (*membership.Observation, error) {
 		m.Endpoints = endpoints
 		return m.Observe(ctx)
@@ -326,7 +331,8 @@ func runStep(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 		return endpoints.Follow(option.DefaultConfig, removed, current)
 	}}
 	if f, err := option.ReadConfig(option.DefaultConfig); err == nil && option.HasDefaultConfig() {
-		service.Clusters, service.StoreDirs = len(f.Clusters), option.StoreDirs(f)
+		service.Clusters = len(f.Clusters)
+		service.StoreDirs = option.StoreDirs(f)
 		for _, cluster := range f.Clusters {
 			service.Files = append(service.Files, cluster.WithFiles...)
 			service.Clients = append(service.Clients, etcdclient.Config{CACert: cluster.CACert, Cert: cluster.Cert, Key: cluster.Key})

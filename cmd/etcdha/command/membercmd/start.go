@@ -111,7 +111,9 @@ func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name str
 // newMember returns the start configuration of a member that has never run.
 func (r *stepReporter) newMember(o *membership.Observation, id quorum.ID, name string) membership.StartedMember {
 	n := membership.NewMember(o, id, name)
-	n.OldID, n.DataDir, n.WALDir = r.replaced, cmp.Or(r.dataDir, n.DataDir), cmp.Or(r.walDir, n.WALDir)
+	n.OldID = r.replaced
+	n.DataDir = cmp.Or(r.dataDir, n.DataDir)
+	n.WALDir = cmp.Or(r.walDir, n.WALDir)
 	return n
 }
 
@@ -120,7 +122,8 @@ func (r *stepReporter) newMember(o *membership.Observation, id quorum.ID, name s
 func (r *stepReporter) startedMember(o *membership.Observation, m *membership.Member) membership.StartedMember {
 	n := membership.RunningMember(o, m)
 	if r.dataDir != "" {
-		n.DataDir, n.WALDir = r.dataDir, r.walDir
+		n.DataDir = r.dataDir
+		n.WALDir = r.walDir
 	}
 	return n
 }
@@ -197,7 +200,8 @@ func (ch *memberChange) findWAL(o *membership.Observation) error {
 	}
 
 	// Use the WAL directory that the other members have in common, if any.
-	if ch.walDir = membership.NewMember(o, 0, "").WALDir; ch.walDir != "" {
+	ch.walDir = membership.NewMember(o, 0, "").WALDir
+	if ch.walDir != "" {
 		return nil
 	}
 

@@ -108,7 +108,8 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 
 	out := statusOf(seen, findings)
 	out.Verdict = waitForVerdict()
-	if done, err := o.format.Print(c.Stdout, out); !done {
+	done, err := o.format.Print(c.Stdout, out)
+	if !done {
 		printMemberStatus(c.Stdout, seen, findings, out.Verdict, next)
 	} else if err != nil {
 		return err
@@ -217,9 +218,15 @@ func memberStateOf(o *membership.Observation, m membership.Member) memberStateJS
 	}
 
 	if st := m.Status; st != nil {
-		out.Answers, out.Version = true, st.Version
-		out.DBSize, out.DBSizeInUse, out.DBSizeQuota = st.DBSize, st.DBSizeInUse, st.DBSizeQuota
-		out.Revision, out.RaftTerm, out.RaftIndex, out.RaftApplied = st.Revision, st.RaftTerm, st.RaftIndex, st.RaftApplied
+		out.Answers = true
+		out.Version = st.Version
+		out.DBSize = st.DBSize
+		out.DBSizeInUse = st.DBSizeInUse
+		out.DBSizeQuota = st.DBSizeQuota
+		out.Revision = st.Revision
+		out.RaftTerm = st.RaftTerm
+		out.RaftIndex = st.RaftIndex
+		out.RaftApplied = st.RaftApplied
 		out.Errors = st.Errors
 	}
 	return out
