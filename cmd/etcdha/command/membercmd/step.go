@@ -24,15 +24,15 @@ import (
 	"github.com/etcdha/etcdha/membership/rollout"
 )
 
-// stepOptions are for every command that changes the membership.
+// stepOptions are the flags shared by all commands that change the membership.
 type stepOptions struct {
 	dryRun, yes bool
-	forceUnsafe string // the reason, "" if nothing is forced
+	forceUnsafe string // the reason given with --force-unsafe, or ""
 	format      option.Format
 	cluster     option.Members
 }
 
-// flags returns own and the flags of every command that changes the membership.
+// flags returns the command's own flags, followed by the flags shared by all membership changes.
 func (o *stepOptions) flags(own ...cli.Flag) []cli.Flag {
 	return slices.Concat(own, []cli.Flag{
 		&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the plan"},
@@ -41,7 +41,7 @@ func (o *stepOptions) flags(own ...cli.Flag) []cli.Flag {
 	}, o.cluster.Etcd.Flags())
 }
 
-// forceFlag refuses to force anything without a reason.
+// forceFlag returns the --force-unsafe flag, which requires a non-empty reason.
 func forceFlag(reason *string, usage string) *cli.StringFlag {
 	return &cli.StringFlag{Name: "force-unsafe", Destination: reason, Usage: usage, Action: func(_ *cli.Context, reason string) error {
 		if cmdline.IsBlank(reason) {
@@ -58,10 +58,10 @@ func waitFlag(wait *time.Duration, value time.Duration, usage string) cli.Flag {
 
 const waitForAll = "`TIME` to wait for a new etcd to catch up, and for each kube-apiserver to stop using a member before its removal"
 
-// removalOptions are for a command that removes members which kube-apiservers may use.
+// removalOptions are the flags of commands that remove members that kube-apiservers may still use.
 type removalOptions struct {
 	apiservers  string
-	unconfirmed cli.StringSlice // hosts
+	unconfirmed cli.StringSlice // hosts whose apiservers are not waited for
 }
 
 // Values of --apiservers.
@@ -84,7 +84,7 @@ func (o *removalOptions) flagsFor(usage string) []cli.Flag {
 	}
 }
 
-// find returns the apiservers that a removal waits for, or nil with none.
+// find returns the apiservers that a removal waits for, or nil with --apiservers=none.
 func (o *removalOptions) find(m *option.Cluster, stderr io.Writer) (*controlplane.Apiservers, error) {
 	excused := o.unconfirmed.Value()
 	switch {
@@ -103,7 +103,7 @@ func apiserversOf(m *option.Cluster, stderr io.Writer, excused []string) *contro
 	})
 }
 
-// memberChange is a command that changes the membership.
+// memberChange is one run of a command that changes the membership.
 type memberChange struct {
 	*cmdline.Call
 	*stepOptions
@@ -112,30 +112,38 @@ type memberChange struct {
 	wait    time.Duration
 
 	goal  membership.Goal
-	shows []quorum.Kind     // steps for which stdout gets etcdctl's line
-	zones map[string]string // known without --zone
+	shows []quorum.Kind     // the kinds of steps that are reported on stdout, in etcdctl's format
+	zones map[string]string // zones by member name; --zone overrides them
 
-	backupBefore backupFunc     // may be nil
-	backups      *backupOptions // for the backup after the last step; nil if the command takes none
+	backupBefore backupFunc     // takes the backup before the first step; may be nil
+	backups      *backupOptions // nil if no backup follows the last step
 
-	name    string           // of the new member; "" if there can be several
-	dataDir string           // of the old member on this host; may be ""
-	walDir  string           // of the old member, if its WAL is not in dataDir
-	learner bool             // etcdctl's flag asks for a learner
-	comes   *membership.Step // the new member that the user has to start and promote after the command
-	service *host.Service    // starts the new member on this host; nil: the user does
-	rejoins bool             // an earlier change has removed the member at the address of the new one
-	target  bool             // the goal says who votes: a learner that is left has to stay one
+	name    string // the new member's name, or "" if there may be several new members
+	dataDir string // the old member's data directory on this host; may be ""
+	walDir  string // the old member's WAL directory, if outside dataDir
+	learner bool   // --learner was given
 
-	replaced   quorum.ID                // the old member with the peer URLs of the new one, once it is known
-	apiservers *controlplane.Apiservers // that a removal waits for; may be nil
+	// pendingLearner is the new member, if the user has to start and promote it after the command exits.
+	comes *membership.Step
+
+	// service starts the new member on this host. It is nil if the user starts the member.
+	service *host.Service
+
+	// rejoins is set if an earlier change removed a member with the same address as the new member.
+	rejoins bool
+
+	// hasTarget is set if a target file specifies the voters. Any remaining learner is meant to stay a learner.
+	target bool
+
+	replaced   quorum.ID                // the old member whose peer URLs the new member reuses, or 0 if unknown
+	apiservers *controlplane.Apiservers // the apiservers that a removal waits for; may be nil
 
 	ssh     *sshOptions // nil without --ssh
 	sshGoal sshGoal
 	rollout *rollout.Rollout
 }
 
-// run takes the steps to the goal, or with --dry-run shows them.
+// run takes the steps that lead to the goal. With --dry-run, it only shows them.
 func (ch *memberChange) run(ctx context.Context) error {
 	if ch.backups != nil {
 		if err := ch.backups.check(ch.Call); err != nil {
@@ -148,14 +156,17 @@ func (ch *memberChange) run(ctx context.Context) error {
 		return err
 	}
 	defer m.Client.Close()
+
 	for name, zone := range ch.zones {
 		if _, given := m.Zones[name]; !given {
 			m.Zones[name] = zone
 		}
 	}
+
 	if err := ch.checkInstaller(ctx, m); err != nil {
 		return err
 	}
+
 	report := newStepReporter(ch)
 	e := membership.Executor{
 		Client: m.Client, Endpoints: m.Endpoints, Zones: m.AllZones(), Who: cmdline.Operator(), Now: cmdline.Now, Sleep: cmdline.Sleep,
@@ -164,6 +175,7 @@ func (ch *memberChange) run(ctx context.Context) error {
 		Approve: func(plan []membership.Planned) error { return report.prepare(ctx, m, plan) },
 		OnStep:  report.callOnStep, Reporter: report,
 	}
+
 	if ch.removal != nil {
 		if ch.apiservers, err = ch.removal.find(m, ch.Stderr); err != nil {
 			return err
@@ -172,20 +184,24 @@ func (ch *memberChange) run(ctx context.Context) error {
 	if ch.apiservers != nil {
 		e.Apiservers = ch.apiservers
 	}
+
 	if ch.ssh != nil {
 		return report.runWithHosts(ctx, m, e)
 	}
+
 	if ch.backupBefore != nil {
 		e.Backup = func(ctx context.Context) error { return ch.backupBefore(ctx, m.Config) }
 	}
 	o, err := e.Run(ctx, ch.goal)
 	if o != nil {
-		report.findImage(ctx, m, o) // without a plan, nothing was approved
+		report.findImage(ctx, m, o) // prepare has not looked up the image if the plan was empty
 	}
 	defer func() { report.keepFile(o) }()
+
 	if err == nil && ch.apiservers != nil && report.gone.ID != 0 {
 		ch.apiservers.Forget(ctx)
 	}
+
 	switch {
 	case ch.dryRun:
 		return report.finishDryRun(ctx, o, err)
@@ -207,26 +223,28 @@ func (ch *memberChange) run(ctx context.Context) error {
 	return errors.Join(report.finish(o), report.backupErr)
 }
 
-// prepare finds and checks what a plan needs, and has it approved.
+// prepare checks the prerequisites of a plan and asks for approval.
 func (r *stepReporter) prepare(ctx context.Context, m *option.Cluster, plan []membership.Planned) error {
 	if r.rollout != nil {
 		return r.approveHosts(ctx, r.seen, plan)
 	}
+
 	if err := r.findWAL(r.seen); err != nil {
 		return err
 	}
 	if err := r.checkNewMember(ctx, r.seen, plan); err != nil {
 		return err
 	}
+
 	r.findImage(ctx, m, r.seen)
 	return r.approvePlan(ctx, plan)
 }
 
-// errDryRun ends a run where it would ask for approval.
+// errDryRun stops a dry run at the point where a real run would ask for approval.
 var errDryRun = errors.New("dry run: nothing will be changed")
 
-// approvePlan asks on a terminal before a member is removed. In a script, it approves: a command line
-// of etcdctl must keep working there.
+// approvePlan asks for confirmation before a member is removed. Without a terminal it approves the plan, so that
+// scripts written for etcdctl keep working.
 func (ch *memberChange) approvePlan(ctx context.Context, plan []membership.Planned) error {
 	var gone []string
 	for _, p := range plan {
@@ -239,6 +257,7 @@ func (ch *memberChange) approvePlan(ctx context.Context, plan []membership.Plann
 			return err
 		}
 	}
+
 	if ch.dryRun {
 		return errDryRun
 	}
@@ -248,7 +267,8 @@ func (ch *memberChange) approvePlan(ctx context.Context, plan []membership.Plann
 	return console.Approve(ctx, ch.yes, fmt.Sprintf("Remove %s?", strings.Join(gone, ", ")))
 }
 
-// callOnStep tells the operator's automation what was done, or has to be done.
+// callOnStep handles an event from the executor. It records the members or starts the new etcd, and then passes the
+// event to the --on-step hook.
 func (r *stepReporter) callOnStep(ctx context.Context, event membership.Event) error {
 	if event.Step != membership.EventStart && event.Step != string(quorum.MoveLeader) {
 		r.recordMembers(ctx)
@@ -273,9 +293,11 @@ func (r *stepReporter) callOnStep(ctx context.Context, event membership.Event) e
 			}
 		}
 	}
+
 	if r.start.onStep == "" {
 		return nil
 	}
+
 	data, err := json.Marshal(event)
 	if err != nil {
 		return err

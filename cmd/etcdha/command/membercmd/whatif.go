@@ -19,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// whatIfOptions are the flags of member what-if. Each list has commas between its names.
+// whatIfOptions are the flags of member what-if. The lists contain comma-separated names.
 type whatIfOptions struct {
 	lose, add, remove cli.StringSlice
 	format            option.Format
@@ -51,15 +51,18 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 	if len(ask.remove)+len(ask.add)+len(ask.lose) == 0 {
 		return fail.WithHint(fail.Usagef("member what-if needs --lose, --add or --remove"), "for example etcdha member what-if --lose m2,m3")
 	}
+
 	var err error
 	if ask.zones, err = option.ParseZones(o.cluster.Zones.Value()); err != nil {
 		return err
 	}
+
 	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer m.Client.Close()
+
 	seen, err := m.Observe(ctx)
 	if err == nil {
 		err = option.CheckZones(seen, m.Zones, ask.add)
@@ -67,13 +70,16 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 	if err != nil {
 		return err
 	}
+
 	moments, err := ask.answer(seen)
 	if err != nil {
 		return err
 	}
+
 	if done, err := o.format.Print(c.Stdout, momentsOutput(moments)); done {
 		return err
 	}
+
 	printMoments(c.Stdout, seen, moments)
 	for _, f := range controlplane.FindUnused(ctx, m.Client.Registry(m.Endpoints), seen, host.FindAPIServer()) {
 		console.Printf(c.Stdout, "\n  %s  %s\n", console.Paint(c.Stdout, console.Yellow, "warn"), f.Text)
@@ -81,20 +87,20 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 	return nil
 }
 
-// moment is a state that the cluster would be in.
+// simulatedState is the state of the cluster after a simulated change.
 type moment struct {
 	what  string
 	state quorum.State
-	err   error // why the step to it is refused as things are
+	err   error // why the change would currently be refused, or nil
 }
 
-// whatIfQuestion has names or ids of members, in the order in which they are played.
+// whatIfQuestion lists the names or IDs of the members to remove, add and lose. The changes are simulated in that order.
 type whatIfQuestion struct {
 	remove, add, lose []string
-	zones             map[string]string // by name
+	zones             map[string]string // keyed by member name
 }
 
-// answer returns the states of the cluster, beginning with the present one.
+// simulate returns the current state of the cluster, followed by its state after each change.
 func (q whatIfQuestion) answer(o *membership.Observation) ([]moment, error) {
 	moments := []moment{{"now", o.Reported(), nil}}
 	for _, arg := range q.remove {
@@ -102,20 +108,23 @@ func (q whatIfQuestion) answer(o *membership.Observation) ([]moment, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		var refused error
 		if o, refused, err = withoutMember(o, m); err != nil {
 			return nil, err
 		}
 		moments = append(moments, moment{"after remove " + m.Label(), o.Reported(), refused})
 	}
+
 	state := o.Reported()
 	for i, name := range q.add {
 		refused := quorum.Check(state, quorum.Step{Kind: quorum.AddLearner})
-		// No member of a cluster has so small an id.
+		// These made-up IDs are too small to collide with the ID of a real member.
 		m := quorum.Member{ID: quorum.ID(i + 1), Name: name, Started: true, Answers: true, CaughtUp: true, Zone: q.zones[name]}
 		state.Members = append(slices.Clone(state.Members), m)
 		moments = append(moments, moment{"after add " + name, state, refused})
 	}
+
 	if len(q.lose) == 0 {
 		return moments, nil
 	}
@@ -123,13 +132,14 @@ func (q whatIfQuestion) answer(o *membership.Observation) ([]moment, error) {
 	return append(moments, moment{"without " + strings.Join(q.lose, ", "), state.Lose(ids...), nil}), err
 }
 
-// withoutMember returns the cluster after member remove, which moves the leader first, and why the
-// removal would be refused.
+// withoutMember simulates "member remove", including any leadership transfer. It returns the resulting cluster, and the
+// reason if the removal would be refused.
 func withoutMember(o *membership.Observation, m *membership.Member) (after *membership.Observation, refused, err error) {
 	steps, err := membership.Remove(m.ID.String()).Steps(o)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, p := range membership.MakePlan(o, steps) {
 		if refused == nil {
 			refused = p.Refused()
@@ -139,7 +149,7 @@ func withoutMember(o *membership.Observation, m *membership.Member) (after *memb
 	return o, refused, nil
 }
 
-// idsOf finds members in the state after the removals and additions.
+// idsOf resolves member names to IDs in the simulated state, which includes the removals and additions.
 func idsOf(o *membership.Observation, state quorum.State, names []string) ([]quorum.ID, error) {
 	var ids []quorum.ID
 	for _, name := range names {
@@ -155,16 +165,18 @@ func idsOf(o *membership.Observation, state quorum.State, names []string) ([]quo
 
 func printMoments(w io.Writer, o *membership.Observation, moments []moment) {
 	tab := console.NewColumns(w)
-	console.PrintRow(tab, moments[0].what, o.Summary()) // which says more than the state
+	console.PrintRow(tab, moments[0].what, o.Summary()) // the summary has more detail than the voter count
 	for _, m := range moments[1:] {
 		console.PrintRow(tab, m.what, m.state.Count())
 	}
-	_ = tab.Flush() // as with all text for people
+	_ = tab.Flush() // write errors are ignored for human-readable output
+
 	for _, m := range moments {
 		if m.err != nil {
 			console.Printf(w, "\n  %s  this change would currently be refused: %v\n", console.Paint(w, console.Yellow, "warn"), m.err)
 		}
 	}
+
 	last := moments[len(moments)-1].state
 	if warning := last.Count().EvenCost(); warning != "" {
 		console.Printf(w, "\n  %s  %s\n", console.Paint(w, console.Yellow, "warn"), warning)
@@ -178,7 +190,7 @@ func printMoments(w io.Writer, o *membership.Observation, moments []moment) {
 type momentJSON struct {
 	What    string         `json:"what"`
 	Quorum  countJSON      `json:"quorum"`
-	Refused string         `json:"refused,omitempty"` // why the step to it is refused now
+	Refused string         `json:"refused,omitempty"` // why the change would currently be refused
 	Zones   []zoneLossJSON `json:"zones,omitempty"`
 }
 
