@@ -47,7 +47,11 @@ voter.`,
 }
 
 func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
-	ask := whatIfQuestion{remove: cmdline.SplitLists(o.remove.Value()...), add: cmdline.SplitLists(o.add.Value()...), lose: cmdline.SplitLists(o.lose.Value()...)}
+	ask := whatIfQuestion{
+		remove: cmdline.SplitLists(o.remove.Value()...),
+		add:    cmdline.SplitLists(o.add.Value()...),
+		lose:   cmdline.SplitLists(o.lose.Value()...),
+	}
 	if len(ask.remove)+len(ask.add)+len(ask.lose) == 0 {
 		return fail.WithHint(fail.Usagef("member what-if needs --lose, --add or --remove"), "for example etcdha member what-if --lose m2,m3")
 	}
@@ -76,7 +80,8 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 		return err
 	}
 
-	if done, err := o.format.Print(c.Stdout, momentsOutput(moments)); done {
+	done, err := o.format.Print(c.Stdout, momentsOutput(moments))
+	if done {
 		return err
 	}
 
