@@ -1,4 +1,4 @@
-// Package apiservercmd has the commands that show and change --etcd-servers of the kube-apiserver on this host.
+// Package apiservercmd implements the commands that show and change the --etcd-servers flag of this host's kube-apiserver.
 package apiservercmd
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// Command returns etcdha apiserver.
+// Command returns the "etcdha apiserver" command.
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:   "apiserver",
@@ -38,14 +38,15 @@ func fileFlag(file *string) cli.Flag {
 	return &cli.StringFlag{Name: "file", Destination: file, Usage: "manifest, unit, environment file or kubeadm configuration `FILE` (default: found on this host)"}
 }
 
-// repeatApiserver returns the flags for the same apiserver and its etcd, for a command to run next.
+// repeatApiserver returns the flags that make a suggested command use the same apiserver and etcd as the current command.
 func repeatApiserver(c *cmdline.Call) string { return c.Repeat("file") + option.RepeatConnection(c) }
 
-// findFile returns the absolute path of --file, or of the file found on this host.
+// findFile returns the absolute path of the file that configures the apiserver. Without --file, it searches this host.
 func findFile(c *cmdline.Call, file string) (string, error) {
 	if file != "" {
 		return filepath.Abs(file)
 	}
+
 	names, err := etcdservers.Find(host.Root)
 	switch {
 	case err != nil:
@@ -59,12 +60,13 @@ func findFile(c *cmdline.Call, file string) (string, error) {
 	return filepath.Abs(names[0])
 }
 
-// findStarted finds and reads the file of an apiserver for an agent. It refuses a file without the command line of the
-// apiserver, which identifies the process.
+// readFileWithArgs finds and reads the file that configures the apiserver. The file must contain the apiserver's
+// command line, because the agent needs it to identify the process.
 func findStarted(c *cmdline.Call, file string) (name string, f *etcdservers.File, err error) {
 	if name, err = findFile(c, file); err != nil {
 		return "", nil, err
 	}
+
 	f, err = host.ReadServers(name)
 	if err == nil && len(f.Args) == 0 {
 		err = fail.WithHint(fail.Usagef("%s does not contain the kube-apiserver command line", name),
@@ -73,25 +75,25 @@ func findStarted(c *cmdline.Call, file string) (name string, f *etcdservers.File
 	return name, f, err
 }
 
-// openEtcd returns the etcd of an apiserver. The caller closes it.
+// openEtcd returns a client for the etcd cluster that an apiserver uses. The caller must close the client.
 func openEtcd(config etcdclient.Config, f *etcdservers.File) *controlplane.Etcd {
-	prefix, _ := f.Value("--etcd-prefix") // "" for the default
+	prefix, _ := f.Value("--etcd-prefix") // "" selects the default prefix
 	return controlplane.Open(config, prefix, membership.ObserveOptions{Now: cmdline.Now, Sleep: cmdline.Sleep, LookupHost: host.LookupHost})
 }
 
-// siteOptions are for a command that changes the file of an apiserver.
+// siteOptions are the flags of commands that change an apiserver's configuration file.
 type siteOptions struct {
 	file           string
 	timeout        time.Duration
 	restartCommand string
-	copies         string // a directory
+	copies         string // the directory for copies of the old file
 	kubeconfig     option.Kubeconfig
 	etcd           option.Connection
 
-	canBeOffline bool // the command has --offline, for hints
+	canBeOffline bool // hints may suggest --offline
 }
 
-// flags returns own and the flags of every command that changes the file of an apiserver.
+// flags returns the command's own flags, followed by the flags for restarting the apiserver and connecting to etcd.
 func (o *siteOptions) flags(own ...cli.Flag) []cli.Flag {
 	return slices.Concat(own, o.restartFlags(), o.etcd.FlagsOfAPIServer())
 }
@@ -114,7 +116,7 @@ func (o *siteOptions) restartFlags() []cli.Flag {
 	}
 }
 
-// newSite returns the site of an apiserver on this host.
+// newSite returns the [apiserver.Site] that changes and restarts this host's apiserver.
 func (o *siteOptions) newSite(ctx context.Context, c *cmdline.Call, f *etcdservers.File, etcd *controlplane.Etcd) (*apiserver.Site, error) {
 	restart, err := o.restart(c, f)
 	if err != nil {
@@ -124,6 +126,7 @@ func (o *siteOptions) newSite(ctx context.Context, c *cmdline.Call, f *etcdserve
 	if err != nil {
 		return nil, err
 	}
+
 	s := &apiserver.Site{
 		Host: apiserver.NewHost(), Prober: apiserver.NewProber(f),
 		Dialer: apiserver.NewDialer(f, o.etcd.Client.CommandTimeout), Cluster: etcd,
@@ -135,7 +138,7 @@ func (o *siteOptions) newSite(ctx context.Context, c *cmdline.Call, f *etcdserve
 	return s, err
 }
 
-// restart returns the function that restarts the apiserver, or nil if none is needed.
+// restartFunc returns the function that restarts the apiserver, or nil if no explicit restart is needed.
 func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(context.Context) error, error) {
 	command := f.Restart
 	switch {
@@ -150,6 +153,7 @@ func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(contex
 		return nil, fail.WithHint(fail.Usagef("cannot determine from %s how to restart the apiserver", f.Path),
 			"%s", o.orOffline("use --file to name the systemd unit that reads this file, or pass --restart-command"))
 	}
+
 	return func(ctx context.Context) error {
 		if err := cmdline.RunShell(ctx, command, nil, c.Stderr); err != nil {
 			return fmt.Errorf("restart by %q: %w", command, err)
@@ -158,7 +162,7 @@ func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(contex
 	}, nil
 }
 
-// orOffline adds --offline to a hint, if the command has it.
+// orOffline extends a hint with a suggestion to pass --offline, if the command has that flag.
 func (o *siteOptions) orOffline(way string) string {
 	if o.canBeOffline {
 		return way + ". To change only the file, pass --offline"

@@ -42,7 +42,7 @@ list in etcd. Without quorum, the agent changes nothing. SIGTERM stops the agent
 	}
 }
 
-// agentFlags returns the flags that only an agent has.
+// agentFlags returns the flags that are specific to the agent.
 func (o *followOptions) agentFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: apiserver.DefaultListen, Usage: "serve /healthz, /readyz and " +
@@ -70,6 +70,7 @@ func follow(ctx context.Context, c *cmdline.Call, o *followOptions) error {
 	if err != nil {
 		return err
 	}
+
 	run, running := errgroup.WithContext(ctx)
 	if o.listen != "" {
 		l, err := agent.Listen(o.listen)
@@ -79,12 +80,13 @@ func follow(ctx context.Context, c *cmdline.Call, o *followOptions) error {
 		run.Go(func() error { return agent.Serve(running, l) })
 	}
 	run.Go(func() error { return agent.Run(running) })
+
 	err = run.Wait()
 	agent.Retire(ctx)
 	return err
 }
 
-// newAgent reads the file. It fails if the file can never be followed.
+// newAgent returns the agent for this host's apiserver. It fails early if the agent could never work with the apiserver's file.
 func (o *followOptions) newAgent(c *cmdline.Call) (*apiserver.Follower, error) {
 	name, f, err := findStarted(c, o.site.file)
 	if err != nil {
@@ -93,10 +95,12 @@ func (o *followOptions) newAgent(c *cmdline.Call) (*apiserver.Follower, error) {
 	if _, err := o.site.restart(c, f); err != nil {
 		return nil, err
 	}
+
 	hostname, err := os.Hostname()
 	if err != nil {
 		return nil, err
 	}
+
 	return apiserver.NewFollower(apiserver.FollowOptions{
 		FS: host.Root, File: name, Host: hostname,
 		Open: func(ctx context.Context, f *etcdservers.File) (*apiserver.Local, error) {
@@ -108,7 +112,7 @@ func (o *followOptions) newAgent(c *cmdline.Call) (*apiserver.Follower, error) {
 	}), nil
 }
 
-// openLocal connects to the etcd of the file.
+// openLocal connects to the etcd servers that are listed in the apiserver's file.
 func (o *siteOptions) openLocal(ctx context.Context, c *cmdline.Call, f *etcdservers.File) (*apiserver.Local, error) {
 	own, announced, err := controlplane.Addresses(f)
 	if err != nil {
@@ -118,11 +122,13 @@ func (o *siteOptions) openLocal(ctx context.Context, c *cmdline.Call, f *etcdser
 	if err != nil {
 		return nil, err
 	}
+
 	config, err := o.etcd.ConfigOfAPIServer(ctx, c, f, controlplane.Servers(f, copies))
 	if err != nil {
 		return nil, err
 	}
 	etcd := openEtcd(config, f)
+
 	return &apiserver.Local{
 		Cluster: etcd, Registry: etcd.Registry, Dialer: apiserver.NewDialer(f, o.etcd.Client.CommandTimeout),
 		Addresses: own, Announced: announced, Secure: apiserver.Secure(f),
@@ -135,8 +141,8 @@ func (o *siteOptions) openLocal(ctx context.Context, c *cmdline.Call, f *etcdser
 	}, nil
 }
 
-// configUpdate returns a function that writes a list to kubeadm's configuration in the cluster. It
-// logs each warning that needs an operator only once.
+// configUpdate returns a function that writes a server list to kubeadm's configuration in the cluster. The function
+// logs each distinct warning only once.
 func (o *siteOptions) configUpdate(c *cmdline.Call, f *etcdservers.File) func(context.Context, []string) error {
 	told := make(map[string]bool)
 	tell := func(what, hint string) {
@@ -147,6 +153,7 @@ func (o *siteOptions) configUpdate(c *cmdline.Call, f *etcdservers.File) func(co
 		}
 		told[what] = true
 	}
+
 	return func(ctx context.Context, servers []string) error { return o.updateKubeadm(ctx, f, servers, tell) }
 }
 
@@ -170,7 +177,7 @@ func installCommand() *cli.Command {
 		UsageText: "etcdha apiserver install --render systemd > etcdha-follow.service",
 		Description: `The output is based on the flags and files of the apiserver on this host. The command only
 prints to stdout and installs nothing.`,
-		// It has no connection flags, because the agent connects to etcd like the apiserver.
+		// This command has no connection flags, because the agent uses the apiserver's etcd settings.
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{
 				Name:        "render",
@@ -189,10 +196,12 @@ func install(_ context.Context, c *cmdline.Call, o *installOptions) error {
 	if o.render == "" {
 		return fail.WithHint(fail.Usagef("--render is missing: static-pod or systemd"), "use static-pod if kubelet runs the apiserver, and systemd otherwise")
 	}
+
 	agent, err := o.agent(c)
 	if err != nil {
 		return err
 	}
+
 	render := agent.Unit
 	if o.render == renderPod {
 		render = agent.StaticPod
@@ -204,28 +213,31 @@ func install(_ context.Context, c *cmdline.Call, o *installOptions) error {
 	return err
 }
 
-// agent describes the agent for this host. Its command line gets the flags of this one.
+// agent returns the description of the agent for this host. The flags of "apiserver install" are passed on to the agent.
 func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 	site := &o.follow.site
 	name, f, err := findStarted(c, site.file)
 	if err != nil {
 		return nil, err
 	}
+
 	a := &apiserver.Agent{FS: host.Root, File: f, Follow: name, Image: o.image, Listen: o.follow.listen}
 	if a.Copies, err = filepath.Abs(site.copies); err != nil {
 		return nil, err
 	}
+
 	if kubeconfig := site.kubeconfig.Find(); kubeconfig != "" && (site.kubeconfig != "" || o.render == renderPod) {
-		// A pod needs kubeadm's as a volume, but a unit finds it without a flag.
+		// A pod needs even the default kubeconfig mounted as a volume. A systemd unit finds the default without a flag.
 		if a.Kubeconfig, err = filepath.Abs(kubeconfig); err != nil {
 			return nil, err
 		}
 	}
+
 	if c.IsSet("wait") {
 		a.Timeout = site.timeout
 	}
 	if c.IsSet("interval") {
-		a.Args = append(a.Args, "--period="+o.follow.period.String()) // an older image knows only this name
+		a.Args = append(a.Args, "--period="+o.follow.period.String()) // older images do not accept --interval
 	}
 	if c.IsSet("settle") {
 		a.Args = append(a.Args, "--settle="+o.follow.settle.String())
@@ -235,6 +247,7 @@ func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 	} else if _, err := site.restart(c, f); err != nil {
 		return nil, err
 	}
+
 	a.Binary, err = os.Executable()
 	return a, err
 }

@@ -10,9 +10,11 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// AfterRestore says whether the kube-apiserver of this host uses the members, and what to run on the others.
+// AfterRestore returns advice to print after a restore. The advice says whether this host's kube-apiserver uses the
+// current members, and how to check the other apiservers.
 func AfterRestore(ctx context.Context, c *cmdline.Call, etcd option.Connection) string {
 	const others = "check that each kube-apiserver uses the current etcd members. On each host, run:\n    etcdha apiserver show"
+
 	name, err := findFile(&cmdline.Call{Line: cmdline.Line{Name: "etcdha apiserver show"}, Console: c.Console}, "")
 	if err != nil {
 		return others
@@ -21,6 +23,7 @@ func AfterRestore(ctx context.Context, c *cmdline.Call, etcd option.Connection) 
 	if err != nil {
 		return others
 	}
+
 	shown, err := (&showOptions{etcd: etcd}).look(ctx, c, f)
 	switch {
 	case err != nil || shown.Members == nil || shown.Members.Trouble != "":

@@ -86,10 +86,12 @@ func rewire(ctx context.Context, c *cmdline.Call, o *rewireOptions) error {
 	if err := o.check(given); err != nil {
 		return err
 	}
+
 	r, err := newRewiring(c, o)
 	if err != nil {
 		return err
 	}
+
 	if o.offline {
 		r.Choice.Servers = given
 		return r.changeOffline()
@@ -120,6 +122,7 @@ func rollback(ctx context.Context, c *cmdline.Call, o *rewireOptions) error {
 	if err != nil {
 		return err
 	}
+
 	copies, err := filepath.Abs(o.site.copies)
 	if err != nil {
 		return err
@@ -128,5 +131,6 @@ func rollback(ctx context.Context, c *cmdline.Call, o *rewireOptions) error {
 	if err != nil {
 		return err
 	}
+
 	return r.changeOnline(ctx, servers)
 }

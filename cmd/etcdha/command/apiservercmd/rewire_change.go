@@ -17,12 +17,14 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// rewiring is one call of rewire or rollback.
+// rewiring is one run of "apiserver rewire" or "apiserver rollback".
 type rewiring struct {
 	*cmdline.Call
 	*rewireOptions
 	controlplane.Rewiring
-	name string // the file that the user named; the list may be in another file of the unit
+
+	// name is the file that the user specified. For a systemd unit, the server list may be in a different file.
+	name string
 }
 
 func newRewiring(c *cmdline.Call, o *rewireOptions) (*rewiring, error) {
@@ -34,32 +36,38 @@ func newRewiring(c *cmdline.Call, o *rewireOptions) (*rewiring, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &rewiring{Call: c, rewireOptions: o, name: name, Rewiring: controlplane.Rewiring{
 		File: f, Dialer: apiserver.NewDialer(f, o.site.etcd.Client.CommandTimeout), Topology: apiserver.Topology(o.topology), Now: cmdline.Now,
 	}}, nil
 }
 
-// changeOffline changes the file and nothing else.
+// changeOffline edits the apiserver's file without contacting etcd or restarting the apiserver.
 func (r *rewiring) changeOffline() error {
 	if apiserver.SameServers(r.File.Servers, r.Choice.Servers) {
 		return r.printNothing()
 	}
+
 	if err := r.printChange(); err != nil {
 		return err
 	}
 	if r.dryRun {
 		return r.printWouldChange()
 	}
+
 	if err := (&apiserver.Site{}).Write(r.File, r.Choice.Servers); err != nil {
 		return host.WithRemedy(err)
 	}
+
 	_, err := r.format.Print(r.Stdout, r.output(true))
 	return err
 }
 
-// changeOnline changes the file and waits for the apiserver. Without a given list, the members decide.
+// changeOnline edits the apiserver's file and waits for the apiserver to become ready. If no servers are given, the
+// list is built from the current members.
 func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
-	servers := given // the present servers may all be gone
+	// Connect to the given servers if there are any, because all of the apiserver's current servers may be gone.
+	servers := given
 	if len(given) == 0 {
 		copies, err := filepath.Abs(r.site.copies)
 		if err != nil {
@@ -67,32 +75,38 @@ func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
 		}
 		servers = controlplane.Servers(r.File, copies)
 	}
+
 	config, err := r.site.etcd.ConfigOfAPIServer(ctx, r.Call, r.File, servers)
 	if err != nil {
 		return err
 	}
 	r.Etcd = openEtcd(config, r.File)
 	defer r.Etcd.Close()
+
 	if err := r.Choose(ctx, given); err != nil {
 		return err
 	}
+
 	site, err := r.site.newSite(ctx, r.Call, r.File, r.Etcd)
 	if err != nil {
 		return err
 	}
 	site.Recheck, site.Revive = r.Recheck(ctx), r.revive()
+
 	r.printLeftOut()
 	return r.change(ctx, site)
 }
 
-// revive returns the function that makes kubelet run the changed manifest. It is nil for another file, and where the container runtime
-// cannot be reached, as in a pod.
+// startPodFunc returns a function that makes kubelet run the changed manifest. It returns nil if the file is not the
+// static pod manifest, or if the container runtime is unreachable, as it is inside a pod.
 func (r *rewiring) revive() func(context.Context) error {
 	if r.File.Path != staticpod.InPlace("kube-apiserver") || cri.Socket(host.Root) == "" {
 		return nil
 	}
+
 	return func(ctx context.Context) error {
-		return option.HostControl(r.Call, r.site.timeout).Start(ctx, host.OnlyAPIServer(ctx)) // its controllers keep running
+		// Start only the apiserver. The controller manager and the scheduler keep running.
+		return option.HostControl(r.Call, r.site.timeout).Start(ctx, host.OnlyAPIServer(ctx))
 	}
 }
 
@@ -112,14 +126,17 @@ func (r *rewiring) change(ctx context.Context, site *apiserver.Site) error {
 			return err
 		}
 	}
+
 	site.Reporter = r.NewStages()
 	if err := site.Rewire(ctx, r.File, r.Choice.Servers); err != nil {
 		r.printAfter(err)
 		return host.WithRemedy(err)
 	}
+
 	if err := r.report(ctx, site, same); err != nil {
 		return err
 	}
+
 	if same {
 		return r.printNothing()
 	}
@@ -134,6 +151,7 @@ func (r *rewiring) propose(ctx context.Context, site *apiserver.Site) error {
 	if err := r.printChange(); err != nil {
 		return err
 	}
+
 	question := "Apply this change and restart the apiserver?"
 	switch {
 	case r.File.Form == etcdservers.KubeadmConfig:
@@ -144,27 +162,32 @@ func (r *rewiring) propose(ctx context.Context, site *apiserver.Site) error {
 	return console.Approve(ctx, r.yes, question)
 }
 
-// try shows the change, and fails if it would be refused.
+// preview performs a dry run. It shows the change, and fails if the change would be refused.
 func (r *rewiring) try(ctx context.Context, site *apiserver.Site) error {
 	if err := r.printChange(); err != nil {
 		return err
 	}
+
 	if err := r.CheckAgent(ctx); err != nil {
 		return err
 	}
 	if err := site.Try(ctx, r.File, r.Choice.Servers); err != nil {
 		return host.WithRemedy(err)
 	}
+
 	return r.printWouldChange()
 }
 
-// report reports in etcd that the apiserver uses the list, because an operator may wait for that to
-// remove a member. It also updates kubeadm's configuration. If the list has not changed and a
-// member is withdrawn, the report was the purpose of the command, and must not fail.
+// report records the apiserver's server list in etcd, where "member remove" may be waiting for it. It also updates
+// kubeadm's configuration.
+//
+// A failure to record the list is normally a warning. It is an error if the list is unchanged and a removal is waiting,
+// because recording the list was then the only purpose of the command.
 func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) error {
 	if r.File.Form == etcdservers.KubeadmConfig {
 		return nil
 	}
+
 	f, err := host.ReadServers(r.name)
 	if err != nil {
 		return err
@@ -175,6 +198,7 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 		console.Printf(r.Stderr,
 			"cannot record the new server list in etcd, so etcdha member remove may keep waiting for this apiserver: %v\n", err)
 	}
+
 	err = r.updateConfig(ctx, f)
 	switch {
 	case err != nil && same:
@@ -191,6 +215,7 @@ func (r *rewiring) updateConfig(ctx context.Context, f *etcdservers.File) error 
 		console.Printf(r.Stderr, "   %s\n", what)
 		console.PrintIndented(r.Stderr, "   ", hint)
 	}
+
 	switch {
 	case r.Choice.Topology == apiserver.External:
 		return r.site.updateKubeadm(ctx, f, f.Servers, tell)

@@ -17,11 +17,11 @@ type rewired struct {
 	File        string              `json:"file"`
 	Form        etcdservers.Form    `json:"form"`
 	Flag        string              `json:"flag"`
-	Topology    apiserver.Topology  `json:"topology,omitempty"` // unknown offline
+	Topology    apiserver.Topology  `json:"topology,omitempty"` // empty with --offline
 	Before      []string            `json:"before"`
 	Servers     []string            `json:"servers"`
-	Changed     bool                `json:"changed"`     // false with --dry-run
-	WouldChange bool                `json:"wouldChange"` // with --dry-run, unless the change would be refused
+	Changed     bool                `json:"changed"`     // always false with --dry-run
+	WouldChange bool                `json:"wouldChange"` // true if --dry-run finds a change that would be accepted
 	LeftOut     []apiserver.LeftOut `json:"leftOut,omitempty"`
 }
 
@@ -32,16 +32,17 @@ func (r *rewiring) output(changed bool) rewired {
 	}
 }
 
-// printNothing reports that the list is already correct.
+// printNothing prints that the server list is already correct.
 func (r *rewiring) printNothing() error {
 	if done, err := r.format.Print(r.Stdout, r.output(false)); done {
 		return err
 	}
+
 	console.Printf(r.Stdout, "nothing to do: %s already lists these servers\n", r.File.Path)
 	return nil
 }
 
-// printWouldChange prints the JSON output of a dry run. People have already seen the change.
+// printWouldChange prints the JSON output of a dry run. In text mode it prints nothing, because the diff was already shown.
 func (r *rewiring) printWouldChange() error {
 	out := r.output(false)
 	out.WouldChange = true
@@ -53,6 +54,7 @@ func (r *rewiring) printChanged() error {
 	if done, err := r.format.Print(r.Stdout, r.output(true)); done {
 		return err
 	}
+
 	console.PrintNext(r.Stdout, "etcdha apiserver show%s", repeatApiserver(r.Call))
 	return nil
 }
@@ -63,23 +65,25 @@ func (r *rewiring) printLeftOut() {
 	}
 }
 
-// printAfter prints where the log is, after a failure that may have restarted the apiserver.
+// printFailureHints prints where to find the apiserver's log, after a failed change that may have restarted the apiserver.
 func (r *rewiring) printAfter(err error) {
 	if !errors.Is(err, apiserver.ErrTakenBack) {
 		return
 	}
+
 	if r.File.Log != "" {
 		console.Printf(r.Stderr, "the apiserver's log: %s\n", r.File.Log)
 	}
 	console.PrintNext(r.Stderr, "etcdha apiserver show%s", repeatApiserver(r.Call))
 }
 
-// printChange prints the change, for people.
+// printChange prints a diff of the change if the output format is human-readable.
 func (r *rewiring) printChange() error {
 	after, err := r.File.With(r.Choice.Servers)
 	if err != nil {
 		return host.WithRemedy(err)
 	}
+
 	if r.format.ForPeople() {
 		console.Printf(r.Stdout, "%s, %s\n", r.File.Path, r.File.Where)
 		printDiff(r.Stdout, r.File, r.Choice.Servers, after)
@@ -95,19 +99,21 @@ func printDiff(w io.Writer, f *etcdservers.File, servers []string, after []byte)
 		if removed {
 			color, list = console.Red, f.Servers
 		}
+
 		fmt.Fprintln(console.Verbatim(w), console.Paint(w, color, line[:1]+cutAround(line[1:], list)))
 	})
 }
 
-// longLine is longer than a flag with a list. A longer line is a whole command, and may contain
-// secrets, such as a token in a variable.
+// longLine is the length above which a diff line is shortened. A flag with a server list fits within this limit. A
+// longer line is a whole command and may contain secrets, such as a token in a variable.
 const longLine = 200
 
-// cutAround returns a line. A long line is cut to the flag and its list.
+// cutAround shortens a long line to the --etcd-servers flag and its value. It returns short lines unchanged.
 func cutAround(line string, servers []string) string {
 	if len(line) <= longLine {
 		return line
 	}
+
 	list := strings.Join(servers, ",")
 	for _, before := range []string{etcdservers.FlagName + "=", etcdservers.FlagName + " ", ""} {
 		if i := strings.Index(line, before+list); i >= 0 {

@@ -40,7 +40,7 @@ func apiserverShowCommand() *cli.Command {
 	}
 }
 
-// shownFile is the output of show.
+// shownFile is the output of "apiserver show".
 type shownFile struct {
 	File     string             `json:"file"`
 	Form     etcdservers.Form   `json:"form"`
@@ -51,7 +51,7 @@ type shownFile struct {
 	Servers  []string           `json:"servers"`
 	Health   []shownServer      `json:"health"`
 	Members  *shownMembers      `json:"members,omitempty"` // nil if the cluster does not answer
-	Trouble  string             `json:"trouble,omitempty"` // why it does not
+	Trouble  string             `json:"trouble,omitempty"` // why the cluster does not answer
 }
 
 type shownServer struct {
@@ -64,9 +64,9 @@ type shownServer struct {
 
 type shownMembers struct {
 	InStep  bool                `json:"inStep"`
-	Servers []string            `json:"servers"` // the list that the members require
+	Servers []string            `json:"servers"` // the server list that matches the current members
 	LeftOut []apiserver.LeftOut `json:"leftOut,omitempty"`
-	Trouble string              `json:"trouble,omitempty"` // why the list is unknown, or not in use
+	Trouble string              `json:"trouble,omitempty"` // why the correct list is unknown, or why the apiserver is not using it
 }
 
 func showApiserver(ctx context.Context, c *cmdline.Call, o *showOptions) error {
@@ -78,10 +78,12 @@ func showApiserver(ctx context.Context, c *cmdline.Call, o *showOptions) error {
 	if err != nil {
 		return err
 	}
+
 	shown, err := o.look(ctx, c, f)
 	if err != nil {
 		return err
 	}
+
 	if done, err := o.format.Print(c.Stdout, shown); done {
 		return err
 	}
@@ -89,7 +91,7 @@ func showApiserver(ctx context.Context, c *cmdline.Call, o *showOptions) error {
 	return nil
 }
 
-// look asks the servers of the file for their health, and the cluster for its members.
+// observe checks the health of the apiserver's etcd servers, and compares the server list with the cluster's members.
 func (o *showOptions) look(ctx context.Context, c *cmdline.Call, f *etcdservers.File) (*shownFile, error) {
 	addresses, _, err := controlplane.Addresses(f)
 	if err != nil {
@@ -99,18 +101,22 @@ func (o *showOptions) look(ctx context.Context, c *cmdline.Call, f *etcdservers.
 		File: f.Path, Form: f.Form, Flag: f.Flag, Where: f.Where, Unit: f.Unit,
 		Topology: apiserver.TopologyOf(f.Servers, addresses), Servers: f.Servers,
 	}
+
 	config, err := o.etcd.ConfigOfAPIServer(ctx, c, f, f.Servers)
 	if err != nil {
 		return nil, err
 	}
+
 	dialer := apiserver.NewDialer(f, o.etcd.Client.CommandTimeout)
 	shown.Health = askServers(ctx, dialer, f.Servers)
 	if !slices.ContainsFunc(shown.Health, func(s shownServer) bool { return s.Healthy }) {
 		shown.Trouble = "none of the etcd servers is responding"
 		return shown, nil
 	}
+
 	etcd := openEtcd(config, f)
 	defer etcd.Close()
+
 	membership, err := etcd.Observe(ctx)
 	switch {
 	case errors.Is(err, fail.ErrUnsafe): // the servers have different data
@@ -120,6 +126,7 @@ func (o *showOptions) look(ctx context.Context, c *cmdline.Call, f *etcdservers.
 		shown.Trouble = err.Error()
 		return shown, ctx.Err()
 	}
+
 	for i, s := range shown.Health {
 		for _, m := range membership.Members {
 			if s.MemberID == quorum.ID(m.ID).String() {
@@ -127,6 +134,7 @@ func (o *showOptions) look(ctx context.Context, c *cmdline.Call, f *etcdservers.
 			}
 		}
 	}
+
 	wish := apiserver.Wish{Current: f.Servers, Members: membership.Members, Addresses: addresses, Secure: apiserver.Secure(f)}
 	wish.Answers = apiserver.Answers(ctx, dialer, wish, membership.ClusterID)
 	shown.Members = compare(wish)
@@ -134,11 +142,12 @@ func (o *showOptions) look(ctx context.Context, c *cmdline.Call, f *etcdservers.
 	return shown, nil
 }
 
-// checkRunning checks whether the apiserver runs with the list of the file.
+// checkRunning records a problem if the running apiserver still uses an older server list than its file.
 func (m *shownMembers) checkRunning(ctx context.Context, f *etcdservers.File) {
 	if !m.InStep || len(f.Args) == 0 {
 		return
 	}
+
 	site := apiserver.Site{Host: apiserver.NewHost(), Prober: apiserver.NewProber(f), Own: apiserver.OwnAddress(f)}
 	if err := site.Serving(ctx, f); errors.Is(err, apiserver.ErrOldList) {
 		m.InStep, m.Trouble = false, err.Error()
@@ -148,18 +157,19 @@ func (m *shownMembers) checkRunning(ctx context.Context, f *etcdservers.File) {
 	}
 }
 
-// compare compares the present list with the members.
+// compare checks the apiserver's current server list against the members.
 func compare(w apiserver.Wish) *shownMembers {
 	choice, err := apiserver.Choose(w)
 	if err != nil {
 		return &shownMembers{Trouble: err.Error()}
 	}
+
 	return &shownMembers{
 		InStep: apiserver.SameServers(w.Current, choice.Servers), Servers: choice.Servers, LeftOut: choice.LeftOut,
 	}
 }
 
-// askServers asks all servers concurrently.
+// askServers checks the health of all servers concurrently.
 func askServers(ctx context.Context, dialer apiserver.Dialer, servers []string) []shownServer {
 	shown := make([]shownServer, len(servers))
 	var all sync.WaitGroup
@@ -180,6 +190,7 @@ func askServers(ctx context.Context, dialer apiserver.Dialer, servers []string) 
 			}
 		})
 	}
+
 	all.Wait()
 	return shown
 }
@@ -189,6 +200,7 @@ func printShown(c *cmdline.Call, s *shownFile) {
 	row := func(name, format string, args ...any) {
 		console.Printf(w, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 	}
+
 	row("file", "%s", s.File)
 	row("flag", "%s, %s", s.Flag, s.Where)
 	form := string(s.Form)
@@ -197,6 +209,7 @@ func printShown(c *cmdline.Call, s *shownFile) {
 	}
 	row("form", "%s", form)
 	row("topology", "%s", s.Topology)
+
 	name := "servers"
 	width := 0
 	for _, server := range s.Servers {
@@ -214,7 +227,7 @@ func printShown(c *cmdline.Call, s *shownFile) {
 	printAgreement(c, s, row)
 }
 
-// printAgreement prints whether the list is up to date, and if not, the next command.
+// printAgreement prints whether the server list is up to date. For an outdated list, it suggests the command that fixes it.
 func printAgreement(c *cmdline.Call, s *shownFile, row func(name, format string, args ...any)) {
 	w := c.Stdout
 	switch m := s.Members; {
@@ -227,6 +240,7 @@ func printAgreement(c *cmdline.Call, s *shownFile, row func(name, format string,
 	default:
 		row("members", "%s  the list should be %s", console.Paint(w, console.Red, "FAIL"), strings.Join(m.Servers, ","))
 	}
+
 	if s.Members == nil {
 		return
 	}

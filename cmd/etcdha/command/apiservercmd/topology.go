@@ -52,17 +52,19 @@ settings that the members share. It edits no manifest and restarts nothing.`,
 	}
 }
 
-// configChange returns the new text of kubeadm's ClusterConfiguration.
+// configChange takes the text of kubeadm's ClusterConfiguration and returns the edited text.
 type configChange func(string) (string, error)
 
 func changeTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) error {
 	if o.topology == "" {
 		return fail.WithHint(fail.Usagef("the topology is missing"), "pass --topology external or --topology stacked")
 	}
+
 	_, f, err := findStarted(c, o.file)
 	if err != nil {
 		return err
 	}
+
 	var change configChange
 	if apiserver.Topology(o.topology) == apiserver.External {
 		change, err = toExternal(f)
@@ -72,6 +74,7 @@ func changeTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) er
 	if err != nil {
 		return err
 	}
+
 	client, err := o.kubeconfig.Client()
 	if err != nil {
 		return err
@@ -79,27 +82,31 @@ func changeTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) er
 	if client == nil {
 		return fail.WithHint(fail.Usagef("no kubeconfig was found"), "--kubeconfig FILE")
 	}
+
 	return o.apply(ctx, c, client, change)
 }
 
-// toExternal returns the change to the etcd that an apiserver uses. It refuses a server on this host.
+// toExternal returns an edit that configures kubeadm with the apiserver's etcd servers as an external etcd. It fails if
+// one of the servers is on this host.
 func toExternal(f *etcdservers.File) (configChange, error) {
 	own, _, err := controlplane.Addresses(f)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, server := range f.Servers {
 		if apiserver.TopologyOf([]string{server}, own) == apiserver.Stacked {
 			return nil, fail.WithHint(fail.Unsafef("the apiserver is still using etcd on this host (%s)", server),
 				"switch it to the external members first: etcdha apiserver rewire --etcd-servers LIST")
 		}
 	}
+
 	external := host.ExternalEtcd{Endpoints: f.Servers}
 	external.CAFile, external.CertFile, external.KeyFile = apiserver.Certificates(f)
 	return func(configuration string) (string, error) { return host.ExternalByKubeadm(configuration, external) }, nil
 }
 
-// toStacked returns the change to a stacked etcd with the settings of the members that an apiserver uses.
+// toStacked returns an edit that configures kubeadm for a stacked etcd, with the settings that the current members share.
 func (o *topologyOptions) toStacked(ctx context.Context, c *cmdline.Call, f *etcdservers.File) (configChange, error) {
 	config, err := o.etcd.ConfigOfAPIServer(ctx, c, f, f.Servers)
 	if err != nil {
@@ -107,21 +114,24 @@ func (o *topologyOptions) toStacked(ctx context.Context, c *cmdline.Call, f *etc
 	}
 	etcd := openEtcd(config, f)
 	defer etcd.Close()
+
 	flags, err := etcd.SharedFlags(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the members' settings: %w", err)
 	}
+
 	return func(configuration string) (string, error) { return host.StackedByKubeadm(configuration, flags) }, nil
 }
 
-// apply shows the change, asks for approval, and makes it.
+// apply shows the change, asks for approval, and updates kubeadm's configuration.
 func (o *topologyOptions) apply(ctx context.Context, c *cmdline.Call, client *apiserver.KubeClient, change configChange) error {
-	var shown string // the configuration whose change was approved
+	var shown string // the original configuration in the last diff shown to the user
 	changed, err := client.ChangeClusterConfiguration(ctx, func(before string) (string, error) {
 		after, err := change(before)
 		if err != nil || after == before || before == shown {
 			return after, err
 		}
+
 		shown = before
 		console.PrintDiff(c.Stdout, "kubeadm's configuration in the cluster", []byte(before), []byte(after))
 		if o.dryRun {
@@ -129,6 +139,7 @@ func (o *topologyOptions) apply(ctx context.Context, c *cmdline.Call, client *ap
 		}
 		return after, console.Approve(ctx, o.yes, "Apply this change for all nodes?")
 	})
+
 	switch {
 	case errors.Is(err, apiserver.ErrNoKubeadm):
 		return fail.As(fail.ErrUsage, err)
