@@ -75,7 +75,8 @@ func (o *siteOptions) checkKubeadmStacked(ctx context.Context, f *etcdservers.Fi
 // The kubeconfig may point to a dead first node, or to a load balancer that has not yet noticed that the apiserver is back.
 func (o *siteOptions) ownInstead(f *etcdservers.File, err error) *apiserver.KubeClient {
 	_, failed := errors.AsType[*url.Error](err)
-	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); !failed || untrusted {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	if !failed || untrusted {
 		return nil
 	}
 

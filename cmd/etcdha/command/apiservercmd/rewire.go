@@ -100,7 +100,8 @@ func rewire(ctx context.Context, c *cmdline.Call, o *rewireOptions) error {
 }
 
 func (o *rewireOptions) check(given []string) error {
-	isGiven, members := len(o.servers.Value()) > 0, o.fromMembers || o.topology != ""
+	isGiven := len(o.servers.Value()) > 0
+	members := o.fromMembers || o.topology != ""
 	switch {
 	case isGiven && members:
 		return fail.Usagef("--etcd-servers cannot be combined with --from-members or --topology")

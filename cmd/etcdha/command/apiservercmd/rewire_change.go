@@ -91,7 +91,8 @@ func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
 	if err != nil {
 		return err
 	}
-	site.Recheck, site.Revive = r.Recheck(ctx), r.revive()
+	site.Recheck = r.Recheck(ctx)
+	site.Revive = r.revive()
 
 	r.printLeftOut()
 	return r.change(ctx, site)

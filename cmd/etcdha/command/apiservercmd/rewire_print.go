@@ -34,7 +34,8 @@ func (r *rewiring) output(changed bool) rewired {
 
 // printNothing prints that the server list is already correct.
 func (r *rewiring) printNothing() error {
-	if done, err := r.format.Print(r.Stdout, r.output(false)); done {
+	done, err := r.format.Print(r.Stdout, r.output(false))
+	if done {
 		return err
 	}
 
@@ -51,7 +52,8 @@ func (r *rewiring) printWouldChange() error {
 }
 
 func (r *rewiring) printChanged() error {
-	if done, err := r.format.Print(r.Stdout, r.output(true)); done {
+	done, err := r.format.Print(r.Stdout, r.output(true))
+	if done {
 		return err
 	}
 
@@ -95,9 +97,11 @@ func (r *rewiring) printChange() error {
 // secrets.
 func printDiff(w io.Writer, f *etcdservers.File, servers []string, after []byte) {
 	console.EachChange(f.Path, f.Data(), after, func(removed bool, line string) {
-		color, list := console.Green, servers
+		color := console.Green
+		list := servers
 		if removed {
-			color, list = console.Red, f.Servers
+			color = console.Red
+			list = f.Servers
 		}
 
 		fmt.Fprintln(console.Verbatim(w), console.Paint(w, color, line[:1]+cutAround(line[1:], list)))

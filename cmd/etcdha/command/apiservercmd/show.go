@@ -84,7 +84,8 @@ func showApiserver(ctx context.Context, c *cmdline.Call, o *showOptions) error {
 		return err
 	}
 
-	if done, err := o.format.Print(c.Stdout, shown); done {
+	done, err := o.format.Print(c.Stdout, shown)
+	if done {
 		return err
 	}
 	printShown(c, shown)
@@ -150,7 +151,8 @@ func (m *shownMembers) checkRunning(ctx context.Context, f *etcdservers.File) {
 
 	site := apiserver.Site{Host: apiserver.NewHost(), Prober: apiserver.NewProber(f), Own: apiserver.OwnAddress(f)}
 	if err := site.Serving(ctx, f); errors.Is(err, apiserver.ErrOldList) {
-		m.InStep, m.Trouble = false, err.Error()
+		m.InStep = false
+		m.Trouble = err.Error()
 		if hint := fail.Hint(err); hint != "" {
 			m.Trouble += "; " + hint
 		}
@@ -219,7 +221,8 @@ func printShown(c *cmdline.Call, s *shownFile) {
 		mark := console.Paint(w, console.Green, "ok  ")
 		detail := h.Member
 		if !h.Healthy {
-			mark, detail = console.Paint(w, console.Red, "FAIL"), strings.TrimPrefix(h.Error, h.Server+": ")
+			mark = console.Paint(w, console.Red, "FAIL")
+			detail = strings.TrimPrefix(h.Error, h.Server+": ")
 		}
 		row(name, "%-*s  %s  %s", width, h.Server, mark, detail)
 		name = ""
