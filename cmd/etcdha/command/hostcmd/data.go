@@ -41,22 +41,27 @@ func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	if err != nil {
 		return err
 	}
+
 	if c.Would("stop etcd, and set aside its data in %s", dir) {
 		return nil
 	}
+
 	if err := option.HostControl(c, host.DefaultWait).Stop(ctx, host.Etcd()); err != nil {
 		return err
 	}
+
 	err = membership.MoveAside(dir, suffix)
 	if err == nil && walDir != "" {
 		err = membership.MoveWALAside(walDir, suffix)
 	}
-	if err == nil && setup.Image != "" { // kubelet would create it for all to read
+	// Create the data directory of a static pod now, because kubelet would make it world-readable.
+	if err == nil && setup.Image != "" {
 		err = os.MkdirAll(dir, 0o700)
 	}
 	if err != nil {
 		return err
 	}
+
 	old := slices.DeleteFunc([]string{filepath.Join(dir, "member."+suffix), filepath.Clean(walDir) + "." + suffix}, func(name string) bool { return !option.IsDir(name) })
 	console.Printf(c.Stdout, "set aside: %s\n", cmp.Or(strings.Join(old, ", "), "nothing, because "+dir+" has no member directory"))
 	console.PrintThen(c.Stderr, "Restore a snapshot here, or join a running cluster:", "etcdha member join")
@@ -89,12 +94,14 @@ data is moved aside, not deleted.`,
 	}
 }
 
-// clearEvents restores an empty db, because with --initial-cluster-state=existing etcd bootstraps no cluster.
+// clearEvents restarts the etcd for Events with an empty db. It restores an empty db instead of just removing the data,
+// because etcd does not bootstrap a cluster with --initial-cluster-state=existing.
 func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err error) {
 	setup, program, control := etcdflags.OfEvents("/"), host.Events(), option.HostControl(c, host.DefaultWait)
 	if setup.Path == "" {
 		return fail.Usagef("this host has no static pod manifest or systemd unit for %s", program.Name)
 	}
+
 	o.DataDir, o.WALDir, err = host.Directories(setup)
 	if user := program.User(ctx); user != "" && err == nil {
 		o.Owner, err = restore.ParseOwner(user)
@@ -102,12 +109,15 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	if err != nil {
 		return err
 	}
+
 	o.Name, o.PeerURLs = setup.Value("name"), etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
 	o.InitialCluster = cmp.Or(o.InitialCluster, setup.Value("initial-cluster"))
 	o.Token, o.RestoreID, o.SetAside = "etcdha-events-"+o.RestoreID, "", option.AsideSuffix()
+
 	if c.Would("stop %s, move its data in %s aside, and start it with an empty db", program.Name, o.DataDir) {
 		return nil
 	}
+
 	if err := control.Stop(ctx, program); err != nil {
 		return err
 	}
@@ -117,17 +127,20 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	if err := control.Start(ctx, program); err != nil {
 		return err
 	}
+
 	console.Printf(c.Stdout, "started %s with an empty db\n", program.Name)
 	return nil
 }
 
 func writeEmptyDB(_ context.Context, path string) error {
 	db := backend.NewDefaultBackend(zap.NewNop(), path, backend.WithMmapSize(0))
+
 	tx := db.BatchTx()
 	tx.LockOutsideApply()
 	for _, bucket := range schema.AllBuckets {
 		tx.UnsafeCreateBucket(bucket)
 	}
 	tx.Unlock()
+
 	return db.Close()
 }

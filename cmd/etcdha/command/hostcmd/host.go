@@ -1,4 +1,4 @@
-// Package hostcmd has the commands that stop and start etcd and kube-apiserver on the host where they are run.
+// Package hostcmd implements the commands that stop and start etcd and kube-apiserver on the local host.
 package hostcmd
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// Command returns etcdha host.
+// Command returns the "etcdha host" command.
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:   "host",
@@ -31,12 +31,12 @@ func Command() *cli.Command {
 	}
 }
 
-// The arguments of the commands.
+// These are the program names that the commands accept as arguments.
 const (
 	etcd      = "etcd"
 	apiServer = "apiserver"
 	events    = "events"
-	clients   = "clients" // only for restart
+	clients   = "clients" // accepted only by "host restart"
 )
 
 // controlOptions are the flags of host stop, start and restart.
@@ -45,7 +45,7 @@ type controlOptions struct {
 	kills bool
 }
 
-// controlCommand completes a command that runs an action on the programs in its arguments.
+// controlCommand adds the action and the shared flags to a stop, start or restart command.
 func controlCommand(o *controlOptions, c *cli.Command, action func(context.Context, *cmdline.Call, *controlOptions) error) *cli.Command {
 	c.ArgsUsage = cmp.Or(c.ArgsUsage, "etcd|apiserver|events...")
 	c.Flags = append(c.Flags, cmdline.DryRunFlag(), &cli.DurationFlag{
@@ -107,11 +107,13 @@ func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	if c.Would("stop %s", strings.Join(c.Args, ", ")) {
 		return nil
 	}
+
 	control := option.HostControl(c, o.wait)
 	control.Kills = o.kills
 	if err := control.Stop(ctx, all...); err != nil {
 		return err
 	}
+
 	var stopped []string
 	arguments := map[string]string{host.Etcd().Name: etcd, "kube-apiserver": apiServer, etcdflags.Events: events}
 	for _, p := range all {
@@ -123,6 +125,7 @@ func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 			console.Printf(c.Stdout, "this host has no static pod manifest or systemd unit for %s\n", p.Name)
 		}
 	}
+
 	if len(stopped) > 0 {
 		console.Printf(c.Stdout, "stopped: %s\n", strings.Join(stopped, ", "))
 		console.PrintNext(c.Stderr, "etcdha host start %s", strings.Join(stopped, " "))
@@ -138,6 +141,7 @@ func start(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	if c.Would("start %s", strings.Join(c.Args, ", ")) {
 		return nil
 	}
+
 	slices.Reverse(all)
 	return started(c, option.HostControl(c, o.wait).Start(ctx, all...))
 }
@@ -150,6 +154,7 @@ func restart(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	if slices.Contains(c.Args, clients) {
 		all = append(host.Clients(ctx), all...)
 	}
+
 	if c.Would("restart %s", strings.Join(c.Args, ", ")) {
 		return nil
 	}
@@ -163,7 +168,8 @@ func started(c *cmdline.Call, err error) error {
 	return err
 }
 
-// programs returns the programs named by the arguments, in stop order: the apiserver before etcd. The caller handles the others.
+// programs returns the programs named by the arguments, in stop order: the apiserver before etcd. The names in others
+// are also valid arguments, but the caller has to handle them.
 func programs(ctx context.Context, c *cmdline.Call, others ...string) (all []*host.Program, err error) {
 	for _, arg := range c.Args {
 		if !slices.Contains(append(others, etcd, apiServer, events), arg) {
@@ -173,10 +179,12 @@ func programs(ctx context.Context, c *cmdline.Call, others ...string) (all []*ho
 	if len(c.Args) == 0 {
 		return nil, fail.WithHint(fail.Usagef("%s needs a program", c.Name), "run %s %s, or run %[1]s %[3]s", c.Name, etcd, apiServer)
 	}
+
 	setup := etcdflags.OfHost("/")
 	if setup.IsManaged() || setup.Err != nil && slices.Contains(c.Args, etcd) {
 		return nil, setup.Err
 	}
+
 	if slices.Contains(c.Args, apiServer) {
 		all = host.APIServer(ctx)
 	}

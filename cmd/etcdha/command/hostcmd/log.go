@@ -41,10 +41,12 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 	if err != nil {
 		return err
 	}
+
 	lines := all[0].Log(ctx, o.lines)
 	if len(lines) == 0 {
 		return fail.WithHint(fmt.Errorf("found no log of %s", all[0].Name), "run this command as root on a host that runs %s", all[0].Name)
 	}
+
 	for _, line := range lines {
 		console.Printf(console.Verbatim(c.Stdout), "%s\n", line)
 	}

@@ -17,7 +17,8 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// nodeWait is the time for kubelet to register its Node, and for a load balancer to find the kube-apiserver. kubeadm waits as long.
+// nodeWait is how long to wait for kubelet to register its Node, and for a load balancer to find the kube-apiserver.
+// kubeadm uses the same timeout.
 const nodeWait = 2 * time.Minute
 
 func annotateNodeCommand() *cli.Command {
@@ -42,6 +43,7 @@ func annotateNode(ctx context.Context, c *cmdline.Call, o *option.Kubeconfig) er
 		console.Printf(c.Stdout, "Node %s needs no annotation: kubeadm finds the container runtime on this host without it\n", name)
 		return nil
 	}
+
 	client, err := o.Client()
 	if err != nil {
 		return err
@@ -51,13 +53,16 @@ func annotateNode(ctx context.Context, c *cmdline.Call, o *option.Kubeconfig) er
 		return fail.WithHint(fail.Usagef("cannot find kubeadm's kubeconfig or the container runtime on this host"),
 			"run kubeadm init first")
 	}
+
 	if c.Would("annotate Node %s with the socket %s", name, socket) {
 		return nil
 	}
+
 	if err := annotateWhenRegistered(ctx, client, name, socket); err != nil {
 		return fail.WithHint(err,
 			"kubelet must be running, and the controlPlaneEndpoint must point to a kube-apiserver of the restored cluster")
 	}
+
 	console.Printf(c.Stdout, "annotated Node %s with the socket %s\n", name, socket)
 	return nil
 }
@@ -65,6 +70,7 @@ func annotateNode(ctx context.Context, c *cmdline.Call, o *option.Kubeconfig) er
 func annotateWhenRegistered(ctx context.Context, client *apiserver.KubeClient, name, socket string) error {
 	waiting, cancel := context.WithTimeout(ctx, nodeWait)
 	defer cancel()
+
 	for {
 		err := client.AnnotateNode(ctx, name, kubeadmversion.SocketAnnotation, "unix://"+socket)
 		if err == nil || timer.Sleep(waiting, time.Second) != nil {

@@ -40,13 +40,16 @@ func restoreByInstaller(ctx context.Context, c *cmdline.Call, _ struct{}) error 
 	if err != nil {
 		return err
 	}
+
 	i := r.Installer
 	if c.Would("move %s aside, and use %s to restore the snapshot %s", i.Recovery.Data, i.Name, file) {
 		return nil
 	}
+
 	if err := r.Run(ctx, option.AsideSuffix(), console.Verbatim(c.Stderr)); err != nil {
 		return err
 	}
+
 	console.Printf(c.Stdout, "%s has restored %s\n", i.Name, file)
 	if !option.HasDefaultConfig() {
 		console.Printf(c.Stderr, "This host takes no backups. %s\n", installer.SetUpAgain)
