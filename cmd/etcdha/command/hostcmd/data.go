@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -36,7 +35,8 @@ quorum, so first run etcdha member what-if --lose NAME.`,
 }
 
 func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
-	setup, suffix := etcdflags.OfHost("/"), option.AsideSuffix()
+	setup := etcdflags.OfHost("/")
+	suffix := option.AsideSuffix()
 	dir, walDir, err := host.Directories(setup)
 	if err != nil {
 		return err
@@ -62,7 +62,13 @@ func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 		return err
 	}
 
-	old := slices.DeleteFunc([]string{filepath.Join(dir, "member."+suffix), filepath.Clean(walDir) + "." + suffix}, func(name string) bool { return !option.IsDir(name) })
+	var old []string
+	for _, name := range []string{filepath.Join(dir, "member."+suffix), filepath.Clean(walDir) + "." + suffix} {
+		if option.IsDir(name) {
+			old = append(old, name)
+		}
+	}
+
 	console.Printf(c.Stdout, "set aside: %s\n", cmp.Or(strings.Join(old, ", "), "nothing, because "+dir+" has no member directory"))
 	console.PrintThen(c.Stderr, "Restore a snapshot here, or join a running cluster:", "etcdha member join")
 	return nil
@@ -97,7 +103,9 @@ data is moved aside, not deleted.`,
 // clearEvents restarts the etcd for Events with an empty db. It restores an empty db instead of just removing the data,
 // because etcd does not bootstrap a cluster with --initial-cluster-state=existing.
 func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err error) {
-	setup, program, control := etcdflags.OfEvents("/"), host.Events(), option.HostControl(c, host.DefaultWait)
+	setup := etcdflags.OfEvents("/")
+	program := host.Events()
+	control := option.HostControl(c, host.DefaultWait)
 	if setup.Path == "" {
 		return fail.Usagef("this host has no static pod manifest or systemd unit for %s", program.Name)
 	}
@@ -110,9 +118,12 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 		return err
 	}
 
-	o.Name, o.PeerURLs = setup.Value("name"), etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
+	o.Name = setup.Value("name")
+	o.PeerURLs = etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
 	o.InitialCluster = cmp.Or(o.InitialCluster, setup.Value("initial-cluster"))
-	o.Token, o.RestoreID, o.SetAside = "etcdha-events-"+o.RestoreID, "", option.AsideSuffix()
+	o.Token = "etcdha-events-" + o.RestoreID
+	o.RestoreID = ""
+	o.SetAside = option.AsideSuffix()
 
 	if c.Would("stop %s, move its data in %s aside, and start it with an empty db", program.Name, o.DataDir) {
 		return nil

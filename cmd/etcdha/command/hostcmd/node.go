@@ -73,7 +73,11 @@ func annotateWhenRegistered(ctx context.Context, client *apiserver.KubeClient, n
 
 	for {
 		err := client.AnnotateNode(ctx, name, kubeadmversion.SocketAnnotation, "unix://"+socket)
-		if err == nil || timer.Sleep(waiting, time.Second) != nil {
+		if err == nil {
+			return nil
+		}
+
+		if sleepErr := timer.Sleep(waiting, time.Second); sleepErr != nil {
 			return err
 		}
 	}
