@@ -13,12 +13,13 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 )
 
-// newFleet returns the executor of a recovery, without connections.
+// newFleet returns the fleet that runs the steps of a recovery. The fleet is not yet connected to the hosts.
 func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.Fleet, error) {
 	session, err := option.NewSession(c)
 	if err != nil {
 		return nil, err
 	}
+
 	f := &fleet.Fleet{
 		Session: session, Thorough: o.dryRun, Log: c.Log, HasSSHD: remote.HasSSHD,
 		Options: recovery.Options{
@@ -26,7 +27,9 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 			LoseAfter: o.loseAfter, RestoreID: option.AsideSuffix(), StoresAreImplied: o.store.IsImplied() && len(c.Args) == 0,
 		},
 	}
-	if c.IsTyped("spool-dir") { // its variable is about this host
+
+	// Ignore the environment variable for --spool-dir, which applies only to this host.
+	if c.IsTyped("spool-dir") {
 		f.SpoolDir = o.spoolDir
 	}
 	if o.target != "" {
@@ -36,17 +39,21 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 		}
 		f.Target = target.Members
 	}
+
 	f.Settings.Login, f.Configured = o.store.Settings.Login(), configured(ctx, o.store.Settings)
 	if !o.hasStore() {
 		return f, nil
 	}
+
 	if f.StoresAreImplied {
 		f.ReadHere = func(ctx context.Context) *recovery.Backup {
 			defer c.Waiting(func() string { return "read the stores to find out which cluster they belong to" })()
-			b, _ := readStores(ctx, c, &o.store, recovery.Query{StoresAreImplied: true}) // the hosts then get no stores, and say so
+			// If reading fails, the hosts receive no stores and report that themselves.
+			b, _ := readStores(ctx, c, &o.store, recovery.Query{StoresAreImplied: true})
 			return b
 		}
 	}
+
 	o.store.WarnOfOthers(c)
 	err = o.addBackups(ctx, c, f)
 	if f.StoresAreImplied {
@@ -55,7 +62,7 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 	return f, err
 }
 
-// readCommand is the last check of etcdha init.
+// readCommand returns the hidden "recover read" command, which "etcdha init" runs as its last check.
 func readCommand() *cli.Command {
 	o := new(recoverOptions)
 	return &cli.Command{

@@ -21,13 +21,15 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// checkFile refuses flags that need a store, and lets the file take the place of the stores.
+// checkFile validates the snapshot file argument, and makes the recovery use the file instead of the stores. It refuses
+// flags that need a store.
 func (o *recoverOptions) checkFile(c *cmdline.Call) error {
 	for _, flag := range []string{"store", "at", "rev"} {
 		if c.IsTyped(flag) {
 			return fail.Usagef("--%s cannot be used with a snapshot file", flag)
 		}
 	}
+
 	if _, err := os.Stat(c.Args[0]); err != nil && !option.IsObject(c.Args[0]) {
 		return fail.WithHint(option.WithPermission(fail.As(fail.ErrUsage, err)),
 			"name a snapshot file on this host, or an object as %s; for a backup in a store, use --at ID", option.ObjectURL)
@@ -35,15 +37,16 @@ func (o *recoverOptions) checkFile(c *cmdline.Call) error {
 	if err := option.NameSnapshots(c, c.Args[0]); err != nil {
 		return err
 	}
+
 	if o.hasStore() {
 		c.Log.Warn("the configured stores are not read, and may have newer data", "hint", "to see their plan: etcdha recover --dry-run")
 	}
 	o.store.URLs = cli.StringSlice{}
-	c.Name += " " + text.Quote(c.Args[0]) // for the lines that repeat this command
+	c.Name += " " + text.Quote(c.Args[0]) // suggested command lines must include the file
 	return nil
 }
 
-// openFile verifies the snapshot file or object on this host. The caller closes it.
+// openFile opens the snapshot file or object and verifies it on this host. The caller must close the returned Closer.
 func (o *recoverOptions) openFile(ctx context.Context, c *cmdline.Call) (*fleet.File, io.Closer, error) {
 	src, err := (&option.Source{Store: o.store}).Open(ctx, c, c.Args[0])
 	if err == nil {
@@ -52,11 +55,13 @@ func (o *recoverOptions) openFile(ctx context.Context, c *cmdline.Call) (*fleet.
 	if err != nil {
 		return nil, nil, err
 	}
+
 	defer c.Waiting(func() string { return "verify " + src.Name })()
 	in, err := src.Verify(ctx, o.spoolDir)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	isBare := in.Readable() == nil && !in.DB.HasDigest()
 	in.Checks = slices.DeleteFunc(in.Checks, func(c snapshot.Check) bool { return isBare && c.Name == snapshot.RungDigest })
 	content, err := contentOf(ctx, src, in)
@@ -65,40 +70,47 @@ func (o *recoverOptions) openFile(ctx context.Context, c *cmdline.Call) (*fleet.
 			"if it was copied from a data directory, add --skip-hash-check"))
 	}
 	if err != nil {
-		_ = in.Close() // the first error is the cause
+		_ = in.Close() // report the original error
 		return nil, nil, err
 	}
+
+	// Estimate the time of the last write from the Lease objects, which only a Kubernetes cluster has.
 	var until time.Time
-	if timeline, err := objects.ReadTimeline(ctx, in.DB, nil); err == nil { // only Kubernetes has leases
+	if timeline, err := objects.ReadTimeline(ctx, in.DB, nil); err == nil {
 		until, _ = timeline.Time(math.MaxInt64)
 	}
+
 	b := recovery.FileBackup(src.Name, content, until)
 	b.LacksDigest, b.IsKubernetes = isBare, in.Report.Values.HasKubernetes()
 	return &fleet.File{Backup: b, Plain: io.NewSectionReader(in.Plain, 0, in.Size)}, in, nil
 }
 
-// printUsesOfFile ends the output for a cluster that needs no repair: the user has brought the file for a reason.
+// printUsesOfFile shows how to extract objects from the snapshot file, or restore all of it. It is called when the
+// cluster needs no repair, because the user presumably still wants something from the file.
 func printUsesOfFile(c *cmdline.Call, v *recovery.View) {
 	if v.UnusedFile() == "" {
 		return
 	}
+
 	extract := "etcdha snapshot extract " + text.Quote(v.Backup.ID) + c.Repeat("identity")
 	if v.Backup.Content.UID != "" {
 		extract += " TYPE/NAME -n NAMESPACE | kubectl apply --server-side -f -"
 	} else {
 		extract += " --prefix KEY"
 	}
+
 	printTask(c, "To get single objects back, while the cluster keeps running (docs/objects.md)", extract)
 	printTask(c, "To restore the whole file, and lose all later writes", restoreLine(c, v))
 }
 
-// restoreLine returns the command that restores the file, whatever the hosts have. It asks again.
+// restoreCommandLine returns the command that restores the snapshot file regardless of the data on the hosts. It omits
+// --yes, so that the user has to confirm again.
 func restoreLine(c *cmdline.Call, v *recovery.View) string {
 	kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "yes" || flag == "dry-run" })
 	return c.Name + c.Repeat(kept...) + v.ReplaceFlag()
 }
 
-// refuseAtFile names the line that the user has meant by --at FILE.
+// refuseAtFile returns a usage error for --at FILE. The hint shows the correct command for restoring the file.
 func refuseAtFile(ctx context.Context, c *cmdline.Call, r *recovery.Recovery) error {
 	v, err := r.Observe(ctx)
 	if err != nil {

@@ -22,9 +22,10 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// lookCommand is what recover runs on each host.
+// observeCommand returns the hidden "recover look" command, which a recovery runs on each host to read its state.
 func lookCommand() *cli.Command {
 	o := new(lookAtHostOptions)
+
 	o.store.Need = option.Optional
 	return &cli.Command{
 		Name: "look", Hidden: true, Usage: "print the state of this host (used by etcdha recover)",
@@ -41,7 +42,7 @@ func lookCommand() *cli.Command {
 	}
 }
 
-// lookAtHostOptions are the flags of recover look.
+// observeOptions are the flags of "recover look".
 type lookAtHostOptions struct {
 	tried     bool
 	copies    bool
@@ -52,12 +53,13 @@ type lookAtHostOptions struct {
 	store     option.Store
 }
 
-// recordTried adds the record for which the audit looks.
+// recordTried records in the store that a recovery check has passed. "etcdha audit" reads this record.
 func recordTried(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 	stores, err := o.OpenAll(ctx, c, 0)
 	if err != nil {
 		return err
 	}
+
 	catalog := stores.Open[0].Catalog
 	at := cmdline.Now().UTC().Truncate(time.Second)
 	return catalog.AddJobRecord(ctx, snapshot.JobRecord{Job: string(clusterstatus.RecoveryTried), Slot: at},
@@ -74,10 +76,12 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	if o.witnesses {
 		return printWitnesses(ctx, c, &o.store)
 	}
+
 	if o.public {
 		_, err := option.JSON.Print(c.Stdout, observe.Endpoint(ctx, host.AdminKubeconfig()))
 		return err
 	}
+
 	if o.nodes {
 		nodes, err := observe.Nodes(ctx, o.store.Settings.Client())
 		if err == nil {
@@ -85,16 +89,20 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 		}
 		return err
 	}
+
 	var q recovery.Query
 	if err := json.Unmarshal([]byte(o.query), &q); err != nil {
 		return fail.Usagef("--query: %v", err)
 	}
-	backup, backupErr := readStores(ctx, c, &o.store, q) // before the members, which can then not be older
+
+	// Read the stores before the members, so that the backup cannot be newer than the members' state.
+	backup, backupErr := readStores(ctx, c, &o.store, q)
 	h, err := observe.Host(ctx, q, o.store.Settings.Client(), cmdline.Now)
 	if err != nil {
 		return err
 	}
 	h.Service = serviceOfHost(ctx)
+
 	if h.Backup = backup; backupErr != nil {
 		h.Backup, h.BackupErr = nil, backupErr.Error()
 		_, h.IsNameShared = errors.AsType[*snapshot.LineagesError](backupErr)
@@ -103,6 +111,7 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 			h.BackupHint = fail.Hint(backupErr)
 		}
 	}
+
 	_, err = option.JSON.Print(c.Stdout, h)
 	return err
 }
@@ -119,39 +128,46 @@ func printWitnesses(ctx context.Context, c *cmdline.Call, o *option.Store) error
 			return stores.Pulse(ctx)
 		})
 	}
+
 	watch := observe.Watch{Kubeconfig: host.AdminKubeconfig(), Read: read, Now: cmdline.Now, Patience: source.PulseGap}
 	_, err := option.JSON.Print(c.Stdout, watch.Ask(ctx))
 	return err
 }
 
-// impliedLimit keeps stores that hang from preventing a recovery which may not need them.
+// impliedLimit is the timeout for reading stores that the user did not name explicitly. It keeps a hanging store from
+// blocking a recovery that may not need it.
 const impliedLimit = 2 * time.Minute
 
-// readStores returns what a restore would give, or nil without a store.
+// readStores returns the backup that a restore would use, or nil if no store is configured.
 func readStores(ctx context.Context, c *cmdline.Call, o *option.Store, q recovery.Query) (*recovery.Backup, error) {
 	if len(o.URLs.Value()) == 0 {
 		return nil, nil
 	}
+
 	if q.StoresAreImplied {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, impliedLimit)
 		defer cancel()
 	}
+
 	return timer.Within(ctx, c.Log, time.Second, func() (*recovery.Backup, error) {
 		stores, err := o.OpenAll(ctx, c, 0)
 		if err != nil {
 			return nil, err
 		}
+
 		b, err := observe.Backup(ctx, stores, o.URLs.Value(), q)
 		if err != nil {
 			return nil, o.WithNearby(ctx, c, err, stores.Open...)
 		}
+
 		b.Installation = installationOf(ctx, stores, o.URLs.Value()[b.Store.Index], b)
 		return b, nil
 	})
 }
 
-// copyNewest gives the first backup of a restored cluster to all stores. A save to each would begin a lineage in each.
+// copyNewest copies the first backup of a restored cluster to all stores. Saving to each store separately would start a
+// different lineage in each.
 func copyNewest(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 	stores, err := o.OpenAll(ctx, c, 0)
 	if err != nil {
@@ -161,11 +177,12 @@ func copyNewest(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 	if err != nil {
 		return err
 	}
+
 	for _, to := range stores.Open {
 		_, copyErr := newest.Catalog.Copy(ctx, newest.Backup, to.Catalog.Store)
 		err = errors.Join(err, copyErr)
 	}
-	for _, failed := range stores.Failed { // a copy would wait for them again
+	for _, failed := range stores.Failed { // only report the failed stores, because a copy would wait for them again
 		err = errors.Join(err, failed.Reason)
 	}
 	return err
@@ -178,7 +195,7 @@ type inspectOptions struct {
 	source   option.Source
 }
 
-// inspectCommand is what recover runs on the host that has a source.
+// inspectCommand returns the hidden "recover inspect" command. A recovery runs it on the host that has the snapshot to restore.
 func inspectCommand() *cli.Command {
 	o := new(inspectOptions)
 	return &cli.Command{
@@ -194,11 +211,13 @@ func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 	if err != nil {
 		return err
 	}
+
 	in, err := src.Verify(ctx, o.spoolDir)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
+
 	content, err := contentOf(ctx, src, in)
 	if err == nil {
 		_, err = option.JSON.Print(c.Stdout, content)
@@ -214,6 +233,7 @@ func contentOf(ctx context.Context, src *source.Source, in *source.Opened) (*rec
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", src.Name, err)
 	}
+
 	content, err := observe.Content(ctx, in.DB, in.Report)
 	if err != nil {
 		return nil, err

@@ -15,15 +15,18 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// A recovery needs neither the service nor the installation, so it does not wait long for them.
+// These constants limit the lookup of the etcdha service and its saved installation. The limits are low, because a
+// recovery works without either.
 const (
 	serviceLimit      = 5 * time.Second
 	installationLimit = 10 * time.Second
-	// installationDepth is how many backups are read: those that were taken by hand have no installation.
+
+	// installationDepth is the maximum number of backups to search for an installation. Manual backups do not contain
+	// an installation.
 	installationDepth = 10
 )
 
-// serviceOfHost returns the state of the service on this host.
+// serviceOfHost returns the state of the etcdha service on this host, or "" if it is unknown.
 func serviceOfHost(ctx context.Context) recovery.Service {
 	if isConfigured, err := option.HasOwnConfig(option.DefaultConfig); err == nil && !isConfigured {
 		return recovery.ServiceMissing
@@ -31,6 +34,7 @@ func serviceOfHost(ctx context.Context) recovery.Service {
 	if !option.IsDir("/run/systemd/system") {
 		return ""
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, serviceLimit)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "systemctl", "show", "--property=LoadState,ActiveState", "etcdha.service").Output()
@@ -45,36 +49,42 @@ func serviceOfHost(ctx context.Context) recovery.Service {
 	return recovery.ServiceStopped
 }
 
-// installationOf returns the installation of an encrypted backup, or else of a backup shortly before it, or nil.
+// installationOf returns the installation saved in an encrypted backup, or else in one of the preceding backups. It
+// returns nil if none of them has a usable installation.
 func installationOf(ctx context.Context, stores *source.Stores, url string, b *recovery.Backup) *recovery.Installation {
 	i := slices.IndexFunc(stores.Open, func(s source.Store) bool { return s.URL == url })
 	if i < 0 || len(b.Keys) == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, installationLimit)
 	defer cancel()
+
 	catalog := stores.Open[i].Catalog
 	found, err := installation.Find(backupsUpTo(ctx, catalog, b), catalog.Identities)
 	switch {
 	case found.From == nil, errors.Is(err, installation.ErrOutdated), len(found.Missing) > 0:
-		return nil // the report says which backup to take by hand
+		return nil // the final report tells the user how to take a backup manually
 	case err != nil:
 		return new(recovery.Installation)
 	}
 	return &recovery.Installation{Recipients: found.Recipients(), Files: found.KeptFiles(), Signs: found.Signs()}
 }
 
-// backupsUpTo returns the encrypted backups of the cluster of b, from the last one with an installation to b. It skips namesakes.
+// backupsUpTo returns the encrypted backups of b's cluster, starting at the newest backup that has an installation and
+// ending with b. It skips backups of other clusters with the same name.
 func backupsUpTo(ctx context.Context, catalog *snapshot.Catalog, b *recovery.Backup) []*snapshot.Backup {
-	listed, _ := catalog.Index(ctx) // no installation is known then
+	listed, _ := catalog.Index(ctx) // on error, no installation is found
 	i := slices.IndexFunc(listed, func(l snapshot.Listing) bool { return l.ID == b.ID && l.Lineage == b.Lineage })
 	if i < 0 {
 		return nil
 	}
+
 	own, err := catalog.Read(ctx, listed[i])
 	if err != nil || own.Encryption == nil {
 		return nil
 	}
+
 	all := []*snapshot.Backup{own}
 	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return l.ID >= b.ID })
 	for n := 1; n < installationDepth && len(listed) > 0 && len(all[0].Installation) == 0; n++ {
@@ -84,6 +94,7 @@ func backupsUpTo(ctx context.Context, catalog *snapshot.Catalog, b *recovery.Bac
 		if err == nil && !isOther && older.Encryption != nil {
 			all = slices.Insert(all, 0, older)
 		}
+
 		listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return l.Lineage == last.Lineage && (isOther || l.ID == last.ID) })
 	}
 	return all

@@ -25,19 +25,21 @@ func printHosts(c *cmdline.Call, v *recovery.View) {
 	}
 	_ = tab.Flush()
 	console.Printf(c.Stdout, "\n")
+
 	for _, fault := range v.Faults() {
 		console.Printf(c.Stdout, "%s\n", fault.Error())
 		console.PrintIndented(c.Stdout, "    ", fail.Hint(fault))
 	}
 }
 
-// printStores says which of several stores is used, and what may have newer data.
+// printStores prints which store is used, and which skipped stores or backups may have newer data.
 func printStores(c *cmdline.Call, v *recovery.View, stores int) {
 	if v.Backup == nil {
 		return
 	}
+
 	passed := v.Backup.FailedStores
-	if v.NeedsContent() { // otherwise another backup would only mislead
+	if v.NeedsContent() { // listing other backups would be misleading if nothing has to be restored
 		passed = v.PassedOver()
 	}
 	for _, what := range passed {
@@ -46,12 +48,13 @@ func printStores(c *cmdline.Call, v *recovery.View, stores int) {
 	if v.NeedsContent() {
 		printAlternatives(c, v.Alternatives())
 	}
+
 	if stores > 1 {
 		console.Printf(c.Stdout, "Using the store %s.\n", v.Backup.Store.Place)
 	}
 }
 
-// printAlternatives names the other backups that could be used in one line. A dry run describes each of them.
+// printAlternatives summarizes the other usable backups on a single line. A dry run describes each backup in full.
 func printAlternatives(c *cmdline.Call, all []recovery.Alternative) {
 	switch {
 	case c.DryRun:
@@ -65,7 +68,7 @@ func printAlternatives(c *cmdline.Call, all []recovery.Alternative) {
 	}
 }
 
-// printPlan prints the steps, and then the risks, so that these are next to the question.
+// printPlan prints the steps of a plan and then its risks, so that the risks appear right above the confirmation prompt.
 func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview string) {
 	console.Printf(c.Stdout, "%s\n", v.Diagnosis())
 	if note := cmp.Or(v.Unfinished(), v.UnusedFile()); note != "" {
@@ -74,11 +77,13 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	if len(plan.Steps) == 0 {
 		return
 	}
+
 	if v.UnusedFile() != "" {
 		console.Printf(c.Stdout, "To restore it anyway and lose the later writes, add:%s\n", v.ReplaceFlag())
 	}
 	printSteps(c, plan.Steps)
 	fmt.Fprintln(c.Stdout, preview)
+
 	if unknown := v.UnknownVersions(plan); unknown != "" {
 		console.Printf(c.Stdout, "%s\n", unknown)
 	}
@@ -97,7 +102,7 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	printLoss(c, plan.Loss, v.GoesBack())
 }
 
-// printUnreadStores warns that a plan without a store may lose writes that a backup has.
+// printUnreadStores warns that no store was read, so the plan may lose writes that exist in a backup.
 func printUnreadStores(c *cmdline.Call, v *recovery.View) {
 	console.Printf(c.Stdout, "No store was read, and a backup may have those writes. If you have backups, add --store URL.\n")
 
@@ -135,7 +140,7 @@ func printSteps(c *cmdline.Call, steps []*recovery.Step) {
 	}
 }
 
-// printCommands prints the commands of a step, once for all hosts that share them.
+// printCommands prints the commands of a step. Hosts with identical commands are grouped together.
 func printCommands(c *cmdline.Call, step *recovery.Step) {
 	hosts := make(map[string][]string)
 	var scripts []string
@@ -144,11 +149,13 @@ func printCommands(c *cmdline.Call, step *recovery.Step) {
 		for _, command := range step.Commands(h) {
 			commands = append(commands, command.String())
 		}
+
 		script := shell.Block(commands...)
 		if hosts[script] = append(hosts[script], h.Name); len(hosts[script]) == 1 {
 			scripts = append(scripts, script)
 		}
 	}
+
 	for _, script := range scripts {
 		if len(scripts) > 1 {
 			console.Printf(c.Stdout, "  %s:\n", strings.Join(hosts[script], ", "))
@@ -174,18 +181,25 @@ func printLoss(c *cmdline.Call, after *recovery.Moment, isRollback bool) {
 	}
 }
 
-// progress prints what the hosts are doing, and the end of each step.
+// progress prints what the hosts are doing, and the outcome of each step.
 type progress struct {
-	waitingSince time.Time // zero between two waits
+	waitingSince time.Time // zero unless a wait is in progress
 	call         *cmdline.Call
 	result       *result
 	began        time.Time
-	hadWork      bool // this includes a wait before the question
-	hasBegun     bool // a plan with steps was approved
-	mayGiveUp    bool // a rollback has not gone further than its backup of the present
+
+	// hadWork is set if the recovery had steps to run or had to wait, even before the confirmation prompt.
+	hadWork bool
+
+	// hasBegun is set once a non-empty plan has been approved.
+	hasBegun bool
+
+	// mayGiveUp is set while a rollback can still be abandoned: it has at most stopped the apiservers and backed up the
+	// current state.
+	mayGiveUp bool
 
 	mu    sync.Mutex
-	shown map[string]shownLine // by host
+	shown map[string]shownLine // the last progress line of each host
 }
 
 type shownLine struct {
@@ -193,12 +207,13 @@ type shownLine struct {
 	at   time.Time
 }
 
-// quietTime keeps short steps quiet, and limits the lines of long ones.
+// quietTime is the minimum interval between progress lines of a host. Steps shorter than this print no progress.
 const quietTime = 3 * time.Second
 
 func (p *progress) report(host, line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	last, isKnown := p.shown[host]
 	switch now := cmdline.Now(); {
 	case !isKnown:
@@ -214,6 +229,7 @@ func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
 	if p.waitingSince.IsZero() {
 		p.waitingSince = cmdline.Now()
 	}
+
 	for _, h := range step.On {
 		wait := fmt.Sprintf("%s, for at most %s", step.Kind, limit)
 		if causes := step.Causes(h); len(causes) > 0 {
@@ -229,11 +245,14 @@ func (p *progress) waitingForEndpoint(limit time.Duration) {
 
 func (p *progress) did(step *recovery.Step, took time.Duration, printed string, err error) {
 	p.mayGiveUp = step.Kind == recovery.SavePresent || p.mayGiveUp && step.Kind == recovery.StopAPIServer
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	clear(p.shown)
 	p.hadWork, p.waitingSince = true, time.Time{}
 	p.result.Steps = append(p.result.Steps, doneStep{option.NewOutcome(p.call, err), newStepResult(step), took.Seconds()})
+
 	w := p.call.Stdout
 	mark := console.Paint(w, console.Green, "ok  ")
 	if err != nil {
@@ -241,6 +260,6 @@ func (p *progress) did(step *recovery.Step, took time.Duration, printed string, 
 	}
 	console.Printf(w, "  %s  %s%s\n", mark, step.Label(), console.Elapsed(w, took))
 	if step.Kind == recovery.Compare {
-		fmt.Fprintf(w, "\n%s", printed) // of several lines
+		fmt.Fprintf(w, "\n%s", printed) // the output has several lines
 	}
 }

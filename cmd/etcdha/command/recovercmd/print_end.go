@@ -15,10 +15,11 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 )
 
-// printEnd says what serves and what was lost, and ends with one list of what is left to the user.
+// printEnd prints the final state of the cluster, any lost writes, and the tasks that remain for the user.
 func (o *recoverOptions) printEnd(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress, endpoint recovery.Endpoint) {
 	c, oldData := p.call, []string(nil)
 	o.addTasks(c, v.EndpointTasks(endpoint))
+
 	if p.hadWork {
 		o.addKubernetesTasks(ctx, v, hosts, p)
 		console.Printf(c.Stdout, "\n")
@@ -27,11 +28,13 @@ func (o *recoverOptions) printEnd(ctx context.Context, v *recovery.View, hosts *
 		printLoss(c, v.Loss(), v.RolledBack() != nil)
 		oldData = v.OldData()
 	}
+
 	o.result.reportEndpoint(c, endpoint)
 	o.printUndo(c, v.RolledBack())
 	o.addTasks(c, v.Tasks())
 	o.addServiceTasks(c, v, func(name string) bool { return hosts.IsHere(ctx, name) })
 	printLeft(c, o.result.Tasks, oldData)
+
 	isWhole := len(o.result.Tasks)+len(v.LeftOut()) == 0 && endpoint.IsFine()
 	switch {
 	case p.hadWork:
@@ -55,19 +58,22 @@ func (o *recoverOptions) addTasks(c *cmdline.Call, tasks []recovery.Task) {
 	}
 }
 
-// addKubernetesTasks adds the work on the machines that a recovery does not reach.
+// addKubernetesTasks adds the user's tasks for the Kubernetes nodes that the recovery does not reach.
 func (o *recoverOptions) addKubernetesTasks(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress) {
 	hasSameHosts := len(v.Unreachable)+len(v.Target) == 0 && v.RolledBack() == nil && !slices.ContainsFunc(v.Hosts, v.IsRetired)
 	if hasSameHosts && !v.HasStaleClients() {
 		return
 	}
+
 	nodes, err := hosts.Nodes(ctx)
 	if err != nil {
 		p.call.Log.Warn("cannot list the Nodes, so some may belong to lost hosts", "error", err, "hint", "to check: kubectl get nodes")
 	}
+
 	if v.HasStaleClients() {
 		o.addRestarts(v, len(nodes) == 0 || slices.ContainsFunc(nodes, func(n recovery.Node) bool { return n.IsWorker }))
 	}
+
 	line := ""
 	for _, name := range v.DeadNodes(nodes, p.began) {
 		line += " " + text.Quote(name)
@@ -76,18 +82,21 @@ func (o *recoverOptions) addKubernetesTasks(ctx context.Context, v *recovery.Vie
 		o.result.addTask("Kubernetes still has Node objects for the lost hosts. If those hosts will not return, run",
 			"kubectl delete node"+line)
 	}
+
 	if len(v.Moves) > 0 {
 		o.result.addTask("Other machines and ConfigMaps may still have the old addresses (docs/recover.md#new-addresses). "+
 			"To see which nodes have not come back", "kubectl get nodes")
 	}
 }
 
-// addRestarts adds the clients whose caches can be newer than the restored data. The steps restart those on hosts with a kube-apiserver.
+// addRestarts adds tasks to restart the components whose caches may be newer than the restored data. On hosts with a
+// kube-apiserver, the recovery restarts these components itself.
 func (o *recoverOptions) addRestarts(v *recovery.View, mayHaveWorkers bool) {
 	if !slices.ContainsFunc(v.Hosts, func(h *recovery.Host) bool { return h.APIServer.File != "" }) {
 		o.result.addTask("No host of this recovery runs kube-apiserver. Restart it, kube-controller-manager and kube-scheduler. "+
 			"With kubeadm, run on each control-plane node", "etcdha host restart apiserver")
 	}
+
 	if mayHaveWorkers {
 		o.result.addTask("The kubelets may still have objects that are newer than the restored data. Run on each worker",
 			"systemctl restart kubelet")
@@ -101,6 +110,7 @@ func printLeft(c *cmdline.Call, tasks []taskResult, oldData []string) {
 	for i, task := range tasks {
 		printTask(c, fmt.Sprintf("%d. %s", i+1, task.Text), task.Command)
 	}
+
 	if len(oldData) > 0 {
 		console.Printf(c.Stdout, "\n%d. The old data can contain every Secret. Remove it once you have a new backup:\n", len(tasks)+1)
 	}

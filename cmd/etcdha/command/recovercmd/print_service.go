@@ -16,12 +16,13 @@ import (
 
 const startService = "systemctl enable --now etcdha"
 
-// addServiceTasks adds the lines that bring back schedule, capture and alerts.
+// addServiceTasks adds tasks to start or reinstall the etcdha service, so that scheduled backups, capture and alerts resume.
 func (o *recoverOptions) addServiceTasks(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
 	s := v.Services()
 	if len(s.Stopped) > 0 {
 		o.result.addTask("The etcdha service is stopped on "+namesOf(s.Stopped)+". To start it, run on each listed host", startService)
 	}
+
 	switch installed := slices.Concat(s.Running, s.Stopped); {
 	case len(s.Missing) == 0:
 	case len(installed) > 0:
@@ -38,7 +39,7 @@ func (o *recoverOptions) addServiceTasks(c *cmdline.Call, v *recovery.View, isHe
 	}
 }
 
-// chooseHost prefers the host on which the user has typed.
+// chooseHost picks the host on which the user should run a command. It prefers the local host.
 func chooseHost(hosts []*recovery.Host, isHere func(host string) bool) (index int, where string) {
 	if i := slices.IndexFunc(hosts, func(h *recovery.Host) bool { return isHere(h.Name) }); i >= 0 {
 		return i, "here"
@@ -46,7 +47,8 @@ func chooseHost(hosts []*recovery.Host, isHere func(host string) bool) (index in
 	return 0, "on " + hosts[0].Name
 }
 
-// initLine returns the command that sets up the first host. It works in a new shell that has the credentials.
+// initCommandLine returns the "etcdha init" command that sets up the first host. The command works in any shell that
+// has the store's credentials.
 func (o *recoverOptions) initLine(c *cmdline.Call, b *recovery.Backup) string {
 	line := "etcdha init --store " + quotePlace(option.WithVariables(o.store.URLElsewhere(o.store.URLs.Value()[b.Store.Index])))
 	if b.Name != option.DefaultName {
@@ -55,21 +57,24 @@ func (o *recoverOptions) initLine(c *cmdline.Call, b *recovery.Backup) string {
 	if len(b.Keys) == 0 {
 		return line
 	}
+
 	key, given := "FILE", o.store.Identities.Value()
-	if kept := b.Installation; kept != nil { // without the recovery key, it has no recipients
+	if kept := b.Installation; kept != nil { // the recipients are known only if the recovery key was given
 		given = slices.DeleteFunc(slices.Clone(given), func(file string) bool { return !hasKeyOf(file, kept.Recipients) })
 	}
 	if c.IsSet("identity") && len(given) == 1 {
 		key = quotePlace(given[0])
 	}
 	line += " --recovery-key " + key
+
 	for _, file := range o.store.VerifyKeys.Value() {
 		line += " --verify-key " + quotePlace(file)
 	}
 	return line
 }
 
-// hasKeyOf reports whether a file has the private key of one of the recipients. A pipe cannot be read a second time.
+// hasKeyOf reports whether a file contains the private key of one of the recipients. It returns false for a pipe, which
+// cannot be read twice.
 func hasKeyOf(file string, recipients []string) bool {
 	var keys seal.Identities
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || keys.AddFile(file, nil) != nil {
@@ -78,7 +83,7 @@ func hasKeyOf(file string, recipients []string) bool {
 	return slices.ContainsFunc(keys.Recipients(), func(r string) bool { return slices.Contains(recipients, r) })
 }
 
-// quotePlace returns a URL or a path for a shell in another directory.
+// quoteLocation quotes a URL or a path for the shell. It makes a path absolute, so that it works from any directory.
 func quotePlace(place string) string {
 	if path, err := filepath.Abs(place); err == nil && !strings.Contains(place, "://") {
 		place = path

@@ -1,4 +1,4 @@
-// Package recovercmd has etcdha recover, and the hidden commands that it runs on the hosts.
+// Package recovercmd implements "etcdha recover" and the hidden commands that it runs on the hosts.
 package recovercmd
 
 import (
@@ -29,7 +29,7 @@ type recoverOptions struct {
 	firstPlan sync.Once
 
 	hosts, gone, replace cli.StringSlice
-	target               string // a file
+	target               string // a file name
 	at                   string
 	spoolDir             string
 	loseAfter            time.Time
@@ -42,18 +42,20 @@ type recoverOptions struct {
 	format               option.Format
 
 	result   result
-	wanted   recovery.Rollback // by --at
-	isAtFile bool              // --at names a file, which then stands for the argument
-	unusable error             // why the hosts do not get the stores of the default file
+	wanted   recovery.Rollback // the rollback requested with --at
+	isAtFile bool              // the value of --at is a file, and is treated as the FILE argument
+	unusable error             // why the stores in the default configuration cannot be passed to the hosts
 }
 
-// Command returns etcdha recover. steps are the hidden commands that other groups have for it.
+// Command returns the "etcdha recover" command. steps are additional hidden subcommands that other packages provide.
 func Command(steps ...*cli.Command) *cli.Command {
 	o := new(recoverOptions)
 	o.store.Need = option.Optional
 	o.store.NamesHosts = func() bool { return len(o.hosts.Value()) > 0 || o.target != "" }
+
 	yes := cmdline.YesFlag(&o.yes)
 	yes.Usage = "do not prompt; lost hosts and lost writes must still be accepted with --gone and --lose-after"
+
 	return &cli.Command{
 		Name:  "recover",
 		Usage: "recover a control plane on all of its hosts after etcd is lost",
@@ -92,7 +94,8 @@ An object that another tool has written to S3 works like a file.`,
 				Action:      cmdline.NoneEmpty("replace"),
 				Usage:       "if the hosts have a different `CLUSTER`, replace it and lose its objects; use the name that recover printed",
 			},
-			&cli.StringFlag{ // it has no variable: only a typed line may replace a cluster that serves
+			// --at has no environment variable, because only an explicit flag may replace a working cluster.
+			&cli.StringFlag{
 				Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"),
 				Usage: "roll the whole cluster back to `TIME`, or to the backup with this id, even if the cluster is healthy",
 			},
@@ -122,11 +125,13 @@ func (o *recoverOptions) check(c *cmdline.Call) (err error) {
 	if c.IsTyped("spool-dir") && !filepath.IsAbs(o.spoolDir) {
 		return fail.Usagef("--spool-dir must be an absolute path, because it applies to all hosts")
 	}
+
 	if len(c.Args) == 0 && isFileName(o.at) {
 		c.Args, o.at, o.isAtFile = []string{o.at}, "", true
 		delete(c.Typed, "at")
 		delete(c.Typed, "store")
 	}
+
 	if len(c.Args) > 0 {
 		return o.checkFile(c)
 	}
@@ -142,16 +147,18 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	if err := o.check(c); err != nil {
 		return err
 	}
+
 	hosts, err := o.newFleet(ctx, c)
 	if err != nil {
 		return err
 	}
 	if login := hosts.Settings.Login; c.IsTyped("user") {
 		hosts.User, hosts.Password = user, password
-	} else if login == nil || login.User == "" { // a variable may be meant for etcdctl alone
+	} else if login == nil || login.User == "" { // a configured user wins, because the environment may be meant only for etcdctl
 		hosts.Settings.Login = login.WithUser(user, password)
 	}
 	defer hosts.Close()
+
 	if len(c.Args) > 0 {
 		var file io.Closer
 		if hosts.File, file, err = o.openFile(ctx, c); err != nil {
@@ -159,6 +166,7 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 		}
 		defer file.Close()
 	}
+
 	return o.recoverHosts(ctx, c, hosts)
 }
 
@@ -168,6 +176,7 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 	if err := hosts.Connect(ctx, cmdline.SplitLists(o.hosts.Value()...)); err != nil {
 		return err
 	}
+
 	r := &recovery.Recovery{
 		Executor: hosts, Now: cmdline.Now, Sleep: timer.Sleep, Waiting: p.waiting, Did: p.did,
 		Endpoint: hosts.Endpoint, WaitingForEndpoint: p.waitingForEndpoint,
@@ -184,6 +193,7 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 			return plan, err
 		},
 	}
+
 	if o.isAtFile {
 		return refuseAtFile(ctx, c, r)
 	}
@@ -204,37 +214,43 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 		endpoint := r.AwaitEndpoint(ctx, v)
 		o.result.setEnd(v, p.hadWork)
 		o.printEnd(ctx, v, hosts, p, endpoint)
+
 		err = errors.Join(v.LeftOut()...)
-		if err == nil { // no step is left to go on with
+		if err == nil { // no step remains, so do not suggest running the command again
 			if err := ctx.Err(); err != nil {
 				return err
 			}
 			return errors.Join(v.CheckNotLost(), v.EndpointErr(endpoint))
 		}
 	}
+
 	if err != nil && p.mayGiveUp {
 		kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "at" || flag == "replace" })
 		console.PrintThen(c.Stderr,
 			"The Kubernetes API may be down, but the data is unchanged. To start the API without rolling back:", c.Name+c.Repeat(kept...))
 	}
+
 	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
 	if hasStopped && p.hasBegun {
 		console.PrintThen(c.Stderr, "The recovery is not finished. Components that etcdha stopped are still down. To continue:",
 			c.Retyped())
 	}
+
 	return fail.WithHint(err, "fix the cause, then run again: %s", c.Retyped())
 }
 
 func (o *recoverOptions) hasStore() bool { return len(o.store.URLs.Value()) > 0 }
 
-// show prints the hosts and the plan, for a dry run as for a real one.
+// show prints the hosts and the plan, and returns the plan. Both dry runs and real runs use it.
 func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet) (*recovery.Plan, error) {
 	printHosts(c, v)
-	o.firstPlan.Do(func() { option.PrintUnfinished(c, c.Stdout, v.EarlierWork()) }) // later, the recovery would name itself
+	// Print unfinished work only with the first plan. Later, the list would include this recovery itself.
+	o.firstPlan.Do(func() { option.PrintUnfinished(c, c.Stdout, v.EarlierWork()) })
 	if v.Backup != nil && v.Backup.Hidden != "" {
 		c.Log.Warn(v.Backup.Hidden + ": reading the original versions, which the store still has")
 	}
 	printStores(c, v, len(o.store.URLs.Value()))
+
 	if err := checkOneName(v); err != nil {
 		return nil, err
 	}
@@ -244,6 +260,7 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 	if err := o.checkReadable(v); err != nil {
 		return nil, err
 	}
+
 	plan, err := v.Plan()
 	isTrial := o.dryRun && err == nil && len(plan.Steps) == 0
 	informed := v.BestInformed()
@@ -251,7 +268,7 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 	case !o.hasStore() || v.Backup != nil:
 	case isTrial && o.unusable != nil:
 		return nil, o.unusable
-	case isTrial: // it lists the store among the obstacles
+	case isTrial: // runDry lists the unreadable store among the obstacles
 	case v.StoresAreImplied && !errors.Is(err, recovery.ErrNoData):
 		c.Log.Warn("using only the data on the hosts: the stores configured in "+o.store.Settings.File+" have no usable backup",
 			"error", why)
@@ -262,13 +279,14 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", informed.BackupHint)
 	case v.StoresAreImplied:
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix the error, or give --store")
-	default: // an old disk could be taken for the newest data
+	default: // without the backup, an old disk could be mistaken for the newest data
 		hint := "fix the error; or, to use only the data on the hosts, omit --store and pass --config " + os.DevNull
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", hint)
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	preview, err := previewOf(ctx, v, hosts)
 	if err != nil {
 		return plan, err
@@ -282,7 +300,7 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 	return plan, nil
 }
 
-// checkOneName refuses stores in which several clusters use the name.
+// checkOneName returns an error if several clusters in the stores share the cluster name.
 func checkOneName(v *recovery.View) error {
 	for _, h := range v.Hosts {
 		if h.IsNameShared {
@@ -293,13 +311,14 @@ func checkOneName(v *recovery.View) error {
 	return nil
 }
 
-// approve shows a plan, and asks one question for all of it.
+// approve shows a plan and asks once for confirmation of all its steps.
 func (o *recoverOptions) approve(
 	ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet, again bool,
 ) (*recovery.Plan, error) {
 	if again {
 		console.Printf(c.Stdout, "\nThe state of the hosts has changed, so a new plan is needed.\n\n")
 	}
+
 	switch plan, err := o.show(ctx, c, v, hosts); {
 	case err != nil || len(plan.Steps) == 0:
 		return plan, err
@@ -316,18 +335,21 @@ func (o *recoverOptions) approve(
 	}
 }
 
-// try shows the plan. If the cluster needs none, it says what would prevent a recovery, or records that nothing does.
+// runDry performs a dry run, which shows the plan. If the cluster needs no repair, runDry checks whether a recovery
+// would succeed. It prints any obstacles, or records in the store that the check passed.
 func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.Recovery, hosts *fleet.Fleet) error {
 	v, err := r.Observe(ctx)
 	if err != nil {
 		return err
 	}
+
 	switch plan, err := o.show(ctx, c, v, hosts); {
 	case err != nil:
 		return err
 	case len(plan.Steps) > 0 || len(plan.LeftOut) > 0:
 		return cmp.Or(plan.Unanswered(), errors.Join(plan.LeftOut...))
 	}
+
 	if err := v.CheckNotLost(); err != nil {
 		return err
 	}
@@ -336,10 +358,12 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 		printUsesOfFile(c, v)
 		return nil
 	}
+
 	if !o.hasStore() {
 		err := fail.Usagef("no store given: cannot check whether the cluster could be recovered after losing all disks")
 		return fail.WithHint(err, "give --store, or set ETCDHA_STORE")
 	}
+
 	obstacles := v.Obstacles()
 	for _, err := range obstacles {
 		o.result.Obstacles = append(o.result.Obstacles, err.Error())
@@ -349,6 +373,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 		return fail.WithHint(errors.New("a recovery would not succeed now"),
 			"%s", cmp.Or(fail.Hint(errors.Join(obstacles...)), "fix the problem, and try again"))
 	}
+
 	console.Printf(c.Stdout, "If all disks were lost now, %s would be restored.\n", v.Stored())
 	printMissingKeys(c, v, new(recovery.Plan))
 	if err := hosts.RecordTried(ctx, v.Readers()[0]); err != nil {

@@ -13,14 +13,14 @@ import (
 // result is the JSON output of recover.
 type result struct {
 	option.Outcome
-	Diagnosis string       `json:"diagnosis,omitempty"` // before the first step
-	State     string       `json:"state,omitempty"`     // after the last step
+	Diagnosis string       `json:"diagnosis,omitempty"` // the cluster's state before the first step
+	State     string       `json:"state,omitempty"`     // the cluster's state after the last step
 	Plan      []stepResult `json:"plan"`                // the plan that was shown last
 	Steps     []doneStep   `json:"steps"`
-	Obstacles []string     `json:"obstacles,omitempty"` // that a dry run finds in a cluster that serves
+	Obstacles []string     `json:"obstacles,omitempty"` // problems found by a dry run on a working cluster
 	LossAfter *moment      `json:"lossAfter,omitempty"`
-	OldData   []string     `json:"oldData,omitempty"` // as HOST:PATH
-	Undo      string       `json:"undo,omitempty"`    // the backup of the cluster that a rollback has replaced
+	OldData   []string     `json:"oldData,omitempty"` // old data directories, as HOST:PATH
+	Undo      string       `json:"undo,omitempty"`    // the ID of the backup that undoes a rollback
 
 	Endpoint *endpointResult `json:"endpoint,omitempty"`
 	Tasks    []taskResult    `json:"tasks,omitempty"`
@@ -32,7 +32,7 @@ type endpointResult struct {
 	Detail  string `json:"detail"`
 }
 
-// taskResult is work that is left to the user.
+// taskResult is a task that remains for the user after a recovery.
 type taskResult struct {
 	Text    string `json:"text"`
 	Command string `json:"command"`
@@ -49,7 +49,7 @@ type doneStep struct {
 	Seconds float64 `json:"seconds"`
 }
 
-// moment is a [recovery.Moment] with the names of its fields in JSON.
+// moment is the JSON form of a [recovery.Moment].
 type moment struct {
 	Revision int64     `json:"revision"`
 	Time     time.Time `json:"time,omitzero"`
@@ -73,6 +73,7 @@ func (r *result) setPlan(v *recovery.View, plan *recovery.Plan) {
 	for _, step := range plan.Steps {
 		r.Plan = append(r.Plan, newStepResult(step))
 	}
+
 	if len(plan.Steps) > 0 && plan.Loss != nil {
 		r.LossAfter = (*moment)(plan.Loss)
 	}

@@ -28,6 +28,7 @@ func isFileName(at string) bool {
 	if _, err := cmdline.ParseTime("at", at); isID || err == nil {
 		return false
 	}
+
 	info, err := os.Stat(at)
 	return option.IsObject(at) || err == nil && info.Mode().IsRegular()
 }
@@ -42,18 +43,21 @@ func (o *recoverOptions) parseAt(c *cmdline.Call) (wanted recovery.Rollback, _ e
 	case !o.hasStore():
 		return wanted, fail.WithHint(fail.Usagef("--at requires a backup store"), "give --store, or set ETCDHA_STORE")
 	}
+
 	if _, isID := (snapshot.Listing{ID: o.at}).Began(); isID {
 		return recovery.Rollback{At: o.at}, nil
 	}
+
 	at, err := cmdline.ParseTime("at", o.at)
 	switch {
 	case err != nil:
 		return wanted, err
-	case at.IsZero(): // it would mean no moment
+	case at.IsZero(): // the zero time is reserved to mean "not set"
 		return wanted, fail.Usagef("--at %s is too far in the past: no backup can be that old", o.at)
 	case at.After(cmdline.Now()):
 		return wanted, fail.WithHint(fail.Usagef("--at %s is in the future", o.at), "a time without a zone is in UTC")
 	}
+
 	if _, isAbsolute := duration.ParseTime(o.at, time.Time{}); !isAbsolute {
 		wanted.Relative, at = o.at, at.Truncate(time.Second)
 	}
@@ -61,7 +65,7 @@ func (o *recoverOptions) parseAt(c *cmdline.Call) (wanted recovery.Rollback, _ e
 	return wanted, nil
 }
 
-// beginRollback takes a backup of the present, and turns the recovery into a rollback.
+// beginRollback backs up the cluster's current state, and turns the recovery into a rollback.
 func (o *recoverOptions) beginRollback(ctx context.Context, c *cmdline.Call, r *recovery.Recovery, hosts *fleet.Fleet) error {
 	v, err := r.Observe(ctx)
 	if err != nil {
@@ -73,11 +77,14 @@ func (o *recoverOptions) beginRollback(ctx context.Context, c *cmdline.Call, r *
 	if err := o.checkReadable(v); err != nil {
 		return err
 	}
+
 	rollback, save, err := v.BeginRollback(o.wanted, cmdline.Now())
 	if err != nil {
 		return err
 	}
-	c.Typed["at"] = []string{rollback.At} // in a printed line, a duration would mean a later time
+	// Use the absolute time in suggested commands, because a relative time would shift when they are run later.
+	c.Typed["at"] = []string{rollback.At}
+
 	if save != nil && !o.dryRun {
 		printed, err := hosts.Run(ctx, save, save.On[0], save.Limit(v.Backup.Size))
 		saved, parseErr := recovery.ParseSaved(printed)
@@ -86,14 +93,17 @@ func (o *recoverOptions) beginRollback(ctx context.Context, c *cmdline.Call, r *
 		}
 		console.Printf(c.Stdout, "Saved the current state as backup %s.\n\n", saved.ID)
 	}
+
 	hosts.GoBack(rollback)
 	return awaitCapture(ctx, rollback, v.Backup.Log)
 }
 
-// captureDelay is how long a change can take to reach the store, with the interval that init writes for a bucket.
+// captureDelay is how long a change can take to reach the store. It assumes the capture interval that "etcdha init"
+// configures for a bucket.
 const captureDelay = 15 * time.Second
 
-// awaitCapture gives the change log time to reach a moment of the last seconds. It is more exact than the history in a backup.
+// awaitCapture waits for the change log to catch up if the rollback goes back only a few seconds. The change log is
+// more precise than the history in a backup.
 func awaitCapture(ctx context.Context, r *recovery.Rollback, log recovery.Log) error {
 	at, isTime := duration.ParseTime(r.At, time.Time{})
 	if !isTime || log.Until.After(at) {
@@ -102,21 +112,23 @@ func awaitCapture(ctx context.Context, r *recovery.Rollback, log recovery.Log) e
 	return timer.Sleep(ctx, min(captureDelay, at.Add(captureDelay).Sub(cmdline.Now())))
 }
 
-// checkReadable returns why no host has found a backup for a rollback.
+// checkReadable returns an error if a rollback was requested but no host has found a backup for it.
 func (o *recoverOptions) checkReadable(v *recovery.View) error {
 	if o.at == "" || v.Backup != nil {
 		return nil
 	}
+
 	h := v.BestInformed()
 	err := fail.Unsafef("cannot go back to %s: %v", o.wanted.At, cmp.Or(o.unusable, errors.New(h.BackupErr)))
 	return fail.WithHint(err, "%s", cmp.Or(h.BackupHint, "to list all restorable moments: etcdha snapshot list --history"))
 }
 
-// previewOf returns the text that says which objects a rollback changes, or "" for another recovery.
+// previewOf describes which objects a rollback would change. It returns "" if the recovery is not a rollback.
 func previewOf(ctx context.Context, v *recovery.View, hosts recovery.Executor) (string, error) {
 	if !v.GoesBack() {
 		return "", nil
 	}
+
 	step := v.PreviewStep()
 	printed, err := hosts.Run(ctx, step, step.On[0], step.Limit(v.Backup.Size))
 	if err != nil {
@@ -125,20 +137,23 @@ func previewOf(ctx context.Context, v *recovery.View, hosts recovery.Executor) (
 	return printed, nil
 }
 
-// printUndo prints the line that undoes a finished rollback, which may be nil.
+// printUndo prints the command that undoes a finished rollback. It prints nothing if r is nil.
 func (o *recoverOptions) printUndo(c *cmdline.Call, r *recovery.Rollback) {
 	if r == nil {
 		return
 	}
+
 	console.Printf(c.Stdout, "\nThe cluster was rolled back to %s.\n", r.At)
 	if r.Saved == nil {
 		return
 	}
+
 	console.Printf(c.Stdout,
 		"Backup %s contains the state before the rollback, up to revision %d. It was taken after all kube-apiservers had stopped.\n",
 		r.Saved.ID, r.Saved.Revision)
 	console.Printf(c.Stdout, "If other clients wrote to etcd after that backup, undoing the rollback will not bring their writes back. "+
 		"Those writes are only in the old data directories.\n")
+
 	line, omitted := c.Name+" --at "+r.Saved.ID, []string{"at", "rev", "lose-after", "replace"}
 	if name, _, hasLineage := strings.Cut(o.store.Cluster, "/"); hasLineage {
 		line += " --cluster " + text.Quote(name+"/"+r.Saved.Cluster.Lineage)

@@ -29,18 +29,19 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// configured identifies the cluster of the default file. It returns nil if that file is not used.
+// configuredCluster describes the cluster in the default configuration file. It returns nil if that file is not used.
 func configured(ctx context.Context, s option.Settings) *recovery.Configured {
 	cluster := cmp.Or(s.Cluster, s.Live)
 	if cluster == nil || !s.IsDefault {
 		return nil
 	}
+
 	return &recovery.Configured{
 		File: s.File, IsHere: !s.HostIsOther, Endpoints: option.Addresses(ctx, cluster), EtcdCAs: observe.Fingerprints(cluster.CACert),
 	}
 }
 
-// addBackups gives the fleet the stores and the keys for the commands on the hosts. After an error, it has none.
+// addBackups gives the fleet the stores and keys that the commands on the hosts need. On error, the fleet gets no stores or keys.
 func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fleet.Fleet) (err error) {
 	var b remote.Backups
 	if o.store.HasCluster(c) {
@@ -52,6 +53,7 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 	if b.VerifyKeys, err = readKeys("verify-key", o.store.VerifyKeys.Value()); err != nil {
 		return err
 	}
+
 	if err := o.addSeal(&b); err != nil {
 		if c.IsSet("recipients-file") || c.IsSet("sign-key") {
 			return fail.As(fail.ErrUsage, err)
@@ -62,12 +64,14 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 	}
 	f.CanEncrypt, f.CanSign = len(b.Recipients) > 0, len(b.SignKey) > 0
 	f.LacksSignKey = len(b.VerifyKeys) > 0 && o.seal.SignKey == ""
+
 	if cluster := o.store.Settings.Cluster; cluster != nil {
 		f.ConfigEncrypts = cluster.Encryption.Encrypts()
 		if f.WithFiles, err = absolute(cluster.WithFiles); err != nil {
 			return err
 		}
 	}
+
 	f.Credentials = remote.Environment{Variables: serviceVariables(o.store.Settings), Files: make(map[string][]byte)}
 	if b.Stores, err = o.stores(c, f.Credentials); err == nil {
 		f.Settings.Backups = b
@@ -87,12 +91,13 @@ func readKeys(flag string, files []string) (keys [][]byte, _ error) {
 	return keys, nil
 }
 
-// addSeal adds the keys for a new backup.
+// addSeal adds the encryption recipients and the signing key for a new backup.
 func (o *recoverOptions) addSeal(b *remote.Backups) (err error) {
 	recipients := []byte(strings.Join(o.seal.Recipients.Value(), "\n") + "\n")
 	if bytes.Contains(recipients, []byte(config.Placeholder)) {
 		return fail.Usagef("an encryption recipient refers to an environment variable that is not set")
 	}
+
 	for _, file := range o.seal.RecipientFiles.Value() {
 		data, err := textfile.Read(file)
 		if err != nil {
@@ -103,13 +108,14 @@ func (o *recoverOptions) addSeal(b *remote.Backups) (err error) {
 	if len(bytes.TrimSpace(recipients)) > 0 {
 		b.Recipients = recipients
 	}
+
 	if o.seal.SignKey != "" {
 		b.SignKey, err = textfile.Read(o.seal.SignKey)
 	}
 	return err
 }
 
-// absolute returns the values of --with-files for a command in another directory.
+// absolutePaths makes the paths among the --with-files values absolute, so that they work from any directory.
 func absolute(files []string) (all []string, err error) {
 	for _, name := range files {
 		if name != kubeadm.Word && !installer.IsWord(name) {
@@ -122,8 +128,8 @@ func absolute(files []string) (all []string, err error) {
 	return all, nil
 }
 
-// stores returns the stores, and adds the credentials of the shell to an environment. It passes over a store whose credentials cannot
-// be read, unless it is the last one.
+// stores returns the stores in a form that other hosts can use, and adds the user's credentials to the shell argument.
+// It skips a store whose credentials cannot be read, and fails only if no store is left.
 func (o *recoverOptions) stores(c *cmdline.Call, shell remote.Environment) (all []remote.Store, _ error) {
 	given := o.store.URLs.Value()
 	for i, rawURL := range given {
@@ -132,6 +138,7 @@ func (o *recoverOptions) stores(c *cmdline.Call, shell remote.Environment) (all 
 		if err == nil {
 			err = option.AddCredentials(shell, store.URL)
 		}
+
 		switch {
 		case err == nil:
 			all = append(all, store)
@@ -144,26 +151,30 @@ func (o *recoverOptions) stores(c *cmdline.Call, shell remote.Environment) (all 
 	return all, nil
 }
 
-// serviceVariables returns what the service of this host gets in its environment, such as a proxy. The values of the shell win.
+// serviceVariables returns the environment variables of this host's etcdha service, such as proxy settings. Values in
+// the current environment take precedence.
 func serviceVariables(s option.Settings) map[string]string {
 	variables := make(map[string]string)
 	if s.File != option.DefaultConfig {
 		return variables
 	}
-	content, _ := textfile.Read(systemd.EnvironmentFile) // most hosts have none
+
+	content, _ := textfile.Read(systemd.EnvironmentFile) // most hosts do not have this file
 	all, _ := systemdunit.EnvironmentOf(systemdunit.File{Text: string(content)})
 	for name, a := range all {
-		if !strings.HasPrefix(name, "ETCD") { // they would stand for flags of the steps
+		if !strings.HasPrefix(name, "ETCD") { // ETCD* variables would set flags of the recovery steps
 			variables[name] = cmp.Or(os.Getenv(name), a.Value)
 		}
 	}
 	return variables
 }
 
-// resolveStores implements [fleet.Fleet.Resolve].
+// resolveStores looks up credentials on this host for each store that has none in the request. It implements
+// [fleet.Fleet.Resolve].
 func resolveStores(ctx context.Context, r *remote.Request) (hasChanged bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+
 	given := r.Variables
 	for i, store := range r.Settings.Backups.Stores {
 		kind, u, _ := kinds.Find(store.URL)
@@ -174,17 +185,19 @@ func resolveStores(ctx context.Context, r *remote.Request) (hasChanged bool) {
 		if credentials.Resolve == nil || slices.ContainsFunc(credentials.Secrets, isGiven) {
 			continue
 		}
+
 		url, secrets, err := credentials.Resolve(ctx, u)
-		if err != nil || secrets == nil { // the error of the host is shown
+		if err != nil || secrets == nil { // the user sees the remote host's error instead
 			continue
 		}
+
 		r.Settings.Backups.Stores[i], r.Variables, hasChanged = remote.Store{URL: url, Secrets: secrets}, maps.Clone(r.Variables), true
-		maps.DeleteFunc(r.Variables, func(name, _ string) bool { return option.IsCredential(kind, name) }) // such as a profile
+		maps.DeleteFunc(r.Variables, func(name, _ string) bool { return option.IsCredential(kind, name) })
 	}
 	return hasChanged
 }
 
-// portable returns a store that does not depend on the working directory, or on files of this host.
+// portable returns a description of a store that does not depend on the working directory or on this host's files.
 func portable(rawURL string, secrets map[string]string) (s remote.Store, err error) {
 	s = remote.Store{
 		URL: rawURL, IsDirectory: kinds.IsDirectory(rawURL), Secrets: maps.Clone(secrets), SecretFiles: make(map[string][]byte),
@@ -193,6 +206,7 @@ func portable(rawURL string, secrets map[string]string) (s remote.Store, err err
 		s.URL, err = filepath.Abs(rawURL)
 		return s, err
 	}
+
 	kind, _, _ := kinds.Find(rawURL)
 	for _, secret := range kind.Credentials.Secrets {
 		if file := secrets[secret.Name]; secret.File && file != "" {
