@@ -40,7 +40,8 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 		f.Target = target.Members
 	}
 
-	f.Settings.Login, f.Configured = o.store.Settings.Login(), configured(ctx, o.store.Settings)
+	f.Settings.Login = o.store.Settings.Login()
+	f.Configured = configured(ctx, o.store.Settings)
 	if !o.hasStore() {
 		return f, nil
 	}
@@ -57,7 +58,8 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 	o.store.WarnOfOthers(c)
 	err = o.addBackups(ctx, c, f)
 	if f.StoresAreImplied {
-		o.unusable, err = err, nil
+		o.unusable = err
+		err = nil
 	}
 	return f, err
 }

@@ -81,7 +81,8 @@ func (o *recoverOptions) openFile(ctx context.Context, c *cmdline.Call) (*fleet.
 	}
 
 	b := recovery.FileBackup(src.Name, content, until)
-	b.LacksDigest, b.IsKubernetes = isBare, in.Report.Values.HasKubernetes()
+	b.LacksDigest = isBare
+	b.IsKubernetes = in.Report.Values.HasKubernetes()
 	return &fleet.File{Backup: b, Plain: io.NewSectionReader(in.Plain, 0, in.Size)}, in, nil
 }
 

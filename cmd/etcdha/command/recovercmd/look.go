@@ -103,8 +103,10 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	}
 	h.Service = serviceOfHost(ctx)
 
-	if h.Backup = backup; backupErr != nil {
-		h.Backup, h.BackupErr = nil, backupErr.Error()
+	h.Backup = backup
+	if backupErr != nil {
+		h.Backup = nil
+		h.BackupErr = backupErr.Error()
 		_, h.IsNameShared = errors.AsType[*snapshot.LineagesError](backupErr)
 		lacksMoment := q.At != "" && errors.Is(backupErr, fail.ErrUsage)
 		if lacksMoment || errors.Is(backupErr, option.ErrNearby) {

@@ -151,7 +151,8 @@ func printCommands(c *cmdline.Call, step *recovery.Step) {
 		}
 
 		script := shell.Block(commands...)
-		if hosts[script] = append(hosts[script], h.Name); len(hosts[script]) == 1 {
+		hosts[script] = append(hosts[script], h.Name)
+		if len(hosts[script]) == 1 {
 			scripts = append(scripts, script)
 		}
 	}
@@ -250,7 +251,8 @@ func (p *progress) did(step *recovery.Step, took time.Duration, printed string, 
 	defer p.mu.Unlock()
 
 	clear(p.shown)
-	p.hadWork, p.waitingSince = true, time.Time{}
+	p.hadWork = true
+	p.waitingSince = time.Time{}
 	p.result.Steps = append(p.result.Steps, doneStep{option.NewOutcome(p.call, err), newStepResult(step), took.Seconds()})
 
 	w := p.call.Stdout

@@ -17,9 +17,10 @@ import (
 
 // printEnd prints the final state of the cluster, any lost writes, and the tasks that remain for the user.
 func (o *recoverOptions) printEnd(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress, endpoint recovery.Endpoint) {
-	c, oldData := p.call, []string(nil)
+	c := p.call
 	o.addTasks(c, v.EndpointTasks(endpoint))
 
+	var oldData []string
 	if p.hadWork {
 		o.addKubernetesTasks(ctx, v, hosts, p)
 		console.Printf(c.Stdout, "\n")

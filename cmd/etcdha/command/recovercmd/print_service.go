@@ -58,7 +58,8 @@ func (o *recoverOptions) initLine(c *cmdline.Call, b *recovery.Backup) string {
 		return line
 	}
 
-	key, given := "FILE", o.store.Identities.Value()
+	key := "FILE"
+	given := o.store.Identities.Value()
 	if kept := b.Installation; kept != nil { // the recipients are known only if the recovery key was given
 		given = slices.DeleteFunc(slices.Clone(given), func(file string) bool { return !hasKeyOf(file, kept.Recipients) })
 	}
@@ -76,8 +77,12 @@ func (o *recoverOptions) initLine(c *cmdline.Call, b *recovery.Backup) string {
 // hasKeyOf reports whether a file contains the private key of one of the recipients. It returns false for a pipe, which
 // cannot be read twice.
 func hasKeyOf(file string, recipients []string) bool {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+
 	var keys seal.Identities
-	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || keys.AddFile(file, nil) != nil {
+	if err := keys.AddFile(file, nil); err != nil {
 		return false
 	}
 	return slices.ContainsFunc(keys.Recipients(), func(r string) bool { return slices.Contains(recipients, r) })

@@ -127,7 +127,9 @@ func (o *recoverOptions) check(c *cmdline.Call) (err error) {
 	}
 
 	if len(c.Args) == 0 && isFileName(o.at) {
-		c.Args, o.at, o.isAtFile = []string{o.at}, "", true
+		c.Args = []string{o.at}
+		o.at = ""
+		o.isAtFile = true
 		delete(c.Typed, "at")
 		delete(c.Typed, "store")
 	}
@@ -153,7 +155,8 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 		return err
 	}
 	if login := hosts.Settings.Login; c.IsTyped("user") {
-		hosts.User, hosts.Password = user, password
+		hosts.User = user
+		hosts.Password = password
 	} else if login == nil || login.User == "" { // a configured user wins, because the environment may be meant only for etcdctl
 		hosts.Settings.Login = login.WithUser(user, password)
 	}
@@ -188,7 +191,8 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 				err = hosts.SendFile(ctx, plan)
 			}
 			if err == nil && len(plan.Steps) > 0 {
-				p.hadWork, p.hasBegun = true, true
+				p.hadWork = true
+				p.hasBegun = true
 			}
 			return plan, err
 		},
@@ -319,7 +323,8 @@ func (o *recoverOptions) approve(
 		console.Printf(c.Stdout, "\nThe state of the hosts has changed, so a new plan is needed.\n\n")
 	}
 
-	switch plan, err := o.show(ctx, c, v, hosts); {
+	plan, err := o.show(ctx, c, v, hosts)
+	switch {
 	case err != nil || len(plan.Steps) == 0:
 		return plan, err
 	case !o.yes && console.CanAsk():
@@ -343,7 +348,8 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 		return err
 	}
 
-	switch plan, err := o.show(ctx, c, v, hosts); {
+	plan, err := o.show(ctx, c, v, hosts)
+	switch {
 	case err != nil:
 		return err
 	case len(plan.Steps) > 0 || len(plan.LeftOut) > 0:

@@ -56,7 +56,8 @@ type moment struct {
 }
 
 func recoverWithResult(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
-	o.result.Plan, o.result.Steps = []stepResult{}, []doneStep{}
+	o.result.Plan = []stepResult{}
+	o.result.Steps = []doneStep{}
 	return o.format.PrintResult(c, &o.result, func() error { return recoverAll(ctx, c, o) })
 }
 
@@ -69,7 +70,8 @@ func newStepResult(step *recovery.Step) stepResult {
 }
 
 func (r *result) setPlan(v *recovery.View, plan *recovery.Plan) {
-	r.Diagnosis, r.Plan = cmp.Or(r.Diagnosis, v.Diagnosis()), r.Plan[:0]
+	r.Diagnosis = cmp.Or(r.Diagnosis, v.Diagnosis())
+	r.Plan = r.Plan[:0]
 	for _, step := range plan.Steps {
 		r.Plan = append(r.Plan, newStepResult(step))
 	}
@@ -83,7 +85,8 @@ func (r *result) setPlan(v *recovery.View, plan *recovery.Plan) {
 func (r *result) setEnd(v *recovery.View, hadWork bool) {
 	r.State = v.Diagnosis()
 	if hadWork {
-		r.LossAfter, r.OldData = (*moment)(v.Loss()), v.OldData()
+		r.LossAfter = (*moment)(v.Loss())
+		r.OldData = v.OldData()
 	}
 	if rollback := v.RolledBack(); rollback != nil && rollback.Saved != nil {
 		r.Undo = rollback.Saved.ID

@@ -59,7 +59,8 @@ func (o *recoverOptions) parseAt(c *cmdline.Call) (wanted recovery.Rollback, _ e
 	}
 
 	if _, isAbsolute := duration.ParseTime(o.at, time.Time{}); !isAbsolute {
-		wanted.Relative, at = o.at, at.Truncate(time.Second)
+		wanted.Relative = o.at
+		at = at.Truncate(time.Second)
 	}
 	wanted.At = at.UTC().Format(time.RFC3339Nano)
 	return wanted, nil
@@ -154,7 +155,8 @@ func (o *recoverOptions) printUndo(c *cmdline.Call, r *recovery.Rollback) {
 	console.Printf(c.Stdout, "If other clients wrote to etcd after that backup, undoing the rollback will not bring their writes back. "+
 		"Those writes are only in the old data directories.\n")
 
-	line, omitted := c.Name+" --at "+r.Saved.ID, []string{"at", "rev", "lose-after", "replace"}
+	line := c.Name + " --at " + r.Saved.ID
+	omitted := []string{"at", "rev", "lose-after", "replace"}
 	if name, _, hasLineage := strings.Cut(o.store.Cluster, "/"); hasLineage {
 		line += " --cluster " + text.Quote(name+"/"+r.Saved.Cluster.Lineage)
 		omitted = append(omitted, "cluster")

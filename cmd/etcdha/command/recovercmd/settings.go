@@ -62,7 +62,8 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 			o.store.Settings.File, "error", err)
 		f.LacksKey = true
 	}
-	f.CanEncrypt, f.CanSign = len(b.Recipients) > 0, len(b.SignKey) > 0
+	f.CanEncrypt = len(b.Recipients) > 0
+	f.CanSign = len(b.SignKey) > 0
 	f.LacksSignKey = len(b.VerifyKeys) > 0 && o.seal.SignKey == ""
 
 	if cluster := o.store.Settings.Cluster; cluster != nil {
@@ -73,7 +74,8 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 	}
 
 	f.Credentials = remote.Environment{Variables: serviceVariables(o.store.Settings), Files: make(map[string][]byte)}
-	if b.Stores, err = o.stores(c, f.Credentials); err == nil {
+	b.Stores, err = o.stores(c, f.Credentials)
+	if err == nil {
 		f.Settings.Backups = b
 		f.Resolve = func(r *remote.Request) bool { return resolveStores(ctx, r) }
 	}
@@ -191,7 +193,11 @@ func resolveStores(ctx context.Context, r *remote.Request) (hasChanged bool) {
 			continue
 		}
 
-		r.Settings.Backups.Stores[i], r.Variables, hasChanged = remote.Store{URL: url, Secrets: secrets}, maps.Clone(r.Variables), true
+		r.Settings.Backups.Stores[i] = remote.Store{URL: url, Secrets: secrets}
+		hasChanged = true
+
+		// Drop the store's other credential variables, such as a profile name.
+		r.Variables = maps.Clone(r.Variables)
 		maps.DeleteFunc(r.Variables, func(name, _ string) bool { return option.IsCredential(kind, name) })
 	}
 	return hasChanged
