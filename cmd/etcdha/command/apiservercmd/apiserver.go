@@ -62,7 +62,7 @@ func findFile(c *cmdline.Call, file string) (string, error) {
 
 // readFileWithArgs finds and reads the file that configures the apiserver. The file must contain the apiserver's
 // command line, because the agent needs it to identify the process.
-func findStarted(c *cmdline.Call, file string) (name string, f *etcdservers.File, err error) {
+func readFileWithArgs(c *cmdline.Call, file string) (name string, f *etcdservers.File, err error) {
 	if name, err = findFile(c, file); err != nil {
 		return "", nil, err
 	}
@@ -118,7 +118,7 @@ func (o *siteOptions) restartFlags() []cli.Flag {
 
 // newSite returns the [apiserver.Site] that changes and restarts this host's apiserver.
 func (o *siteOptions) newSite(ctx context.Context, c *cmdline.Call, f *etcdservers.File, etcd *controlplane.Etcd) (*apiserver.Site, error) {
-	restart, err := o.restart(c, f)
+	restart, err := o.restartFunc(c, f)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func (o *siteOptions) newSite(ctx context.Context, c *cmdline.Call, f *etcdserve
 }
 
 // restartFunc returns the function that restarts the apiserver, or nil if no explicit restart is needed.
-func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(context.Context) error, error) {
+func (o *siteOptions) restartFunc(c *cmdline.Call, f *etcdservers.File) (func(context.Context) error, error) {
 	command := f.Restart
 	switch {
 	case len(f.Args) == 0 && f.Form != etcdservers.KubeadmConfig:
@@ -163,9 +163,9 @@ func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(contex
 }
 
 // orOffline extends a hint with a suggestion to pass --offline, if the command has that flag.
-func (o *siteOptions) orOffline(way string) string {
+func (o *siteOptions) orOffline(hint string) string {
 	if o.canBeOffline {
-		return way + ". To change only the file, pass --offline"
+		return hint + ". To change only the file, pass --offline"
 	}
-	return way
+	return hint
 }

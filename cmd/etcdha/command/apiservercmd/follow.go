@@ -88,11 +88,11 @@ func follow(ctx context.Context, c *cmdline.Call, o *followOptions) error {
 
 // newAgent returns the agent for this host's apiserver. It fails early if the agent could never work with the apiserver's file.
 func (o *followOptions) newAgent(c *cmdline.Call) (*apiserver.Follower, error) {
-	name, f, err := findStarted(c, o.site.file)
+	name, f, err := readFileWithArgs(c, o.site.file)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := o.site.restart(c, f); err != nil {
+	if _, err := o.site.restartFunc(c, f); err != nil {
 		return nil, err
 	}
 
@@ -144,17 +144,17 @@ func (o *siteOptions) openLocal(ctx context.Context, c *cmdline.Call, f *etcdser
 // configUpdate returns a function that writes a server list to kubeadm's configuration in the cluster. The function
 // logs each distinct warning only once.
 func (o *siteOptions) configUpdate(c *cmdline.Call, f *etcdservers.File) func(context.Context, []string) error {
-	told := make(map[string]bool)
-	tell := func(what, hint string) {
+	logged := make(map[string]bool)
+	report := func(what, hint string) {
 		if hint == "" {
 			c.Log.Info(what)
-		} else if !told[what] {
+		} else if !logged[what] {
 			c.Log.Warn(what, "hint", hint)
 		}
-		told[what] = true
+		logged[what] = true
 	}
 
-	return func(ctx context.Context, servers []string) error { return o.updateKubeadm(ctx, f, servers, tell) }
+	return func(ctx context.Context, servers []string) error { return o.updateKubeadm(ctx, f, servers, report) }
 }
 
 // installOptions are the flags of apiserver install.
@@ -216,7 +216,7 @@ func install(_ context.Context, c *cmdline.Call, o *installOptions) error {
 // agent returns the description of the agent for this host. The flags of "apiserver install" are passed on to the agent.
 func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 	site := &o.follow.site
-	name, f, err := findStarted(c, site.file)
+	name, f, err := readFileWithArgs(c, site.file)
 	if err != nil {
 		return nil, err
 	}
@@ -244,7 +244,7 @@ func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 	}
 	if site.restartCommand != "" {
 		a.Args = append(a.Args, "--restart-command="+site.restartCommand)
-	} else if _, err := site.restart(c, f); err != nil {
+	} else if _, err := site.restartFunc(c, f); err != nil {
 		return nil, err
 	}
 

@@ -13,14 +13,14 @@ import (
 )
 
 // kubeadmReporter prints or logs a message about kubeadm's configuration. hint is empty unless an operator has to act.
-type kubeadmTeller func(what, hint string)
+type kubeadmReporter func(what, hint string)
 
 // updateKubeadm writes the server list to kubeadm's configuration in the cluster, from which kubeadm upgrade
 // regenerates the manifest. If the configuration specifies a stacked etcd, or the list works only on this host,
 // updateKubeadm only prints advice.
-func (o *siteOptions) updateKubeadm(ctx context.Context, f *etcdservers.File, servers []string, tell kubeadmTeller) error {
+func (o *siteOptions) updateKubeadm(ctx context.Context, f *etcdservers.File, servers []string, report kubeadmReporter) error {
 	if i := etcdflags.OfHost("/").Installer; i != nil {
-		tell("the next run of "+i.Name+" may restore the old list of etcd servers", i.Members)
+		report("the next run of "+i.Name+" may restore the old list of etcd servers", i.Members)
 	}
 
 	client, err := o.kubeconfig.Client()
@@ -29,41 +29,41 @@ func (o *siteOptions) updateKubeadm(ctx context.Context, f *etcdservers.File, se
 	}
 	if client == nil {
 		if f.Form == etcdservers.StaticPod { // kubeadm runs apiservers only as static pods
-			tell("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will restore the old list of etcd servers",
+			report("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will restore the old list of etcd servers",
 				"--kubeconfig FILE")
 		}
 		return nil
 	}
 
 	changed, err := client.UpdateKubeadmConfig(ctx, servers)
-	if own := o.ownInstead(f, err); own != nil {
+	if own := o.fallbackClient(f, err); own != nil {
 		changed, err = own.UpdateKubeadmConfig(ctx, servers)
 	}
 
 	switch {
 	case errors.Is(err, apiserver.ErrKubeadmStacked), errors.Is(err, apiserver.ErrKubeadmLoopback):
-		tell(err.Error(), fail.Hint(err))
+		report(err.Error(), fail.Hint(err))
 		return nil
 	case err == nil && changed:
-		tell("kubeadm's configuration in the cluster was also updated", "")
+		report("kubeadm's configuration in the cluster was also updated", "")
 	}
 	return err
 }
 
 // checkKubeadmStacked warns if kubeadm upgrade would switch the apiserver back to an external etcd.
-func (o *siteOptions) checkKubeadmStacked(ctx context.Context, f *etcdservers.File, tell kubeadmTeller) error {
+func (o *siteOptions) checkKubeadmStacked(ctx context.Context, f *etcdservers.File, report kubeadmReporter) error {
 	client, err := o.kubeconfig.Client()
 	if client == nil || err != nil {
 		return err
 	}
 
 	err = client.CheckKubeadmStacked(ctx)
-	if own := o.ownInstead(f, err); own != nil {
+	if own := o.fallbackClient(f, err); own != nil {
 		err = own.CheckKubeadmStacked(ctx)
 	}
 
 	if errors.Is(err, apiserver.ErrKubeadmExternal) {
-		tell(err.Error(), fail.Hint(err))
+		report(err.Error(), fail.Hint(err))
 		return nil
 	}
 	return err
@@ -73,7 +73,7 @@ func (o *siteOptions) checkKubeadmStacked(ctx context.Context, f *etcdservers.Fi
 // unreachable. Otherwise it returns nil.
 //
 // The kubeconfig may point to a dead first node, or to a load balancer that has not yet noticed that the apiserver is back.
-func (o *siteOptions) ownInstead(f *etcdservers.File, err error) *apiserver.KubeClient {
+func (o *siteOptions) fallbackClient(f *etcdservers.File, err error) *apiserver.KubeClient {
 	_, failed := errors.AsType[*url.Error](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	if !failed || untrusted {

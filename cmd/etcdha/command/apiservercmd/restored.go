@@ -24,7 +24,7 @@ func AfterRestore(ctx context.Context, c *cmdline.Call, etcd option.Connection) 
 		return others
 	}
 
-	shown, err := (&showOptions{etcd: etcd}).look(ctx, c, f)
+	shown, err := (&showOptions{etcd: etcd}).observe(ctx, c, f)
 	switch {
 	case err != nil || shown.Members == nil || shown.Members.Trouble != "":
 		return others

@@ -92,7 +92,7 @@ func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
 		return err
 	}
 	site.Recheck = r.Recheck(ctx)
-	site.Revive = r.revive()
+	site.Revive = r.startPodFunc()
 
 	r.printLeftOut()
 	return r.change(ctx, site)
@@ -100,7 +100,7 @@ func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
 
 // startPodFunc returns a function that makes kubelet run the changed manifest. It returns nil if the file is not the
 // static pod manifest, or if the container runtime is unreachable, as it is inside a pod.
-func (r *rewiring) revive() func(context.Context) error {
+func (r *rewiring) startPodFunc() func(context.Context) error {
 	if r.File.Path != staticpod.InPlace("kube-apiserver") || cri.Socket(host.Root) == "" {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (r *rewiring) change(ctx context.Context, site *apiserver.Site) error {
 		return r.printNothing()
 	case same:
 	case r.dryRun:
-		return r.try(ctx, site)
+		return r.preview(ctx, site)
 	default:
 		if err := r.propose(ctx, site); err != nil {
 			return err
@@ -130,7 +130,7 @@ func (r *rewiring) change(ctx context.Context, site *apiserver.Site) error {
 
 	site.Reporter = r.NewStages()
 	if err := site.Rewire(ctx, r.File, r.Choice.Servers); err != nil {
-		r.printAfter(err)
+		r.printFailureHints(err)
 		return host.WithRemedy(err)
 	}
 
@@ -164,7 +164,7 @@ func (r *rewiring) propose(ctx context.Context, site *apiserver.Site) error {
 }
 
 // preview performs a dry run. It shows the change, and fails if the change would be refused.
-func (r *rewiring) try(ctx context.Context, site *apiserver.Site) error {
+func (r *rewiring) preview(ctx context.Context, site *apiserver.Site) error {
 	if err := r.printChange(); err != nil {
 		return err
 	}
@@ -212,16 +212,16 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 
 // updateConfig updates kubeadm's configuration, or warns that kubeadm upgrade would undo the change.
 func (r *rewiring) updateConfig(ctx context.Context, f *etcdservers.File) error {
-	tell := func(what, hint string) {
+	report := func(what, hint string) {
 		console.Printf(r.Stderr, "   %s\n", what)
 		console.PrintIndented(r.Stderr, "   ", hint)
 	}
 
 	switch {
 	case r.Choice.Topology == apiserver.External:
-		return r.site.updateKubeadm(ctx, f, f.Servers, tell)
+		return r.site.updateKubeadm(ctx, f, f.Servers, report)
 	case f.Form == etcdservers.StaticPod:
-		return r.site.checkKubeadmStacked(ctx, f, tell)
+		return r.site.checkKubeadmStacked(ctx, f, report)
 	}
 	return nil
 }

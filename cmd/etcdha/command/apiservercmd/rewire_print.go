@@ -68,7 +68,7 @@ func (r *rewiring) printLeftOut() {
 }
 
 // printFailureHints prints where to find the apiserver's log, after a failed change that may have restarted the apiserver.
-func (r *rewiring) printAfter(err error) {
+func (r *rewiring) printFailureHints(err error) {
 	if !errors.Is(err, apiserver.ErrTakenBack) {
 		return
 	}

@@ -79,7 +79,7 @@ func showApiserver(ctx context.Context, c *cmdline.Call, o *showOptions) error {
 		return err
 	}
 
-	shown, err := o.look(ctx, c, f)
+	shown, err := o.observe(ctx, c, f)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func showApiserver(ctx context.Context, c *cmdline.Call, o *showOptions) error {
 }
 
 // observe checks the health of the apiserver's etcd servers, and compares the server list with the cluster's members.
-func (o *showOptions) look(ctx context.Context, c *cmdline.Call, f *etcdservers.File) (*shownFile, error) {
+func (o *showOptions) observe(ctx context.Context, c *cmdline.Call, f *etcdservers.File) (*shownFile, error) {
 	addresses, _, err := controlplane.Addresses(f)
 	if err != nil {
 		return nil, err

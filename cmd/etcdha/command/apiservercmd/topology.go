@@ -60,7 +60,7 @@ func changeTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) er
 		return fail.WithHint(fail.Usagef("the topology is missing"), "pass --topology external or --topology stacked")
 	}
 
-	_, f, err := findStarted(c, o.file)
+	_, f, err := readFileWithArgs(c, o.file)
 	if err != nil {
 		return err
 	}

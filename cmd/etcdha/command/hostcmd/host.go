@@ -143,7 +143,7 @@ func start(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	}
 
 	slices.Reverse(all)
-	return started(c, option.HostControl(c, o.wait).Start(ctx, all...))
+	return reportStarted(c, option.HostControl(c, o.wait).Start(ctx, all...))
 }
 
 func restart(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
@@ -158,10 +158,10 @@ func restart(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	if c.Would("restart %s", strings.Join(c.Args, ", ")) {
 		return nil
 	}
-	return started(c, option.HostControl(c, o.wait).Restart(ctx, all...))
+	return reportStarted(c, option.HostControl(c, o.wait).Restart(ctx, all...))
 }
 
-func started(c *cmdline.Call, err error) error {
+func reportStarted(c *cmdline.Call, err error) error {
 	if err == nil {
 		console.Printf(c.Stdout, "running: %s\n", strings.Join(c.Args, ", "))
 	}

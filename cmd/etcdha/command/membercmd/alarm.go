@@ -126,7 +126,7 @@ func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 		return err
 	}
 
-	var ended []membership.Alarm
+	var disarmed []membership.Alarm
 	var refused error
 	for _, a := range seen.Alarms {
 		if err := o.checkDisarm(seen, a); err != nil {
@@ -141,13 +141,13 @@ func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 		if err := m.Client.Disarm(ctx, leader.Endpoint, a); err != nil {
 			return fmt.Errorf("disarm %s of %s: %w", a.Type, seen.Label(a.MemberID), err)
 		}
-		ended = append(ended, a)
+		disarmed = append(disarmed, a)
 	}
 
-	if slices.ContainsFunc(ended, func(a membership.Alarm) bool { return a.Type == membership.NoSpace }) {
+	if slices.ContainsFunc(disarmed, func(a membership.Alarm) bool { return a.Type == membership.NoSpace }) {
 		warnFull(c, seen)
 	}
-	return errors.Join(o.print(c.Stdout, seen, ended), refused)
+	return errors.Join(o.print(c.Stdout, seen, disarmed), refused)
 }
 
 // checkDisarm refuses to disarm a CORRUPT alarm while the members have different data, because the data would diverge

@@ -57,7 +57,7 @@ func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
 
 	ch := &memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait,
-		goal: membership.Reach(target), shows: allKinds, zones: target.Zones(), target: true, backups: &o.ssh.backup,
+		goal: membership.Reach(target), shows: allKinds, zones: target.Zones(), hasTarget: true, backups: &o.ssh.backup,
 	}
 	if o.ssh.isOn {
 		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) { return r.Reach(target), nil })

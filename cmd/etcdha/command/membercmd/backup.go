@@ -21,7 +21,7 @@ type backupOptions struct {
 	noBackup bool
 
 	// isRequired makes a failed backup an error. It is set for a change that cannot be undone.
-	isNeeded bool
+	isRequired bool
 
 	spoolDir string
 	seal     option.Seal
@@ -143,7 +143,7 @@ func (o *backupOptions) saveChanged(ctx context.Context, c *cmdline.Call, config
 
 // tolerate turns an error into a warning if the user has not asked for a backup.
 func (o *backupOptions) tolerate(ctx context.Context, c *cmdline.Call, warning string, err error) error {
-	isWanted := o.isNeeded || !o.store.IsImplied()
+	isWanted := o.isRequired || !o.store.IsImplied()
 	if err == nil || ctx.Err() != nil || isWanted {
 		return err
 	}

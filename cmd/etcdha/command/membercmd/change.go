@@ -243,7 +243,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 	if promotes {
 		ch.shows = append(ch.shows, quorum.Promote)
 	} else {
-		ch.comes = &membership.Step{Name: name, PeerURLs: urls}
+		ch.pendingLearner = &membership.Step{Name: name, PeerURLs: urls}
 	}
 
 	return ch.run(ctx)

@@ -70,7 +70,7 @@ func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 
 	requests := []compaction{{leader.Endpoint, revision, o.physical}}
 	if revision == 0 {
-		requests = everywhere(seen, newest)
+		requests = compactionsForAll(seen, newest)
 	}
 
 	for _, r := range requests {
@@ -99,7 +99,7 @@ type compaction struct {
 
 // compactionsForAll returns a blocking compaction request for each responding member. A single request is not enough,
 // because a member waits only for its own compaction.
-func everywhere(o *membership.Observation, newest int64) (requests []compaction) {
+func compactionsForAll(o *membership.Observation, newest int64) (requests []compaction) {
 	for _, m := range o.Listed() {
 		if m.Status != nil {
 			requests = append(requests, compaction{m.Endpoint, newest, true})

@@ -152,7 +152,7 @@ func askEndpoint[T any](ctx context.Context, config etcdclient.Config, endpoint 
 func (t reply[T]) reason() string { return strings.TrimPrefix(t.err.Error(), t.endpoint+": ") }
 
 // reportFailures prints the failed endpoints in etcdctl's format. It returns an error if any endpoint failed.
-func unanswered[T any](stderr io.Writer, what string, all []reply[T]) error {
+func reportFailures[T any](stderr io.Writer, what string, all []reply[T]) error {
 	var hint string
 	missing := 0
 	for _, t := range all {
@@ -202,7 +202,7 @@ func endpointStatus(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 	if err != nil {
 		return err
 	}
-	return errors.Join(o.printStatus(c.Stdout, all), unanswered(c.Stderr, "status", all))
+	return errors.Join(o.printStatus(c.Stdout, all), reportFailures(c.Stderr, "status", all))
 }
 
 func (o *endpointOptions) askStatus(ctx context.Context, client *clientv3.Client) (*pb.StatusResponse, error) {
@@ -242,5 +242,5 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 		return err
 	}
 
-	return errors.Join(o.printHashKV(c.Stdout, all), unanswered(c.Stderr, "hash", all))
+	return errors.Join(o.printHashKV(c.Stdout, all), reportFailures(c.Stderr, "hash", all))
 }

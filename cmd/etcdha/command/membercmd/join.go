@@ -76,24 +76,24 @@ command waits and does not start etcd. You can repeat the command at any time.`,
 type joiner struct {
 	*cmdline.Call
 	*joinOptions
-	service host.Service
-	name    string
-	urls    []string        // peer URLs
-	members *option.Cluster // nil until connected
-	silence error           // why no member could be reached
-	started bool            // etcd was started with its existing data
-	stopped bool            // etcd was stopped because it has no data
-	removed bool            // the old member was removed because it lost its data
-	until   time.Time
+	service    host.Service
+	name       string
+	urls       []string        // peer URLs
+	members    *option.Cluster // nil until connected
+	connectErr error           // why no member could be reached
+	started    bool            // etcd was started with its existing data
+	stopped    bool            // etcd was stopped because it has no data
+	removed    bool            // the old member was removed because it lost its data
+	deadline   time.Time
 
 	// timesRunning and timesStopped count how often the db was found open or closed after etcd was started.
-	runs, ended int
+	timesRunning, timesStopped int
 }
 
 // retryableError marks an error that may go away if the join is retried.
-type notYet struct{ error }
+type retryableError struct{ error }
 
-func (e notYet) Unwrap() error { return e.error }
+func (e retryableError) Unwrap() error { return e.error }
 
 // joinPause is the delay between attempts to join the cluster.
 const joinPause = 5 * time.Second
@@ -114,7 +114,7 @@ func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
 	defer j.close()
 
 	for why := ""; ; {
-		again, err := j.next(ctx)
+		again, err := j.runNextAction(ctx)
 		if err == nil && (!again || o.step.dryRun) {
 			return nil
 		}
@@ -122,8 +122,8 @@ func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
 			continue
 		}
 
-		_, isRetryable := errors.AsType[notYet](err)
-		if !isRetryable || o.step.dryRun || !cmdline.Now().Before(j.until) {
+		_, isRetryable := errors.AsType[retryableError](err)
+		if !isRetryable || o.step.dryRun || !cmdline.Now().Before(j.deadline) {
 			return err
 		}
 
@@ -146,8 +146,8 @@ func (j *joiner) close() {
 
 // runNextAction observes the host and the cluster, and takes the next action of the join. again reports whether more
 // actions remain.
-func (j *joiner) next(ctx context.Context) (again bool, err error) {
-	seen, err := j.see(ctx)
+func (j *joiner) runNextAction(ctx context.Context) (again bool, err error) {
+	seen, err := j.observe(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -167,7 +167,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		console.Printf(j.Stderr, "Nothing to do: %s.\n", d.Why)
 		return false, nil
 	case host.Start:
-		if damage := j.damage(ctx); damage != nil && d.Serves {
+		if damage := j.findDamage(ctx); damage != nil && d.Serves {
 			return true, j.putAside(ctx, seen.Owner, "are damaged: "+damage.Error())
 		} else if damage != nil {
 			// Only warn about the damage, because the cluster may never regain quorum without this member.
@@ -181,7 +181,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		}
 		return j.startWithData(ctx, seen, d)
 	case host.Refuse:
-		return true, j.refuse(ctx, seen, d.Why)
+		return true, j.handleUnusableData(ctx, seen, d.Why)
 	case host.Mistaken:
 		return false, fail.WithHint(fail.Usagef("%s %s", d.Why, j.service.DataDir), "pass the member's data directory with --data-dir")
 	case host.Remove:
@@ -207,14 +207,14 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		}
 
 		err := errors.New(d.Why)
-		if j.silence != nil {
-			err = fmt.Errorf("%s: %w", d.Why, j.silence)
+		if j.connectErr != nil {
+			err = fmt.Errorf("%s: %w", d.Why, j.connectErr)
 		}
 		hint := "etcd was not started, because it would bootstrap an empty cluster: start the other members, then repeat the command"
 		if len(j.step.cluster.Others) == 0 && !j.IsSet("endpoints") {
 			hint = "pass the other members' client URLs with --endpoints"
 		}
-		return true, notYet{fail.WithHint(err, "%s", hint)}
+		return true, retryableError{fail.WithHint(err, "%s", hint)}
 	}
 }
 
@@ -222,9 +222,9 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 // would not fix such a failure.
 func (j *joiner) checkCredentials() error {
 	var cause error
-	if etcdclient.IsRejected(j.silence) || errors.Is(j.silence, fail.ErrPermanent) {
-		cause = j.silence
-	} else if j.silence != nil && j.members != nil {
+	if etcdclient.IsRejected(j.connectErr) || errors.Is(j.connectErr, fail.ErrPermanent) {
+		cause = j.connectErr
+	} else if j.connectErr != nil && j.members != nil {
 		_, cause = j.members.Config.TLS() // a certificate or key file may be missing
 	}
 	if cause == nil {
@@ -266,7 +266,7 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 		case errors.Is(err, host.ErrStartsLater):
 			return false, nil
 		case errors.Is(err, host.ErrExits) && d.Serves:
-			return true, j.failedStart(ctx, seen.Owner, err)
+			return true, j.handleFailedStart(ctx, seen.Owner, err)
 		case err != nil:
 			return false, err
 		}
@@ -279,23 +279,23 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 
 	// An etcd that has its db open may still be loading a lot of data, so it gets more time.
 	if datadir.InUse(j.service.Files().DB) {
-		j.runs++
+		j.timesRunning++
 	} else {
-		j.ended++
+		j.timesStopped++
 	}
-	if j.ended <= max(startPauses, j.runs) && cmdline.Now().Add(joinPause).Before(j.until) {
-		return true, notYet{errors.New("etcd on this host is not responding yet")}
+	if j.timesStopped <= max(startPauses, j.timesRunning) && cmdline.Now().Add(joinPause).Before(j.deadline) {
+		return true, retryableError{errors.New("etcd on this host is not responding yet")}
 	}
 
-	j.until = cmdline.Now().Add(j.wait)
-	return true, j.failedStart(ctx, seen.Owner, j.service.Explain(ctx, errors.New("etcd does not answer")))
+	j.deadline = cmdline.Now().Add(j.wait)
+	return true, j.handleFailedStart(ctx, seen.Owner, j.service.Explain(ctx, errors.New("etcd does not answer")))
 }
 
 // setUp writes a manifest or systemd unit for an existing member and starts etcd. This is needed when the host has a
 // new system disk but still has the member's data.
 func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) error {
 	if !d.Serves {
-		return notYet{fail.WithHint(fmt.Errorf("this host has no manifest or systemd unit to start etcd: %s", d.Why),
+		return retryableError{fail.WithHint(fmt.Errorf("this host has no manifest or systemd unit to start etcd: %s", d.Why),
 			"copy %s from another host, and adapt it to this host\n"+
 				"or repeat this command when the other members have quorum, and etcdha will create the file",
 			j.start.out)}
@@ -328,7 +328,7 @@ func (j *joiner) change(ctx context.Context, goal membership.Goal, backups *back
 	case isHazard, errors.Is(err, errBackupAfter): // retrying would not help
 		return err
 	case locked, errors.Is(err, fail.ErrUnsafe):
-		return notYet{err}
+		return retryableError{err}
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 
 // handleFailedStart handles an etcd that does not start although its data is intact. The member is replaced only with
 // --set-aside. It is never replaced if the host caused the failure, because a new member would not start either.
-func (j *joiner) failedStart(ctx context.Context, owner datadir.Owner, err error) error {
+func (j *joiner) handleFailedStart(ctx context.Context, owner datadir.Owner, err error) error {
 	if j.setAside && !errors.Is(err, host.ErrObstacle) {
 		console.Printf(j.Stderr, "%s\n", text.Error(err))
 		return j.putAside(ctx, owner, "prevent etcd from starting")
@@ -38,7 +38,7 @@ func (j *joiner) withSetAside() string {
 
 // handleUnusableData handles data that the cluster cannot use. If the host has left the cluster, the hint suggests
 // cleaning up the host, which users need more often than rejoining.
-func (j *joiner) refuse(ctx context.Context, seen host.Seen, why string) error {
+func (j *joiner) handleUnusableData(ctx context.Context, seen host.Seen, why string) error {
 	err := j.putAside(ctx, seen.Owner, why)
 	if left := host.FindDeparture(j.service.Setup, seen.Cluster); len(left) > 0 && !j.setAside {
 		return fail.ReplaceHint(err, "this host has left the cluster; %s\nonly if it has to be a member again: %s", left[0].Remedy,

@@ -20,7 +20,7 @@ import (
 
 // newJoiner returns a joiner for this host. Settings that are not given as flags come from etcd's manifest or systemd unit.
 func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
-	j := &joiner{Call: c, joinOptions: o, urls: cmdline.SplitLists(o.peerURLs), until: cmdline.Now().Add(o.wait)}
+	j := &joiner{Call: c, joinOptions: o, urls: cmdline.SplitLists(o.peerURLs), deadline: cmdline.Now().Add(o.wait)}
 	if len(c.Args) == 1 {
 		j.name = c.Args[0]
 	}
@@ -113,20 +113,20 @@ func (j *joiner) identify(ctx context.Context, o *membership.Observation) error 
 		return err
 	}
 
-	var here []*membership.Member
+	var local []*membership.Member
 	for _, m := range o.Listed() {
 		if (j.name == "" || m.Name == j.name) && slices.ContainsFunc(m.PeerURLs, func(u string) bool { return host.IsAt(ctx, u, own) }) {
-			here = append(here, m)
+			local = append(local, m)
 		}
 	}
 
 	switch {
 	case len(j.urls) > 0:
-	case len(here) > 1:
+	case len(local) > 1:
 		return fail.Usagef("several members use this host's addresses: specify the member's name or --peer-urls")
-	case len(here) == 1:
-		j.urls = here[0].PeerURLs
-		j.name = cmp.Or(here[0].Name, j.name)
+	case len(local) == 1:
+		j.urls = local[0].PeerURLs
+		j.name = cmp.Or(local[0].Name, j.name)
 	default:
 		if j.urls, err = host.PeerURLLike(o.Listed()[0].PeerURLs[0]); err != nil {
 			return err
@@ -141,7 +141,7 @@ func (j *joiner) identify(ctx context.Context, o *membership.Observation) error 
 
 // findDamage runs the salvage checks on the data directory before etcd starts, and returns any damage found. It does
 // not check data that is in use.
-func (j *joiner) damage(ctx context.Context) error {
+func (j *joiner) findDamage(ctx context.Context) error {
 	if j.started {
 		return nil
 	}

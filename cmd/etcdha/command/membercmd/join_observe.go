@@ -14,16 +14,16 @@ import (
 
 // observe returns the state of the cluster and of this host's data. It reads the data last, so that a member seen
 // running is also seen to have data.
-func (j *joiner) see(ctx context.Context) (seen host.Seen, err error) {
+func (j *joiner) observe(ctx context.Context) (seen host.Seen, err error) {
 	if j.members == nil {
 		j.members, err = j.step.cluster.Open(ctx, j.Call)
 		if errors.Is(err, fail.ErrUsage) {
 			return seen, err
 		}
-		j.silence = err
+		j.connectErr = err
 	}
 	if j.members != nil {
-		seen.Cluster, j.silence = j.observe(ctx)
+		seen.Cluster, j.connectErr = j.observeCluster(ctx)
 	}
 
 	err = ctx.Err()
@@ -70,7 +70,7 @@ func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 // observeCluster observes the cluster that this host's data belongs to. If that cluster has no quorum or only one
 // member, an etcd may have bootstrapped it on an empty disk. In that case, another cluster that has quorum is
 // preferred.
-func (j *joiner) observe(ctx context.Context) (*membership.Observation, error) {
+func (j *joiner) observeCluster(ctx context.Context) (*membership.Observation, error) {
 	owner, _ := j.service.Files().Owner() // zero if the host has no data
 	j.members.ID = owner.Cluster
 	o, err := j.members.Observe(ctx)

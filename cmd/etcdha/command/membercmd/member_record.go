@@ -24,8 +24,8 @@ func (r *stepReporter) recordMembers(ctx context.Context) {
 	}
 
 	var removed []membership.Listed
-	if r.gone.ID != 0 {
-		removed = append(removed, membership.Listed{ID: r.gone.ID, Name: r.gone.Name, PeerURLs: r.gone.PeerURLs})
+	if r.lastRemoval.ID != 0 {
+		removed = append(removed, membership.Listed{ID: r.lastRemoval.ID, Name: r.lastRemoval.Name, PeerURLs: r.lastRemoval.PeerURLs})
 	}
 	if err := host.WriteMemberRecord(host.MemberRecordFile, host.NewMemberRecord(r.seen, removed...)); err != nil {
 		r.Log.Warn("cannot record the members on this host", "error", err)

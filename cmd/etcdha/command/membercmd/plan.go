@@ -98,9 +98,9 @@ func printNarrowStep(w io.Writer, number int, row planRow) {
 	if p == nil {
 		return
 	}
-	fmt.Fprintf(w, "     healthy before  %s\n", healthy(p.Before))
+	fmt.Fprintf(w, "     healthy before  %s\n", formatHealth(p.Before))
 	fmt.Fprintf(w, "     during          %s\n", canLose(p.During))
-	fmt.Fprintf(w, "     healthy after   %s\n", healthy(p.After))
+	fmt.Fprintf(w, "     healthy after   %s\n", formatHealth(p.After))
 }
 
 // planLines formats a plan as a table. It returns the header line followed by a line for each step.
@@ -112,9 +112,9 @@ func planLines(rows []planRow) []string {
 	for i, row := range rows {
 		var before, during, after string
 		if p := row.change; p != nil {
-			before = healthy(p.Before)
+			before = formatHealth(p.Before)
 			during = canLose(p.During)
-			after = healthy(p.After)
+			after = formatHealth(p.After)
 		}
 		step := strings.Join(strings.Fields(row.text), " ")
 		fmt.Fprintf(tab, "%3d\t%s\t%s\t%s\t%s\n", i+1, step, before, during, after)
@@ -125,7 +125,7 @@ func planLines(rows []planRow) []string {
 }
 
 // formatHealth describes how many voters are healthy and how many more may fail.
-func healthy(n quorum.Count) string {
+func formatHealth(n quorum.Count) string {
 	return fmt.Sprintf("%d of %d, %s", n.Able, n.Voters, canLose(n))
 }
 

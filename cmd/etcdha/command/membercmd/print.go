@@ -41,14 +41,14 @@ func printMemberStatus(w io.Writer, o *membership.Observation, findings []member
 
 // paintSummary returns a colored one-line summary of the cluster's fault tolerance.
 func paintSummary(w io.Writer, o *membership.Observation) string {
-	colour := console.Green
+	color := console.Green
 	switch count := o.Reported().Count(); {
 	case count.Tolerates() < 0:
-		colour = console.Red
+		color = console.Red
 	case count.Tolerates() == 0 && count.Voters > 1:
-		colour = console.Yellow
+		color = console.Yellow
 	}
-	return console.Paint(w, colour, o.Summary())
+	return console.Paint(w, color, o.Summary())
 }
 
 // printMemberTable prints a row for each member. It colors whole rows, because color codes inside a cell would break
@@ -70,8 +70,8 @@ func printMemberTable(w io.Writer, o *membership.Observation) {
 	}
 
 	for i, line := range lines {
-		if colour := rowColour(o, i-1); colour != "" {
-			line = console.Paint(w, colour, line)
+		if color := rowColor(o, i-1); color != "" {
+			line = console.Paint(w, color, line)
 		}
 		fmt.Fprintln(console.Verbatim(w), line)
 	}
@@ -113,7 +113,7 @@ func memberTable(o *membership.Observation, omitted []string) []string {
 }
 
 // rowColor returns the color of a table row, or "" for no color. Row -1 is the header.
-func rowColour(o *membership.Observation, row int) string {
+func rowColor(o *membership.Observation, row int) string {
 	if row < 0 {
 		return console.Faint
 	}
@@ -145,7 +145,7 @@ func memberHealth(o *membership.Observation, m *membership.Member) string {
 	case health == membership.Healthy:
 		return "ok " + m.Latency.Round(latencyUnit(m.Latency)).String()
 	case health == membership.Down && m.Err != nil:
-		return "down: " + reasonAlone(m.Err)
+		return "down: " + shortReason(m.Err)
 	default:
 		return string(health)
 	}
@@ -161,7 +161,7 @@ func latencyUnit(d time.Duration) time.Duration {
 
 // shortReason returns the first line of an error without the endpoint prefix, because the table row already identifies
 // the member.
-func reasonAlone(err error) string {
+func shortReason(err error) string {
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	if _, reason, ok := strings.Cut(text, ": "); ok && strings.Contains(text[:len(text)-len(reason)], "://") {
 		return reason

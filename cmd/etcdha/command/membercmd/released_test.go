@@ -19,6 +19,6 @@ func TestReleasedJSON(t *testing.T) {
 		released.Fields("member --dry-run", stepsJSON{}),
 		released.Fields("member --on-step", membership.Event{}),
 		released.Fields("member status", memberStatusJSON{}),
-		released.Fields("member what-if", []momentJSON{}),
+		released.Fields("member what-if", []simulatedStateJSON{}),
 	))
 }

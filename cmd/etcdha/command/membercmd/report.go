@@ -25,19 +25,19 @@ import (
 // [membership.Reporter].
 type stepReporter struct {
 	*memberChange
-	plan    []membership.Planned // the remaining steps of the last printed plan
-	seen    *membership.Observation
-	leader  quorum.ID // the leader before the current step
-	gone    membership.Step
-	added   quorum.ID          // the new member
-	last    membership.Step    // the last completed step
-	taken   []membership.Step  // all completed steps
-	started map[quorum.ID]bool // new members whose start instructions were printed
-	written map[string]string  // content of the --out file, by member name
-	image   string             // the other members' etcd image, or "" if unknown
-	why     string             // the last printed reason for waiting
-	at      time.Time          // when waitReason was printed
-	toDo    map[string]bool    // instructions that were already shown to the user
+	plan          []membership.Planned // the remaining steps of the last printed plan
+	seen          *membership.Observation
+	leader        quorum.ID // the leader before the current step
+	lastRemoval   membership.Step
+	added         quorum.ID          // the new member
+	last          membership.Step    // the last completed step
+	taken         []membership.Step  // all completed steps
+	started       map[quorum.ID]bool // new members whose start instructions were printed
+	written       map[string]string  // content of the --out file, by member name
+	image         string             // the other members' etcd image, or "" if unknown
+	waitReason    string             // the last printed reason for waiting
+	waitPrintedAt time.Time          // when waitReason was printed
+	shownTasks    map[string]bool    // instructions that were already shown to the user
 
 	left         []string // tasks that remain for the user after an --ssh run
 	backupErr    error    // why the backup after the change failed
@@ -46,7 +46,7 @@ type stepReporter struct {
 }
 
 func newStepReporter(ch *memberChange) *stepReporter {
-	return &stepReporter{memberChange: ch, started: make(map[quorum.ID]bool), written: make(map[string]string), toDo: make(map[string]bool)}
+	return &stepReporter{memberChange: ch, started: make(map[quorum.ID]bool), written: make(map[string]string), shownTasks: make(map[string]bool)}
 }
 
 // Observed prints the plan at the start and whenever the plan changes. With --dry-run, the plan is the command's output.
@@ -58,7 +58,7 @@ func (r *stepReporter) Observed(o *membership.Observation, plan []membership.Pla
 	}
 
 	first := r.plan == nil
-	known := !first && r.remains(plan)
+	known := !first && r.isRestOfPlan(plan)
 	r.plan = plan
 
 	// With --ssh, [stepReporter.approveHosts] prints the first plan, together with the steps on the hosts.
@@ -121,7 +121,7 @@ func (r *stepReporter) unknownZones(o *membership.Observation, plan []membership
 //
 // It ignores waits and leadership transfers, because a learner can fall behind again and the leader can change on its
 // own. It also ignores the order of adjacent removals, which depends on lag and leadership.
-func (r *stepReporter) remains(plan []membership.Planned) bool {
+func (r *stepReporter) isRestOfPlan(plan []membership.Planned) bool {
 	printed := changes(r.plan)
 	for _, p := range slices.Backward(changes(plan)) {
 		i := len(printed) - 1
@@ -176,21 +176,21 @@ func (r *stepReporter) newWarnings(p membership.Planned) []string {
 // printed only once.
 func (r *stepReporter) Waiting(_ membership.Step, why string) {
 	t := cmdline.Now()
-	if why == r.why && t.Sub(r.at) < console.RepeatAfter {
+	if why == r.waitReason && t.Sub(r.waitPrintedAt) < console.RepeatAfter {
 		return
 	}
 
 	what, toDo, _ := strings.Cut(why, "\n")
 	console.Printf(r.Stderr, "   waiting: %s\n", what)
 	for line := range strings.Lines(toDo) {
-		if !r.toDo[line] {
+		if !r.shownTasks[line] {
 			console.Printf(r.Stderr, "     %s\n", option.AddTypedFlags(r.Call, strings.TrimSuffix(line, "\n")))
 		}
-		r.toDo[line] = true
+		r.shownTasks[line] = true
 	}
 
-	r.why = why
-	r.at = t
+	r.waitReason = why
+	r.waitPrintedAt = t
 }
 
 // Done records a completed step and prints the line that etcdctl would print for it.
@@ -198,9 +198,9 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	leader := r.leader
 	r.seen = o
 	r.leader = o.Leader
-	r.why = ""
+	r.waitReason = ""
 	r.last = p.Step
-	clear(r.toDo)
+	clear(r.shownTasks)
 	r.taken = append(r.taken, p.Step)
 
 	s := p.Step
@@ -209,7 +209,7 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 		s.ID = idAt(o, s.PeerURLs)
 		r.added = s.ID
 	case quorum.Remove:
-		r.gone = s
+		r.lastRemoval = s
 	case quorum.Promote:
 		r.promoted = true
 	case quorum.Heal:
@@ -228,8 +228,8 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	}
 
 	if s.Kind == quorum.AddLearner {
-		if slices.Equal(r.gone.PeerURLs, s.PeerURLs) {
-			r.replaced = r.gone.ID
+		if slices.Equal(r.lastRemoval.PeerURLs, s.PeerURLs) {
+			r.replaced = r.lastRemoval.ID
 		}
 		r.printStart(o, s)
 	}
@@ -261,8 +261,8 @@ func idAt(o *membership.Observation, urls []string) quorum.ID {
 
 // finish prints which failures the cluster survives now, and what to do next.
 func (r *stepReporter) finish(o *membership.Observation) error {
-	if r.comes != nil {
-		if err := r.install(o, idAt(o, r.comes.PeerURLs), r.comes.Name); err != nil {
+	if r.pendingLearner != nil {
+		if err := r.install(o, idAt(o, r.pendingLearner.PeerURLs), r.pendingLearner.Name); err != nil {
 			return err
 		}
 	}
@@ -277,33 +277,33 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 		for _, note := range membership.Notes(r.goal, o) {
 			fmt.Fprintln(w, console.Paint(w, console.Yellow, "  note  "+note))
 		}
-		if r.comes != nil {
-			r.printStart(o, membership.Step{Step: quorum.Step{ID: idAt(o, r.comes.PeerURLs)}, Name: r.comes.Name})
+		if r.pendingLearner != nil {
+			r.printStart(o, membership.Step{Step: quorum.Step{ID: idAt(o, r.pendingLearner.PeerURLs)}, Name: r.pendingLearner.Name})
 		}
 	}
 
 	r.printCount(o)
-	first, command := r.next(o)
+	first, command := r.suggestNext(o)
 	console.PrintThen(w, first, option.AddTypedFlags(r.Call, command))
 	return nil
 }
 
 // suggestNext returns the command that the user should run next. first describes what to do before that command, and
 // may be empty.
-func (r *stepReporter) next(o *membership.Observation) (first, command string) {
+func (r *stepReporter) suggestNext(o *membership.Observation) (first, command string) {
 	if r.last.Kind == quorum.Update && r.start.onStep == "" { // an --on-step hook would have restarted etcd
 		return "The new peer URLs were not tested. If etcd does not listen there yet, run the member restart above. Then:",
 			"etcdha member status"
 	}
 
-	if r.comes != nil {
-		if m := o.Member(idAt(o, r.comes.PeerURLs)); m != nil && m.Learner && m.Status == nil {
-			return "Start " + r.comes.Name + ", and then:", advice.Promote(r.comes.Name)
+	if r.pendingLearner != nil {
+		if m := o.Member(idAt(o, r.pendingLearner.PeerURLs)); m != nil && m.Learner && m.Status == nil {
+			return "Start " + r.pendingLearner.Name + ", and then:", advice.Promote(r.pendingLearner.Name)
 		}
 	}
 
 	findings := slices.DeleteFunc(membership.Findings(withHostCommands(o)), func(f membership.Finding) bool {
-		return r.target && f.Code == finding.LearnerReady
+		return r.hasTarget && f.Code == finding.LearnerReady
 	})
 	return "", cmp.Or(option.NextAfter(findings), "etcdha member status")
 }
@@ -312,9 +312,9 @@ func (r *stepReporter) next(o *membership.Observation) (first, command string) {
 // should not be started.
 func (r *stepReporter) finishDryRun(ctx context.Context, o *membership.Observation, err error) error {
 	if errors.Is(err, errDryRun) {
-		err = r.refused()
+		err = r.checkRefusals()
 		if r.apiservers != nil && r.rollout == nil && err == nil {
-			err = r.foresee(ctx, o)
+			err = r.previewRemovals(ctx, o)
 		}
 	}
 
@@ -331,7 +331,7 @@ func (r *stepReporter) finishDryRun(ctx context.Context, o *membership.Observati
 }
 
 // checkRefusals returns an error if a step of the plan would be refused.
-func (r *stepReporter) refused() error {
+func (r *stepReporter) checkRefusals() error {
 	for _, p := range r.plan {
 		if err := p.Refused(); err != nil && r.forceUnsafe == "" {
 			return fail.WithHint(fail.As(fail.ErrUnsafe, err), "%s", p.Remedy())
@@ -341,7 +341,7 @@ func (r *stepReporter) refused() error {
 }
 
 // previewRemovals prints which apiservers would have to stop using a member before the plan could remove it.
-func (r *stepReporter) foresee(ctx context.Context, o *membership.Observation) error {
+func (r *stepReporter) previewRemovals(ctx context.Context, o *membership.Observation) error {
 	var removed []membership.Listed
 	var lost []quorum.ID
 	for _, p := range r.plan {

@@ -74,7 +74,7 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 	if r.Settings, err = rollout.ParseSettings(o.set.Value()); err != nil {
 		return r, fmt.Errorf("--set: %w", err)
 	}
-	r.Line, r.Flags = o.repeat(c)
+	r.Line, r.Flags = o.resumeCommand(c)
 
 	sets := len(r.Settings) > 0
 	switch {
@@ -101,7 +101,7 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 
 // resumeCommand returns the command line with which another operator can resume the restart. The flags that specify the
 // change are returned separately.
-func (o *restartOptions) repeat(c *cmdline.Call) (line, flags string) {
+func (o *restartOptions) resumeCommand(c *cmdline.Call) (line, flags string) {
 	hostname, _ := os.Hostname()
 	line = "run on " + hostname + ": " + c.Name
 	for _, member := range c.Args {
@@ -180,7 +180,7 @@ func (o *restartOptions) approve(ctx context.Context, c *cmdline.Call, r *rollou
 		return nil, nil
 	}
 
-	o.backup.isNeeded = o.etcd != ""
+	o.backup.isRequired = o.etcd != ""
 	backup, err := o.backup.prepare(ctx, c)
 	if err != nil {
 		return nil, err

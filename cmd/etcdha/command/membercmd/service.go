@@ -22,8 +22,8 @@ import (
 func (r *stepReporter) printService(ctx context.Context, o *membership.Observation) {
 	_, err := os.Stat(systemd.InitDropIn)
 	isInstalled := err == nil && option.HasDefaultConfig()
-	joinsHere := r.service != nil // a joining host stays in the cluster, and already has the service
-	if !isInstalled || joinsHere || !r.format.ForPeople() {
+	isJoining := r.service != nil // a joining host stays in the cluster, and already has the service
+	if !isInstalled || isJoining || !r.format.ForPeople() {
 		return
 	}
 
@@ -34,8 +34,8 @@ func (r *stepReporter) printService(ctx context.Context, o *membership.Observati
 
 	// Print the instructions only if this host runs or ran a member. Otherwise the service is deployed on the control
 	// plane, and the etcd hosts do not need it.
-	isHere := func(name string) bool { return host.IsNamed(ctx, name) }
-	if slices.ContainsFunc(slices.Concat(members, hostsOfSteps(r.taken, quorum.Remove)), isHere) {
+	isLocal := func(name string) bool { return host.IsNamed(ctx, name) }
+	if slices.ContainsFunc(slices.Concat(members, hostsOfSteps(r.taken, quorum.Remove)), isLocal) {
 		printServiceLines(r.Stderr, r.taken, members)
 	}
 }

@@ -149,14 +149,14 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 		return r.backupErr
 	}
 
-	r.repointNext(o)
+	r.updateNextEndpoints(o)
 	return errors.Join(r.finish(o), r.backupErr)
 }
 
 // updateNextEndpoints points the suggested next command at the leader after a removal, because the user's endpoint may
 // belong to the removed member. This is unnecessary if root gave no endpoints, because root uses the host's settings,
 // which are already updated.
-func (r *stepReporter) repointNext(o *membership.Observation) {
+func (r *stepReporter) updateNextEndpoints(o *membership.Observation) {
 	leader := o.Member(o.Leader)
 	usesHost := !r.IsSet("endpoints") && r.rollout.IsRoot
 	if leader == nil || usesHost || !slices.ContainsFunc(r.plan, membership.Planned.Destructive) {

@@ -157,7 +157,7 @@ func (r *stepReporter) render(n membership.StartedMember) (string, error) {
 // reprintConfig prints the configuration of a member that has already joined, unless the command has printed it before.
 // Older runbooks redirect stdout to etcd's manifest or unit, so a repeated command would otherwise leave that file
 // empty.
-func (r *stepReporter) keepFile(o *membership.Observation) {
+func (r *stepReporter) reprintConfig(o *membership.Observation) {
 	if r.start.render == "" || r.start.out != "" || r.dryRun || !r.format.ForPeople() || len(r.started) > 0 || o == nil || r.name == "" {
 		return
 	}
@@ -206,8 +206,8 @@ func (ch *memberChange) findWAL(o *membership.Observation) error {
 	}
 
 	member := filepath.Join(ch.dataDir, "member")
-	_, none := os.Stat(member)
-	if _, err := os.Stat(filepath.Join(member, "wal")); err == nil || none != nil {
+	_, memberErr := os.Stat(member)
+	if _, err := os.Stat(filepath.Join(member, "wal")); err == nil || memberErr != nil {
 		return nil
 	}
 

@@ -83,7 +83,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 
 	lost := findLost(ctx, m, seen, before)
 	if lost != nil {
-		lost = findLost(ctx, m, seen, o.withoutOthers(ctx, c, m.Config, before))
+		lost = findLost(ctx, m, seen, o.readOwnBackups(ctx, c, m.Config, before))
 	}
 
 	var differing []membership.Finding

@@ -23,7 +23,7 @@ import (
 //
 // Call readStore before observing the members, so that no backup is newer than the observation. An unresponsive store
 // delays the call by at most [option.LiveTimeout].
-func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call, of *snapshot.Member) []clusterstatus.Store {
+func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call, member *snapshot.Member) []clusterstatus.Store {
 	if len(o.store.URLs.Value()) == 0 {
 		return nil
 	}
@@ -39,8 +39,8 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call, of
 
 	found, _ := source.Read(ctx, stores, func(ctx context.Context, s source.Store) (clusterstatus.Store, error) {
 		search := snapshot.Search{Ref: snapshot.Latest, AnyLineage: true}
-		if of != nil {
-			own, err := s.Catalog.Whose(ctx, of, nil)
+		if member != nil {
+			own, err := s.Catalog.Whose(ctx, member, nil)
 			if err != nil {
 				return clusterstatus.Store{}, err
 			}
@@ -73,7 +73,7 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call, of
 
 // readOwnBackups reads the stores again, skipping the backups of other clusters with the same name. On failure, it
 // returns the earlier result unchanged.
-func (o *memberStatusOptions) withoutOthers(
+func (o *memberStatusOptions) readOwnBackups(
 	ctx context.Context, c *cmdline.Call, config snapshot.EtcdConfig, before []clusterstatus.Store,
 ) []clusterstatus.Store {
 	cluster, err := snapshot.Connect(ctx, config, c.Log)

@@ -124,7 +124,7 @@ type memberChange struct {
 	learner bool   // --learner was given
 
 	// pendingLearner is the new member, if the user has to start and promote it after the command exits.
-	comes *membership.Step
+	pendingLearner *membership.Step
 
 	// service starts the new member on this host. It is nil if the user starts the member.
 	service *host.Service
@@ -133,7 +133,7 @@ type memberChange struct {
 	rejoins bool
 
 	// hasTarget is set if a target file specifies the voters. Any remaining learner is meant to stay a learner.
-	target bool
+	hasTarget bool
 
 	replaced   quorum.ID                // the old member whose peer URLs the new member reuses, or 0 if unknown
 	apiservers *controlplane.Apiservers // the apiservers that a removal waits for; may be nil
@@ -196,9 +196,9 @@ func (ch *memberChange) run(ctx context.Context) error {
 	if o != nil {
 		report.findImage(ctx, m, o) // prepare has not looked up the image if the plan was empty
 	}
-	defer func() { report.keepFile(o) }()
+	defer func() { report.reprintConfig(o) }()
 
-	if err == nil && ch.apiservers != nil && report.gone.ID != 0 {
+	if err == nil && ch.apiservers != nil && report.lastRemoval.ID != 0 {
 		ch.apiservers.Forget(ctx)
 	}
 
@@ -246,13 +246,13 @@ var errDryRun = errors.New("dry run: nothing will be changed")
 // approvePlan asks for confirmation before a member is removed. Without a terminal it approves the plan, so that
 // scripts written for etcdctl keep working.
 func (ch *memberChange) approvePlan(ctx context.Context, plan []membership.Planned) error {
-	var gone []string
+	var removed []string
 	for _, p := range plan {
 		if p.Destructive() {
-			gone = append(gone, p.Step.Name)
+			removed = append(removed, p.Step.Name)
 		}
 	}
-	if len(gone) > 0 && ch.apiservers != nil {
+	if len(removed) > 0 && ch.apiservers != nil {
 		if err := ch.apiservers.CheckExcused(ctx); err != nil {
 			return err
 		}
@@ -261,10 +261,10 @@ func (ch *memberChange) approvePlan(ctx context.Context, plan []membership.Plann
 	if ch.dryRun {
 		return errDryRun
 	}
-	if len(gone) == 0 {
+	if len(removed) == 0 {
 		return nil
 	}
-	return console.Approve(ctx, ch.yes, fmt.Sprintf("Remove %s?", strings.Join(gone, ", ")))
+	return console.Approve(ctx, ch.yes, fmt.Sprintf("Remove %s?", strings.Join(removed, ", ")))
 }
 
 // callOnStep handles an event from the executor. It records the members or starts the new etcd, and then passes the

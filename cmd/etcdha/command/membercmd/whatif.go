@@ -47,17 +47,17 @@ voter.`,
 }
 
 func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
-	ask := whatIfQuestion{
+	question := whatIfQuestion{
 		remove: cmdline.SplitLists(o.remove.Value()...),
 		add:    cmdline.SplitLists(o.add.Value()...),
 		lose:   cmdline.SplitLists(o.lose.Value()...),
 	}
-	if len(ask.remove)+len(ask.add)+len(ask.lose) == 0 {
+	if len(question.remove)+len(question.add)+len(question.lose) == 0 {
 		return fail.WithHint(fail.Usagef("member what-if needs --lose, --add or --remove"), "for example etcdha member what-if --lose m2,m3")
 	}
 
 	var err error
-	if ask.zones, err = option.ParseZones(o.cluster.Zones.Value()); err != nil {
+	if question.zones, err = option.ParseZones(o.cluster.Zones.Value()); err != nil {
 		return err
 	}
 
@@ -69,23 +69,23 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 
 	seen, err := m.Observe(ctx)
 	if err == nil {
-		err = option.CheckZones(seen, m.Zones, ask.add)
+		err = option.CheckZones(seen, m.Zones, question.add)
 	}
 	if err != nil {
 		return err
 	}
 
-	moments, err := ask.answer(seen)
+	states, err := question.simulate(seen)
 	if err != nil {
 		return err
 	}
 
-	done, err := o.format.Print(c.Stdout, momentsOutput(moments))
+	done, err := o.format.Print(c.Stdout, simulationOutput(states))
 	if done {
 		return err
 	}
 
-	printMoments(c.Stdout, seen, moments)
+	printSimulation(c.Stdout, seen, states)
 	for _, f := range controlplane.FindUnused(ctx, m.Client.Registry(m.Endpoints), seen, host.FindAPIServer()) {
 		console.Printf(c.Stdout, "\n  %s  %s\n", console.Paint(c.Stdout, console.Yellow, "warn"), f.Text)
 	}
@@ -93,7 +93,7 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 }
 
 // simulatedState is the state of the cluster after a simulated change.
-type moment struct {
+type simulatedState struct {
 	what  string
 	state quorum.State
 	err   error // why the change would currently be refused, or nil
@@ -106,8 +106,8 @@ type whatIfQuestion struct {
 }
 
 // simulate returns the current state of the cluster, followed by its state after each change.
-func (q whatIfQuestion) answer(o *membership.Observation) ([]moment, error) {
-	moments := []moment{{"now", o.Reported(), nil}}
+func (q whatIfQuestion) simulate(o *membership.Observation) ([]simulatedState, error) {
+	states := []simulatedState{{"now", o.Reported(), nil}}
 	for _, arg := range q.remove {
 		m, err := o.Named(arg)
 		if err != nil {
@@ -118,7 +118,7 @@ func (q whatIfQuestion) answer(o *membership.Observation) ([]moment, error) {
 		if o, refused, err = withoutMember(o, m); err != nil {
 			return nil, err
 		}
-		moments = append(moments, moment{"after remove " + m.Label(), o.Reported(), refused})
+		states = append(states, simulatedState{"after remove " + m.Label(), o.Reported(), refused})
 	}
 
 	state := o.Reported()
@@ -127,14 +127,14 @@ func (q whatIfQuestion) answer(o *membership.Observation) ([]moment, error) {
 		// These made-up IDs are too small to collide with the ID of a real member.
 		m := quorum.Member{ID: quorum.ID(i + 1), Name: name, Started: true, Answers: true, CaughtUp: true, Zone: q.zones[name]}
 		state.Members = append(slices.Clone(state.Members), m)
-		moments = append(moments, moment{"after add " + name, state, refused})
+		states = append(states, simulatedState{"after add " + name, state, refused})
 	}
 
 	if len(q.lose) == 0 {
-		return moments, nil
+		return states, nil
 	}
 	ids, err := idsOf(o, state, q.lose)
-	return append(moments, moment{"without " + strings.Join(q.lose, ", "), state.Lose(ids...), nil}), err
+	return append(states, simulatedState{"without " + strings.Join(q.lose, ", "), state.Lose(ids...), nil}), err
 }
 
 // withoutMember simulates "member remove", including any leadership transfer. It returns the resulting cluster, and the
@@ -168,21 +168,21 @@ func idsOf(o *membership.Observation, state quorum.State, names []string) ([]quo
 	return ids, nil
 }
 
-func printMoments(w io.Writer, o *membership.Observation, moments []moment) {
+func printSimulation(w io.Writer, o *membership.Observation, states []simulatedState) {
 	tab := console.NewColumns(w)
-	console.PrintRow(tab, moments[0].what, o.Summary()) // the summary has more detail than the voter count
-	for _, m := range moments[1:] {
+	console.PrintRow(tab, states[0].what, o.Summary()) // the summary has more detail than the voter count
+	for _, m := range states[1:] {
 		console.PrintRow(tab, m.what, m.state.Count())
 	}
 	_ = tab.Flush() // write errors are ignored for human-readable output
 
-	for _, m := range moments {
+	for _, m := range states {
 		if m.err != nil {
 			console.Printf(w, "\n  %s  this change would currently be refused: %v\n", console.Paint(w, console.Yellow, "warn"), m.err)
 		}
 	}
 
-	last := moments[len(moments)-1].state
+	last := states[len(states)-1].state
 	if warning := last.Count().EvenCost(); warning != "" {
 		console.Printf(w, "\n  %s  %s\n", console.Paint(w, console.Yellow, "warn"), warning)
 	}
@@ -192,17 +192,17 @@ func printMoments(w io.Writer, o *membership.Observation, moments []moment) {
 	}
 }
 
-type momentJSON struct {
+type simulatedStateJSON struct {
 	What    string         `json:"what"`
 	Quorum  countJSON      `json:"quorum"`
 	Refused string         `json:"refused,omitempty"` // why the change would currently be refused
 	Zones   []zoneLossJSON `json:"zones,omitempty"`
 }
 
-func momentsOutput(moments []moment) []momentJSON {
-	var out []momentJSON
-	for _, m := range moments {
-		j := momentJSON{What: m.what, Quorum: countOf(m.state.Count()), Zones: zonesOutput(m.state)}
+func simulationOutput(states []simulatedState) []simulatedStateJSON {
+	var out []simulatedStateJSON
+	for _, m := range states {
+		j := simulatedStateJSON{What: m.what, Quorum: countOf(m.state.Count()), Zones: zonesOutput(m.state)}
 		if m.err != nil {
 			j.Refused = m.err.Error()
 		}

@@ -41,7 +41,7 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 	}
 
 	f.Settings.Login = o.store.Settings.Login()
-	f.Configured = configured(ctx, o.store.Settings)
+	f.Configured = configuredCluster(ctx, o.store.Settings)
 	if !o.hasStore() {
 		return f, nil
 	}
@@ -58,7 +58,7 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 	o.store.WarnOfOthers(c)
 	err = o.addBackups(ctx, c, f)
 	if f.StoresAreImplied {
-		o.unusable = err
+		o.storeErr = err
 		err = nil
 	}
 	return f, err
@@ -72,7 +72,7 @@ func readCommand() *cli.Command {
 		Flags: o.store.Flags(),
 		Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 			f, err := o.newFleet(ctx, c)
-			if err := cmp.Or(err, o.unusable); err != nil {
+			if err := cmp.Or(err, o.storeErr); err != nil {
 				return err
 			}
 			return f.VerifyHere(ctx)

@@ -101,12 +101,12 @@ func printUsesOfFile(c *cmdline.Call, v *recovery.View) {
 	}
 
 	printTask(c, "To get single objects back, while the cluster keeps running (docs/objects.md)", extract)
-	printTask(c, "To restore the whole file, and lose all later writes", restoreLine(c, v))
+	printTask(c, "To restore the whole file, and lose all later writes", restoreCommandLine(c, v))
 }
 
 // restoreCommandLine returns the command that restores the snapshot file regardless of the data on the hosts. It omits
 // --yes, so that the user has to confirm again.
-func restoreLine(c *cmdline.Call, v *recovery.View) string {
+func restoreCommandLine(c *cmdline.Call, v *recovery.View) string {
 	kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "yes" || flag == "dry-run" })
 	return c.Name + c.Repeat(kept...) + v.ReplaceFlag()
 }
@@ -118,5 +118,5 @@ func refuseAtFile(ctx context.Context, c *cmdline.Call, r *recovery.Recovery) er
 		return err
 	}
 	return fail.WithHint(fail.Usagef("--at takes a time or the id of a backup, not a file"),
-		"to restore the file, and lose all later writes:\n  %s", restoreLine(c, v))
+		"to restore the file, and lose all later writes:\n  %s", restoreCommandLine(c, v))
 }

@@ -225,7 +225,7 @@ func (p *progress) report(host, line string) {
 	}
 }
 
-func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
+func (p *progress) reportWait(step *recovery.Step, limit time.Duration) {
 	p.hadWork = true
 	if p.waitingSince.IsZero() {
 		p.waitingSince = cmdline.Now()
@@ -240,11 +240,11 @@ func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
 	}
 }
 
-func (p *progress) waitingForEndpoint(limit time.Duration) {
+func (p *progress) reportEndpointWait(limit time.Duration) {
 	p.report("controlPlaneEndpoint", fmt.Sprintf("wait up to %s for this cluster to answer", limit))
 }
 
-func (p *progress) did(step *recovery.Step, took time.Duration, printed string, err error) {
+func (p *progress) finishStep(step *recovery.Step, took time.Duration, printed string, err error) {
 	p.mayGiveUp = step.Kind == recovery.SavePresent || p.mayGiveUp && step.Kind == recovery.StopAPIServer
 
 	p.mu.Lock()

@@ -36,12 +36,12 @@ func (o *recoverOptions) printEnd(ctx context.Context, v *recovery.View, hosts *
 	o.addServiceTasks(c, v, func(name string) bool { return hosts.IsHere(ctx, name) })
 	printLeft(c, o.result.Tasks, oldData)
 
-	isWhole := len(o.result.Tasks)+len(v.LeftOut()) == 0 && endpoint.IsFine()
+	isComplete := len(o.result.Tasks)+len(v.LeftOut()) == 0 && endpoint.IsFine()
 	switch {
 	case p.hadWork:
 	case v.UnusedFile() != "":
 		printUsesOfFile(c, v)
-	case isWhole:
+	case isComplete:
 		console.Printf(c.Stdout, "Nothing to do.\n")
 	}
 }

@@ -17,7 +17,7 @@ import (
 const startService = "systemctl enable --now etcdha"
 
 // addServiceTasks adds tasks to start or reinstall the etcdha service, so that scheduled backups, capture and alerts resume.
-func (o *recoverOptions) addServiceTasks(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
+func (o *recoverOptions) addServiceTasks(c *cmdline.Call, v *recovery.View, isLocal func(host string) bool) {
 	s := v.Services()
 	if len(s.Stopped) > 0 {
 		o.result.addTask("The etcdha service is stopped on "+namesOf(s.Stopped)+". To start it, run on each listed host", startService)
@@ -26,22 +26,22 @@ func (o *recoverOptions) addServiceTasks(c *cmdline.Call, v *recovery.View, isHe
 	switch installed := slices.Concat(s.Running, s.Stopped); {
 	case len(s.Missing) == 0:
 	case len(installed) > 0:
-		_, where := chooseHost(installed, isHere)
+		_, where := chooseHost(installed, isLocal)
 		o.result.addTask("The etcdha service is missing on "+namesOf(s.Missing)+". Run "+where,
 			"etcdha init"+recovery.HostsFlag(s.Missing))
 	default:
-		i, where := chooseHost(s.Missing, isHere)
+		i, where := chooseHost(s.Missing, isLocal)
 		why := "The etcdha service is missing on these hosts. " +
 			"Unless it runs elsewhere, or cron takes the backups, nothing protects the cluster.\n" +
 			"To set it up, run " + where + ", with the store's credentials and any recovery key"
 		start := cmp.Or(recovery.HostsFlag(slices.Delete(s.Missing, i, i+1)), " && "+startService)
-		o.result.addTask(why, o.initLine(c, v.Backup)+start)
+		o.result.addTask(why, o.initCommandLine(c, v.Backup)+start)
 	}
 }
 
 // chooseHost picks the host on which the user should run a command. It prefers the local host.
-func chooseHost(hosts []*recovery.Host, isHere func(host string) bool) (index int, where string) {
-	if i := slices.IndexFunc(hosts, func(h *recovery.Host) bool { return isHere(h.Name) }); i >= 0 {
+func chooseHost(hosts []*recovery.Host, isLocal func(host string) bool) (index int, where string) {
+	if i := slices.IndexFunc(hosts, func(h *recovery.Host) bool { return isLocal(h.Name) }); i >= 0 {
 		return i, "here"
 	}
 	return 0, "on " + hosts[0].Name
@@ -49,8 +49,8 @@ func chooseHost(hosts []*recovery.Host, isHere func(host string) bool) (index in
 
 // initCommandLine returns the "etcdha init" command that sets up the first host. The command works in any shell that
 // has the store's credentials.
-func (o *recoverOptions) initLine(c *cmdline.Call, b *recovery.Backup) string {
-	line := "etcdha init --store " + quotePlace(option.WithVariables(o.store.URLElsewhere(o.store.URLs.Value()[b.Store.Index])))
+func (o *recoverOptions) initCommandLine(c *cmdline.Call, b *recovery.Backup) string {
+	line := "etcdha init --store " + quoteLocation(option.WithVariables(o.store.URLElsewhere(o.store.URLs.Value()[b.Store.Index])))
 	if b.Name != option.DefaultName {
 		line += " --cluster " + text.Quote(b.Name)
 	}
@@ -64,12 +64,12 @@ func (o *recoverOptions) initLine(c *cmdline.Call, b *recovery.Backup) string {
 		given = slices.DeleteFunc(slices.Clone(given), func(file string) bool { return !hasKeyOf(file, kept.Recipients) })
 	}
 	if c.IsSet("identity") && len(given) == 1 {
-		key = quotePlace(given[0])
+		key = quoteLocation(given[0])
 	}
 	line += " --recovery-key " + key
 
 	for _, file := range o.store.VerifyKeys.Value() {
-		line += " --verify-key " + quotePlace(file)
+		line += " --verify-key " + quoteLocation(file)
 	}
 	return line
 }
@@ -89,7 +89,7 @@ func hasKeyOf(file string, recipients []string) bool {
 }
 
 // quoteLocation quotes a URL or a path for the shell. It makes a path absolute, so that it works from any directory.
-func quotePlace(place string) string {
+func quoteLocation(place string) string {
 	if path, err := filepath.Abs(place); err == nil && !strings.Contains(place, "://") {
 		place = path
 	}

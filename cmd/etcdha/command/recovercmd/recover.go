@@ -44,7 +44,7 @@ type recoverOptions struct {
 	result   result
 	wanted   recovery.Rollback // the rollback requested with --at
 	isAtFile bool              // the value of --at is a file, and is treated as the FILE argument
-	unusable error             // why the stores in the default configuration cannot be passed to the hosts
+	storeErr error             // why the stores in the default configuration cannot be passed to the hosts
 }
 
 // Command returns the "etcdha recover" command. steps are additional hidden subcommands that other packages provide.
@@ -109,7 +109,7 @@ An object that another tool has written to S3 works like a file.`,
 			yes, option.SpoolFlag(&o.spoolDir),
 			o.format.ResultFlag(),
 		}, o.store.Flags(), o.seal.KeyFlags(), o.login.Flags()),
-		Subcommands: append([]*cli.Command{lookCommand(), inspectCommand(), readCommand()}, steps...),
+		Subcommands: append([]*cli.Command{observeCommand(), inspectCommand(), readCommand()}, steps...),
 		Action:      cmdline.UrgentAction(recoverWithResult, o),
 	}
 }
@@ -181,8 +181,8 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 	}
 
 	r := &recovery.Recovery{
-		Executor: hosts, Now: cmdline.Now, Sleep: timer.Sleep, Waiting: p.waiting, Did: p.did,
-		Endpoint: hosts.Endpoint, WaitingForEndpoint: p.waitingForEndpoint,
+		Executor: hosts, Now: cmdline.Now, Sleep: timer.Sleep, Waiting: p.reportWait, Did: p.finishStep,
+		Endpoint: hosts.Endpoint, WaitingForEndpoint: p.reportEndpointWait,
 		Approve: func(v *recovery.View, again bool) (*recovery.Plan, error) {
 			plan, err := o.approve(ctx, c, v, hosts, again)
 			if err == nil {
@@ -207,7 +207,7 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 		}
 	}
 	if o.dryRun {
-		return o.try(ctx, c, r, hosts)
+		return o.runDry(ctx, c, r, hosts)
 	}
 	return o.run(ctx, c, r, hosts, p)
 }
@@ -268,10 +268,10 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 	plan, err := v.Plan()
 	isTrial := o.dryRun && err == nil && len(plan.Steps) == 0
 	informed := v.BestInformed()
-	switch why := cmp.Or(o.unusable, errors.New(informed.BackupErr)); {
+	switch why := cmp.Or(o.storeErr, errors.New(informed.BackupErr)); {
 	case !o.hasStore() || v.Backup != nil:
-	case isTrial && o.unusable != nil:
-		return nil, o.unusable
+	case isTrial && o.storeErr != nil:
+		return nil, o.storeErr
 	case isTrial: // runDry lists the unreadable store among the obstacles
 	case v.StoresAreImplied && !errors.Is(err, recovery.ErrNoData):
 		c.Log.Warn("using only the data on the hosts: the stores configured in "+o.store.Settings.File+" have no usable backup",
@@ -342,7 +342,7 @@ func (o *recoverOptions) approve(
 
 // runDry performs a dry run, which shows the plan. If the cluster needs no repair, runDry checks whether a recovery
 // would succeed. It prints any obstacles, or records in the store that the check passed.
-func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.Recovery, hosts *fleet.Fleet) error {
+func (o *recoverOptions) runDry(ctx context.Context, c *cmdline.Call, r *recovery.Recovery, hosts *fleet.Fleet) error {
 	v, err := r.Observe(ctx)
 	if err != nil {
 		return err

@@ -120,7 +120,7 @@ func (o *recoverOptions) checkReadable(v *recovery.View) error {
 	}
 
 	h := v.BestInformed()
-	err := fail.Unsafef("cannot go back to %s: %v", o.wanted.At, cmp.Or(o.unusable, errors.New(h.BackupErr)))
+	err := fail.Unsafef("cannot go back to %s: %v", o.wanted.At, cmp.Or(o.storeErr, errors.New(h.BackupErr)))
 	return fail.WithHint(err, "%s", cmp.Or(h.BackupHint, "to list all restorable moments: etcdha snapshot list --history"))
 }
 

@@ -30,7 +30,7 @@ import (
 )
 
 // configuredCluster describes the cluster in the default configuration file. It returns nil if that file is not used.
-func configured(ctx context.Context, s option.Settings) *recovery.Configured {
+func configuredCluster(ctx context.Context, s option.Settings) *recovery.Configured {
 	cluster := cmp.Or(s.Cluster, s.Live)
 	if cluster == nil || !s.IsDefault {
 		return nil
@@ -68,7 +68,7 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 
 	if cluster := o.store.Settings.Cluster; cluster != nil {
 		f.ConfigEncrypts = cluster.Encryption.Encrypts()
-		if f.WithFiles, err = absolute(cluster.WithFiles); err != nil {
+		if f.WithFiles, err = absolutePaths(cluster.WithFiles); err != nil {
 			return err
 		}
 	}
@@ -118,7 +118,7 @@ func (o *recoverOptions) addSeal(b *remote.Backups) (err error) {
 }
 
 // absolutePaths makes the paths among the --with-files values absolute, so that they work from any directory.
-func absolute(files []string) (all []string, err error) {
+func absolutePaths(files []string) (all []string, err error) {
 	for _, name := range files {
 		if name != kubeadm.Word && !installer.IsWord(name) {
 			if name, err = filepath.Abs(name); err != nil {

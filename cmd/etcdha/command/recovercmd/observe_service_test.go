@@ -13,7 +13,7 @@ func TestANamesakeGivesNoInstallation(t *testing.T) {
 	}
 	own := of("own", snapshot.Origin{Rivals: []string{"rival"}, Unrelated: []string{"unrelated"}})
 	for lineage, want := range map[string]bool{"own": false, "restored": false, "rival": true, "unrelated": true} {
-		if got := isOfNamesake(of(lineage, snapshot.Origin{}), own); got != want {
+		if got := isOfOtherCluster(of(lineage, snapshot.Origin{}), own); got != want {
 			t.Errorf("%s is a namesake: %t", lineage, got)
 		}
 	}

@@ -90,7 +90,7 @@ func backupsUpTo(ctx context.Context, catalog *snapshot.Catalog, b *recovery.Bac
 	for n := 1; n < installationDepth && len(listed) > 0 && len(all[0].Installation) == 0; n++ {
 		last := catalog.LastListed(listed)
 		older, err := catalog.Read(ctx, last)
-		isOther := err == nil && isOfNamesake(older, own)
+		isOther := err == nil && isOfOtherCluster(older, own)
 		if err == nil && !isOther && older.Encryption != nil {
 			all = slices.Insert(all, 0, older)
 		}
@@ -100,7 +100,7 @@ func backupsUpTo(ctx context.Context, catalog *snapshot.Catalog, b *recovery.Bac
 	return all
 }
 
-func isOfNamesake(b, own *snapshot.Backup) bool {
+func isOfOtherCluster(b, own *snapshot.Backup) bool {
 	isUnrelated := own.Origin != nil && slices.Contains(own.Origin.Unrelated, b.Cluster.Lineage)
 	return isUnrelated || b.Cluster.Lineage != own.Cluster.Lineage && b.IsRivalOf(own)
 }

@@ -23,8 +23,8 @@ import (
 )
 
 // observeCommand returns the hidden "recover look" command, which a recovery runs on each host to read its state.
-func lookCommand() *cli.Command {
-	o := new(lookAtHostOptions)
+func observeCommand() *cli.Command {
+	o := new(observeOptions)
 
 	o.store.Need = option.Optional
 	return &cli.Command{
@@ -38,12 +38,12 @@ func lookCommand() *cli.Command {
 				Usage: "print only which cluster answers at the controlPlaneEndpoint"},
 			&cli.StringFlag{Name: "query", Destination: &o.query, Value: "{}", Usage: "additional information to collect, as `JSON`"},
 		}, o.store.Flags()...),
-		Action: cmdline.UrgentAction(lookAtHost, o),
+		Action: cmdline.UrgentAction(observeHost, o),
 	}
 }
 
 // observeOptions are the flags of "recover look".
-type lookAtHostOptions struct {
+type observeOptions struct {
 	tried     bool
 	copies    bool
 	nodes     bool
@@ -66,7 +66,7 @@ func recordTried(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 		clusterstatus.Record{Format: snapshot.Format, Cluster: catalog.Cluster, Job: clusterstatus.RecoveryTried, Slot: at, Started: at, Finished: at, Passed: true, Etcdha: c.Version})
 }
 
-func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) error {
+func observeHost(ctx context.Context, c *cmdline.Call, o *observeOptions) error {
 	if o.copies {
 		return copyNewest(ctx, c, &o.store)
 	}
