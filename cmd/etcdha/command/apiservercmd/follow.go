@@ -20,7 +20,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// followOptions are the flags of apiserver follow.
+// followOptions are the flags of the "apiserver follow" command.
 type followOptions struct {
 	listen         string
 	period, settle time.Duration
@@ -157,7 +157,7 @@ func (o *siteOptions) configUpdate(c *cmdline.Call, f *etcdservers.File) func(co
 	return func(ctx context.Context, servers []string) error { return o.updateKubeadm(ctx, f, servers, report) }
 }
 
-// installOptions are the flags of apiserver install.
+// installOptions are the flags of the "apiserver install" command.
 type installOptions struct {
 	render, image string
 	follow        followOptions

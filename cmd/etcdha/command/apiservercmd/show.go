@@ -21,7 +21,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// showOptions are the flags of apiserver show.
+// showOptions are the flags of the "apiserver show" command.
 type showOptions struct {
 	file   string
 	format option.Format

@@ -17,7 +17,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// topologyOptions are the flags of apiserver kubeadm.
+// topologyOptions are the flags of the "apiserver kubeadm" command.
 type topologyOptions struct {
 	file, topology string
 	dryRun, yes    bool

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// logOptions are the flags of host log.
+// logOptions are the flags of the "host log" command.
 type logOptions struct{ lines int }
 
 func logCommand() *cli.Command {

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/membership/rollout"
 )
 
-// applyOptions are the flags of member apply.
+// applyOptions are the flags of the "member apply" command.
 type applyOptions struct {
 	target  string // a file name, or "-" for stdin
 	wait    time.Duration

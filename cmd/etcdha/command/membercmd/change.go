@@ -31,7 +31,7 @@ func peerURLsFlag(urls *string, usage string) cli.Flag {
 	}}
 }
 
-// promoteOptions are the flags of member promote.
+// promoteOptions are the flags of the "member promote" command.
 type promoteOptions struct {
 	backup backupOptions
 	step   stepOptions
@@ -60,7 +60,7 @@ func promoteMember(ctx context.Context, c *cmdline.Call, o *promoteOptions) erro
 	}).run(ctx)
 }
 
-// removeOptions are the flags of member remove.
+// removeOptions are the flags of the "member remove" command.
 type removeOptions struct {
 	wait    time.Duration
 	removal removalOptions
@@ -106,7 +106,7 @@ func removeMember(ctx context.Context, c *cmdline.Call, o *removeOptions) error 
 	}).run(ctx)
 }
 
-// updateOptions are the flags of member update.
+// updateOptions are the flags of the "member update" command.
 type updateOptions struct {
 	peerURLs string
 	backup   backupOptions
@@ -175,7 +175,7 @@ func moveLeader(ctx context.Context, c *cmdline.Call, o *stepOptions) error {
 	return (&memberChange{Call: c, stepOptions: o, goal: membership.MoveLeader(target), shows: []quorum.Kind{quorum.MoveLeader}}).run(ctx)
 }
 
-// addOptions are the flags of member add.
+// addOptions are the flags of the "member add" command.
 type addOptions struct {
 	peerURLs string
 	learner  bool
@@ -249,7 +249,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 	return ch.run(ctx)
 }
 
-// replaceOptions are the flags of member replace.
+// replaceOptions are the flags of the "member replace" command.
 type replaceOptions struct {
 	peerURLs        string
 	dataDir, walDir string

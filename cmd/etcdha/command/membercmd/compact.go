@@ -19,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// compactOptions are the flags of compact.
+// compactOptions are the flags of the "compact" command.
 type compactOptions struct {
 	physical bool
 	etcd     option.Connection

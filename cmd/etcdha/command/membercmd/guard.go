@@ -20,7 +20,7 @@ import (
 // restartWait is the default time to wait for a restarted etcd. It is long enough to stop and start an etcd with a large db.
 const restartWait = 3 * time.Minute
 
-// guardOptions are the flags of member guard.
+// guardOptions are the flags of the "member guard" command.
 type guardOptions struct {
 	dryRun, yes bool
 	wait        time.Duration

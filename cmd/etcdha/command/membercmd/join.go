@@ -24,7 +24,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// joinOptions are the flags of member join.
+// joinOptions are the flags of the "member join" command.
 type joinOptions struct {
 	peerURLs, dataDir, walDir string
 	setAside                  bool

@@ -20,7 +20,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// memberListOptions are the flags of member list.
+// memberListOptions are the flags of the "member list" command.
 type memberListOptions struct {
 	format      option.Format
 	consistency string // "l" for linearizable, "s" for serializable

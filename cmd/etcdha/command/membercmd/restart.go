@@ -20,7 +20,7 @@ import (
 	"github.com/etcdha/etcdha/membership/rollout"
 )
 
-// restartOptions are the flags of member restart.
+// restartOptions are the flags of the "member restart" command.
 type restartOptions struct {
 	ssh, renew  bool
 	dryRun, yes bool

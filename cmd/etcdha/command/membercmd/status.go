@@ -26,7 +26,7 @@ import (
 // quorum, but keeps a slow store from delaying the operator any further.
 const verdictWait = 20 * time.Second
 
-// memberStatusOptions are the flags of member status.
+// memberStatusOptions are the flags of the "member status" command.
 type memberStatusOptions struct {
 	hash    bool
 	format  option.Format

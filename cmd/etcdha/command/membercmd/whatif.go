@@ -19,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// whatIfOptions are the flags of member what-if. The lists contain comma-separated names.
+// whatIfOptions are the flags of the "member what-if" command. The lists contain comma-separated names.
 type whatIfOptions struct {
 	lose, add, remove cli.StringSlice
 	format            option.Format

@@ -190,7 +190,7 @@ func copyNewest(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 	return err
 }
 
-// inspectOptions are the flags of recover inspect.
+// inspectOptions are the flags of the "recover inspect" command.
 type inspectOptions struct {
 	spoolDir string
 	moment   option.Moment

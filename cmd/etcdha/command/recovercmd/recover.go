@@ -24,7 +24,7 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 )
 
-// recoverOptions are the flags of recover.
+// recoverOptions are the flags of the "recover" command.
 type recoverOptions struct {
 	firstPlan sync.Once
 

@@ -130,7 +130,7 @@ func absolutePaths(files []string) (all []string, err error) {
 	return all, nil
 }
 
-// stores returns the stores in a form that other hosts can use, and adds the user's credentials to the shell argument.
+// stores returns the stores in a form that other hosts can use, and adds the user's credentials to the given environment.
 // It skips a store whose credentials cannot be read, and fails only if no store is left.
 func (o *recoverOptions) stores(c *cmdline.Call, shell remote.Environment) (all []remote.Store, _ error) {
 	given := o.store.URLs.Value()
