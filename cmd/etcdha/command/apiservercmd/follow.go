@@ -222,13 +222,15 @@ func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 	}
 
 	a := &apiserver.Agent{FS: host.Root, File: f, Follow: name, Image: o.image, Listen: o.follow.listen}
-	if a.Copies, err = filepath.Abs(site.copies); err != nil {
+	a.Copies, err = filepath.Abs(site.copies)
+	if err != nil {
 		return nil, err
 	}
 
 	if kubeconfig := site.kubeconfig.Find(); kubeconfig != "" && (site.kubeconfig != "" || o.render == renderPod) {
 		// A pod needs even the default kubeconfig mounted as a volume. A systemd unit finds the default without a flag.
-		if a.Kubeconfig, err = filepath.Abs(kubeconfig); err != nil {
+		a.Kubeconfig, err = filepath.Abs(kubeconfig)
+		if err != nil {
 			return nil, err
 		}
 	}

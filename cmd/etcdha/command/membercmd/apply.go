@@ -64,7 +64,8 @@ func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
 	}
 
 	if !o.step.dryRun {
-		if ch.backupBefore, err = o.ssh.backup.prepare(ctx, c); err != nil {
+		ch.backupBefore, err = o.ssh.backup.prepare(ctx, c)
+		if err != nil {
 			return err
 		}
 	}

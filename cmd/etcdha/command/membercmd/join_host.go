@@ -128,7 +128,8 @@ func (j *joiner) identify(ctx context.Context, o *membership.Observation) error 
 		j.urls = local[0].PeerURLs
 		j.name = cmp.Or(local[0].Name, j.name)
 	default:
-		if j.urls, err = host.PeerURLLike(o.Listed()[0].PeerURLs[0]); err != nil {
+		j.urls, err = host.PeerURLLike(o.Listed()[0].PeerURLs[0])
+		if err != nil {
 			return err
 		}
 	}

@@ -46,7 +46,12 @@ type stepReporter struct {
 }
 
 func newStepReporter(ch *memberChange) *stepReporter {
-	return &stepReporter{memberChange: ch, started: make(map[quorum.ID]bool), written: make(map[string]string), shownTasks: make(map[string]bool)}
+	return &stepReporter{
+		memberChange: ch,
+		started:      make(map[quorum.ID]bool),
+		written:      make(map[string]string),
+		shownTasks:   make(map[string]bool),
+	}
 }
 
 // Observed prints the plan at the start and whenever the plan changes. With --dry-run, the plan is the command's output.

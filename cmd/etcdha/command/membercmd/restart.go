@@ -71,7 +71,8 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 		o.etcd = ""
 	}
 
-	if r.Settings, err = rollout.ParseSettings(o.set.Value()); err != nil {
+	r.Settings, err = rollout.ParseSettings(o.set.Value())
+	if err != nil {
 		return r, fmt.Errorf("--set: %w", err)
 	}
 	r.Line, r.Flags = o.resumeCommand(c)

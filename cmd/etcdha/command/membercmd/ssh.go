@@ -86,7 +86,8 @@ func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshG
 	ch.cluster.KeepsCertificates = true // this host may leave the cluster and lose its certificate files
 
 	if !ch.dryRun {
-		if ch.backupBefore, err = o.backup.prepare(ctx, ch.Call); err != nil {
+		ch.backupBefore, err = o.backup.prepare(ctx, ch.Call)
+		if err != nil {
 			return err
 		}
 	}
@@ -105,7 +106,8 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	}
 	defer r.rollout.Close()
 
-	if r.goal, err = r.sshGoal(r.rollout); err != nil {
+	r.goal, err = r.sshGoal(r.rollout)
+	if err != nil {
 		return err
 	}
 	e.Apiservers = r.rollout
@@ -307,7 +309,8 @@ func (r *stepReporter) finishHosts(ctx context.Context, o *membership.Observatio
 		}
 	}
 
-	if r.left, err = r.rollout.Finish(ctx, o); err != nil {
+	r.left, err = r.rollout.Finish(ctx, o)
+	if err != nil {
 		return err
 	}
 	if r.apiservers != nil {

@@ -139,7 +139,8 @@ func (r *stepReporter) findImage(ctx context.Context, m *option.Cluster, o *memb
 	}
 
 	var err error
-	if r.image, err = registry.EtcdImage(ctx, membership.NewMember(o, 0, "").Version); err != nil {
+	r.image, err = registry.EtcdImage(ctx, membership.NewMember(o, 0, "").Version)
+	if err != nil {
 		console.Printf(r.Stderr, "   cannot determine which etcd image the other members use: %v\n", err)
 	}
 }

@@ -177,7 +177,8 @@ func (ch *memberChange) run(ctx context.Context) error {
 	}
 
 	if ch.removal != nil {
-		if ch.apiservers, err = ch.removal.find(m, ch.Stderr); err != nil {
+		ch.apiservers, err = ch.removal.find(m, ch.Stderr)
+		if err != nil {
 			return err
 		}
 	}

@@ -57,7 +57,8 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 	}
 
 	var err error
-	if question.zones, err = option.ParseZones(o.cluster.Zones.Value()); err != nil {
+	question.zones, err = option.ParseZones(o.cluster.Zones.Value())
+	if err != nil {
 		return err
 	}
 

@@ -63,7 +63,10 @@ func recordTried(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 	catalog := stores.Open[0].Catalog
 	at := cmdline.Now().UTC().Truncate(time.Second)
 	return catalog.AddJobRecord(ctx, snapshot.JobRecord{Job: string(clusterstatus.RecoveryTried), Slot: at},
-		clusterstatus.Record{Format: snapshot.Format, Cluster: catalog.Cluster, Job: clusterstatus.RecoveryTried, Slot: at, Started: at, Finished: at, Passed: true, Etcdha: c.Version})
+		clusterstatus.Record{
+			Format: snapshot.Format, Cluster: catalog.Cluster, Job: clusterstatus.RecoveryTried,
+			Slot: at, Started: at, Finished: at, Passed: true, Etcdha: c.Version,
+		})
 }
 
 func observeHost(ctx context.Context, c *cmdline.Call, o *observeOptions) error {

@@ -164,7 +164,8 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 
 	if len(c.Args) > 0 {
 		var file io.Closer
-		if hosts.File, file, err = o.openFile(ctx, c); err != nil {
+		hosts.File, file, err = o.openFile(ctx, c)
+		if err != nil {
 			return err
 		}
 		defer file.Close()

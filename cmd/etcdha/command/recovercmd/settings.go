@@ -47,10 +47,12 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 	if o.store.HasCluster(c) {
 		b.Cluster = o.store.Cluster
 	}
-	if b.Identities, err = readKeys("identity", o.store.Identities.Value()); err != nil {
+	b.Identities, err = readKeys("identity", o.store.Identities.Value())
+	if err != nil {
 		return err
 	}
-	if b.VerifyKeys, err = readKeys("verify-key", o.store.VerifyKeys.Value()); err != nil {
+	b.VerifyKeys, err = readKeys("verify-key", o.store.VerifyKeys.Value())
+	if err != nil {
 		return err
 	}
 
@@ -68,7 +70,8 @@ func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fle
 
 	if cluster := o.store.Settings.Cluster; cluster != nil {
 		f.ConfigEncrypts = cluster.Encryption.Encrypts()
-		if f.WithFiles, err = absolutePaths(cluster.WithFiles); err != nil {
+		f.WithFiles, err = absolutePaths(cluster.WithFiles)
+		if err != nil {
 			return err
 		}
 	}
@@ -216,7 +219,8 @@ func portable(rawURL string, secrets map[string]string) (s remote.Store, err err
 	kind, _, _ := kinds.Find(rawURL)
 	for _, secret := range kind.Credentials.Secrets {
 		if file := secrets[secret.Name]; secret.File && file != "" {
-			if s.SecretFiles[secret.Name], err = textfile.Read(file); err != nil {
+			s.SecretFiles[secret.Name], err = textfile.Read(file)
+			if err != nil {
 				return s, fail.Usagef("%s: %w", secret.Name, err)
 			}
 		}
