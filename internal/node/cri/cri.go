@@ -1,5 +1,5 @@
-// Package cri finds and ends the containers of static pods, through the Container Runtime Interface of Kubernetes. It needs neither kubelet nor
-// an apiserver, and it never returns a Pod that kubelet has from an apiserver.
+// Package cri finds and stops the containers of static pods through the Container Runtime Interface of Kubernetes. It
+// works without kubelet and kube-apiserver. It never returns a pod that kubelet received from kube-apiserver.
 package cri
 
 import (
@@ -17,10 +17,12 @@ import (
 	api "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// requestTimeout is generous for a local socket, because the host may be overloaded.
+// requestTimeout is the time limit for a request to the runtime. It is generous for a local socket, because the host
+// may be overloaded.
 const requestTimeout = 20 * time.Second
 
-// sourceAnnotation is "file" on the sandbox of a static pod; see ConfigSourceAnnotationKey in kubelet.
+// sourceAnnotation is the annotation that records where kubelet found a pod. Its value is "file" for a static pod. See
+// ConfigSourceAnnotationKey in kubelet.
 const sourceAnnotation = "kubernetes.io/config.source"
 
 // Runtime is the connection to a container runtime.
@@ -30,7 +32,7 @@ type Runtime struct {
 	client api.RuntimeServiceClient
 }
 
-// Open returns the runtime at a socket. It connects at the first request.
+// Open returns a client for the runtime that listens on socket. The client connects at the first request.
 func Open(socket string) (*Runtime, error) {
 	conn, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -39,15 +41,20 @@ func Open(socket string) (*Runtime, error) {
 	return &Runtime{socket: socket, conn: conn, client: api.NewRuntimeServiceClient(conn)}, nil
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (r *Runtime) Close() { _ = r.conn.Close() }
 
-// Sandbox is one instance of a static pod. kubelet makes a new one for a changed manifest, and after a reboot.
+// Sandbox is one instance of a static pod. kubelet creates a new sandbox when the manifest changes, and after a reboot.
 type Sandbox struct {
-	ID         string
-	Namespace  string
-	Name       string // that of the manifest, a hyphen, and that of the node
-	Ready      bool   // containers can start in it
+	ID        string
+	Namespace string
+
+	// Name is the pod name from the manifest, followed by a hyphen and the node name.
+	Name string
+
+	// Ready is true if containers can start in the sandbox.
+	Ready bool
+
 	Containers []Container
 }
 
@@ -56,18 +63,22 @@ type Container struct {
 	ID      string
 	Name    string
 	Created time.Time
+
+	// Running and Exited are both false if the container has not started yet, or if its state is unknown.
 	Running bool
-	Exited  bool // a container that does neither has not started yet, or its state is unknown
+	Exited  bool
 }
 
-// StaticPods returns the sandboxes of static pods for which is returns true, with their containers.
+// StaticPods returns the sandboxes of the matching static pods, with their containers.
 func (r *Runtime) StaticPods(ctx context.Context, is func(namespace, name string) bool) ([]Sandbox, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	list, err := r.client.ListPodSandbox(ctx, &api.ListPodSandboxRequest{})
 	if err != nil {
 		return nil, r.failed("list the pods", err)
 	}
+
 	var all []Sandbox
 	for _, item := range list.GetItems() {
 		s := Sandbox{
@@ -77,6 +88,7 @@ func (r *Runtime) StaticPods(ctx context.Context, is func(namespace, name string
 		if item.GetAnnotations()[sourceAnnotation] != "file" || !is(s.Namespace, s.Name) {
 			continue
 		}
+
 		containers, err := r.client.ListContainers(ctx, &api.ListContainersRequest{Filter: &api.ContainerFilter{PodSandboxId: s.ID}})
 		if err != nil {
 			return nil, r.failed("list the containers of "+s.Name, err)
@@ -87,12 +99,14 @@ func (r *Runtime) StaticPods(ctx context.Context, is func(namespace, name string
 				Running: c.GetState() == api.ContainerState_CONTAINER_RUNNING, Exited: c.GetState() == api.ContainerState_CONTAINER_EXITED,
 			})
 		}
+
 		all = append(all, s)
 	}
+
 	return all, nil
 }
 
-// Active reports whether a container of the sandbox runs, or can start in it.
+// Active reports whether the sandbox has a running container or is ready to start containers.
 func (s Sandbox) Active() bool {
 	return s.Ready || slices.ContainsFunc(s.Containers, func(c Container) bool { return c.Running })
 }
@@ -101,11 +115,14 @@ func (s Sandbox) Active() bool {
 func (r *Runtime) Stop(ctx context.Context, s Sandbox, grace time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, grace+requestTimeout)
 	defer cancel()
+
 	for _, c := range s.Containers {
-		if c.Running && grace > 0 { // if this fails, the next request kills the container
+		if c.Running && grace > 0 {
+			// If this request fails, StopPodSandbox below kills the container.
 			_, _ = r.client.StopContainer(ctx, &api.StopContainerRequest{ContainerId: c.ID, Timeout: int64(grace / time.Second)})
 		}
 	}
+
 	_, err := r.client.StopPodSandbox(ctx, &api.StopPodSandboxRequest{PodSandboxId: s.ID})
 	if err != nil && status.Code(err) != codes.NotFound {
 		return r.failed("stop "+s.Name, err)
@@ -113,25 +130,31 @@ func (r *Runtime) Stop(ctx context.Context, s Sandbox, grace time.Duration) erro
 	return nil
 }
 
-// Details is what the runtime knows of one container.
+// Details holds what the runtime reports about one container.
 type Details struct {
-	Started time.Time // zero if it never started
+	Started time.Time // zero if the container never started
 	LogPath string
-	Args    []string // of its process; none if the runtime does not report them, as containerd and CRI-O do
+
+	// Args is the command line of the container's process. containerd and CRI-O report it. It may be empty with other runtimes.
+	Args []string
 }
 
-// Details returns those of a container.
+// Details asks the runtime for the details of a container.
 func (r *Runtime) Details(ctx context.Context, c Container) (Details, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	answer, err := r.client.ContainerStatus(ctx, &api.ContainerStatusRequest{ContainerId: c.ID, Verbose: true})
 	if err != nil {
 		return Details{}, r.failed("inspect the container "+c.Name, err)
 	}
+
+	// The CRI does not specify the format of the verbose information, so parse errors are ignored.
 	var info struct {
 		RuntimeSpec struct{ Process struct{ Args []string } }
 	}
-	_ = json.Unmarshal([]byte(answer.GetInfo()["info"]), &info) // the CRI does not specify it
+	_ = json.Unmarshal([]byte(answer.GetInfo()["info"]), &info)
+
 	d := Details{LogPath: answer.GetStatus().GetLogPath(), Args: info.RuntimeSpec.Process.Args}
 	if started := answer.GetStatus().GetStartedAt(); started > 0 {
 		d.Started = time.Unix(0, started)
@@ -139,13 +162,14 @@ func (r *Runtime) Details(ctx context.Context, c Container) (Details, error) {
 	return d, nil
 }
 
-// pullTimeout allows for 100 MB on a slow link.
+// pullTimeout is the time limit for pulling an image. It allows for 100 MB on a slow link.
 const pullTimeout = 2 * time.Minute
 
-// EnsureImage pulls an image unless the runtime has it. It does not have the credentials of kubelet.
+// EnsureImage pulls an image unless the runtime already has it. The pull does not use kubelet's registry credentials.
 func (r *Runtime) EnsureImage(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
+
 	images, image := api.NewImageServiceClient(r.conn), &api.ImageSpec{Image: name}
 	found, err := images.ImageStatus(ctx, &api.ImageStatusRequest{Image: image})
 	if err == nil && found.GetImage() == nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// settings are the files of kubeadm that can name the socket, by descending priority. They override the configuration of kubelet.
+// settingsFiles are the kubeadm files that can specify the runtime's socket, by descending priority. They override
+// kubelet's configuration file.
 var settings = []string{
 	"etc/default/kubelet", "etc/sysconfig/kubelet", "var/lib/kubelet/kubeadm-flags.env", kubeadmversion.SocketFile,
 }
@@ -20,16 +21,17 @@ var settings = []string{
 // setting matches --container-runtime-endpoint, containerRuntimeEndpoint and crictl's runtime-endpoint, outside of comments.
 var setting = regexp.MustCompile(`(?mi)^[^#\n]*runtime-?endpoint["']?[=: \t]+["']?(?:unix://)?(/[^\s"',]+)`)
 
-// usual are the sockets at which kubeadm looks, too, with the names of their runtimes in the status of a Node.
+// defaultSockets are the well-known runtime sockets, which kubeadm also tries. Each runtime is named as in the status of a Node.
 var usual = []struct{ runtime, socket string }{
 	{"containerd", "/run/containerd/containerd.sock"}, {"cri-o", "/run/crio/crio.sock"}, {"docker", "/run/cri-dockerd.sock"},
 }
 
-// Socket returns the path of the socket at which the kubelet of a host reaches its container runtime, or "" if nothing shows one.
+// Socket returns the path of the container runtime socket that the host's kubelet uses, or "" if no socket is found.
 func Socket(root fs.FS) string {
 	if named := namedSockets(root); len(named) > 0 {
 		return named[0]
 	}
+
 	for _, u := range usual {
 		if exists(root, u.socket) {
 			return u.socket
@@ -38,14 +40,19 @@ func Socket(root fs.FS) string {
 	return ""
 }
 
-// Choose returns the socket for a new kubelet. It prefers the socket in the host's settings, then the runtime of the old Nodes.
-// Without a setting, it returns "" if the host has fewer than two sockets, and an error if the old Nodes do not select exactly one.
+// Choose returns the container runtime socket for a new kubelet. runtimes names the runtimes that the cluster's Nodes
+// used before.
+//
+// An existing socket that is named in the host's settings always wins. Otherwise, Choose returns "" if the host has
+// fewer than two sockets. If the host has several sockets, exactly one must belong to runtimes, or Choose returns an
+// error.
 func Choose(root fs.FS, runtimes []string) (string, error) {
 	for _, socket := range namedSockets(root) {
 		if exists(root, socket) {
 			return socket, nil
 		}
 	}
+
 	var present, asBefore []string
 	for _, u := range usual {
 		if !exists(root, u.socket) {
@@ -56,6 +63,7 @@ func Choose(root fs.FS, runtimes []string) (string, error) {
 			asBefore = append(asBefore, u.socket)
 		}
 	}
+
 	switch {
 	case len(present) < 2:
 		return "", nil
@@ -66,7 +74,7 @@ func Choose(root fs.FS, runtimes []string) (string, error) {
 		"find out which socket kubelet uses, and set it in /etc/crictl.yaml, for example: runtime-endpoint: unix://%s", present[0])
 }
 
-// namedSockets returns the sockets in the settings of kubelet, and then that of crictl.
+// configuredSockets returns the sockets named in kubelet's settings, followed by the socket named in crictl's settings.
 func namedSockets(root fs.FS) []string {
 	sockets := socketsIn(root, settings...)
 	if socket := strings.TrimPrefix(staticpod.ReadKubelet(root).Runtime, "unix://"); strings.HasPrefix(socket, "/") {
@@ -77,7 +85,7 @@ func namedSockets(root fs.FS) []string {
 
 func socketsIn(root fs.FS, files ...string) (sockets []string) {
 	for _, name := range files {
-		text, _ := textfile.ReadFS(root, name) // most hosts have only some of them
+		text, _ := textfile.ReadFS(root, name) // most hosts lack some of these files
 		if found := setting.FindSubmatch(text); found != nil {
 			sockets = append(sockets, string(found[1]))
 		}

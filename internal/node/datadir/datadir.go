@@ -1,5 +1,5 @@
-// Package datadir finds the files of etcd members on this host, and reads to which
-// member they belong. It writes nothing.
+// Package datadir finds the files of etcd members on this host, and reads which member they belong to. Only
+// [Files.CreateWAL] writes to disk.
 package datadir
 
 import (
@@ -28,31 +28,31 @@ import (
 // Default is where kubeadm and most packages keep the data of etcd.
 const Default = "/var/lib/etcd"
 
-// ThrowawayPrefix begins the name of a directory with temporary members, such as those of a rehearsal.
+// ThrowawayPrefix is the name prefix of directories that hold temporary members, for example during a rehearsal.
 const ThrowawayPrefix = "etcdha-throwaway-"
 
-// Standby is the directory in a data directory in which etcdha restore follow keeps its db.
+// Standby is the subdirectory of a data directory where "etcdha restore follow" keeps its db.
 const Standby = "standby"
 
-// ErrHasMember means that a data directory was expected to be free, and contains a member.
+// ErrHasMember means that a data directory was expected to be unused, but contains a member's data.
 var ErrHasMember = errors.New("data directory already contains etcd data")
 
-// Files are the files of a member.
+// Files holds the paths of a member's db and WAL.
 type Files struct {
-	DB  string // file
-	WAL string // directory, which can be outside of the data directory
-	PID int    // of the process that has them open; 0: unknown
+	DB  string // path of the db file
+	WAL string // path of the WAL directory, which may be outside the data directory
+	PID int    // process that has the files open, or 0 if unknown
 }
 
-// In returns the files of a data directory that has its WAL inside.
+// In returns the default paths of the db and the WAL in the data directory dir.
 func In(dir string) Files {
 	return Files{DB: filepath.Join(dir, "member", "snap", "db"), WAL: filepath.Join(dir, "member", "wal")}
 }
 
-// Owner is the member to which files belong.
+// Owner holds the ids of the member and the cluster that a data directory belongs to.
 type Owner struct{ Member, Cluster uint64 }
 
-// Owner reads the ids from the WAL. Without a WAL, the error is [fs.ErrNotExist].
+// Owner reads the member id and the cluster id from the WAL. If there is no WAL, the error is [fs.ErrNotExist].
 func (f Files) Owner() (Owner, error) {
 	logs, err := f.logs()
 	if err != nil {
@@ -61,8 +61,10 @@ func (f Files) Owner() (Owner, error) {
 	return ownerIn(logs[0])
 }
 
-// IsEmptied reports whether a data directory exists and has no WAL, without which etcd treats it as new. walDir is "" unless the WAL
-// has a directory of its own. A directory that is missing or unreadable does not count, because a sandbox may hide it.
+// IsEmptied reports whether a data directory exists but has no WAL. etcd treats such a directory as new. walDir is ""
+// unless the WAL has a separate directory.
+//
+// IsEmptied returns false for a missing or unreadable directory, because a sandbox may be hiding the directory.
 func IsEmptied(dir, walDir string) bool {
 	_, err := os.ReadDir(cmp.Or(walDir, dir))
 	if err != nil {
@@ -73,31 +75,34 @@ func IsEmptied(dir, walDir string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// logs returns the files of the WAL, the oldest first.
+// walFiles returns the paths of the WAL files, oldest first.
 func (f Files) logs() (names []string, err error) {
 	entries, err := os.ReadDir(f.WAL)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, entry := range entries {
 		if strings.HasSuffix(entry.Name(), ".wal") && entry.Type().IsRegular() { // opening a pipe would block
 			names = append(names, filepath.Join(f.WAL, entry.Name()))
 		}
 	}
+
 	if len(names) == 0 {
 		return nil, &fs.PathError{Op: "find a WAL in", Path: f.WAL, Err: fs.ErrNotExist}
 	}
 	return names, nil
 }
 
-// ownerIn reads the second record of a WAL file. Every file begins with a checksum and
-// then the ids.
+// readOwner reads the member id and the cluster id from a WAL file. In every WAL file, the first record is a checksum
+// and the second record holds the ids.
 func ownerIn(name string) (Owner, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return Owner{}, err
 	}
 	defer f.Close()
+
 	decoder := wal.NewDecoder(fileutil.NewFileReader(f))
 	var sum, ids walpb.Record
 	if err := decoder.Decode(&sum); err != nil {
@@ -107,6 +112,7 @@ func ownerIn(name string) (Owner, error) {
 	if err := decoder.Decode(&ids); err != nil {
 		return Owner{}, fmt.Errorf("read WAL %s: %w", name, err)
 	}
+
 	var metadata etcdserverpb.Metadata
 	if err := proto.Unmarshal(ids.Data, &metadata); err != nil || ids.GetType() != wal.MetadataType {
 		return Owner{}, fmt.Errorf("read WAL %s: %w", name,
@@ -115,13 +121,14 @@ func ownerIn(name string) (Owner, error) {
 	return Owner{Member: metadata.GetNodeID(), Cluster: metadata.GetClusterID()}, nil
 }
 
-// Logged reports whether the newest files of the WAL contain mark. The member may have begun
-// another one right after it has written the mark.
+// Logged reports whether either of the two newest WAL files contains mark. It checks two files because the member may
+// have started a new file right after writing the mark.
 func (f Files) Logged(mark []byte) (bool, error) {
 	logs, err := f.logs()
 	if err != nil {
 		return false, err
 	}
+
 	for _, name := range slices.Backward(logs[max(0, len(logs)-2):]) {
 		if found, err := contains(name, mark); found || err != nil {
 			return found, err
@@ -136,7 +143,8 @@ func contains(name string, mark []byte) (bool, error) {
 		return false, err
 	}
 	defer f.Close()
-	buf, kept := make([]byte, 1<<20), 0 // kept are the last bytes, in which mark can begin
+
+	buf, kept := make([]byte, 1<<20), 0
 	for {
 		n, err := f.Read(buf[kept:])
 		if err == io.EOF {
@@ -145,10 +153,13 @@ func contains(name string, mark []byte) (bool, error) {
 		if err != nil {
 			return false, err
 		}
+
 		read := buf[:kept+n]
 		if bytes.Contains(read, mark) {
 			return true, nil
 		}
+
+		// Keep the last bytes, because mark may span two reads.
 		kept = copy(buf, read[max(0, len(read)-len(mark)+1):])
 	}
 }
@@ -162,13 +173,17 @@ func InUse(db string) bool {
 	return errors.Is(err, unix.EWOULDBLOCK)
 }
 
-// CreateWAL writes a WAL that has only the ids of a new member, as etcd does at its first start (bootstrapNewWAL in its source).
-// Such an etcd needs no other member in --initial-cluster: it answers the leader at the URL in the leader's messages (rafthttp/remote.go).
+// CreateWAL writes a WAL that contains only the ids of a new member, as etcd does at its first start (see
+// bootstrapNewWAL in etcd).
+//
+// An etcd with such a WAL needs no other member in --initial-cluster. It learns the leader's URL from the leader's
+// messages (see rafthttp/remote.go).
 func (f Files) CreateWAL(o Owner) error {
 	metadata, err := proto.Marshal(&etcdserverpb.Metadata{NodeID: &o.Member, ClusterID: &o.Cluster})
 	if err != nil {
 		return err
 	}
+
 	w, err := wal.Create(zap.NewNop(), f.WAL, metadata)
 	if err != nil {
 		return fmt.Errorf("create a WAL in %s: %w", f.WAL, err)

@@ -21,7 +21,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// RunningHasV2Keys is [Files.HasV2Keys] for the members of a cluster that run on this host. known is false if none could be read.
+// RunningHasV2Keys calls [Files.HasV2Keys] for the members of a cluster that run on this host. known is false if no
+// member's files could be read.
 func RunningHasV2Keys(cluster uint64) (found, known bool) {
 	for _, files := range Running() {
 		if owner, err := files.Owner(); err != nil || owner.Cluster != cluster {
@@ -34,22 +35,26 @@ func RunningHasV2Keys(cluster uint64) (found, known bool) {
 	return found, known
 }
 
-// HasV2Keys reports whether a member of etcd 3.5 has keys of the v2 API, or writes of them that it would repeat: in its newest
-// raft snapshot, or in its log since then. It looks where etcdutl check v2store does, which needs a member that is stopped.
+// HasV2Keys reports whether an etcd 3.5 member has keys of the v2 API. It checks the newest raft snapshot for such
+// keys, and the later WAL entries for v2 writes that etcd would replay. "etcdutl check v2store" checks the same places,
+// but needs a stopped member.
 func (f Files) HasV2Keys() (bool, error) {
 	since := uint64(0)
 	names, _ := filepath.Glob(filepath.Join(filepath.Dir(f.DB), "*.snap")) // the pattern is valid
 	logs, logsErr := f.logs()
 	for _, name := range slices.Concat(names, logs) {
-		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // a pipe would block
+		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 			return false, fmt.Errorf("%s is not a regular file", name)
 		}
 	}
-	if len(names) > 0 { // a young member has none
-		newest, err := snap.Read(zap.NewNop(), slices.Max(names)) // they begin with the term and the index
+
+	if len(names) > 0 { // a new member has no raft snapshot yet
+		// The file names start with the term and the index, so the newest snapshot sorts last.
+		newest, err := snap.Read(zap.NewNop(), slices.Max(names))
 		if err != nil {
 			return false, fmt.Errorf("read a raft snapshot: %w", err)
 		}
+
 		store := v2store.New()
 		if err := store.Recovery(newest.GetData()); err != nil {
 			return false, fmt.Errorf("read the v2 keys in a raft snapshot: %w", err)
@@ -57,8 +62,10 @@ func (f Files) HasV2Keys() (bool, error) {
 		if own, err := membership.IsMetaStoreOnly(store); err != nil || !own {
 			return err == nil, err
 		}
+
 		since = newest.GetMetadata().GetIndex()
 	}
+
 	if logsErr != nil {
 		return false, logsErr
 	}
@@ -67,26 +74,29 @@ func (f Files) HasV2Keys() (bool, error) {
 			return found, err
 		}
 	}
+
 	return false, nil
 }
 
-// writesV2Keys reports whether a file of the WAL has a request of the v2 API behind an index.
+// writesV2Keys reports whether a WAL file contains a v2 API request whose raft index is greater than since.
 func writesV2Keys(name string, since uint64) (bool, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return false, err
 	}
 	defer f.Close()
+
 	decoder := wal.NewDecoder(fileutil.NewFileReader(f))
 	for {
 		var record walpb.Record
 		err := decoder.Decode(&record)
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // the member writes the last one just now
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // the member may still be writing the last record
 			return false, nil
 		}
 		if err != nil {
 			return false, fmt.Errorf("read WAL %s: %w", name, err)
 		}
+
 		switch record.GetType() {
 		case wal.CrcType:
 			decoder.UpdateCRC(record.GetCrc())
@@ -102,12 +112,16 @@ func writesV2Keys(name string, since uint64) (bool, error) {
 	}
 }
 
-// changesV2Keys reports whether a request is one of the v2 API: a Request of etcd 3.5, or field 2 of its InternalRaftRequest, both of
-// which etcd 3.7 does not have any more. etcd 3.5 itself uses them for the names of members and for the version of the cluster.
+// changesV2Keys reports whether request is a user's v2 API request. It ignores the v2 requests with which etcd 3.5
+// itself stores member names and the cluster version.
+//
+// In etcd 3.5, a v2 request is a Request message, either alone or as field 2 of an InternalRaftRequest. etcd 3.7 has
+// removed both definitions, so the fields are decoded by number.
 func changesV2Keys(request []byte) bool {
 	if inner := field(request, 2); field(inner, 3) != nil {
 		request = inner
 	}
+
 	method, path := string(field(request, 2)), string(field(request, 3))
 	return method != "" && (method != "PUT" || path != "/0/version" && !strings.HasPrefix(path, "/0/members/"))
 }
@@ -120,10 +134,12 @@ func field(message []byte, number protowire.Number) []byte {
 			return nil
 		}
 		message = message[n:]
+
 		if found == number && kind == protowire.BytesType {
 			value, _ := protowire.ConsumeBytes(message)
 			return value
 		}
+
 		if n = protowire.ConsumeFieldValue(found, kind, message); n < 0 {
 			return nil
 		}

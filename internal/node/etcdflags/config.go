@@ -12,29 +12,36 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// The keys of a configuration file are mostly the names of the flags. These are the exceptions (server/embed/config.go of etcd 3.5 to 3.7).
+// Most keys in etcd's configuration file have the same names as the flags. These variables describe the exceptions (see
+// server/embed/config.go in etcd 3.5 to 3.7).
 var (
-	// securityKey matches the keys in the sections for TLS. The flags for peers have a prefix.
+	// securityKey matches the keys in the two TLS sections of the file. The flags for the peer section have the prefix "peer-".
 	securityKey = regexp.MustCompile(`^((client-)?(cert|key)-file|client-cert-auth|trusted-ca-file|auto-tls|allowed-(cn|hostname)|` +
 		`skip-client-san-verification)$`)
-	// flagNames has the keys whose flags have other names.
+
+	// flagNames maps a configuration key to its flag, where the two names differ.
 	flagNames = map[string]string{
 		"allowed-hostname": "client-cert-allowed-hostname", "peer-allowed-hostname": "peer-cert-allowed-hostname",
 		"peer-allowed-cn": "peer-cert-allowed-cn",
 	}
-	// onlyFlag matches the flags that have no key, or another one in each version. etcd ignores unknown keys in silence.
+
+	// onlyFlag matches the flags that have no configuration key, or whose key differs between etcd versions. etcd
+	// silently ignores unknown keys.
 	onlyFlag = regexp.MustCompile(`crl-file$|^raft-(read|write)-timeout$|^socket-reuse-|^experimental-(peer-skip-|snapshot-catchup-)`)
-	// durationKey matches the keys in nanoseconds, whose flags need a unit. The timeouts of the v2 proxy are plain milliseconds.
+
+	// durationKey matches the durations that are nanoseconds in a configuration file, but need a unit in a flag. It
+	// excludes the timeouts of the v2 proxy, which are plain milliseconds.
 	durationKey = regexp.MustCompile(`^grpc-keepalive-|(-check-time|-duration|-(notify|batch|sleep)-interval|-ready-timeout)$`)
 )
 
-// keyOf returns the place of a flag in a configuration file. section is "" for the top level.
+// keyOf returns the section and the key that correspond to a flag in a configuration file. section is "" for the top level.
 func keyOf(name string) (section, key string) {
 	for key, flag := range flagNames {
 		if flag == name {
 			name = key
 		}
 	}
+
 	switch key, isPeer := strings.CutPrefix(name, "peer-"); {
 	case !securityKey.MatchString(key):
 		return "", name
@@ -53,12 +60,14 @@ func inFile(data []byte) (flags []string, err error) {
 	return inSection(settings, ""), nil
 }
 
-// inSection omits the keys that etcd ignores although they have the name of a flag.
+// sectionFlags returns the settings in one section of a configuration file as flags. It omits keys that are named like
+// a flag but that etcd ignores.
 func inSection(settings map[string]any, section string) (flags []string) {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		name := strings.TrimPrefix(strings.TrimSuffix(section, "transport-security"), "client-") + key
 		name = cmp.Or(flagNames[name], name)
 		wanted, _ := keyOf(name)
+
 		switch value := settings[key].(type) {
 		case nil: // a key without a value, as in etcd's sample file
 		case map[string]any:
@@ -72,6 +81,7 @@ func inSection(settings map[string]any, section string) (flags []string) {
 	return flags
 }
 
+// asFlag formats a value from a configuration file as the value of a flag.
 func asFlag(name string, value any) string {
 	switch value := value.(type) {
 	case []any:

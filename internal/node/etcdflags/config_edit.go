@@ -11,14 +11,20 @@ import (
 )
 
 var (
-	listKey    = regexp.MustCompile(`^(cipher-suites|log-outputs)$|-allowed-(cn|hostname)$`)
-	textKey    = regexp.MustCompile(`^(name|auto-compaction-retention|initial-cluster-token)$`) // also if it looks like a number
+	// listKey matches the configuration keys whose values are lists.
+	listKey = regexp.MustCompile(`^(cipher-suites|log-outputs)$|-allowed-(cn|hostname)$`)
+
+	// stringKey matches the configuration keys whose values are strings, even if they look like numbers.
+	textKey = regexp.MustCompile(`^(name|auto-compaction-retention|initial-cluster-token)$`)
+
+	// booleanKey matches the configuration keys whose values are booleans.
 	booleanKey = regexp.MustCompile(`enable-|-auth$|auto-tls$|-check$|-advance$|^(pre-vote|force-new-cluster|unsafe-no-fsync)$`)
-	// untyped matches the numbers and booleans that YAML reads as flags do.
+
+	// bareValue matches the numbers and booleans that are written the same way in YAML and in a flag.
 	untyped = regexp.MustCompile(`^(true|false|-?\d+)$`)
 )
 
-// asRead returns a value as [inFile] would read it from a configuration file.
+// normalizeValue converts the value of a flag to the form that [parseConfig] returns.
 func asRead(name, value string) string {
 	if d, err := time.ParseDuration(value); err == nil && durationKey.MatchString(name) {
 		return strconv.FormatInt(d.Nanoseconds(), 10) + "ns"
@@ -29,7 +35,8 @@ func asRead(name, value string) string {
 	return value
 }
 
-// asYAML returns a value in the type of its key. Strings are quoted, so that it is also JSON.
+// asYAML formats the value of a flag in the YAML type that its configuration key requires. Strings are quoted, so the
+// result is also valid JSON.
 func asYAML(name, value string) string {
 	switch {
 	case durationKey.MatchString(name):
@@ -42,18 +49,20 @@ func asYAML(name, value string) string {
 	return strconv.Quote(value)
 }
 
-// withKey returns the setup with a value for a key of its configuration file, or without the key. It returns nil if the file has
-// a form in which that would change something else.
+// withKey returns a copy of the setup with one setting changed in the configuration file. An empty value removes the
+// setting. withKey returns nil if the file cannot be edited without affecting other settings.
 func (s *Setup) withKey(name, value string) *Setup {
 	text, hasMark := strings.CutPrefix(s.texts[s.ConfigFile], byteOrderMark)
 	var document yaml.Node
 	if yaml.Unmarshal([]byte(text), &document) != nil || len(document.Content) == 0 {
 		return nil
 	}
+
 	f, typed := configText(text), ""
 	if value != "" {
 		typed = asYAML(name, value)
 	}
+
 	section, key := keyOf(name)
 	root := document.Content[0]
 	switch _, inner := entryOf(root, section); {
@@ -69,6 +78,7 @@ func (s *Setup) withKey(name, value string) *Setup {
 	if hasMark {
 		text = byteOrderMark + text
 	}
+
 	if after := s.withText(s.ConfigFile, text); after.differsIn(name, value, s) {
 		return after
 	}
@@ -87,7 +97,7 @@ func entryOf(mapping *yaml.Node, name string) (key, value *yaml.Node) {
 	return key, value
 }
 
-// A configText is edited in place, because an encoder would lose its layout.
+// configText is the text of a configuration file. It is edited in place, because a YAML encoder would lose the layout.
 type configText string
 
 func (f configText) lineEnd() string {
@@ -97,7 +107,7 @@ func (f configText) lineEnd() string {
 	return "\n"
 }
 
-// offset returns the index of the first byte of a node.
+// offset returns the byte offset at which a YAML node starts in the text.
 func (f configText) offset(n *yaml.Node) int {
 	lines := strings.SplitAfter(string(f), "\n")
 	line := []rune(lines[min(n.Line, len(lines))-1])
@@ -107,13 +117,15 @@ func (f configText) offset(n *yaml.Node) int {
 // enclosed matches a quoted string, or a list in brackets.
 const enclosed = `"(?:\\.|[^"\\])*"|'[^']*'|\[[^\]]*\]`
 
-// set changes an entry of a mapping, or adds it on a line of its own. The value "" removes it.
+// set returns the text with one entry of a mapping changed or added. An empty value removes the entry.
 func (f configText) set(mapping *yaml.Node, name, value string) string {
 	text, indent := string(f), strings.Repeat(" ", mapping.Column-1)
 	key, _ := entryOf(mapping, name)
 	if !strings.HasPrefix(value, f.lineEnd()) && value != "" {
 		value = " " + value
 	}
+
+	// oldValue matches the current value of the entry, including continuation lines.
 	old := `[ \t]*(?:` + enclosed + `|[^\s#]\S*(?:[ \t]+[^\s#]\S*)*)?(?:\r?\n` + indent + `(?:[ \t]+[^\s#]|- )[^\r\n]*)*`
 	switch isFlow := mapping.Style == yaml.FlowStyle; {
 	case key == nil && isFlow:
@@ -127,18 +139,24 @@ func (f configText) set(mapping *yaml.Node, name, value string) string {
 	case isFlow:
 		old = `\s*(?:` + enclosed + `|[^\s,}]*)`
 	}
+
 	at := f.offset(key)
 	entry := regexp.MustCompile(`^([^:]*:)` + old).FindStringSubmatch(text[at:])
 	if entry == nil {
 		return text
 	}
+
 	rest := text[at+len(entry[0]):]
+	// Keep single quotes if the old value used them.
 	if isSingle := strings.HasSuffix(entry[0], "'"); isSingle && strings.HasPrefix(value, ` "`) && !strings.ContainsAny(value, `\'`) {
 		value = strings.ReplaceAll(value, `"`, "'")
 	}
+
 	if value != "" {
 		return text[:at] + entry[1] + value + rest
 	}
+
+	// Remove the entry together with the rest of its line.
 	_, next, _ := strings.Cut(rest, "\n")
 	return strings.TrimRight(text[:at], " \t") + next
 }

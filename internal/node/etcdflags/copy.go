@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// With returns the setup of a name that a host would have if some files had these texts.
+// With reads the setup of the named unit or manifest. texts maps file paths to contents that replace the files on disk.
 func With(root, name string, texts map[string]string) *Setup {
 	return setupOf(os.DirFS(root), name, texts)
 }
@@ -16,7 +16,8 @@ func With(root, name string, texts map[string]string) *Setup {
 // Text returns the text of one of [Setup.Files].
 func (s *Setup) Text(file string) string { return s.texts[file] }
 
-// Binary returns the etcd that a unit starts, also through a shell. It returns "" for a container, and for a script with another name.
+// Binary returns the path of the etcd binary that a unit starts, directly or through a shell. It returns "" if the unit
+// starts a container, or a script that is not named etcd.
 func (s *Setup) Binary() string {
 	if program := s.Program(); program != "" {
 		return program
@@ -39,7 +40,8 @@ func (s *Setup) Paths() []string {
 	return onlyAbsolute(all)
 }
 
-// Directories returns the directories on the host in which etcd runs, or creates its data, its WAL or a log. Parents come first.
+// Directories returns etcd's working directory and the host directories in which etcd creates its data, WAL and logs.
+// Parent directories come first.
 func (s *Setup) Directories() []string {
 	all := s.stateDirectories()
 	for _, file := range s.logFiles() {
@@ -51,7 +53,8 @@ func (s *Setup) Directories() []string {
 	return slices.Compact(all)
 }
 
-// stateDirectories returns the data directory, the working directory, and the parent of the WAL directory, which etcd replaces.
+// stateDirectories returns the data directory, the working directory, and the parent of the WAL directory. The parent
+// is needed because etcd replaces the WAL directory itself.
 func (s *Setup) stateDirectories() []string {
 	wal, _ := s.WALDir()
 	return []string{path.Clean(s.DataDir()), path.Clean(s.workDir), path.Dir(path.Clean(wal))}
@@ -78,7 +81,8 @@ func onlyAbsolute(names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !path.IsAbs(name) })
 }
 
-// HasDynamicUser reports whether systemd creates etcd's user at each start, and the directories for it.
+// HasDynamicUser reports whether the unit sets DynamicUser=, which makes systemd create etcd's user and directories at
+// each start.
 func (s *Setup) HasDynamicUser() bool {
 	return s.Unit != nil && slices.Contains([]string{"1", "yes", "true", "on"}, strings.ToLower(s.Unit.Setting("DynamicUser")))
 }

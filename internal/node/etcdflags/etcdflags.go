@@ -1,5 +1,5 @@
-// Package etcdflags reads the settings of an etcd as flags: from a command line, from everything that a process on this host
-// uses, or from the files with which a host starts it.
+// Package etcdflags reads etcd's settings and presents them as flags. The settings can come from a command line, from a
+// running process, or from the files that start etcd on a host.
 package etcdflags
 
 import (
@@ -18,8 +18,8 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// Value returns the value of a flag on a command line. The last one counts, with one dash or with two. It is not for flags
-// that may have no value.
+// Value returns the value of a flag on a command line. The flag may have one or two dashes. If it is repeated, the last
+// value wins. Do not use Value for boolean flags, whose value is optional.
 func Value(args []string, name string) (value string, ok bool) {
 	for i, arg := range args {
 		arg, isFlag := strings.CutPrefix(arg, "-")
@@ -35,8 +35,8 @@ func Value(args []string, name string) (value string, ok bool) {
 	return value, ok
 }
 
-// Each yields the name and the value of each flag on a command line, sorted by name. The last one counts, and an empty one is
-// left out. A flag without a value has "true".
+// Each yields the name and the value of each flag on a command line, sorted by name. If a flag is repeated, the last
+// value wins. A flag with an empty value (--flag=) is skipped. A bare flag (--flag) yields "true".
 func Each(args []string) iter.Seq2[string, string] {
 	values := make(map[string]string)
 	for i, arg := range args {
@@ -51,6 +51,7 @@ func Each(args []string) iter.Seq2[string, string] {
 			values[name] = "true"
 		}
 	}
+
 	return func(yield func(string, string) bool) {
 		for _, name := range slices.Sorted(maps.Keys(values)) {
 			if values[name] != "" && !yield(name, values[name]) {
@@ -60,7 +61,7 @@ func Each(args []string) iter.Seq2[string, string] {
 	}
 }
 
-// Map returns the results of [Each].
+// Map collects the results of [Each] in a map.
 func Map(args []string) map[string]string { return maps.Collect(Each(args)) }
 
 var flagStart = regexp.MustCompile(`^--?[a-z]`)
@@ -87,19 +88,21 @@ func Values(args []string, name string) (items []string) {
 	return items
 }
 
-// Complete reports whether a command line has all settings of a member, so that a missing flag means its default. Settings can
-// also be in the environment or in a file; --name shows that they are not, because a member of a cluster always has one.
+// Complete reports whether a command line holds all settings of a member, so that a missing flag has its default value.
+//
+// Every cluster member needs a name. If --name is on the command line, Complete therefore assumes that the environment
+// holds no settings. It returns false if there is a --config-file.
 func Complete(args []string) bool {
 	_, named := Value(args, "name")
 	_, file := Value(args, "config-file")
 	return named && !file
 }
 
-// Setting returns the value that a flag has for an etcd with this command line: its own, or unset, the default. It returns
-// "" if the value can come from elsewhere.
+// Setting returns the effective value of a flag for an etcd with this command line. If the flag is absent, it returns
+// unset, the flag's default. It returns "" if the value may come from the environment or a configuration file.
 func Setting(args []string, name, unset string) string {
 	value, set := Value(args, name)
-	_, file := Value(args, "config-file") // beside it, etcd ignores all other settings
+	_, file := Value(args, "config-file") // with this flag, etcd ignores all other flags and variables
 	switch {
 	case set && !file:
 		return value
@@ -109,18 +112,20 @@ func Setting(args []string, name, unset string) string {
 	return ""
 }
 
-// OfProcess returns the settings of an etcd on this host as flags, wherever they come from. It returns nil if they cannot be
-// read, as by another user.
+// OfProcess returns the settings of a running etcd as flags, including settings from its environment or configuration
+// file. It returns nil if they cannot be read, for example because another user owns the process.
 func OfProcess(pid int) []string {
 	process, err := procfs.NewProc(pid)
 	if err != nil {
 		return nil
 	}
+
 	args, argsErr := process.CmdLine()
 	environment, err := process.Environ()
 	if err = errors.Join(argsErr, err); err != nil || len(args) == 0 {
 		return nil
 	}
+
 	flags := append(fromEnvironment(environment), args[1:]...)
 	file, ok := Value(flags, "config-file")
 	if !ok {
@@ -132,14 +137,17 @@ func OfProcess(pid int) []string {
 		base = "root"
 	}
 	base = filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(pid), base)
-	flags, err = fromFile(base + "/" + file) // Join would resolve ".." without following the link
+	flags, err = fromFile(base + "/" + file) // filepath.Join would resolve ".." without following the symlink in /proc
 	if err != nil {
 		return nil
 	}
-	return append([]string{"--name=default"}, flags...) // etcd ignores all other settings beside a file
+
+	// With a configuration file, etcd ignores all flags and variables.
+	return append([]string{"--name=default"}, flags...)
 }
 
-// fromEnvironment returns variables such as ETCD_ELECTION_TIMEOUT=5000 as the flags that would override them.
+// fromEnvironment converts variables such as ETCD_ELECTION_TIMEOUT=5000 to the equivalent flags. It skips ETCD_VERSION
+// and ETCD_UNSUPPORTED_ARCH, which are not settings.
 func fromEnvironment(environment []string) (flags []string) {
 	for _, variable := range environment {
 		name, value, _ := strings.Cut(variable, "=")
@@ -150,11 +158,12 @@ func fromEnvironment(environment []string) (flags []string) {
 	return flags
 }
 
-// fromFile returns the settings of a configuration file of a process.
+// fromFile reads an etcd configuration file and returns its settings as flags.
 func fromFile(name string) (flags []string, err error) {
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // opening a device may block
 		return nil, errors.Join(err, errors.New("not a regular file"))
 	}
+
 	data, err := textfile.Read(name)
 	if err != nil {
 		return nil, err

@@ -17,56 +17,66 @@ import (
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
-// Setup is how a host is set up to run an etcd: by the manifest of a static pod, by a unit of systemd, or by an installer.
+// Setup describes how a host runs one etcd: as a static pod, as a systemd unit, or through an installer.
 type Setup struct {
-	Name  string   // of the unit or the manifest, without its extension
-	Path  string   // of the manifest or unit; "" if the host has neither
-	Flags []string // all settings
-	Image string   // of the manifest; "" for a unit
+	Name  string   // file name of the unit or manifest, without the extension
+	Path  string   // path of the unit or manifest, or "" if the host has neither
+	Flags []string // all of etcd's settings, converted to flags
+	Image string   // image of the static pod, or "" for a unit
 
-	ConfigFile string               // from which Flags were read; "" without one
+	ConfigFile string               // path of etcd's configuration file, or "" if there is none
 	Unit       *systemdunit.Service // nil for a static pod
 
 	Installer *installer.Installer // nil for kubeadm, and for an etcd that was set up by hand
-	Err       error                // why no command may stop, start or change this etcd
-	Unknown   error                // why its files do not show where the data are; may be nil even then
+
+	// Err, if not nil, is the reason why no command may stop, start or change this etcd.
+	Err error
+
+	// Unknown is the reason why the data directory cannot be determined from the setup's files. A nil value does not
+	// guarantee that the directory is known.
+	Unknown error
 
 	host    fs.FS
-	texts   map[string]string // the files with the settings, by path
-	command []string          // of a unit
-	workDir string            // WorkingDirectory= of a unit
-	volumes staticpod.Mounts  // of a container
-	probes  []url.URL         // of a static pod
+	texts   map[string]string // contents of the files that hold the settings, by path
+	command []string          // the unit's command line
+	workDir string            // the unit's WorkingDirectory=
+	volumes staticpod.Mounts  // the container's volumes, or nil without a container
+	probes  []url.URL         // URLs of the static pod's HTTP probes
 
-	unitImage string // of a container that a unit runs
+	unitImage string // the image, if the unit runs etcd in a container
 }
 
-// mainName is the usual name of the unit or the manifest.
+// mainName is the usual name of etcd's unit or manifest.
 const mainName = "etcd"
 
 // Manifest is where kubelet finds the manifest of etcd.
 const Manifest = staticpod.Dir + "/etcd.yaml"
 
-// OfHost returns the main etcd of the host with this root directory. That is the etcd of an installer, the one with the name etcd, or the
-// only other one. If that leaves a choice, the result has only an Err.
+// OfHost returns the setup of the main etcd on the host whose root directory is root. The main etcd is an installer's
+// etcd, the unit or manifest named "etcd", or else the only other unit that runs etcd. If the choice is ambiguous, the
+// result has Err set and no settings.
 func OfHost(root string) *Setup {
 	host := os.DirFS(root)
 	s := mainOf(host)
+
+	// If the host has a separate manifest or unit for etcd, the installer may just be a client of that etcd, or a leftover.
 	switch by := findInstaller(host, s.Path != ""); {
 	case by == nil:
 	case !by.RunsEtcd:
 		s.Installer = by
-	case s.Path == "", s.Image == "" && hasData(host, by): // otherwise it uses an external etcd, or was removed
+	case s.Path == "", s.Image == "" && hasData(host, by):
 		return ofInstaller(host, by)
 	}
 	return s
 }
 
+// mainOf returns the setup of the host's main etcd, ignoring installers.
 func mainOf(host fs.FS) *Setup {
 	usual := setupOf(host, mainName, nil)
 	if usual.Image != "" || usual.Path != "" && isEnabled(host, mainName) {
 		return usual
 	}
+
 	others := otherUnits(host)
 	switch hasOwnData := usual.DataDir() != "" && exists(host, usual.DataDir()); {
 	case len(others) == 0, hasOwnData:
@@ -79,14 +89,14 @@ func mainOf(host fs.FS) *Setup {
 		"remove the unused units. The commands etcdha member join and etcdha member guard also accept --endpoints to select a unit")}
 }
 
-// All returns each etcd that the host has a manifest or a unit for.
+// All returns the setup of each etcd that has a manifest or a unit on the host.
 func All(root string) []*Setup {
 	host := os.DirFS(root)
 	all := append([]*Setup{setupOf(host, mainName, nil), setupOf(host, Events, nil)}, otherUnits(host)...)
 	return slices.DeleteFunc(all, func(s *Setup) bool { return s.Path == "" })
 }
 
-// otherUnits returns the units that run etcd under other names than the usual two.
+// otherUnits returns the units that run etcd under a name other than "etcd" and "etcd-events".
 func otherUnits(host fs.FS) (found []*Setup) {
 	units := serviceUnits(host)
 	for _, name := range slices.Sorted(maps.Keys(units)) {
@@ -94,6 +104,7 @@ func otherUnits(host fs.FS) (found []*Setup) {
 		if name == mainName || name == Events || !strings.Contains(s.read(s.Path), "etcd") {
 			continue
 		}
+
 		if s.readUnit(); s.startsServer() {
 			found = append(found, s)
 		}
@@ -101,30 +112,35 @@ func otherUnits(host fs.FS) (found []*Setup) {
 	return found
 }
 
-// Reread returns the setup of the same name as it is now.
+// Reread reads the setup from disk again and returns the result.
 func (s *Setup) Reread() *Setup { return setupOf(s.host, s.Name, nil) }
 
 // Empty returns the setup of a host whose etcd is about to get its first manifest or unit.
 func Empty(root string) *Setup { return &Setup{Name: mainName, host: os.DirFS(root)} }
 
-// Events is the name of a second etcd for the events of Kubernetes, as Kubespray has it.
+// Events is the name that Kubespray gives to a second etcd, which stores Kubernetes events.
 const Events = "etcd-events"
 
-// OfEvents is [OfHost] for [Events].
+// OfEvents returns the setup of the host's [Events] etcd.
 func OfEvents(root string) *Setup { return setupOf(os.DirFS(root), Events, nil) }
 
-// setupOf returns the setup of a host on which some files have other texts. A manifest that was moved aside counts if kubelet has no other one,
-// and systemd does not start etcd at boot. An empty one does not count: a shell has opened it for the output of a command.
+// setupOf reads the setup from the manifest or unit named program. texts maps file paths to contents that replace the
+// files on disk.
+//
+// The order of preference is: the active manifest, an enabled unit, a manifest that was moved aside, a disabled unit.
+// An empty manifest is skipped, because a shell creates such a file when it redirects a command's output.
 func setupOf(host fs.FS, program string, texts map[string]string) *Setup {
 	var units []string
 	for _, dir := range unitDirs {
 		units = append(units, path.Join(dir, program+".service"))
 	}
+
 	aside := staticpod.Aside(program)
 	names := []string{staticpod.InPlace(program), aside, aside + ".old"}
 	if isEnabled(host, program) {
 		names = slices.Insert(names, 1, units...)
 	}
+
 	var invalid error
 	for _, name := range append(names, units...) {
 		s := &Setup{Path: name, Name: program, host: host, texts: maps.Clone(texts)}
@@ -137,6 +153,7 @@ func setupOf(host fs.FS, program string, texts map[string]string) *Setup {
 			return s
 		}
 	}
+
 	return &Setup{Name: program, Unknown: invalid, host: host}
 }
 
@@ -145,10 +162,12 @@ func (s *Setup) read(name string) string {
 	if text, known := s.texts[name]; known {
 		return text
 	}
+
 	f, err := systemdunit.Host{FS: s.host}.Read(path.Join("/", name))
 	if err != nil {
 		return ""
 	}
+
 	if s.texts == nil {
 		s.texts = make(map[string]string)
 	}
@@ -156,12 +175,13 @@ func (s *Setup) read(name string) string {
 	return f.Text
 }
 
-// readManifest reads the settings of the etcd in a static pod. A missing or empty file has none.
+// readManifest reads etcd's settings from the manifest of a static pod. A missing or empty file is not an error.
 func (s *Setup) readManifest() error {
 	text := s.read(s.Path)
 	if strings.TrimSpace(text) == "" {
 		return nil
 	}
+
 	pod, err := staticpod.Parse(s.Path, []byte(text))
 	if err != nil {
 		return err
@@ -170,6 +190,7 @@ func (s *Setup) readManifest() error {
 	if c.Image == "" {
 		return cmp.Or(err, fmt.Errorf("%s is not a valid manifest: it has no image", s.Path))
 	}
+
 	s.Flags, s.Image, s.volumes = append(fromEnvironment(c.Env), c.Args...), c.Image, c.Mounts
 	s.probes = c.Probes
 	return nil
@@ -181,5 +202,5 @@ func (s *Setup) Value(name string) string {
 	return value
 }
 
-// Files returns the paths of the files with the settings.
+// Files returns the sorted paths of the files that hold etcd's settings.
 func (s *Setup) Files() []string { return slices.Sorted(maps.Keys(s.texts)) }

@@ -11,7 +11,8 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
-// findInstaller returns the installer of a host, or nil. One that has data of etcd, and then one with a unit, comes before the leftovers of another.
+// findInstaller returns the installer of a host, or nil. A host may have leftovers of other installers, so an installer
+// with etcd data is preferred, followed by an installer with a unit.
 func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
 	units := serviceUnits(host)
 	for _, row := range installer.Table {
@@ -26,9 +27,12 @@ func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
 	return found
 }
 
-// installation returns a row with the paths of a host, or nil if the host has neither its mark nor its unit.
+// detectInstallation returns the installer that row describes, with the paths that it uses on this host. It returns nil
+// if the host has neither the installer's Mark path nor its unit.
 func installation(host fs.FS, row installer.Row, units map[string]string) (_ *installer.Installer, hasUnit bool) {
 	usual := row("", "")
+
+	// Find the unit that starts the installer's server.
 	var unit Setup
 	var started service
 	units = maps.Clone(units)
@@ -39,18 +43,20 @@ func installation(host fs.FS, row installer.Row, units map[string]string) (_ *in
 	for _, name := range slices.Sorted(maps.Keys(units)) {
 		s := Setup{Path: units[name], Name: name, host: host}
 		u := s.readService()
-		isWrapped := name == usual.Word() && !slices.Contains(u.command, "agent") // by a script, which hides the arguments
+		isWrapped := name == usual.Word() && !slices.Contains(u.command, "agent") // a wrapper script hides the arguments
 		if isWrapped || slices.Contains(u.command, "server") || slices.Contains(u.command, "controller") {
 			unit, started = s, u
 			break
 		}
 	}
+
 	server := serverOf(host, usual, started)
 	i := row(rootOf(usual, server), unit.Name)
 	i.Server = server
+
 	switch {
 	case exists(host, i.Mark):
-	case unit.Path != "": // its disk is new
+	case unit.Path != "": // the unit exists, but the data disk is new
 		i.Mark = unit.Path
 	default:
 		return nil, false
@@ -67,10 +73,10 @@ func rootOf(i *installer.Installer, s installer.Server) string {
 	return strings.TrimSuffix(root, "/")
 }
 
-// ofInstaller returns the etcd that an installer runs.
+// ofInstaller returns the setup of the etcd that an installer runs.
 func ofInstaller(host fs.FS, i *installer.Installer) *Setup {
 	s := &Setup{Name: mainName, Installer: i, Err: i.Refusal(), host: host}
-	s.Flags, _ = inFile([]byte(s.read(i.Settings))) // it is written at each start
+	s.Flags, _ = inFile([]byte(s.read(i.Settings))) // the installer rewrites this file at each start
 	s.Flags = append(s.Flags, "--data-dir="+i.DataDir)
 	return s
 }
@@ -92,7 +98,8 @@ func exists(host fs.FS, name string) bool {
 	return err == nil
 }
 
-// ManagerOf returns the installer of this host if it runs the etcd of a cluster, and otherwise nil. The id is 0 if it is not known.
+// ManagerOf returns this host's installer if the installer runs the etcd of the given cluster, and nil otherwise.
+// cluster is the cluster id, or 0 if unknown.
 func (s *Setup) ManagerOf(cluster uint64) *installer.Installer {
 	if !s.IsManaged() {
 		return nil
@@ -100,12 +107,13 @@ func (s *Setup) ManagerOf(cluster uint64) *installer.Installer {
 	return s.installerOf(cluster)
 }
 
-// CommandsFor returns the commands with which a cluster is repaired. The id is 0 if it is not known.
+// CommandsFor returns the commands to suggest for repairing a cluster. cluster is the cluster id, or 0 if unknown.
 func (s *Setup) CommandsFor(cluster uint64) installer.Commands {
 	return s.installerOf(cluster).Commands()
 }
 
-// installerOf returns the installer of this host, unless it is known not to have set up the etcd of a cluster.
+// installerOf returns this host's installer. It returns nil if the installer uses SQLite, or if the host's etcd data
+// belongs to a different cluster.
 func (s *Setup) installerOf(cluster uint64) *installer.Installer {
 	if s.Installer == nil || s.UsesSQLite() {
 		return nil

@@ -7,41 +7,45 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// These two settings count only while the data directory is empty. An etcd that has lost its data bootstraps a new, empty cluster in the
-// state "new", which is the default. In the state "existing" it joins the others, or refuses to start.
+// The initial-cluster settings apply only while the data directory is empty. In the default state "new", an etcd that
+// has lost its data bootstraps an empty cluster. In the state "existing", it joins the other members or refuses to
+// start.
 const (
 	initialCluster      = "initial-cluster"
 	initialClusterState = "initial-cluster-state"
 	existing            = "existing"
 )
 
-// Bootstraps reports whether an etcd with these settings bootstraps a cluster if it has lost its data. known is false if that
-// cannot be seen.
+// Bootstraps reports whether an etcd with these settings would bootstrap a new cluster after losing its data. known is
+// false if args is not enough to decide.
 func Bootstraps(args []string) (bootstraps, known bool) {
 	state := Setting(args, initialClusterState, "new")
 	return state != existing, state != ""
 }
 
-// IsGuarded reports whether the etcd of a member refuses to start without data: it bootstraps no cluster, and knows no other member
-// that it could ask for its old id.
+// IsGuarded reports whether the named member refuses to start without data. A guarded member does not bootstrap a
+// cluster. Its --initial-cluster also lists no other member from which it could get its old id.
 func IsGuarded(args []string, name string) bool {
 	bootstraps, known := Bootstraps(args)
 	isOther := func(member string) bool { return !strings.HasPrefix(member, name+"=") }
 	return known && !bootstraps && !slices.ContainsFunc(Values(args, initialCluster), isOther)
 }
 
-// Joining returns the file to change on the host, and its new text, so that its etcd joins the members of cluster (NAME=PEER-URL,...) if
-// it has lost its data. The rest of the file stays as it is. path is "" if nothing has to change.
+// Joining returns the edit that makes etcd join an existing cluster after losing its data. cluster lists the members as
+// NAME=PEER-URL,... The results are the file to change and its new text, in which everything else is preserved. path is
+// "" if nothing has to change.
 func (s *Setup) Joining(cluster string) (path, text string, err error) {
 	files := s.Files()
 	if s.ConfigFile != "" {
 		files = []string{s.ConfigFile}
 	}
+
 	for _, file := range files {
 		after := s.with(file, initialCluster, cluster)
 		if after != nil {
 			after = after.with(file, initialClusterState, existing)
 		}
+
 		switch {
 		case after == nil:
 		case after.texts[file] == s.texts[file]:
@@ -50,9 +54,11 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 			return file, after.texts[file], nil
 		}
 	}
+
 	if after := s.withDropIn(initialCluster, cluster).withDropIn(initialClusterState, existing); after != nil {
 		return s.ownDropIn(), after.texts[s.ownDropIn()], nil
 	}
+
 	if IsPackaged(s.Path) {
 		return "", "", fail.WithHint(fail.Unsafef("%s was installed by an OS package, so the next package update would undo the change",
 			s.Path), "copy it to %s, and repeat the command", unitDirs[0])
@@ -62,11 +68,13 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 		"set these flags by hand: --%s=%s --%s=%s", initialCluster, cluster, initialClusterState, existing)
 }
 
-// Existing returns a command line with which etcd bootstraps no cluster, and that is otherwise the same.
+// Existing returns args with --initial-cluster-state=existing, so that etcd does not bootstrap a cluster. The other
+// arguments are unchanged.
 func Existing(args []string) []string {
 	if bootstraps, known := Bootstraps(args); known && !bootstraps {
 		return args
 	}
+
 	var kept []string
 	for i := 0; i < len(args); i++ {
 		name, _, joined := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
@@ -74,8 +82,9 @@ func Existing(args []string) []string {
 		case name != initialClusterState || args[i][0] != '-':
 			kept = append(kept, args[i])
 		case !joined:
-			i++ // its value
+			i++ // also skip the flag's value
 		}
 	}
+
 	return append(kept, "--"+initialClusterState+"="+existing)
 }

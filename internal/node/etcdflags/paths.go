@@ -9,8 +9,8 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// OnHost returns the absolute path on the host of a file that etcd knows by a name. It returns "" if that is not known, as for a
-// file in a named volume, or a name with a variable.
+// OnHost converts a path as etcd sees it to an absolute path on the host. It returns "" if the host path is unknown,
+// for example because the file is in a named volume or the path contains a variable.
 func (s *Setup) OnHost(name string) string {
 	if name != "" && !path.IsAbs(name) {
 		name = path.Join(s.currentDir(), name)
@@ -18,15 +18,17 @@ func (s *Setup) OnHost(name string) string {
 	if onHost, isMounted := s.volumes.OnHost(name); isMounted {
 		name = onHost
 	}
+
 	if !path.IsAbs(name) || hasPlaceholder(name) {
 		return ""
 	}
 	return name
 }
 
-// currentDir returns the directory at which etcd's relative paths begin, or "" if it is not known.
+// currentDir returns etcd's working directory, or "" if unknown.
 //
-// Without WorkingDirectory=, systemd starts a service in the root directory. A script or the image of a container can choose another one.
+// Without WorkingDirectory=, systemd starts a service in the root directory. A script or a container image may choose a
+// different directory.
 func (s *Setup) currentDir() string {
 	isOnHost := s.volumes == nil
 	if isOnHost && s.showsCommandLine() && !textfile.IsScript(s.host, s.Binary()) {
@@ -43,14 +45,17 @@ func (s *Setup) DataDir() string {
 	if s.Unknown != nil {
 		return ""
 	}
+
 	dir := s.Value("data-dir")
-	if dir == "" && s.showsCommandLine() && s.Value("config-file") == "" { // a script could add the flag
+	// Assume etcd's default only if no script or configuration file can set --data-dir.
+	if dir == "" && s.showsCommandLine() && s.Value("config-file") == "" {
 		dir = cmp.Or(s.Value("name"), "default") + ".etcd"
 	}
 	return s.OnHost(dir)
 }
 
-// WALDir returns the WAL directory on the host, or "" if the WAL is in the data directory. known is false if it is set, and cannot be found.
+// WALDir returns the WAL directory on the host, or "" if the WAL is in the data directory. known is false if --wal-dir
+// is set but its host path is unknown.
 func (s *Setup) WALDir() (dir string, known bool) {
 	dir = s.OnHost(s.Value("wal-dir"))
 	return dir, dir != "" || s.Value("wal-dir") == ""
@@ -61,9 +66,11 @@ func (s *Setup) Owner() datadir.Owner {
 	if s.DataDir() == "" {
 		return datadir.Owner{}
 	}
+
 	files := datadir.In(s.DataDir())
 	wal, _ := s.WALDir()
 	files.WAL = cmp.Or(wal, files.WAL)
+
 	owner, _ := files.Owner()
 	return owner
 }

@@ -10,21 +10,25 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// follow lets a manifest repeat a changed setting where kubeadm repeats it: in its annotation, and in its probes. kubelet kills an
-// etcd whose probes fail, but only after minutes.
+// updateReferences updates the places where a kubeadm manifest repeats a changed setting: the annotation and the
+// probes. With outdated probes, kubelet would kill etcd, but only minutes after the change.
 func (s *Setup) follow(before *Setup, name string) (*Setup, error) {
 	replace := func(keys, old, new string) {
 		field := regexp.MustCompile(`(\b(?:` + keys + `)["']?:[ \t]*["']?)` + regexp.QuoteMeta(old) + `(["',}\s]|$)`)
 		s = s.withText(s.Path, field.ReplaceAllString(s.texts[s.Path], "${1}"+new+"${2}"))
 	}
+
 	if name == "advertise-client-urls" {
 		replace(`etcd\.`+name, before.Value(name), s.Value(name))
 	}
+
 	for i, probe := range before.probes {
 		listeners, was := Values(s.Flags, name), slices.IndexFunc(Values(before.Flags, name), func(l string) bool { return serves(l, probe) })
 		if !before.answers(probe) || s.answers(s.probes[i]) {
 			continue
 		}
+
+		// Point the probe at the listener that has replaced its old listener.
 		if was >= 0 && len(listeners) > 0 {
 			to, _ := url.Parse(listeners[min(was, len(listeners)-1)])
 			to = cmp.Or(to, &probe)
@@ -33,11 +37,14 @@ func (s *Setup) follow(before *Setup, name string) (*Setup, error) {
 				replace("host", probe.Hostname(), to.Hostname())
 			}
 		}
-		if !s.answers(s.probes[i]) { // also with TLS: kubelet has no client certificate
+
+		// This check also refuses a switch to TLS, because kubelet has no client certificate for its probes.
+		if !s.answers(s.probes[i]) {
 			return nil, fail.WithHint(fail.Unsafef("%s: kubelet probes etcd at %s, which would no longer answer", s.Path, &probe),
 				"keep that URL in --%s", name)
 		}
 	}
+
 	return s, nil
 }
 
@@ -46,12 +53,13 @@ func (s *Setup) answers(probe url.URL) bool {
 	return slices.ContainsFunc(listeners, func(listener string) bool { return serves(listener, probe) })
 }
 
-// serves reports whether a probe reaches a listener. Without a host, it goes to the address of the node.
+// serves reports whether a probe reaches a listener. kubelet sends a probe without a host to the node's address.
 func serves(listener string, probe url.URL) bool {
 	l, err := url.Parse(listener)
 	if err != nil || l.Scheme != probe.Scheme || l.Port() != probe.Port() {
 		return false
 	}
+
 	own, wanted := l.Hostname(), probe.Hostname()
 	isImplied := wanted == "" && !isLoopback(own) || slices.Equal(slices.Sorted(slices.Values([]string{own, wanted})), loopbackNames)
 	return own == wanted || net.ParseIP(own).IsUnspecified() || isImplied

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// Names are the words by which a path can refer to a member, as in member-cp1.pem. Unknown names are "".
+// Names holds the names of a member that may appear in its file paths, such as cp1 in member-cp1.pem. An unknown name is "".
 type Names struct {
 	Address, Member, Host string
 }
 
-// A Renaming turns the paths of one member into those of a new member.
+// A Renaming derives the file paths of a new member from the paths of an existing member.
 type Renaming struct {
 	From, To Names
 }
@@ -22,10 +22,10 @@ func (r Renaming) Pairs() [][2]string {
 	return slices.DeleteFunc(pairs, func(pair [2]string) bool { return pair[0] == "" || pair[1] == "" })
 }
 
-// usualWords are never replaced, because a member can have the name etcd or server.
+// reservedWords holds the path elements that are never renamed, even if a member has a name such as "etcd" or "server".
 const usualWords = "/etc/kubernetes/pki/etcd/server/peer/ca"
 
-// Path returns the path for the new member. It applies the first pair that changes the path.
+// Path returns the new member's version of a file path. It applies the first of [Renaming.Pairs] that changes the path.
 func (r Renaming) Path(file string) string {
 	for _, pair := range r.Pairs() {
 		from, to := wordInPath(pair[0]), pair[1]
@@ -33,7 +33,7 @@ func (r Renaming) Path(file string) string {
 			continue
 		}
 
-		// A new name can contain the old one, as cp1-new does. Such a path was renamed before.
+		// Do not rename a path twice if the new name contains the old name, as cp1-new contains cp1.
 		if from.MatchString(to) && wordInPath(to).MatchString(file) {
 			return file
 		}

@@ -6,18 +6,20 @@ import (
 	"time"
 )
 
-// Flag is a flag of etcd with its default.
+// Flag holds the name of an etcd flag and, in Unset, its default value.
 type Flag struct{ Name, Unset string }
 
-// Quota is the size of the db at which a member stops the writes of the whole cluster, even if it is a learner.
+// Quota is the flag that limits the size of the db. Any member that reaches its limit, even a learner, stops writes in
+// the whole cluster.
 const Quota = "quota-backend-bytes"
 
-// DefaultQuota is in bytes.
+// DefaultQuota is etcd's default for [Quota], in bytes.
 const DefaultQuota = 2 << 30
 
-const defaultElection = 1000 // milliseconds
+const defaultElection = 1000 // in milliseconds
 
-// ElectionTimeout returns the duration for a value of --election-timeout, or etcd's default if that is empty or invalid.
+// ElectionTimeout converts a value of --election-timeout to a duration. It returns etcd's default if the value is empty
+// or invalid.
 func ElectionTimeout(value string) time.Duration {
 	milliseconds, err := strconv.Atoi(value)
 	if err != nil {
@@ -26,8 +28,8 @@ func ElectionTimeout(value string) time.Duration {
 	return time.Duration(milliseconds) * time.Millisecond
 }
 
-// Shared has the flags that have to be the same on all members, with the defaults of etcd 3.5 to 3.7 (server/embed). All but
-// the quota take effect on the member that leads, or that a client uses.
+// Shared lists the flags that must be the same on all members, with the defaults of etcd 3.5 to 3.7 (see server/embed).
+// Except for the quota, the value in effect depends on which member is the leader or serves the client.
 var Shared = []Flag{
 	{Quota, strconv.FormatInt(DefaultQuota, 10)},
 	{"heartbeat-interval", "100"},
@@ -48,17 +50,17 @@ func (f Flag) canonical(value string) string {
 		if value == "0" {
 			return f.Unset
 		}
-	case "auto-compaction-retention": // a number means hours
+	case "auto-compaction-retention": // a number without a unit means hours
 		if d, err := time.ParseDuration(value); err == nil && d%time.Hour == 0 {
 			return strconv.Itoa(int(d / time.Hour))
 		}
-	case "auth-token": // its files can have other names on each host
+	case "auth-token": // compare only the token type, because key file paths may differ between hosts
 		value, _, _ = strings.Cut(value, ",")
 	}
 	return value
 }
 
-// With returns the flag with a value.
+// With formats the flag as --name=value.
 func (f Flag) With(value string) string { return "--" + f.Name + "=" + value }
 
 // SharedIn returns the shared flags on a command line that differ from etcd's defaults.
