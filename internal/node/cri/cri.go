@@ -170,7 +170,8 @@ func (r *Runtime) EnsureImage(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
 
-	images, image := api.NewImageServiceClient(r.conn), &api.ImageSpec{Image: name}
+	images := api.NewImageServiceClient(r.conn)
+	image := &api.ImageSpec{Image: name}
 	found, err := images.ImageStatus(ctx, &api.ImageStatusRequest{Image: image})
 	if err == nil && found.GetImage() == nil {
 		_, err = images.PullImage(ctx, &api.PullImageRequest{Image: image})

@@ -144,7 +144,8 @@ func contains(name string, mark []byte) (bool, error) {
 	}
 	defer f.Close()
 
-	buf, kept := make([]byte, 1<<20), 0
+	buf := make([]byte, 1<<20)
+	kept := 0
 	for {
 		n, err := f.Read(buf[kept:])
 		if err == io.EOF {

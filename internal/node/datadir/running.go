@@ -66,11 +66,13 @@ func scanProcesses() []Files {
 func filesAmong(open []string, root string) Files {
 	var f Files
 	for _, name := range open {
-		own, found := &f.DB, filepath.Join(root, name)
+		own := &f.DB
+		found := filepath.Join(root, name)
 		switch {
 		case strings.HasSuffix(name, "/member/snap/db"):
 		case strings.HasSuffix(name, ".wal"):
-			own, found = &f.WAL, filepath.Dir(found)
+			own = &f.WAL
+			found = filepath.Dir(found)
 		default:
 			continue
 		}

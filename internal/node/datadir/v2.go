@@ -29,7 +29,8 @@ func RunningHasV2Keys(cluster uint64) (found, known bool) {
 			continue
 		}
 		if has, err := files.HasV2Keys(); err == nil {
-			found, known = has, true
+			found = has
+			known = true
 		}
 	}
 	return found, known
@@ -122,8 +123,10 @@ func changesV2Keys(request []byte) bool {
 		request = inner
 	}
 
-	method, path := string(field(request, 2)), string(field(request, 3))
-	return method != "" && (method != "PUT" || path != "/0/version" && !strings.HasPrefix(path, "/0/members/"))
+	method := string(field(request, 2))
+	path := string(field(request, 3))
+	isInternal := method == "PUT" && (path == "/0/version" || strings.HasPrefix(path, "/0/members/"))
+	return method != "" && !isInternal
 }
 
 // field returns the bytes of a field of a protobuf message, or nil.
@@ -140,7 +143,8 @@ func field(message []byte, number protowire.Number) []byte {
 			return value
 		}
 
-		if n = protowire.ConsumeFieldValue(found, kind, message); n < 0 {
+		n = protowire.ConsumeFieldValue(found, kind, message)
+		if n < 0 {
 			return nil
 		}
 		message = message[n:]

@@ -58,7 +58,8 @@ func (s *Setup) withKey(name, value string) *Setup {
 		return nil
 	}
 
-	f, typed := configText(text), ""
+	f := configText(text)
+	typed := ""
 	if value != "" {
 		typed = asYAML(name, value)
 	}
@@ -110,8 +111,12 @@ func (f configText) lineEnd() string {
 // offset returns the byte offset at which a YAML node starts in the text.
 func (f configText) offset(n *yaml.Node) int {
 	lines := strings.SplitAfter(string(f), "\n")
-	line := []rune(lines[min(n.Line, len(lines))-1])
-	return len(strings.Join(lines[:min(n.Line, len(lines))-1], "")) + len(string(line[:min(n.Column-1, len(line))]))
+	row := min(n.Line, len(lines)) - 1
+	lineStart := len(strings.Join(lines[:row], ""))
+
+	line := []rune(lines[row])
+	column := min(n.Column-1, len(line))
+	return lineStart + len(string(line[:column]))
 }
 
 // enclosed matches a quoted string, or a list in brackets.
@@ -119,7 +124,8 @@ const enclosed = `"(?:\\.|[^"\\])*"|'[^']*'|\[[^\]]*\]`
 
 // set returns the text with one entry of a mapping changed or added. An empty value removes the entry.
 func (f configText) set(mapping *yaml.Node, name, value string) string {
-	text, indent := string(f), strings.Repeat(" ", mapping.Column-1)
+	text := string(f)
+	indent := strings.Repeat(" ", mapping.Column-1)
 	key, _ := entryOf(mapping, name)
 	if !strings.HasPrefix(value, f.lineEnd()) && value != "" {
 		value = " " + value

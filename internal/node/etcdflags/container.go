@@ -28,7 +28,8 @@ func (s *Setup) enterContainer(u service) service {
 		return u
 	}
 
-	options, inside := settings(u.command[:image]), service{command: u.command[image+1:], environment: make(map[string]string)}
+	options := settings(u.command[:image])
+	inside := service{command: u.command[image+1:], environment: make(map[string]string)}
 	if len(inside.command) == 0 || strings.HasPrefix(inside.command[0], "-") {
 		inside.command = append([]string{"etcd"}, inside.command...)
 	}

@@ -119,7 +119,9 @@ func (s *Setup) without(file, name string) *Setup {
 	word = `(?:"` + word + `"|'` + word + `'|` + word + `)`
 	line := `(?m)^[ \t]*(?:(?:- |Environment=)?` + word + `,?[ \t\\]*)\r?$\n?`
 
-	want, words, text := Map(s.Flags), settings(s.Flags), s.texts[file]
+	want := Map(s.Flags)
+	words := settings(s.Flags)
+	text := s.texts[file]
 	delete(want, name)
 	delete(words, name)
 
@@ -172,12 +174,14 @@ func (s *Setup) with(file, name, value string) *Setup {
 // anchor is an existing setting whose value is old. If anchor equals name, the edits replace the old value. Otherwise,
 // they insert the new setting after the anchor.
 func candidates(text, beside, old, name, value string) func(yield func(string) bool) {
-	written, lineEnd := regexp.QuoteMeta(old), "\n"
+	written := regexp.QuoteMeta(old)
+	lineEnd := "\n"
 	if strings.Contains(text, "\r\n") {
 		lineEnd = "\r\n"
 	}
 
-	flag, variable := `--?`+beside+`(?:=|[ \t]+)`, `ETCD_`+upper(beside)+`(?:[ \t]+=[ \t]*|=)`
+	flag := `--?` + beside + `(?:=|[ \t]+)`
+	variable := `ETCD_` + upper(beside) + `(?:[ \t]+=[ \t]*|=)`
 	// The groups are: opening quote, flag or variable, quote before the value, and closing quotes.
 	place := regexp.MustCompile(`(["']?)(` + flag + `|` + variable + `)(["']?)` +
 		`(?:` + written + `|[^\s"']*[$%][^\s"']*)(["']{0,2})`) // the value may be written as $NAME or %H, which systemd expands
@@ -213,7 +217,8 @@ func candidates(text, beside, old, name, value string) func(yield func(string) b
 				key = "ETCD_" + upper(name) + "="
 			}
 
-			open, closing := part(1), part(4)
+			open := part(1)
+			closing := part(4)
 			if len(closing) < len(open+part(3)) { // the same quotes also enclose later settings
 				open = ""
 			}
@@ -238,14 +243,16 @@ func (s *Setup) differsIn(name, value string, before *Setup) bool {
 		return false
 	}
 
-	now, was := settings(s.Flags), settings(before.Flags)
+	now := settings(s.Flags)
+	was := settings(before.Flags)
 	// Check every occurrence of the setting. It occurs twice if an ETCD_ variable is also expanded in a flag.
-	right := slices.Equal(slices.Compact(append(now[name], value)), []string{value}) && s.Value(name) == value
+	hasOtherValue := slices.ContainsFunc(now[name], func(v string) bool { return v != value })
+	hasValue := !hasOtherValue && s.Value(name) == value
 
 	delete(now, name)
 	delete(was, name)
 	isSameEtcd := s.Path == before.Path && s.Image == before.Image
-	return right && isSameEtcd && maps.EqualFunc(now, was, slices.Equal)
+	return hasValue && isSameEtcd && maps.EqualFunc(now, was, slices.Equal)
 }
 
 // settings maps each flag on a command line to all of its values. Positional arguments are listed under the key "".

@@ -27,9 +27,11 @@ func Value(args []string, name string) (value string, ok bool) {
 		switch {
 		case !isFlag || flag != name:
 		case joined:
-			value, ok = own, true
+			value = own
+			ok = true
 		case i+1 < len(args):
-			value, ok = args[i+1], true
+			value = args[i+1]
+			ok = true
 		}
 	}
 	return value, ok
@@ -122,7 +124,8 @@ func OfProcess(pid int) []string {
 
 	args, argsErr := process.CmdLine()
 	environment, err := process.Environ()
-	if err = errors.Join(argsErr, err); err != nil || len(args) == 0 {
+	err = errors.Join(argsErr, err)
+	if err != nil || len(args) == 0 {
 		return nil
 	}
 
@@ -151,7 +154,9 @@ func OfProcess(pid int) []string {
 func fromEnvironment(environment []string) (flags []string) {
 	for _, variable := range environment {
 		name, value, _ := strings.Cut(variable, "=")
-		if name, ok := strings.CutPrefix(name, "ETCD_"); ok && value != "" && name != "VERSION" && name != "UNSUPPORTED_ARCH" { // no settings
+		name, hasPrefix := strings.CutPrefix(name, "ETCD_")
+		isSetting := hasPrefix && name != "VERSION" && name != "UNSUPPORTED_ARCH"
+		if isSetting && value != "" {
 			flags = append(flags, "--"+strings.ToLower(strings.ReplaceAll(name, "_", "-"))+"="+value)
 		}
 	}

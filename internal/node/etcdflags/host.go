@@ -105,7 +105,8 @@ func otherUnits(host fs.FS) (found []*Setup) {
 			continue
 		}
 
-		if s.readUnit(); s.startsServer() {
+		s.readUnit()
+		if s.startsServer() {
 			found = append(found, s)
 		}
 	}
@@ -191,7 +192,9 @@ func (s *Setup) readManifest() error {
 		return cmp.Or(err, fmt.Errorf("%s is not a valid manifest: it has no image", s.Path))
 	}
 
-	s.Flags, s.Image, s.volumes = append(fromEnvironment(c.Env), c.Args...), c.Image, c.Mounts
+	s.Flags = append(fromEnvironment(c.Env), c.Args...)
+	s.Image = c.Image
+	s.volumes = c.Mounts
 	s.probes = c.Probes
 	return nil
 }

@@ -45,7 +45,8 @@ func installation(host fs.FS, row installer.Row, units map[string]string) (_ *in
 		u := s.readService()
 		isWrapped := name == usual.Word() && !slices.Contains(u.command, "agent") // a wrapper script hides the arguments
 		if isWrapped || slices.Contains(u.command, "server") || slices.Contains(u.command, "controller") {
-			unit, started = s, u
+			unit = s
+			started = u
 			break
 		}
 	}

@@ -23,7 +23,8 @@ func (s *Setup) follow(before *Setup, name string) (*Setup, error) {
 	}
 
 	for i, probe := range before.probes {
-		listeners, was := Values(s.Flags, name), slices.IndexFunc(Values(before.Flags, name), func(l string) bool { return serves(l, probe) })
+		listeners := Values(s.Flags, name)
+		was := slices.IndexFunc(Values(before.Flags, name), func(l string) bool { return serves(l, probe) })
 		if !before.answers(probe) || s.answers(s.probes[i]) {
 			continue
 		}
@@ -60,8 +61,11 @@ func serves(listener string, probe url.URL) bool {
 		return false
 	}
 
-	own, wanted := l.Hostname(), probe.Hostname()
-	isImplied := wanted == "" && !isLoopback(own) || slices.Equal(slices.Sorted(slices.Values([]string{own, wanted})), loopbackNames)
+	own := l.Hostname()
+	wanted := probe.Hostname()
+	isNodeAddress := wanted == "" && !isLoopback(own)
+	isAlias := slices.Contains(loopbackNames, own) && slices.Contains(loopbackNames, wanted)
+	isImplied := isNodeAddress || isAlias
 	return own == wanted || net.ParseIP(own).IsUnspecified() || isImplied
 }
 

@@ -28,7 +28,8 @@ const usualWords = "/etc/kubernetes/pki/etcd/server/peer/ca"
 // Path returns the new member's version of a file path. It applies the first of [Renaming.Pairs] that changes the path.
 func (r Renaming) Path(file string) string {
 	for _, pair := range r.Pairs() {
-		from, to := wordInPath(pair[0]), pair[1]
+		from := wordInPath(pair[0])
+		to := pair[1]
 		if pair[0] == to || !from.MatchString(file) || from.MatchString(usualWords) {
 			continue
 		}
