@@ -14,29 +14,32 @@ import (
 	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
-// unitDirs are the directories of units, by descending priority. An image without systemd can have the unit in /root.
+// unitDirs are the directories that are searched for units, by descending priority. An image without systemd may keep
+// the unit in /root.
 var unitDirs = append(systemdunit.InstallDirs(), "/root")
 
-// service is what a unit runs.
+// service describes the process that a unit starts.
 type service struct {
 	command     []string
 	environment map[string]string
 	files       []string // the unit, its drop-ins and its environment files
 	workDir     string
-	unknown     error // why the data may be elsewhere than these say
+	unknown     error // why the data directory cannot be determined from the unit, or nil
 }
 
-// readService reads a unit, its drop-ins, and their environment files. Of an invalid one it reads as much as it can, so that the
-// host does not seem to have no etcd.
+// readService reads a unit, its drop-ins and its environment files. If the unit is invalid, readService reads as much
+// as it can, so that the host is not mistaken for a host without etcd.
 func (s *Setup) readService() service {
 	if strings.TrimSpace(s.read(s.Path)) == "" {
 		return service{}
 	}
-	name, _ := os.Hostname() // without it, %H is unknown
+
+	name, _ := os.Hostname() // on error, %H is left unexpanded
 	unit, loadErr := systemdunit.Host{FS: s.host, Name: name, Changed: s.texts}.Load(s.Path)
 	s.Unit = unit
 	commands, commandsErr := unit.Commands()
-	vars, _ := unit.Variables() // an error is a doubt about each variable
+	vars, _ := unit.Variables() // vars.Doubt reports the error for every variable
+
 	u := service{environment: vars.Assigned, workDir: strings.TrimPrefix(unit.Setting("WorkingDirectory"), "-")}
 	for _, f := range slices.Concat(unit.Files, vars.Files) {
 		s.texts[f.Path] = f.Text
@@ -45,6 +48,7 @@ func (s *Setup) readService() service {
 	for _, c := range commands {
 		u.command = append(u.command, commandLine(c, vars)...)
 	}
+
 	u.unknown = cmp.Or(loadErr, commandsErr)
 	if u.unknown == nil {
 		u.unknown = checkKnown(u.command, unit, vars)
@@ -52,11 +56,11 @@ func (s *Setup) readService() service {
 	return u
 }
 
-// scriptOption matches the option before the script of a shell, as in bash -ec.
+// scriptOption matches the shell option that precedes an inline script, such as -ec in "bash -ec SCRIPT".
 var scriptOption = regexp.MustCompile(`^-[a-z]*c$`)
 
-// commandLine returns the program and the arguments of a command, with the script of a shell split into words. A variable that the
-// unit does not set stays in the text, because systemd sets some itself, such as STATE_DIRECTORY.
+// commandLine returns the program and the arguments of a command. An inline shell script is split into words. Variables
+// that the unit does not set are left unexpanded, because systemd itself sets some variables, such as STATE_DIRECTORY.
 func commandLine(c systemdunit.Command, vars *systemdunit.Variables) []string {
 	value := func(name string) string {
 		if _, isSet := vars.Assigned[name]; !isSet && vars.Doubt(name) == "" {
@@ -64,6 +68,7 @@ func commandLine(c systemdunit.Command, vars *systemdunit.Variables) []string {
 		}
 		return vars.Value(name)
 	}
+
 	line, words := []string{c.Program}, c.Expand(value)
 	for i := 1; i < len(words); i++ {
 		if scriptOption.MatchString(words[i-1]) {
@@ -75,22 +80,24 @@ func commandLine(c systemdunit.Command, vars *systemdunit.Variables) []string {
 	return line
 }
 
-// checkKnown returns why a unit does not show where etcd has its data, or nil.
+// checkKnown returns an error if etcd's data directory cannot be determined from the unit.
 func checkKnown(command []string, unit *systemdunit.Service, vars *systemdunit.Variables) error {
 	if len(command) == 0 {
 		return errors.New("it has no ExecStart= in a [Service] section")
 	}
+
 	dir, hasDir := Value(command, "data-dir")
 	file, hasFile := Value(command, "config-file")
 	why := unit.WhyUnknown(cmp.Or(file, dir))
 	for _, word := range command {
-		if strings.HasPrefix(word, "$") { // it may stand for any flag
+		if strings.HasPrefix(word, "$") { // a variable may expand to any flag
 			why = cmp.Or(why, unit.WhyUnknown(word))
 		}
 	}
 	if !hasDir && !hasFile {
 		why = cmp.Or(why, vars.Doubt("ETCD_DATA_DIR"), vars.Doubt("ETCD_WAL_DIR"), vars.Doubt("ETCD_CONFIG_FILE"))
 	}
+
 	if why == "" {
 		return nil
 	}
@@ -102,19 +109,22 @@ func (s *Setup) readUnit() {
 	onHost := s.readService()
 	u := s.enterContainer(onHost)
 	s.command, s.workDir, s.Unknown = u.command, u.workDir, onHost.unknown
+
 	for _, name := range slices.Sorted(maps.Keys(u.environment)) {
 		s.Flags = append(s.Flags, fromEnvironment([]string{name + "=" + u.environment[name]})...)
 	}
 	s.Flags = append(s.Flags, u.command...)
-	if file, ok := Value(s.Flags, "config-file"); ok { // beside it, etcd ignores all other settings
+
+	// With a configuration file, etcd ignores all flags and variables.
+	if file, ok := Value(s.Flags, "config-file"); ok {
 		s.ConfigFile = s.OnHost(file)
 		if s.Flags, _ = inFile([]byte(s.read(s.ConfigFile))); s.Flags == nil {
-			s.Flags = []string{"--config-file=" + file} // the settings are not known
+			s.Flags = []string{"--config-file=" + file} // no settings could be read from the file
 		}
 	}
 }
 
-// startsServer reports whether the command of a unit is the server of etcd, and not a script, a client or a proxy.
+// startsServer reports whether the unit's command is the etcd server, rather than a script, a client or a proxy.
 func (s *Setup) startsServer() bool {
 	if len(s.command) == 0 || slices.Contains(s.command, "gateway") || slices.Contains(s.command, "grpc-proxy") {
 		return false
@@ -135,7 +145,7 @@ func (s *Setup) showsCommandLine() bool {
 func serviceUnits(host fs.FS) map[string]string {
 	paths := make(map[string]string)
 	for _, dir := range slices.Backward(unitDirs) {
-		files, _ := fs.ReadDir(host, dir[1:]) // most hosts lack some
+		files, _ := fs.ReadDir(host, dir[1:]) // most hosts lack some of these directories
 		for _, f := range files {
 			name, isService := strings.CutSuffix(f.Name(), ".service")
 			if isService && f.Type().IsRegular() && !strings.HasSuffix(name, "@") {
@@ -151,10 +161,10 @@ func isEnabled(host fs.FS, unit string) bool {
 	return len(links) > 0
 }
 
-// IsPackaged reports whether the next update of a package would replace a file.
+// IsPackaged reports whether a file belongs to an OS package, so that the next package update would replace it.
 func IsPackaged(file string) bool {
 	return strings.HasPrefix(file, "/usr/lib/") || strings.HasPrefix(file, "/lib/")
 }
 
-// ownDropIn returns the file for settings that have no place in the unit.
+// ownDropIn returns the path of etcdha's drop-in, which holds the settings that cannot be added to the unit itself.
 func (s *Setup) ownDropIn() string { return path.Join(unitDirs[0], s.Name+".service.d", "etcdha.conf") }

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdversion"
 )
 
-// Server returns the version with which etcd will start: the tag of its image, or the version of the program of its unit.
+// Server returns the etcd version that this setup starts. The version comes from the image tag or from the unit's binary.
 func (s *Setup) Server() etcdversion.Server {
 	if image := cmp.Or(s.Image, s.unitImage); image != "" {
 		return etcdversion.Server{Version: etcdversion.OfImage(image), From: "the image in " + s.Path}
@@ -18,7 +18,8 @@ func (s *Setup) Server() etcdversion.Server {
 	return etcdversion.Server{Version: s.builtVersion(s.Program()), From: s.Program()}
 }
 
-// Program returns the path of the binary that a unit starts, or "" if a script or a container is in between.
+// Program returns the path of the etcd binary that a unit starts directly. It returns "" if the unit uses a script or a
+// container.
 func (s *Setup) Program() string {
 	if s.unitImage != "" || !s.startsServer() {
 		return ""
@@ -41,14 +42,15 @@ var programDirs = []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/u
 // ProgramVersion returns the version of an etcd binary on this host, or "".
 func ProgramVersion(program string) string { return Empty("/").builtVersion(program) }
 
-// builtVersion reads the version that Go has recorded in a program, or returns "". It does not run the file, because a script
-// in its place could start a member.
+// builtVersion returns the etcd version from a binary's Go build information, or "". It does not run the file, because
+// the file could be a script that starts a member.
 func (s *Setup) builtVersion(program string) string {
 	f, err := s.host.Open(path.Join(".", program))
 	if err != nil {
 		return ""
 	}
 	defer f.Close()
+
 	content, ok := f.(io.ReaderAt)
 	if !ok {
 		return ""
@@ -57,8 +59,9 @@ func (s *Setup) builtVersion(program string) string {
 	if err != nil {
 		return ""
 	}
+
 	for _, module := range info.Deps {
-		if module.Path == "go.etcd.io/etcd/api/v3" { // it has the constant that etcd reports
+		if module.Path == "go.etcd.io/etcd/api/v3" { // this module defines the version that etcd reports
 			return strings.TrimPrefix(module.Version, "v")
 		}
 	}

@@ -1,5 +1,6 @@
-// Package filesearch finds the files that programs read: each existing path on their command lines, in their environment, and in
-// the files found so far. It needs no parser for their configurations.
+// Package filesearch finds the files that programs read. It collects every existing path that appears on their command
+// lines, in their environment, or in a file that it has already found. It therefore needs no parser for their
+// configuration formats.
 package filesearch
 
 import (
@@ -14,46 +15,50 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// Search collects files by their names on the host.
+// Search collects the host paths of the files that programs read.
 type Search struct {
 	Found   []string
-	Omitted []string // each with the reason
+	Omitted []string // skipped files, as "PATH: REASON"
 
 	root  string
 	skips func(name string) bool
-	size  int64 // of the found files, in bytes
+	size  int64 // total size of the found files, in bytes
 	seen  map[string]bool
 
-	users *users // nil if the mounts of pods limit the search
+	// users restricts the files that non-root users can add. It is nil for a search of pods, which is limited to their
+	// mounts instead.
+	users *users
 }
 
-// New returns a search on the host with this root directory. skips reports whether a new host does not need a file.
+// New returns a search of the host whose root directory is root. skips selects the files to ignore because a new host
+// does not need them.
 func New(root string, skips func(name string) bool) *Search {
 	return &Search{root: root, skips: skips, seen: make(map[string]bool)}
 }
 
-// A View returns the name on the host of a file that a program sees, or "".
+// A View converts a path as a program sees it to the path on the host. It returns "" if the file is not on the host.
 type View func(name string) string
 
-// EssentialFlags are the flags of kube-apiserver that name files which nothing else can make again.
+// EssentialFlags are the kube-apiserver flags whose files cannot be regenerated.
 var EssentialFlags = []string{
 	"encryption-provider-config", "service-account-key-file", "service-account-signing-key-file", "client-ca-file",
 	"requestheader-client-ca-file", "authentication-config", "authorization-config", "admission-control-config-file", "audit-policy-file",
 }
 
-// LogFlags name files that programs only write.
+// LogFlags are the flags that name log files, which programs write but do not read.
 var LogFlags = []string{"audit-log-path", "log-file", "log-outputs"}
 
 // volatile are directories of logs, sockets and devices.
 var volatile = []string{"/dev", "/proc", "/run", "/sys", "/tmp", "/var/log", "/var/run"}
 
-// maxFound limits the size of all files that a search finds. A backup keeps only a few MiB.
+// maxFound limits the total size of the files that a search finds, in bytes. A backup holds only a few MiB of host files.
 const maxFound = 1 << 20
 
-// separators are around the names of files in command lines and configurations.
+// separators are the characters that delimit file names in command lines and configuration files.
 const separators = " \t\r\n=:,;'\"[]{}"
 
-// Read adds the files that a text names. Relative names begin at the directory dir of the program, if it is not empty.
+// Read adds the files whose paths appear in text. If dir is not empty, relative paths are resolved against dir, which
+// is a directory as the program sees it.
 func (s *Search) Read(text, dir string, see View) {
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(separators, r) }) {
 		name := path.Clean(word)
@@ -64,6 +69,7 @@ func (s *Search) Read(text, dir string, see View) {
 		if host == "" {
 			continue
 		}
+
 		info, err := os.Stat(filepath.Join(s.root, host))
 		switch {
 		case err == nil && !info.IsDir():
@@ -76,12 +82,13 @@ func (s *Search) Read(text, dir string, see View) {
 	}
 }
 
-// addManifests adds the manifests in a directory, which a configuration of admission can name.
+// addManifests adds the JSON and YAML files in a directory. An admission configuration can refer to such a directory.
 func (s *Search) addManifests(host, name string, see View) {
 	entries, err := os.ReadDir(filepath.Join(s.root, host))
 	if err != nil {
 		s.Omit(host, "cannot be read")
 	}
+
 	for _, e := range entries {
 		if slices.Contains([]string{".json", ".yaml", ".yml"}, strings.ToLower(path.Ext(e.Name()))) {
 			s.Add(path.Join(host, e.Name()), path.Join(name, e.Name()), see)
@@ -89,7 +96,8 @@ func (s *Search) addManifests(host, name string, see View) {
 	}
 }
 
-// Add adds a file of the host, and the files that it names. The program sees it as name.
+// Add adds a file and, recursively, the files that it refers to. host is the file's path on the host, and name is its
+// path as the program sees it.
 func (s *Search) Add(host, name string, see View) {
 	info, err := os.Stat(filepath.Join(s.root, host))
 	if err != nil || !info.Mode().IsRegular() {
@@ -103,6 +111,8 @@ func (s *Search) Add(host, name string, see View) {
 		return
 	}
 	s.seen[host] = true
+
+	// Files that non-root users can write have a separate size limit.
 	used, size, limit := &s.size, info.Size(), int64(maxFound)
 	if s.users.canWrite(info) {
 		used, size, limit = &s.users.size, size+headerSize, maxOfUsers
@@ -111,13 +121,17 @@ func (s *Search) Add(host, name string, see View) {
 		s.Omit(host, "too large")
 		return
 	}
-	content, _ := textfile.Read(filepath.Join(s.root, host)) // the error comes again when the file is kept
+
+	content, _ := textfile.Read(filepath.Join(s.root, host)) // a read error is reported later, when the file is backed up
 	if bytes.IndexByte(content, 0) >= 0 {
 		s.Omit(host, "a program")
 		return
 	}
+
 	*used += size
 	s.Found = append(s.Found, host)
+
+	// Follow the paths in the file. A non-root user's file may refer only to files of the same user.
 	if s.users.canWrite(info) && s.users.reading == nil {
 		s.users.reading = info
 		defer func() { s.users.reading = nil }()
@@ -129,14 +143,14 @@ func (s *Search) Add(host, name string, see View) {
 	}
 }
 
-// Omit records why a file is not kept.
+// Omit records why a file is left out of the results.
 func (s *Search) Omit(host, reason string) {
 	if why := fmt.Sprintf("%s: %s", host, reason); !isVolatile(host) && !slices.Contains(s.Omitted, why) {
 		s.Omitted = append(s.Omitted, why)
 	}
 }
 
-// Retract undoes [Search.Omit] for a file that the caller takes anyway.
+// Retract undoes [Search.Omit] for a file that the caller includes anyway.
 func (s *Search) Retract(host string) {
 	s.Omitted = slices.DeleteFunc(s.Omitted, func(entry string) bool { return strings.HasPrefix(entry, host+": ") })
 }

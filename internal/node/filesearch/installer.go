@@ -12,13 +12,15 @@ import (
 	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
-// OfSystem are files that settings often name, and of which each host has its own.
+// OfSystem lists operating system files that settings often refer to. Each host has its own version of these files.
 var OfSystem = []string{
 	"/etc/hosts", "/etc/localtime", "/etc/resolv.conf", "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
 }
 
-// OfInstaller returns the files that an installer and its kube-apiserver need on a new host. A file that its settings name is
-// omitted if it cannot be read. An error would cost the backup the token and the CAs, and a rehearsal reports a missing key.
+// OfInstaller returns the files that an installer and its kube-apiserver need on a new host.
+//
+// An unreadable file that the settings refer to is listed in omitted. It is not an error, because the backup would then
+// lack the token and the CAs, too. A rehearsal reports a missing key.
 func OfInstaller(root string, i *installer.Installer) (files, omitted []string) {
 	return ofInstaller(root, i, &users{ownerOf: ownerOf})
 }
@@ -28,6 +30,7 @@ func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted 
 	skipped := slices.Concat(i.Server.Configs, apiServer.Values(LogFlags...), []string{i.CACert, i.Cert, i.Key, i.Kubeconfig}, OfSystem)
 	s := New(root, func(name string) bool { return slices.Contains(skipped, name) })
 	s.users = u
+
 	essential := essentialOf(i)
 	for _, name := range slices.Concat(essential, i.KeepIfPresent) {
 		s.Add(name, name, s.seeHost)
@@ -35,19 +38,21 @@ func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted 
 	for _, value := range i.SharedSettings() {
 		s.Read(value, "", s.seeHost)
 	}
+
 	files = s.required(i)
 	for _, name := range slices.Concat(i.Server.Configs, essential, s.Found) {
 		if !slices.Contains(files, name) && s.checkReadable(name) {
 			files = append(files, name)
 		}
 	}
+
 	if err := i.Server.Unknown; err != nil {
 		s.Omit("files referenced by the configuration of "+i.Name, err.Error())
 	}
 	return files, s.Omitted
 }
 
-// required returns the files without which a backup is incomplete. The key of etcd's CA is one of them only on a host that has it.
+// required returns the files that a complete backup must contain. The key of etcd's CA is required only if this host has the key.
 func (s *Search) required(i *installer.Installer) (files []string) {
 	for _, name := range i.Keep {
 		_, err := os.Lstat(filepath.Join(s.root, name))
@@ -60,7 +65,7 @@ func (s *Search) required(i *installer.Installer) (files []string) {
 	return files
 }
 
-// essentialOf returns the files of the [EssentialFlags].
+// essentialOf returns the files named by the [EssentialFlags] of the installer's kube-apiserver.
 func essentialOf(i *installer.Installer) []string {
 	apiServer := installer.Server{Args: i.Server.APIServerFlags()}
 	var essential []string
@@ -74,8 +79,8 @@ func essentialOf(i *installer.Installer) []string {
 	return essential
 }
 
-// seeHost is the [View] of a process on the host. A URL or a key in base64 can look like a path, and must not be reported as
-// missing. So the first element of a path has to exist.
+// hostView is the [View] of a process that runs directly on the host. It accepts a path only if the top-level directory
+// exists. Otherwise, a URL or a base64 key that looks like a path would be reported as a missing file.
 func (s *Search) seeHost(name string) string {
 	first, _, _ := strings.Cut(strings.TrimPrefix(name, "/"), "/")
 	if _, err := os.Lstat(filepath.Join(s.root, first)); err != nil || first == "" || !path.IsAbs(name) {
@@ -84,7 +89,7 @@ func (s *Search) seeHost(name string) string {
 	return name
 }
 
-// checkReadable reports whether a file can be kept, and omits it otherwise.
+// checkReadable reports whether a file can be backed up. If not, it records the reason with [Search.Omit].
 func (s *Search) checkReadable(name string) bool {
 	file := filepath.Join(s.root, name)
 	info, err := os.Stat(file)
@@ -92,6 +97,7 @@ func (s *Search) checkReadable(name string) bool {
 		s.Omit(name, "missing here")
 		return false
 	}
+
 	if why := s.users.refusal(file, info); why != "" {
 		s.Omit(name, why)
 		return false
@@ -100,6 +106,7 @@ func (s *Search) checkReadable(name string) bool {
 		s.Omit(name, "too large")
 		return false
 	}
+
 	f, err := os.Open(file)
 	if err != nil {
 		s.Omit(name, "cannot be read")

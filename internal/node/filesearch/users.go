@@ -9,22 +9,31 @@ import (
 )
 
 const (
-	// maxOfUsers limits the files that users can write. They count apart, so that they cannot displace those of root.
+	// maxUserBytes limits the total size of the files that non-root users can write. The limit is separate from
+	// maxFound, so that these files cannot displace root's files.
 	maxOfUsers = maxFound / 2
-	// headerSize is about what an archive needs for an empty file.
+
+	// headerSize is the approximate overhead of one file in an archive, in bytes.
 	headerSize = 4 << 10
-	// maxLinks is the limit of Linux for the links in a path.
+
+	// maxLinks is the maximum number of symbolic links that Linux follows in one path.
 	maxLinks = 40
 )
 
-// users keeps the users of a host from choosing what root reads: their files and links lead only to their own files.
+// userPolicy prevents non-root users from making root read arbitrary files. A user's files and symlinks may refer only
+// to files of the same user.
 type users struct {
-	ownerOf func(fs.FileInfo) int // 0 for root
-	size    int64                 // of the found files that they can write, in bytes
-	reading fs.FileInfo           // such a file, while the search follows the names in it
+	// ownerOf returns the user id of a file's owner, which is 0 for root.
+	ownerOf func(fs.FileInfo) int
+
+	// size is the total size of the found files that non-root users can write, in bytes.
+	size int64
+
+	// referrer is the user-writable file whose references the search is currently following, or nil.
+	reading fs.FileInfo
 }
 
-// ownerOf counts the user of this process as root.
+// ownerOf returns the user id of a file's owner. The user who runs this process is treated as root, with id 0.
 func ownerOf(info fs.FileInfo) int {
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok && int(stat.Uid) != os.Geteuid() {
 		return int(stat.Uid)
@@ -32,18 +41,19 @@ func ownerOf(info fs.FileInfo) int {
 	return 0
 }
 
+// canWrite reports whether a non-root user can write a file. It returns false if u is nil.
 func (u *users) canWrite(info fs.FileInfo) bool {
 	return u != nil && (u.ownerOf(info) != 0 || isShared(info))
 }
 
-// isShared reports whether the mode lets other users write a file.
+// isShared reports whether users other than the owner can write a file.
 func isShared(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	isOwnGroup := ok && (stat.Gid == 0 || stat.Gid == stat.Uid)
 	return info.Mode()&0o002 != 0 || info.Mode()&0o020 != 0 && !isOwnGroup
 }
 
-// refusal returns why a file must not be kept, or "".
+// refusal returns the reason why a file must not be backed up, or "" if the file is allowed.
 func (u *users) refusal(file string, info fs.FileInfo) string {
 	switch {
 	case u == nil:
@@ -55,7 +65,7 @@ func (u *users) refusal(file string, info fs.FileInfo) string {
 	return ""
 }
 
-// hasOnlyLinksOf reports whether each link on the way to a file belongs to root or to a user.
+// hasOnlyLinksOf reports whether every symlink in the path of file belongs to root or to the given user.
 func (u *users) hasOnlyLinksOf(user int, file string) bool {
 	dir, rest := "/", file
 	for links := 0; rest != "" && links <= maxLinks; {
@@ -67,13 +77,16 @@ func (u *users) hasOnlyLinksOf(user int, file string) bool {
 			dir = name
 			continue
 		}
+
 		if info, err := os.Lstat(name); err != nil || u.ownerOf(info) != 0 && u.ownerOf(info) != user {
 			return false
 		}
+
 		if filepath.IsAbs(target) {
 			dir = "/"
 		}
 		rest, links = target+"/"+rest, links+1
 	}
+
 	return rest == ""
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Commands provides the parts of a remedy that depend on who runs etcd. Each part ends a line.
-// The zero value has the commands of etcdha.
+// Commands provides the advice in hints that depends on which installer runs etcd. Each result must be placed at the
+// end of a line. The zero value suggests etcdha's own commands.
 type Commands struct {
 	manager  *Installer // nil unless an installer runs etcd
 	renewal  string
 	recovery string
 }
 
-// Commands returns the commands for a cluster of this installer. i may be nil.
+// Commands returns the commands to suggest for a cluster that this installer has set up. i may be nil.
 func (i *Installer) Commands() Commands {
 	switch {
 	case i == nil:
@@ -27,16 +27,17 @@ func (i *Installer) Commands() Commands {
 	return Commands{renewal: i.Renew}
 }
 
-// WithRecover returns commands that have other advice in place of [Recover], unless that advice is "".
+// WithRecover returns a copy of c whose [Commands.Recover] returns advice. An empty advice selects the default.
 func (c Commands) WithRecover(advice string) Commands {
 	c.recovery = advice
 	return c
 }
 
-// IsManaged reports whether an installer runs etcd. [Commands.Set] and [Commands.Restart] then return a sentence, not a command.
+// IsManaged reports whether an installer runs etcd. If so, [Commands.Set] and [Commands.Restart] return a sentence
+// instead of a command.
 func (c Commands) IsManaged() bool { return c.manager != nil }
 
-// Recover returns how to bring back members that do not run.
+// Recover returns advice on recovering members that are down.
 func (c Commands) Recover() string { return cmp.Or(c.recovery, c.manager.RecoverHint()) }
 
 // NoQuorum returns the hint for a command that was refused because the cluster has no quorum.
@@ -44,10 +45,11 @@ func (c Commands) NoQuorum() string {
 	return "to see which members are down: etcdha member status\n" + advice.StartMajority + "\notherwise, " + QuorumHint(c.Recover())
 }
 
-// Renewal returns how the installer renews the certificates of etcd and of its clients. It returns "" if etcdha renews them.
+// Renewal returns advice on renewing etcd's server and client certificates with the installer. It returns "" if etcdha
+// renews them.
 func (c Commands) Renewal() string { return c.renewal }
 
-// RenewExpired returns how to renew a certificate that has expired.
+// RenewExpired returns advice on renewing an expired certificate.
 func (c Commands) RenewExpired() string { return cmp.Or(c.renewal, RenewExpired) }
 
 // ReadLog returns the command that prints the log of etcd.
@@ -58,7 +60,7 @@ func (c Commands) ReadLog() string {
 	return ReadLog
 }
 
-// Stop returns how to stop the etcd of one host.
+// Stop returns advice on stopping etcd on one host.
 func (c Commands) Stop() string {
 	switch {
 	case !c.IsManaged():
@@ -69,7 +71,7 @@ func (c Commands) Stop() string {
 	return strings.Join(c.manager.Recovery.Stop, " && ")
 }
 
-// Set returns how to restart one member with other settings; see [Set].
+// Set returns advice on restarting one member with changed settings; see [Set].
 func (c Commands) Set(member string, settings ...string) string {
 	if c.IsManaged() {
 		return c.manager.Configure
@@ -77,7 +79,8 @@ func (c Commands) Set(member string, settings ...string) string {
 	return Set(member, settings...)
 }
 
-// Restart returns how to restart all members in turn. Each setting is NAME=VALUE, and is not quoted.
+// Restart returns advice on restarting all members, one at a time. Each setting has the form NAME=VALUE, and is
+// inserted without shell quoting.
 func (c Commands) Restart(settings ...string) string {
 	if c.IsManaged() {
 		return c.manager.Configure
@@ -85,7 +88,7 @@ func (c Commands) Restart(settings ...string) string {
 	return strings.Join(append([]string{Restart}, settings...), " --set ")
 }
 
-// Upgrade returns the further line [Upgrade], or "" if the installer upgrades etcd.
+// Upgrade returns the hint [Upgrade], which starts with a newline. It returns "" if an installer upgrades etcd.
 func (c Commands) Upgrade() string {
 	if c.IsManaged() {
 		return ""
@@ -93,7 +96,8 @@ func (c Commands) Upgrade() string {
 	return Upgrade
 }
 
-// NeverCompacted returns [NeverCompacted] as a further line, or "" if the cluster is known to have Kubernetes.
+// NeverCompacted returns a newline and the hint [NeverCompacted]. It returns "" if an installer runs etcd, because the
+// hint does not apply to Kubernetes clusters.
 func (c Commands) NeverCompacted() string {
 	if c.IsManaged() {
 		return ""
@@ -111,13 +115,14 @@ func (c Commands) StillFull() string {
 		"or stop what writes them, delete them, and compact again: etcdctl del --prefix PREFIX"
 }
 
-// Remedy returns the remedy for a finding of package membership, by its code. It differs from the usual one if the
-// installer has to change the members.
+// Remedy returns the remedy for a finding code of package membership. usual is the default remedy. Remedy replaces or
+// extends it if membership changes must go through the installer.
 func (c Commands) Remedy(code, usual string) string {
 	i := c.manager
 	if i == nil {
 		return usual
 	}
+
 	switch code {
 	case finding.QuorumLost:
 		return advice.StartMajority + "\notherwise, " + QuorumHint(i.RecoverHint())

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// SharedSettings returns the values of the settings and variables that can name files which a new host needs.
+// SharedSettings returns the values of the installer's flags, configuration keys and variables, except for the
+// [Installer.Unshared] settings. The values may refer to files that a new host needs.
 func (i *Installer) SharedSettings() (values []string) {
 	args := slices.Concat(i.Server.Configured, i.Server.Args)
 	for _, variable := range slices.Sorted(maps.Keys(i.Server.Environment)) {
@@ -15,6 +16,7 @@ func (i *Installer) SharedSettings() (values []string) {
 			args = append(args, "--"+strings.ToLower(strings.ReplaceAll(name, "_", "-"))+"="+i.Server.Environment[variable])
 		}
 	}
+
 	name := ""
 	for _, value := range args {
 		if strings.HasPrefix(value, "-") {
@@ -24,21 +26,23 @@ func (i *Installer) SharedSettings() (values []string) {
 			values = append(values, value)
 		}
 	}
+
 	return values
 }
 
-// IsConfig reports whether a file is the configuration of the installer on this host, or a drop-in of it.
+// IsConfig reports whether name is the installer's configuration file on this host, or one of its drop-ins.
 func (i *Installer) IsConfig(name string) bool {
 	return name == i.Server.Config || path.Dir(name) == i.Server.Config+".d"
 }
 
-// Reissues reports whether the installer replaces a certificate or its key at each run.
+// Reissues reports whether the installer replaces the named certificate or key file each time it runs.
 func (i *Installer) Reissues(name string) bool {
 	matches, _ := path.Match(i.Reissued, name) // the pattern is a constant
 	return matches
 }
 
-// LackedCAKey returns the [Installer.CAKey] that is missing among the files of an installer in a backup, or "".
+// LackedCAKey returns the path of the [Installer.CAKey] if a backup contains an installer's files but lacks that key.
+// Otherwise it returns "". has reports whether the backup contains a file.
 func LackedCAKey(has func(name string) bool) string {
 	for _, row := range Table {
 		if i := row("", ""); i.CAKey != "" && has(i.Mark) && !has(i.CAKey) {

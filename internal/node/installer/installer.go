@@ -1,5 +1,6 @@
-// Package installer is the table of the programs other than kubeadm that set up etcd: where each keeps its files, and how its
-// users change things. It is pure. Package etcdflags finds the installer of a host.
+// Package installer describes the programs other than kubeadm that set up etcd, such as k3s. It records where each
+// installer keeps its files, and which commands its users run. The package does no I/O. Package etcdflags detects the
+// installer of a host.
 package installer
 
 import (
@@ -9,45 +10,64 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Installer is one installation of such a program.
+// Installer describes one installation of a program that sets up etcd, such as k3s.
 type Installer struct {
-	Name string // as its makers write it
-	Page string // of the manual
-	// RunsEtcd is true if it starts etcd and manages its members. etcdha then changes neither.
+	Name string // official spelling, such as "RKE2"
+	Page string // path of the installer's page in etcdha's manual
+
+	// RunsEtcd is true if the installer starts etcd and manages the members. etcdha does not change such an etcd or its members.
 	RunsEtcd bool
-	// NeedsBump is true if the installer restores a file whose revision snapshot get --kubernetes has to raise first.
+
+	// NeedsBump is true if a snapshot's revision must be bumped with "snapshot get --kubernetes" before the installer
+	// restores the snapshot.
 	NeedsBump bool
 
-	Mark   string // a path that only its hosts have
-	Units  string // pattern for the unit of a server, which may have --data-dir; "": none
-	Config string // usual path of its YAML file; "": none
-	Server Server // how this host starts it
+	// Mark is a path that exists only on hosts with this installer.
+	Mark string
 
-	DataDir           string   // of etcd; "": not known
-	Settings          string   // configuration file of etcd; "": none
-	SQLite            string   // database of a host without etcd
-	CACert, Cert, Key string   // for a client on loopback
-	Kubeconfig        string   // of an administrator
-	Keep              []string // files that a restore on new hosts needs
-	CAKey             string   // the key of etcd's CA among Keep, if hosts that etcdha has added lack it
-	KeepIfPresent     []string // files that it reads although no setting names them
-	Unshared          []string // prefixes of the settings whose files are output, or belong to one host or to pods
-	Reissued          string   // pattern for [Installer.Reissues]
-	WorkDir           string   // of kube-apiserver
+	// Units is a glob pattern for the name of the installer's server unit, or "". That unit may set --data-dir.
+	Units string
 
-	// Hints for its own way to change members, to change settings, and to renew certificates.
+	Config string // default path of the installer's YAML configuration, or ""
+	Server Server // how this host starts the installer
+
+	DataDir           string // etcd's data directory, or "" if unknown
+	Settings          string // etcd's configuration file, or "" if there is none
+	SQLite            string // path of the database that the installer uses when it runs without etcd
+	CACert, Cert, Key string // TLS files for an etcd client that connects over loopback
+	Kubeconfig        string // path of the administrator's kubeconfig
+
+	// Keep lists the files that a backup must contain for a restore on new hosts.
+	Keep []string
+
+	// CAKey is the entry of Keep that holds the key of etcd's CA. It is set only if hosts added by etcdha lack this key.
+	CAKey string
+
+	// KeepIfPresent lists optional files that the installer reads even though no setting refers to them.
+	KeepIfPresent []string
+
+	// Unshared lists name prefixes of the settings whose files are not backed up. Such files are output, are specific
+	// to one host, or belong to pods.
+	Unshared []string
+
+	Reissued string // glob pattern for the files that the installer replaces at each run
+	WorkDir  string // working directory of kube-apiserver
+
+	// Members, Configure and Renew are hints on using the installer to change members, change settings and renew certificates.
 	Members, Configure, Renew string
-	Log                       string    // command that prints the log of etcd, if RunsEtcd
-	Recovery                  *Recovery // nil: it has no lines for a runbook
+
+	Log      string    // command that prints etcd's log; set only if RunsEtcd is true
+	Recovery *Recovery // nil if etcdha has no runbook commands for the installer
 }
 
-// A Row returns an installation that has its files below root, and is started by a unit. For "", it uses the usual ones.
+// A Row is an entry of [Table]. It builds an Installer from the installer's data directory (root) and the name of its
+// unit. An empty argument selects the default.
 type Row func(root, unit string) *Installer
 
-// Word returns the name in lower case. In a list of files to keep in backups, it stands for those of the installer.
+// Word returns the installer's name in lower case. In a list of files to back up, this word stands for the installer's files.
 func (i *Installer) Word() string { return strings.ToLower(i.Name) }
 
-// IsWord reports whether a text is the word of an installer that has files to keep.
+// IsWord reports whether word is the lower-case name of an installer that has files to back up.
 func IsWord(word string) bool { return slices.Contains(Words(), word) }
 
 // Refusal returns the error for a command that would change what the installer manages.

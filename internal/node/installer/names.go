@@ -24,7 +24,7 @@ func Names(matches func(*Installer) bool) []string {
 	return slices.Concat(first, others)
 }
 
-// Words returns the [Installer.Word] of each installer that has files to keep.
+// Words returns the lower-case names of the installers that have files to back up.
 func Words() []string {
 	var words []string
 	for _, name := range Names(func(i *Installer) bool { return len(i.Keep) > 0 }) {

@@ -7,24 +7,34 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// SnapshotFile is the name of a snapshot in a runbook, and in an archive for k0s.
+// SnapshotFile is the file name of the snapshot in a runbook and in a k0s backup archive.
 const SnapshotFile = "etcd-snapshot.db"
 
-// Recovery is how an installer restores a snapshot, and how its other hosts join again.
+// Recovery describes how an installer restores a snapshot, and how the other hosts rejoin the cluster.
 type Recovery struct {
-	Root      string   // its --data-dir
-	Data      string   // directory to move away before a restore or a join
-	Generated []string // keys that its first start makes; those of a backup have to replace them
-	// PeerAddress has the names of the setting from which its restore takes the address of the member.
+	Root string // the installer's --data-dir
+	Data string // directory to move aside before a restore or a join
+
+	// Generated lists the paths of the keys that the installer generates at its first start. The keys from the backup
+	// must replace them.
+	Generated []string
+
+	// PeerAddress lists the alternative names of the setting that provides the member's address during a restore.
 	PeerAddress []string
-	// Own has the other settings that must have an address of the host. Those in Advertised often have that of a NAT.
+
+	// Own lists further settings whose value must be an address of this host. Advertised lists address settings whose
+	// value is often a NAT address instead.
 	Own, Advertised []string
-	// Join and OfNode are top-level keys of its configuration: for the server to join, and for the name and addresses of a node.
+
+	// Join and OfNode list top-level keys of the installer's configuration. The keys in Join select the server to join.
+	// The keys in OfNode hold a node's name and addresses.
 	Join, OfNode []string
-	// TakesArchive is true if it restores an archive with its configuration. Otherwise it takes [Installer.ResetArgs].
+
+	// TakesArchive is true if the installer restores from an archive that includes its configuration. Otherwise, the
+	// installer is run with [Installer.ResetArgs].
 	TakesArchive bool
 
-	// Commands and notes for a runbook. Start does not wait for a quorum.
+	// The remaining fields are commands and notes for a runbook. The Start commands do not wait for quorum.
 	Start, Stop, Rejoin     []string
 	StartRestored           string
 	RestoreNote, RejoinNote string
@@ -32,6 +42,7 @@ type Recovery struct {
 
 func rancherRecovery(name, root, unit, config, joinPort string) *Recovery {
 	server, start := root+"/server", "systemctl start "+unit
+
 	return &Recovery{
 		Root: root, Data: server + "/db", PeerAddress: []string{"node-ip", "i"},
 		Generated: []string{server + "/token", server + "/cred/encryption-config.json"},
@@ -53,6 +64,7 @@ func k0sRecovery(root string) *Recovery {
 		start    = "systemctl start k0scontroller"
 		hasToken = "systemctl show -p ExecStart k0scontroller | grep -q -e --token-file || ! echo 'the unit has no --token-file'"
 	)
+
 	return &Recovery{
 		Root: root, Data: root + "/etcd", PeerAddress: []string{"spec.storage.etcd.peerAddress"}, TakesArchive: true,
 		Generated: []string{root + "/pki"}, Own: []string{"spec.api.address"},
@@ -60,7 +72,9 @@ func k0sRecovery(root string) *Recovery {
 		Start: []string{"systemctl start --no-block k0scontroller"}, Stop: []string{"systemctl stop k0scontroller"},
 		StartRestored: start,
 		RestoreNote:   "If k0s has a configuration file, use this host's addresses in that file, and the same externalAddress as before.",
-		Rejoin:        []string{hasToken, SetAside(root + "/etcd"), SetAside(root + "/pki"), start}, // with a CA, earlier versions do not join
+
+		// Rejoin also moves pki aside, because older k0s versions do not join if they find a CA.
+		Rejoin: []string{hasToken, SetAside(root + "/etcd"), SetAside(root + "/pki"), start},
 		RejoinNote: "**First run `k0s token create --role=controller` on a working controller, and save the output in the --token-file " +
 			"of this host's unit.** The unit of the cluster's first controller has no --token-file: on that host, add the flag, " +
 			"and run `systemctl daemon-reload`. Without a token, k0s bootstraps an empty cluster." + copyFiles,
@@ -70,22 +84,25 @@ func k0sRecovery(root string) *Recovery {
 const copyFiles = " A new host also needs the configuration, edited for its own addresses. Copy the files that the configuration " +
 	"refers to, such as encryption keys."
 
-// ResetArgs returns the arguments with which k3s or RKE2 restores a snapshot. They include those of the unit, which the reset does
-// not read. They may have a token.
+// ResetArgs returns the arguments that make k3s or RKE2 restore a snapshot. They include the unit's arguments, because
+// --cluster-reset does not read the unit. The result may contain a secret token.
 func (i *Installer) ResetArgs(snapshot string) []string {
 	args := []string{"server"}
 	if at := slices.Index(i.Server.Args, "server"); at >= 0 {
 		args = slices.Clone(i.Server.Args[at:])
 	}
-	// The last value of a flag counts, but its two names cannot be mixed.
+
+	// set overrides a flag by repeating it. It uses the spelling that is already in use, because the short and the long
+	// name cannot be mixed.
 	set := func(long, short, value string) string {
 		if len(i.Server.Values(short)) > 0 {
 			return "-" + short + "=" + value
 		}
 		return "--" + long + "=" + value
 	}
+
 	return append(args, "--cluster-reset", "--cluster-reset-restore-path="+snapshot, "--etcd-s3=false",
-		set("data-dir", "d", i.Recovery.Root), set("server", "s", "")) // the reset refuses a server to join
+		set("data-dir", "d", i.Recovery.Root), set("server", "s", "")) // --cluster-reset fails if --server is set
 }
 
 // SetAside returns a command that renames a file or a directory, if it exists.

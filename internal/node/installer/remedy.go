@@ -6,29 +6,31 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// The methods of this file take nil for a cluster whose etcd no installer runs.
+// In this file, a nil *Installer stands for a cluster whose etcd is not run by an installer.
 
-// Recover ends each hint for members that do not run. The command looks at their hosts, and asks before it changes anything.
+// Recover is the last part of every hint about members that are down. The suggested command inspects their hosts, and
+// asks for confirmation before it changes anything.
 const Recover = "run on a host of the cluster: etcdha recover"
 
-// Commands for the etcd of one host. Where an installer may run etcd, ask [Commands] instead.
+// These commands act on the etcd of one host. If an installer may be running etcd, use [Commands] instead.
 const (
 	ReadLog = "etcdha host log etcd"
 	Stop    = "etcdha host stop etcd"
 )
 
-// Commands for all members in turn. Upgrade follows a remedy that names the version.
+// These commands act on all members, one at a time. Upgrade is appended to a remedy that recommends an etcd version.
 const (
 	Restart = "etcdha member restart --ssh"
 	Renew   = Restart + " --renew-certificates"
 	Upgrade = "\nfor an external etcd: " + Restart + " --etcd BINARY"
 )
 
-// RenewExpired is for every expired certificate, because those of kubeadm expire on the same day.
+// RenewExpired is the hint for an expired certificate. One hint covers all certificates, because kubeadm's certificates
+// expire on the same day.
 const RenewExpired = "an expired certificate loses no data. To renew the certificates of kubeadm's nodes, " + Recover + "\n" +
 	"to renew those of an external etcd: " + Renew
 
-// Set returns the command that restarts a member with settings, each as NAME=VALUE or as a flag.
+// Set returns the command that restarts a member with changed settings. Each setting has the form NAME=VALUE or --NAME=VALUE.
 func Set(member string, settings ...string) string {
 	line := "etcdha member restart " + text.Quote(member) + " --ssh"
 	for _, s := range settings {
@@ -37,7 +39,7 @@ func Set(member string, settings ...string) string {
 	return line
 }
 
-// Remedies that the findings of the members and the verdict share.
+// These remedies appear both in findings about members and in the daemon's verdict.
 const (
 	FreeSpace      = "etcdha compact && etcdha member defrag"
 	NeverCompacted = "without Kubernetes, etcd never compacts unless you set: " + Restart + " --set auto-compaction-retention=1h"
@@ -45,7 +47,8 @@ const (
 	AskElsewhere   = "on a host that reaches every member: etcdha member status"
 )
 
-// RecoverHint returns [Recover], or what takes its place where etcdha recover refuses.
+// RecoverHint returns advice on recovering the cluster. If i is nil, the advice is [Recover]. Otherwise it points to
+// the installer's procedure, because "etcdha recover" refuses such clusters.
 func (i *Installer) RecoverHint() string {
 	switch {
 	case i == nil:
@@ -56,7 +59,7 @@ func (i *Installer) RecoverHint() string {
 	return "follow the steps for " + i.Name + " in the output of: etcdha restore runbook"
 }
 
-// QuorumHint returns the remedy for a cluster that does not serve. how is the result of [Installer.RecoverHint].
+// QuorumHint returns the remedy for a cluster that has stopped serving requests. how is the result of [Installer.RecoverHint].
 func QuorumHint(how string) string { return "to bring the cluster back with its newest data, " + how }
 
 // MemberHint returns the remedy for a member that is down or missing. i must not be nil.
@@ -68,12 +71,12 @@ func (i *Installer) MemberHint() string {
 	return "start " + i.Name + " on each host where it is stopped: " + strings.Join(i.Recovery.Start, " && ") + "\n" + hint
 }
 
-// KeepKeys is the hint for a backup whose files do not decrypt its objects.
+// KeepKeys is the hint for a backup whose host files lack the key to its encrypted Kubernetes objects.
 const KeepKeys = "run as root on each control-plane node: etcdha init\n" +
 	"if the key is still missing, put the file of --encryption-provider-config on each host that takes backups,\n" +
 	"make sure that it lists all keys in use, and add its path to files in etcdha's configuration, or to --with-files\n" +
 	"a removed key may be in an older backup: etcdha restore files ID --print FILE\n" +
 	"then restart the daemons, and run: etcdha snapshot save && etcdha restore rehearse latest"
 
-// SetUpAgain ends a restore on new hosts.
+// SetUpAgain is the hint to reinstall etcdha's service after a restore on new hosts.
 const SetUpAgain = "Once the cluster serves, bring back the service of etcdha: etcdha init --store URL --recovery-key FILE"

@@ -5,22 +5,25 @@ import (
 	"strings"
 )
 
-// Server is how a host starts an installer that runs etcd.
+// Server holds the settings with which a host starts an installer that runs etcd.
 type Server struct {
-	UnitFiles   []string // its unit, with the drop-ins and environment files
-	Args        []string // of its unit, after the program
+	UnitFiles   []string // paths of the unit, its drop-ins and its environment files
+	Args        []string // the unit's command line, without the program
 	Environment map[string]string
 
-	Config  string   // its configuration, which need not exist
-	Configs []string // that file and its drop-ins, if they exist
-	// Configured has their settings as flags, with one flag for each item of a list. Dots join nested keys: --spec.api.port=6443.
+	Config  string   // path of the configuration file, which need not exist
+	Configs []string // paths of the configuration file and its drop-ins, if they exist
+
+	// Configured holds the settings from the configuration files as flags. A list becomes one flag for each item.
+	// Nested keys are joined by dots, as in --spec.api.port=6443.
 	Configured []string
 
-	Unknown error // why it may have other settings than these
+	// Unknown is the reason why the settings may be incomplete, or nil.
+	Unknown error
 }
 
-// Values returns the values of a flag that has these names: from the configuration, and then from the unit. It is not for flags
-// that may have no value.
+// Values returns all values of the flags with the given names. Values from the configuration files come before values
+// from the unit. Do not use Values for boolean flags, whose value is optional.
 func (s Server) Values(names ...string) (values []string) {
 	args := slices.Concat(s.Configured, s.Args)
 	for i, arg := range args {
@@ -50,10 +53,12 @@ func (s Server) APIServerFlags() (flags []string) {
 	for _, arg := range s.Values("kube-apiserver-arg") {
 		flags = append(flags, "--"+strings.TrimLeft(arg, "-"))
 	}
+
 	for _, setting := range s.Configured {
 		if arg, ok := strings.CutPrefix(setting, "--spec.api.extraArgs."); ok {
 			flags = append(flags, "--"+arg)
 		}
 	}
+
 	return append(flags, s.Values("spec.api.rawArgs")...)
 }

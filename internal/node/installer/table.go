@@ -8,13 +8,14 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// Table has one row for each installer. The pages of the manual say which of them were run.
+// Table has one row for each installer. The manual says which installers etcdha was tested with.
 var Table = []Row{rke2, k3s, k0s, talos, openShift, kubespray}
 
-// rancher has what k3s and RKE2 share (pkg/etcd and pkg/cluster of k3s).
+// rancher returns the part of the description that k3s and RKE2 share. It is based on pkg/etcd and pkg/cluster of k3s.
 func rancher(name, root, unit, joinPort string) *Installer {
 	word := strings.ToLower(name)
 	server, config := root+"/server", "/etc/rancher/"+word+"/config.yaml"
+
 	return &Installer{
 		Name: name, Page: "docs/k3s.md", RunsEtcd: true, NeedsBump: true, Mark: server, Config: config,
 
@@ -47,15 +48,16 @@ func rke2(root, _ string) *Installer {
 	root = cmp.Or(root, "/var/lib/rancher/rke2")
 	i := rancher("RKE2", root, "rke2-server", "9345")
 	i.Units, i.Log = "rke2-server", "tail /var/log/pods/kube-system_etcd-*/etcd/*.log"
-	i.Recovery.Stop = []string{"RKE2_DATA_DIR=" + text.Quote(root) + " rke2-killall.sh"} // its pods outlast the unit
+	i.Recovery.Stop = []string{"RKE2_DATA_DIR=" + text.Quote(root) + " rke2-killall.sh"} // stopping the unit leaves RKE2's pods running
 	return i
 }
 
-// k0s follows pkg/backup and pkg/component/controller/etcd.go of k0s.
+// k0s describes a k0s installation. It is based on pkg/backup and pkg/component/controller/etcd.go of k0s.
 func k0s(root, _ string) *Installer {
 	const config = "/etc/k0s/k0s.yaml"
 	root = cmp.Or(root, "/var/lib/k0s")
 	pki := root + "/pki"
+
 	return &Installer{
 		Name: "k0s", Page: "docs/k0s.md", RunsEtcd: true, NeedsBump: true, Mark: pki, Units: "k0scontroller", Config: config,
 
@@ -99,7 +101,8 @@ func openShift(_, _ string) *Installer {
 	}
 }
 
-// kubespray follows roles/etcd of Kubespray. Its etcd is an ordinary unit. KubeKey has the same files.
+// kubespray describes a Kubespray installation, where etcd is an ordinary systemd unit. It is based on roles/etcd of
+// Kubespray. KubeKey uses the same files.
 func kubespray(_, _ string) *Installer {
 	const ssl = "/etc/ssl/etcd/ssl"
 	return &Installer{

@@ -11,8 +11,8 @@ import (
 	"github.com/etcdha/etcdha/internal/node/cri"
 )
 
-// This file has every command line of kubeadm that etcdha runs. kubeadm refuses to choose among several container runtimes, so a
-// line either names the socket, or takes a configuration with a [Registration], or is for a phase that needs no runtime.
+// This file builds every kubeadm command that etcdha runs. kubeadm refuses to choose among several container runtimes.
+// Each command that needs a runtime must therefore name the socket, either in a flag or through a [Registration].
 
 const program = "kubeadm"
 
@@ -31,8 +31,9 @@ func Version(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(printed)), nil
 }
 
-// Registration returns the nodeRegistration of a configuration. socket is a path from [cri.Choose], or "". The data directory of etcd
-// may have data, or data that were set aside.
+// Registration returns the nodeRegistration section of a kubeadm configuration. socket is a path from [cri.Choose], or
+// "". The preflight check for an empty dataDir is disabled, because the directory may hold etcd's data or data that was
+// moved aside.
 func Registration(name, socket, dataDir string, ignoredChecks ...string) map[string]any {
 	ignored := append([]string{"DirAvailable-" + strings.ReplaceAll(dataDir, "/", "-")}, ignoredChecks...)
 	r := map[string]any{"name": name, "ignorePreflightErrors": ignored}
@@ -42,12 +43,12 @@ func Registration(name, socket, dataDir string, ignoredChecks ...string) map[str
 	return r
 }
 
-// InitPhase returns the line that runs a phase of kubeadm init.
+// InitPhase returns the command that runs a phase of "kubeadm init".
 func InitPhase(config string, phase ...string) []string {
 	return slices.Concat([]string{program, "init", "phase"}, phase, []string{"--config=" + config})
 }
 
-// Join returns the line that joins a host to the cluster. With a phase, it runs only that one.
+// Join returns the command that joins a host to the cluster. If phase is not empty, the command runs only that phase.
 func Join(config, phase string) []string {
 	if phase == "" {
 		return []string{program, "join", "--config=" + config}
@@ -55,12 +56,14 @@ func Join(config, phase string) []string {
 	return []string{program, "join", "phase", phase, "--config=" + config}
 }
 
-// CreateToken returns the line that prints a command for joining, which is valid for an hour.
+// CreateToken returns the command that creates a token and prints a matching "kubeadm join" command. The token is valid
+// for an hour.
 func CreateToken(kubeconfig string) []string {
 	return []string{program, "token", "create", "--kubeconfig=" + kubeconfig, "--ttl=1h", "--print-join-command"}
 }
 
-// Reset returns the line that resets a host, without the phase that would remove its member and delete the data that were set aside.
+// Reset returns the "kubeadm reset" command for a host. The command skips the phase that would remove the etcd member
+// and delete data that was moved aside.
 func Reset(root fs.FS) []string {
 	line := []string{program, "reset", "--force", "--skip-phases=remove-etcd-member"}
 	if socket := cri.Socket(root); socket != "" {
@@ -69,7 +72,8 @@ func Reset(root fs.FS) []string {
 	return line
 }
 
-// RenewAll returns the line that renews all certificates. dir is "" for the default: without the API, kubeadm knows no other.
+// RenewAll returns the command that renews all certificates in dir. An empty dir selects the default directory. Any
+// other directory must be given, because kubeadm cannot look it up while the API is down.
 func RenewAll(dir string) []string {
 	if dir == "" {
 		return []string{program, "certs", "renew", "all"}

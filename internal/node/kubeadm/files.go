@@ -1,4 +1,4 @@
-// Package kubeadm knows the files that kubeadm leaves on a control-plane host.
+// Package kubeadm locates the files that kubeadm creates on a control-plane host, and builds kubeadm commands.
 package kubeadm
 
 import (
@@ -15,11 +15,11 @@ import (
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
-// Word stands for [Files] in a list of files to keep in backups.
+// Word is the keyword that stands for the result of [Files] in a list of files to back up.
 const Word = "kubeadm"
 
-// Resolve replaces [Word] in a list by the files of this host for which it stands. Each file is returned once. omitted is that
-// of [Files]. With an error, it still returns the files that were found.
+// Resolve expands the keyword [Word] in list to this host's kubeadm files, and removes duplicates. omitted lists the
+// files that [Files] skipped. On error, Resolve still returns the files that it found.
 func Resolve(list []string) (names, omitted []string, err error) {
 	for _, name := range list {
 		found := []string{name}
@@ -32,6 +32,7 @@ func Resolve(list []string) (names, omitted []string, err error) {
 			}
 		}
 	}
+
 	if err != nil {
 		err = fmt.Errorf("files of kubeadm: %w", err)
 	}
@@ -40,25 +41,26 @@ func Resolve(list []string) (names, omitted []string, err error) {
 
 const dir = "/etc/kubernetes"
 
-// Patches is the usual directory of kubeadm's patches. kubeadm does not record which one it was given.
+// Patches is the usual directory of kubeadm's patches. kubeadm does not record which directory was actually used.
 const Patches = dir + "/patches"
 
-// shared are the files that kubeadm's documentation copies from the first host of a control plane to the others. All other
-// certificates are made with them.
+// sharedFiles are the files that must be copied from the first control-plane host to the other hosts, according to
+// kubeadm's documentation. All other certificates can be generated from them.
 var shared = []string{"ca.crt", "ca.key", "sa.pub", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key"}
 
-// webhooks are flags that name the kubeconfigs of webhooks. These may be missing, as in pods that mount only the directories of the
-// other files.
+// webhookFlags are the flags that name the kubeconfigs of webhooks. A missing kubeconfig is not an error, because
+// etcdha may run in a pod that does not mount its directory.
 var webhooks = []string{"authentication-token-webhook-config-file", "authorization-webhook-config-file", "audit-webhook-config-file"}
 
-// Files returns the files without which a control plane of kubeadm cannot come back from a backup of etcd: its CAs, the keys
-// of service accounts, and the configurations that its kube-apiserver reads. root is "/", or where that is mounted; the
-// names are below it. Missing files are allowed, such as ca.key with an external CA. But a file that
-// kube-apiserver reads, or to which a link leads, is an error if it is missing, as in a container that does not mount it.
-// The other files are returned with that error.
+// Files returns the files that are needed to restore a kubeadm control plane from an etcd backup: the CAs, the service
+// account keys, and kube-apiserver's configuration files. It adds the [Patches], and other files that static pods read
+// and kubeadm cannot regenerate. omitted lists the skipped files, each with the reason.
 //
-// The [Patches], and other files that static pods read and that kubeadm cannot make again, are found by a [search]. omitted lists
-// the skipped files, each with the reason.
+// root is "/", or the directory where the host's root is mounted. The returned paths start with root.
+//
+// Some files may be absent, such as ca.key with an external CA. A missing file is an error only if kube-apiserver reads
+// it or a symlink points to it. This can happen in a container that does not mount the file. On error, Files still
+// returns the other files.
 func Files(root string) (files, omitted []string, err error) {
 	host := os.DirFS(root)
 	p, err := staticpod.Read(host, staticpod.Find(host, "kube-apiserver"))
@@ -69,6 +71,7 @@ func Files(root string) (files, omitted []string, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	named := namedIn(p, filesearch.EssentialFlags)
 	certificates := CertificatesDir(host)
 	dirs := append(signingKeyDirs(named), PKI, certificates)
@@ -84,6 +87,8 @@ func Files(root string) (files, omitted []string, err error) {
 		}
 	}
 	files, err = existing(root, names, named)
+
+	// Add the patches, and the remaining files that static pods read.
 	s := newSearch(root, certificates)
 	err = errors.Join(err, s.pods())
 	s.patches()
@@ -92,10 +97,12 @@ func Files(root string) (files, omitted []string, err error) {
 			files = append(files, filepath.Join(root, name))
 		}
 	}
+
 	return files, s.Omitted, err
 }
 
-// signingKeyDirs returns the directories of sa.key among some files. After a rotation, they can have other [shared] files, too.
+// signingKeyDirs returns the directory of each file that is named sa.key. After a key rotation, such a directory may
+// also hold other [sharedFiles].
 func signingKeyDirs(files []string) (dirs []string) {
 	for _, name := range files {
 		if path.Base(name) == "sa.key" {
@@ -105,7 +112,8 @@ func signingKeyDirs(files []string) (dirs []string) {
 	return dirs
 }
 
-// existing returns the existing files below root. named has the files that kube-apiserver reads.
+// existingFiles returns the files in names that exist, with root prepended. A missing file is an error if it is listed
+// in required, or is the target of a symlink.
 func existing(root string, names, named []string) ([]string, error) {
 	var there []string
 	var failed []error
@@ -123,5 +131,6 @@ func existing(root string, names, named []string) ([]string, error) {
 			failed = append(failed, fmt.Errorf("a kubeadm file is a symlink whose target is missing: %w", err))
 		}
 	}
+
 	return there, errors.Join(failed...)
 }

@@ -13,13 +13,15 @@ import (
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
-// JoinFiles are the files that a further control-plane node needs, and that kubeadm join neither makes nor copies.
+// JoinFiles are the files that an additional control-plane node needs, but that "kubeadm join" neither creates nor copies.
 type JoinFiles struct {
-	// Shared must be the same on all nodes, such as the keys of service accounts.
+	// Shared lists the files that must be the same on all nodes, such as service account keys.
 	Shared []string
-	// PerHost may differ between nodes: patches, the certificates with which a program identifies itself, and files that
-	// are only mounted.
+
+	// PerHost lists the files that may differ between nodes: patches, a program's own certificates, and files that a
+	// pod mounts but no setting refers to.
 	PerHost []string
+
 	// Omitted lists the skipped files, each with the reason.
 	Omitted []string
 }
@@ -30,8 +32,9 @@ var identityFlags = []string{
 	"proxy-client-cert-file", "proxy-client-key-file", "kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig",
 }
 
-// FindJoinFiles returns the [Patches], and the files that the manifests of kube-apiserver and its controllers name, also through
-// other files. root is as in [Files], but the names are those on the host.
+// FindJoinFiles returns the files that an additional control-plane node needs. They are the [Patches], and the files
+// that the manifests of kube-apiserver, kube-controller-manager and kube-scheduler refer to, directly or indirectly.
+// root is the host's root directory. Unlike in [Files], the returned paths do not include root.
 func FindJoinFiles(root string) (JoinFiles, error) {
 	host := os.DirFS(root)
 	skipped := slices.Concat(madeByJoin(host), filesearch.OfSystem)
@@ -50,7 +53,7 @@ func FindJoinFiles(root string) (JoinFiles, error) {
 		}
 
 		s.pod(p)
-		named = append(named, flagValues(p)...) // a search leaves out large and binary files, and those below /run
+		named = append(named, flagValues(p)...) // the search alone would miss large files, binary files and files in /run
 		mounted = append(mounted, p.HostPaths...)
 		identities = append(identities, namedIn(p, identityFlags)...)
 		skipped = append(skipped, p.Path)
@@ -93,7 +96,7 @@ func madeByJoin(host fs.FS) []string {
 	return files
 }
 
-// flagValues returns the values of a pod's flags that are paths in its volumes, by their names on the host.
+// flagValues returns the host paths of all flag values that point into the pod's volumes.
 func flagValues(p *staticpod.Pod) (names []string) {
 	for _, c := range p.Containers {
 		for _, word := range c.Args {

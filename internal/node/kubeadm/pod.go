@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
-// namedIn returns the files that flags name, by their names on the host.
+// namedIn returns the host paths of the files that the given flags of a pod refer to.
 func namedIn(p *staticpod.Pod, flags []string) (names []string) {
 	for _, c := range p.Containers {
 		for i, word := range c.Args {
@@ -17,10 +17,11 @@ func namedIn(p *staticpod.Pod, flags []string) (names []string) {
 			if !strings.HasPrefix(word, "-") || !slices.Contains(flags, flag) {
 				continue
 			}
+
 			if !inline && i+1 < len(c.Args) {
 				value = c.Args[i+1]
 			}
-			if value != "" { // which is as without the flag
+			if value != "" { // an empty value is the same as an absent flag
 				onHost, _ := c.Mounts.OnHost(value)
 				names = append(names, cmp.Or(onHost, path.Clean(value)))
 			}

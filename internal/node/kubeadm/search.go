@@ -27,23 +27,25 @@ func newSearch(root, certificates string) *search {
 // ownPods are the programs whose manifests kubeadm writes.
 var ownPods = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}
 
-// isOwnPod reports whether kubeadm has written the manifest at a path.
+// isKubeadmPod reports whether name is the path of a manifest that kubeadm writes.
 func isOwnPod(name string) bool {
 	return slices.ContainsFunc(ownPods, func(own string) bool { return name == staticpod.InPlace(own) || name == staticpod.Aside(own) })
 }
 
-// pods searches for the files of all static pods, including the stopped ones of kubeadm.
+// addPods adds the files that static pods read. It includes kubeadm's pods even if they are stopped.
 func (s *search) pods() error {
 	host := os.DirFS(s.root)
 	pods, err := staticpod.All(host)
 	if err != nil {
 		return err
 	}
+
 	for _, program := range ownPods {
 		if p, err := staticpod.Read(host, staticpod.Find(host, program)); err == nil && p.Path == staticpod.Aside(program) {
 			pods = append(pods, p)
 		}
 	}
+
 	for _, p := range pods {
 		s.pod(p)
 	}
@@ -56,6 +58,7 @@ func (s *search) pod(p *staticpod.Pod) {
 		s.Add(p.Path, "", func(string) string { return "" })
 		s.volumes(p)
 	}
+
 	for _, c := range p.Containers {
 		see := func(name string) string {
 			onHost, _ := c.Mounts.OnHost(name)
@@ -67,15 +70,15 @@ func (s *search) pod(p *staticpod.Pod) {
 	}
 }
 
-// patches adds the patches with which kubeadm writes the manifests and the settings of kubelet.
+// addPatches adds the patches that kubeadm applies to the manifests and to kubelet's configuration.
 func (s *search) patches() {
-	entries, _ := os.ReadDir(filepath.Join(s.root, Patches)) // most hosts have none
+	entries, _ := os.ReadDir(filepath.Join(s.root, Patches)) // most hosts have no patches
 	for _, e := range entries {
 		s.Add(path.Join(Patches, e.Name()), "", func(string) string { return "" })
 	}
 }
 
-// volumes adds the files that a pod mounts. Its programs may read them without being told their names.
+// addVolumes adds the individual files that a pod mounts. The pod may read them even if no argument refers to them.
 func (s *search) volumes(p *staticpod.Pod) {
 	for _, name := range p.HostPaths {
 		info, err := os.Stat(filepath.Join(s.root, name))
@@ -88,15 +91,17 @@ func (s *search) volumes(p *staticpod.Pod) {
 	}
 }
 
-// canBeMade reports whether kubeadm can make a file again.
+// canRegenerate reports whether kubeadm can regenerate the file at the given host path.
 func (s *search) canBeMade(host string) bool {
 	if isOwnPod(host) {
 		return true
 	}
+
 	for ca, names := range signedWith {
 		if ca == "etcd/ca.key" && !s.isStacked() { // kubeadm makes no certificate for an external etcd
 			continue
 		}
+
 		_, err := os.Stat(filepath.Join(s.root, s.certificates, ca))
 		if err == nil && ca == "ca.key" && slices.Contains(Kubeconfigs(), host) {
 			return true
@@ -108,6 +113,7 @@ func (s *search) canBeMade(host string) bool {
 			}
 		}
 	}
+
 	return false
 }
 

@@ -18,11 +18,13 @@ import (
 const (
 	// PKI is the default of [CertificatesDir].
 	PKI = dir + "/pki"
+
 	// KubeletSettings is the configuration that kubeadm writes for kubelet.
 	KubeletSettings = staticpod.KubeletSettings
 )
 
-// signedWith has the certificates that kubeadm makes with the key of each CA. ca.key also signs those in the [Kubeconfigs].
+// signedWith maps each CA key to the certificates that kubeadm signs with it. ca.key also signs the certificates in the
+// [Kubeconfigs].
 var signedWith = map[string][]string{
 	"ca.key":             {"apiserver", "apiserver-kubelet-client"},
 	"front-proxy-ca.key": {"front-proxy-client"},
@@ -48,8 +50,9 @@ func Certificates(host fs.FS) (files []string) {
 	return files
 }
 
-// CertificatesDir returns kubeadm's certificatesDir on a host. The manifest of kube-apiserver shows it, or else the settings of kubelet.
-// A rotated sa.key can be elsewhere, so it counts last.
+// CertificatesDir returns kubeadm's certificatesDir on a host. It infers the directory from kube-apiserver's manifest,
+// or else from kubelet's configuration. The location of sa.key is the last resort, because a rotated key may be stored
+// elsewhere.
 func CertificatesDir(host fs.FS) string {
 	const client = "apiserver-kubelet-client.crt"
 	dirOf := make(map[string]string)
@@ -58,24 +61,28 @@ func CertificatesDir(host fs.FS) string {
 			dirOf[path.Base(name)] = path.Dir(name)
 		}
 	}
+
 	var kubelet struct {
 		Authentication struct{ X509 struct{ ClientCAFile string } }
 	}
 	data, _ := textfile.ReadFS(host, KubeletSettings[1:])
-	_ = yaml.Unmarshal(data, &kubelet) // invalid settings show nothing
+	_ = yaml.Unmarshal(data, &kubelet) // an invalid file is treated as empty
 	ofKubelet := path.Dir(kubelet.Authentication.X509.ClientCAFile)
 	if _, err := fs.Stat(host, path.Join(".", ofKubelet, client)); err != nil {
 		ofKubelet = ""
 	}
+
 	return cmp.Or(dirOf[client], ofKubelet, dirOf["sa.key"], PKI)
 }
 
-// Endpoint returns the controlPlaneEndpoint of a ClusterConfiguration as HOST:PORT, or "". port is for an endpoint without a port.
+// Endpoint returns the controlPlaneEndpoint of a ClusterConfiguration as HOST:PORT, or "" if it is not set. port is the
+// default port.
 func Endpoint(configuration, port string) (string, error) {
 	var config struct{ ControlPlaneEndpoint string }
 	if err := yaml.Unmarshal([]byte(configuration), &config); err != nil {
 		return "", err
 	}
+
 	address := config.ControlPlaneEndpoint
 	if _, _, err := net.SplitHostPort(address); err == nil || address == "" {
 		return address, nil

@@ -11,20 +11,21 @@ import (
 
 const fstab = "/etc/fstab"
 
-// fstabPoints returns the mount points of this host's fstab. A file that cannot be read has none.
+// fstabPoints returns the mount points in this host's fstab, or nil if the file cannot be read.
 func fstabPoints() []string {
 	data, _ := textfile.Read(fstab)
 	return parseFstab(data)
 }
 
-// parseFstab returns the mount points in the format of fstab(5). It includes lines with noauto, which a script or a person has to
-// mount, and incomplete lines, which may be the reason why nothing is mounted.
+// parseFstab returns the mount points in an fstab(5) file. It includes noauto entries, which a script or a person has
+// to mount. It also includes incomplete entries, which may be the reason why a mount failed.
 func parseFstab(data []byte) (points []string) {
 	for line := range strings.Lines(string(textfile.Decode(data))) {
 		fields := strings.Fields(line)
 		if len(fields) < 2 || strings.HasPrefix(fields[0], "#") {
 			continue
 		}
+
 		source, point := unescape(fields[0]), unescape(fields[1])
 		isSwap := len(fields) > 2 && fields[2] == "swap"
 		if filepath.IsAbs(point) && !isSwap && !isOntoItself(source, point) {
@@ -34,7 +35,8 @@ func parseFstab(data []byte) (points []string) {
 	return points
 }
 
-// isOntoItself reports whether a mount only changes the options of a directory, which has the same files without it.
+// isOntoItself reports whether a directory is mounted onto itself. Such a mount changes only the mount options, not the
+// visible files.
 func isOntoItself(source, point string) bool { return filepath.Clean(source) == filepath.Clean(point) }
 
 // octalByte matches an escape, such as \040 for a space.

@@ -1,7 +1,8 @@
-// Package mountpoint notices that the file system of a directory is not mounted. Such a directory looks empty, and its new files
-// fill the disk below.
+// Package mountpoint detects that the file system of a directory is not mounted. Such a directory looks empty, and new
+// files in it fill the parent file system.
 //
-// It touches only the file systems on the way to the directory, so that the dead server of another share cannot block it.
+// The package accesses only the file systems along the directory's path, so an unrelated network share that hangs
+// cannot block it.
 package mountpoint
 
 import (
@@ -15,15 +16,19 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Check returns an error with a hint if the path to dir leads through a mount point of fstab or systemd that is not mounted. dir need
-// not exist. Check blocks if the file system of dir hangs. It returns nil on other systems than Linux, and without /proc.
+// Check returns an error with a hint if dir is on a file system that fstab or systemd defines, but that is not mounted.
+// dir need not exist. Check blocks if the file system of dir hangs. It returns nil on systems other than Linux, and if
+// /proc is missing.
 func Check(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil || runtime.GOOS != "linux" {
 		return err
 	}
-	_, _ = os.Stat(dir + "/.") // An automounter acts only when its directory is entered.
+
+	// Enter the directory to trigger any automounter.
+	_, _ = os.Stat(dir + "/.")
 	_, visited := resolve(dir, func(string) bool { return true })
+
 	mounts, err := readTable()
 	if err != nil {
 		return fmt.Errorf("read the mounts: %w", err)
@@ -31,14 +36,18 @@ func Check(dir string) error {
 	if len(mounts) == 0 {
 		return nil
 	}
+
+	// Resolve symlinks in fstab's mount points without accessing unrelated mounts, which may hang.
 	inFstab := fstabPoints()
 	for i, point := range inFstab {
 		inFstab[i], _ = resolve(point, func(at string) bool { return slices.Contains(visited, at) || !mounts.has(at) })
 	}
+
 	for _, at := range visited {
 		if mounts.isMounted(at) {
 			continue
 		}
+
 		if slices.Contains(inFstab, at) {
 			return fail.WithHint(fmt.Errorf("%s is listed in %s, but is not mounted", at, fstab),
 				"mount it; if its disk is lost, remove its fstab entry")
@@ -48,14 +57,15 @@ func Check(dir string) error {
 				"start that unit; if the disk that it mounts is lost, remove or mask the unit")
 		}
 	}
+
 	return nil
 }
 
 // maxLinks is the number of symbolic links that Linux follows in one path.
 const maxLinks = 40
 
-// resolve follows the symbolic links in an absolute path, including links whose targets are missing. It also returns the directories
-// on the way, without the root. It returns nothing if mayTouch refuses one of them.
+// resolve follows the symbolic links in an absolute path, including dangling links. visited lists the directories along
+// the path, except for the root. Both results are empty if mayAccess returns false for any path element.
 func resolve(path string, mayTouch func(string) bool) (resolved string, visited []string) {
 	resolved = "/"
 	for links := 0; path != ""; {
@@ -69,16 +79,19 @@ func resolve(path string, mayTouch func(string) bool) (resolved string, visited 
 		if !mayTouch(next) {
 			return "", nil
 		}
+
 		target, err := os.Readlink(next)
 		if err != nil || links == maxLinks {
 			resolved, visited = next, append(visited, next)
 			continue
 		}
+
 		links++
 		path = target + "/" + path
 		if filepath.IsAbs(target) {
 			resolved = "/"
 		}
 	}
+
 	return resolved, visited
 }

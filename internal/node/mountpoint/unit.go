@@ -16,30 +16,32 @@ const (
 	runtimeUnits = "/run/systemd/system" // This directory exists only if systemd has booted the host.
 )
 
-// vendorDirs have the units of the distribution.
+// vendorDirs are the directories of the units that the distribution ships.
 var vendorDirs = []string{"/usr/lib/systemd/system", "/lib/systemd/system"}
 
-// unitFile returns the file of the unit that should mount dir, or "". A unit of the distribution counts only if the administrator
-// has enabled it: many hosts have a tmp.mount and do not use it.
+// unitFile returns the path of the unit that should mount dir, or "". A unit from the distribution is ignored unless
+// the administrator has enabled it, because many hosts have an unused tmp.mount.
 func unitFile(dir string) string {
 	if _, err := os.Stat(runtimeUnits); err != nil {
 		return ""
 	}
+
 	name := unit.UnitNamePathEscape(dir)
 	mount := systemdunit.Host{FS: os.DirFS("/")}.Lookup(name + ".mount")
 	if mount == nil {
 		return ""
 	}
+
 	file := mount.Files[0].Path
 	isUnused := slices.Contains(vendorDirs, filepath.Dir(file)) && !isEnabled(name)
-	isFromFstab := mount.Setting("SourcePath") == fstab // such a unit stays after its line was removed
+	isFromFstab := mount.Setting("SourcePath") == fstab // a generated unit remains after its fstab entry is removed
 	if isUnused || isFromFstab || isOntoItself(mount.Setting("What"), dir) {
 		return ""
 	}
 	return file
 }
 
-// isEnabled reports whether the administrator has made another unit depend on the mount or automount unit of a name.
+// isEnabled reports whether the administrator has made another unit depend on NAME.mount or NAME.automount.
 func isEnabled(name string) bool {
 	pattern := strings.ReplaceAll(name, `\`, `\\`)
 	return slices.ContainsFunc([]string{".mount", ".automount"}, func(suffix string) bool {
