@@ -69,7 +69,8 @@ func commandLine(c systemdunit.Command, vars *systemdunit.Variables) []string {
 		return vars.Value(name)
 	}
 
-	line, words := []string{c.Program}, c.Expand(value)
+	line := []string{c.Program}
+	words := c.Expand(value)
 	for i := 1; i < len(words); i++ {
 		if scriptOption.MatchString(words[i-1]) {
 			line = append(line, systemdunit.Command{Words: systemdunit.Fields(words[i])}.Expand(value)...)
@@ -108,7 +109,9 @@ func checkKnown(command []string, unit *systemdunit.Service, vars *systemdunit.V
 func (s *Setup) readUnit() {
 	onHost := s.readService()
 	u := s.enterContainer(onHost)
-	s.command, s.workDir, s.Unknown = u.command, u.workDir, onHost.unknown
+	s.command = u.command
+	s.workDir = u.workDir
+	s.Unknown = onHost.unknown
 
 	for _, name := range slices.Sorted(maps.Keys(u.environment)) {
 		s.Flags = append(s.Flags, fromEnvironment([]string{name + "=" + u.environment[name]})...)
@@ -118,7 +121,8 @@ func (s *Setup) readUnit() {
 	// With a configuration file, etcd ignores all flags and variables.
 	if file, ok := Value(s.Flags, "config-file"); ok {
 		s.ConfigFile = s.OnHost(file)
-		if s.Flags, _ = inFile([]byte(s.read(s.ConfigFile))); s.Flags == nil {
+		s.Flags, _ = inFile([]byte(s.read(s.ConfigFile)))
+		if s.Flags == nil {
 			s.Flags = []string{"--config-file=" + file} // no settings could be read from the file
 		}
 	}

@@ -113,9 +113,13 @@ func (s *Search) Add(host, name string, see View) {
 	s.seen[host] = true
 
 	// Files that non-root users can write have a separate size limit.
-	used, size, limit := &s.size, info.Size(), int64(maxFound)
+	used := &s.size
+	size := info.Size()
+	limit := int64(maxFound)
 	if s.users.canWrite(info) {
-		used, size, limit = &s.users.size, size+headerSize, maxOfUsers
+		used = &s.users.size
+		size = size + headerSize
+		limit = maxOfUsers
 	}
 	if *used+size > limit {
 		s.Omit(host, "too large")

@@ -67,7 +67,8 @@ func (u *users) refusal(file string, info fs.FileInfo) string {
 
 // hasOnlyLinksOf reports whether every symlink in the path of file belongs to root or to the given user.
 func (u *users) hasOnlyLinksOf(user int, file string) bool {
-	dir, rest := "/", file
+	dir := "/"
+	rest := file
 	for links := 0; rest != "" && links <= maxLinks; {
 		var element string
 		element, rest, _ = strings.Cut(rest, "/")
@@ -85,7 +86,8 @@ func (u *users) hasOnlyLinksOf(user int, file string) bool {
 		if filepath.IsAbs(target) {
 			dir = "/"
 		}
-		rest, links = target+"/"+rest, links+1
+		rest = target + "/" + rest
+		links++
 	}
 
 	return rest == ""

@@ -41,7 +41,8 @@ type Recovery struct {
 }
 
 func rancherRecovery(name, root, unit, config, joinPort string) *Recovery {
-	server, start := root+"/server", "systemctl start "+unit
+	server := root + "/server"
+	start := "systemctl start " + unit
 
 	return &Recovery{
 		Root: root, Data: server + "/db", PeerAddress: []string{"node-ip", "i"},

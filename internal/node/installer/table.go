@@ -14,7 +14,8 @@ var Table = []Row{rke2, k3s, k0s, talos, openShift, kubespray}
 // rancher returns the part of the description that k3s and RKE2 share. It is based on pkg/etcd and pkg/cluster of k3s.
 func rancher(name, root, unit, joinPort string) *Installer {
 	word := strings.ToLower(name)
-	server, config := root+"/server", "/etc/rancher/"+word+"/config.yaml"
+	server := root + "/server"
+	config := "/etc/rancher/" + word + "/config.yaml"
 
 	return &Installer{
 		Name: name, Page: "docs/k3s.md", RunsEtcd: true, NeedsBump: true, Mark: server, Config: config,
@@ -47,7 +48,8 @@ func k3s(root, unit string) *Installer {
 func rke2(root, _ string) *Installer {
 	root = cmp.Or(root, "/var/lib/rancher/rke2")
 	i := rancher("RKE2", root, "rke2-server", "9345")
-	i.Units, i.Log = "rke2-server", "tail /var/log/pods/kube-system_etcd-*/etcd/*.log"
+	i.Units = "rke2-server"
+	i.Log = "tail /var/log/pods/kube-system_etcd-*/etcd/*.log"
 	i.Recovery.Stop = []string{"RKE2_DATA_DIR=" + text.Quote(root) + " rke2-killall.sh"} // stopping the unit leaves RKE2's pods running
 	return i
 }

@@ -75,13 +75,18 @@ func Files(root string) (files, omitted []string, err error) {
 	named := namedIn(p, filesearch.EssentialFlags)
 	certificates := CertificatesDir(host)
 	dirs := append(signingKeyDirs(named), PKI, certificates)
+	slices.Sort(dirs)
+
 	var names []string
-	for _, at := range slices.Compact(slices.Sorted(slices.Values(dirs))) {
+	for _, at := range slices.Compact(dirs) {
 		for _, name := range shared {
 			names = append(names, path.Join(at, name))
 		}
 	}
-	for _, name := range slices.Sorted(slices.Values(slices.Concat(named, namedIn(p, webhooks)))) {
+
+	referenced := slices.Concat(named, namedIn(p, webhooks))
+	slices.Sort(referenced)
+	for _, name := range referenced {
 		if !slices.Contains(names, name) {
 			names = append(names, name)
 		}
@@ -120,7 +125,9 @@ func existing(root string, names, named []string) ([]string, error) {
 	for _, name := range names {
 		file := filepath.Join(root, name)
 		_, err := os.Stat(file)
-		switch _, noLink := os.Lstat(file); {
+		_, noLink := os.Lstat(file)
+
+		switch {
 		case err == nil:
 			there = append(there, file)
 		case !errors.Is(err, fs.ErrNotExist):

@@ -26,7 +26,8 @@ func parseFstab(data []byte) (points []string) {
 			continue
 		}
 
-		source, point := unescape(fields[0]), unescape(fields[1])
+		source := unescape(fields[0])
+		point := unescape(fields[1])
 		isSwap := len(fields) > 2 && fields[2] == "swap"
 		if filepath.IsAbs(point) && !isSwap && !isOntoItself(source, point) {
 			points = append(points, point)

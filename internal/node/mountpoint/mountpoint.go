@@ -82,7 +82,8 @@ func resolve(path string, mayTouch func(string) bool) (resolved string, visited 
 
 		target, err := os.Readlink(next)
 		if err != nil || links == maxLinks {
-			resolved, visited = next, append(visited, next)
+			resolved = next
+			visited = append(visited, next)
 			continue
 		}
 

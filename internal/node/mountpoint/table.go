@@ -30,7 +30,8 @@ func (t table) has(dir string) bool {
 // isMounted reports whether a mount replaces the contents of dir. It ignores the placeholder of an automounter. It also
 // ignores a bind mount of dir onto itself, which systemd creates for ReadWritePaths= and StateDirectory=.
 func (t table) isMounted(dir string) bool {
-	top, below := t.visible(dir), t.visible(filepath.Dir(dir))
+	top := t.visible(dir)
+	below := t.visible(filepath.Dir(dir))
 	if top == below || top.FSType == "autofs" {
 		return false
 	}
