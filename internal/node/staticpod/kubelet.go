@@ -14,17 +14,18 @@ import (
 // KubeletSettings is the configuration that kubeadm writes for the kubelet of a node.
 const KubeletSettings = "/var/lib/kubelet/config.yaml"
 
-// Kubelet has the settings with which the kubelet of a host runs static pods. A setting that was not found is "".
+// Kubelet holds the kubelet settings that affect static pods. A setting that was not found is "".
 type Kubelet struct {
 	PodPath string `json:"staticPodPath"`
 	Runtime string `json:"containerRuntimeEndpoint"`
 }
 
-// ReadKubelet reads the flags in kubelet's unit, and the configuration that they name. If they name none, it reads [KubeletSettings].
+// ReadKubelet reads kubelet's settings from the flags in its unit and from its --config file. Without that flag, it
+// reads the file [KubeletSettings].
 func ReadKubelet(host fs.FS) (k Kubelet) {
 	flags := kubeletFlags(host)
-	data, _ := readFile(host, cmp.Or(flags["--config"], KubeletSettings)) // a new host has none
-	_ = yaml.Unmarshal(data, &k)                                          // invalid settings show nothing
+	data, _ := readFile(host, cmp.Or(flags["--config"], KubeletSettings)) // a new host has no configuration file
+	_ = yaml.Unmarshal(data, &k)                                          // an invalid file is treated as empty
 
 	k.Runtime = cmp.Or(flags["--container-runtime-endpoint"], k.Runtime)
 	k.PodPath = path.Clean(cmp.Or(flags["--pod-manifest-path"], k.PodPath))
@@ -37,7 +38,7 @@ func ReadKubelet(host fs.FS) (k Kubelet) {
 // IsWatched reports whether the kubelet of a host is set up to run the manifests in [Dir].
 func IsWatched(host fs.FS) bool { return isSame(host, ReadKubelet(host).PodPath, Dir) }
 
-// kubeletFlags returns the values of the flags in kubelet's unit, as far as that can be read.
+// kubeletFlags returns the values of the flags in kubelet's unit, by flag name. Errors in the unit are ignored.
 func kubeletFlags(host fs.FS) map[string]string {
 	unit := systemdunit.Host{FS: host}.Lookup("kubelet.service")
 	if unit == nil {

@@ -12,28 +12,30 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Pod is what a manifest says about its programs and their files.
+// Pod holds the parts of a static pod's manifest that describe its programs and their files.
 type Pod struct {
-	Path            string // of the manifest
+	Path            string // path of the manifest
 	Namespace, Name string
 	Containers      []Container
-	HostPaths       []string // of its volumes
-	Restarts        bool     // kubelet starts its containers again, however they end
+	HostPaths       []string // paths of the hostPath volumes
+	Restarts        bool     // true if the restart policy is Always
 }
 
 // Container is a container of a [Pod].
 type Container struct {
 	Name, Image string
-	Args        []string // command and args
+	Args        []string // the manifest's command, followed by its args
 	Env         []string // NAME=VALUE
 	Mounts      Mounts
-	Probes      []url.URL // those over HTTP, without their paths
+	Probes      []url.URL // URLs of the HTTP probes, without paths
 }
 
-// Mounts has the sources of volumes, by their clean paths in a container. A source that is not an absolute path is not on the host.
+// Mounts maps each cleaned mount path in a container to the source of the volume. Only a source that is an absolute
+// path refers to the host.
 type Mounts map[string]string
 
-// OnHost returns the path on the host of a file that the container sees, or "" if it has none. The innermost volume counts.
+// OnHost converts a path in the container to the path on the host. It returns "" if the file is not on the host. If
+// volumes are nested, the innermost volume wins.
 func (m Mounts) OnHost(name string) (onHost string, isMounted bool) {
 	name = path.Clean(name)
 	for dir := name; path.IsAbs(dir); dir = path.Dir(dir) {
@@ -48,7 +50,7 @@ func (m Mounts) OnHost(name string) (onHost string, isMounted bool) {
 	return "", false
 }
 
-// manifest has the fields of the Kubernetes API that are read.
+// manifest holds the fields of a Kubernetes Pod that this package reads.
 type manifest struct {
 	Metadata struct{ Name, Namespace string }
 	Spec     struct {
@@ -81,30 +83,34 @@ type probe struct {
 	}
 }
 
-// urlsOf returns where kubelet sends the probes.
+// urlsOf returns the URLs to which kubelet sends the HTTP probes.
 func urlsOf(ports []port, probes ...probe) (all []url.URL) {
 	for _, p := range probes {
 		if p.HTTPGet == nil {
 			continue
 		}
+
 		number := p.HTTPGet.Port
 		if i := slices.IndexFunc(ports, func(p port) bool { return p.Name == number }); i >= 0 {
 			number = ports[i].ContainerPort
 		}
+
 		address := net.JoinHostPort(p.HTTPGet.Host, fmt.Sprint(number))
 		all = append(all, url.URL{Scheme: strings.ToLower(cmp.Or(p.HTTPGet.Scheme, "http")), Host: address})
 	}
 	return all
 }
 
-// Parse reads the text of the manifest at a path, which is YAML or JSON.
+// Parse parses a manifest in YAML or JSON. name is the path of the manifest.
 func Parse(name string, text []byte) (*Pod, error) {
 	var m manifest
 	if err := yaml.Unmarshal(text, &m); err != nil {
 		return nil, fmt.Errorf("%s is not a valid manifest: %w", name, err)
 	}
+
 	p := &Pod{Path: name, Namespace: cmp.Or(m.Metadata.Namespace, "default"), Name: m.Metadata.Name}
 	p.Restarts = cmp.Or(m.Spec.RestartPolicy, "Always") == "Always"
+
 	sources := make(map[string]string)
 	for _, v := range m.Spec.Volumes {
 		sources[v.Name] = v.HostPath.Path
@@ -112,6 +118,7 @@ func Parse(name string, text []byte) (*Pod, error) {
 			p.HostPaths = append(p.HostPaths, path.Clean(v.HostPath.Path))
 		}
 	}
+
 	for _, written := range m.Spec.Containers {
 		c := Container{Name: written.Name, Image: written.Image, Args: slices.Concat(written.Command, written.Args), Mounts: Mounts{}}
 		c.Probes = urlsOf(written.Ports, written.LivenessProbe, written.ReadinessProbe, written.StartupProbe)
@@ -123,10 +130,11 @@ func Parse(name string, text []byte) (*Pod, error) {
 		}
 		p.Containers = append(p.Containers, c)
 	}
+
 	return p, nil
 }
 
-// Main returns the container of the pod's program, which is its first one.
+// Main returns the pod's first container, which runs its main program.
 func (p *Pod) Main() (Container, error) {
 	if len(p.Containers) == 0 {
 		return Container{}, fmt.Errorf("%s is not a valid manifest: it has no container", p.Path)

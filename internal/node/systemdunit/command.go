@@ -9,26 +9,27 @@ import (
 
 // Command is one command line of ExecStart=.
 type Command struct {
-	File    File // has the setting
+	File    File // the unit or drop-in that defines the command
 	Line    int
 	Program string
-	Words   []string // arguments from the process name on; variables are not replaced yet
+	Words   []string // process name and arguments, with variables not yet expanded
 
-	renamed bool // the process gets another name than the program
-	literal bool // variables are never replaced
+	renamed bool // true if the prefix "@" sets a custom process name
+	literal bool // true if the prefix ":" disables variable expansion
 }
 
 // commandsOf parses an ExecStart= like config_parse_exec() in systemd's load-fragment.c. A
 // semicolon that is a word of its own separates two commands.
 func (s *Service) commandsOf(start setting) ([]Command, error) {
 	var all []Command
-	begun := false // the last command may have more words
+	begun := false // true while words are appended to the last command
 	for text := start.value; text != ""; {
 		w, err := firstWord(text, commandWords)
 		if err != nil {
 			return all, err
 		}
 		text = strings.TrimLeft(text[len(w.raw):], blank)
+
 		switch {
 		case begun && w.raw == ";":
 			begun = false
@@ -43,6 +44,7 @@ func (s *Service) commandsOf(start setting) ([]Command, error) {
 			if err != nil {
 				return all, err
 			}
+
 			first.File, first.Line, first.Program = start.src, start.line, s.resolve(first.Program)
 			if !first.renamed {
 				first.Words = []string{first.Program}
@@ -50,11 +52,12 @@ func (s *Service) commandsOf(start setting) ([]Command, error) {
 			all, begun = append(all, first), true
 		}
 	}
+
 	return all, nil
 }
 
-// program removes the prefixes of the first word: systemd.service(5), table "Special executable
-// prefixes".
+// parseProgram splits the first word of a command into its prefixes and the program. See the table "Special executable
+// prefixes" in systemd.service(5).
 func program(word string) (Command, error) {
 	var c Command
 	n := 0
@@ -66,12 +69,14 @@ func program(word string) (Command, error) {
 			c.literal = true
 		}
 	}
+
 	if n == len(word) {
 		return c, errors.New("ExecStart= has no program")
 	}
 	if strings.IndexByte("/%", word[n]) < 0 && !isName(word[n]) {
 		return c, fmt.Errorf("ExecStart= has the unknown prefix %q", word[n])
 	}
+
 	c.Program = word[n:]
 	return c, nil
 }
@@ -81,19 +86,20 @@ func isName(b byte) bool {
 	return b == '_' || b == '.' || b >= '0' && b <= '9' || b|0x20 >= 'a' && b|0x20 <= 'z'
 }
 
-// Expand replaces the variables in a command line like replace_env_argv() in systemd's
-// env-util.c. variable returns the value of one, as [Variables.Value] does.
+// Expand expands the variables in a command line, like replace_env_argv() in systemd's env-util.c. The function
+// variable looks up a value, as [Variables.Value] does.
 func (c Command) Expand(variable func(name string) string) []string {
 	if c.literal {
 		return c.Words
 	}
+
 	var all []string
 	for _, word := range c.Words {
 		if !strings.HasPrefix(word, "$") || strings.HasPrefix(word, "${") || strings.HasPrefix(word, "$$") {
 			all = append(all, expandBraces(word, variable))
 			continue
 		}
-		// The rest of the word is the name, so "$A/b" is a variable that is not set.
+		// Everything after the dollar sign is the variable's name, so "$A/b" refers to an unset variable named "A/b".
 		all = append(all, Fields(variable(word[1:]))...)
 	}
 	return all

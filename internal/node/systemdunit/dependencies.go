@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// Related returns the units that some settings of [Unit] or [Install] name, such as Requires.
+// Related returns the units that are listed in the named settings, such as Requires. section is "Unit" or "Install".
 func (s *Service) Related(section string, names ...string) (units []string) {
 	for _, file := range s.Files {
-		all, _ := settings(file) // loading has reported a mistake
+		all, _ := settings(file) // syntax errors were reported when the unit was loaded
 		for _, one := range all {
 			if one.section == section && slices.Contains(names, one.name) {
-				units = append(units, strings.Fields(s.resolve(one.value))...) // escapes are part of a unit's name
+				units = append(units, strings.Fields(s.resolve(one.value))...) // do not unescape, because escapes are part of a unit's name
 			}
 		}
 	}
 	return units
 }
 
-// IsSharedDropIn reports whether a file is a drop-in for all services, or for all whose names have a prefix.
+// IsSharedDropIn reports whether a drop-in applies to all services, or to all services with a certain name prefix.
 func IsSharedDropIn(file string) bool {
 	dir := path.Base(path.Dir(file))
 	return IsDropIn(file) && (dir == "service.d" || strings.HasSuffix(dir, "-.service.d"))

@@ -29,13 +29,13 @@ var unitDirs = []string{
 	"/run/systemd/generator.late",
 }
 
-// InstallDirs returns the directories into which people and packages install units, by descending priority. It omits those that
-// systemd fills itself.
+// InstallDirs returns the directories where administrators and packages install units, by descending priority. It omits
+// the directories that systemd manages itself.
 func InstallDirs() []string {
 	return slices.DeleteFunc(slices.Clone(unitDirs), func(dir string) bool { return path.Base(dir) != "system" })
 }
 
-// Find returns the path of a unit such as "etcd.service", or "" if the host lacks it, or a link masks it.
+// Find returns the path of a unit such as "etcd.service". It returns "" if the unit is missing or masked by a symlink.
 func (h Host) Find(unit string) string {
 	where := hierarchy{host: h, dirs: unitDirs}
 	if file, ok := where.find(unit); ok && !where.masked(file) {
@@ -44,15 +44,15 @@ func (h Host) Find(unit string) string {
 	return ""
 }
 
-// hierarchy has the directories in which the files of a unit are searched.
+// hierarchy is the search path for the files of a unit.
 type hierarchy struct {
 	host Host
-	root string   // of the host or image; "" for the host itself
-	dirs []string // including root
+	root string   // root directory of an OS image, or "" for the host itself
+	dirs []string // directories to search, each prefixed with root
 }
 
-// hierarchyOf returns the hierarchy that contains dir. If dir is not a directory of systemd, the
-// hierarchy has no other one.
+// hierarchyOf returns the search path that contains dir. If dir is not one of systemd's unit directories, the search
+// path consists of dir alone.
 func hierarchyOf(host Host, dir string) hierarchy {
 	h := hierarchy{host: host}
 	own := ""
@@ -65,6 +65,7 @@ func hierarchyOf(host Host, dir string) hierarchy {
 		h.dirs = []string{dir}
 		return h
 	}
+
 	h.root = strings.TrimSuffix(dir, own)
 	for _, d := range unitDirs {
 		h.dirs = append(h.dirs, h.root+d)
@@ -75,7 +76,7 @@ func hierarchyOf(host Host, dir string) hierarchy {
 // inside converts an absolute path to a name in an [fs.FS].
 func inside(name string) string { return cmp.Or(strings.TrimPrefix(path.Clean(name), "/"), ".") }
 
-// exists reports whether a file exists, or a link that masks one.
+// exists reports whether name is an existing file or a symlink to /dev/null.
 func (h hierarchy) exists(name string) bool {
 	_, err := fs.Stat(h.host.FS, inside(name))
 	return err == nil || h.masked(name)
@@ -92,12 +93,13 @@ func (h hierarchy) same(a, b string) bool {
 	if a == b {
 		return true
 	}
+
 	as, errA := fs.Stat(h.host.FS, inside(a))
 	bs, errB := fs.Stat(h.host.FS, inside(b))
 	return errA == nil && errB == nil && os.SameFile(as, bs)
 }
 
-// find returns the main file of a unit. An instance mostly has that of its template.
+// find returns the path of a unit's main file. For an instance such as "a@b.service", it falls back to the template's file.
 func (h hierarchy) find(unit string) (string, bool) {
 	for _, name := range []string{unit, templateOf(unit)} {
 		for _, dir := range h.dirs {
@@ -128,8 +130,8 @@ func templateOf(unit string) string {
 	return prefix + "@" + suffix
 }
 
-// shorter returns the next name whose drop-ins also apply to a unit: "a-b-.service" for
-// "a-b-c.service"; "" if there is none.
+// parentPrefix returns the next shorter name whose drop-ins also apply to a unit, or "" if there is none. For
+// "a-b-c.service", it returns "a-b-.service".
 func shorter(unit string) string {
 	name, suffix := cutType(unit)
 	prefix, instance, at := strings.Cut(name, "@")
@@ -143,8 +145,8 @@ func shorter(unit string) string {
 	return prefix[:dash+1] + suffix
 }
 
-// dropins returns the drop-ins of a unit in the order in which systemd reads them. If several
-// have the same name, only the one in the first directory counts, even if it is masked.
+// dropins returns the drop-ins of a unit in the order in which systemd reads them. If several drop-ins have the same
+// name, the first directory wins, even if its drop-in is masked.
 func (h hierarchy) dropins(unit string) (all []string, err error) {
 	var dirs []string
 	for _, dir := range h.dirs {
@@ -155,10 +157,13 @@ func (h hierarchy) dropins(unit string) (all []string, err error) {
 			}
 		}
 	}
+
+	// Directories such as service.d apply to all units of a type, and have the lowest priority.
 	_, suffix := cutType(unit)
 	for _, dir := range h.dirs {
 		dirs = append(dirs, path.Join(dir, suffix[1:]+".d"))
 	}
+
 	byName := map[string]string{}
 	for _, dir := range dirs {
 		names, dirErr := h.filesIn(dir)
@@ -169,21 +174,25 @@ func (h hierarchy) dropins(unit string) (all []string, err error) {
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		if !h.masked(byName[name]) {
 			all = append(all, byName[name])
 		}
 	}
+
 	return all, err
 }
 
-// filesIn returns the names of the existing and the planned files in a directory. The directory may be missing.
+// filesIn returns the names of the files in a directory, including files that exist only in [Host.Changed]. The
+// directory may be missing.
 func (h hierarchy) filesIn(dir string) (names []string, err error) {
 	for name := range h.host.Changed {
 		if path.Dir(name) == dir {
 			names = append(names, path.Base(name))
 		}
 	}
+
 	entries, err := fs.ReadDir(h.host.FS, inside(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return names, nil

@@ -1,7 +1,8 @@
-// Package systemdunit reads a service, timer or mount as systemd does: its unit, drop-ins and environment files. It needs no running
-// systemd, and never writes a file. A value that only the running host knows stays in the text, and [Service.WhyUnknown] has the reason.
+// Package systemdunit reads a service, timer or mount as systemd does, from its unit, drop-ins and environment files.
+// It needs no running systemd, and never writes a file. Specifiers and variables that are known only at run time are
+// left unexpanded, and [Service.WhyUnknown] explains why.
 //
-// The tests of package etcdservers compare it with systemd-analyze.
+// The tests of package etcdservers compare the results with systemd-analyze.
 package systemdunit
 
 import (
@@ -16,21 +17,23 @@ import (
 // MaxSize is the size in bytes of the largest file that is read.
 const MaxSize = 1 << 20
 
-// Host has the files of a host.
+// Host gives access to the unit files of a host.
 type Host struct {
-	FS      fs.FS             // its root
-	Name    string            // replaces %H; "": not known
-	Changed map[string]string // texts that replace files or add drop-ins, by absolute path
+	FS   fs.FS  // the host's root file system
+	Name string // host name for the specifier %H, or "" if unknown
+
+	// Changed maps absolute paths to contents that override the file system. An entry can replace a file or add a drop-in.
+	Changed map[string]string
 }
 
-// File is a text and the absolute path of its file.
+// File holds the absolute path and the contents of a file.
 type File struct{ Path, Text string }
 
-// Error is why a file cannot be used.
+// Error describes why a file cannot be used.
 type Error struct {
 	Path   string
-	Line   int    // 0 if it is not about one line
-	Reason string // "is not a regular file"
+	Line   int    // 0 if the error is not about a specific line
+	Reason string // for example, "is not a regular file"
 	Hint   string // may be empty
 }
 
@@ -53,8 +56,8 @@ func (h Host) Read(name string) (File, error) {
 	return File{name, string(data)}, err
 }
 
-// readFile reads a regular file by its absolute path: a device or a pipe might never end. A link to /dev/null counts
-// as empty, because systemd masks units so.
+// readFile reads the file at an absolute path. It accepts only regular files, because reading a device or a pipe might
+// never end. A symlink to /dev/null, which systemd uses to mask a unit, reads as empty.
 func readFile(fsys fs.FS, name string) ([]byte, error) {
 	if !path.IsAbs(name) {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
@@ -62,6 +65,7 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 	if target, err := fs.ReadLink(fsys, inside(name)); err == nil && target == os.DevNull || name == os.DevNull {
 		return nil, nil
 	}
+
 	refuse := func(reason string) error {
 		return &Error{Path: name, Reason: reason}
 	}
@@ -69,6 +73,7 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 	if err == nil && !info.Mode().IsRegular() {
 		return nil, refuse("is not a regular file")
 	}
+
 	var file fs.File
 	if err == nil {
 		file, err = fsys.Open(inside(name))
@@ -77,6 +82,7 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 		return nil, absolute(name, err)
 	}
 	defer file.Close()
+
 	data, err := io.ReadAll(io.LimitReader(file, MaxSize+1))
 	if len(data) > MaxSize {
 		return nil, refuse("is too large for a manifest, a unit or an environment file")
@@ -84,7 +90,7 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 	return data, absolute(name, err)
 }
 
-// absolute replaces the path in an error of a file system, which has no leading slash.
+// withAbsolutePath replaces the path in an [fs.PathError] with name. Errors from an [fs.FS] lack the leading slash.
 func absolute(name string, err error) error {
 	if of, ok := errors.AsType[*fs.PathError](err); ok {
 		return &fs.PathError{Op: of.Op, Path: name, Err: of.Err}

@@ -10,18 +10,18 @@ import (
 	"strings"
 )
 
-// sections has the section that is read for each type of unit.
+// sections maps each unit type to the section that holds its settings.
 var sections = map[string]string{".service": "Service", ".timer": "Timer", ".mount": "Mount"}
 
 // Service has the settings of a service, timer or mount, merged from its unit and drop-ins.
 type Service struct {
-	Name  string // "kube-apiserver.service"
+	Name  string // for example, "kube-apiserver.service"
 	Files []File // the unit and its drop-ins
 
 	where hierarchy
-	set   map[string][]setting // by name, such as ExecStart
-	// unknown has the specifiers and variables that only the running host can replace, each with the
-	// reason. They stay in the text.
+	set   map[string][]setting // assignments by setting name, such as ExecStart
+
+	// unknown maps each specifier or variable that was left unexpanded to the reason why its value is known only at run time.
 	unknown map[string]string
 }
 
@@ -34,8 +34,8 @@ func IsDropIn(name string) bool {
 	return path.Ext(name) == ".conf" && strings.HasSuffix(path.Dir(name), ".d")
 }
 
-// Load reads a unit with the drop-ins of the host, even if another file masks or overrides it. Beside an error, it returns
-// all that could be read.
+// Load reads the unit file at the given path, together with its drop-ins. It does so even if another file masks or
+// overrides the unit. On error, it still returns everything that it could read.
 func (h Host) Load(unit string) (*Service, error) {
 	where := hierarchy{host: h, dirs: slices.Concat(unitDirs, []string{path.Dir(unit)})}
 	s := newService(where, path.Base(unit))
@@ -43,21 +43,23 @@ func (h Host) Load(unit string) (*Service, error) {
 	return s, cmp.Or(s.addAll(append([]string{unit}, dropins...)), err)
 }
 
-// Lookup reads the unit that systemd would load for a name such as "backup.timer". It returns nil if the unit is missing, masked or
-// unreadable. Of a malformed unit, it returns all that could be read.
+// Lookup reads the unit that systemd would load for a name such as "backup.timer". It returns nil if the unit is
+// missing, masked or unreadable. If the unit is malformed, Lookup returns everything that it could read.
 func (h Host) Lookup(unit string) *Service {
 	main := h.Find(unit)
 	if f, err := h.Read(main); err != nil || f.Text == "" {
 		return nil
 	}
+
 	s := newService(hierarchy{host: h, dirs: unitDirs}, unit)
 	dropins, _ := s.where.dropins(unit)
 	_ = s.addAll(append([]string{main}, dropins...))
 	return s
 }
 
-// ServiceOf reads the service to which a unit or drop-in belongs, and refuses a file that has no effect. The file may be in an image
-// below the root. A drop-in without a unit, for example in a build pipeline, is read alone.
+// ServiceOf reads the service that a unit file or drop-in belongs to. It returns an error if the file has no effect.
+// The file may be part of an OS image in a subdirectory. A drop-in without a unit, for example in a build pipeline, is
+// read alone.
 func (h Host) ServiceOf(file string) (*Service, error) {
 	name, dir, dropin := path.Base(file), path.Dir(file), IsDropIn(file)
 	if dropin {
@@ -67,9 +69,11 @@ func (h Host) ServiceOf(file string) (*Service, error) {
 	if dropin || linked {
 		dir = path.Dir(dir)
 	}
+
 	if name == "service" || strings.HasSuffix(name, "-.service") {
 		return nil, &Error{Path: file, Reason: "belongs to several units", Hint: "specify the unit that runs the program"}
 	}
+
 	s := newService(hierarchyOf(h, dir), name)
 	main, ok := s.where.find(name)
 	switch {
@@ -79,10 +83,12 @@ func (h Host) ServiceOf(file string) (*Service, error) {
 	default:
 		main = file
 	}
+
 	return s, s.load(main, file)
 }
 
-// load reads the main file, unless it is "", and the drop-ins. named has to be one of them.
+// load reads the main unit file, unless main is "", and the drop-ins. requested is the file that the caller asked for.
+// load fails if another drop-in overrides that file.
 func (s *Service) load(main, named string) error {
 	names, err := s.where.dropins(s.Name)
 	if err != nil {
@@ -91,6 +97,7 @@ func (s *Service) load(main, named string) error {
 	if IsDropIn(named) && !slices.Contains(names, named) {
 		return &Error{Path: named, Reason: "is overridden by a drop-in of the same name", Hint: "specify the unit " + s.Name + " instead"}
 	}
+
 	if main == "" {
 		return s.addAll(names)
 	}
@@ -116,22 +123,24 @@ func (s *Service) add(name string) error {
 		return err
 	}
 	s.Files = append(s.Files, src)
+
 	all, err := settings(src)
 	_, suffix := cutType(s.Name)
 	for _, one := range all {
 		isSource := one.section == "Unit" && one.name == "SourcePath"
 		switch {
 		case one.section != sections[suffix] && !isSource:
-		case one.value == "": // all before it is forgotten
+		case one.value == "": // an empty value resets the setting
 			s.set[one.name] = nil
 		default:
 			s.set[one.name] = append(s.set[one.name], one)
 		}
 	}
+
 	return err
 }
 
-// Root returns the directory of the image that has the service, or "" for the host itself.
+// Root returns the root directory of the OS image that contains the service, or "" if the service belongs to the host itself.
 func (s *Service) Root() string { return s.where.root }
 
 // Setting returns the last value of a setting such as WorkingDirectory, or "".
@@ -143,7 +152,7 @@ func (s *Service) Setting(name string) string {
 	return s.resolve(all[len(all)-1].value)
 }
 
-// List returns the words of a setting whose values add up, such as ReadWritePaths.
+// List returns the words from all assignments of a list setting, such as ReadWritePaths.
 func (s *Service) List(name string) (all []string) {
 	for _, set := range s.set[name] {
 		for _, word := range Fields(set.value) {
@@ -153,7 +162,7 @@ func (s *Service) List(name string) (all []string) {
 	return all
 }
 
-// Commands returns the command lines that systemd runs. Beside an error, it returns the words before the mistake.
+// Commands returns the commands of ExecStart=. On error, it also returns what it has parsed so far.
 func (s *Service) Commands() ([]Command, error) {
 	var all []Command
 	for _, start := range s.set["ExecStart"] {
@@ -169,10 +178,10 @@ func (s *Service) Commands() ([]Command, error) {
 	return all, nil
 }
 
-// Helpers returns the programs other than those of [Service.Commands] without which the service does not start.
+// Helpers returns the programs in ExecCondition=, ExecStartPre= and ExecStartPost= that must succeed for the service to start.
 func (s *Service) Helpers() (programs []string) {
 	for _, set := range slices.Concat(s.set["ExecCondition"], s.set["ExecStartPre"], s.set["ExecStartPost"]) {
-		commands, _ := s.commandsOf(set) // systemd reports a mistake
+		commands, _ := s.commandsOf(set) // systemd itself reports syntax errors
 		mayFail := strings.HasPrefix(strings.TrimLeft(set.value, "@:+!"), "-")
 		if len(commands) > 0 && !mayFail {
 			programs = append(programs, commands[0].Program)
@@ -183,12 +192,13 @@ func (s *Service) Helpers() (programs []string) {
 
 var specifier = regexp.MustCompile(`%[A-Za-z%]`)
 
-// resolve replaces the specifiers in a word.
+// resolve expands specifiers such as %n in a word. Unknown specifiers are left in place and recorded in s.unknown.
 func (s *Service) resolve(word string) string {
 	known := specifiersOf(s.Name)
 	if host := s.where.host.Name; host != "" {
 		known["%H"] = host
 	}
+
 	return specifier.ReplaceAllStringFunc(word, func(found string) string {
 		value, ok := known[found]
 		if !ok {
@@ -199,7 +209,7 @@ func (s *Service) resolve(word string) string {
 	})
 }
 
-// WhyUnknown returns why a part of a text is known only on the running host, or "".
+// WhyUnknown explains why a specifier or variable in text was left unexpanded. It returns "" if text is fully expanded.
 func (s *Service) WhyUnknown(text string) string {
 	for part, why := range s.unknown {
 		if strings.Contains(text, part) {

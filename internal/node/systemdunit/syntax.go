@@ -6,30 +6,34 @@ import (
 	"unicode/utf8"
 )
 
-// setting is an assignment of a unit or drop-in.
+// setting is one NAME=VALUE assignment in a unit or drop-in.
 type setting struct {
 	src                  File
 	line                 int
 	section, name, value string
 }
 
-// lineEnds replaces what ends a line for systemd.
+// lineEnds converts every line ending that systemd accepts to "\n".
 var lineEnds = strings.NewReplacer("\r\n", "\n", "\n\r", "\n", "\r", "\n")
 
-// settings parses a unit by the rules of systemd.syntax(7), like config_parse() in systemd's
-// conf-parser.c. It ignores what systemd ignores with a warning. Beside an error, it returns the other settings.
+// parseUnit parses a unit by the rules of systemd.syntax(7), like config_parse() in systemd's conf-parser.c. It skips
+// the lines that systemd ignores with a warning. On error, it still returns the settings that it could parse.
 func settings(src File) (all []setting, err error) {
 	if strings.IndexByte(src.Text, 0) >= 0 {
 		return nil, badUnit(src, 0, errors.New("it contains a NUL byte"))
 	}
+
 	text := lineEnds.Replace(strings.TrimPrefix(src.Text, "\ufeff")) + "\n"
-	var open strings.Builder // the lines that the next one continues
+	var open strings.Builder // preceding lines that ended in a backslash
 	section, number, first := "", 0, 0
+
 	for line := range strings.SplitSeq(text, "\n") {
 		number++
-		if IsComment(line) { // also between continued lines
+		if IsComment(line) { // comments may also appear between continuation lines
 			continue
 		}
+
+		// Join continuation lines.
 		if open.Len() == 0 {
 			first = number
 		}
@@ -39,6 +43,7 @@ func settings(src File) (all []setting, err error) {
 		}
 		line = strings.Trim(open.String()+line, blank)
 		open.Reset()
+
 		name, value, ok := strings.Cut(line, "=")
 		switch {
 		case line == "" || !utf8.ValidString(line):
@@ -52,6 +57,7 @@ func settings(src File) (all []setting, err error) {
 			all = append(all, setting{src, first, section, strings.Trim(name, blank), strings.Trim(value, blank)})
 		}
 	}
+
 	return all, err
 }
 
@@ -75,15 +81,16 @@ func continued(line string) bool {
 	return backslashes%2 == 1
 }
 
-// specifiersOf returns the values of those specifiers (systemd.unit(5), SPECIFIERS) that depend on
-// the name of the unit. The others are known only on the running host.
+// specifiersOf returns the values of the specifiers that derive from the unit's name (see SPECIFIERS in
+// systemd.unit(5)). Other specifiers are known only at run time.
 func specifiersOf(unit string) map[string]string {
 	full, _ := cutType(unit)
 	prefix, instance, _ := strings.Cut(full, "@")
 	last := prefix[strings.LastIndexByte(prefix, '-')+1:]
+
 	known := map[string]string{"%%": "%", "%n": unit, "%N": full, "%p": prefix, "%i": instance, "%j": last}
 	for letter, value := range map[string]string{"%P": prefix, "%I": instance, "%J": last} {
-		if !strings.ContainsAny(value, `\-`) { // systemd would unescape these
+		if !strings.ContainsAny(value, `\-`) { // systemd would unescape backslashes and dashes
 			known[letter] = value
 		}
 	}

@@ -13,22 +13,24 @@ import (
 
 // Variables is the environment of a service, as far as it is known.
 type Variables struct {
-	Assigned map[string]string // all values that were read, even if there is a [Variables.Doubt]
+	Assigned map[string]string // all values that were read, including uncertain values
 	Files    []File            // the environment files
 	Unset    []string          // the variables that were used but are not set
 
 	service *Service
-	doubts  map[string]string // why the value of a variable is not certain, by its name
-	// unread says why an environment file was not read. It may set any variable.
+	doubts  map[string]string // why a variable's value is uncertain, by variable name
+
+	// unreadReason explains why an environment file was not read, or is "". An unread file makes every variable uncertain.
 	unread string
 }
 
-// Variables reads the environment. Files override Environment=, and later files override earlier
-// ones. Beside an error, it returns all that could be read.
+// Variables reads the environment of the service. Environment files override Environment=, and later files override
+// earlier files. On error, Variables still returns everything that it could read.
 func (s *Service) Variables() (v *Variables, err error) {
 	v = &Variables{service: s, Assigned: map[string]string{}, doubts: map[string]string{}}
+
 	for _, set := range s.set["Environment"] {
-		// systemd ignores everything after a mistake.
+		// systemd ignores the rest of the value after a syntax error.
 		parts, _ := words(set.value, assignmentWords)
 		for _, part := range parts {
 			if name, value, ok := strings.Cut(s.resolve(part), "="); ok && validName.MatchString(name) {
@@ -36,6 +38,7 @@ func (s *Service) Variables() (v *Variables, err error) {
 			}
 		}
 	}
+
 	for _, set := range s.set["EnvironmentFile"] {
 		readErr := v.readFiles(set)
 		err = cmp.Or(err, readErr)
@@ -43,6 +46,7 @@ func (s *Service) Variables() (v *Variables, err error) {
 	if err != nil {
 		v.unread = err.Error()
 	}
+
 	for _, set := range s.set["PassEnvironment"] {
 		for _, name := range strings.Fields(set.value) {
 			if _, ok := v.Assigned[name]; !ok {
@@ -50,6 +54,7 @@ func (s *Service) Variables() (v *Variables, err error) {
 			}
 		}
 	}
+
 	for _, set := range s.set["UnsetEnvironment"] {
 		for _, name := range strings.Fields(set.value) {
 			name, value, both := strings.Cut(name, "=")
@@ -59,6 +64,7 @@ func (s *Service) Variables() (v *Variables, err error) {
 			}
 		}
 	}
+
 	return v, err
 }
 
@@ -66,12 +72,13 @@ func (s *Service) Variables() (v *Variables, err error) {
 func (v *Variables) readFiles(set setting) error {
 	name, optional := strings.CutPrefix(v.service.resolve(set.value), "-")
 	if !path.IsAbs(name) {
-		return nil // ignored with a warning
+		return nil // systemd ignores a relative path with a warning
 	}
 	if v.service.WhyUnknown(name) != "" {
 		v.unread = name + " does not exist"
 		return nil
 	}
+
 	files := []string{v.service.where.root + path.Clean(name)}
 	if strings.ContainsAny(name, "*?[") {
 		var err error
@@ -79,6 +86,7 @@ func (v *Variables) readFiles(set setting) error {
 			return badUnit(set.src, set.line, err)
 		}
 	}
+
 	read, err := v.read(files)
 	if err == nil && read == 0 && !optional {
 		v.unread = name + " does not exist"
@@ -97,16 +105,19 @@ func (v *Variables) read(files []string) (int, error) {
 		if err != nil {
 			return read, err
 		}
+
 		all, err := EnvironmentOf(part)
 		if err != nil {
 			return read, err
 		}
+
 		for name, a := range all {
 			v.Assigned[name], v.doubts[name] = a.Value, a.Doubt
 		}
 		v.Files = append(v.Files, part)
 		read++
 	}
+
 	return read, nil
 }
 
@@ -116,37 +127,41 @@ func (h hierarchy) glob(pattern string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("match %s: %w", pattern, err)
 	}
+
 	var all []string
 	for _, name := range found {
 		if !strings.HasPrefix(path.Base(name), ".") || strings.HasPrefix(path.Base(pattern), ".") {
 			all = append(all, "/"+name)
 		}
 	}
+
 	slices.Sort(all)
 	return all, nil
 }
 
-// Doubt returns why a variable may have another value than the assigned one, or "".
+// Doubt explains why a variable's actual value may differ from its value in Assigned. It returns "" if the value is certain.
 func (v *Variables) Doubt(name string) string { return cmp.Or(v.doubts[name], v.unread) }
 
-// Value returns the value of a variable. An unknown one stays as it is.
+// Value returns the value of a variable. If the value is uncertain, it returns the unexpanded "${NAME}".
 func (v *Variables) Value(name string) string {
 	value, ok := v.Assigned[name]
 	if why := v.Doubt(name); why != "" {
 		v.service.unknown["${"+name+"}"] = why
 		return "${" + name + "}"
 	}
+
 	if !ok {
 		v.Unset = append(v.Unset, name)
 	}
 	return value
 }
 
-// Certain returns the variables without a doubt.
+// Certain returns the variables whose values are certain; see [Variables.Doubt].
 func (v *Variables) Certain() map[string]string {
 	if v.unread != "" {
 		return nil
 	}
+
 	certain := maps.Clone(v.Assigned)
 	maps.DeleteFunc(certain, func(name, _ string) bool { return v.doubts[name] != "" })
 	return certain

@@ -6,21 +6,23 @@ import (
 	"strings"
 )
 
-// blank are the bytes that systemd calls WHITESPACE.
+// whitespace is the set of bytes that systemd calls WHITESPACE.
 const blank = " \t\n\r"
 
-// wordRules are the rules by which systemd splits a text into words. In all of them, quotes
-// may begin and end inside a word, and backslashes also work in single quotes.
+// wordRules selects one of systemd's ways to split a text into words. In every variant, quotes may begin and end inside
+// a word, and backslashes also work in single quotes.
 type wordRules int
 
 const (
 	// commandWords splits ExecStart=: systemd.syntax(7), QUOTING. An unknown escape stays
 	// unchanged.
 	commandWords wordRules = iota
+
 	// assignmentWords splits Environment=. An unknown escape is an error.
 	assignmentWords
-	// variableWords splits the value of a variable that is written as the word $VAR. A
-	// backslash escapes any byte, and an unclosed quote ends at the end.
+
+	// variableWords splits the value of a variable that is written as the word $VAR. A backslash escapes any byte, and
+	// an unclosed quote extends to the end of the text.
 	variableWords
 )
 
@@ -29,13 +31,13 @@ var (
 	errEscape = errors.New("unknown escape sequence")
 )
 
-// Fields splits a text as systemd splits the value of $VAR: at blanks outside of quotes.
+// Fields splits a text at unquoted whitespace, as systemd splits the value of $VAR.
 func Fields(text string) []string {
-	all, _ := words(text, variableWords) // these rules know no mistakes
+	all, _ := words(text, variableWords) // variableWords accepts any input
 	return all
 }
 
-// Quote returns a text as one word of ExecStart=, in which systemd replaces nothing.
+// Quote quotes text as a single word for ExecStart=, so that systemd expands nothing in it.
 func Quote(text string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_=/:.,@+"
 	if text != "" && strings.Trim(text, plain) == "" {
@@ -44,7 +46,7 @@ func Quote(text string) string {
 	return strings.NewReplacer("$", "$$", "%", "%%").Replace(strconv.Quote(text))
 }
 
-// words splits a text. After an error it also returns the words before the mistake.
+// splitWords splits a text into words. On error, it also returns the words parsed so far.
 func words(text string, rules wordRules) ([]string, error) {
 	var all []string
 	for text = strings.TrimLeft(text, blank); text != ""; {
@@ -57,7 +59,7 @@ func words(text string, rules wordRules) ([]string, error) {
 	return all, nil
 }
 
-// word is a word as it is written, and without its quotes and escapes.
+// word is one parsed word. raw is the word as written, and text is the word with quotes and escapes decoded.
 type word struct{ raw, text string }
 
 // firstWord returns the word at the beginning of a text.
@@ -70,6 +72,7 @@ func firstWord(text string, rules wordRules) (word, error) {
 		if quote == 0 && strings.IndexByte(blank, c) >= 0 {
 			break
 		}
+
 		switch {
 		case c == '\\':
 			value, length, err := unescaped(text[at:], rules)
@@ -86,6 +89,7 @@ func firstWord(text string, rules wordRules) (word, error) {
 			out.WriteByte(c)
 		}
 	}
+
 	if quote != 0 && rules != variableWords {
 		return word{}, errQuote
 	}
@@ -97,6 +101,7 @@ func unescaped(text string, rules wordRules) (value string, length int, err erro
 	if rules == variableWords {
 		return text[1:min(2, len(text))], min(2, len(text)), nil
 	}
+
 	value, length = escape(text)
 	if length == 0 && rules == assignmentWords {
 		return "", 0, errEscape
@@ -108,12 +113,13 @@ func unescaped(text string, rules wordRules) (value string, length int, err erro
 	return value, length, nil
 }
 
-// escape decodes the escape at the beginning of s, and returns its length: 0 if it is not in
-// the table of systemd.syntax(7), or stands for NUL. Go has the same escapes, but for \s, a space.
+// decodeEscape decodes the escape sequence at the beginning of s. length is 0 if the sequence is not listed in
+// systemd.syntax(7), or stands for NUL. systemd's escapes are the same as Go's, plus \s for a space.
 func escape(s string) (value string, length int) {
 	if len(s) > 1 && strings.IndexByte(`"'s`, s[1]) >= 0 {
 		return strings.Replace(s[1:2], "s", " ", 1), 2
 	}
+
 	char, multibyte, rest, err := strconv.UnquoteChar(s, 0)
 	switch {
 	case err != nil || char == 0:
