@@ -45,11 +45,14 @@ func (s *Service) commandsOf(start setting) ([]Command, error) {
 				return all, err
 			}
 
-			first.File, first.Line, first.Program = start.src, start.line, s.resolve(first.Program)
+			first.File = start.src
+			first.Line = start.line
+			first.Program = s.resolve(first.Program)
 			if !first.renamed {
 				first.Words = []string{first.Program}
 			}
-			all, begun = append(all, first), true
+			all = append(all, first)
+			begun = true
 		}
 	}
 

@@ -78,7 +78,8 @@ func Assignments(text string) (all []Assignment, stray int) {
 			if stray < 0 {
 				stray = at
 			}
-			at, doubt = end, ""
+			at = end
+			doubt = ""
 			continue
 		}
 
@@ -86,7 +87,8 @@ func Assignments(text string) (all []Assignment, stray int) {
 		all = append(all, Assignment{
 			Name: strings.TrimRight(text[at:end], blank), Value: value, Raw: text[end+1 : next], At: end + 1, Doubt: doubt,
 		})
-		at, doubt = next, ""
+		at = next
+		doubt = ""
 	}
 
 	return all, stray
@@ -96,7 +98,8 @@ func Assignments(text string) (all []Assignment, stray int) {
 func skipComment(text string, at int) (end int, doubt string) {
 	for ; at < len(text) && strings.IndexByte(newlines, text[at]) < 0; at++ {
 		if text[at] == '\\' && at+1 < len(text) {
-			if at++; strings.IndexByte(newlines, text[at]) >= 0 {
+			at++
+			if strings.IndexByte(newlines, text[at]) >= 0 {
 				return at + 1, afterComment
 			}
 		}
@@ -109,12 +112,14 @@ func skipComment(text string, at int) (end int, doubt string) {
 func environmentValue(text string, at int) (value string, end int) {
 	var out []byte
 	solid := 0 // length of out without trailing whitespace
-	quote, bare := byte(0), false
+	quote := byte(0)
+	bare := false
 
 	for ; at < len(text); at++ {
 		switch c := text[at]; {
 		case quote != 0 && c == quote:
-			quote, bare = 0, false
+			quote = 0
+			bare = false
 			continue
 		case c == '\\' && quote != '\'':
 			out = append(out, environmentEscape(text[at:], quote)...)

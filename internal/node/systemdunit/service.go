@@ -61,7 +61,9 @@ func (h Host) Lookup(unit string) *Service {
 // The file may be part of an OS image in a subdirectory. A drop-in without a unit, for example in a build pipeline, is
 // read alone.
 func (h Host) ServiceOf(file string) (*Service, error) {
-	name, dir, dropin := path.Base(file), path.Dir(file), IsDropIn(file)
+	name := path.Base(file)
+	dir := path.Dir(file)
+	dropin := IsDropIn(file)
 	if dropin {
 		name = strings.TrimSuffix(path.Base(dir), ".d")
 	}

@@ -25,7 +25,9 @@ func settings(src File) (all []setting, err error) {
 
 	text := lineEnds.Replace(strings.TrimPrefix(src.Text, "\ufeff")) + "\n"
 	var open strings.Builder // preceding lines that ended in a backslash
-	section, number, first := "", 0, 0
+	section := ""
+	number := 0
+	first := 0
 
 	for line := range strings.SplitSeq(text, "\n") {
 		number++

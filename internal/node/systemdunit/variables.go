@@ -112,7 +112,8 @@ func (v *Variables) read(files []string) (int, error) {
 		}
 
 		for name, a := range all {
-			v.Assigned[name], v.doubts[name] = a.Value, a.Doubt
+			v.Assigned[name] = a.Value
+			v.doubts[name] = a.Doubt
 		}
 		v.Files = append(v.Files, part)
 		read++

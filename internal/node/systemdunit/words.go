@@ -54,7 +54,8 @@ func words(text string, rules wordRules) ([]string, error) {
 		if err != nil {
 			return all, err
 		}
-		all, text = append(all, w.text), strings.TrimLeft(text[len(w.raw):], blank)
+		all = append(all, w.text)
+		text = strings.TrimLeft(text[len(w.raw):], blank)
 	}
 	return all, nil
 }
