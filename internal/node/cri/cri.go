@@ -70,13 +70,13 @@ type Container struct {
 }
 
 // StaticPods returns the sandboxes of the matching static pods, with their containers.
-func (r *Runtime) StaticPods(ctx context.Context, is func(namespace, name string) bool) ([]Sandbox, error) {
+func (r *Runtime) StaticPods(ctx context.Context, matches func(namespace, name string) bool) ([]Sandbox, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
 	list, err := r.client.ListPodSandbox(ctx, &api.ListPodSandboxRequest{})
 	if err != nil {
-		return nil, r.failed("list the pods", err)
+		return nil, r.requestError("list the pods", err)
 	}
 
 	var all []Sandbox
@@ -85,13 +85,13 @@ func (r *Runtime) StaticPods(ctx context.Context, is func(namespace, name string
 			ID: item.GetId(), Namespace: item.GetMetadata().GetNamespace(), Name: item.GetMetadata().GetName(),
 			Ready: item.GetState() == api.PodSandboxState_SANDBOX_READY,
 		}
-		if item.GetAnnotations()[sourceAnnotation] != "file" || !is(s.Namespace, s.Name) {
+		if item.GetAnnotations()[sourceAnnotation] != "file" || !matches(s.Namespace, s.Name) {
 			continue
 		}
 
 		containers, err := r.client.ListContainers(ctx, &api.ListContainersRequest{Filter: &api.ContainerFilter{PodSandboxId: s.ID}})
 		if err != nil {
-			return nil, r.failed("list the containers of "+s.Name, err)
+			return nil, r.requestError("list the containers of "+s.Name, err)
 		}
 		for _, c := range containers.GetContainers() {
 			s.Containers = append(s.Containers, Container{
@@ -125,7 +125,7 @@ func (r *Runtime) Stop(ctx context.Context, s Sandbox, grace time.Duration) erro
 
 	_, err := r.client.StopPodSandbox(ctx, &api.StopPodSandboxRequest{PodSandboxId: s.ID})
 	if err != nil && status.Code(err) != codes.NotFound {
-		return r.failed("stop "+s.Name, err)
+		return r.requestError("stop "+s.Name, err)
 	}
 	return nil
 }
@@ -144,19 +144,19 @@ func (r *Runtime) Details(ctx context.Context, c Container) (Details, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	answer, err := r.client.ContainerStatus(ctx, &api.ContainerStatusRequest{ContainerId: c.ID, Verbose: true})
+	response, err := r.client.ContainerStatus(ctx, &api.ContainerStatusRequest{ContainerId: c.ID, Verbose: true})
 	if err != nil {
-		return Details{}, r.failed("inspect the container "+c.Name, err)
+		return Details{}, r.requestError("inspect the container "+c.Name, err)
 	}
 
 	// The CRI does not specify the format of the verbose information, so parse errors are ignored.
 	var info struct {
 		RuntimeSpec struct{ Process struct{ Args []string } }
 	}
-	_ = json.Unmarshal([]byte(answer.GetInfo()["info"]), &info)
+	_ = json.Unmarshal([]byte(response.GetInfo()["info"]), &info)
 
-	d := Details{LogPath: answer.GetStatus().GetLogPath(), Args: info.RuntimeSpec.Process.Args}
-	if started := answer.GetStatus().GetStartedAt(); started > 0 {
+	d := Details{LogPath: response.GetStatus().GetLogPath(), Args: info.RuntimeSpec.Process.Args}
+	if started := response.GetStatus().GetStartedAt(); started > 0 {
 		d.Started = time.Unix(0, started)
 	}
 	return d, nil
@@ -177,12 +177,12 @@ func (r *Runtime) EnsureImage(ctx context.Context, name string) error {
 		_, err = images.PullImage(ctx, &api.PullImageRequest{Image: image})
 	}
 	if err != nil {
-		return r.failed("get the image "+name, err)
+		return r.requestError("get the image "+name, err)
 	}
 	return nil
 }
 
-func (r *Runtime) failed(what string, err error) error {
+func (r *Runtime) requestError(what string, err error) error {
 	s := status.Convert(err)
 	return fmt.Errorf("%s at %s: %s", what, r.socket, cmp.Or(s.Message(), s.Code().String()))
 }

@@ -54,11 +54,11 @@ type Owner struct{ Member, Cluster uint64 }
 
 // Owner reads the member id and the cluster id from the WAL. If there is no WAL, the error is [fs.ErrNotExist].
 func (f Files) Owner() (Owner, error) {
-	logs, err := f.logs()
+	logs, err := f.walFiles()
 	if err != nil {
 		return Owner{}, err
 	}
-	return ownerIn(logs[0])
+	return readOwner(logs[0])
 }
 
 // IsEmptied reports whether a data directory exists but has no WAL. etcd treats such a directory as new. walDir is ""
@@ -71,12 +71,12 @@ func IsEmptied(dir, walDir string) bool {
 		return false
 	}
 
-	_, err = Files{WAL: cmp.Or(walDir, In(dir).WAL)}.logs()
+	_, err = Files{WAL: cmp.Or(walDir, In(dir).WAL)}.walFiles()
 	return errors.Is(err, fs.ErrNotExist)
 }
 
 // walFiles returns the paths of the WAL files, oldest first.
-func (f Files) logs() (names []string, err error) {
+func (f Files) walFiles() (names []string, err error) {
 	entries, err := os.ReadDir(f.WAL)
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func (f Files) logs() (names []string, err error) {
 
 // readOwner reads the member id and the cluster id from a WAL file. In every WAL file, the first record is a checksum
 // and the second record holds the ids.
-func ownerIn(name string) (Owner, error) {
+func readOwner(name string) (Owner, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return Owner{}, err
@@ -124,7 +124,7 @@ func ownerIn(name string) (Owner, error) {
 // Logged reports whether either of the two newest WAL files contains mark. It checks two files because the member may
 // have started a new file right after writing the mark.
 func (f Files) Logged(mark []byte) (bool, error) {
-	logs, err := f.logs()
+	logs, err := f.walFiles()
 	if err != nil {
 		return false, err
 	}

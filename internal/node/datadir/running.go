@@ -66,21 +66,21 @@ func scanProcesses() []Files {
 func filesAmong(open []string, root string) Files {
 	var f Files
 	for _, name := range open {
-		own := &f.DB
+		target := &f.DB
 		found := filepath.Join(root, name)
 		switch {
 		case strings.HasSuffix(name, "/member/snap/db"):
 		case strings.HasSuffix(name, ".wal"):
-			own = &f.WAL
+			target = &f.WAL
 			found = filepath.Dir(found)
 		default:
 			continue
 		}
 
-		if *own != "" && *own != found {
+		if *target != "" && *target != found {
 			return Files{}
 		}
-		*own = found
+		*target = found
 	}
 
 	return f

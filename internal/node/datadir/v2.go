@@ -41,17 +41,17 @@ func RunningHasV2Keys(cluster uint64) (found, known bool) {
 // but needs a stopped member.
 func (f Files) HasV2Keys() (bool, error) {
 	since := uint64(0)
-	names, _ := filepath.Glob(filepath.Join(filepath.Dir(f.DB), "*.snap")) // the pattern is valid
-	logs, logsErr := f.logs()
-	for _, name := range slices.Concat(names, logs) {
+	snapshots, _ := filepath.Glob(filepath.Join(filepath.Dir(f.DB), "*.snap")) // the pattern is valid
+	logs, logsErr := f.walFiles()
+	for _, name := range slices.Concat(snapshots, logs) {
 		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 			return false, fmt.Errorf("%s is not a regular file", name)
 		}
 	}
 
-	if len(names) > 0 { // a new member has no raft snapshot yet
+	if len(snapshots) > 0 { // a new member has no raft snapshot yet
 		// The file names start with the term and the index, so the newest snapshot sorts last.
-		newest, err := snap.Read(zap.NewNop(), slices.Max(names))
+		newest, err := snap.Read(zap.NewNop(), slices.Max(snapshots))
 		if err != nil {
 			return false, fmt.Errorf("read a raft snapshot: %w", err)
 		}
@@ -60,7 +60,7 @@ func (f Files) HasV2Keys() (bool, error) {
 		if err := store.Recovery(newest.GetData()); err != nil {
 			return false, fmt.Errorf("read the v2 keys in a raft snapshot: %w", err)
 		}
-		if own, err := membership.IsMetaStoreOnly(store); err != nil || !own {
+		if onlyMetadata, err := membership.IsMetaStoreOnly(store); err != nil || !onlyMetadata {
 			return err == nil, err
 		}
 

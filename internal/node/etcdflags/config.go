@@ -51,18 +51,18 @@ func keyOf(name string) (section, key string) {
 	return "client-transport-security", name
 }
 
-// inFile returns the settings in a configuration file as flags.
-func inFile(data []byte) (flags []string, err error) {
+// parseConfig returns the settings in a configuration file as flags.
+func parseConfig(data []byte) (flags []string, err error) {
 	var settings map[string]any
 	if err := yaml.Unmarshal(data, &settings, keepNumbers); err != nil {
 		return nil, err
 	}
-	return inSection(settings, ""), nil
+	return sectionFlags(settings, ""), nil
 }
 
 // sectionFlags returns the settings in one section of a configuration file as flags. It omits keys that are named like
 // a flag but that etcd ignores.
-func inSection(settings map[string]any, section string) (flags []string) {
+func sectionFlags(settings map[string]any, section string) (flags []string) {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		name := strings.TrimPrefix(strings.TrimSuffix(section, "transport-security"), "client-") + key
 		name = cmp.Or(flagNames[name], name)
@@ -71,7 +71,7 @@ func inSection(settings map[string]any, section string) (flags []string) {
 		switch value := settings[key].(type) {
 		case nil: // a key without a value, as in etcd's sample file
 		case map[string]any:
-			flags = append(flags, inSection(value, key)...)
+			flags = append(flags, sectionFlags(value, key)...)
 		default:
 			if wanted == section && !onlyFlag.MatchString(name) {
 				flags = append(flags, "--"+name+"="+asFlag(name, value))

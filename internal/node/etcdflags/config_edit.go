@@ -15,17 +15,17 @@ var (
 	listKey = regexp.MustCompile(`^(cipher-suites|log-outputs)$|-allowed-(cn|hostname)$`)
 
 	// stringKey matches the configuration keys whose values are strings, even if they look like numbers.
-	textKey = regexp.MustCompile(`^(name|auto-compaction-retention|initial-cluster-token)$`)
+	stringKey = regexp.MustCompile(`^(name|auto-compaction-retention|initial-cluster-token)$`)
 
 	// booleanKey matches the configuration keys whose values are booleans.
 	booleanKey = regexp.MustCompile(`enable-|-auth$|auto-tls$|-check$|-advance$|^(pre-vote|force-new-cluster|unsafe-no-fsync)$`)
 
 	// bareValue matches the numbers and booleans that are written the same way in YAML and in a flag.
-	untyped = regexp.MustCompile(`^(true|false|-?\d+)$`)
+	bareValue = regexp.MustCompile(`^(true|false|-?\d+)$`)
 )
 
 // normalizeValue converts the value of a flag to the form that [parseConfig] returns.
-func asRead(name, value string) string {
+func normalizeValue(name, value string) string {
 	if d, err := time.ParseDuration(value); err == nil && durationKey.MatchString(name) {
 		return strconv.FormatInt(d.Nanoseconds(), 10) + "ns"
 	}
@@ -43,7 +43,7 @@ func asYAML(name, value string) string {
 		return strings.TrimSuffix(value, "ns")
 	case listKey.MatchString(name):
 		return "[" + strings.ReplaceAll(strconv.Quote(value), ",", `", "`) + "]"
-	case untyped.MatchString(value) && !textKey.MatchString(name):
+	case bareValue.MatchString(value) && !stringKey.MatchString(name):
 		return value
 	}
 	return strconv.Quote(value)
@@ -52,7 +52,7 @@ func asYAML(name, value string) string {
 // withKey returns a copy of the setup with one setting changed in the configuration file. An empty value removes the
 // setting. withKey returns nil if the file cannot be edited without affecting other settings.
 func (s *Setup) withKey(name, value string) *Setup {
-	text, hasMark := strings.CutPrefix(s.texts[s.ConfigFile], byteOrderMark)
+	text, hasBOM := strings.CutPrefix(s.texts[s.ConfigFile], byteOrderMark)
 	var document yaml.Node
 	if yaml.Unmarshal([]byte(text), &document) != nil || len(document.Content) == 0 {
 		return nil
@@ -76,11 +76,11 @@ func (s *Setup) withKey(name, value string) *Setup {
 	default:
 		text = f.set(root, section, f.lineEnd()+strings.Repeat(" ", root.Column+1)+key+": "+typed)
 	}
-	if hasMark {
+	if hasBOM {
 		text = byteOrderMark + text
 	}
 
-	if after := s.withText(s.ConfigFile, text); after.differsIn(name, value, s) {
+	if after := s.withText(s.ConfigFile, text); after.differsOnlyIn(name, value, s) {
 		return after
 	}
 	return nil
@@ -132,7 +132,7 @@ func (f configText) set(mapping *yaml.Node, name, value string) string {
 	}
 
 	// oldValue matches the current value of the entry, including continuation lines.
-	old := `[ \t]*(?:` + enclosed + `|[^\s#]\S*(?:[ \t]+[^\s#]\S*)*)?(?:\r?\n` + indent + `(?:[ \t]+[^\s#]|- )[^\r\n]*)*`
+	oldValue := `[ \t]*(?:` + enclosed + `|[^\s#]\S*(?:[ \t]+[^\s#]\S*)*)?(?:\r?\n` + indent + `(?:[ \t]+[^\s#]|- )[^\r\n]*)*`
 	switch isFlow := mapping.Style == yaml.FlowStyle; {
 	case key == nil && isFlow:
 		at := f.offset(mapping) + len("{")
@@ -143,11 +143,11 @@ func (f configText) set(mapping *yaml.Node, name, value string) string {
 		at := f.offset(mapping)
 		return text[:at] + name + ":" + value + f.lineEnd() + indent + text[at:]
 	case isFlow:
-		old = `\s*(?:` + enclosed + `|[^\s,}]*)`
+		oldValue = `\s*(?:` + enclosed + `|[^\s,}]*)`
 	}
 
 	at := f.offset(key)
-	entry := regexp.MustCompile(`^([^:]*:)` + old).FindStringSubmatch(text[at:])
+	entry := regexp.MustCompile(`^([^:]*:)` + oldValue).FindStringSubmatch(text[at:])
 	if entry == nil {
 		return text
 	}

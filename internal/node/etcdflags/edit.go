@@ -27,7 +27,7 @@ func (s *Setup) Set(name, value string) (_ *Setup, err error) {
 			}
 		}
 
-		value = asRead(name, value)
+		value = normalizeValue(name, value)
 	}
 
 	if Map(s.Flags)[name] == value {
@@ -36,7 +36,7 @@ func (s *Setup) Set(name, value string) (_ *Setup, err error) {
 
 	isUnread := s.Value("config-file") != ""
 	if after := s.set(name, value); after != nil && !isUnread {
-		return after.follow(s, name)
+		return after.updateReferences(s, name)
 	}
 
 	return nil, fail.WithHint(fail.Unsafef("%s: etcdha found no single place where it can change --%s and nothing else",
@@ -88,7 +88,7 @@ func (s *Setup) withText(file, text string) *Setup {
 	return setupOf(s.host, s.Name, texts)
 }
 
-func upper(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "-", "_")) }
+func envName(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "-", "_")) }
 
 // withDropIn returns a copy of the setup in which a drop-in provides a setting as an environment variable. It returns
 // nil if s is nil, or if the variable would not take effect. For example, etcd refuses a variable if the corresponding
@@ -98,7 +98,7 @@ func (s *Setup) withDropIn(name, value string) *Setup {
 		return nil
 	}
 
-	text := cmp.Or(s.texts[s.ownDropIn()], "[Service]\n") + "Environment=ETCD_" + upper(name) + "=" + value + "\n"
+	text := cmp.Or(s.texts[s.ownDropIn()], "[Service]\n") + "Environment=ETCD_" + envName(name) + "=" + value + "\n"
 	if after := s.withText(s.ownDropIn(), text); Map(after.Flags)[name] == value {
 		return after
 	}
@@ -115,7 +115,7 @@ func (s *Setup) takesDropIn() bool {
 // remove the setting.
 func (s *Setup) without(file, name string) *Setup {
 	const value = `(?:"[^"\n]*"|'[^'\n]*'|[^\s"']*)`
-	word := `(?:--?` + name + `(?:=` + value + `|[ \t]+[^-\s\\"'][^\s"']*)?|ETCD_` + upper(name) + `[ \t]*=` + value + `)`
+	word := `(?:--?` + name + `(?:=` + value + `|[ \t]+[^-\s\\"'][^\s"']*)?|ETCD_` + envName(name) + `[ \t]*=` + value + `)`
 	word = `(?:"` + word + `"|'` + word + `'|` + word + `)`
 	line := `(?m)^[ \t]*(?:(?:- |Environment=)?` + word + `,?[ \t\\]*)\r?$\n?`
 
@@ -145,22 +145,22 @@ func (s *Setup) with(file, name, value string) *Setup {
 		return s.withKey(name, value)
 	}
 
-	for _, beside := range []string{name, initialCluster, "name", "data-dir"} {
-		old, set := Value(s.Flags, beside)
-		if !set && beside != name { // a file may contain the setting with an empty value
+	for _, anchor := range []string{name, initialCluster, "name", "data-dir"} {
+		old, set := Value(s.Flags, anchor)
+		if !set && anchor != name { // a file may contain the setting with an empty value
 			continue
 		}
-		if beside == name && old == value {
+		if anchor == name && old == value {
 			return s
 		}
 
-		for text := range candidates(s.texts[file], beside, old, name, value) {
-			if after := s.withText(file, text); after.differsIn(name, value, s) {
+		for text := range candidates(s.texts[file], anchor, old, name, value) {
+			if after := s.withText(file, text); after.differsOnlyIn(name, value, s) {
 				return after
 			}
 		}
 
-		if beside == name && set {
+		if anchor == name && set {
 			break
 		}
 	}
@@ -173,22 +173,22 @@ func (s *Setup) with(file, name, value string) *Setup {
 //
 // anchor is an existing setting whose value is old. If anchor equals name, the edits replace the old value. Otherwise,
 // they insert the new setting after the anchor.
-func candidates(text, beside, old, name, value string) func(yield func(string) bool) {
+func candidates(text, anchor, old, name, value string) func(yield func(string) bool) {
 	written := regexp.QuoteMeta(old)
 	lineEnd := "\n"
 	if strings.Contains(text, "\r\n") {
 		lineEnd = "\r\n"
 	}
 
-	flag := `--?` + beside + `(?:=|[ \t]+)`
-	variable := `ETCD_` + upper(beside) + `(?:[ \t]+=[ \t]*|=)`
+	flag := `--?` + anchor + `(?:=|[ \t]+)`
+	variable := `ETCD_` + envName(anchor) + `(?:[ \t]+=[ \t]*|=)`
 	// The groups are: opening quote, flag or variable, quote before the value, and closing quotes.
 	place := regexp.MustCompile(`(["']?)(` + flag + `|` + variable + `)(["']?)` +
 		`(?:` + written + `|[^\s"']*[$%][^\s"']*)(["']{0,2})`) // the value may be written as $NAME or %H, which systemd expands
 
 	return func(yield func(string) bool) {
 		// Try each occurrence of the old value, because the value may come from a variable with any name.
-		if name == beside && old != "" {
+		if name == anchor && old != "" {
 			for _, at := range regexp.MustCompile(written).FindAllStringIndex(text, -1) {
 				if !yield(text[:at[0]] + value + text[at[1]:]) {
 					return
@@ -199,22 +199,22 @@ func candidates(text, beside, old, name, value string) func(yield func(string) b
 		// Try replacing all occurrences of a repeated flag. The manifest of a node that joined with the guard enabled
 		// repeats flags.
 		repeated := regexp.MustCompile(`--` + name + `=[^\s"']*`)
-		if name == beside && len(repeated.FindAllString(text, 2)) > 1 && !yield(repeated.ReplaceAllLiteralString(text, "--"+name+"="+value)) {
+		if name == anchor && len(repeated.FindAllString(text, 2)) > 1 && !yield(repeated.ReplaceAllLiteralString(text, "--"+name+"="+value)) {
 			return
 		}
 
 		for _, at := range place.FindAllStringSubmatchIndex(text, -1) {
 			part := func(i int) string { return text[at[2*i]:at[2*i+1]] }
-			if name == beside {
+			if name == anchor {
 				if !yield(text[:at[0]] + part(1) + part(2) + part(3) + value + part(4) + text[at[1]:]) {
 					return
 				}
 				continue
 			}
 
-			key := strings.Replace(part(2), beside, name, 1)
+			key := strings.Replace(part(2), anchor, name, 1)
 			if strings.HasPrefix(key, "ETCD_") {
-				key = "ETCD_" + upper(name) + "="
+				key = "ETCD_" + envName(name) + "="
 			}
 
 			open := part(1)
@@ -238,7 +238,7 @@ func candidates(text, beside, old, name, value string) func(yield func(string) b
 
 // differsOnlyIn reports whether the named setting has the given value, and everything else is the same as in before. An
 // empty value means that the setting must be absent.
-func (s *Setup) differsIn(name, value string, before *Setup) bool {
+func (s *Setup) differsOnlyIn(name, value string, before *Setup) bool {
 	if s.Unknown != nil && before.Unknown == nil {
 		return false
 	}

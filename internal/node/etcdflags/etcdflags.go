@@ -173,5 +173,5 @@ func fromFile(name string) (flags []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return inFile(data)
+	return parseConfig(data)
 }

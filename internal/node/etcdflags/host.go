@@ -60,12 +60,12 @@ func OfHost(root string) *Setup {
 	s := mainOf(host)
 
 	// If the host has a separate manifest or unit for etcd, the installer may just be a client of that etcd, or a leftover.
-	switch by := findInstaller(host, s.Path != ""); {
-	case by == nil:
-	case !by.RunsEtcd:
-		s.Installer = by
-	case s.Path == "", s.Image == "" && hasData(host, by):
-		return ofInstaller(host, by)
+	switch found := findInstaller(host, s.Path != ""); {
+	case found == nil:
+	case !found.RunsEtcd:
+		s.Installer = found
+	case s.Path == "", s.Image == "" && hasData(host, found):
+		return ofInstaller(host, found)
 	}
 	return s
 }

@@ -16,7 +16,7 @@ import (
 func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
 	units := serviceUnits(host)
 	for _, row := range installer.Table {
-		switch i, hasUnit := installation(host, row, units); {
+		switch i, hasUnit := detectInstallation(host, row, units); {
 		case i == nil, hasOwnEtcd && i.RunsEtcd && !hasData(host, i):
 		case hasData(host, i) && hasUnit:
 			return i
@@ -29,7 +29,7 @@ func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
 
 // detectInstallation returns the installer that row describes, with the paths that it uses on this host. It returns nil
 // if the host has neither the installer's Mark path nor its unit.
-func installation(host fs.FS, row installer.Row, units map[string]string) (_ *installer.Installer, hasUnit bool) {
+func detectInstallation(host fs.FS, row installer.Row, units map[string]string) (_ *installer.Installer, hasUnit bool) {
 	usual := row("", "")
 
 	// Find the unit that starts the installer's server.
@@ -77,7 +77,7 @@ func rootOf(i *installer.Installer, s installer.Server) string {
 // ofInstaller returns the setup of the etcd that an installer runs.
 func ofInstaller(host fs.FS, i *installer.Installer) *Setup {
 	s := &Setup{Name: mainName, Installer: i, Err: i.Refusal(), host: host}
-	s.Flags, _ = inFile([]byte(s.read(i.Settings))) // the installer rewrites this file at each start
+	s.Flags, _ = parseConfig([]byte(s.read(i.Settings))) // the installer rewrites this file at each start
 	s.Flags = append(s.Flags, "--data-dir="+i.DataDir)
 	return s
 }

@@ -12,7 +12,7 @@ import (
 
 // updateReferences updates the places where a kubeadm manifest repeats a changed setting: the annotation and the
 // probes. With outdated probes, kubelet would kill etcd, but only minutes after the change.
-func (s *Setup) follow(before *Setup, name string) (*Setup, error) {
+func (s *Setup) updateReferences(before *Setup, name string) (*Setup, error) {
 	replace := func(keys, old, new string) {
 		field := regexp.MustCompile(`(\b(?:` + keys + `)["']?:[ \t]*["']?)` + regexp.QuoteMeta(old) + `(["',}\s]|$)`)
 		s = s.withText(s.Path, field.ReplaceAllString(s.texts[s.Path], "${1}"+new+"${2}"))
@@ -25,7 +25,7 @@ func (s *Setup) follow(before *Setup, name string) (*Setup, error) {
 	for i, probe := range before.probes {
 		listeners := Values(s.Flags, name)
 		was := slices.IndexFunc(Values(before.Flags, name), func(l string) bool { return serves(l, probe) })
-		if !before.answers(probe) || s.answers(s.probes[i]) {
+		if !before.servesProbe(probe) || s.servesProbe(s.probes[i]) {
 			continue
 		}
 
@@ -34,13 +34,13 @@ func (s *Setup) follow(before *Setup, name string) (*Setup, error) {
 			to, _ := url.Parse(listeners[min(was, len(listeners)-1)])
 			to = cmp.Or(to, &probe)
 			replace("port|containerPort|hostPort", probe.Port(), to.Port())
-			if !s.answers(s.probes[i]) {
+			if !s.servesProbe(s.probes[i]) {
 				replace("host", probe.Hostname(), to.Hostname())
 			}
 		}
 
 		// This check also refuses a switch to TLS, because kubelet has no client certificate for its probes.
-		if !s.answers(s.probes[i]) {
+		if !s.servesProbe(s.probes[i]) {
 			return nil, fail.WithHint(fail.Unsafef("%s: kubelet probes etcd at %s, which would no longer answer", s.Path, &probe),
 				"keep that URL in --%s", name)
 		}
@@ -49,7 +49,7 @@ func (s *Setup) follow(before *Setup, name string) (*Setup, error) {
 	return s, nil
 }
 
-func (s *Setup) answers(probe url.URL) bool {
+func (s *Setup) servesProbe(probe url.URL) bool {
 	listeners := slices.Concat(Values(s.Flags, "listen-metrics-urls"), Values(s.Flags, "listen-client-urls"))
 	return slices.ContainsFunc(listeners, func(listener string) bool { return serves(listener, probe) })
 }

@@ -23,14 +23,14 @@ func (r Renaming) Pairs() [][2]string {
 }
 
 // reservedWords holds the path elements that are never renamed, even if a member has a name such as "etcd" or "server".
-const usualWords = "/etc/kubernetes/pki/etcd/server/peer/ca"
+const reservedWords = "/etc/kubernetes/pki/etcd/server/peer/ca"
 
 // Path returns the new member's version of a file path. It applies the first of [Renaming.Pairs] that changes the path.
 func (r Renaming) Path(file string) string {
 	for _, pair := range r.Pairs() {
 		from := wordInPath(pair[0])
 		to := pair[1]
-		if pair[0] == to || !from.MatchString(file) || from.MatchString(usualWords) {
+		if pair[0] == to || !from.MatchString(file) || from.MatchString(reservedWords) {
 			continue
 		}
 

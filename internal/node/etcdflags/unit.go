@@ -121,7 +121,7 @@ func (s *Setup) readUnit() {
 	// With a configuration file, etcd ignores all flags and variables.
 	if file, ok := Value(s.Flags, "config-file"); ok {
 		s.ConfigFile = s.OnHost(file)
-		s.Flags, _ = inFile([]byte(s.read(s.ConfigFile)))
+		s.Flags, _ = parseConfig([]byte(s.read(s.ConfigFile)))
 		if s.Flags == nil {
 			s.Flags = []string{"--config-file=" + file} // no settings could be read from the file
 		}

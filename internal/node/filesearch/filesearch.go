@@ -27,7 +27,7 @@ type Search struct {
 
 	// users restricts the files that non-root users can add. It is nil for a search of pods, which is limited to their
 	// mounts instead.
-	users *users
+	users *userPolicy
 }
 
 // New returns a search of the host whose root directory is root. skips selects the files to ignore because a new host
@@ -48,8 +48,8 @@ var EssentialFlags = []string{
 // LogFlags are the flags that name log files, which programs write but do not read.
 var LogFlags = []string{"audit-log-path", "log-file", "log-outputs"}
 
-// volatile are directories of logs, sockets and devices.
-var volatile = []string{"/dev", "/proc", "/run", "/sys", "/tmp", "/var/log", "/var/run"}
+// volatileDirs are directories of logs, sockets and devices.
+var volatileDirs = []string{"/dev", "/proc", "/run", "/sys", "/tmp", "/var/log", "/var/run"}
 
 // maxFound limits the total size of the files that a search finds, in bytes. A backup holds only a few MiB of host files.
 const maxFound = 1 << 20
@@ -59,13 +59,13 @@ const separators = " \t\r\n=:,;'\"[]{}"
 
 // Read adds the files whose paths appear in text. If dir is not empty, relative paths are resolved against dir, which
 // is a directory as the program sees it.
-func (s *Search) Read(text, dir string, see View) {
+func (s *Search) Read(text, dir string, view View) {
 	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(separators, r) }) {
 		name := path.Clean(word)
 		if !path.IsAbs(word) {
 			name = path.Join(dir, word)
 		}
-		host := see(name)
+		host := view(name)
 		if host == "" {
 			continue
 		}
@@ -73,9 +73,9 @@ func (s *Search) Read(text, dir string, see View) {
 		info, err := os.Stat(filepath.Join(s.root, host))
 		switch {
 		case err == nil && !info.IsDir():
-			s.Add(host, name, see)
+			s.Add(host, name, view)
 		case err == nil && dir != "" && path.IsAbs(word):
-			s.addManifests(host, name, see)
+			s.addManifests(host, name, view)
 		case err != nil && path.IsAbs(word):
 			s.Omit(host, "missing here")
 		}
@@ -83,7 +83,7 @@ func (s *Search) Read(text, dir string, see View) {
 }
 
 // addManifests adds the JSON and YAML files in a directory. An admission configuration can refer to such a directory.
-func (s *Search) addManifests(host, name string, see View) {
+func (s *Search) addManifests(host, name string, view View) {
 	entries, err := os.ReadDir(filepath.Join(s.root, host))
 	if err != nil {
 		s.Omit(host, "cannot be read")
@@ -91,14 +91,14 @@ func (s *Search) addManifests(host, name string, see View) {
 
 	for _, e := range entries {
 		if slices.Contains([]string{".json", ".yaml", ".yml"}, strings.ToLower(path.Ext(e.Name()))) {
-			s.Add(path.Join(host, e.Name()), path.Join(name, e.Name()), see)
+			s.Add(path.Join(host, e.Name()), path.Join(name, e.Name()), view)
 		}
 	}
 }
 
 // Add adds a file and, recursively, the files that it refers to. host is the file's path on the host, and name is its
 // path as the program sees it.
-func (s *Search) Add(host, name string, see View) {
+func (s *Search) Add(host, name string, view View) {
 	info, err := os.Stat(filepath.Join(s.root, host))
 	if err != nil || !info.Mode().IsRegular() {
 		return
@@ -119,7 +119,7 @@ func (s *Search) Add(host, name string, see View) {
 	if s.users.canWrite(info) {
 		used = &s.users.size
 		size = size + headerSize
-		limit = maxOfUsers
+		limit = userLimit
 	}
 	if *used+size > limit {
 		s.Omit(host, "too large")
@@ -136,13 +136,13 @@ func (s *Search) Add(host, name string, see View) {
 	s.Found = append(s.Found, host)
 
 	// Follow the paths in the file. A non-root user's file may refer only to files of the same user.
-	if s.users.canWrite(info) && s.users.reading == nil {
-		s.users.reading = info
-		defer func() { s.users.reading = nil }()
+	if s.users.canWrite(info) && s.users.referrer == nil {
+		s.users.referrer = info
+		defer func() { s.users.referrer = nil }()
 	}
 	for line := range strings.Lines(string(content)) {
 		if !strings.HasPrefix(strings.TrimSpace(line), "#") {
-			s.Read(line, path.Dir(name), see)
+			s.Read(line, path.Dir(name), view)
 		}
 	}
 }
@@ -160,7 +160,7 @@ func (s *Search) Retract(host string) {
 }
 
 func isVolatile(name string) bool {
-	return strings.HasSuffix(name, ".log") || slices.ContainsFunc(volatile, func(dir string) bool { return within(name, dir) })
+	return strings.HasSuffix(name, ".log") || slices.ContainsFunc(volatileDirs, func(dir string) bool { return within(name, dir) })
 }
 
 func within(name, dir string) bool {

@@ -22,10 +22,10 @@ var OfSystem = []string{
 // An unreadable file that the settings refer to is listed in omitted. It is not an error, because the backup would then
 // lack the token and the CAs, too. A rehearsal reports a missing key.
 func OfInstaller(root string, i *installer.Installer) (files, omitted []string) {
-	return ofInstaller(root, i, &users{ownerOf: ownerOf})
+	return ofInstaller(root, i, &userPolicy{ownerOf: ownerOf})
 }
 
-func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted []string) {
+func ofInstaller(root string, i *installer.Installer, u *userPolicy) (files, omitted []string) {
 	apiServer := installer.Server{Args: i.Server.APIServerFlags()}
 	skipped := slices.Concat(i.Server.Configs, apiServer.Values(LogFlags...), []string{i.CACert, i.Cert, i.Key, i.Kubeconfig}, OfSystem)
 	s := New(root, func(name string) bool { return slices.Contains(skipped, name) })
@@ -33,10 +33,10 @@ func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted 
 
 	essential := essentialOf(i)
 	for _, name := range slices.Concat(essential, i.KeepIfPresent) {
-		s.Add(name, name, s.seeHost)
+		s.Add(name, name, s.hostView)
 	}
 	for _, value := range i.SharedSettings() {
-		s.Read(value, "", s.seeHost)
+		s.Read(value, "", s.hostView)
 	}
 
 	files = s.required(i)
@@ -81,7 +81,7 @@ func essentialOf(i *installer.Installer) []string {
 
 // hostView is the [View] of a process that runs directly on the host. It accepts a path only if the top-level directory
 // exists. Otherwise, a URL or a base64 key that looks like a path would be reported as a missing file.
-func (s *Search) seeHost(name string) string {
+func (s *Search) hostView(name string) string {
 	first, _, _ := strings.Cut(strings.TrimPrefix(name, "/"), "/")
 	if _, err := os.Lstat(filepath.Join(s.root, first)); err != nil || first == "" || !path.IsAbs(name) {
 		return ""
@@ -102,7 +102,7 @@ func (s *Search) checkReadable(name string) bool {
 		s.Omit(name, why)
 		return false
 	}
-	if s.users.canWrite(info) && info.Size() > maxOfUsers {
+	if s.users.canWrite(info) && info.Size() > userLimit {
 		s.Omit(name, "too large")
 		return false
 	}

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxUserBytes limits the total size of the files that non-root users can write. The limit is separate from
+	// userLimit limits the total size of the files that non-root users can write. The limit is separate from
 	// maxFound, so that these files cannot displace root's files.
-	maxOfUsers = maxFound / 2
+	userLimit = maxFound / 2
 
 	// headerSize is the approximate overhead of one file in an archive, in bytes.
 	headerSize = 4 << 10
@@ -22,7 +22,7 @@ const (
 
 // userPolicy prevents non-root users from making root read arbitrary files. A user's files and symlinks may refer only
 // to files of the same user.
-type users struct {
+type userPolicy struct {
 	// ownerOf returns the user id of a file's owner, which is 0 for root.
 	ownerOf func(fs.FileInfo) int
 
@@ -30,7 +30,7 @@ type users struct {
 	size int64
 
 	// referrer is the user-writable file whose references the search is currently following, or nil.
-	reading fs.FileInfo
+	referrer fs.FileInfo
 }
 
 // ownerOf returns the user id of a file's owner. The user who runs this process is treated as root, with id 0.
@@ -42,7 +42,7 @@ func ownerOf(info fs.FileInfo) int {
 }
 
 // canWrite reports whether a non-root user can write a file. It returns false if u is nil.
-func (u *users) canWrite(info fs.FileInfo) bool {
+func (u *userPolicy) canWrite(info fs.FileInfo) bool {
 	return u != nil && (u.ownerOf(info) != 0 || isShared(info))
 }
 
@@ -54,11 +54,11 @@ func isShared(info fs.FileInfo) bool {
 }
 
 // refusal returns the reason why a file must not be backed up, or "" if the file is allowed.
-func (u *users) refusal(file string, info fs.FileInfo) string {
+func (u *userPolicy) refusal(file string, info fs.FileInfo) string {
 	switch {
 	case u == nil:
-	case u.reading != nil && (isShared(u.reading) || u.ownerOf(u.reading) != u.ownerOf(info)):
-		return "referenced by " + u.reading.Name() + ", which another user can write"
+	case u.referrer != nil && (isShared(u.referrer) || u.ownerOf(u.referrer) != u.ownerOf(info)):
+		return "referenced by " + u.referrer.Name() + ", which another user can write"
 	case !u.hasOnlyLinksOf(u.ownerOf(info), file):
 		return "behind a symlink that another user owns"
 	}
@@ -66,7 +66,7 @@ func (u *users) refusal(file string, info fs.FileInfo) string {
 }
 
 // hasOnlyLinksOf reports whether every symlink in the path of file belongs to root or to the given user.
-func (u *users) hasOnlyLinksOf(user int, file string) bool {
+func (u *userPolicy) hasOnlyLinksOf(user int, file string) bool {
 	dir := "/"
 	rest := file
 	for links := 0; rest != "" && links <= maxLinks; {

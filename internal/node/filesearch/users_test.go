@@ -14,7 +14,7 @@ import (
 func TestUsersCannotChooseFilesOfRoot(t *testing.T) {
 	root := t.TempDir()
 	for name, content := range map[string]string{
-		"user-config": "/private /user-key /user-link /user-large /last", "user-key": "", "user-large": strings.Repeat("\n", maxOfUsers/2),
+		"user-config": "/private /user-key /user-link /user-large /last", "user-key": "", "user-large": strings.Repeat("\n", userLimit/2),
 		"shared": "/private", "commented": " # /private", "private": "", "last": strings.Repeat("\n", maxFound-100),
 	} {
 		expect.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(content), 0o600))
@@ -30,7 +30,7 @@ func TestUsersCannotChooseFilesOfRoot(t *testing.T) {
 		return strings.Count(info.Name(), "user-")
 	}
 	args := "--kube-apiserver-arg=audit-policy-file=/link /user-config /user-dir/private /user-own /shared /commented /last"
-	files, omitted := ofInstaller(root, &installer.Installer{Server: installer.Server{Args: strings.Fields(args)}}, &users{ownerOf: byName})
+	files, omitted := ofInstaller(root, &installer.Installer{Server: installer.Server{Args: strings.Fields(args)}}, &userPolicy{ownerOf: byName})
 	if got, want := strings.Join(files, " "), "/user-config /user-key /user-large /user-own /shared /commented /last"; got != want {
 		t.Errorf("kept %s, want %s", got, want)
 	}

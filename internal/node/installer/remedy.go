@@ -32,11 +32,11 @@ const RenewExpired = "an expired certificate loses no data. To renew the certifi
 
 // Set returns the command that restarts a member with changed settings. Each setting has the form NAME=VALUE or --NAME=VALUE.
 func Set(member string, settings ...string) string {
-	line := "etcdha member restart " + text.Quote(member) + " --ssh"
+	command := "etcdha member restart " + text.Quote(member) + " --ssh"
 	for _, s := range settings {
-		line += " --set " + text.Quote(strings.TrimPrefix(s, "--"))
+		command += " --set " + text.Quote(strings.TrimPrefix(s, "--"))
 	}
-	return line
+	return command
 }
 
 // These remedies appear both in findings about members and in the daemon's verdict.

@@ -65,11 +65,11 @@ func CreateToken(kubeconfig string) []string {
 // Reset returns the "kubeadm reset" command for a host. The command skips the phase that would remove the etcd member
 // and delete data that was moved aside.
 func Reset(root fs.FS) []string {
-	line := []string{program, "reset", "--force", "--skip-phases=remove-etcd-member"}
+	command := []string{program, "reset", "--force", "--skip-phases=remove-etcd-member"}
 	if socket := cri.Socket(root); socket != "" {
-		line = append(line, "--cri-socket=unix://"+socket)
+		command = append(command, "--cri-socket=unix://"+socket)
 	}
-	return line
+	return command
 }
 
 // RenewAll returns the command that renews all certificates in dir. An empty dir selects the default directory. Any

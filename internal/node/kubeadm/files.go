@@ -46,11 +46,11 @@ const Patches = dir + "/patches"
 
 // sharedFiles are the files that must be copied from the first control-plane host to the other hosts, according to
 // kubeadm's documentation. All other certificates can be generated from them.
-var shared = []string{"ca.crt", "ca.key", "sa.pub", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key"}
+var sharedFiles = []string{"ca.crt", "ca.key", "sa.pub", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key"}
 
 // webhookFlags are the flags that name the kubeconfigs of webhooks. A missing kubeconfig is not an error, because
 // etcdha may run in a pod that does not mount its directory.
-var webhooks = []string{"authentication-token-webhook-config-file", "authorization-webhook-config-file", "audit-webhook-config-file"}
+var webhookFlags = []string{"authentication-token-webhook-config-file", "authorization-webhook-config-file", "audit-webhook-config-file"}
 
 // Files returns the files that are needed to restore a kubeadm control plane from an etcd backup: the CAs, the service
 // account keys, and kube-apiserver's configuration files. It adds the [Patches], and other files that static pods read
@@ -79,24 +79,24 @@ func Files(root string) (files, omitted []string, err error) {
 
 	var names []string
 	for _, at := range slices.Compact(dirs) {
-		for _, name := range shared {
+		for _, name := range sharedFiles {
 			names = append(names, path.Join(at, name))
 		}
 	}
 
-	referenced := slices.Concat(named, namedIn(p, webhooks))
+	referenced := slices.Concat(named, namedIn(p, webhookFlags))
 	slices.Sort(referenced)
 	for _, name := range referenced {
 		if !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
-	files, err = existing(root, names, named)
+	files, err = existingFiles(root, names, named)
 
 	// Add the patches, and the remaining files that static pods read.
 	s := newSearch(root, certificates)
-	err = errors.Join(err, s.pods())
-	s.patches()
+	err = errors.Join(err, s.addPods())
+	s.addPatches()
 	for _, name := range slices.Sorted(slices.Values(s.Found)) {
 		if !slices.Contains(names, name) {
 			files = append(files, filepath.Join(root, name))
@@ -119,25 +119,25 @@ func signingKeyDirs(files []string) (dirs []string) {
 
 // existingFiles returns the files in names that exist, with root prepended. A missing file is an error if it is listed
 // in required, or is the target of a symlink.
-func existing(root string, names, named []string) ([]string, error) {
-	var there []string
+func existingFiles(root string, names, required []string) ([]string, error) {
+	var found []string
 	var failed []error
 	for _, name := range names {
 		file := filepath.Join(root, name)
 		_, err := os.Stat(file)
-		_, noLink := os.Lstat(file)
+		_, lstatErr := os.Lstat(file)
 
 		switch {
 		case err == nil:
-			there = append(there, file)
+			found = append(found, file)
 		case !errors.Is(err, fs.ErrNotExist):
 			failed = append(failed, err)
-		case slices.Contains(named, name):
+		case slices.Contains(required, name):
 			failed = append(failed, fmt.Errorf("kube-apiserver needs a file that is missing on this host: %w", err))
-		case noLink == nil:
+		case lstatErr == nil:
 			failed = append(failed, fmt.Errorf("a kubeadm file is a symlink whose target is missing: %w", err))
 		}
 	}
 
-	return there, errors.Join(failed...)
+	return found, errors.Join(failed...)
 }

@@ -52,14 +52,14 @@ func FindJoinFiles(root string) (JoinFiles, error) {
 			return JoinFiles{}, err
 		}
 
-		s.pod(p)
+		s.addPod(p)
 		named = append(named, flagValues(p)...) // the search alone would miss large files, binary files and files in /run
 		mounted = append(mounted, p.HostPaths...)
 		identities = append(identities, namedIn(p, identityFlags)...)
 		skipped = append(skipped, p.Path)
 	}
 	named = append(named, s.Found...)
-	s.patches()
+	s.addPatches()
 
 	var files JoinFiles
 	all := slices.Concat(named, mounted, s.Found)
@@ -90,7 +90,7 @@ func madeByJoin(host fs.FS) []string {
 	}
 
 	certificates := CertificatesDir(host)
-	for _, name := range shared {
+	for _, name := range sharedFiles {
 		files = append(files, path.Join(certificates, name))
 	}
 	return files

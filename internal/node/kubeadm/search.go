@@ -20,58 +20,58 @@ type search struct {
 
 func newSearch(root, certificates string) *search {
 	s := &search{root: root, certificates: certificates}
-	s.Search = filesearch.New(root, func(name string) bool { return slices.Contains(s.logs, name) || s.canBeMade(name) })
+	s.Search = filesearch.New(root, func(name string) bool { return slices.Contains(s.logs, name) || s.canRegenerate(name) })
 	return s
 }
 
-// ownPods are the programs whose manifests kubeadm writes.
-var ownPods = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}
+// kubeadmPods are the programs whose manifests kubeadm writes.
+var kubeadmPods = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}
 
 // isKubeadmPod reports whether name is the path of a manifest that kubeadm writes.
-func isOwnPod(name string) bool {
-	return slices.ContainsFunc(ownPods, func(own string) bool { return name == staticpod.InPlace(own) || name == staticpod.Aside(own) })
+func isKubeadmPod(name string) bool {
+	return slices.ContainsFunc(kubeadmPods, func(own string) bool { return name == staticpod.InPlace(own) || name == staticpod.Aside(own) })
 }
 
 // addPods adds the files that static pods read. It includes kubeadm's pods even if they are stopped.
-func (s *search) pods() error {
+func (s *search) addPods() error {
 	host := os.DirFS(s.root)
 	pods, err := staticpod.All(host)
 	if err != nil {
 		return err
 	}
 
-	for _, program := range ownPods {
+	for _, program := range kubeadmPods {
 		if p, err := staticpod.Read(host, staticpod.Find(host, program)); err == nil && p.Path == staticpod.Aside(program) {
 			pods = append(pods, p)
 		}
 	}
 
 	for _, p := range pods {
-		s.pod(p)
+		s.addPod(p)
 	}
 	return nil
 }
 
-func (s *search) pod(p *staticpod.Pod) {
+func (s *search) addPod(p *staticpod.Pod) {
 	s.logs = append(s.logs, namedIn(p, filesearch.LogFlags)...)
-	if !isOwnPod(p.Path) {
+	if !isKubeadmPod(p.Path) {
 		s.Add(p.Path, "", func(string) string { return "" })
-		s.volumes(p)
+		s.addVolumes(p)
 	}
 
 	for _, c := range p.Containers {
-		see := func(name string) string {
+		view := func(name string) string {
 			onHost, _ := c.Mounts.OnHost(name)
 			return onHost
 		}
 		for _, word := range slices.Concat(c.Args, c.Env) {
-			s.Read(word, "", see)
+			s.Read(word, "", view)
 		}
 	}
 }
 
 // addPatches adds the patches that kubeadm applies to the manifests and to kubelet's configuration.
-func (s *search) patches() {
+func (s *search) addPatches() {
 	entries, _ := os.ReadDir(filepath.Join(s.root, Patches)) // most hosts have no patches
 	for _, e := range entries {
 		s.Add(path.Join(Patches, e.Name()), "", func(string) string { return "" })
@@ -79,7 +79,7 @@ func (s *search) patches() {
 }
 
 // addVolumes adds the individual files that a pod mounts. The pod may read them even if no argument refers to them.
-func (s *search) volumes(p *staticpod.Pod) {
+func (s *search) addVolumes(p *staticpod.Pod) {
 	for _, name := range p.HostPaths {
 		info, err := os.Stat(filepath.Join(s.root, name))
 		switch {
@@ -92,8 +92,8 @@ func (s *search) volumes(p *staticpod.Pod) {
 }
 
 // canRegenerate reports whether kubeadm can regenerate the file at the given host path.
-func (s *search) canBeMade(host string) bool {
-	if isOwnPod(host) {
+func (s *search) canRegenerate(host string) bool {
+	if isKubeadmPod(host) {
 		return true
 	}
 

@@ -66,7 +66,7 @@ const maxLinks = 40
 
 // resolve follows the symbolic links in an absolute path, including dangling links. visited lists the directories along
 // the path, except for the root. Both results are empty if mayAccess returns false for any path element.
-func resolve(path string, mayTouch func(string) bool) (resolved string, visited []string) {
+func resolve(path string, mayAccess func(string) bool) (resolved string, visited []string) {
 	resolved = "/"
 	for links := 0; path != ""; {
 		var element string
@@ -76,7 +76,7 @@ func resolve(path string, mayTouch func(string) bool) (resolved string, visited 
 			resolved = next
 			continue
 		}
-		if !mayTouch(next) {
+		if !mayAccess(next) {
 			return "", nil
 		}
 

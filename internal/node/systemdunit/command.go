@@ -22,25 +22,25 @@ type Command struct {
 // semicolon that is a word of its own separates two commands.
 func (s *Service) commandsOf(start setting) ([]Command, error) {
 	var all []Command
-	begun := false // true while words are appended to the last command
+	inCommand := false // true while words are appended to the last command
 	for text := start.value; text != ""; {
 		w, err := firstWord(text, commandWords)
 		if err != nil {
 			return all, err
 		}
-		text = strings.TrimLeft(text[len(w.raw):], blank)
+		text = strings.TrimLeft(text[len(w.raw):], whitespace)
 
 		switch {
-		case begun && w.raw == ";":
-			begun = false
-		case begun && w.raw == `\;`:
+		case inCommand && w.raw == ";":
+			inCommand = false
+		case inCommand && w.raw == `\;`:
 			last := &all[len(all)-1]
 			last.Words = append(last.Words, ";")
-		case begun:
+		case inCommand:
 			last := &all[len(all)-1]
 			last.Words = append(last.Words, s.resolve(w.text))
 		case w.text != ";":
-			first, err := program(w.text)
+			first, err := parseProgram(w.text)
 			if err != nil {
 				return all, err
 			}
@@ -52,7 +52,7 @@ func (s *Service) commandsOf(start setting) ([]Command, error) {
 				first.Words = []string{first.Program}
 			}
 			all = append(all, first)
-			begun = true
+			inCommand = true
 		}
 	}
 
@@ -61,7 +61,7 @@ func (s *Service) commandsOf(start setting) ([]Command, error) {
 
 // parseProgram splits the first word of a command into its prefixes and the program. See the table "Special executable
 // prefixes" in systemd.service(5).
-func program(word string) (Command, error) {
+func parseProgram(word string) (Command, error) {
 	var c Command
 	n := 0
 	for ; n < len(word) && strings.IndexByte("-@:+!", word[n]) >= 0; n++ {
@@ -76,7 +76,7 @@ func program(word string) (Command, error) {
 	if n == len(word) {
 		return c, errors.New("ExecStart= has no program")
 	}
-	if strings.IndexByte("/%", word[n]) < 0 && !isName(word[n]) {
+	if strings.IndexByte("/%", word[n]) < 0 && !isNameStart(word[n]) {
 		return c, fmt.Errorf("ExecStart= has the unknown prefix %q", word[n])
 	}
 
@@ -84,8 +84,8 @@ func program(word string) (Command, error) {
 	return c, nil
 }
 
-// isName reports whether a byte can begin the name of a program.
-func isName(b byte) bool {
+// isNameStart reports whether a byte can begin the name of a program.
+func isNameStart(b byte) bool {
 	return b == '_' || b == '.' || b >= '0' && b <= '9' || b|0x20 >= 'a' && b|0x20 <= 'z'
 }
 

@@ -9,10 +9,10 @@ import (
 // Related returns the units that are listed in the named settings, such as Requires. section is "Unit" or "Install".
 func (s *Service) Related(section string, names ...string) (units []string) {
 	for _, file := range s.Files {
-		all, _ := settings(file) // syntax errors were reported when the unit was loaded
-		for _, one := range all {
-			if one.section == section && slices.Contains(names, one.name) {
-				units = append(units, strings.Fields(s.resolve(one.value))...) // do not unescape, because escapes are part of a unit's name
+		all, _ := parseUnit(file) // syntax errors were reported when the unit was loaded
+		for _, entry := range all {
+			if entry.section == section && slices.Contains(names, entry.name) {
+				units = append(units, strings.Fields(s.resolve(entry.value))...) // do not unescape, because escapes are part of a unit's name
 			}
 		}
 	}

@@ -37,8 +37,8 @@ func InstallDirs() []string {
 
 // Find returns the path of a unit such as "etcd.service". It returns "" if the unit is missing or masked by a symlink.
 func (h Host) Find(unit string) string {
-	where := hierarchy{host: h, dirs: unitDirs}
-	if file, ok := where.find(unit); ok && !where.masked(file) {
+	searchPath := hierarchy{host: h, dirs: unitDirs}
+	if file, ok := searchPath.find(unit); ok && !searchPath.isMasked(file) {
 		return file
 	}
 	return ""
@@ -73,29 +73,29 @@ func hierarchyOf(host Host, dir string) hierarchy {
 	return h
 }
 
-// inside converts an absolute path to a name in an [fs.FS].
-func inside(name string) string { return cmp.Or(strings.TrimPrefix(path.Clean(name), "/"), ".") }
+// fsName converts an absolute path to a name in an [fs.FS].
+func fsName(name string) string { return cmp.Or(strings.TrimPrefix(path.Clean(name), "/"), ".") }
 
 // exists reports whether name is an existing file or a symlink to /dev/null.
 func (h hierarchy) exists(name string) bool {
-	_, err := fs.Stat(h.host.FS, inside(name))
-	return err == nil || h.masked(name)
+	_, err := fs.Stat(h.host.FS, fsName(name))
+	return err == nil || h.isMasked(name)
 }
 
-// masked reports whether a unit or drop-in is a link to /dev/null.
-func (h hierarchy) masked(name string) bool {
-	target, err := fs.ReadLink(h.host.FS, inside(name))
+// isMasked reports whether a unit or drop-in is a link to /dev/null.
+func (h hierarchy) isMasked(name string) bool {
+	target, err := fs.ReadLink(h.host.FS, fsName(name))
 	return err == nil && target == "/dev/null"
 }
 
-// same reports whether two paths are the same file, for example because /lib is a link.
-func (h hierarchy) same(a, b string) bool {
+// isSameFile reports whether two paths are the same file, for example because /lib is a link.
+func (h hierarchy) isSameFile(a, b string) bool {
 	if a == b {
 		return true
 	}
 
-	as, errA := fs.Stat(h.host.FS, inside(a))
-	bs, errB := fs.Stat(h.host.FS, inside(b))
+	as, errA := fs.Stat(h.host.FS, fsName(a))
+	bs, errB := fs.Stat(h.host.FS, fsName(b))
 	return errA == nil && errB == nil && os.SameFile(as, bs)
 }
 
@@ -132,7 +132,7 @@ func templateOf(unit string) string {
 
 // parentPrefix returns the next shorter name whose drop-ins also apply to a unit, or "" if there is none. For
 // "a-b-c.service", it returns "a-b-.service".
-func shorter(unit string) string {
+func parentPrefix(unit string) string {
 	name, suffix := cutType(unit)
 	prefix, instance, at := strings.Cut(name, "@")
 	dash := strings.LastIndexByte(strings.TrimSuffix(prefix, "-"), '-')
@@ -150,7 +150,7 @@ func shorter(unit string) string {
 func (h hierarchy) dropins(unit string) (all []string, err error) {
 	var dirs []string
 	for _, dir := range h.dirs {
-		for name := unit; name != ""; name = shorter(name) {
+		for name := unit; name != ""; name = parentPrefix(name) {
 			dirs = append(dirs, path.Join(dir, name+".d"))
 			if template := templateOf(name); template != "" {
 				dirs = append(dirs, path.Join(dir, template+".d"))
@@ -176,7 +176,7 @@ func (h hierarchy) dropins(unit string) (all []string, err error) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		if !h.masked(byName[name]) {
+		if !h.isMasked(byName[name]) {
 			all = append(all, byName[name])
 		}
 	}
@@ -193,7 +193,7 @@ func (h hierarchy) filesIn(dir string) (names []string, err error) {
 		}
 	}
 
-	entries, err := fs.ReadDir(h.host.FS, inside(dir))
+	entries, err := fs.ReadDir(h.host.FS, fsName(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return names, nil
 	}

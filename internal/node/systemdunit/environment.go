@@ -65,7 +65,7 @@ func Assignments(text string) (all []Assignment, stray int) {
 		case strings.IndexByte(newlines, c) >= 0:
 			doubt = ""
 			fallthrough
-		case strings.IndexByte(blank, c) >= 0:
+		case strings.IndexByte(whitespace, c) >= 0:
 			at++
 			continue
 		}
@@ -85,7 +85,7 @@ func Assignments(text string) (all []Assignment, stray int) {
 
 		value, next := environmentValue(text, end+1)
 		all = append(all, Assignment{
-			Name: strings.TrimRight(text[at:end], blank), Value: value, Raw: text[end+1 : next], At: end + 1, Doubt: doubt,
+			Name: strings.TrimRight(text[at:end], whitespace), Value: value, Raw: text[end+1 : next], At: end + 1, Doubt: doubt,
 		})
 		at = next
 		doubt = ""
@@ -111,7 +111,7 @@ func skipComment(text string, at int) (end int, doubt string) {
 // includes text after a closing quote, and whitespace between unquoted words.
 func environmentValue(text string, at int) (value string, end int) {
 	var out []byte
-	solid := 0 // length of out without trailing whitespace
+	trimmedLen := 0 // length of out without trailing whitespace
 	quote := byte(0)
 	bare := false
 
@@ -128,11 +128,11 @@ func environmentValue(text string, at int) (value string, end int) {
 		case quote != 0:
 			out = append(out, c)
 		case strings.IndexByte(newlines, c) >= 0:
-			return string(out[:solid]), at
+			return string(out[:trimmedLen]), at
 		case !bare && (c == '\'' || c == '"'):
 			quote = c
 			continue
-		case strings.IndexByte(blank, c) >= 0:
+		case strings.IndexByte(whitespace, c) >= 0:
 			if bare {
 				out = append(out, c)
 			}
@@ -141,10 +141,10 @@ func environmentValue(text string, at int) (value string, end int) {
 			out = append(out, c)
 			bare = true
 		}
-		solid = len(out)
+		trimmedLen = len(out)
 	}
 
-	return string(out[:solid]), min(at, len(text))
+	return string(out[:trimmedLen]), min(at, len(text))
 }
 
 // environmentEscape decodes a backslash and the byte after it. Inside quotes, the backslash is kept unless it escapes a

@@ -62,24 +62,24 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 	if !path.IsAbs(name) {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
 	}
-	if target, err := fs.ReadLink(fsys, inside(name)); err == nil && target == os.DevNull || name == os.DevNull {
+	if target, err := fs.ReadLink(fsys, fsName(name)); err == nil && target == os.DevNull || name == os.DevNull {
 		return nil, nil
 	}
 
 	refuse := func(reason string) error {
 		return &Error{Path: name, Reason: reason}
 	}
-	info, err := fs.Stat(fsys, inside(name))
+	info, err := fs.Stat(fsys, fsName(name))
 	if err == nil && !info.Mode().IsRegular() {
 		return nil, refuse("is not a regular file")
 	}
 
 	var file fs.File
 	if err == nil {
-		file, err = fsys.Open(inside(name))
+		file, err = fsys.Open(fsName(name))
 	}
 	if err != nil {
-		return nil, absolute(name, err)
+		return nil, withAbsolutePath(name, err)
 	}
 	defer file.Close()
 
@@ -87,11 +87,11 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 	if len(data) > MaxSize {
 		return nil, refuse("is too large for a manifest, a unit or an environment file")
 	}
-	return data, absolute(name, err)
+	return data, withAbsolutePath(name, err)
 }
 
 // withAbsolutePath replaces the path in an [fs.PathError] with name. Errors from an [fs.FS] lack the leading slash.
-func absolute(name string, err error) error {
+func withAbsolutePath(name string, err error) error {
 	if of, ok := errors.AsType[*fs.PathError](err); ok {
 		return &fs.PathError{Op: of.Op, Path: name, Err: of.Err}
 	}

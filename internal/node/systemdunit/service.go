@@ -18,15 +18,15 @@ type Service struct {
 	Name  string // for example, "kube-apiserver.service"
 	Files []File // the unit and its drop-ins
 
-	where hierarchy
-	set   map[string][]setting // assignments by setting name, such as ExecStart
+	searchPath hierarchy
+	settings   map[string][]setting // assignments by setting name, such as ExecStart
 
 	// unknown maps each specifier or variable that was left unexpanded to the reason why its value is known only at run time.
 	unknown map[string]string
 }
 
-func newService(where hierarchy, name string) *Service {
-	return &Service{Name: name, where: where, set: map[string][]setting{}, unknown: map[string]string{}}
+func newService(searchPath hierarchy, name string) *Service {
+	return &Service{Name: name, searchPath: searchPath, settings: map[string][]setting{}, unknown: map[string]string{}}
 }
 
 // IsDropIn reports whether a path is the path of a drop-in.
@@ -37,9 +37,9 @@ func IsDropIn(name string) bool {
 // Load reads the unit file at the given path, together with its drop-ins. It does so even if another file masks or
 // overrides the unit. On error, it still returns everything that it could read.
 func (h Host) Load(unit string) (*Service, error) {
-	where := hierarchy{host: h, dirs: slices.Concat(unitDirs, []string{path.Dir(unit)})}
-	s := newService(where, path.Base(unit))
-	dropins, err := where.dropins(s.Name)
+	searchPath := hierarchy{host: h, dirs: slices.Concat(unitDirs, []string{path.Dir(unit)})}
+	s := newService(searchPath, path.Base(unit))
+	dropins, err := searchPath.dropins(s.Name)
 	return s, cmp.Or(s.addAll(append([]string{unit}, dropins...)), err)
 }
 
@@ -52,7 +52,7 @@ func (h Host) Lookup(unit string) *Service {
 	}
 
 	s := newService(hierarchy{host: h, dirs: unitDirs}, unit)
-	dropins, _ := s.where.dropins(unit)
+	dropins, _ := s.searchPath.dropins(unit)
 	_ = s.addAll(append([]string{main}, dropins...))
 	return s
 }
@@ -77,10 +77,10 @@ func (h Host) ServiceOf(file string) (*Service, error) {
 	}
 
 	s := newService(hierarchyOf(h, dir), name)
-	main, ok := s.where.find(name)
+	main, ok := s.searchPath.find(name)
 	switch {
 	case dropin || linked && ok:
-	case ok && !s.where.same(main, file):
+	case ok && !s.searchPath.isSameFile(main, file):
 		return nil, &Error{Path: file, Reason: "is overridden by " + main, Hint: "specify " + main + " instead"}
 	default:
 		main = file
@@ -91,19 +91,19 @@ func (h Host) ServiceOf(file string) (*Service, error) {
 
 // load reads the main unit file, unless main is "", and the drop-ins. requested is the file that the caller asked for.
 // load fails if another drop-in overrides that file.
-func (s *Service) load(main, named string) error {
-	names, err := s.where.dropins(s.Name)
+func (s *Service) load(main, requested string) error {
+	names, err := s.searchPath.dropins(s.Name)
 	if err != nil {
 		return err
 	}
-	if IsDropIn(named) && !slices.Contains(names, named) {
-		return &Error{Path: named, Reason: "is overridden by a drop-in of the same name", Hint: "specify the unit " + s.Name + " instead"}
+	if IsDropIn(requested) && !slices.Contains(names, requested) {
+		return &Error{Path: requested, Reason: "is overridden by a drop-in of the same name", Hint: "specify the unit " + s.Name + " instead"}
 	}
 
 	if main == "" {
 		return s.addAll(names)
 	}
-	if f, err := s.where.host.Read(main); err == nil && f.Text == "" {
+	if f, err := s.searchPath.host.Read(main); err == nil && f.Text == "" {
 		return fmt.Errorf("%s is %w", s.Name, ErrMasked)
 	}
 	return s.addAll(append([]string{main}, names...))
@@ -120,22 +120,22 @@ func (s *Service) addAll(names []string) (err error) {
 
 // add merges a unit or drop-in into the settings that were read before it.
 func (s *Service) add(name string) error {
-	src, err := s.where.host.Read(name)
+	src, err := s.searchPath.host.Read(name)
 	if err != nil {
 		return err
 	}
 	s.Files = append(s.Files, src)
 
-	all, err := settings(src)
+	all, err := parseUnit(src)
 	_, suffix := cutType(s.Name)
-	for _, one := range all {
-		isSource := one.section == "Unit" && one.name == "SourcePath"
+	for _, entry := range all {
+		isSource := entry.section == "Unit" && entry.name == "SourcePath"
 		switch {
-		case one.section != sections[suffix] && !isSource:
-		case one.value == "": // an empty value resets the setting
-			s.set[one.name] = nil
+		case entry.section != sections[suffix] && !isSource:
+		case entry.value == "": // an empty value resets the setting
+			s.settings[entry.name] = nil
 		default:
-			s.set[one.name] = append(s.set[one.name], one)
+			s.settings[entry.name] = append(s.settings[entry.name], entry)
 		}
 	}
 
@@ -143,11 +143,11 @@ func (s *Service) add(name string) error {
 }
 
 // Root returns the root directory of the OS image that contains the service, or "" if the service belongs to the host itself.
-func (s *Service) Root() string { return s.where.root }
+func (s *Service) Root() string { return s.searchPath.root }
 
 // Setting returns the last value of a setting such as WorkingDirectory, or "".
 func (s *Service) Setting(name string) string {
-	all := s.set[name]
+	all := s.settings[name]
 	if len(all) == 0 {
 		return ""
 	}
@@ -156,7 +156,7 @@ func (s *Service) Setting(name string) string {
 
 // List returns the words from all assignments of a list setting, such as ReadWritePaths.
 func (s *Service) List(name string) (all []string) {
-	for _, set := range s.set[name] {
+	for _, set := range s.settings[name] {
 		for _, word := range Fields(set.value) {
 			all = append(all, s.resolve(word))
 		}
@@ -167,7 +167,7 @@ func (s *Service) List(name string) (all []string) {
 // Commands returns the commands of ExecStart=. On error, it also returns what it has parsed so far.
 func (s *Service) Commands() ([]Command, error) {
 	var all []Command
-	for _, start := range s.set["ExecStart"] {
+	for _, start := range s.settings["ExecStart"] {
 		more, err := s.commandsOf(start)
 		all = append(all, more...)
 		if err == nil && len(all) > 1 && s.Setting("Type") != "oneshot" {
@@ -182,7 +182,7 @@ func (s *Service) Commands() ([]Command, error) {
 
 // Helpers returns the programs in ExecCondition=, ExecStartPre= and ExecStartPost= that must succeed for the service to start.
 func (s *Service) Helpers() (programs []string) {
-	for _, set := range slices.Concat(s.set["ExecCondition"], s.set["ExecStartPre"], s.set["ExecStartPost"]) {
+	for _, set := range slices.Concat(s.settings["ExecCondition"], s.settings["ExecStartPre"], s.settings["ExecStartPost"]) {
 		commands, _ := s.commandsOf(set) // systemd itself reports syntax errors
 		mayFail := strings.HasPrefix(strings.TrimLeft(set.value, "@:+!"), "-")
 		if len(commands) > 0 && !mayFail {
@@ -197,7 +197,7 @@ var specifier = regexp.MustCompile(`%[A-Za-z%]`)
 // resolve expands specifiers such as %n in a word. Unknown specifiers are left in place and recorded in s.unknown.
 func (s *Service) resolve(word string) string {
 	known := specifiersOf(s.Name)
-	if host := s.where.host.Name; host != "" {
+	if host := s.searchPath.host.Name; host != "" {
 		known["%H"] = host
 	}
 

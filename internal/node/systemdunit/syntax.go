@@ -18,13 +18,13 @@ var lineEnds = strings.NewReplacer("\r\n", "\n", "\n\r", "\n", "\r", "\n")
 
 // parseUnit parses a unit by the rules of systemd.syntax(7), like config_parse() in systemd's conf-parser.c. It skips
 // the lines that systemd ignores with a warning. On error, it still returns the settings that it could parse.
-func settings(src File) (all []setting, err error) {
+func parseUnit(src File) (all []setting, err error) {
 	if strings.IndexByte(src.Text, 0) >= 0 {
 		return nil, badUnit(src, 0, errors.New("it contains a NUL byte"))
 	}
 
 	text := lineEnds.Replace(strings.TrimPrefix(src.Text, "\ufeff")) + "\n"
-	var open strings.Builder // preceding lines that ended in a backslash
+	var pending strings.Builder // preceding lines that ended in a backslash
 	section := ""
 	number := 0
 	first := 0
@@ -36,15 +36,15 @@ func settings(src File) (all []setting, err error) {
 		}
 
 		// Join continuation lines.
-		if open.Len() == 0 {
+		if pending.Len() == 0 {
 			first = number
 		}
-		if continued(line) {
-			open.WriteString(line[:len(line)-1] + " ")
+		if isContinued(line) {
+			pending.WriteString(line[:len(line)-1] + " ")
 			continue
 		}
-		line = strings.Trim(open.String()+line, blank)
-		open.Reset()
+		line = strings.Trim(pending.String()+line, whitespace)
+		pending.Reset()
 
 		name, value, ok := strings.Cut(line, "=")
 		switch {
@@ -56,7 +56,7 @@ func settings(src File) (all []setting, err error) {
 		case line[0] == '[':
 			section = line[1 : len(line)-1]
 		case ok && name != "" && section != "":
-			all = append(all, setting{src, first, section, strings.Trim(name, blank), strings.Trim(value, blank)})
+			all = append(all, setting{src, first, section, strings.Trim(name, whitespace), strings.Trim(value, whitespace)})
 		}
 	}
 
@@ -73,12 +73,12 @@ func badUnit(src File, line int, err error) error {
 
 // IsComment reports whether a line of a unit or an environment file is a comment.
 func IsComment(line string) bool {
-	line = strings.TrimLeft(line, blank)
+	line = strings.TrimLeft(line, whitespace)
 	return line != "" && (line[0] == '#' || line[0] == ';')
 }
 
-// continued reports whether a line ends in an unescaped backslash.
-func continued(line string) bool {
+// isContinued reports whether a line ends in an unescaped backslash.
+func isContinued(line string) bool {
 	backslashes := len(line) - len(strings.TrimRight(line, `\`))
 	return backslashes%2 == 1
 }

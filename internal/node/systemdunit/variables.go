@@ -21,7 +21,7 @@ type Variables struct {
 	doubts  map[string]string // why a variable's value is uncertain, by variable name
 
 	// unreadReason explains why an environment file was not read, or is "". An unread file makes every variable uncertain.
-	unread string
+	unreadReason string
 }
 
 // Variables reads the environment of the service. Environment files override Environment=, and later files override
@@ -29,9 +29,9 @@ type Variables struct {
 func (s *Service) Variables() (v *Variables, err error) {
 	v = &Variables{service: s, Assigned: map[string]string{}, doubts: map[string]string{}}
 
-	for _, set := range s.set["Environment"] {
+	for _, set := range s.settings["Environment"] {
 		// systemd ignores the rest of the value after a syntax error.
-		parts, _ := words(set.value, assignmentWords)
+		parts, _ := splitWords(set.value, assignmentWords)
 		for _, part := range parts {
 			if name, value, ok := strings.Cut(s.resolve(part), "="); ok && validName.MatchString(name) {
 				v.Assigned[name] = value
@@ -39,15 +39,15 @@ func (s *Service) Variables() (v *Variables, err error) {
 		}
 	}
 
-	for _, set := range s.set["EnvironmentFile"] {
+	for _, set := range s.settings["EnvironmentFile"] {
 		readErr := v.readFiles(set)
 		err = cmp.Or(err, readErr)
 	}
 	if err != nil {
-		v.unread = err.Error()
+		v.unreadReason = err.Error()
 	}
 
-	for _, set := range s.set["PassEnvironment"] {
+	for _, set := range s.settings["PassEnvironment"] {
 		for _, name := range strings.Fields(set.value) {
 			if _, ok := v.Assigned[name]; !ok {
 				v.doubts[name] = name + " is inherited from systemd's environment"
@@ -55,10 +55,10 @@ func (s *Service) Variables() (v *Variables, err error) {
 		}
 	}
 
-	for _, set := range s.set["UnsetEnvironment"] {
+	for _, set := range s.settings["UnsetEnvironment"] {
 		for _, name := range strings.Fields(set.value) {
-			name, value, both := strings.Cut(name, "=")
-			if !both || v.Assigned[name] == value {
+			name, value, hasValue := strings.Cut(name, "=")
+			if !hasValue || v.Assigned[name] == value {
 				delete(v.Assigned, name)
 				delete(v.doubts, name)
 			}
@@ -75,21 +75,21 @@ func (v *Variables) readFiles(set setting) error {
 		return nil // systemd ignores a relative path with a warning
 	}
 	if v.service.WhyUnknown(name) != "" {
-		v.unread = name + " does not exist"
+		v.unreadReason = name + " does not exist"
 		return nil
 	}
 
-	files := []string{v.service.where.root + path.Clean(name)}
+	files := []string{v.service.searchPath.root + path.Clean(name)}
 	if strings.ContainsAny(name, "*?[") {
 		var err error
-		if files, err = v.service.where.glob(files[0]); err != nil {
+		if files, err = v.service.searchPath.glob(files[0]); err != nil {
 			return badUnit(set.src, set.line, err)
 		}
 	}
 
 	read, err := v.read(files)
 	if err == nil && read == 0 && !optional {
-		v.unread = name + " does not exist"
+		v.unreadReason = name + " does not exist"
 	}
 	return err
 }
@@ -98,7 +98,7 @@ func (v *Variables) readFiles(set setting) error {
 func (v *Variables) read(files []string) (int, error) {
 	read := 0
 	for _, file := range files {
-		part, err := v.service.where.host.Read(file)
+		part, err := v.service.searchPath.host.Read(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -124,7 +124,7 @@ func (v *Variables) read(files []string) (int, error) {
 
 // glob returns the matching files in the order in which systemd reads them.
 func (h hierarchy) glob(pattern string) ([]string, error) {
-	found, err := fs.Glob(h.host.FS, inside(pattern))
+	found, err := fs.Glob(h.host.FS, fsName(pattern))
 	if err != nil {
 		return nil, fmt.Errorf("match %s: %w", pattern, err)
 	}
@@ -141,7 +141,7 @@ func (h hierarchy) glob(pattern string) ([]string, error) {
 }
 
 // Doubt explains why a variable's actual value may differ from its value in Assigned. It returns "" if the value is certain.
-func (v *Variables) Doubt(name string) string { return cmp.Or(v.doubts[name], v.unread) }
+func (v *Variables) Doubt(name string) string { return cmp.Or(v.doubts[name], v.unreadReason) }
 
 // Value returns the value of a variable. If the value is uncertain, it returns the unexpanded "${NAME}".
 func (v *Variables) Value(name string) string {
@@ -159,7 +159,7 @@ func (v *Variables) Value(name string) string {
 
 // Certain returns the variables whose values are certain; see [Variables.Doubt].
 func (v *Variables) Certain() map[string]string {
-	if v.unread != "" {
+	if v.unreadReason != "" {
 		return nil
 	}
 

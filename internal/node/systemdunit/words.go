@@ -7,7 +7,7 @@ import (
 )
 
 // whitespace is the set of bytes that systemd calls WHITESPACE.
-const blank = " \t\n\r"
+const whitespace = " \t\n\r"
 
 // wordRules selects one of systemd's ways to split a text into words. In every variant, quotes may begin and end inside
 // a word, and backslashes also work in single quotes.
@@ -33,7 +33,7 @@ var (
 
 // Fields splits a text at unquoted whitespace, as systemd splits the value of $VAR.
 func Fields(text string) []string {
-	all, _ := words(text, variableWords) // variableWords accepts any input
+	all, _ := splitWords(text, variableWords) // variableWords accepts any input
 	return all
 }
 
@@ -47,15 +47,15 @@ func Quote(text string) string {
 }
 
 // splitWords splits a text into words. On error, it also returns the words parsed so far.
-func words(text string, rules wordRules) ([]string, error) {
+func splitWords(text string, rules wordRules) ([]string, error) {
 	var all []string
-	for text = strings.TrimLeft(text, blank); text != ""; {
+	for text = strings.TrimLeft(text, whitespace); text != ""; {
 		w, err := firstWord(text, rules)
 		if err != nil {
 			return all, err
 		}
 		all = append(all, w.text)
-		text = strings.TrimLeft(text[len(w.raw):], blank)
+		text = strings.TrimLeft(text[len(w.raw):], whitespace)
 	}
 	return all, nil
 }
@@ -70,13 +70,13 @@ func firstWord(text string, rules wordRules) (word, error) {
 	at := 0
 	for ; at < len(text); at++ {
 		c := text[at]
-		if quote == 0 && strings.IndexByte(blank, c) >= 0 {
+		if quote == 0 && strings.IndexByte(whitespace, c) >= 0 {
 			break
 		}
 
 		switch {
 		case c == '\\':
-			value, length, err := unescaped(text[at:], rules)
+			value, length, err := unescape(text[at:], rules)
 			if err != nil {
 				return word{}, err
 			}
@@ -97,13 +97,13 @@ func firstWord(text string, rules wordRules) (word, error) {
 	return word{text[:at], out.String()}, nil
 }
 
-// unescaped decodes the escape at the beginning of a text, and returns its length.
-func unescaped(text string, rules wordRules) (value string, length int, err error) {
+// unescape decodes the escape at the beginning of a text, and returns its length.
+func unescape(text string, rules wordRules) (value string, length int, err error) {
 	if rules == variableWords {
 		return text[1:min(2, len(text))], min(2, len(text)), nil
 	}
 
-	value, length = escape(text)
+	value, length = decodeEscape(text)
 	if length == 0 && rules == assignmentWords {
 		return "", 0, errEscape
 	}
@@ -116,7 +116,7 @@ func unescaped(text string, rules wordRules) (value string, length int, err erro
 
 // decodeEscape decodes the escape sequence at the beginning of s. length is 0 if the sequence is not listed in
 // systemd.syntax(7), or stands for NUL. systemd's escapes are the same as Go's, plus \s for a space.
-func escape(s string) (value string, length int) {
+func decodeEscape(s string) (value string, length int) {
 	if len(s) > 1 && strings.IndexByte(`"'s`, s[1]) >= 0 {
 		return strings.Replace(s[1:2], "s", " ", 1), 2
 	}

@@ -13,11 +13,11 @@ func FuzzWords(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data string) {
 		for _, rules := range []wordRules{commandWords, assignmentWords, variableWords} {
-			all, err := words(data, rules)
+			all, err := splitWords(data, rules)
 			if err != nil || rules != variableWords {
 				continue
 			}
-			if again, err := words(quote(all), variableWords); err != nil || !slices.Equal(again, all) {
+			if again, err := splitWords(quote(all), variableWords); err != nil || !slices.Equal(again, all) {
 				t.Fatalf("%q reads %q, and that %q (%v)", data, all, again, err)
 			}
 		}
