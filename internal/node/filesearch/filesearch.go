@@ -118,7 +118,7 @@ func (s *Search) Add(host, name string, view View) {
 	limit := int64(maxFound)
 	if s.users.canWrite(info) {
 		used = &s.users.size
-		size = size + headerSize
+		size += headerSize
 		limit = userLimit
 	}
 	if *used+size > limit {

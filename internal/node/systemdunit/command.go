@@ -86,7 +86,10 @@ func parseProgram(word string) (Command, error) {
 
 // isNameStart reports whether a byte can begin the name of a program.
 func isNameStart(b byte) bool {
-	return b == '_' || b == '.' || b >= '0' && b <= '9' || b|0x20 >= 'a' && b|0x20 <= 'z'
+	isPunctuation := b == '_' || b == '.'
+	isDigit := b >= '0' && b <= '9'
+	isLetter := b|0x20 >= 'a' && b|0x20 <= 'z'
+	return isPunctuation || isDigit || isLetter
 }
 
 // Expand expands the variables in a command line, like replace_env_argv() in systemd's env-util.c. The function
