@@ -168,11 +168,11 @@ func (s *Setup) with(file, name, value string) *Setup {
 	return nil
 }
 
-// candidates yields possible edits of text that give the setting name a new value. The caller parses each edit to find
+// candidates yields possible edits of text that change the named setting. The caller parses each edit to find
 // the correct one.
 //
-// anchor is an existing setting whose value is old. If anchor equals name, the edits replace the old value. Otherwise,
-// they insert the new setting after the anchor.
+// anchor is an existing setting, and old is its value. If anchor equals name, the edits replace that value.
+// Otherwise, they insert the new setting after the anchor.
 func candidates(text, anchor, old, name, value string) func(yield func(string) bool) {
 	written := regexp.QuoteMeta(old)
 	lineEnd := "\n"

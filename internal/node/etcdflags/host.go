@@ -59,7 +59,7 @@ func OfHost(root string) *Setup {
 	host := os.DirFS(root)
 	s := mainOf(host)
 
-	// If the host has a separate manifest or unit for etcd, the installer may just be a client of that etcd, or a leftover.
+	// An installer's etcd takes precedence, unless the installer uses an external etcd or was uninstalled.
 	switch found := findInstaller(host, s.Path != ""); {
 	case found == nil:
 	case !found.RunsEtcd:

@@ -57,7 +57,7 @@ func detectInstallation(host fs.FS, row installer.Row, units map[string]string) 
 
 	switch {
 	case exists(host, i.Mark):
-	case unit.Path != "": // the unit exists, but the data disk is new
+	case unit.Path != "": // a new data disk lacks the Mark path, so the unit is the evidence
 		i.Mark = unit.Path
 	default:
 		return nil, false

@@ -54,7 +54,7 @@ func (s *Setup) servesProbe(probe url.URL) bool {
 	return slices.ContainsFunc(listeners, func(listener string) bool { return serves(listener, probe) })
 }
 
-// serves reports whether a probe reaches a listener. kubelet sends a probe without a host to the node's address.
+// serves reports whether a probe reaches a listener. If the probe has no host, kubelet uses the node's address.
 func serves(listener string, probe url.URL) bool {
 	l, err := url.Parse(listener)
 	if err != nil || l.Scheme != probe.Scheme || l.Port() != probe.Port() {

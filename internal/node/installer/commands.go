@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Commands provides the advice in hints that depends on which installer runs etcd. Each result must be placed at the
+// Commands provides the installer-specific parts of hints and remedies. Each result must be placed at the
 // end of a line. The zero value suggests etcdha's own commands.
 type Commands struct {
 	manager  *Installer // nil unless an installer runs etcd
@@ -27,7 +27,7 @@ func (i *Installer) Commands() Commands {
 	return Commands{renewal: i.Renew}
 }
 
-// WithRecover returns a copy of c whose [Commands.Recover] returns advice. An empty advice selects the default.
+// WithRecover returns a copy of c with custom advice for [Commands.Recover]. An empty string selects the default.
 func (c Commands) WithRecover(advice string) Commands {
 	c.recovery = advice
 	return c

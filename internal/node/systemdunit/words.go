@@ -14,8 +14,7 @@ const whitespace = " \t\n\r"
 type wordRules int
 
 const (
-	// commandWords splits ExecStart=: systemd.syntax(7), QUOTING. An unknown escape stays
-	// unchanged.
+	// commandWords splits the value of ExecStart= (see QUOTING in systemd.syntax(7)). An unknown escape stays unchanged.
 	commandWords wordRules = iota
 
 	// assignmentWords splits Environment=. An unknown escape is an error.
