@@ -30,7 +30,8 @@ func TestUsersCannotChooseFilesOfRoot(t *testing.T) {
 		return strings.Count(info.Name(), "user-")
 	}
 	args := "--kube-apiserver-arg=audit-policy-file=/link /user-config /user-dir/private /user-own /shared /commented /last"
-	files, omitted := ofInstaller(root, &installer.Installer{Server: installer.Server{Args: strings.Fields(args)}}, &userPolicy{ownerOf: byName})
+	files, omitted := ofInstaller(root, &installer.Installer{Server: installer.Server{Args: strings.Fields(args)}},
+		&userPolicy{ownerOf: byName})
 	if got, want := strings.Join(files, " "), "/user-config /user-key /user-large /user-own /shared /commented /last"; got != want {
 		t.Errorf("kept %s, want %s", got, want)
 	}
