@@ -6,10 +6,13 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 )
 
-// Audit configures the job audit.
+// Audit configures the audit job.
 type Audit struct {
-	Kubeconfig string            // "": the Kubernetes in which the daemon runs
-	Skip       map[string]string // reasons, by the ids of the checks to skip
+	// Kubeconfig is the path of a kubeconfig file. If it is empty, the job audits the Kubernetes cluster that the daemon runs in.
+	Kubeconfig string
+
+	// Skip maps the ID of each skipped check to the reason for skipping it.
+	Skip map[string]string
 }
 
 func (a *Audit) shape() *shape {
@@ -23,7 +26,7 @@ func (a *Audit) shape() *shape {
 	}}
 }
 
-// checkAudits refuses audits of several clusters that would look at the same Kubernetes.
+// checkAudits reports an error if more than one audit job would check the Kubernetes cluster that the daemon runs in.
 func (r *reader) checkAudits(all []Cluster) {
 	var first string
 	for _, c := range all {

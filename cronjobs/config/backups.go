@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Encryption has the keys that encrypt, decrypt, sign and verify backups.
+// Encryption configures the keys that encrypt, decrypt, sign and verify backups.
 type Encryption struct {
 	Recipients      []string
 	RecipientsFiles []string
@@ -16,12 +16,12 @@ type Encryption struct {
 	SignKeyFile     string
 	VerifyKeyFiles  []string
 
-	// RecoveryRecipient is the recipient whose private key is kept away from the cluster, or "". It alone opens the
-	// configuration and the secrets that a backup keeps.
+	// RecoveryRecipient is the public half of the recovery key, or "" if none is configured. The private half is kept
+	// outside the cluster. Only the recovery key can decrypt the configuration and secrets that are saved in a backup.
 	RecoveryRecipient string
 }
 
-// KeyFiles returns all files with keys. One that is not set is "".
+// KeyFiles returns the paths of all key files. The result contains "" if SignKeyFile is not set.
 func (e Encryption) KeyFiles() []string {
 	return slices.Concat(e.RecipientsFiles, e.IdentityFiles, e.VerifyKeyFiles, []string{e.SignKeyFile})
 }
@@ -40,7 +40,8 @@ func (e *Encryption) shape() *shape {
 	}}
 }
 
-// recipientOf returns a reader of public keys that have to fit together.
+// recipientOf returns a function that validates a public key by adding it to all. The key must be compatible with the
+// keys that were added before.
 func recipientOf(all *seal.Recipients) func(*reader, value) string {
 	return func(r *reader, v value) string {
 		if !v.unknown() {
@@ -56,8 +57,8 @@ func recipientOf(all *seal.Recipients) func(*reader, value) string {
 // Rehearsal configures how backups are rehearsed.
 type Rehearsal struct {
 	Members    int    // 1, 3 or 5; default 3
-	Kubernetes bool   // also rehearse the restore that raises revisions
-	Etcd       string // binary; "" is the built-in one
+	Kubernetes bool   // also rehearse the revision bump that Kubernetes needs
+	Etcd       string // path of the etcd binary, or "" for the built-in etcd
 }
 
 func (h *Rehearsal) shape() *shape {
@@ -65,19 +66,24 @@ func (h *Rehearsal) shape() *shape {
 	return &shape{"rehearsal", []key{number("members", &h.Members), boolean("kubernetes", &h.Kubernetes), dir("etcd", &h.Etcd)}}
 }
 
-// Budget limits the downloads that would grow with the number of kept backups. Zero means no limit.
+// Budget limits the store traffic that would otherwise grow with the number of backups. A zero field means no limit.
 type Budget struct {
-	Verify int // backups that a run of verify or verify-sample reads, besides the newest one
-	List   int // older backups that an instance lists in a minute, on average
+	// Verify is the number of older backups that a run of verify or verify-sample reads in addition to the newest backup.
+	Verify int
+
+	// List is the average number of older backups that a daemon lists per minute.
+	List int
 }
 
 func (b *Budget) shape() *shape {
 	return &shape{"budget", []key{number("verify", &b.Verify), number("list", &b.List)}}
 }
 
-// defaultSample reads all stored bytes once a week if verify-sample runs daily.
+// defaultSample is the default fraction of the stored bytes that one run of verify-sample reads. With daily runs, all
+// bytes are read once a week.
 const defaultSample = 1.0 / 7
 
+// percentage parses a value such as 15% into a fraction between 0 and 1.
 func percentage(r *reader, v value) (float64, bool) {
 	digits, percent := strings.CutSuffix(v.text, "%")
 	share, err := strconv.ParseFloat(digits, 64)

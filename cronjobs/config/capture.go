@@ -10,11 +10,12 @@ import (
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// capture returns the key for the stores that get every change: true for all stores of the cluster, or a list of some. It is
-// read after the key stores.
+// capture defines the "capture" key, which selects the stores that receive the change log. The value is a list of store
+// names, or true for all stores of the cluster. The "stores" key must be read first.
 func (c *Cluster) capture() key {
 	const name = "capture"
 	const what, fix = "must be true, false or a list of stores", "write capture: true for all stores of the cluster, or capture: [s3] for some"
+
 	all := single(name, aBoolean, &c.Capture, func(r *reader, v value) {
 		switch {
 		case strings.EqualFold(v.text, "true"):
@@ -23,6 +24,7 @@ func (c *Cluster) capture() key {
 			r.wrong(v, what, fix)
 		}
 	})
+
 	return key{name: name, kind: aBooleanOrList, read: func(r *reader, from section) bool {
 		e, ok := from.entry(name)
 		switch {
@@ -34,6 +36,7 @@ func (c *Cluster) capture() key {
 		case resolved(e.node).Kind != yaml.SequenceNode:
 			return all.read(r, from)
 		}
+
 		c.Capture = r.capturedStores(c, from, r.list(e))
 		return true
 	}}
@@ -41,6 +44,7 @@ func (c *Cluster) capture() key {
 
 func (c *Cluster) captureInterval() key {
 	k := duration("captureInterval", &c.CaptureInterval)
+
 	read := k.read
 	k.read = func(r *reader, from section) bool {
 		given := read(r, from)
@@ -49,6 +53,7 @@ func (c *Cluster) captureInterval() key {
 		}
 		return given
 	}
+
 	return k
 }
 
@@ -59,18 +64,22 @@ func (c *Cluster) storeNames() (names []string) {
 	return names
 }
 
-// capturedStores returns those stores of a cluster that are wanted. A log needs the backups beside it.
+// capturedStores returns the names of the cluster's stores that are listed in wanted. Any other name in wanted is an
+// error, because a change log must be in the same store as the backups.
 func (r *reader) capturedStores(c *Cluster, from section, wanted []value) []string {
-	var own []value // as they are written: a store with an error of its own is not in c.Stores
+	// Take the store names from the YAML, because c.Stores omits the entries that have errors.
+	var own []value
 	if e, ok := from.entry("stores"); ok {
 		own = r.list(e)
 	}
+
 	for _, v := range wanted {
 		if v.checkable() && !slices.ContainsFunc(own, func(store value) bool { return store.text == v.text || store.unknown() }) {
 			r.wrong(v, strconv.Quote(v.raw)+" is not a store of the cluster",
 				"add it to the cluster's stores, or choose from: "+strings.Join(c.storeNames(), ", "))
 		}
 	}
+
 	return slices.DeleteFunc(c.storeNames(), func(name string) bool {
 		return !slices.ContainsFunc(wanted, func(v value) bool { return v.text == name })
 	})

@@ -11,17 +11,21 @@ import (
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
-// Cluster is a cluster with the defaults of the file filled in.
+// Cluster is the configuration of one etcd cluster, merged with the "defaults" section of the file.
 type Cluster struct {
 	Name      string
 	Endpoints []string
-	// Local is the endpoint of the member on this host; "" means none.
+
+	// Local is the client URL of the etcd member on this host, or "" if none is set.
 	Local string
-	// DataDir is the data directory of that member; "" means that it has to be found.
+
+	// DataDir is the data directory of the etcd member on this host. If it is empty, the directory is detected.
 	DataDir string
-	// SnapshotFrom is auto, host or stream, as --from of snapshot save.
-	SnapshotFrom       string
-	CACert, Cert, Key  string // files
+
+	// SnapshotFrom selects the source of snapshots: auto, host or stream. See the --from flag of "snapshot save".
+	SnapshotFrom string
+
+	CACert, Cert, Key  string // file paths
 	InsecureTransport  bool
 	InsecureSkipVerify bool
 	User               string
@@ -29,30 +33,46 @@ type Cluster struct {
 	Zones              map[string]string // failure zones by member name
 
 	Stores          []Store
-	Capture         []string      // names of the stores that get every change
-	CaptureInterval time.Duration // between two segments; 0 for the default
+	Capture         []string      // names of the stores that receive the change log
+	CaptureInterval time.Duration // time between two change log segments, or 0 for the default
 	Encryption      Encryption
-	// WithFiles are files of this host to keep in each backup, as --with-files of snapshot save; "kubeadm" stands for several.
-	WithFiles   []string
-	Keep        retention.Policy // for the stores without rules of their own; see [Cluster.KeepIn]
-	ExtendLocks bool             // the job prune also renews the locks of what it keeps
-	Rehearsal   Rehearsal
-	Audit       Audit
-	Foreign     Foreign
-	Sample      float64 // share of the stored bytes that verify-sample reads, 0 to 1; default 1/7
-	Budget      Budget
-	Jobs        []Job // only jobs with a schedule, in the order of [jobname.All]
-	// Files is a hash of the contents of the key files. The caller that watches them sets it,
-	// so that a cluster with a changed key file compares as changed.
+
+	// WithFiles lists the host files to include in each backup, like the --with-files flag of "snapshot save". An entry
+	// is a path, or a preset such as "kubeadm" that stands for several files.
+	WithFiles []string
+
+	// Keep is the retention policy for stores that do not define their own. See [Cluster.KeepIn].
+	Keep retention.Policy
+
+	// ExtendLocks makes the prune job renew the object locks of the backups that it keeps.
+	ExtendLocks bool
+
+	Rehearsal Rehearsal
+	Audit     Audit
+	Foreign   Foreign
+
+	// Sample is the fraction of the stored bytes that one run of verify-sample reads, from 0 to 1. The default is 1/7.
+	Sample float64
+
+	Budget Budget
+	Jobs   []Job // only jobs with a schedule, in the order of [jobname.All]
+
+	// Files is a hash of the contents of the key files. It makes two Clusters compare as different when a key file has
+	// changed. The caller that watches the key files sets this field.
 	Files string
-	// OfHost means that the programs of this host use the cluster. The caller that knows the host sets it.
+
+	// OfHost is true if programs on this host use this etcd cluster. [Read] leaves it false; a caller that inspects the
+	// host sets it.
 	OfHost bool
-	// ReadFor is the job of the [Run] for which the cluster was read, without the keys of other jobs; "" if it is complete.
+
+	// ReadFor is the job name if the cluster was read for a single [Run]. In that case, settings that only other jobs
+	// use are missing. ReadFor is "" if all settings were read.
 	ReadFor jobname.Name
-	Line    int
+
+	Line int
 }
 
-// Has reports whether a job of the cluster has a schedule.
+// Has reports whether the given job is scheduled for the cluster.
 func (c *Cluster) Has(job jobname.Name) bool {
 	return slices.ContainsFunc(c.Jobs, func(j Job) bool { return j.Name == job })
 }
@@ -61,6 +81,7 @@ const clusterShape = "a cluster"
 
 func (c *Cluster) shape() *shape {
 	c.SnapshotFrom, c.Sample = "auto", defaultSample
+
 	return &shape{clusterShape, []key{
 		nameKey(&c.Name, "production"),
 		c.endpoints(),
@@ -90,31 +111,39 @@ func (c *Cluster) shape() *shape {
 	}}
 }
 
+// clusters reads and validates the "clusters" list. The bool is false if the list is missing or empty.
 func (r *reader) clusters(from section) ([]Cluster, bool) {
 	e, ok := from.entry("clusters")
 	if !ok {
 		return nil, false
 	}
+
 	own, given := r.sections(e, new(Cluster).shape())
 	shared := r.below(from, defaultsShape, defaults())
+
 	seen := make(names)
 	var all []Cluster
 	for i, m := range own {
 		if m.unreadable && len(m.entries) == 0 || r.scope != nil && !r.scope.clusters[i] {
 			continue
 		}
+
 		c := &Cluster{Line: m.line}
 		if r.scope != nil {
 			c.ReadFor = r.scope.job
 		}
+
 		r.fill(c.shape(), append(section{m}, shared...))
 		r.dropUnknownKeep(&c.Keep)
+
 		r.checkCluster(c)
 		r.checkForeign(c)
 		r.checkLocks(c)
 		seen.add(r, r.at(&c.Name))
+
 		all = append(all, *c)
 	}
+
 	r.checkAudits(all)
 	r.checkFiles(all)
 	return all, given
@@ -125,16 +154,19 @@ func (r *reader) checkCluster(c *Cluster) {
 	for _, v := range append([]value{r.at(&c.Local)}, r.values[&c.Endpoints]...) {
 		r.checkEndpoint(v, c.InsecureTransport || r.at(&c.InsecureTransport).unknown())
 	}
+
 	switch user := r.at(&c.User); {
 	case user.given() && c.Password == "":
 		r.wrong(user, "a user is set without a password", "set password or passwordFile in the same section")
 	case c.Password != "" && !user.given():
 		r.wrong(r.at(&c.Password), "a password is set without a user", "set user in the same section")
 	}
+
 	if len(c.WithFiles) > 0 && !c.Encryption.Encrypts() {
 		r.wrong(r.at(&c.WithFiles), "host files can be included only in encrypted backups, but this cluster's backups are not encrypted",
 			"set encryption.recipients, or remove this setting")
 	}
+
 	if n := c.Rehearsal.Members; n != 1 && n != 3 && n != 5 {
 		r.wrong(r.at(&c.Rehearsal.Members), "must be 1, 3 or 5", "set it to the number of voters in the cluster; the default is 3")
 	}
@@ -149,7 +181,7 @@ func (c *Cluster) tls() *shape {
 
 const defaultsShape = "defaults"
 
-// defaults returns the keys that clusters can share.
+// defaults returns the shape of the "defaults" section, which accepts every cluster key that clusters can share.
 func defaults() *shape {
 	own := []string{"name", "endpoints", "local", "files", "foreign"}
 	return &shape{defaultsShape, slices.DeleteFunc(new(Cluster).shape().keys, func(k key) bool { return slices.Contains(own, k.name) })}
@@ -159,6 +191,7 @@ func (r *reader) checkEndpoint(v value, insecure bool) {
 	if !v.checkable() {
 		return
 	}
+
 	u, err := url.Parse(v.text)
 	switch {
 	case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.Port() == "":
@@ -189,12 +222,14 @@ func checkZone(r *reader, member string, v value) {
 	}
 }
 
-// storesOf returns those of the given stores that a cluster names, and reports whether it names any.
+// storesOf resolves the names in a cluster's "stores" list against the defined stores. The bool is false if the list is
+// missing or empty.
 func (r *reader) storesOf(from section, stores []Store) ([]Store, bool) {
 	e, ok := from.entry("stores")
 	if !ok {
 		return nil, false
 	}
+
 	wanted := r.list(e)
 	var all []Store
 	for i, v := range wanted {
@@ -212,10 +247,11 @@ func (r *reader) storesOf(from section, stores []Store) ([]Store, bool) {
 			all = append(all, stores[at])
 		}
 	}
+
 	return all, len(wanted) > 0
 }
 
-// samePlace returns the name of a store at the same place as s, or "".
+// samePlace returns the name of the first store in others that has the same location as s, or "" if there is none.
 func samePlace(s Store, others []Store) string {
 	for _, o := range others {
 		if p := s.place(); p != "" && p == o.place() {
@@ -225,11 +261,13 @@ func samePlace(s Store, others []Store) string {
 	return ""
 }
 
+// storeHint returns the hint for an "unknown store" error.
 func fixStore(name string, stores []Store) string {
 	var known []string
 	for _, s := range stores {
 		known = append(known, s.Name)
 	}
+
 	if near := nearest(name, known); near != "" {
 		return "did you mean " + near + "?"
 	}

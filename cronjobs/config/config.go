@@ -1,22 +1,28 @@
 // Package config reads the daemon's configuration file.
 //
-// What always holds: unknown and duplicate keys are errors. Each error names the file, the
-// line, the problem and its fix, and all errors of a file are reported at once. Secrets come
-// from ${VARIABLE} or from files, and never appear in an error.
+// Unknown and duplicate keys are errors. Each error names the file, the line, the problem and its fix. All errors in
+// a file are reported at once. Secrets come from ${VARIABLE} or from files, and never appear in an error.
 //
-// The method shape of each struct binds its fields to their keys. The JSON schema is made from these bindings.
+// Each struct has a shape method that binds its fields to YAML keys. The JSON schema is generated from these bindings.
 package config
 
-// File is a configuration.
+// File is a parsed and validated configuration file.
 type File struct {
-	Path        string
-	Server      Server
-	Concurrency int    // runs at the same time on one instance, health not counted; default 4
-	SpoolDir    string // "" is the temporary directory
-	Webhooks    []Webhook
-	Stores      []Store
-	Clusters    []Cluster
-	// HostCluster is the name of the cluster that keeps the files of the installer of this host, or "". A [Run] of any job has it.
+	Path   string
+	Server Server
+
+	// Concurrency is the maximum number of jobs that one daemon runs at a time, not counting the health job. The default is 4.
+	Concurrency int
+
+	// SpoolDir is the directory for temporary snapshot files, or "" for the system's temporary directory.
+	SpoolDir string
+
+	Webhooks []Webhook
+	Stores   []Store
+	Clusters []Cluster
+
+	// HostCluster is the name of the cluster whose backups include this host's installer files, as with "files:
+	// kubeadm". It is "" if there is no such cluster. It is set even if the file is read for a single [Run].
 	HostCluster string
 
 	references []Reference
@@ -24,6 +30,7 @@ type File struct {
 
 func (f *File) shape() *shape {
 	f.Concurrency = 4
+
 	return &shape{"the file", []key{
 		part("server", f.Server.shape()),
 		number("concurrency", &f.Concurrency),
@@ -46,19 +53,23 @@ func (f *File) shape() *shape {
 	}}
 }
 
+// file reads and validates the top-level mapping of the configuration.
 func (r *reader) file(root entry) *File {
 	f := &File{Path: r.path}
 	s := f.shape()
 	from := section{r.mapping(s, "", root)}
 	r.fill(s, from)
+
 	if f.Concurrency < 1 {
 		r.wrong(r.at(&f.Concurrency), "must be at least 1", "the default is 4")
 	}
+
 	f.Server.Line = root.line
 	if e, ok := from.entry("server"); ok {
 		f.Server.Line = e.line
 	}
 	r.checkServer(&f.Server)
+
 	r.separateForeign(f)
 	f.HostCluster = hostCluster(f.Clusters)
 	return f

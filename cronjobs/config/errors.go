@@ -9,21 +9,21 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Errors are all errors of a file, ordered by line. They match [fail.ErrUsage].
+// Errors lists all errors in a configuration file, ordered by line. It matches [fail.ErrUsage].
 type Errors []*Error
 
-// Error is an error in one line of a file.
+// Error describes one problem in a configuration file, and how to fix it.
 type Error struct {
 	File string
-	Line int // 0 for the whole file
+	Line int // 0 if the error applies to the whole file
 	What string
 	Fix  string
 }
 
-// maxErrors is the number of errors that are printed. More do not fit on a screen.
+// maxErrors is the maximum number of errors to print. More would not fit on a screen.
 const maxErrors = 20
 
-// Error returns one line: file, line, problem and fix.
+// Error formats the file name, line number, problem and fix on a single line.
 func (e *Error) Error() string {
 	where := e.File
 	if e.Line > 0 {
@@ -32,7 +32,7 @@ func (e *Error) Error() string {
 	return where + ": " + e.What + "; " + e.Fix
 }
 
-// Error returns one line for each error. After twenty, it returns the number of the others.
+// Error formats up to 20 errors, one per line, followed by a count of the omitted errors.
 func (e Errors) Error() string {
 	var lines []string
 	for i, one := range e {
@@ -45,12 +45,14 @@ func (e Errors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Is makes an invalid file a usage error.
+// Is reports whether target is [fail.ErrUsage], so that an invalid file is treated as a usage error.
 func (e Errors) Is(target error) bool { return target == fail.ErrUsage }
 
-// inOrder sorts by line and removes duplicates: an error in the defaults is found again for each cluster.
+// sorted sorts the errors by line and removes duplicates. Duplicates occur because an error in the "defaults" section
+// is reported once for each cluster.
 func (e Errors) inOrder() Errors {
 	slices.SortStableFunc(e, func(a, b *Error) int { return cmp.Compare(a.Line, b.Line) })
+
 	seen := make(map[Error]bool, len(e))
 	return slices.DeleteFunc(e, func(one *Error) bool {
 		known := seen[*one]

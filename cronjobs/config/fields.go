@@ -12,13 +12,14 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// single returns a key with a single value. An empty value leaves the default in the field.
+// single defines a YAML key that takes one value. If the value is empty, set is not called and the field keeps its default.
 func single(name string, k kind, field any, set func(r *reader, v value)) key {
 	return key{name: name, kind: k, read: func(r *reader, from section) bool {
 		e, ok := from.entry(name)
 		if !ok {
 			return false
 		}
+
 		v := r.value(e)
 		r.values[field] = []value{v}
 		if v.given() {
@@ -28,14 +29,15 @@ func single(name string, k kind, field any, set func(r *reader, v value)) key {
 	}}
 }
 
-// text returns a key with a text, which read checks or changes. An unknown text reaches the field as well.
+// text defines a YAML key that takes a string. The read function validates or converts the value. It is also called for
+// values that contain [Placeholder].
 func text(name string, field *string, read func(r *reader, v value) string) key {
 	return single(name, aText, field, func(r *reader, v value) { *field = read(r, v) })
 }
 
 func asWritten(_ *reader, v value) string { return v.text }
 
-// dir returns a key with a path that is not recorded as a reference.
+// dir defines a YAML key that takes a path. The path is not recorded as a [Reference].
 func dir(name string, field *string) key {
 	return text(name, field, func(r *reader, v value) string {
 		if v.unknown() {
@@ -45,10 +47,11 @@ func dir(name string, field *string) key {
 	})
 }
 
-// file returns a key with the path of a file that is opened later.
+// file defines a YAML key that takes the path of a file. The path is recorded as a [Reference], but the file is not opened.
 func file(name string, field *string) key { return text(name, field, (*reader).plainFile) }
 
-// scalar returns a key whose text is parsed. If the text is unknown, or parse reports it as wrong, the field keeps its default.
+// scalar defines a YAML key whose value is converted by parse. The field keeps its default if parse fails or the value
+// contains [Placeholder].
 func scalar[T any](name string, k kind, field *T, parse func(r *reader, v value) (T, bool)) key {
 	return single(name, k, field, func(r *reader, v value) {
 		if v.unknown() {
@@ -60,7 +63,7 @@ func scalar[T any](name string, k kind, field *T, parse func(r *reader, v value)
 	})
 }
 
-// number returns a key with a whole number from 0 on.
+// number defines a YAML key that takes a non-negative integer.
 func number(name string, field *int) key {
 	return scalar(name, aNumber, field, func(r *reader, v value) (int, bool) {
 		n, err := strconv.Atoi(v.text)
@@ -93,9 +96,9 @@ func duration(name string, field *time.Duration) key {
 	})
 }
 
-// zones caches the loaded time zones by name. A zone keeps its pointer for the life of the
-// process, so that a file that is read again has equal schedules: the cache inside a
-// time.Location depends on the season in which it was loaded.
+// zones caches the loaded time zones by name, so that schedules compare as equal after the file is read again. Loading
+// a zone twice can give unequal values, because a time.Location caches the UTC offset that is in effect when it is
+// loaded.
 var zones sync.Map
 
 func zone(name string, field **time.Location) key {
@@ -103,27 +106,30 @@ func zone(name string, field **time.Location) key {
 		if known, ok := zones.Load(v.text); ok {
 			return known.(*time.Location), true
 		}
+
 		loc, err := time.LoadLocation(v.text)
 		switch {
-		case v.text == "Local": // not time.Local.String, which is "UTC" in a container
+		case v.text == "Local": // time.Local.String would not work here: it returns "UTC" in a container
 			r.wrong(v, "the Local time zone can differ from host to host", "specify the time zone by name, as in Europe/Berlin")
 			return nil, false
 		case err != nil:
 			r.wrong(v, "unknown time zone", "use a name such as UTC or Europe/Berlin (names are case-sensitive)")
 			return nil, false
 		}
+
 		known, _ := zones.LoadOrStore(v.text, loc)
 		return known.(*time.Location), true
 	})
 }
 
-// list returns a key with a list of texts, none of which is empty. Each of them is checked or changed by read.
+// list defines a YAML key that takes a list of non-empty strings. The read function validates or converts each item.
 func list(name string, field *[]string, read func(r *reader, v value) string) key {
 	return key{name: name, kind: aList, read: func(r *reader, from section) bool {
 		e, ok := from.entry(name)
 		if !ok {
 			return false
 		}
+
 		all := r.list(e)
 		r.values[field] = all
 		for _, v := range all {
@@ -135,13 +141,14 @@ func list(name string, field *[]string, read func(r *reader, v value) string) ke
 
 func files(name string, field *[]string) key { return list(name, field, (*reader).plainFile) }
 
-// list returns the values of a list. None of them is empty.
+// list returns the items of a YAML list. An empty item is reported as an error and replaced with [Placeholder].
 func (r *reader) list(e entry) []value {
 	n := resolved(e.node)
 	if n.Kind != yaml.SequenceNode {
 		r.fail(n.Line, e.path+": must be a list", "write each item on its own line after a dash, or write the list as [a, b]")
 		return []value{{path: e.path, line: n.Line, text: Placeholder}}
 	}
+
 	var all []value
 	for _, item := range n.Content {
 		v := r.value(entry{path: e.path, line: item.Line, node: item})
@@ -154,17 +161,20 @@ func (r *reader) list(e entry) []value {
 	return all
 }
 
-// textsByName returns a key with texts below names that the user chooses. A cluster overrides it as a whole.
+// textsByName defines a YAML key that takes a map from user-chosen names to strings. A cluster's map replaces the map
+// in the "defaults" section; the two are not merged.
 func textsByName[T ~string](name string, field *map[string]T, check func(r *reader, name string, v value)) key {
 	return key{name: name, kind: byName, read: func(r *reader, from section) bool {
 		e, ok := from.entry(name)
 		if !ok {
 			return false
 		}
+
 		m := r.mapping(nil, e.path, e)
 		for _, name := range m.order {
 			v := r.value(m.entries[name])
 			check(r, name, v)
+
 			if *field == nil {
 				*field = make(map[string]T)
 			}
@@ -174,7 +184,7 @@ func textsByName[T ~string](name string, field *map[string]T, check func(r *read
 	}}
 }
 
-// part returns a key with a section.
+// subsection defines a YAML key that holds a nested section with the keys of s.
 func part(name string, s *shape) key {
 	return key{name: name, kind: aSection, below: s, read: func(r *reader, from section) bool {
 		r.fill(s, r.below(from, name, s))
@@ -182,16 +192,20 @@ func part(name string, s *shape) key {
 	}}
 }
 
-// secret returns a key with a secret, and the key for the file that contains it. Either of them in a section overrides both in
-// the defaults. The section of the keys is named as in secretKeys.
+// secret defines the two YAML keys of a secret, such as "password" for the value and "passwordFile" for a file that
+// contains it. Setting either key in a cluster overrides both keys in the "defaults" section.
+//
+// sectionName is the SECTION part of the name that is matched against secretKeys.
 func secret[T ~string](of, name string, field *T) []key {
 	return []key{{name: name, kind: aText, read: func(r *reader, from section) bool {
-		for _, m := range from { // a secret in the file is recorded even if it is overridden
+		// Record every secret that is written in plain text, even a default that is overridden.
+		for _, m := range from {
 			if e, ok := m.entries[name]; ok {
 				n := resolved(e.node)
 				r.literal(of+"."+name, value{path: e.path, line: n.Line, text: n.Value, raw: n.Value})
 			}
 		}
+
 		content, v := r.secret(from, name)
 		*field = T(content)
 		r.values[field] = []value{v}
@@ -199,7 +213,7 @@ func secret[T ~string](of, name string, field *T) []key {
 	}}, {name: name + "File", kind: aText}}
 }
 
-// secret returns the value of a key, or the content of the file that the key with File behind its name names.
+// secret reads a secret that is given either inline, as in "password", or in a file, as in "passwordFile".
 func (r *reader) secret(from section, name string) (Secret, value) {
 	for _, m := range from {
 		plain, isPlain := m.entries[name]

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 )
 
-// withFiles returns the key for the files of the host that backups keep: a list, or one word for several of them.
+// withFiles defines the "files" key, which selects the host files to include in backups. The value is a list, or a
+// single preset such as "kubeadm".
 func withFiles(field *[]string) key {
 	const name = "files"
 	several := list(name, field, func(r *reader, v value) string {
@@ -19,6 +20,7 @@ func withFiles(field *[]string) key {
 		}
 		return r.plainFile(v)
 	})
+
 	word := single(name, aText, field, func(r *reader, v value) {
 		if !v.unknown() && !isWord(v.text) {
 			r.wrong(v, "must be the name of a Kubernetes installer, such as "+kubeadm.Word+" or k3s, or a list of files",
@@ -26,6 +28,7 @@ func withFiles(field *[]string) key {
 		}
 		*field = []string{v.text}
 	})
+
 	return key{name: name, kind: aTextOrList, read: func(r *reader, from section) bool {
 		if e, ok := from.entry(name); ok && resolved(e.node).Kind == yaml.ScalarNode {
 			return word.read(r, from)
@@ -34,10 +37,11 @@ func withFiles(field *[]string) key {
 	}}
 }
 
-// isWord reports whether a text stands for the files of an installer.
+// isPreset reports whether text is an installer name, such as "kubeadm", that stands for that installer's files.
 func isWord(text string) bool { return text == kubeadm.Word || installer.IsWord(text) }
 
-// checkFiles refuses to keep the keys of one Kubernetes in the backups of several clusters.
+// checkFiles reports an error if more than one cluster uses a files preset such as "kubeadm". The private keys of this
+// host's Kubernetes cluster must not end up in the backups of other clusters.
 func (r *reader) checkFiles(all []Cluster) {
 	var first string
 	for _, c := range all {
@@ -53,7 +57,7 @@ func (r *reader) checkFiles(all []Cluster) {
 	}
 }
 
-// hostCluster returns [File.HostCluster].
+// hostCluster returns the name of the cluster that uses a files preset such as "kubeadm", or "" if there is none.
 func hostCluster(all []Cluster) string {
 	for _, c := range all {
 		if slices.ContainsFunc(c.WithFiles, isWord) {

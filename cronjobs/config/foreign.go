@@ -10,18 +10,24 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 )
 
-// Foreign configures the job verify-foreign, which proves the snapshots of another tool.
+// Foreign configures the verify-foreign job, which verifies snapshots that another backup tool has taken.
 type Foreign struct {
-	Store  Store         // is only read; it is not among [File.Stores]
-	Match  string        // pattern for the names of the snapshots, as for [path.Match]; "" for the usual ones
-	MaxAge time.Duration // of the newest snapshot
+	// Store holds the other tool's snapshots. It is never written to, and it is not listed in [File.Stores].
+	Store Store
+
+	// Match is a [path.Match] pattern for the file names of the snapshots, or "" for the default.
+	Match string
+
+	// MaxAge is the maximum allowed age of the newest snapshot.
+	MaxAge time.Duration
 }
 
-// defaultMaxAge allows a daily snapshot to be an hour late.
+// defaultMaxAge is the default for [Foreign.MaxAge]. It allows a daily snapshot to be an hour late.
 const defaultMaxAge = 25 * time.Hour
 
 func (f *Foreign) shape() *shape {
 	f.MaxAge = defaultMaxAge
+
 	return &shape{"foreign", []key{
 		scalar("store", aText, &f.Store, func(r *reader, v value) (Store, bool) {
 			at := slices.IndexFunc(r.stores, func(s Store) bool { return s.Name == v.text })
@@ -41,12 +47,13 @@ func (f *Foreign) shape() *shape {
 	}}
 }
 
-// IsOffline reports whether the cluster has no endpoints, so that only the snapshots of another tool show it.
+// IsOffline reports whether the cluster has no endpoints and is configured only to verify another tool's snapshots.
 func (c *Cluster) IsOffline() bool { return len(c.Endpoints) == 0 && c.Has(jobname.VerifyForeign) }
 
-// endpoints returns the key of that name, which a cluster with the section foreign may omit.
+// endpoints defines the "endpoints" key. The key is required unless the cluster has a "foreign" section.
 func (c *Cluster) endpoints() key {
 	k := list("endpoints", &c.Endpoints, asWritten)
+
 	read := k.read
 	k.read = func(r *reader, from section) bool {
 		given := read(r, from)
@@ -55,12 +62,14 @@ func (c *Cluster) endpoints() key {
 		}
 		return given
 	}
+
 	return k
 }
 
 func (r *reader) checkForeign(c *Cluster) {
 	store, scheduled := r.at(&c.Foreign.Store), c.Has(jobname.VerifyForeign)
 	needsMembers := len(c.Jobs) > 1 || len(c.Capture) > 0 || c.Local != ""
+
 	switch {
 	case scheduled && !store.given():
 		r.fail(c.Line, "cluster "+c.Name+": the verify-foreign job has no store to read", "write foreign: {store: NAME}")
@@ -75,7 +84,8 @@ func (r *reader) checkForeign(c *Cluster) {
 	}
 }
 
-// separateForeign removes foreign stores from the list of stores that the daemon checks and writes to.
+// separateForeign removes the stores that hold another tool's snapshots from f.Stores, so that the daemon neither
+// checks them nor writes to them. It reports an error if a cluster would write backups to such a store.
 func (r *reader) separateForeign(f *File) {
 	for _, c := range f.Clusters {
 		theirs := c.Foreign.Store
@@ -85,6 +95,7 @@ func (r *reader) separateForeign(f *File) {
 		if theirs.Name == "" {
 			continue
 		}
+
 		f.Stores = slices.DeleteFunc(slices.Clone(f.Stores), isInside)
 		for _, other := range f.Clusters {
 			if slices.ContainsFunc(other.Stores, isInside) {

@@ -13,11 +13,18 @@ import (
 type Job struct {
 	Name     jobname.Name
 	Schedule schedule.Schedule
-	Spec     string        // as in the file
-	Jitter   time.Duration // upper limit of the delay, which is the same for every slot and instance
-	Deadline time.Duration // from the start of a run, for all its tries; a try starts only before the next slot
-	Ping     Secret        // URL that is requested after each successful run; "" for none
-	Line     int
+	Spec     string // the schedule as written in the file
+
+	// Jitter is the maximum delay after the scheduled time. The actual delay is the same for every run and on every daemon.
+	Jitter time.Duration
+
+	// Deadline is the time limit of a run, including its retries. No retry starts once the next run is due.
+	Deadline time.Duration
+
+	// Ping is a URL to request after each successful run, or "" for none.
+	Ping Secret
+
+	Line int
 }
 
 const (
@@ -31,7 +38,8 @@ func (j *Job) shape(timeZone **time.Location) *shape {
 	}, secret(jobShape, pingKey, &j.Ping)...)}
 }
 
-// jobsShape has the keys of all jobs. They are bound to the fields of a [Job] only if it has a schedule.
+// jobsShape defines the keys of the "jobs" section: the time zone first, then one key per job. The job keys are bound
+// to a throwaway [Job], because a real Job is created only when the job has a schedule.
 func jobsShape(timeZone **time.Location) *shape {
 	s := &shape{"jobs", []key{zone("timeZone", timeZone)}}
 	for _, name := range jobname.All {
@@ -43,11 +51,13 @@ func jobsShape(timeZone **time.Location) *shape {
 func (c *Cluster) jobs() key {
 	timeZone := time.UTC
 	s := jobsShape(&timeZone)
+
 	return key{name: "jobs", kind: aSection, below: s, example: `{snapshot: {schedule: "0 * * * *"}}`, read: func(r *reader, from section) bool {
 		e, ok := from.entry("jobs")
 		if !ok {
 			return false
 		}
+
 		before := len(r.errors)
 		jobs := r.below(from, "jobs", s)
 		r.fill(s, jobs)
@@ -55,23 +65,27 @@ func (c *Cluster) jobs() key {
 		if len(c.Jobs) == 0 && len(r.errors) == before {
 			r.fail(e.line, e.path+": no job has a schedule", `add a job, such as snapshot: {schedule: "0 * * * *"}`)
 		}
+
 		r.checkJobs(c, from[0], jobs)
 		return true
 	}}
 }
 
+// jobs reads the "jobs" section and returns the jobs that have a schedule.
 func (r *reader) jobs(from section, s *shape, timeZone *time.Location) []Job {
 	var all []Job
-	for _, k := range s.keys[1:] {
+	for _, k := range s.keys[1:] { // skip the timeZone key
 		job := r.below(from, k.name, k.below)
 		if len(job) == 0 {
 			continue
 		}
+
 		e, ok := job.entry("schedule")
 		if !ok {
 			r.missing(job, "schedule", `"0 * * * *", or off`)
 			continue
 		}
+
 		if spec := r.value(e); spec.given() && !off(spec) {
 			all = append(all, r.job(jobname.Name(k.name), job, timeZone))
 		}
@@ -79,8 +93,8 @@ func (r *reader) jobs(from section, s *shape, timeZone *time.Location) []Job {
 	return all
 }
 
-// off reports whether a schedule turns the job off. Tools that use YAML 1.1, such as Helm, turn the word off
-// into false.
+// isOff reports whether a schedule disables its job. "false" is accepted too, because YAML 1.1 tools such as Helm
+// convert "off" to "false".
 func off(spec value) bool { return spec.text == "off" || spec.text == "false" }
 
 func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) Job {
@@ -88,20 +102,24 @@ func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) J
 	r.fill(job.shape(&timeZone), from)
 	spec := r.at(&job.Spec)
 	job.Line = spec.line
+
 	r.checkHTTP(&job.Ping, "its pings")
 	if job.Deadline == 0 {
 		r.wrong(r.at(&job.Deadline), "must be greater than zero",
 			"use a longer duration, or remove the key to use the default of "+short(name.Traits().Deadline))
 	}
+
 	if spec.unknown() {
 		return job
 	}
+
 	p := r.parsedSchedule(spec.text, timeZone)
 	if p.err != nil {
 		r.wrong(spec, spec.describe(p.err), fail.Hint(p.err))
 		return job
 	}
 	job.Schedule = p.schedule
+
 	if job.Jitter > 0 && job.Jitter >= p.interval && p.interval > 0 {
 		r.wrong(r.at(&job.Jitter), "must be shorter than the "+short(p.interval)+" interval between runs",
 			"use a shorter duration, or run the job less often")
@@ -109,7 +127,7 @@ func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) J
 	return job
 }
 
-// parsedSchedule parses a schedule once for all clusters that have it.
+// parsedSchedule parses a schedule. The result is cached, because clusters often share a schedule.
 func (r *reader) parsedSchedule(spec string, zone *time.Location) parsed {
 	key := scheduleKey{spec: spec, zone: zone}
 	known, ok := r.schedules[key]
@@ -121,16 +139,20 @@ func (r *reader) parsedSchedule(spec string, zone *time.Location) parsed {
 	return known
 }
 
-// checkJobs refuses jobs that would always fail.
+// checkJobs reports an error for each job that would always fail with the cluster's settings.
 func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 	for _, job := range c.Jobs {
-		if strings.Contains(job.Spec, Placeholder) { // it may be off
+		if strings.Contains(job.Spec, Placeholder) { // an unresolved variable could be "off"
 			continue
 		}
+
+		// If the job is inherited from the "defaults" section, report errors at the cluster's line. The defaults may be
+		// valid for other clusters.
 		e, ok := jobs[0].entries[string(job.Name)]
-		if _, mine := own.entries["jobs"]; !mine || !ok { // the job comes from the defaults, which may be right for other clusters
+		if _, mine := own.entries["jobs"]; !mine || !ok {
 			e = entry{path: own.below("jobs") + "." + string(job.Name), line: own.line}
 		}
+
 		switch job.Name {
 		case jobname.Prune:
 			r.checkPrune(c, e)
@@ -143,7 +165,7 @@ func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 	}
 }
 
-// short formats a duration without its zeros: 1h instead of 1h0m0s.
+// formatDuration formats d without trailing zero units: 1h instead of 1h0m0s.
 func short(d time.Duration) string {
 	text := d.String()
 	if trimmed := strings.TrimSuffix(text, "m0s"); trimmed != text {

@@ -8,8 +8,10 @@ import (
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
-// KeepIn returns the retention rules for the backups of the cluster in the named store. The rules of a store replace those of the
-// cluster as a whole: merged with them, a store could not keep fewer backups without repeating each rule with a 0.
+// KeepIn returns the retention policy for the cluster's backups in the named store.
+//
+// A store's own policy replaces the cluster's policy entirely. If the two were merged, a store that should keep fewer
+// backups would have to set each inherited rule to 0.
 func (c *Cluster) KeepIn(store string) retention.Policy {
 	for _, s := range c.Stores {
 		if s.Name == store && s.hasKeep() {
@@ -42,14 +44,14 @@ func keepDuration(name string, field *time.Duration) key {
 	})
 }
 
-// keepIsUnknown reports whether a rule is a variable whose value is not known here.
+// keepIsUnknown reports whether a retention rule of p comes from an unresolved variable.
 func (r *reader) keepIsUnknown(p *retention.Policy) bool {
 	return slices.ContainsFunc([]any{&p.Last, &p.Hourly, &p.Daily, &p.Weekly, &p.Monthly, &p.Yearly, &p.Within, &p.Moments},
 		func(rule any) bool { return r.at(rule).unknown() })
 }
 
-// keepKey returns the key keep of a store. A section without a rule is an error, because it could mean either the rules of the
-// cluster or no pruning at all.
+// keepKey defines the "keep" key of a store. A "keep" section without rules is an error, because it could mean either
+// "use the cluster's rules" or "never prune".
 func (s *Store) keepKey() key {
 	return key{name: "keep", kind: aSection, below: keepShape(new(retention.Policy)), read: func(r *reader, from section) bool {
 		e, ok := from.entry("keep")
@@ -70,14 +72,15 @@ func (s *Store) keepKey() key {
 	}}
 }
 
-// dropUnknownKeep removes all rules if one of them is unknown. The others alone would remove the backups that it keeps.
+// dropUnknownKeep clears all retention rules if any rule comes from an unresolved variable. Applying only the remaining
+// rules could delete backups that the unresolved rule keeps.
 func (r *reader) dropUnknownKeep(p *retention.Policy) {
 	if r.keepIsUnknown(p) {
 		*p = retention.Policy{Location: p.Location}
 	}
 }
 
-// checkPrune refuses the prune job, which is at e, unless there are rules for each store.
+// checkPrune reports an error at e, the entry of the prune job, unless every store of the cluster has retention rules.
 func (r *reader) checkPrune(c *Cluster, e entry) {
 	if c.Keep.Check() == nil || r.keepIsUnknown(&c.Keep) {
 		return

@@ -10,37 +10,43 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// key is a key of the file, bound to the Go field that it sets.
+// key describes a YAML key of the configuration, and binds it to a Go field.
 type key struct {
 	name string
 	kind kind
-	// read sets the field, and reports whether the key has a value. It is nil if another key reads this one as well.
-	read    func(r *reader, from section) bool
-	example string // of a required key, for its error
-	below   *shape // the keys below this one
+
+	// read stores the key's value in the Go field, and reports whether a value was given. It is nil for a key that is
+	// read together with another key, as "passwordFile" is with "password".
+	read func(r *reader, from section) bool
+
+	// example is a sample value for the error about a missing key. A key is required if example is set.
+	example string
+
+	// below describes the nested keys, if there are any.
+	below *shape
 }
 
-// kind is the kind of a key's value, for the JSON schema.
+// kind is the type of a key's value. It is used to generate the JSON schema.
 type kind string
 
 const (
 	aText          kind = "text"
 	aNumber        kind = "number"
 	aBoolean       kind = "boolean"
-	aList          kind = "list" // of texts or sections
+	aList          kind = "list" // a list of strings or sections
 	aTextOrList    kind = "text or list"
 	aBooleanOrList kind = "boolean or list"
 	aSection       kind = "section"
-	byName         kind = "by name" // texts or sections below names that the user chooses
+	byName         kind = "by name" // a map from user-chosen names to strings or sections
 )
 
-// shape is a kind of section with its keys, in the order of the documentation.
+// shape lists the keys that a section of the configuration accepts, in the same order as the documentation.
 type shape struct {
-	name string // as in "this key belongs to NAME"
+	name string // used in messages such as "this key belongs to NAME"
 	keys []key
 }
 
-// shapes returns all shapes in the order of the documentation.
+// shapes returns the definitions of all configuration sections, in the same order as the documentation.
 func shapes() []*shape {
 	all := []*shape{new(File).shape()}
 	for i := 0; i < len(all); i++ {
@@ -65,19 +71,22 @@ func (s *shape) names() []string {
 	return all
 }
 
-// fix returns what to write instead of an unknown key.
+// unknownKeyHint returns the hint for an "unknown key" error.
 func (s *shape) fix(name string) string {
 	if near := s.nearest(name); near != "" {
 		return "did you mean " + near + "?"
 	}
+
 	for _, kind := range kinds.All {
 		if s.name == storeShape && slices.ContainsFunc(kind.Params, func(p storage.Param) bool { return normalized(p.Name) == normalized(name) }) {
 			return "set it as a parameter of the store's URL, as in url: " + kind.Example
 		}
 	}
+
 	if s.name == defaultsShape && new(Cluster).shape().has(name) {
 		return "this key is set per cluster; move it into the cluster's entry"
 	}
+
 	var elsewhere []string
 	for _, other := range shapes() {
 		if other.has(name) && other.name != s.name {
@@ -87,15 +96,16 @@ func (s *shape) fix(name string) string {
 	if len(elsewhere) > 0 {
 		return "this key belongs to " + strings.Join(elsewhere, ", ") + "; check the indentation"
 	}
+
 	return "known keys: " + strings.Join(s.names(), ", ")
 }
 
-// keysOfOtherTools maps the names that other tools use to our keys.
+// keysOfOtherTools maps setting names that other tools use to the equivalent etcdha keys.
 var keysOfOtherTools = map[string]string{
 	"cacert": "caFile", "cert": "certFile", "key": "keyFile", "username": "user", "cron": "schedule", "interval": "schedule", "retention": "keep",
 }
 
-// nearest returns the key that is most similar to an unknown one, or "".
+// nearest returns the valid key that is most similar to name, or "" if no key is similar enough.
 func (s *shape) nearest(name string) string {
 	if other := keysOfOtherTools[normalized(name)]; s.has(other) {
 		return other
@@ -103,10 +113,11 @@ func (s *shape) nearest(name string) string {
 	return nearest(name, s.names())
 }
 
-// nearest returns the name that is most similar to the given one, or "".
+// nearest returns the element of names that is most similar to given, or "" if none is similar enough.
 func nearest(given string, names []string) string {
-	// Up to 40 % of the letters may differ, and always one.
+	// Allow an edit distance of 40% of the length, but at least 1.
 	best, found := max(1, len(given)*2/5), ""
+
 	for _, name := range names {
 		if d := smetrics.WagnerFischer(normalized(given), normalized(name), 1, 1, 1); d <= best && (found == "" || d < best) {
 			best, found = d, name

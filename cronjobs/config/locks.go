@@ -10,24 +10,28 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// LockFor returns for how long the URL of the store locks its objects, or 0.
+// LockFor returns the object lock duration from the lock-for parameter of the store's URL, or 0 if it is not set.
 func (s Store) LockFor() time.Duration {
 	_, u, ok := kinds.Find(s.URL)
 	if !ok {
 		return 0
 	}
-	d, _ := schedule.ParseDuration(u.Query().Get("lock-for")) // 0 if it is not set
+
+	d, _ := schedule.ParseDuration(u.Query().Get("lock-for")) // 0 if the parameter is missing
 	return d
 }
 
-// checkLocks refuses extendLocks where a lock could end before the next prune.
+// checkLocks validates the extendLocks setting. A store must use object locks, and the prune job must run often enough
+// to renew the locks before they expire.
 func (r *reader) checkLocks(c *Cluster) {
 	if !c.ExtendLocks || slices.ContainsFunc(c.Stores, func(s Store) bool { return strings.Contains(s.URL, Placeholder) }) {
 		return
 	}
+
 	at := r.at(&c.ExtendLocks)
 	locked := slices.DeleteFunc(slices.Clone(c.Stores), func(s Store) bool { return s.LockFor() == 0 })
 	prune := slices.IndexFunc(c.Jobs, func(j Job) bool { return j.Name == jobname.Prune })
+
 	switch {
 	case len(locked) == 0:
 		r.wrong(at, "none of the cluster's stores uses object locks", "add lock-mode and lock-for to the URL of a store")

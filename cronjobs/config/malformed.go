@@ -9,33 +9,37 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Parts of the messages of the YAML library.
+// Substrings that identify error messages of the YAML library.
 const (
 	quoted = "while scanning a quoted scalar"
 	aKey   = "mapping values are not allowed"
 )
 
-// malformed reports the line that makes a file invalid YAML.
+// reportSyntaxError finds the line that makes data invalid YAML, and reports an error with a hint for that line.
 func (r *reader) malformed(data []byte) {
 	bad := syntaxError(data)
 	if _, text := split(data, bad.Mark.Line); bytes.ContainsRune(text[:len(text)-len(bytes.TrimLeft(text, " \t"))], '\t') {
 		r.fail(bad.Mark.Line, "the line is indented with a tab", "YAML is indented with spaces")
 		return
 	}
+
 	line := lineOf(data, bad)
 	before, _ := split(data, line)
-	// What is not closed in a line before can end at the next quote, or make a key an error.
+
+	// The real mistake may be an unclosed quote or bracket on an earlier line. The parser notices such a mistake only
+	// at the next quote or key.
 	switch open := syntaxError(before); {
 	case open.ContextMsg == quoted || bad.ContextMsg == quoted:
 		line = cmp.Or(unpaired(data), line)
 	case open.Message != "" && strings.Contains(bad.Message, aKey):
 		bad, line = open, min(lineOf(before, open), line-1)
 	}
+
 	_, text := split(data, line)
 	switch {
 	case bytes.Count(text, []byte(`"`))%2 == 1:
 		r.fail(line, "a quote is probably not closed", `add the closing " to this line`)
-	case strings.Contains(bad.Message, "unknown anchor"), // the library quotes the text, which may be a secret
+	case strings.Contains(bad.Message, "unknown anchor"), // the library's message is not shown, because it could quote a secret
 		strings.Contains(bad.Message, "expected alphabetic or numeric"):
 		r.fail(line, "a value begins with * or &, which are special in YAML", `quote it, as in "* * * * *"`)
 	case strings.Contains(bad.Message, aKey):
@@ -48,20 +52,21 @@ func (r *reader) malformed(data []byte) {
 	}
 }
 
-// lineOf returns the line of an error. For a bracket or a quote that is not closed, that is its line.
+// lineOf returns the line number of a YAML error. For an unclosed bracket or quote, it returns the line of the opening character.
 func lineOf(data []byte, bad yaml.LoadError) int {
 	line := bad.Mark.Line
 	switch {
-	case bad.Stage == yaml.ReaderStage: // has only an offset
+	case bad.Stage == yaml.ReaderStage: // reader errors have a byte offset but no line number
 		line = 1 + bytes.Count(data[:min(bad.Mark.Index, len(data))], []byte("\n"))
 	case bad.ContextMsg != "" && !strings.HasPrefix(bad.ContextMsg, "while parsing a block"):
 		line = bad.ContextMark.Line
 	}
+
 	last := 1 + bytes.Count(bytes.TrimRight(data, " \t\r\n"), []byte("\n"))
-	return min(line, last) // the library can report the line after the last one
+	return min(line, last) // the YAML library can report a line past the end of the file
 }
 
-// unpaired returns the first line with an odd number of quotes, or 0.
+// unpairedQuoteLine returns the number of the first line with an odd count of double quotes, or 0 if there is none.
 func unpaired(data []byte) int {
 	n := 0
 	for line := range bytes.Lines(data) {
@@ -72,7 +77,7 @@ func unpaired(data []byte) int {
 	return 0
 }
 
-// split returns the content before a line of the file, and the line. The first has number 1.
+// splitAtLine returns the line with the given number, and all data before that line. Line numbers start at 1.
 func split(data []byte, number int) (before, line []byte) {
 	n, end := 0, 0
 	for line := range bytes.Lines(data) {
@@ -84,7 +89,7 @@ func split(data []byte, number int) (before, line []byte) {
 	return data, nil
 }
 
-// syntaxError returns the first error of the YAML library. It is empty if the content is valid.
+// syntaxError returns the first YAML syntax error in data, or the zero value if data is valid.
 func syntaxError(data []byte) yaml.LoadError {
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	for {

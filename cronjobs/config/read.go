@@ -20,39 +20,44 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// Kind is the kind of a [Reference].
+// Kind is the type of thing that a [Reference] points to.
 type Kind string
 
 // Kinds of reference.
 const (
 	Variable   Kind = "variable"    // environment variable
-	SecretFile Kind = "secret file" // a file that contains the value of a key, as for passwordFile
-	PlainFile  Kind = "file"        // a file that is opened later: certificates, identities, keys
-	Literal    Kind = "literal"     // not a reference: Name is a key whose secret is written in the configuration itself
+	SecretFile Kind = "secret file" // a file that contains a secret, such as a passwordFile
+	PlainFile  Kind = "file"        // a file that is opened later, such as a certificate or a key
+
+	// Literal marks a secret that is written in plain text in the configuration. [Reference.Name] is the YAML key of the secret.
+	Literal Kind = "literal"
 )
 
 // Reference is a variable or a file that the configuration refers to.
 type Reference struct {
 	Kind Kind
 	Name string // name of the variable, or path of the file
-	Line int    // first line that refers to it
+	Line int    // line of the first use
 }
 
-// Options provide the configuration and everything it refers to.
+// Options control how [Read] loads the configuration and the files and variables that it refers to.
 type Options struct {
-	// ReadConfig reads the file itself; default: from the disk, up to 16 MiB.
+	// ReadConfig reads the configuration file. The default reads up to 16 MiB from disk.
 	ReadConfig func(name string) ([]byte, error)
-	// ReadFile reads files that hold a secret, each once; default: from the disk, up to 16 MiB. Only the first
-	// line is used.
+
+	// ReadFile reads a file that holds a secret. It is called once per file, and only the first line of the result is
+	// used. The default reads up to 16 MiB from disk.
 	ReadFile func(name string) ([]byte, error)
-	// LookupEnv finds a variable for ${NAME}; default os.LookupEnv.
+
+	// LookupEnv resolves the variable in ${NAME}. The default is [os.LookupEnv].
 	LookupEnv func(name string) (string, bool)
-	// Run limits the result to the clusters of a single run, and to their keys that it uses; nil for the whole file.
+
+	// Run limits the result to the clusters and settings that a single job run needs. If it is nil, the whole file is read.
 	Run *Run
 }
 
-// WithoutSecrets returns the options for a host that does not have the secrets: [Placeholder] is the value of each variable
-// and the content of each file. [File.References] still returns all references.
+// WithoutSecrets returns options for reading a configuration on a host that lacks its secrets. Every variable and every
+// secret file reads as [Placeholder]. [File.References] still returns all references.
 func WithoutSecrets() Options {
 	return Options{
 		ReadFile:  func(string) ([]byte, error) { return []byte(Placeholder), nil },
@@ -60,31 +65,38 @@ func WithoutSecrets() Options {
 	}
 }
 
-// Read reads and checks a file. An invalid file returns [Errors]. Relative paths in the file are
-// relative to its directory.
+// Read reads and validates a configuration file. If the file is invalid, the error has type [Errors]. Relative paths in
+// the file are resolved against the file's directory.
 func Read(path string, o Options) (*File, error) {
 	if o.ReadConfig == nil {
 		o.ReadConfig = textfile.Read
 	}
+
 	data, err := o.ReadConfig(path)
 	if err != nil {
 		const fix = "check --config or ETCDHA_CONFIG, and the permissions of the file"
 		return nil, Errors{{File: path, What: "cannot read the file: " + reason(err), Fix: fix}}
 	}
+
 	return read(path, data, o)
 }
 
-// reader reads one file.
+// reader holds the state for reading one configuration file, and collects the errors.
 type reader struct {
 	path   string
 	o      Options
-	scope  *scope // nil: the whole file
+	scope  *scope // nil if the whole file is read
 	errors Errors
 
-	values     map[any][]value   // what was read into a field, by its address; several for a list
-	stores     []Store           // all stores of the file
-	references map[Reference]int // first line by reference, whose own Line is 0
-	// Contents of files and schedules that several clusters share are read once.
+	// values maps the address of each Go field to the YAML values that were read into it. Only lists have more than one value.
+	values map[any][]value
+
+	stores []Store // all stores that the file defines
+
+	// references maps each reference to the line of its first use. The Line field of the map keys is always 0.
+	references map[Reference]int
+
+	// contents and schedules are caches, so that secret files and schedules that clusters share are read only once.
 	contents  map[string]content
 	schedules map[scheduleKey]parsed
 }
@@ -100,7 +112,7 @@ type parsed struct {
 	err      error
 }
 
-// withDefaults fills in the functions that read secrets.
+// withDefaults sets ReadFile and LookupEnv to their defaults if they are nil.
 func (o Options) withDefaults() Options {
 	if o.ReadFile == nil {
 		o.ReadFile = textfile.Read
@@ -119,15 +131,18 @@ func read(path string, data []byte, o Options) (*File, error) {
 	return readPart(path, data, o, nil)
 }
 
+// readPart reads the part of the configuration that s selects. If s is nil, it reads the whole configuration.
 func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
 	r := &reader{
 		path: path, o: o, scope: s, values: make(map[any][]value), references: make(map[Reference]int),
 		contents: make(map[string]content), schedules: make(map[scheduleKey]parsed),
 	}
+
 	var file *File
 	if root := r.parse(data); root != nil {
 		file = r.file(entry{line: root.Line, node: root})
 	}
+
 	if len(r.errors) > 0 {
 		if valid := asBefore(data); valid != nil {
 			file, err := readPart(path, valid, o, s)
@@ -135,15 +150,18 @@ func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
 		}
 		return nil, r.errors.inOrder()
 	}
+
 	file.references = r.inOrder()
 	return file, nil
 }
 
-// asBefore returns a file that earlier versions accepted, although it is not valid YAML, as valid YAML, and else nil.
+// convertLegacyYAML converts invalid YAML that earlier etcdha versions accepted into valid YAML. It returns nil if data
+// is already valid or cannot be converted.
 func asBefore(data []byte) []byte {
 	if syntaxError(data).Message == "" {
 		return nil
 	}
+
 	valid, ok := yaml3.Valid(data)
 	if !ok || syntaxError(valid).Message != "" {
 		return nil
@@ -151,7 +169,8 @@ func asBefore(data []byte) []byte {
 	return valid
 }
 
-// withoutLines removes the lines of the errors, which are not those of the user's file.
+// withoutLines clears the line numbers in err. It is used after convertLegacyYAML, whose output has different line
+// numbers than the user's file.
 func withoutLines(err error) error {
 	errs, _ := errors.AsType[Errors](err)
 	for _, e := range errs {
@@ -160,9 +179,11 @@ func withoutLines(err error) error {
 	return err
 }
 
-// parse returns the only document of the file, which is a mapping, or nil.
+// parse returns the top-level YAML mapping of the file. If there is no such mapping, it reports an error and returns
+// nil. A second YAML document is also an error.
 func (r *reader) parse(data []byte) *yaml.Node {
 	const example = "see etcdha's example configuration"
+
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	var first, second yaml.Node
 	err := decoder.Decode(&first)
@@ -174,11 +195,13 @@ func (r *reader) parse(data []byte) *yaml.Node {
 		r.malformed(data)
 		return nil
 	}
+
 	if err = decoder.Decode(&second); err == nil {
 		r.fail(second.Line, "a second YAML document begins here", "remove the ---: a file holds one configuration")
 	} else if !errors.Is(err, io.EOF) {
 		r.malformed(data)
 	}
+
 	root := resolved(first.Content[0])
 	if root.Kind == yaml.ScalarNode && root.Tag == "!!null" {
 		r.fail(0, "the file is empty", example)
@@ -188,6 +211,7 @@ func (r *reader) parse(data []byte) *yaml.Node {
 		r.fail(root.Line, "the file must begin with a key such as clusters:", example)
 		return nil
 	}
+
 	return root
 }
 
@@ -195,7 +219,7 @@ func (r *reader) fail(line int, what, fix string) {
 	r.errors = append(r.errors, &Error{File: r.path, Line: line, What: what, Fix: fix})
 }
 
-// refer records a reference.
+// recordReference records that the configuration uses a variable or file. For repeated uses, it keeps the lowest line number.
 func (r *reader) refer(kind Kind, name string, line int) {
 	ref := Reference{Kind: kind, Name: name}
 	if known, ok := r.references[ref]; !ok || line < known {
@@ -203,19 +227,21 @@ func (r *reader) refer(kind Kind, name string, line int) {
 	}
 }
 
-// secretKeys matches the keys with secret values, as SECTION.KEY. The Helm chart has the same expression, made by:
-// go test ./cronjobs/config -args -update
+// secretKeys matches the keys whose values are secret, in the form SECTION.KEY. The Helm chart contains a copy of this
+// expression. To update the copy, run:
+//
+//	go test ./cronjobs/config -args -update
 var secretKeys = regexp.MustCompile(`(?i)(password|secret|token|` + secretStoreKeys() + `|webhooks?[.]url|[.]pingurl|headers[.].*(auth|cookie|key|secret|token).*)$`)
 
-// literal records a secret that is written in the file itself. The key is SECTION.KEY.
+// recordLiteral records a [Literal] reference if v is a secret in plain text. key has the form SECTION.KEY.
 func (r *reader) literal(key string, v value) {
 	if secretKeys.MatchString(key) && v.given() && !strings.Contains(v.raw, "${") {
 		r.refer(Literal, v.path, v.line)
 	}
 }
 
-// References returns the references of the file without duplicates, ordered by line. References in
-// defaults that every cluster overrides are omitted.
+// References returns the variables and files that the configuration uses, ordered by line and without duplicates. A
+// reference in the "defaults" section is omitted if every cluster overrides it.
 func (f *File) References() []Reference { return f.references }
 
 func (r *reader) inOrder() []Reference {
@@ -224,13 +250,14 @@ func (r *reader) inOrder() []Reference {
 		ref.Line = line
 		all = append(all, ref)
 	}
+
 	slices.SortFunc(all, func(a, b Reference) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 	})
 	return all
 }
 
-// inDir returns a path relative to the directory of the configuration, unless it is absolute.
+// inDir resolves a relative path against the directory of the configuration file. An absolute path is only cleaned.
 func (r *reader) inDir(name string) string {
 	if filepath.IsAbs(name) {
 		return filepath.Clean(name)
@@ -238,7 +265,7 @@ func (r *reader) inDir(name string) string {
 	return filepath.Join(filepath.Dir(r.path), name)
 }
 
-// reason returns the error of the system without the path, which the message already has.
+// reason returns the text of a file system error without the path. The caller's message already names the file.
 func reason(err error) string {
 	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		return p.Err.Error()

@@ -11,26 +11,28 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// Run is a single run of one job. It needs only some of the variables and files of a configuration, so that its
-// process does not have to be given the others: see [Unused].
+// Run describes a single run of one job. Such a run reads only the variables and files that the job needs, so its
+// process does not need access to all secrets. See [Unused].
 type Run struct {
 	Job      jobname.Name
-	Clusters []string // none: all that have the job
+	Clusters []string // if empty, all clusters that schedule the job
 }
 
-// etcdJobs connect to etcd, if only for the lock.
+// etcdJobs lists the jobs that connect to etcd. Some of them connect only to take the lock.
 var etcdJobs = slices.DeleteFunc(slices.Clone(jobname.All), func(job jobname.Name) bool {
 	return job == jobname.Verify || job == jobname.VerifySample || job == jobname.VerifyForeign
 })
 
-// usedBy has the keys of a cluster that only some jobs use.
+// usedBy maps cluster keys to the jobs that need them. Keys that are not listed are read for every job.
+//
+// The snapshot job needs identityFiles because it reads each new backup back from the store.
 var usedBy = map[string][]jobname.Name{
 	"files":                      {jobname.Snapshot},
 	"dataDir":                    {jobname.Snapshot},
 	"encryption.recipients":      {jobname.Snapshot},
 	"encryption.recipientsFiles": {jobname.Snapshot},
 	"encryption.signKeyFile":     {jobname.Snapshot},
-	"encryption.identityFiles":   {jobname.Snapshot, jobname.Verify, jobname.Rehearse, jobname.Audit, jobname.VerifyForeign}, // a snapshot reads its backup back
+	"encryption.identityFiles":   {jobname.Snapshot, jobname.Verify, jobname.Rehearse, jobname.Audit, jobname.VerifyForeign},
 	"audit.kubeconfigFile":       {jobname.Audit},
 	"tls.caFile":                 etcdJobs,
 	"tls.certFile":               etcdJobs,
@@ -38,30 +40,35 @@ var usedBy = map[string][]jobname.Name{
 	"auth":                       etcdJobs,
 }
 
-// Unused returns the keys of a cluster, as KEY or SECTION.KEY, that a [Run] of a job does not read. A run also skips the section
-// server, other clusters, the stores that only they use, and the pings of other jobs.
+// Unused returns the cluster keys that a [Run] of the job does not read, in the form KEY or SECTION.KEY.
+//
+// A Run also skips the "server" section, the clusters that it does not select, the stores that no selected cluster
+// uses, and the ping URLs of other jobs.
 func Unused(job jobname.Name) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(usedBy)), func(key string) bool { return slices.Contains(usedBy[key], job) })
 }
 
-// scope is the part of a file that is read for a run.
+// scope selects the part of a configuration that is read for a [Run].
 type scope struct {
 	job      jobname.Name
 	unused   []string
-	clusters []bool // by their position
+	clusters []bool // clusters[i] is true if cluster i of the file is selected
 	stores   []string
 }
 
-// readRun checks the whole file without the secrets that are missing, and then reads the part for the run.
+// readRun reads the configuration for o.Run in two passes. The first pass validates the whole file, with placeholders
+// for missing secrets. The second pass reads only the part that the run needs.
 func readRun(path string, data []byte, o Options) (*File, error) {
 	if !slices.Contains(jobname.All, o.Run.Job) {
 		return nil, fail.WithHint(fail.Usagef("--once %q: there is no such job", o.Run.Job), "one of %s", jobList())
 	}
+
 	o.ReadFile = readOnce(o.ReadFile)
 	whole, err := readPart(path, data, o.OrPlaceholders(), nil)
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := o.Run.scope(whole)
 	if err != nil {
 		return nil, err
@@ -70,11 +77,12 @@ func readRun(path string, data []byte, o Options) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	part.HostCluster = whole.HostCluster
 	return part, nil
 }
 
-// readOnce remembers the contents of files, since a pipe cannot be read again.
+// readOnce wraps read with a cache, because a secret file may be a pipe, which can be read only once.
 func readOnce(read func(string) ([]byte, error)) func(string) ([]byte, error) {
 	known := make(map[string]func() ([]byte, error))
 	return func(name string) ([]byte, error) {
@@ -85,8 +93,7 @@ func readOnce(read func(string) ([]byte, error)) func(string) ([]byte, error) {
 	}
 }
 
-// OrPlaceholders returns the same options, except that [Placeholder] replaces each secret file and each variable that is
-// missing or empty.
+// OrPlaceholders returns a copy of o in which missing or empty secret files and variables read as [Placeholder].
 func (o Options) OrPlaceholders() Options {
 	strict := o.withDefaults()
 
@@ -114,6 +121,7 @@ func (r *Run) scope(f *File) (*scope, error) {
 			return nil, fail.WithHint(fail.Usagef("cluster %s has no job %s", c.Name, r.Job),
 				"add a schedule for the job under the jobs key in %s", f.Path)
 		}
+
 		chosen := named || len(r.Clusters) == 0 && c.Has(r.Job)
 		all, s.clusters = append(all, c.Name), append(s.clusters, chosen)
 		for _, store := range append(slices.Clone(c.Stores), c.Foreign.Store) {
@@ -122,6 +130,7 @@ func (r *Run) scope(f *File) (*scope, error) {
 			}
 		}
 	}
+
 	for _, name := range r.Clusters {
 		if !slices.Contains(all, name) {
 			return nil, fail.WithHint(fail.Usagef("no cluster %s in %s", name, f.Path), "it has: %s", strings.Join(all, ", "))
@@ -131,6 +140,7 @@ func (r *Run) scope(f *File) (*scope, error) {
 		return nil, fail.WithHint(fail.Usagef("no cluster in %s has the job %s", f.Path, r.Job),
 			"add a schedule for the job under the jobs key")
 	}
+
 	return s, nil
 }
 
@@ -142,7 +152,7 @@ func jobList() string {
 	return strings.Join(names, ", ")
 }
 
-// omits reports whether a key of a mapping is outside of the scope. A nil scope is the whole file.
+// omits reports whether the given key of m is outside the scope and must be skipped. A nil scope omits nothing.
 func (s *scope) omits(m *mapping, of *shape, key string) bool {
 	switch {
 	case s == nil:

@@ -12,20 +12,25 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// mapping is a mapping of the file.
+// mapping is a YAML mapping of the configuration, indexed by key.
 type mapping struct {
-	path       string
-	line       int
-	entries    map[string]entry
-	order      []string // keys in the order of the file
-	misspelt   []string // keys that were probably meant by unknown ones; not reported as missing
-	unreadable bool     // an error was reported for a part of it; missing keys are not reported
+	path    string
+	line    int
+	entries map[string]entry
+	order   []string // keys in the order in which they appear in the file
+
+	// misspelled lists the valid keys that the user seems to have misspelled. They are not also reported as missing.
+	misspelt []string
+
+	// unreadable is true if part of the mapping could not be read. It suppresses follow-up errors about missing keys.
+	unreadable bool
 }
 
-// section is a section of the file, followed by that of the defaults, which it overrides key by key.
+// section is a list of mappings in which keys are looked up in order. For a cluster, its own mapping comes first,
+// followed by the corresponding mapping under "defaults".
 type section []*mapping
 
-// fill reads the keys of a section into the fields to which they are bound.
+// fill reads each key of s into its Go field, and reports an error for each required key that is missing.
 func (r *reader) fill(s *shape, from section) {
 	for _, k := range s.keys {
 		if k.read != nil && !k.read(r, from) && k.example != "" {
@@ -34,7 +39,7 @@ func (r *reader) fill(s *shape, from section) {
 	}
 }
 
-// missing reports a required key without a value, unless another error explains it.
+// reportMissing reports that a required key is missing or empty, unless an earlier error already explains why.
 func (r *reader) missing(from section, name, example string) {
 	fix := "write for example " + name + ": " + example
 	if e, ok := from.entry(name); ok {
@@ -44,8 +49,8 @@ func (r *reader) missing(from section, name, example string) {
 	}
 }
 
-// at returns the value from which a field was read, for the errors of checks. It is not given if the key is missing or "".
-// For a list, it is the first one.
+// valueOf returns the YAML value that was read into a field, so that an error can point to its line. For a list, it
+// returns the first item. The text of the result is empty if the key was missing or empty.
 func (r *reader) at(field any) value {
 	if all := r.values[field]; len(all) > 0 {
 		return all[0]
@@ -53,7 +58,7 @@ func (r *reader) at(field any) value {
 	return value{}
 }
 
-// entry returns the entry of the section itself, or else of the defaults.
+// entry looks up a key in the section's own mapping first, and then in the defaults.
 func (s section) entry(name string) (entry, bool) {
 	for _, m := range s {
 		if e, ok := m.entries[name]; ok {
@@ -63,7 +68,8 @@ func (s section) entry(name string) (entry, bool) {
 	return entry{}, false
 }
 
-// below returns the section below a key, with that of the defaults. It is empty if neither has the key.
+// below returns the section that is nested under the named key, including its defaults. The result is empty if the key
+// is missing.
 func (r *reader) below(from section, name string, s *shape) section {
 	var all section
 	for _, m := range from {
@@ -74,10 +80,11 @@ func (r *reader) below(from section, name string, s *shape) section {
 	return all
 }
 
-// mapping reads the mapping of an entry. An entry of another type is reported, and gives an empty mapping. Without a shape,
-// it can have any keys.
+// mapping reads e as a YAML mapping with the keys of s. If s is nil, any key is allowed. If e is not a mapping, an
+// error is reported and the result is empty.
 func (r *reader) mapping(s *shape, path string, e entry) *mapping {
 	m := &mapping{path: path, line: e.line, entries: make(map[string]entry)}
+
 	n := resolved(e.node)
 	if !r.untagged(n, cmp.Or(path, "the file")) {
 		m.unreadable = true
@@ -88,6 +95,7 @@ func (r *reader) mapping(s *shape, path string, e entry) *mapping {
 		m.unreadable = true
 		return m
 	}
+
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		r.add(m, s, n.Content[i], n.Content[i+1])
 	}
@@ -106,9 +114,11 @@ func (s *shape) mappingFix(n *yaml.Node) string {
 	return "add the section's settings below it: " + strings.Join(s.names(), ", ")
 }
 
+// add validates a key and adds it to m. Keys outside the reader's scope are skipped.
 func (r *reader) add(m *mapping, s *shape, key, node *yaml.Node) {
 	key = resolved(key)
 	where := m.below(key.Value)
+
 	switch {
 	case key.Kind != yaml.ScalarNode:
 		r.fail(key.Line, m.at("a key must be text, not a mapping or a list"), "quote a key that begins with { or [")
@@ -127,7 +137,7 @@ func (r *reader) add(m *mapping, s *shape, key, node *yaml.Node) {
 	}
 }
 
-// at puts the path of the mapping in front of a message.
+// withPath prefixes an error message with the path of the mapping.
 func (m *mapping) at(what string) string {
 	if m.path == "" {
 		return what
@@ -135,6 +145,7 @@ func (m *mapping) at(what string) string {
 	return m.path + ": " + what
 }
 
+// pathOf returns the dotted path of a key in m, for use in error messages.
 func (m *mapping) below(name string) string {
 	if storage.CheckElement(name) != nil {
 		name = strconv.Quote(name)
@@ -145,13 +156,14 @@ func (m *mapping) below(name string) string {
 	return m.path + "." + name
 }
 
-// sections returns the mappings of a list, and reports whether it has any. Another type is an error.
+// sections reads e as a list of mappings, and reports an error if e is not a list. The bool is false only for an empty list.
 func (r *reader) sections(e entry, s *shape) ([]*mapping, bool) {
 	n := resolved(e.node)
 	if n.Kind != yaml.SequenceNode {
 		r.fail(n.Line, e.path+": must be a list", "begin each entry with - name: NAME")
 		return nil, true
 	}
+
 	var all []*mapping
 	for i, item := range n.Content {
 		path := fmt.Sprintf("%s[%d]", e.path, i)
@@ -163,7 +175,7 @@ func (r *reader) sections(e entry, s *shape) ([]*mapping, bool) {
 	return all, len(all) > 0
 }
 
-// nameOf returns the value of the key name, if it is a valid name.
+// nameOf returns the value of the "name" key in n, or "" if the name is missing or invalid.
 func nameOf(n *yaml.Node) string {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		if name := n.Content[i+1].Value; n.Content[i].Value == "name" && storage.CheckElement(name) == nil {

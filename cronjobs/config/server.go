@@ -12,14 +12,17 @@ import (
 	socket "github.com/etcdha/etcdha/internal/listen"
 )
 
-// Server configures where the page, metrics and health are served: over TLS, with a
-// self-signed certificate if none is given, or on a Unix socket.
+// Server configures the HTTP server for the status page, metrics and health checks. The server uses either TLS or a
+// Unix socket. If no certificate is configured, TLS uses a self-signed certificate.
 type Server struct {
-	Listen            string // HOST:PORT or unix:///PATH; "" starts no server
+	Listen            string // HOST:PORT, unix:///PATH, or "" to disable the server
 	CertFile, KeyFile string
-	TokenFile         string // beyond loopback, this or ClientCAFile is required
-	ClientCAFile      string
-	Line              int
+
+	// TokenFile holds the token that clients must send. A non-loopback address requires TokenFile or ClientCAFile.
+	TokenFile string
+
+	ClientCAFile string
+	Line         int
 }
 
 func (s *Server) shape() *shape {
@@ -37,10 +40,12 @@ func (s *Server) shape() *shape {
 
 func (r *reader) checkServer(s *Server) {
 	r.pair(&s.CertFile, &s.KeyFile)
+
 	listen := r.at(&s.Listen)
 	if !listen.checkable() {
 		return
 	}
+
 	if path, ok := strings.CutPrefix(listen.text, socket.UnixScheme); ok {
 		r.checkSocket(s, listen, path)
 	} else {
@@ -54,6 +59,7 @@ func (r *reader) checkSocket(s *Server, listen value, path string) {
 	} else if err := socket.CheckPath(path); err != nil {
 		r.wrong(listen, "the socket path is too long", fail.Hint(err))
 	}
+
 	for _, file := range []*string{&s.CertFile, &s.KeyFile, &s.ClientCAFile} {
 		if v := r.at(file); v.given() {
 			r.wrong(v, "a Unix socket does not use TLS", "remove this setting; only the daemon's user can connect to the socket")
@@ -76,8 +82,8 @@ func (r *reader) checkAddress(s *Server, listen value) {
 	}
 }
 
-// HostPort splits Listen, unless it is a socket. An invalid port is returned as 0. The error is that
-// of [net.SplitHostPort].
+// HostPort splits Listen into host and port. It does not apply to Unix sockets. An invalid port is returned as 0. Any
+// error comes from [net.SplitHostPort].
 func (s Server) HostPort() (host string, port int, err error) {
 	host, text, err := net.SplitHostPort(s.Listen)
 	number, bad := strconv.ParseUint(text, 10, 16)
@@ -93,7 +99,7 @@ func IsLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// pair requires that both certFile and keyFile are set, or neither.
+// checkKeyPair reports an error if only one of certFile and keyFile is set.
 func (r *reader) pair(certFile, keyFile *string) {
 	switch cert, key := r.at(certFile), r.at(keyFile); {
 	case cert.given() && !key.given():
