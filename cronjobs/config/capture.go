@@ -80,7 +80,8 @@ func (r *reader) capturedStores(c *Cluster, from section, wanted []value) []stri
 		}
 	}
 
-	return slices.DeleteFunc(c.storeNames(), func(name string) bool {
+	isUnwanted := func(name string) bool {
 		return !slices.ContainsFunc(wanted, func(v value) bool { return v.text == name })
-	})
+	}
+	return slices.DeleteFunc(c.storeNames(), isUnwanted)
 }

@@ -80,7 +80,8 @@ func (c *Cluster) Has(job jobname.Name) bool {
 const clusterShape = "a cluster"
 
 func (c *Cluster) shape() *shape {
-	c.SnapshotFrom, c.Sample = "auto", defaultSample
+	c.SnapshotFrom = "auto"
+	c.Sample = defaultSample
 
 	return &shape{clusterShape, []key{
 		nameKey(&c.Name, "production"),
@@ -183,8 +184,9 @@ const defaultsShape = "defaults"
 
 // defaults returns the shape of the "defaults" section, which accepts every cluster key that clusters can share.
 func defaults() *shape {
-	own := []string{"name", "endpoints", "local", "files", "foreign"}
-	return &shape{defaultsShape, slices.DeleteFunc(new(Cluster).shape().keys, func(k key) bool { return slices.Contains(own, k.name) })}
+	perCluster := []string{"name", "endpoints", "local", "files", "foreign"}
+	isPerCluster := func(k key) bool { return slices.Contains(perCluster, k.name) }
+	return &shape{defaultsShape, slices.DeleteFunc(new(Cluster).shape().keys, isPerCluster)}
 }
 
 func (r *reader) checkEndpoint(v value, insecure bool) {

@@ -67,7 +67,8 @@ func (c *Cluster) endpoints() key {
 }
 
 func (r *reader) checkForeign(c *Cluster) {
-	store, scheduled := r.at(&c.Foreign.Store), c.Has(jobname.VerifyForeign)
+	store := r.at(&c.Foreign.Store)
+	scheduled := c.Has(jobname.VerifyForeign)
 	needsMembers := len(c.Jobs) > 1 || len(c.Capture) > 0 || c.Local != ""
 
 	switch {

@@ -116,11 +116,13 @@ func (s *shape) nearest(name string) string {
 // nearest returns the element of names that is most similar to given, or "" if none is similar enough.
 func nearest(given string, names []string) string {
 	// Allow an edit distance of 40% of the length, but at least 1.
-	best, found := max(1, len(given)*2/5), ""
+	best := max(1, len(given)*2/5)
+	found := ""
 
 	for _, name := range names {
 		if d := smetrics.WagnerFischer(normalized(given), normalized(name), 1, 1, 1); d <= best && (found == "" || d < best) {
-			best, found = d, name
+			best = d
+			found = name
 		}
 	}
 	return found

@@ -32,7 +32,8 @@ func (r *reader) malformed(data []byte) {
 	case open.ContextMsg == quoted || bad.ContextMsg == quoted:
 		line = cmp.Or(unpaired(data), line)
 	case open.Message != "" && strings.Contains(bad.Message, aKey):
-		bad, line = open, min(lineOf(before, open), line-1)
+		bad = open
+		line = min(lineOf(before, open), line-1)
 	}
 
 	_, text := split(data, line)
@@ -70,7 +71,8 @@ func lineOf(data []byte, bad yaml.LoadError) int {
 func unpaired(data []byte) int {
 	n := 0
 	for line := range bytes.Lines(data) {
-		if n++; bytes.Count(line, []byte(`"`))%2 == 1 {
+		n++
+		if bytes.Count(line, []byte(`"`))%2 == 1 {
 			return n
 		}
 	}
@@ -79,9 +81,11 @@ func unpaired(data []byte) int {
 
 // splitAtLine returns the line with the given number, and all data before that line. Line numbers start at 1.
 func split(data []byte, number int) (before, line []byte) {
-	n, end := 0, 0
+	n := 0
+	end := 0
 	for line := range bytes.Lines(data) {
-		if n++; n == number {
+		n++
+		if n == number {
 			return data[:end], line
 		}
 		end += len(line)

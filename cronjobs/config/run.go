@@ -45,7 +45,9 @@ var usedBy = map[string][]jobname.Name{
 // A Run also skips the "server" section, the clusters that it does not select, the stores that no selected cluster
 // uses, and the ping URLs of other jobs.
 func Unused(job jobname.Name) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(usedBy)), func(key string) bool { return slices.Contains(usedBy[key], job) })
+	keys := slices.Sorted(maps.Keys(usedBy))
+	isUsed := func(key string) bool { return slices.Contains(usedBy[key], job) }
+	return slices.DeleteFunc(keys, isUsed)
 }
 
 // scope selects the part of a configuration that is read for a [Run].
@@ -123,7 +125,8 @@ func (r *Run) scope(f *File) (*scope, error) {
 		}
 
 		chosen := named || len(r.Clusters) == 0 && c.Has(r.Job)
-		all, s.clusters = append(all, c.Name), append(s.clusters, chosen)
+		all = append(all, c.Name)
+		s.clusters = append(s.clusters, chosen)
 		for _, store := range append(slices.Clone(c.Stores), c.Foreign.Store) {
 			if chosen {
 				s.stores = append(s.stores, store.Name)
