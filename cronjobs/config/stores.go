@@ -13,20 +13,24 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// Store is a store that clusters can use.
+// Store is the configuration of a directory or bucket that holds backups.
 type Store struct {
 	Name string
-	URL  string // as for --store
-	// AccessKey and SecretKey are for S3. Without them the SDK looks for credentials itself.
+	URL  string // same syntax as the --store flag
+
+	// AccessKey, SecretKey and SessionToken are S3 credentials. If they are empty, the SDK looks for credentials itself.
 	AccessKey               string
 	SecretKey, SessionToken Secret
-	// Others has the secrets of other kinds of store, in one text, so that stores can be compared. See [Store.Secrets].
+
+	// Others holds the credentials of stores other than S3. They are encoded in one string, so that Store values stay
+	// comparable. Use [Store.Secrets] to decode them.
 	Others Secret
-	// Keep has the retention rules of the store, or the zero value if it has none. See [Cluster.KeepIn].
+
+	// Keep is the store's own retention policy, or the zero value if it has none. See [Cluster.KeepIn].
 	Keep retention.Policy
 }
 
-// Secrets returns the credentials of the store that are set, for [storage.OpenOptions].
+// Secrets returns the store's non-empty credentials by name, in the form that [storage.OpenOptions] expects.
 func (s Store) Secrets() map[string]string {
 	all := make(map[string]string)
 	for name, field := range s.secretFields() {
@@ -37,15 +41,16 @@ func (s Store) Secrets() map[string]string {
 	return all
 }
 
-// ownFields returns the secrets that have a field of their own.
+// ownFields returns pointers to the S3 credential fields of s, by secret name.
 func (s *Store) ownFields() map[string]*string {
 	return map[string]*string{"accessKey": &s.AccessKey, "secretKey": (*string)(&s.SecretKey), "sessionToken": (*string)(&s.SessionToken)}
 }
 
-// secretFields returns a field for each secret of each kind of store. [Store.setOthers] stores the fields that are copies.
+// secretFields returns a pointer to the value of every possible store secret, by name. Secrets that are encoded in
+// s.Others are copies; call [Store.setOthers] to write them back.
 func (s *Store) secretFields() map[string]*string {
 	fields := s.ownFields()
-	others, _ := url.ParseQuery(s.Others.Reveal()) // setOthers has encoded it
+	others, _ := url.ParseQuery(s.Others.Reveal()) // cannot fail, because setOthers encoded the string
 	for _, secret := range storeSecrets() {
 		if fields[secret.Name] == nil {
 			fields[secret.Name] = new(others.Get(secret.Name))
@@ -54,6 +59,7 @@ func (s *Store) secretFields() map[string]*string {
 	return fields
 }
 
+// setOthers encodes the secrets that have no dedicated field into s.Others.
 func (s *Store) setOthers(fields map[string]*string) {
 	own, others := s.ownFields(), make(url.Values)
 	for name, field := range fields {
@@ -64,7 +70,7 @@ func (s *Store) setOthers(fields map[string]*string) {
 	s.Others = Secret(others.Encode())
 }
 
-// storeSecrets returns the secrets of all kinds of store.
+// storeSecrets returns the secrets that the storage backends define.
 func storeSecrets() []storage.Secret {
 	var all []storage.Secret
 	for _, kind := range kinds.All {
@@ -73,7 +79,7 @@ func storeSecrets() []storage.Secret {
 	return all
 }
 
-// secretStoreKeys returns the keys of a store that must not be in plain text, as a part of secretKeys.
+// secretStoreKeys returns a regular expression that matches the store settings that must not be written in plain text.
 func secretStoreKeys() string {
 	var names []string
 	for _, secret := range storeSecrets() {
@@ -91,6 +97,7 @@ func (s *Store) shape() *shape { return s.shapeWith(s.secretFields()) }
 func (s *Store) shapeWith(secrets map[string]*string) *shape {
 	address := text("url", &s.URL, asWritten)
 	address.example = "s3://backups/etcd?region=eu-central-1"
+
 	keys := []key{address, s.keepKey()}
 	for _, s := range storeSecrets() {
 		if s.File {
@@ -107,16 +114,19 @@ func (r *reader) storesByName(from section) []Store {
 	if !ok {
 		return nil
 	}
+
 	var all []Store
 	m := r.mapping(nil, e.path, e)
 	for _, name := range m.order {
 		e := m.entries[name]
 		r.checkName(value{path: e.path, line: e.line, text: name})
+
 		store := &Store{Name: name}
 		secrets := store.secretFields()
 		s := store.shapeWith(secrets)
 		r.fill(s, section{r.mapping(s, e.path, e)})
 		store.setOthers(secrets)
+
 		r.checkStore(store, func(name string) value { return r.at(secrets[name]) })
 		all = append(all, *store)
 	}
@@ -129,16 +139,20 @@ func (r *reader) checkName(v value) {
 	}
 }
 
-// checkStore gets the value of each secret from at.
+// checkStore validates the URL and the credentials of a store. secretValue returns the configured value of the named secret.
 func (r *reader) checkStore(store *Store, at func(name string) value) {
 	if address := r.at(&store.URL); address.checkable() {
 		r.checkURL(store, address)
 	}
+
+	// The backend is unknown if the URL is an unresolved variable, which could expand to any URL.
 	own, _, known := kinds.Find(store.URL)
-	known = known && store.URL != "" && (own.Name != "" || !strings.Contains(store.URL, Placeholder)) // a variable can be any URL
+	known = known && store.URL != "" && (own.Name != "" || !strings.Contains(store.URL, Placeholder))
+
 	for _, kind := range kinds.All {
 		given := slices.DeleteFunc(slices.Clone(kind.Credentials.Secrets), func(s storage.Secret) bool { return !at(s.Name).given() })
 		lacking := slices.IndexFunc(given, func(s storage.Secret) bool { return s.Needs != "" && !at(s.Needs).given() })
+
 		switch {
 		case len(given) == 0:
 		case known && store.IsDirectory():
@@ -153,35 +167,39 @@ func (r *reader) checkStore(store *Store, at func(name string) value) {
 	}
 }
 
-// checkURL makes the files in the URL of a store absolute.
+// checkURL validates the URL of a store. It also resolves relative paths in the URL against the directory of the configuration.
 func (r *reader) checkURL(store *Store, address value) {
 	if err := kinds.CheckPlace(address.text, r.inDir("")); err != nil {
 		r.wrong(address, err.Error(), fail.Hint(err))
 		return
 	}
+
 	kind, u, ok := kinds.Find(address.text)
 	if !ok {
 		r.wrong(address, "must be a directory or a store URL",
 			"use a directory path, or a URL such as s3://backups/etcd?region=eu-central-1")
 		return
 	}
+
 	switch _, _, err := kind.Parse(u); {
 	case err != nil:
 		r.wrong(address, err.Error(), cmp.Or(fail.Hint(err), "write for example "+kind.Example))
 	case !strings.Contains(address.text, "://"):
 		store.URL = r.inDir(address.text)
 		if strings.Contains(store.URL, ":") && !filepath.IsAbs(store.URL) {
-			store.URL = "./" + store.URL // without it, a new directory 12:30 would be refused as a place of another tool
+			// Without "./", a new directory such as 12:30 would be mistaken for another tool's remote:path syntax.
+			store.URL = "./" + store.URL
 		}
 	default:
 		store.URL = r.withCAFile(address, u)
 	}
 }
 
-// IsDirectory reports whether the store is a directory of the host.
+// IsDirectory reports whether the store is a directory on this host.
 func (s Store) IsDirectory() bool { return kinds.IsDirectory(s.URL) }
 
-// CAFile returns the file with the CAs of the server, or "" if the store has none.
+// CAFile returns the ca-file parameter of the store's URL, or "" if it is not set. The file holds the CA certificates
+// that verify the storage server.
 func (s Store) CAFile() string {
 	_, u, ok := kinds.Find(s.URL)
 	if !ok {
@@ -190,7 +208,7 @@ func (s Store) CAFile() string {
 	return u.Query().Get("ca-file")
 }
 
-// Files returns the files that are read when the store is opened. Names can be "".
+// Files returns the paths of the files that are read when the store is opened. The result contains "" for each unset file.
 func (s Store) Files() []string {
 	names, secrets := []string{s.CAFile()}, s.Secrets()
 	for _, secret := range storeSecrets() {
@@ -201,12 +219,13 @@ func (s Store) Files() []string {
 	return names
 }
 
-// place identifies where a store keeps its objects, see [storage.Kind]; "" if unknown.
+// place returns a string that identifies the store's location, or "" if the location is unknown. See [storage.Kind].
 func (s Store) place() string {
 	kind, u, ok := kinds.Find(s.URL)
 	if !ok || strings.Contains(s.URL, Placeholder) {
 		return ""
 	}
+
 	_, place, err := kind.Parse(u)
 	if err != nil {
 		return ""
@@ -214,18 +233,21 @@ func (s Store) place() string {
 	return place
 }
 
-// withCAFile returns the URL with the absolute path of its ca-file, if it has one.
+// withCAFile returns the store URL with its ca-file parameter resolved against the directory of the configuration. It
+// also records the CA file as a reference.
 func (r *reader) withCAFile(v value, u *url.URL) string {
 	query := u.Query()
 	name := query.Get("ca-file")
 	if name == "" {
 		return v.text
 	}
+
 	file := r.inDir(name)
 	r.refer(PlainFile, file, v.line)
 	if file == name {
 		return v.text
 	}
+
 	query.Set("ca-file", file)
 	u.RawQuery = query.Encode()
 	return u.String()

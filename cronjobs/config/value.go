@@ -10,34 +10,35 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// Placeholder stands for unknown values when a file is read without its secrets. A value that
-// contains it only has to be present: its content is not checked.
+// Placeholder replaces unknown values when a configuration is read without its secrets. A value that contains
+// Placeholder is treated as set, but is not validated.
 const Placeholder = "(not known here)"
 
-// entry is a key of a section with its node.
+// entry is a YAML key together with its unparsed value.
 type entry struct {
 	path string // such as clusters.production.tls.caFile
 	line int    // line of the key
 	node *yaml.Node
 }
 
-// value is a text of the file after ${NAME} was expanded.
+// value is a YAML scalar, with its position and with ${NAME} variables expanded.
 type value struct {
 	path string
 	line int
 	text string // "" if the key is missing or empty
-	raw  string // as written in the file, with ${NAME}
+	raw  string // the text before variables were expanded
 }
 
 func (v value) given() bool { return v.text != "" }
 
-// unknown reports whether the content is not known, so that it cannot be checked.
+// unknown reports whether the value contains [Placeholder] and therefore cannot be validated.
 func (v value) unknown() bool { return strings.Contains(v.text, Placeholder) }
 
-// checkable reports whether there is a known content to check.
+// checkable reports whether the value can be validated: it is not empty and does not contain [Placeholder].
 func (v value) checkable() bool { return v.given() && !v.unknown() }
 
-// describe returns the error of a parser, unless it could quote the value of a variable.
+// describe returns the message for a parse error in v. If v uses a variable, the message is generic, because err could
+// quote a secret.
 func (v value) describe(err error) string {
 	if v.text != v.raw {
 		return "the value of " + strconv.Quote(v.raw) + " is invalid"
@@ -45,9 +46,10 @@ func (v value) describe(err error) string {
 	return err.Error()
 }
 
+// reject records an error about v, with a description of the problem and a suggested fix.
 func (r *reader) wrong(v value, what, fix string) { r.fail(v.line, v.path+": "+what, fix) }
 
-// resolved follows an alias.
+// resolved returns the target of n if n is a YAML alias, and n itself otherwise.
 func resolved(n *yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		return n.Alias
@@ -55,10 +57,11 @@ func resolved(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// value reads a scalar of any YAML type as text. If that fails, the error is reported and the value is unknown.
+// value reads a YAML scalar of any type as a string. On failure, it reports an error and sets the text to [Placeholder].
 func (r *reader) value(e entry) value {
 	n := resolved(e.node)
 	v := value{path: e.path, line: n.Line, text: Placeholder}
+
 	switch {
 	case n.Kind == yaml.MappingNode:
 		r.wrong(v, "must be a single value, not a mapping", "write the value after the colon")
@@ -72,12 +75,14 @@ func (r *reader) value(e entry) value {
 		r.wrong(v, "no value", "set a value, or remove the key")
 		return v
 	}
+
 	v.raw = n.Value
 	v.text = r.expand(v)
 	return v
 }
 
-// untagged refuses tags such as !!binary, which would change how a value is read.
+// checkUntagged reports an error and returns false if n has a YAML tag. A tag such as !!binary would change how the
+// value is read.
 func (r *reader) untagged(n *yaml.Node, path string) bool {
 	if n.Style&yaml.TaggedStyle != 0 {
 		r.fail(n.Line, path+": YAML tags are not supported", "remove the YAML tag, or quote the value if the ! is part of it")
@@ -90,32 +95,36 @@ var reference = regexp.MustCompile(`\$\$|\$\{([^}]*)(\}?)`)
 
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-// Escape returns a text in which the configuration expands no variable.
+// Escape doubles each $ in text, so that no variable is expanded when text is used in a configuration.
 func Escape(text string) string { return strings.ReplaceAll(text, "$", "$$") }
 
-// Quote returns a YAML value that the configuration reads as exactly this text.
+// Quote quotes and escapes text for a configuration file, so that [Read] returns it unchanged.
 func Quote(text string) string { return strconv.Quote(Escape(text)) }
 
-// expand replaces ${NAME} by the variable and $$ by $. The content of a variable is not expanded again.
+// expand replaces ${NAME} with the value of the variable, and $$ with $. Expansion is not recursive.
 func (r *reader) expand(v value) string {
 	ok := true
 	text := reference.ReplaceAllStringFunc(v.raw, func(found string) string {
 		if found == "$$" {
 			return "$"
 		}
+
 		m := reference.FindStringSubmatch(found)
 		value, good := r.variable(v, m[1], m[2] != "")
 		ok = ok && good
 		return value
 	})
+
 	if !ok {
-		return Placeholder // one error is enough
+		return Placeholder // prevents follow-up errors about the same value
 	}
 	return text
 }
 
-// VariableValue returns what a variable with some content stands for in the value of a key, such as url. That is the content
-// without the line break that ends many Secrets. A password stays as it is: etcd's user may have been created from the same Secret.
+// VariableValue returns the text to substitute for a variable with the given content, when the variable is used in the given key.
+//
+// It removes the trailing line break that many Kubernetes Secrets have. The "password" key is an exception, because the
+// etcd user may have been created from the same Secret, including the line break.
 func VariableValue(key, content string) string {
 	if key == "password" {
 		return content
@@ -123,6 +132,8 @@ func VariableValue(key, content string) string {
 	return textfile.TrimLineBreak(content)
 }
 
+// variable returns the value of one ${NAME} in v. If the variable is malformed, unset or empty, it reports an error and
+// returns false.
 func (r *reader) variable(v value, name string, closed bool) (string, bool) {
 	const literal = "; a literal $ is written $$"
 	switch {
@@ -149,6 +160,7 @@ func (r *reader) variable(v value, name string, closed bool) (string, bool) {
 	}
 }
 
+// plainFile resolves the file path in v and records it as a reference. It does not open the file.
 func (r *reader) plainFile(v value) string {
 	if !v.checkable() {
 		return v.text
@@ -156,13 +168,14 @@ func (r *reader) plainFile(v value) string {
 	if !r.namesFile(v) {
 		return Placeholder
 	}
+
 	name := r.inDir(v.text)
 	r.refer(PlainFile, name, v.line)
 	return name
 }
 
-// namesFile refuses a secret that was written in place of the name of its file. Errors would repeat it as
-// a file name in logs, on the page and in webhooks.
+// checkFileName reports an error and returns false if v looks like a secret instead of a file path. Later errors would
+// leak such a "path" to the logs, the status page and webhooks.
 func (r *reader) namesFile(v value) bool {
 	for _, begin := range []string{"AGE-SECRET-KEY-", "AGE-PLUGIN-", "-----BEGIN", "http://", "https://"} {
 		if strings.HasPrefix(strings.ToUpper(v.text), strings.ToUpper(begin)) || textfile.HasPrivateKey(v.text) {
@@ -174,10 +187,10 @@ func (r *reader) namesFile(v value) bool {
 	return true
 }
 
-// content is the first line of a file that holds a secret.
+// content is the result of reading the first line of a secret file.
 type content struct {
 	text string
-	what string // error, "" if the file could be read
+	what string // error message, or "" on success
 }
 
 // secretFile reads a secret from the first line of a file.
@@ -185,13 +198,16 @@ func (r *reader) secretFile(v value) Secret {
 	if v.unknown() || !r.namesFile(v) {
 		return Placeholder
 	}
+
 	name := r.inDir(v.text)
 	r.refer(SecretFile, name, v.line)
+
 	c, ok := r.contents[name]
 	if !ok {
 		c = r.firstLine(name)
 		r.contents[name] = c
 	}
+
 	if c.what != "" {
 		r.wrong(v, c.what,
 			"put the value on the first line of "+strconv.Quote(r.inDir(v.raw))+", and make the file readable by the daemon")
@@ -205,6 +221,7 @@ func (r *reader) firstLine(name string) content {
 	if err != nil {
 		return content{what: "cannot read the file: " + reason(err)}
 	}
+
 	line := textfile.FirstLine(data)
 	if line == "" {
 		return content{what: "the first line of the file is empty"}

@@ -10,13 +10,14 @@ import (
 	"github.com/etcdha/etcdha/internal/payload"
 )
 
-// Webhook receives failures and recoveries.
+// Webhook configures an HTTP endpoint that is notified of failures and recoveries.
 type Webhook struct {
 	Name    string
-	URL     Secret // chat services put the credentials into the URL
+	URL     Secret // secret because chat services put credentials in the URL
 	Headers map[string]Secret
-	// Template makes the body from an event: the name of a built-in template such as slack, or a template of package text/template.
-	// "" is the event itself.
+
+	// Template renders the request body from an event. It is either the name of a built-in template, such as "slack",
+	// or text/template source. If it is empty, the event itself is sent.
 	Template string
 }
 
@@ -32,6 +33,7 @@ func checkTemplate(r *reader, v value) string {
 	if v.unknown() {
 		return v.text
 	}
+
 	if err := payload.Check(v.text); err != nil {
 		r.wrong(v, v.describe(err), "write "+payload.Choices()+`, or a template that escapes each string with the json function, `+
 			`as in '{"content": {{json .Text}}}'`)
@@ -44,6 +46,7 @@ func (r *reader) webhooks(from section) []Webhook {
 	if !ok {
 		return nil
 	}
+
 	var all []Webhook
 	seen := make(names)
 	sections, _ := r.sections(e, new(Webhook).shape())
@@ -57,7 +60,7 @@ func (r *reader) webhooks(from section) []Webhook {
 	return all
 }
 
-// checkHTTP checks a URL that a service has issued for a purpose.
+// checkHTTP reports an error if address is set but is not an HTTP or HTTPS URL. purpose is used in the hint.
 func (r *reader) checkHTTP(address *Secret, purpose string) {
 	if text := address.Reveal(); text != "" && !strings.Contains(text, Placeholder) && !isHTTP(text) {
 		r.wrong(r.at(address), "must be a URL that begins with https:// or http://",
@@ -70,9 +73,10 @@ func isHTTP(text string) bool {
 	return err == nil && (u.Scheme == "https" || u.Scheme == "http") && u.Host != ""
 }
 
-// checkHeader does not quote the value, which can be a secret.
+// checkHeader validates a webhook header. Its errors never quote the value, which may be a secret.
 func checkHeader(r *reader, name string, v value) {
 	r.literal("headers."+name, v)
+
 	switch {
 	case !httpguts.ValidHeaderFieldName(name):
 		r.wrong(v, "invalid header name", "write for example Authorization")
@@ -81,7 +85,7 @@ func checkHeader(r *reader, name string, v value) {
 	}
 }
 
-// nameKey returns the key name, which has to be valid as a path element in stores.
+// nameKey defines the required "name" key. The name must be valid as a path element in a store.
 func nameKey(field *string, example string) key {
 	k := text("name", field, func(r *reader, v value) string {
 		if !v.unknown() {
@@ -93,14 +97,15 @@ func nameKey(field *string, example string) key {
 	return k
 }
 
-// names has the lines of the names in a list, to find duplicates.
+// seenNames maps each name in a list to its line number. It is used to detect duplicates.
 type names map[string]int
 
-// add refuses a duplicate name.
+// add records a name, or reports an error if the name is a duplicate.
 func (n names) add(r *reader, v value) {
 	if !v.checkable() {
 		return
 	}
+
 	if line, ok := n[v.text]; ok {
 		r.wrong(v, "duplicate name", "use another name; this name is already used on line "+strconv.Itoa(line))
 		return
