@@ -61,7 +61,8 @@ func (s *Store) secretFields() map[string]*string {
 
 // setOthers encodes the secrets that have no dedicated field into s.Others.
 func (s *Store) setOthers(fields map[string]*string) {
-	own, others := s.ownFields(), make(url.Values)
+	own := s.ownFields()
+	others := make(url.Values)
 	for name, field := range fields {
 		if own[name] == nil && *field != "" {
 			others.Set(name, *field)
@@ -150,7 +151,12 @@ func (r *reader) checkStore(store *Store, at func(name string) value) {
 	known = known && store.URL != "" && (own.Name != "" || !strings.Contains(store.URL, Placeholder))
 
 	for _, kind := range kinds.All {
-		given := slices.DeleteFunc(slices.Clone(kind.Credentials.Secrets), func(s storage.Secret) bool { return !at(s.Name).given() })
+		var given []storage.Secret
+		for _, s := range kind.Credentials.Secrets {
+			if at(s.Name).given() {
+				given = append(given, s)
+			}
+		}
 		lacking := slices.IndexFunc(given, func(s storage.Secret) bool { return s.Needs != "" && !at(s.Needs).given() })
 
 		switch {
@@ -210,7 +216,8 @@ func (s Store) CAFile() string {
 
 // Files returns the paths of the files that are read when the store is opened. The result contains "" for each unset file.
 func (s Store) Files() []string {
-	names, secrets := []string{s.CAFile()}, s.Secrets()
+	names := []string{s.CAFile()}
+	secrets := s.Secrets()
 	for _, secret := range storeSecrets() {
 		if secret.File {
 			names = append(names, secrets[secret.Name])
