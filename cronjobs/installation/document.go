@@ -10,16 +10,18 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 )
 
-// The configuration is edited as a document, so that its comments and its order come back too.
+// The configuration is edited as a YAML node tree, so that its comments and key order are preserved.
 
-// maxNodes ends aliases that contain themselves, or that multiply.
+// maxNodes limits the size of a document after its YAML aliases are expanded. It guards against recursive aliases and
+// exponential growth.
 const maxNodes = 1 << 18
 
 func parse(content []byte) (*Installation, error) {
 	var document yaml.Node
-	if yaml.Unmarshal(content, &document) != nil || len(document.Content) != 1 { // the error could quote a secret
+	if yaml.Unmarshal(content, &document) != nil || len(document.Content) != 1 { // the YAML error is dropped, because it could quote a secret
 		return nil, errors.New("the configuration is not valid YAML")
 	}
+
 	left := maxNodes
 	in := &Installation{document: withoutAliases(&document, &left)}
 	if left < 0 {
@@ -28,12 +30,16 @@ func parse(content []byte) (*Installation, error) {
 	return in, nil
 }
 
+// withoutAliases returns a deep copy of n with all YAML aliases expanded. It decrements *remaining for each child node,
+// and stops copying when the count becomes negative.
 func withoutAliases(n *yaml.Node, left *int) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
+
 	copied := *n
 	copied.Anchor, copied.Content = "", nil
+
 	for _, child := range n.Content {
 		*left--
 		if *left < 0 {
@@ -53,7 +59,7 @@ func walk(n *yaml.Node, visit func(*yaml.Node)) {
 
 func isMapping(n *yaml.Node) bool { return n != nil && n.Kind == yaml.MappingNode }
 
-// keys returns the keys of a mapping. Like the other functions here, it accepts nil and nodes of other kinds.
+// keys returns the keys of a YAML mapping. Like get, set and remove, it tolerates a node that is nil or not a mapping.
 func keys(n *yaml.Node) (all []string) {
 	for i := 0; isMapping(n) && i < len(n.Content); i += 2 {
 		all = append(all, n.Content[i].Value)
@@ -61,7 +67,7 @@ func keys(n *yaml.Node) (all []string) {
 	return all
 }
 
-// get returns the value below some keys, or nil.
+// get follows a path of keys through nested mappings and returns the value, or nil if a key is missing.
 func get(n *yaml.Node, path ...string) *yaml.Node {
 	for _, key := range path {
 		i := slices.Index(keys(n), key)
@@ -73,7 +79,7 @@ func get(n *yaml.Node, path ...string) *yaml.Node {
 	return n
 }
 
-// set replaces or adds a value. It does nothing if the value is nil.
+// set adds or replaces a key in the mapping n. It does nothing if value is nil.
 func set(n *yaml.Node, key string, value *yaml.Node) {
 	switch i := slices.Index(keys(n), key); {
 	case value == nil || !isMapping(n):
@@ -92,7 +98,7 @@ func remove(n *yaml.Node, unwanted ...string) {
 	}
 }
 
-// items returns the items of a list, or a single value.
+// items returns the items of a YAML list. A scalar is treated as a list with one item.
 func items(n *yaml.Node) []*yaml.Node {
 	switch {
 	case n == nil || isMapping(n):
@@ -103,7 +109,8 @@ func items(n *yaml.Node) []*yaml.Node {
 	return []*yaml.Node{n}
 }
 
-// removeItems removes and returns some items below a key. The key goes with its last item.
+// removeItems removes the unwanted items from the list under key, and returns their text. If the list becomes empty,
+// the key is removed too.
 func removeItems(n *yaml.Node, key string, isUnwanted func(*yaml.Node) bool) (removed []string) {
 	left := list()
 	for _, item := range items(get(n, key)) {
@@ -113,6 +120,7 @@ func removeItems(n *yaml.Node, key string, isUnwanted func(*yaml.Node) bool) (re
 			left.Content = append(left.Content, item)
 		}
 	}
+
 	switch {
 	case len(removed) == 0:
 	case len(left.Content) == 0:
@@ -132,9 +140,10 @@ func scalar(text string) *yaml.Node {
 	return n
 }
 
-// setText and textOf write and read a literal $ as the configuration does.
+// setText sets n to a string. It escapes $ as $$, as the configuration syntax requires.
 func setText(n *yaml.Node, text string) { n.SetString(config.Escape(text)) }
 
+// textOf returns the string in n with $$ unescaped to $, or "" if n is nil.
 func textOf(n *yaml.Node) string {
 	if n == nil {
 		return ""

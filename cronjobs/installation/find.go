@@ -10,38 +10,45 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// ErrOutdated means that an installation would bring back a key that may have been retired.
+// ErrOutdated means that restoring an installation would bring back an encryption key that may have been retired.
 var ErrOutdated = errors.New("it may be outdated, because it lists a recipient that the newest backup is not encrypted to")
 
-// Found is the installation that counts for a cluster.
+// Found is the result of [Find].
 type Found struct {
-	*Installation // nil with an error
+	*Installation // nil if Find fails or finds nothing
 
-	From    *snapshot.Backup // nil: no backup keeps an installation
-	Missing []string         // fingerprints of the recipients that the newest backup has added
+	// From is the backup that contains the installation, or nil if no backup contains an installation.
+	From *snapshot.Backup
+
+	// Missing lists the fingerprints of the newest backup's recipients that the installation does not include.
+	Missing []string
 }
 
-// Find opens the newest installation in the encrypted backups of one cluster, which are sorted oldest first. Without the recovery
-// key, the error is [seal.ErrNoIdentity].
+// Find decrypts the newest installation in the given backups. The backups must be encrypted, belong to one cluster, and
+// be sorted oldest first. If identities lacks the recovery key, the error is [seal.ErrNoIdentity].
 func Find(backups []*snapshot.Backup, identities *seal.Identities) (Found, error) {
 	for _, b := range slices.Backward(backups) {
 		if len(b.Installation) == 0 {
 			continue
 		}
+
 		in, err := open(b.Manifest, identities)
 		if err != nil {
 			return Found{From: b}, err
 		}
+
 		missing, err := in.compare(backups[len(backups)-1].Encryption.Recipients)
 		if err != nil {
 			return Found{From: b}, fmt.Errorf("the installation (saved configuration and secrets) in backup %s: %w", b.ID, err)
 		}
 		return Found{in, b, missing}, nil
 	}
+
 	return Found{}, nil
 }
 
-// compare returns the fingerprints of the newest backup that the installation lacks.
+// missingRecipients returns the fingerprints in newest that are not among the installation's recipients. It returns
+// [ErrOutdated] if the installation has a recipient that is not in newest.
 func (in *Installation) compare(newest []string) (missing []string, _ error) {
 	var own seal.Recipients
 	for _, recipient := range in.Recipients() {
@@ -52,5 +59,6 @@ func (in *Installation) compare(newest []string) (missing []string, _ error) {
 			return nil, fmt.Errorf("%w: %s", ErrOutdated, recipient)
 		}
 	}
+
 	return slices.DeleteFunc(slices.Clone(newest), func(key string) bool { return slices.Contains(own.Fingerprints(), key) }), nil
 }

@@ -14,41 +14,53 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// Host is what init has found on a new host.
+// Host describes the settings that "etcdha init" has determined for a new host.
 type Host struct {
-	Config  []byte            // that it would write without an installation: one cluster, and one store
-	Secrets map[string][]byte // of its store, its login, its webhook and its ping
-	// IsStore reports whether a URL names the same place as its store.
+	// Config is the configuration that init would write if there were no saved installation. It has one cluster and one store.
+	Config []byte
+
+	// Secrets holds the secret files that Config uses for the store, the etcd login, the webhook and the ping.
+	Secrets map[string][]byte
+
+	// IsStore reports whether url points to the same location as the store in Config.
 	IsStore func(url string) bool
-	// IsSigned means that the host has verified the signature of the backup.
+
+	// IsSigned is true if the host has verified the signature of the backup.
 	IsSigned bool
 }
 
-// Fit replaces the connection to etcd, and the credentials of one store, by those of a host. A webhook and a ping of the host win
-// too. It returns the settings that it has left out, for people.
+// Fit adapts the installation to a new host. It takes the etcd connection and the credentials of one store from h. A
+// webhook or ping in h also overrides the saved setting. Fit returns human-readable descriptions of the settings that
+// it dropped.
 func (in *Installation) Fit(h Host) (omitted []string, _ error) {
 	found, err := parse(h.Config)
 	if err != nil {
 		return nil, err
 	}
-	if err := in.collect(h.Secrets, in.secret); err != nil { // no other store may get the credentials of the host
+
+	// Rename saved secrets whose names collide with the host's secrets, so that no other store gets the host's credentials.
+	if err := in.collect(h.Secrets, in.secret); err != nil {
 		return nil, err
 	}
+
 	omitted = slices.Concat(in.omitPrograms(), in.omitOldHost(found), in.fitStore(found, h.IsStore))
 	if !h.IsSigned {
 		omitted = slices.Concat(omitted, in.omitDirectories(found), in.omitFiles())
 	}
+
 	in.fitConnection(found)
 	in.fitAlerts(found)
+
 	maps.Copy(in.Secrets, h.Secrets)
 	return omitted, in.collect(nil, func(name string) ([]byte, error) {
 		if content, ok := in.Secrets[name]; ok {
 			return content, nil
 		}
-		return textfile.Read(name) // a certificate that the host has named for its store
+		return textfile.Read(name) // a certificate file for the host's store, which is still on disk
 	})
 }
 
+// fitConnection copies the cluster name and the etcd connection settings from the host's configuration.
 func (in *Installation) fitConnection(found *Installation) {
 	cluster, from := in.cluster(), found.cluster()
 	for i, key := range slices.Backward(keys(from)) {
@@ -59,12 +71,14 @@ func (in *Installation) fitConnection(found *Installation) {
 	}
 }
 
+// fitAlerts copies the webhooks and the snapshot job's ping URL from the host's configuration.
 func (in *Installation) fitAlerts(found *Installation) {
 	for _, given := range items(get(found.root(), "webhooks")) {
 		all := items(get(in.root(), "webhooks"))
 		all = slices.DeleteFunc(all, func(w *yaml.Node) bool { return textOf(get(w, "name")) == textOf(get(given, "name")) })
 		set(in.root(), "webhooks", list(append(all, given)...))
 	}
+
 	if ping := get(found.cluster(), "jobs", "snapshot", "pingUrlFile"); ping != nil {
 		job := get(in.cluster(), "jobs", "snapshot")
 		remove(job, "pingUrl")
@@ -72,8 +86,12 @@ func (in *Installation) fitAlerts(found *Installation) {
 	}
 }
 
-// fitStore keeps the retention rules, and the parameters that the given URL lacks, such as a lock. A store at a new place replaces
-// the only old one, or is added to several.
+// fitStore merges the host's store into the installation, and preserves the saved retention rules.
+//
+//   - If a saved store has the same location, the host's store replaces it. URL parameters that the host did not set,
+//     such as the object lock, are preserved.
+//   - Otherwise, if there is only one saved store, the host's store replaces it.
+//   - Otherwise, the host's store is added.
 func (in *Installation) fitStore(found *Installation, isGiven func(url string) bool) (omitted []string) {
 	given, stores := values(get(found.root(), "stores"))[0], get(in.root(), "stores")
 	names := items(get(in.cluster(), "stores"))
@@ -90,7 +108,7 @@ func (in *Installation) fitStore(found *Installation, isGiven func(url string) b
 		keepLike(names[0])
 		set(stores, names[0].Value, given)
 	default:
-		set(given, "keep", in.widestKeep(names)) // it may be a copy of any old store
+		set(given, "keep", in.widestKeep(names)) // the new store may be a copy of any saved store
 
 		name := "new"
 		for get(stores, name) != nil {
@@ -102,6 +120,7 @@ func (in *Installation) fitStore(found *Installation, isGiven func(url string) b
 	return omitted
 }
 
+// addParams copies the query parameters of oldURL to url. Parameters that url already has are not overwritten.
 func addParams(url *yaml.Node, from string) {
 	_, old, isOldValid := kinds.Find(from)
 	_, u, isValid := kinds.Find(textOf(url))
@@ -113,7 +132,7 @@ func addParams(url *yaml.Node, from string) {
 	}
 }
 
-// omitPrograms removes the keys with which a forged installation could run a program.
+// omitPrograms removes the settings that a forged installation could use to run a program.
 func (in *Installation) omitPrograms() (omitted []string) {
 	for _, at := range []struct{ section, key string }{{"rehearsal", "etcd"}, {"audit", "kubeconfigFile"}} {
 		section := get(in.cluster(), at.section)
@@ -127,17 +146,22 @@ func (in *Installation) omitPrograms() (omitted []string) {
 
 const needsSignature = ", which is restored only with --verify-key: add it to the configuration by hand"
 
-// omitDirectories removes the directory stores that the host has not named, since init gives each of them to the service.
+// omitDirectories removes the directory stores that are not in the host's configuration. init makes the service user
+// the owner of each directory store, so an unsigned installation must not choose the directories.
 func (in *Installation) omitDirectories(found *Installation) (omitted []string) {
 	cluster, stores := in.cluster(), get(in.root(), "stores")
+
 	for _, name := range keys(stores) {
 		store := get(stores, name)
 		url := textOf(get(store, "url"))
 		if !kinds.IsDirectory(url) || slices.Contains(values(get(found.root(), "stores")), store) {
 			continue
 		}
+
 		omitted = append(omitted, "the store "+url+needsSignature)
 		remove(stores, name)
+
+		// Remove all references to the store.
 		isNamed := func(n *yaml.Node) bool { return textOf(n) == name }
 		removeItems(cluster, "stores", isNamed)
 		if len(removeItems(cluster, "capture", isNamed)) > 0 && get(cluster, "capture") == nil {
@@ -148,10 +172,12 @@ func (in *Installation) omitDirectories(found *Installation) (omitted []string) 
 			remove(get(cluster, "jobs"), string(jobname.VerifyForeign))
 		}
 	}
+
 	return omitted
 }
 
-// omitFiles leaves only the files of installers. A forged installation could ask for any file of the host.
+// omitFiles removes all paths from the "files" setting, leaving only presets such as "kubeadm". A forged installation
+// could otherwise add any file of the host to the backups.
 func (in *Installation) omitFiles() (omitted []string) {
 	for _, name := range removeItems(in.cluster(), "files", isPath) {
 		omitted = append(omitted, "files: "+name+needsSignature)
@@ -159,7 +185,8 @@ func (in *Installation) omitFiles() (omitted []string) {
 	return omitted
 }
 
-// omitOldHost removes a directory that this host lacks, and an address that only one host can have.
+// omitOldHost removes settings that were specific to the old host: a spool directory that does not exist here, and a
+// server that listens on a host-specific address.
 func (in *Installation) omitOldHost(found *Installation) (omitted []string) {
 	root := in.root()
 	spool := textOf(get(root, "spoolDir"))
@@ -167,13 +194,15 @@ func (in *Installation) omitOldHost(found *Installation) (omitted []string) {
 		omitted = append(omitted, "spoolDir: "+spool)
 		remove(root, "spoolDir")
 	}
+
 	server := config.Server{Listen: textOf(get(root, "server", "listen"))}
-	host, port, _ := server.HostPort() // a socket has no port
+	host, port, _ := server.HostPort() // port is 0 for a Unix socket
 	fitsAll := host == "" || config.IsLoopback(host) || net.ParseIP(host).IsUnspecified()
 	if port != 0 && !fitsAll {
 		omitted = append(omitted, "server.listen: "+server.Listen)
 		remove(root, "server")
 	}
+
 	if get(root, "server") == nil {
 		set(root, "server", get(found.root(), "server"))
 	}

@@ -1,10 +1,11 @@
-// Package installation packs the configuration of a daemon and its secrets for a backup, and fits them to a new host.
+// Package installation saves a daemon's configuration and secrets in a backup, and adapts them to a new host.
 //
 // These rules always hold:
 //
-//   - An installation has one cluster, and nothing that only other clusters of the file use.
-//   - It has no endpoints and no certificates of etcd: those belong to the old hosts.
-//   - It refers to no variable, and to no secret outside of itself. That is checked again when it is opened, since it can be forged.
+//   - An installation has exactly one cluster. Settings that only other clusters use are removed.
+//   - It has no etcd endpoints or etcd certificates, because they are specific to the old hosts.
+//   - It refers to no variables and no external secrets. This rule is checked again when an installation is opened,
+//     because an installation can be forged.
 //
 // It is not offered to other programs: see docs/testing.md.
 package installation
@@ -25,14 +26,16 @@ import (
 )
 
 const (
-	// SecretsDir is where the chart mounts the Secret etcdha, so that one configuration fits a node and a pod.
+	// SecretsDir is the directory of the secret files, relative to the configuration. The Helm chart mounts the
+	// "etcdha" Secret at this path, so the same configuration works on a node and in a pod.
 	SecretsDir = "secrets/etcdha"
+
 	configName = "config.yaml"
 )
 
-// An Installation is the configuration of one cluster, with the files that it names.
+// An Installation is the configuration of one cluster, together with the secret files that the configuration refers to.
 type Installation struct {
-	Secrets map[string][]byte // by their paths, which are in [SecretsDir]
+	Secrets map[string][]byte // file contents by path; all paths are in [SecretsDir]
 
 	document *yaml.Node
 }
@@ -41,12 +44,13 @@ func (in *Installation) root() *yaml.Node { return in.document.Content[0] }
 
 func (in *Installation) cluster() *yaml.Node { return get(in.root(), "clusters").Content[0] }
 
-// open returns the installation of a backup. Without the recovery key, the error is [seal.ErrNoIdentity].
+// open decrypts the installation in a backup's manifest. If identities lacks the recovery key, the error is [seal.ErrNoIdentity].
 func open(m *snapshot.Manifest, identities *seal.Identities) (*Installation, error) {
 	files, err := m.OpenInstallation(identities)
 	if err != nil {
 		return nil, err
 	}
+
 	in, err := parse(files[configName])
 	if err == nil {
 		err = in.reduce(m.Cluster.Name)
@@ -54,6 +58,7 @@ func open(m *snapshot.Manifest, identities *seal.Identities) (*Installation, err
 	if err != nil {
 		return nil, fail.Verificationf("cannot read the installation (saved configuration and secrets) in backup %s: %v", m.ID, err)
 	}
+
 	in.Secrets = files
 	return in, in.collect(nil, in.secret)
 }
@@ -65,7 +70,7 @@ func (in *Installation) secret(name string) ([]byte, error) {
 	return nil, fail.Verificationf("the saved configuration refers to %q, but does not include that file", name)
 }
 
-// Recipients returns all public keys of its backups.
+// Recipients returns all public keys that the installation encrypts backups to.
 func (in *Installation) Recipients() []string {
 	encryption := get(in.cluster(), "encryption")
 	all := texts(get(encryption, "recipients"))
@@ -75,20 +80,21 @@ func (in *Installation) Recipients() []string {
 	return all
 }
 
-// KeptFiles returns the files of a host that its backups keep, as [config.Cluster.WithFiles].
+// KeptFiles returns the host files that the installation includes in backups. See [config.Cluster.WithFiles].
 func (in *Installation) KeptFiles() []string { return texts(get(in.cluster(), "files")) }
 
-// Signs reports whether its backups are signed.
+// Signs reports whether the installation is configured to sign backups.
 func (in *Installation) Signs() bool {
 	return textOf(get(in.cluster(), "encryption", "signKeyFile")) != ""
 }
 
-// Config returns the text of the configuration after [Installation.Fit], and what the daemon will read in it.
+// Config returns the configuration both as YAML and in parsed form. Call [Installation.Fit] first.
 func (in *Installation) Config() (string, *config.File, error) {
 	content, err := in.encode()
 	if err != nil {
 		return "", nil, err
 	}
+
 	f, err := config.Read(configName, config.Options{
 		ReadConfig: func(string) ([]byte, error) { return content, nil },
 		ReadFile:   in.secret,
@@ -102,33 +108,42 @@ func (in *Installation) encode() ([]byte, error) {
 	encoder := yaml.NewEncoder(&content)
 	encoder.SetIndent(2)
 	encoder.CompactSeqIndent()
+
 	if err := encoder.Encode(in.document); err != nil {
 		return nil, err
 	}
+
 	err := encoder.Close()
 	return content.Bytes(), err
 }
 
-// collect makes the files that the configuration names its only secrets. It avoids the names that have other contents in taken.
+// collectSecrets rebuilds in.Secrets from the files that the configuration refers to, and rewrites their paths to point
+// into [SecretsDir]. A file gets a numeric suffix if its name is already used for different content, either by another
+// collected file or in taken.
 func (in *Installation) collect(taken map[string][]byte, read func(name string) ([]byte, error)) error {
 	all := make(map[string][]byte)
 	err := in.renameFiles(func(name string) (string, error) {
 		content, err := read(name)
+
 		differs := func(files map[string][]byte, name string) bool {
 			other, exists := files[name]
 			return exists && !bytes.Equal(other, content)
 		}
+
 		wanted := path.Join(SecretsDir, "file")
 		if base := path.Base(name); storage.CheckElement(base) == nil {
 			wanted = path.Join(SecretsDir, base)
 		}
+
 		name = wanted
 		for i := 2; differs(all, name) || differs(taken, name); i++ {
 			name = fmt.Sprint(wanted, "-", i)
 		}
+
 		all[name] = content
 		return name, err
 	})
+
 	in.Secrets = all
 	return err
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
-// widestKeep returns a keep section that keeps whatever one of the named stores keeps. It returns nil if none of them has rules
-// of its own, so that the cluster's apply.
+// widestKeep returns a "keep" section that retains every backup that any of the named stores would retain. It returns
+// nil if none of the stores has its own rules, in which case the cluster's rules apply.
 func (in *Installation) widestKeep(names []*yaml.Node) *yaml.Node {
 	var sections []*yaml.Node
 	hasOwn := false
@@ -36,14 +36,14 @@ func (in *Installation) widestKeep(names []*yaml.Node) *yaml.Node {
 		}
 	}
 
-	// Without this rule, earlier lineages stay forever.
+	// A section without a "lineages" rule keeps earlier lineages forever, so omitting the rule is the widest setting.
 	if slices.ContainsFunc(sections, func(section *yaml.Node) bool { return amountOf(get(section, "lineages")) == 0 }) {
 		remove(widest, "lineages")
 	}
 	return widest
 }
 
-// amountOf returns the number or the duration of a rule, and 0 for any other value.
+// amountOf returns the count or duration of a retention rule as an integer, or 0 if the value is neither.
 func amountOf(value *yaml.Node) int64 {
 	if n, err := strconv.ParseInt(textOf(value), 10, 64); err == nil {
 		return n

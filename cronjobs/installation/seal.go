@@ -21,11 +21,12 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// recoveryMark follows the recovery key in the files that init wrote before recoveryRecipient existed.
+// recoveryMark is the YAML comment that marks the recovery key in older configurations. init wrote it before the
+// recoveryRecipient setting existed.
 const recoveryMark = "# the recovery key, which is kept elsewhere"
 
-// Seal reads the installation of a cluster, and encrypts it to the recovery key alone. That key has to be among the recipients of
-// the backup. It returns nil if the configuration names no recovery key.
+// Seal reads the configuration and secrets of a cluster, and encrypts them to the recovery key only. The recovery key
+// must be one of the backup's recipients. Seal returns nil if no recovery key is configured.
 func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.Recipients) ([]byte, error) {
 	content, err := readRegular(file)
 	recovery := cmp.Or(c.Encryption.RecoveryRecipient, markedRecipient(string(content), c))
@@ -45,6 +46,7 @@ func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.R
 	if err := checkOwnKeys(file, content, c, recovery); err != nil {
 		return nil, err
 	}
+
 	in, err := pack(content, filepath.Dir(file), c)
 	if err != nil {
 		return nil, err
@@ -52,13 +54,15 @@ func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.R
 	if c.Encryption.RecoveryRecipient == "" {
 		set(get(in.cluster(), "encryption"), "recoveryRecipient", scalar(recovery))
 	}
+
 	if in.Secrets[configName], err = in.encode(); err != nil {
 		return nil, err
 	}
 	return snapshot.SealInstallation(ctx, in.Secrets, to)
 }
 
-// markedRecipient returns "" unless exactly one recipient has the mark: that of a second site may be on a copied line.
+// markedRecipient returns the recipient that is followed by recoveryMark in content. It returns "" unless exactly one
+// recipient is marked, because a user may have copied the marked line to add the key of a second site.
 func markedRecipient(content string, c config.Cluster) string {
 	marked := slices.DeleteFunc(slices.Clone(c.Encryption.Recipients), func(recipient string) bool {
 		return !strings.Contains(content, recipient+"  "+recoveryMark)
@@ -69,8 +73,10 @@ func markedRecipient(content string, c config.Cluster) string {
 	return marked[0]
 }
 
-// checkOwnKeys refuses private keys with which the recovery key of a cluster would open or sign the backups of another one. It also
-// refuses a file that has become invalid since the daemon read it.
+// checkOwnKeys returns an error if c shares a private key with a cluster that has a different recovery key. The holder
+// of c's recovery key could otherwise decrypt or sign the other cluster's backups.
+//
+// It also returns an error if the configuration has become invalid since the daemon read it.
 func checkOwnKeys(file string, content []byte, c config.Cluster, recovery string) error {
 	o := config.WithoutSecrets()
 	o.ReadConfig = func(string) ([]byte, error) { return content, nil }
@@ -79,10 +85,12 @@ func checkOwnKeys(file string, content []byte, c config.Cluster, recovery string
 	if err != nil {
 		return err
 	}
+
 	private := func(c config.Cluster) []string {
 		return append([]string{c.Encryption.SignKeyFile}, c.Encryption.IdentityFiles...)
 	}
 	isOwn := func(name string) bool { return name != "" && slices.Contains(private(c), name) }
+
 	for _, other := range f.Clusters {
 		hasSameKey := cmp.Or(other.Encryption.RecoveryRecipient, markedRecipient(string(content), other)) == recovery
 		switch {
@@ -97,21 +105,26 @@ func checkOwnKeys(file string, content []byte, c config.Cluster, recovery string
 	return nil
 }
 
-// pack returns an installation that needs neither the variables nor the directory of this daemon.
+// pack builds a self-contained installation for c. It expands variables, resolves relative paths against dir, and reads
+// the secret files.
 func pack(content []byte, dir string, c config.Cluster) (*Installation, error) {
 	in, err := parse(content)
 	if err != nil {
 		return nil, err
 	}
+
+	// An unset variable is an error only if it is still in use after the other clusters are removed.
 	unset := in.expand()
 	if err := in.reduce(c.Name); err != nil {
 		return nil, err
 	}
 	walk(in.document, func(n *yaml.Node) { err = errors.Join(err, unset[n]) })
+
 	dir, dirErr := filepath.Abs(dir)
 	if err := cmp.Or(err, dirErr); err != nil {
 		return nil, err
 	}
+
 	absolute := func(name string) string {
 		if filepath.IsAbs(name) {
 			return name
@@ -121,16 +134,18 @@ func pack(content []byte, dir string, c config.Cluster) (*Installation, error) {
 	for _, n := range in.places() {
 		setText(n, absolute(textOf(n)))
 	}
+
 	return in, in.collect(nil, func(name string) ([]byte, error) { return readRegular(absolute(name)) })
 }
 
-// places returns the paths that stay on the host: directories of stores, and files to keep.
+// hostPaths returns the YAML nodes that hold paths on the host: directory stores, and host files to include in backups.
 func (in *Installation) places() (all []*yaml.Node) {
 	for _, store := range values(get(in.root(), "stores")) {
 		if url := get(store, "url"); !strings.Contains(textOf(url), "://") {
 			all = append(all, url)
 		}
 	}
+
 	for _, n := range items(get(in.cluster(), "files")) {
 		if isPath(n) {
 			all = append(all, n)
@@ -139,19 +154,22 @@ func (in *Installation) places() (all []*yaml.Node) {
 	return all
 }
 
-// isPath reports whether an item of files names a file, and not an installer.
+// isPath reports whether an item of the "files" setting is a path, as opposed to a preset such as "kubeadm".
 func isPath(n *yaml.Node) bool { return n.Value != kubeadm.Word && !installer.IsWord(n.Value) }
 
 var variable = regexp.MustCompile(`\$\$|\$\{\w+\}`)
 
-// expand writes the values of variables into the document. It returns an error for each value that lacks one.
+// expand replaces each ${NAME} in the document with the value of the environment variable. It returns an error for each
+// node that uses an unset or empty variable.
 func (in *Installation) expand() map[*yaml.Node]error {
 	unset := make(map[*yaml.Node]error)
 	keyOf := make(map[*yaml.Node]string)
+
 	walk(in.document, func(n *yaml.Node) {
 		for _, key := range keys(n) {
 			keyOf[get(n, key)] = key
 		}
+
 		if !strings.Contains(n.Value, "${") {
 			return
 		}
@@ -160,6 +178,7 @@ func (in *Installation) expand() map[*yaml.Node]error {
 			if name == "" {
 				return "$"
 			}
+
 			value := config.VariableValue(keyOf[n], os.Getenv(name))
 			if value == "" {
 				unset[n] = fmt.Errorf("the variable %s is not set", name)
@@ -167,10 +186,11 @@ func (in *Installation) expand() map[*yaml.Node]error {
 			return value
 		}))
 	})
+
 	return unset
 }
 
-// readRegular does not wait at a pipe, which the daemon has read already.
+// readRegular reads a file, but only if it is a regular file. Reading a pipe that the daemon has already drained would block.
 func readRegular(name string) ([]byte, error) {
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", name)
