@@ -38,7 +38,8 @@ func withoutAliases(n *yaml.Node, left *int) *yaml.Node {
 	}
 
 	copied := *n
-	copied.Anchor, copied.Content = "", nil
+	copied.Anchor = ""
+	copied.Content = nil
 
 	for _, child := range n.Content {
 		*left--

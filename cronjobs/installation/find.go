@@ -60,5 +60,6 @@ func (in *Installation) compare(newest []string) (missing []string, _ error) {
 		}
 	}
 
-	return slices.DeleteFunc(slices.Clone(newest), func(key string) bool { return slices.Contains(own.Fingerprints(), key) }), nil
+	isOwn := func(key string) bool { return slices.Contains(own.Fingerprints(), key) }
+	return slices.DeleteFunc(slices.Clone(newest), isOwn), nil
 }

@@ -93,7 +93,8 @@ func (in *Installation) fitAlerts(found *Installation) {
 //   - Otherwise, if there is only one saved store, the host's store replaces it.
 //   - Otherwise, the host's store is added.
 func (in *Installation) fitStore(found *Installation, isGiven func(url string) bool) (omitted []string) {
-	given, stores := values(get(found.root(), "stores"))[0], get(in.root(), "stores")
+	given := values(get(found.root(), "stores"))[0]
+	stores := get(in.root(), "stores")
 	names := items(get(in.cluster(), "stores"))
 	urlOf := func(name *yaml.Node) string { return textOf(get(stores, name.Value, "url")) }
 	keepLike := func(name *yaml.Node) { set(given, "keep", get(stores, name.Value, "keep")) }
@@ -149,7 +150,8 @@ const needsSignature = ", which is restored only with --verify-key: add it to th
 // omitDirectories removes the directory stores that are not in the host's configuration. init makes the service user
 // the owner of each directory store, so an unsigned installation must not choose the directories.
 func (in *Installation) omitDirectories(found *Installation) (omitted []string) {
-	cluster, stores := in.cluster(), get(in.root(), "stores")
+	cluster := in.cluster()
+	stores := get(in.root(), "stores")
 
 	for _, name := range keys(stores) {
 		store := get(stores, name)

@@ -29,7 +29,8 @@ func (in *Installation) widestKeep(names []*yaml.Node) *yaml.Node {
 	widest := &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle}
 	for _, section := range sections {
 		for _, rule := range keys(section) {
-			value, known := get(section, rule), get(widest, rule)
+			value := get(section, rule)
+			known := get(widest, rule)
 			if known == nil || amountOf(value) > amountOf(known) {
 				set(widest, rule, value)
 			}

@@ -32,7 +32,8 @@ func (in *Installation) reduce(name string) error {
 
 	used := append(texts(get(cluster, "stores")), textOf(get(cluster, "foreign", "store")))
 	stores := get(root, "stores")
-	remove(stores, slices.DeleteFunc(keys(stores), func(name string) bool { return slices.Contains(used, name) })...)
+	unused := slices.DeleteFunc(keys(stores), func(name string) bool { return slices.Contains(used, name) })
+	remove(stores, unused...)
 
 	// Do not leak anything about other clusters. The server's status page shows them, and YAML comments may mention them.
 	if len(all) > 1 {
@@ -94,7 +95,8 @@ const caFile = "ca-file"
 // sectionsWithFiles returns the sections that can refer to secret files. The "audit" section is excluded, because its
 // kubeconfig is not saved in backups.
 func (in *Installation) sectionsWithFiles() []*yaml.Node {
-	root, cluster := in.root(), in.cluster()
+	root := in.root()
+	cluster := in.cluster()
 	single := []*yaml.Node{get(root, "server"), get(cluster, "auth"), get(cluster, "encryption")}
 	return slices.Concat(single, items(get(root, "webhooks")), values(get(root, "stores")), values(get(cluster, "jobs")))
 }

@@ -33,10 +33,11 @@ func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.R
 	if recovery == "" || recipients == nil {
 		return nil, nil
 	}
-	to := new(seal.Recipients)
 	if err != nil {
 		return nil, err
 	}
+
+	to := new(seal.Recipients)
 	if err := to.Add(recovery); err != nil {
 		return nil, err
 	}
@@ -64,9 +65,13 @@ func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.R
 // markedRecipient returns the recipient that is followed by recoveryMark in content. It returns "" unless exactly one
 // recipient is marked, because a user may have copied the marked line to add the key of a second site.
 func markedRecipient(content string, c config.Cluster) string {
-	marked := slices.DeleteFunc(slices.Clone(c.Encryption.Recipients), func(recipient string) bool {
-		return !strings.Contains(content, recipient+"  "+recoveryMark)
-	})
+	var marked []string
+	for _, recipient := range c.Encryption.Recipients {
+		if strings.Contains(content, recipient+"  "+recoveryMark) {
+			marked = append(marked, recipient)
+		}
+	}
+
 	if len(marked) != 1 {
 		return ""
 	}
