@@ -17,31 +17,34 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// retiredName is a file beside the configuration. It lists the recipients that were removed on purpose.
+// retiredName is the name of the file that lists deliberately removed recipients. The file is in the configuration directory.
 const retiredName = "retired-recipients"
 
-// A Bundle has the part of an installation that all nodes have in common.
+// A Bundle holds the configuration and secrets that all nodes share. One host sends it to another.
 type Bundle struct {
-	Files    map[string][]byte    // by their paths from the directory of the configuration
-	Modified map[string]time.Time // of each file
+	Files    map[string][]byte    // contents by path, relative to the configuration directory
+	Modified map[string]time.Time // modification time of each file
 	Clusters map[string]sentCluster
 }
 
-// sentCluster is a cluster as the sending host sees it.
+// sentCluster describes a cluster as seen by the host that sends a [Bundle].
 type sentCluster struct {
-	ID         uint64 // 0: not known
+	ID         uint64 // 0 if unknown
 	Stores     []string
 	Recipients []string
 }
 
-// Pack reads the configuration, and the files in its directory that it names.
+// Pack builds a Bundle from the configuration and the files that it refers to. Files outside the configuration
+// directory are skipped.
 func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
 	in := &Bundle{Files: map[string][]byte{}, Modified: map[string]time.Time{}, Clusters: map[string]sentCluster{}}
 	dir := filepath.Dir(f.Path)
+
 	refs := slices.Clone(f.References())
 	for _, name := range []string{f.Path, filepath.Join(dir, retiredName), environmentFile} {
 		refs = append(refs, config.Reference{Kind: config.PlainFile, Name: name})
 	}
+
 	for _, ref := range refs {
 		name, isInside := strings.CutPrefix(filepath.Clean(ref.Name), dir+"/")
 		if !isInside && ref.Kind == config.SecretFile {
@@ -50,6 +53,7 @@ func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
 		if !isInside || isDir(ref.Name) {
 			continue
 		}
+
 		if err := refuseRecoveryKey(f, ref.Name); err != nil {
 			return nil, err
 		}
@@ -59,6 +63,7 @@ func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
 			return nil, err
 		}
 	}
+
 	for _, c := range f.Clusters {
 		sent := sentCluster{ID: s.Settings.ClusterID(ctx, c), Recipients: recipientsOf(c)}
 		for _, store := range slices.Concat(c.Stores, []config.Store{c.Foreign.Store}) {
@@ -66,6 +71,7 @@ func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
 		}
 		in.Clusters[c.Name] = sent
 	}
+
 	return in, nil
 }
 
@@ -78,11 +84,11 @@ func refuseRecoveryKey(f *config.File, name string) error {
 	return nil
 }
 
-// publicHalves returns the recipients of the private keys in some files.
+// publicKeys returns the public keys that correspond to the private keys in the named files.
 func publicHalves(names ...string) []string {
 	var identities seal.Identities
 	for _, name := range names {
-		_ = identities.AddFile(name, nil) // not every file has a key
+		_ = identities.AddFile(name, nil) // files without a private key are ignored
 	}
 	return identities.Recipients()
 }
@@ -90,31 +96,36 @@ func publicHalves(names ...string) []string {
 func recipientsOf(c config.Cluster) []string {
 	all := slices.Clone(c.Encryption.Recipients)
 	for _, name := range c.Encryption.RecipientsFiles {
-		content, _ := textfile.Read(name) // without this file, the host takes no backups
+		content, _ := textfile.Read(name) // if the file is unreadable, this host takes no backups anyway
 		all = append(all, textfile.Entries(content)...)
 	}
 	return all
 }
 
-// continues reports whether the installation is for a cluster of this host. id is that of the running cluster, or 0.
+// hasCluster reports whether the bundle is for the same cluster as old, which is from this host's current
+// configuration. id is the ID of the running cluster, or 0 if unknown. If either side's ID is unknown, the clusters
+// match if they have the same name and share a store.
 func (in *Bundle) continues(old config.Cluster, id uint64, samePlace func(a, b string) bool) bool {
 	sent, ok := in.Clusters[old.Name]
 	if id != 0 && sent.ID != 0 {
 		return id == sent.ID
 	}
+
 	return ok && slices.ContainsFunc(slices.Concat(old.Stores, []config.Store{old.Foreign.Store}), func(store config.Store) bool {
 		return store.URL != "" && slices.ContainsFunc(sent.Stores, func(url string) bool { return samePlace(url, store.URL) })
 	})
 }
 
-// JoinCommand is the command that copies the installation of a host to another host.
+// JoinCommand is the command that copies a host's configuration and secrets to another host.
 const JoinCommand = "etcdha init --hosts HOST"
 
 const otherWay = "if the remote host has the correct files, copy them to this host: on the remote host, run " + JoinCommand
 
-// checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
+// checkRecipients returns an error if the bundle would bring back a retired recipient, or drop a current recipient. A
+// recipient may be dropped only if the bundle lists it as retired, or if it is one of this host's node keys.
 func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 	sent := in.Clusters[old.Name].Recipients
+
 	retired, err := textfile.Read(filepath.Join(dir, retiredName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -126,6 +137,7 @@ func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 				recipient, dir, retiredName), otherWay)
 		}
 	}
+
 	nodeKeys := slices.DeleteFunc(publicHalves(old.Encryption.IdentityFiles...), func(recipient string) bool {
 		return recipient == old.Encryption.RecoveryRecipient
 	})
@@ -138,16 +150,19 @@ func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 				recipient, dir, retiredName)
 		}
 	}
+
 	return nil
 }
 
 var privateKeys = regexp.MustCompile(`AGE-SECRET-KEY-[A-Z0-9-]+`)
 
-// keepKeys returns the new content of a file, with the private keys that only its old content has. Old backups may need them.
+// mergeKeys returns sent, followed by any private keys that only old contains. Existing backups may still need the old
+// keys. It returns an error if an old key would be lost.
 func keepKeys(name string, old, sent []byte, isIdentity bool) ([]byte, error) {
 	if bytes.Equal(old, sent) || len(old) == 0 {
 		return sent, nil
 	}
+
 	keys := privateKeys.FindAll(old, -1)
 	hasKey := isIdentity || len(keys) > 0
 	canMerge := len(keys) > 0 && privateKeys.Match(sent)
@@ -155,6 +170,7 @@ func keepKeys(name string, old, sent []byte, isIdentity bool) ([]byte, error) {
 		return nil, fail.WithHint(fail.Unsafef("%s contains a different private key, which would be overwritten", name),
 			"put the new key in a separate file")
 	}
+
 	for _, key := range keys {
 		if !bytes.Contains(sent, key) {
 			sent = slices.Concat(bytes.TrimSpace(sent), []byte("\n"), key, []byte("\n"))

@@ -13,13 +13,14 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// Modes of files.
+// File permissions.
 const (
 	secret fs.FileMode = 0o600
 	public fs.FileMode = 0o644
 )
 
-// CreateFile writes the whole file or nothing. It accepts a file that has this content, and replaces no other.
+// CreateFile creates a file atomically. If the file already exists, CreateFile succeeds only if the content is the
+// same. It never overwrites a file.
 func CreateFile(name, content string, mode fs.FileMode) error {
 	switch had, err := textfile.Read(name); {
 	case err == nil && string(had) == content:
@@ -28,14 +29,18 @@ func CreateFile(name, content string, mode fs.FileMode) error {
 		return fail.WithHint(fail.Unsafef("%s already exists, and its content is different", name),
 			"init never overwrites files: remove that file if it is outdated")
 	}
-	if err := os.MkdirAll(filepath.Dir(name), mode|mode&0o444>>2); err != nil { // who may read it may enter
+
+	// New directories get an execute bit for each read bit in mode.
+	if err := os.MkdirAll(filepath.Dir(name), mode|mode&0o444>>2); err != nil {
 		return err
 	}
+
 	w, err := atomicfile.Create(name)
 	if err != nil {
 		return err
 	}
 	defer w.Abort()
+
 	if _, err := io.WriteString(w, content); err != nil {
 		return err
 	}
@@ -45,6 +50,7 @@ func CreateFile(name, content string, mode fs.FileMode) error {
 	return os.Chmod(name, mode)
 }
 
+// replaceDated atomically replaces a secret file, and then sets its modification time.
 func replaceDated(name string, content []byte, at time.Time) error {
 	if err := replaceFile(name, bytes.NewReader(content), secret); err != nil {
 		return err
@@ -52,16 +58,18 @@ func replaceDated(name string, content []byte, at time.Time) error {
 	return os.Chtimes(name, time.Time{}, at)
 }
 
-// replaceFile writes the whole file or nothing.
+// replaceFile creates or replaces a file atomically.
 func replaceFile(name string, content io.Reader, mode fs.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(name), mode|0o100); err != nil {
 		return err
 	}
+
 	w, err := atomicfile.Create(name)
 	if err != nil {
 		return err
 	}
 	defer w.Abort()
+
 	if _, err := io.Copy(w, content); err != nil {
 		return err
 	}
@@ -71,7 +79,7 @@ func replaceFile(name string, content io.Reader, mode fs.FileMode) error {
 	return w.Commit()
 }
 
-// modified returns the zero time for a missing file.
+// modTime returns the modification time of a file, or the zero time if the file is missing.
 func modified(name string) time.Time {
 	info, err := os.Stat(name)
 	if err != nil {

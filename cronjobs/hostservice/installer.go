@@ -1,5 +1,6 @@
-// Package hostservice installs the daemon as a systemd service on this host. It writes the unit and its drop-ins, gives the service
-// its stores, and copies an installation from one host to another. Each step keeps what an earlier run has made, so it can be repeated.
+// Package hostservice installs the daemon as a systemd service on this host. It writes the unit and its drop-ins, gives
+// the service access to its stores, and copies the configuration and secrets from one host to another. Every step
+// preserves the results of earlier runs and is safe to repeat.
 //
 // It is not offered to other programs.
 package hostservice
@@ -16,30 +17,38 @@ import (
 type Installer struct {
 	// Config is the absolute path of the daemon's configuration.
 	Config string
-	// Program is the path of this etcdha. Join changes it to the path of the installed program.
+
+	// Program is the path of the running etcdha binary. [Installer.Join] changes it to the path of the installed binary.
 	Program string
-	// Version is the version of this etcdha. The service must run the same version.
+
+	// Version is the version of the running etcdha binary. The service must run the same version.
 	Version string
+
 	// Settings reads and compares configurations.
 	Settings Settings
 
-	// Report receives each finished step and each warning.
+	// Report is called for each finished step and each warning.
 	Report func(snapshot.Check)
-	// Waiting shows what the installer waits for, until stop is called.
+
+	// Waiting displays a progress message until stop is called.
 	Waiting func(what func() string) (stop func())
-	// Shell runs a line with sh, and shows its output.
+
+	// Shell runs a command line with sh and displays the output.
 	Shell func(ctx context.Context, line string) error
 }
 
-// Settings lets an Installer interpret a configuration as the commands do.
+// Settings holds callbacks that let an Installer interpret a configuration in the same way as the etcdha commands.
 type Settings struct {
-	// Read reads a configuration, with placeholders for the values that only the service has.
+	// Read reads a configuration. It uses placeholders for values that are available only to the service.
 	Read func(path string) (*config.File, error)
-	// IsOwn reports whether a configuration exists, and differs from the packaged default.
+
+	// IsOwn reports whether the configuration file exists and differs from the packaged default.
 	IsOwn func(path string) (bool, error)
-	// ClusterID returns the id of the cluster that this host reaches, or 0 if no member answers.
+
+	// ClusterID connects to the cluster from this host and returns the cluster ID, or 0 if no member responds.
 	ClusterID func(context.Context, config.Cluster) uint64
-	// SamePlace reports whether two store URLs name the same objects.
+
+	// SamePlace reports whether two store URLs point to the same location.
 	SamePlace func(a, b string) bool
 }
 

@@ -16,14 +16,16 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// ProofStep is the value of init's --step with which the copy of the unit runs etcdha.
+// ProofStep is the value of "init --step" that runs a test backup and rehearsal. See [Installer.Prove].
 const ProofStep = "proof"
 
-// proofLimit is enough to back up and rehearse the largest db over a slow link.
+// proofTimeout limits the test backup and rehearsal. It is long enough for the largest database over a slow link.
 const proofLimit = 2 * time.Hour
 
-// proofSettings follow the unit of the service and its drop-ins. With the dash, the copy leaves no failed unit, and triggers no
-// OnFailure=. It shares the runtime directory with a daemon that may be running.
+// proofSettings is appended to a copy of the service's unit and drop-ins, to turn the copy into a one-shot test run.
+//
+// The "-" in ExecStart= keeps a failure from leaving a failed unit or triggering OnFailure=. The runtime directory is
+// preserved because a running daemon may share it.
 const proofSettings = `
 [Unit]
 Description=Proof of etcdha init
@@ -42,20 +44,22 @@ StandardOutput=file:%s
 StandardError=file:%s
 `
 
-// Prove runs the proof in a temporary copy of the unit, and decodes the JSON that it prints into outcome.
-// It returns the log of the proof, even with an error.
+// Prove runs a test backup and rehearsal in a temporary copy of the service's unit, and decodes the JSON output into
+// outcome. It returns the log of the test run, even if there is an error.
 func (s *Installer) Prove(ctx context.Context, unit *systemdunit.Service, outcome any) (string, error) {
 	program := cmp.Or(programOf(unit), s.Program)
 	if err := s.checkVersion(ctx, program); err != nil {
 		return "", err
 	}
+
 	dir, err := os.MkdirTemp("/run", "etcdha-proof-")
 	if err != nil {
 		return "", err
 	}
 	name, stdout, stderr := filepath.Base(dir)+".service", filepath.Join(dir, "stdout"), filepath.Join(dir, "stderr")
 	copied := filepath.Join(runtimeUnits, name)
-	defer func() { _, _ = os.Remove(copied), os.RemoveAll(dir) }() // at the latest, a reboot removes both
+	// If the cleanup fails, the next reboot removes the files from /run.
+	defer func() { _, _ = os.Remove(copied), os.RemoveAll(dir) }()
 
 	content := ""
 	for _, f := range unit.Files {
@@ -65,13 +69,16 @@ func (s *Installer) Prove(ctx context.Context, unit *systemdunit.Service, outcom
 	if err := CreateFile(copied, content, secret); err != nil {
 		return "", err
 	}
+
 	stop := s.Waiting(func() string { return "run a test backup and rehearsal under systemd" })
 	err = systemctl(ctx, proofLimit+unitLimit, "start", name)
 	stop()
 	if err != nil {
-		_ = systemctl(context.WithoutCancel(ctx), unitLimit, "stop", "--no-block", name) // it may not have started
+		_ = systemctl(context.WithoutCancel(ctx), unitLimit, "stop", "--no-block", name) // may fail if the unit never started
 	}
-	log, _ := textfile.Read(stderr) // both are missing if the unit has not started
+
+	// The output files are missing if the unit never started.
+	log, _ := textfile.Read(stderr)
 	result, _ := textfile.Read(stdout)
 	if err == nil && json.Unmarshal(result, outcome) != nil {
 		err = fmt.Errorf("%s failed to start with the systemd service's settings, or was killed", program)
@@ -79,14 +86,16 @@ func (s *Installer) Prove(ctx context.Context, unit *systemdunit.Service, outcom
 	return string(log), fail.WithHint(err, "journalctl -u %s shows the cause, and systemctl cat etcdha shows the settings", name)
 }
 
-// checkVersion refuses a program of the service that has another version than this one.
+// checkVersion returns an error unless the given etcdha binary has the same version as the running binary.
 func (s *Installer) checkVersion(ctx context.Context, program string) error {
 	ctx, cancel := context.WithTimeout(ctx, unitLimit)
 	defer cancel()
+
 	printed, err := exec.CommandContext(ctx, program, "version").Output()
 	if err != nil {
 		return fmt.Errorf("%s version: %w", program, err)
 	}
+
 	if version := strings.TrimSpace(string(printed)); version != "etcdha "+s.Version {
 		return fail.WithHint(fail.Usagef("the service would run %s, whose version is %q, but this binary is version %s", program,
 			version, s.Version),

@@ -37,9 +37,11 @@ const (
 	environmentFile       = systemd.EnvironmentFile
 	environmentDropInFile = unitFile + ".d/init-environment.conf"
 
-	// unitLimit is longer than the TimeoutStopSec= of the service, with a wait for the network.
+	// unitTimeout limits a systemctl command. It is longer than the service's TimeoutStopSec= plus a wait for the network.
 	unitLimit = 5 * time.Minute
-	// startWatch is the time in which a daemon ends if it cannot start. It is shorter than RestartSec=.
+
+	// startupWait is how long to wait before checking that a restarted daemon is still running. A daemon that cannot
+	// start exits within this time. The wait is shorter than the unit's RestartSec=.
 	startWatch = 2 * time.Second
 )
 
@@ -53,12 +55,13 @@ PrivateUsers=no
 
 const environmentDropIn = "# Written by etcdha init.\n[Service]\nEnvironmentFile=-" + environmentFile + "\n"
 
-// Prepare lets the service use the files of a configuration. It restarts the service only if that runs without these rights.
-// dirs are the paths of the stores that are directories.
+// Prepare installs the unit, and gives the service access to the files and stores in a configuration. dirs lists the
+// paths of the directory stores. A running service is restarted only if its unit or its permissions have changed.
 func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) error {
 	if err := s.installUnit(ctx); err != nil {
 		return err
 	}
+
 	for _, c := range f.Clusters {
 		if err := s.checkReadable(c.Foreign.Store); err != nil {
 			return err
@@ -69,11 +72,13 @@ func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) 
 			return err
 		}
 	}
+
 	if _, err := os.Stat(environmentFile); err == nil {
 		if err := CreateFile(environmentDropInFile, environmentDropIn, public); err != nil {
 			return err
 		}
 	}
+
 	changed, err := s.writeDropIn(dirs)
 	if err != nil {
 		return err
@@ -84,14 +89,16 @@ func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) 
 	return s.Shell(ctx, applyUnit)
 }
 
-// Restart enables the service, and lets it run as it was proved. A reload would miss its variables and its server.
+// Restart enables and restarts the service, so that it runs with the settings that [Installer.Prove] has tested. A
+// reload would not pick up changes to environment variables or to the server settings.
 func (s *Installer) Restart(ctx context.Context) error {
 	const hint = "see the log for the cause: journalctl -u etcdha -n 20"
-	for _, verb := range []string{"enable", "restart"} { // enable also reloads the units
+	for _, verb := range []string{"enable", "restart"} { // "systemctl enable" also reloads the unit files
 		if err := systemctl(ctx, unitLimit, verb, "etcdha"); err != nil {
 			return fail.WithHint(err, hint)
 		}
 	}
+
 	err := timer.Sleep(ctx, startWatch)
 	if err == nil {
 		err = systemctl(ctx, unitLimit, "is-active", "etcdha")
@@ -99,11 +106,12 @@ func (s *Installer) Restart(ctx context.Context) error {
 	if err != nil {
 		return fail.WithHint(fmt.Errorf("the service exited after it started: %w", err), hint)
 	}
+
 	s.ok("service", "is enabled, and runs")
 	return nil
 }
 
-// IsUp reports whether the service is enabled and runs.
+// IsUp reports whether the service is enabled and running.
 func IsUp(ctx context.Context) bool {
 	return systemctl(ctx, unitLimit, "is-active", "etcdha") == nil && systemctl(ctx, unitLimit, "is-enabled", "etcdha") == nil
 }
@@ -111,30 +119,34 @@ func IsUp(ctx context.Context) bool {
 func systemctl(ctx context.Context, limit time.Duration, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	if printed, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(printed)))
 	}
 	return nil
 }
 
-// LoadUnit returns the unit of the service with its drop-ins, or nil.
+// LoadUnit returns the service's unit with its drop-ins, or nil if the unit is not found.
 func LoadUnit() *systemdunit.Service {
 	return systemdunit.Host{FS: host.Root}.Lookup(filepath.Base(unitFile))
 }
 
-// programOf returns the etcdha that a unit starts. It returns "" for a wrapper, and for a nil unit.
+// programOf returns the path of the etcdha binary that unit starts. It returns "" if unit is nil or starts another
+// program, such as a wrapper script.
 func programOf(unit *systemdunit.Service) string {
 	if unit == nil {
 		return ""
 	}
-	commands, _ := unit.Commands() // systemd reports a line that it cannot use
+
+	commands, _ := unit.Commands() // systemd itself reports invalid command lines
 	if len(commands) == 0 || filepath.Base(commands[0].Program) != "etcdha" {
 		return ""
 	}
 	return commands[0].Program
 }
 
-// writeDropIn creates the drop-in, or appends the directories in which the service may not write yet.
+// writeDropIn creates the service's drop-in if it is missing, and adds a ReadWritePaths= line for each directory that
+// the service cannot write to yet.
 func (s *Installer) writeDropIn(dirs []string) (changed bool, err error) {
 	old, err := textfile.Read(dropInFile)
 	content, isNew := string(old)+"\n[Service]\n", errors.Is(err, fs.ErrNotExist)
@@ -143,11 +155,14 @@ func (s *Installer) writeDropIn(dirs []string) (changed bool, err error) {
 	} else if err != nil {
 		return false, err
 	}
+
 	missing := readOnly(dirs, content)
 	for _, dir := range missing {
-		// The dash lets the service start while the share of a store is not mounted, so that it can report that.
+		// The "-" prefix lets the service start even if the store's network share is not mounted. The daemon can then
+		// report the problem.
 		content += "ReadWritePaths=" + inUnit("-"+dir) + "\n"
 	}
+
 	switch still := readOnly(dirs, content); {
 	case len(still) > 0:
 		return false, fail.WithHint(fail.Usagef("the service is not allowed to write to %s. etcdha grants that access in the drop-in %s, "+
@@ -164,13 +179,15 @@ func (s *Installer) writeDropIn(dirs []string) (changed bool, err error) {
 		}
 		s.ok("service", "%s now lets the service write to %s", dropInFile, strings.Join(missing, ", "))
 	}
+
 	return isNew || len(missing) > 0, nil
 }
 
-// readOnly returns the directories that no ReadWritePaths= of the service has, if the drop-in has this content.
+// readOnlyDirs returns the directories that the service's ReadWritePaths= would not cover if its drop-in had the given content.
 func readOnly(dirs []string, content string) []string {
 	h := systemdunit.Host{FS: host.Root, Changed: map[string]string{dropInFile: content}}
-	service, _ := h.Load(cmp.Or(h.Find(filepath.Base(unitFile)), unitFile)) // systemd reports a file that it cannot use
+	service, _ := h.Load(cmp.Or(h.Find(filepath.Base(unitFile)), unitFile)) // systemd itself reports invalid unit files
+
 	return slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool {
 		return slices.ContainsFunc(service.List("ReadWritePaths"), func(allowed string) bool {
 			return isWithin(dir, strings.TrimLeft(allowed, "-+"))
@@ -178,7 +195,7 @@ func readOnly(dirs []string, content string) []string {
 	})
 }
 
-// isWithin reports whether an existing directory is parent or is below it. Like systemd, it follows links.
+// isWithin reports whether dir exists and is equal to or inside parent. Like systemd, it follows symbolic links.
 func isWithin(dir, parent string) bool {
 	dir, dirErr := filepath.EvalSymlinks(dir)
 	parent, parentErr := filepath.EvalSymlinks(parent)
@@ -186,16 +203,19 @@ func isWithin(dir, parent string) bool {
 	return cmp.Or(dirErr, parentErr, err) == nil && filepath.IsLocal(inside)
 }
 
-// checkReadable looks for what this process has, and the service would lack, to read the snapshots of another tool.
+// checkReadable returns an error if the service would be unable to read a store of another tool's snapshots. It detects
+// directories that the systemd sandbox hides, and credentials that exist only in this shell's environment.
 func (s *Installer) checkReadable(store config.Store) error {
 	kind, u, known := kinds.Find(store.URL)
 	if store.URL == "" || !known {
 		return nil
 	}
+
 	if store.IsDirectory() && isHidden(u.Path+"/") {
 		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", u.Path),
 			"configure the other backup tool to write under /var, or bind-mount its directory there")
 	}
+
 	isExported := func(secret storage.Secret) bool { return kind.Credentials.Getenv(secret.Name) != "" }
 	if len(store.Secrets()) == 0 && slices.ContainsFunc(kind.Credentials.Secrets, isExported) {
 		return fail.WithHint(fail.Usagef("the store %s uses credentials from this shell, which the service will not have", store.Name),
@@ -204,15 +224,18 @@ func (s *Installer) checkReadable(store config.Store) error {
 	return nil
 }
 
-// installUnit does what a package does, for a binary that was installed without one.
+// installUnit creates the service's user and unit file, as installing an etcdha package would. If the unit already
+// exists, it is updated instead.
 func (s *Installer) installUnit(ctx context.Context) error {
 	if exec.CommandContext(ctx, "systemctl", "cat", "etcdha.service").Run() == nil {
 		return s.updateUnit(ctx)
 	}
+
 	self := s.Program
 	if err := s.Shell(ctx, systemd.AddUser); err != nil {
 		return err
 	}
+
 	if isHidden(self) {
 		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", self),
 			"install %s /usr/local/bin && /usr/local/bin/etcdha init", text.Quote(self))
@@ -220,32 +243,36 @@ func (s *Installer) installUnit(ctx context.Context) error {
 	return CreateFile(unitFile, systemd.UnitFor(inUnit(self)), public)
 }
 
-// updateUnit does what the upgrade of a package does.
+// updateUnit updates the unit file to this version of etcdha, as a package upgrade would.
 func (s *Installer) updateUnit(ctx context.Context) error {
-	old, _ := textfile.Read(unitFile) // the unit of a package is elsewhere
+	old, _ := textfile.Read(unitFile) // the file is missing if a package provides the unit
 	unit := systemd.Updated(string(old))
 	if unit == string(old) {
 		return nil
 	}
+
 	if err := host.WriteFile(unitFile, unit); err != nil {
 		return err
 	}
+
 	s.ok("service", "updated %s to this version of etcdha", unitFile)
 	return s.Shell(ctx, applyUnit)
 }
 
-// isHidden reports whether ProtectHome or PrivateTmp of the unit hide a path.
+// isHidden reports whether the unit's ProtectHome= or PrivateTmp= setting hides path from the service.
 func isHidden(path string) bool {
 	hidden := []string{"/root/", "/home/", "/tmp/", "/var/tmp/"}
 	return slices.ContainsFunc(hidden, func(dir string) bool { return strings.HasPrefix(path, dir) })
 }
 
-// inUnit quotes a path as systemd.syntax(7) says.
+// unitQuote quotes a path for use in a unit file. See systemd.syntax(7).
 func inUnit(path string) string { return strconv.Quote(strings.ReplaceAll(path, "%", "%%")) }
 
-// giveToService makes the user of the service the owner of a store that is empty, or that only root has written.
-// Root gives each later object to the owner of its directory.
-// A share may refuse that, or map the users. The proof shows whether the service can write there.
+// giveToService makes the service's user the owner of a directory store, if the store is empty or only root has written
+// to it. Files that root writes to the store later get the owner of their directory.
+//
+// A network share may reject the change of owner, or map user IDs. [Installer.Prove] shows whether the service can
+// write to the store.
 func (s *Installer) giveToService(userName, dir string) error {
 	if isHidden(dir) {
 		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", dir),
@@ -254,7 +281,9 @@ func (s *Installer) giveToService(userName, dir string) error {
 	if err := mountpoint.Check(dir); err != nil {
 		return fail.As(storage.ErrUnavailable, err)
 	}
-	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) { // the service could get any empty directory
+
+	// Reject symbolic links that root does not own. Such a link could redirect the chown to any empty directory.
+	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) {
 		if info, err := os.Lstat(above); err == nil && info.Mode()&fs.ModeSymlink != 0 && ownerOf(info) != 0 {
 			return fail.WithHint(fail.Unsafef("%s is a link that root does not own", above),
 				"if you have made it: chown -h root %s", text.Quote(above))
@@ -272,7 +301,7 @@ func (s *Installer) giveToService(userName, dir string) error {
 	entries, err := os.ReadDir(dir)
 	hasFiles := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !clutter.Is(e.Name()) })
 	switch {
-	case errors.Is(err, fs.ErrPermission): // root is squashed
+	case errors.Is(err, fs.ErrPermission): // a network share with root squashing
 		return nil
 	case err != nil:
 		return err

@@ -10,7 +10,8 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// showHomes is added to the drop-in. A bind mount of the file alone would miss a new version of it, with a new key.
+// showHomes is appended to the drop-in when the service needs a file in a home directory. A bind mount of only that
+// file would not show a replaced file, such as a renewed key.
 const showHomes = "\n[Service]\n# The service needs a file from a home directory.\nProtectHome=read-only\n"
 
 // showHomeFiles lets the service read the home directories if it needs a file there.
@@ -31,10 +32,11 @@ func (s *Installer) showHomeFiles(f *config.File) (changed bool, err error) {
 	return true, nil
 }
 
-// whyHomesAreNeeded names a file in a home directory that backups keep or that the connection to etcd uses. It returns "" without one.
+// whyHomesAreNeeded returns a message that explains why the service needs a file in a home directory, or "" if it needs
+// no such file. It checks the host files that backups include, and the TLS files for etcd.
 func whyHomesAreNeeded(f *config.File) string {
 	for _, c := range f.Clusters {
-		kept, _, _ := host.KeptFiles(c.WithFiles) // the proof reports an error
+		kept, _, _ := host.KeptFiles(c.WithFiles) // the test backup reports any error later
 		if at := slices.IndexFunc(kept, isInHome); at >= 0 {
 			return "backups include " + kept[at]
 		}
@@ -47,9 +49,9 @@ func whyHomesAreNeeded(f *config.File) string {
 	return ""
 }
 
-// isInHome reports whether ProtectHome hides a file, or the target of a link.
+// isInHome reports whether a file or its symlink target is in a home directory, which ProtectHome= hides.
 func isInHome(name string) bool {
-	target, _ := filepath.EvalSymlinks(name) // the proof reports a missing file
+	target, _ := filepath.EvalSymlinks(name) // the test backup reports a missing file later
 	return slices.ContainsFunc([]string{"/root/", "/home/"}, func(dir string) bool {
 		return strings.HasPrefix(name, dir) || strings.HasPrefix(target, dir)
 	})

@@ -19,19 +19,22 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// User is the User= of the unit.
+// User is the name of the system user that the service runs as.
 const User = "etcdha"
 
-// A takeover gives the service a store that root has written, as snapshot save does before init.
+// A takeover transfers the ownership of a directory store from root to the service's user. Root owns the store if, for
+// example, "snapshot save" was run before "init".
 type takeover struct {
 	store *os.Root
-	// rootUID is 0, except in tests.
+
+	// rootUID is the user ID of root. It is 0 except in tests.
 	rootUID int
-	// uid and gid belong to the service. They are -1 until its user exists.
+
+	// uid and gid identify the service's user. They are -1 if the user does not exist yet.
 	uid, gid int
 }
 
-// lookupIDs returns the ids of a user, or -1 for both with an error.
+// lookupIDs returns the user ID and group ID of the named user. On error, both are -1.
 func lookupIDs(name string) (uid, gid int, err error) {
 	found, err := user.Lookup(name)
 	if err != nil {
@@ -46,21 +49,21 @@ func lookupIDs(name string) (uid, gid int, err error) {
 	return uid, gid, nil
 }
 
-// NeedsTakeover reports whether [Installer.Prepare] would give a directory and its backups to the service's user.
-// It refuses a directory that the service cannot take over, and changes nothing.
+// NeedsTakeover reports whether [Installer.Prepare] would make the service's user the owner of dir and the backups in
+// it. It returns an error if the change of owner would be refused. It does not modify anything.
 func NeedsTakeover(dir string) (bool, error) {
 	store, err := os.OpenRoot(dir)
 	if err != nil {
-		return false, nil // later steps create the directory, or explain the error
+		return false, nil // a later step creates the directory or reports the error
 	}
 	defer store.Close()
 
-	uid, gid, _ := lookupIDs(User) // init adds the user later
+	uid, gid, _ := lookupIDs(User) // the user may not exist yet; init creates it later
 	names, err := takeover{store: store, uid: uid, gid: gid}.plan()
 	return len(names) > 0, err
 }
 
-// run changes the owner of the store and its backups, and reports whether it has done so.
+// run changes the owner of the store and its backups, and reports whether anything changed.
 func (t takeover) run() (changed bool, err error) {
 	names, err := t.plan()
 	if err != nil {
@@ -69,7 +72,7 @@ func (t takeover) run() (changed bool, err error) {
 
 	for _, name := range names {
 		err := t.store.Lchown(name, t.uid, t.gid)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a prune may run
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a concurrent prune may have deleted the file
 			return false, fail.WithHint(fmt.Errorf("give %s to the user %s: %w", t.store.Name(), User, err),
 				"on shared storage, set the owner on the file server. To see the ids, run: id %s", User)
 		}
@@ -77,10 +80,10 @@ func (t takeover) run() (changed bool, err error) {
 	return len(names) > 0, nil
 }
 
-// plan returns the names that change their owner. It returns none if the store's directory is not reserved for root.
+// plan returns the paths whose owner must change. It returns no paths unless the store's directory is writable only by root.
 //
-// Each directory follows its content. The service therefore cannot replace a name that is still to be changed, and an
-// interrupted takeover can be repeated.
+// Each directory is listed after its contents. The service's user therefore cannot replace a path that is still waiting
+// to be changed, and an interrupted takeover can be repeated.
 func (t takeover) plan() (names []string, err error) {
 	top, err := t.store.Stat(".")
 	if err != nil || t.uid == t.rootUID || !t.isOnlyForRoot(top) {
@@ -115,8 +118,8 @@ func (t takeover) plan() (names []string, err error) {
 	return names, nil
 }
 
-// check refuses a file or directory unless etcdha has written it as root. The owner of the store could replace other
-// programs' files, which root relies on.
+// check returns an error unless the file or directory appears to have been written by etcdha running as root.
+// Otherwise, the store's new owner could replace files of other programs that root relies on.
 func (t takeover) check(name string, info fs.FileInfo) error {
 	var problem string
 	switch {
@@ -135,7 +138,7 @@ func (t takeover) check(name string, info fs.FileInfo) error {
 	return fail.WithHint(err, "use a new directory as the store, or move %s out of this one", text.Quote(name))
 }
 
-// isInLayout reports whether the first two elements of a path are as in docs/store-format.md.
+// isInLayout reports whether the first two elements of a path match the layout in docs/store-format.md.
 func (t takeover) isInLayout(name string) bool {
 	elements := strings.Split(name, "/")
 	switch {
@@ -145,7 +148,7 @@ func (t takeover) isInLayout(name string) bool {
 		return elements[1] == "jobs" || snapshot.IsLineage(elements[1])
 	}
 
-	entries, _ := fs.ReadDir(t.store.FS(), name) // a file has no entries
+	entries, _ := fs.ReadDir(t.store.FS(), name) // entries is empty if name is not a directory
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return snapshot.IsLineage(e.Name()) })
 }
 
