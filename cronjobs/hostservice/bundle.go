@@ -58,7 +58,8 @@ func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
 			return nil, err
 		}
 		if content, err := textfile.Read(ref.Name); err == nil {
-			in.Files[name], in.Modified[name] = content, modified(ref.Name)
+			in.Files[name] = content
+			in.Modified[name] = modified(ref.Name)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
@@ -111,9 +112,11 @@ func (in *Bundle) continues(old config.Cluster, id uint64, samePlace func(a, b s
 		return id == sent.ID
 	}
 
-	return ok && slices.ContainsFunc(slices.Concat(old.Stores, []config.Store{old.Foreign.Store}), func(store config.Store) bool {
+	isSent := func(store config.Store) bool {
 		return store.URL != "" && slices.ContainsFunc(sent.Stores, func(url string) bool { return samePlace(url, store.URL) })
-	})
+	}
+	oldStores := slices.Concat(old.Stores, []config.Store{old.Foreign.Store})
+	return ok && slices.ContainsFunc(oldStores, isSent)
 }
 
 // JoinCommand is the command that copies a host's configuration and secrets to another host.

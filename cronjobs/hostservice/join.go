@@ -93,12 +93,14 @@ func (s *Installer) planJoin(ctx context.Context, in *Bundle) (changes []change,
 	}
 
 	dir, last := filepath.Split(s.Config)
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool { return name == last })
+	names := slices.Sorted(maps.Keys(in.Files))
+	names = slices.DeleteFunc(names, func(name string) bool { return name == last })
 
 	for _, name := range append(names, last) {
 		path := filepath.Join(dir, name)
 		c := change{name: path, oldTime: modified(path), newTime: in.Modified[name]}
-		if c.old, err = textfile.Read(c.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		c.old, err = textfile.Read(c.name)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 		if c.new, err = keepKeys(c.name, c.old, in.Files[name], slices.Contains(identities, c.name)); err != nil {
@@ -264,7 +266,8 @@ func (s *Installer) undo(changes []change) (err error) {
 		}
 
 		failed := replaceDated(c.name, c.old, c.oldTime)
-		if err = errors.Join(err, failed); failed == nil {
+		err = errors.Join(err, failed)
+		if failed == nil {
 			s.doubt("configuration", "%s was rolled back to its previous content", c.name)
 		}
 	}

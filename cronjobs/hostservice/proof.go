@@ -56,10 +56,15 @@ func (s *Installer) Prove(ctx context.Context, unit *systemdunit.Service, outcom
 	if err != nil {
 		return "", err
 	}
-	name, stdout, stderr := filepath.Base(dir)+".service", filepath.Join(dir, "stdout"), filepath.Join(dir, "stderr")
+	name := filepath.Base(dir) + ".service"
+	stdout := filepath.Join(dir, "stdout")
+	stderr := filepath.Join(dir, "stderr")
 	copied := filepath.Join(runtimeUnits, name)
 	// If the cleanup fails, the next reboot removes the files from /run.
-	defer func() { _, _ = os.Remove(copied), os.RemoveAll(dir) }()
+	defer func() {
+		_ = os.Remove(copied)
+		_ = os.RemoveAll(dir)
+	}()
 
 	content := ""
 	for _, f := range unit.Files {

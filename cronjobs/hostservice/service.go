@@ -83,8 +83,13 @@ func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) 
 	if err != nil {
 		return err
 	}
-	if shown, err := s.showHomeFiles(f); err != nil || !changed && !shown {
+	homesShown, err := s.showHomeFiles(f)
+	if err != nil {
 		return err
+	}
+
+	if !changed && !homesShown {
+		return nil
 	}
 	return s.Shell(ctx, applyUnit)
 }
@@ -149,7 +154,8 @@ func programOf(unit *systemdunit.Service) string {
 // the service cannot write to yet.
 func (s *Installer) writeDropIn(dirs []string) (changed bool, err error) {
 	old, err := textfile.Read(dropInFile)
-	content, isNew := string(old)+"\n[Service]\n", errors.Is(err, fs.ErrNotExist)
+	content := string(old) + "\n[Service]\n"
+	isNew := errors.Is(err, fs.ErrNotExist)
 	if isNew {
 		content = dropIn
 	} else if err != nil {
@@ -188,11 +194,12 @@ func readOnly(dirs []string, content string) []string {
 	h := systemdunit.Host{FS: host.Root, Changed: map[string]string{dropInFile: content}}
 	service, _ := h.Load(cmp.Or(h.Find(filepath.Base(unitFile)), unitFile)) // systemd itself reports invalid unit files
 
-	return slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool {
+	isWritable := func(dir string) bool {
 		return slices.ContainsFunc(service.List("ReadWritePaths"), func(allowed string) bool {
 			return isWithin(dir, strings.TrimLeft(allowed, "-+"))
 		})
-	})
+	}
+	return slices.DeleteFunc(slices.Clone(dirs), isWritable)
 }
 
 // isWithin reports whether dir exists and is equal to or inside parent. Like systemd, it follows symbolic links.
