@@ -1,5 +1,5 @@
-// Package backup decides what a backup keeps besides the db, for the daemon and for every command. A configured file that is missing
-// never prevents the backup of the db.
+// Package backup collects the contents of a backup other than the database: host files and the daemon's configuration.
+// The daemon and all commands use it. A missing host file never prevents the backup of the database.
 //
 // It is not offered to other programs: see docs/testing.md.
 package backup
@@ -21,16 +21,20 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Contents lists what a backup keeps besides the db.
+// Contents describes what a backup includes in addition to the database.
 type Contents struct {
-	Files   []string // paths and presets
-	Config  string   // the file of Cluster; "": the backup has no installation
+	Files []string // paths of host files, and presets such as "kubeadm"
+
+	// Config is the path of the configuration file that defines Cluster. If it is empty, the backup includes no configuration.
+	Config string
+
 	Cluster *config.Cluster
 	Log     *slog.Logger
-	Level   slog.Level // of the line for each file
+	Level   slog.Level // level at which each included file is logged
 }
 
-// ReadFiles returns the readable files, or nil, and a usage error about the others. Call [Contents.CheckOwner] before they are saved.
+// ReadFiles reads the host files. If some files are unreadable, it returns the remaining files together with a usage
+// error. The result is nil if no file was read. Call [Contents.CheckOwner] before saving the files.
 func (c Contents) ReadFiles() (*snapshot.Files, error) {
 	names, omitted, err := host.KeptFiles(c.Files)
 	for _, name := range omitted {
@@ -39,6 +43,7 @@ func (c Contents) ReadFiles() (*snapshot.Files, error) {
 	for _, name := range names {
 		c.Log.Log(context.Background(), c.Level, "adding a file to the backup", "file", name)
 	}
+
 	files, unread := snapshot.ReadFiles(names...)
 	if err := errors.Join(err, unread); err != nil {
 		return snapshot.ReadRemainingFiles(names...), fail.As(fail.ErrUsage, err)
@@ -49,19 +54,22 @@ func (c Contents) ReadFiles() (*snapshot.Files, error) {
 	return files, nil
 }
 
-// CheckOwner returns an error if the files belong to another cluster than the etcd with this id and these client URLs.
+// CheckOwner returns an error if the host files do not belong to the etcd cluster with the given ID and client URLs.
 func (c Contents) CheckOwner(ctx context.Context, clusterID uint64, endpoints []string) error {
 	isListed := func(name string) bool { return slices.Contains(c.Files, name) }
 	if f := host.FindAPIServer(); f != nil && f.Form != etcdservers.StaticPod && slices.ContainsFunc(host.EssentialFiles(f), isListed) {
-		// The service may lack the certificate with which a unit connects, so only an answer of another cluster counts.
+		// The etcdha service may lack the client certificate of a kube-apiserver that runs as a systemd unit. Ignore
+		// connection errors, and fail only if a different cluster responds.
 		if err := controlplane.CheckUses(ctx, f, clusterID, endpoints); errors.Is(err, fail.ErrUsage) {
 			return err
 		}
 	}
+
 	return controlplane.CheckKeptFiles(ctx, c.Files, clusterID, endpoints)
 }
 
-// SealInstallation returns the configuration and its secrets as a backup keeps them, or nil without a recovery key. to may be nil.
+// SealInstallation returns the encrypted configuration and secrets to store in a backup. It returns nil if no recovery
+// key is configured, or if the recipients are nil.
 func (c Contents) SealInstallation(ctx context.Context, to *seal.Recipients) ([]byte, error) {
 	if c.Config == "" || to == nil {
 		return nil, nil
@@ -69,7 +77,8 @@ func (c Contents) SealInstallation(ctx context.Context, to *seal.Recipients) ([]
 	return installation.Seal(ctx, c.Config, *c.Cluster, to)
 }
 
-// Incomplete returns the error of a backup that was saved with only these files, or nil if err is nil.
+// Incomplete wraps err to say that a backup lacks some or all host files. kept holds the files that were saved.
+// Incomplete returns nil if err is nil.
 func Incomplete(kept *snapshot.Files, err error) error {
 	if err == nil {
 		return nil

@@ -1,5 +1,5 @@
-// Package jobname has the table of the daemon's jobs: their names, as they are in the configuration,
-// in records and in metrics, and the rules by which they differ. It imports only the standard library.
+// Package jobname defines the names and traits of the daemon's jobs. The names appear in the configuration, in run
+// records and in metrics. The package imports only the standard library.
 package jobname
 
 import "time"
@@ -7,7 +7,7 @@ import "time"
 // Name is the name of a job.
 type Name string
 
-// Names.
+// Job names.
 const (
 	Snapshot     Name = "snapshot"
 	VerifySample Name = "verify-sample"
@@ -21,7 +21,7 @@ const (
 	VerifyForeign Name = "verify-foreign"
 )
 
-// table has one row for each job, in the order in which people read them.
+// table lists every job with its traits, in display order.
 var table = []struct {
 	name   Name
 	traits Traits
@@ -40,32 +40,37 @@ var table = []struct {
 	{VerifyForeign, Traits{Deadline: 2 * time.Hour}},
 }
 
-// Traits are the rules for a job.
+// Traits describe how a job may be run.
 type Traits struct {
-	// Deadline ends a run that hangs, unless the configuration has another one. It is far above
-	// what a db of the largest size takes.
+	// Deadline is the default time limit of a run. It exists to stop runs that hang, and is far longer than the largest
+	// database needs.
 	Deadline time.Duration
-	// NeedsLock is for a job that changes what another instance may change as well. It never runs
-	// beside another instance.
+
+	// NeedsLock is true if the job must hold the cluster's lock, because it changes state that another etcdha instance
+	// may also change.
 	NeedsLock bool
-	// Urgent is for a job that two instances may run at the same time without harm. It also runs while
-	// an alarm allows no lock, and while the records of earlier runs cannot be read.
+
+	// Urgent is true if the job runs even when an etcd alarm prevents locking, or when the records of earlier runs are
+	// unreadable. It must be harmless for two instances to run such a job at the same time.
 	Urgent bool
-	// Exclusive is for a job that reads or rewrites the db of a member. Of these jobs, a cluster runs
-	// one at a time.
+
+	// Exclusive is true if the job reads or rewrites a member's database. Only one exclusive job runs at a time per cluster.
 	Exclusive bool
-	// Watch is for a job that only looks, every minute or so. It does not count against the limit of
-	// concurrent runs, and leaves a record only when its outcome changes.
+
+	// Watch is true for a read-only job that runs about once a minute. Such a job is exempt from the concurrency limit,
+	// and is recorded only when its outcome changes.
 	Watch bool
-	// CronJob is for a job that a Kubernetes CronJob can run: not for a watch, and not for a job
-	// that needs a person when a member does not come back.
+
+	// CronJob is true if the job can run as a Kubernetes CronJob. It is false for Watch jobs, and for jobs that need an
+	// operator if a member fails to recover.
 	CronJob bool
-	// ByHand says which command does the same work beside a daemon. It is empty where
-	// etcdha daemon --once does.
+
+	// ByHand is a hint that tells the user how to do the job's work manually while a daemon is running. It is empty if
+	// "etcdha daemon --once" can be used.
 	ByHand string
 }
 
-// All has the names of all jobs, in the order in which people read them.
+// All lists the names of all jobs, in display order.
 var All = func() (all []Name) {
 	for _, job := range table {
 		all = append(all, job.name)
@@ -73,7 +78,7 @@ var All = func() (all []Name) {
 	return all
 }()
 
-// Traits returns the rules for a job. They are zero for a name that is not in [All].
+// Traits returns the traits of the job, or the zero value if n is not in [All].
 func (n Name) Traits() Traits {
 	for _, job := range table {
 		if job.name == n {

@@ -22,11 +22,11 @@ import (
 // chart is the Helm chart with its values.
 type chart struct {
 	templates *template.Template
-	data      map[string]any // what Helm passes to each template
+	data      map[string]any // the root object that Helm would pass to each template
 }
 
-// newChart parses the templates. They have the functions of Helm: those of sprig, and a few more. The values override
-// the defaults of the chart.
+// newChart parses the chart's templates. Like Helm, it provides the sprig functions and a few more. The given values
+// override the chart's defaults.
 func newChart(namespace string, isOpenShift bool, values map[string]any) (*chart, error) {
 	defaults, err := helm.Chart.ReadFile("etcdha/values.yaml")
 	if err != nil {
@@ -37,7 +37,9 @@ func newChart(namespace string, isOpenShift bool, values map[string]any) (*chart
 		return nil, err
 	}
 	maps.Copy(all, values)
-	// Helm has no ShowsWarnings. Without that key, the chart refuses capture in CronJobs.
+
+	// ShowsWarnings tells the templates that the user will see their warnings. Helm never sets this key, so under Helm
+	// the chart rejects the "capture" setting for CronJobs.
 	release := map[string]any{"Namespace": namespace, "ShowsWarnings": true}
 	var versions apiVersions
 	if isOpenShift {
@@ -46,20 +48,22 @@ func newChart(namespace string, isOpenShift bool, values map[string]any) (*chart
 	c := &chart{data: map[string]any{
 		"Values": all, "Release": release, "Chart": map[string]any{}, "Capabilities": map[string]any{"APIVersions": versions},
 	}}
+
 	functions := sprig.TxtFuncMap()
 	maps.Copy(functions, template.FuncMap{
 		"include": c.include, "toYaml": toYAML, "fromYaml": fromYAML,
-		"required": func(_ string, value any) any { return value }, // Options.check requires them
+		"required": func(_ string, value any) any { return value }, // Options.check has already checked the required values
 		"fail":     func(message string) (string, error) { return "", refusal(message) },
 	})
+
 	c.templates, err = template.New("").Funcs(functions).ParseFS(helm.Chart, "etcdha/templates/*")
 	return c, err
 }
 
-// apiVersions stands for Helm's .Capabilities.APIVersions: the APIs that the cluster serves.
+// apiVersions lists the APIs that the cluster serves. It emulates Helm's .Capabilities.APIVersions.
 type apiVersions []string
 
-// Has is called by the templates.
+// Has reports whether the cluster serves the given API version. The templates call it.
 func (v apiVersions) Has(version string) bool { return slices.Contains(v, version) }
 
 func (c *chart) include(name string, data any) (string, error) {
@@ -76,7 +80,7 @@ func toYAML(value any) (string, error) {
 	return strings.TrimSuffix(text.String(), "\n"), err
 }
 
-// fromYAML reads every scalar as text, like package config. Helm reads some as numbers and booleans.
+// fromYAML implements Helm's fromYaml function. Unlike Helm, it reads numbers and booleans as strings, as package config does.
 func fromYAML(text string) (map[string]any, error) {
 	var document yamlv4.Node
 	if err := yamlv4.Unmarshal([]byte(text), &document); err != nil {
@@ -85,12 +89,14 @@ func fromYAML(text string) (map[string]any, error) {
 			return nil, err
 		}
 	}
+
 	asText(&document)
 	content := map[string]any{}
 	err := document.Decode(&content)
 	return content, err
 }
 
+// tagAsStrings marks every scalar in the tree as a string.
 func asText(n *yamlv4.Node) {
 	if n.Kind == yamlv4.ScalarNode {
 		n.Tag = "!!str"
@@ -100,12 +106,13 @@ func asText(n *yamlv4.Node) {
 	}
 }
 
-// manifest renders all objects.
+// manifest renders all Kubernetes objects, together with the setup commands and warnings.
 func (c *chart) manifest() (*Manifest, error) {
 	objects, err := c.objects()
 	if err != nil {
 		return nil, err
 	}
+
 	form, err := c.include("etcdha.form", c.data)
 	if err != nil {
 		return nil, err
@@ -118,6 +125,7 @@ func (c *chart) manifest() (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	tooLarge, err := tooLargeToApply(objects[1])
 	return &Manifest{form: form, commands: lines(commands), warnings: append(lines(warnings), tooLarge...), objects: objects}, err
 }
@@ -126,18 +134,20 @@ func lines(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
 }
 
-// objects returns a YAML document for each object: the ServiceAccount, the ConfigMap, and what runs etcdha.
+// objects renders one YAML document per Kubernetes object: first the ServiceAccount, then the ConfigMap, then the rest.
 func (c *chart) objects() ([]string, error) {
 	files, err := fs.Glob(helm.Chart, "etcdha/templates/*.yaml")
 	if err != nil {
 		return nil, err
 	}
+
 	var all []string
 	for _, file := range files {
 		text, err := c.include(path.Base(file), c.data)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, document := range strings.Split("\n"+strings.TrimSuffix(text, "\n"), "\n---\n") {
 			if strings.TrimSpace(document) != "" {
 				all = append(all, strings.TrimPrefix(document, "\n")+"\n")
@@ -147,12 +157,13 @@ func (c *chart) objects() ([]string, error) {
 	return all, nil
 }
 
-// refusal is the message of a template that refuses its input. The fix follows the first semicolon.
+// refusal is the error from a template that calls "fail". Its text has the form "problem; fix".
 type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-// usage removes the positions in templates from a refusal, and makes it a usage error.
+// renderError converts a template error for the user. A message from the template's "fail" function becomes a usage
+// error without the template position.
 func usage(err error) error {
 	refused, ok := errors.AsType[refusal](err)
 	if !ok {

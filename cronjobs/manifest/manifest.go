@@ -1,14 +1,17 @@
 // Package manifest renders the Kubernetes objects for a configuration: a daemon as a
 // DaemonSet or a Deployment, or a CronJob for each job.
 //
-// The templates of the Helm chart in deploy/helm have all rules for the objects. This package
-// renders them without Helm.
+// The objects are defined entirely by the templates of the Helm chart in deploy/helm. This package renders the
+// templates without Helm.
 //
-// What always holds: the same input renders the same bytes, and no object contains a
-// secret. A container has no capabilities, except to read the keys of an installer other than
-// kubeadm. It can write only to its spool and to stores that
-// are directories. It is root only if it uses files of the node, or shares a volume with a pod that does. It has no rights in
-// Kubernetes, unless the job audit reads the Kubernetes in which it runs.
+// These rules always hold:
+//
+//   - The same input renders the same bytes.
+//   - No object contains a secret.
+//   - A container has no capabilities, unless it must read the keys of an installer other than kubeadm.
+//   - A container can write only to its spool and to directory stores.
+//   - A container runs as root only if it uses files of the node, or shares a volume with a pod that does.
+//   - A pod has no Kubernetes API permissions, unless the audit job checks the cluster that the pod runs in.
 package manifest
 
 import (
@@ -25,57 +28,67 @@ import (
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
-// Defaults of [Options].
+// Default values for [Options].
 const (
 	DefaultName      = "etcdha"
 	DefaultNamespace = "kube-system"
 	DefaultDBSize    = etcdflags.DefaultQuota // in bytes
 )
 
-// Kind is what runs a daemon.
+// Kind is the kind of Kubernetes workload that runs the daemon.
 type Kind string
 
-// Kinds. A DaemonSet is for a stacked etcd: one pod on each node of the control plane,
-// in the network of the node. A Deployment is for an external etcd: two pods on any
-// nodes, with all files from Secrets.
+// Workload kinds. A DaemonSet suits a stacked etcd: it runs one pod on each control-plane node, in the host network. A
+// Deployment suits an external etcd: it runs two pods on any nodes, and takes all files from Secrets.
 const (
 	DaemonSet  Kind = "DaemonSet"
 	Deployment Kind = "Deployment"
 )
 
-// cronJob is the value of the chart for [CronJobs].
+// cronJob is the chart's "kind" value that [CronJobs] uses.
 const cronJob Kind = "CronJob"
 
 // Options configure the rendered objects.
 type Options struct {
-	Name      string // of all objects; default [DefaultName]
-	Namespace string // default [DefaultNamespace]
-	Image     string // required; its entry point has to be etcdha
-	// Kind of the daemon. "" means a DaemonSet if the configuration names files,
-	// directories or a member of the node, and a Deployment otherwise.
+	Name      string // name of all objects; defaults to [DefaultName]
+	Namespace string // defaults to [DefaultNamespace]
+	Image     string // required; the image's entry point must be etcdha
+
+	// Kind selects the daemon's workload. The default is a DaemonSet if the configuration refers to files, directories
+	// or an etcd member on the node, and a Deployment otherwise.
 	Kind Kind
-	// DBSize is the size in bytes of the largest expected db. The memory of a container
-	// depends on it. Default [DefaultDBSize].
+
+	// DBSize is the largest expected database size, in bytes. It determines how much memory the containers get. The
+	// default is [DefaultDBSize].
 	DBSize int64
+
 	// ServiceMonitor adds a Service and a ServiceMonitor for the Prometheus operator.
 	ServiceMonitor bool
-	// CredentialsSecret names a Secret whose keys become variables of the containers, such as AWS_ACCESS_KEY_ID.
+
+	// CredentialsSecret names a Secret whose keys become environment variables of the containers, such as AWS_ACCESS_KEY_ID.
 	CredentialsSecret string
-	// CredentialsOptional lets the pods start without that Secret.
+
+	// CredentialsOptional lets the pods start even if CredentialsSecret does not exist.
 	CredentialsOptional bool
-	// Claim names a PersistentVolumeClaim, and NFS an export as SERVER:/PATH. At most one may be set. The pods mount it
-	// at the only store that is a directory.
+
+	// Claim and NFS select a volume for the backups. Claim names a PersistentVolumeClaim, and NFS has the form
+	// SERVER:/PATH. At most one may be set. The configuration must have exactly one directory store, where the pods
+	// mount the volume.
 	Claim, NFS string
-	// Tolerations has further taints that the pods tolerate, each as KEY[=VALUE][:EFFECT], with commas between them.
+
+	// Tolerations is a comma-separated list of additional taints that the pods tolerate. Each has the form KEY[=VALUE][:EFFECT].
 	Tolerations string
-	// OpenShift leaves the user and the groups of pods that are not root to OpenShift.
+
+	// OpenShift lets OpenShift assign the user and group IDs of non-root pods.
 	OpenShift bool
-	// TTLSecondsAfterFinished and FailedJobsHistoryLimit are those fields of a Job and a CronJob. nil means the default of the chart.
+
+	// TTLSecondsAfterFinished and FailedJobsHistoryLimit set the Job and CronJob fields of the same names. If a field
+	// is nil, the chart's default applies.
 	TTLSecondsAfterFinished, FailedJobsHistoryLimit *int
 }
 
-// Daemon renders a daemon. text is the content of the file from which c was read. A configuration
-// that cannot run in a pod is a usage error.
+// Daemon renders the Kubernetes objects that run the daemon. text is the content of the file that c was read from.
+// Daemon returns a usage error if the configuration cannot run in a pod.
 func Daemon(c *config.File, text []byte, o Options) (*Manifest, error) {
 	if o.Kind != "" && o.Kind != DaemonSet && o.Kind != Deployment {
 		return nil, fail.Usagef("invalid kind %q: must be %s or %s", o.Kind, DaemonSet, Deployment)
@@ -83,8 +96,8 @@ func Daemon(c *config.File, text []byte, o Options) (*Manifest, error) {
 	return render(c, text, o)
 }
 
-// CronJobs renders a CronJob for each job of each cluster. [Manifest.Prepare] warns of the jobs and settings that need
-// a daemon. A schedule that a CronJob cannot have is a usage error.
+// CronJobs renders a CronJob for each job of each cluster. It returns a usage error if a CronJob cannot express a
+// schedule. [Manifest.Prepare] returns warnings about jobs and settings that need a daemon.
 func CronJobs(c *config.File, text []byte, o Options) (*Manifest, error) {
 	o.Kind, o.ServiceMonitor = cronJob, false
 	return render(c, text, o)
@@ -94,6 +107,7 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 	o.Name = cmp.Or(o.Name, DefaultName)
 	o.Namespace = cmp.Or(o.Namespace, DefaultNamespace)
 	o.DBSize = cmp.Or(o.DBSize, DefaultDBSize)
+
 	if err := o.check(); err != nil {
 		return nil, err
 	}
@@ -104,6 +118,7 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 				"use a variable, ${NAME}, or a file path: secrets/NAME/KEY refers to key KEY in Secret NAME")
 		}
 	}
+
 	values, err := o.values(c, text)
 	if err != nil {
 		return nil, err
@@ -112,6 +127,7 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 	if err != nil {
 		return nil, fmt.Errorf("render objects: %w", err)
 	}
+
 	m, err := chart.manifest()
 	if err != nil {
 		return nil, usage(err)
@@ -119,7 +135,7 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 	return m, nil
 }
 
-// values returns the values of the chart that differ from its defaults.
+// values converts the options to Helm values, which override the chart's defaults.
 func (o Options) values(c *config.File, text []byte) (map[string]any, error) {
 	volumes, err := o.storeVolumes(c)
 	if err != nil {
@@ -152,7 +168,7 @@ func (o Options) values(c *config.File, text []byte) (map[string]any, error) {
 
 var namespace = regexp.MustCompile(`^[a-z]([-a-z0-9]*[a-z0-9])?$`)
 
-// check checks the options that Helm checks for the chart.
+// check validates the options that Helm would validate if it rendered the chart.
 func (o Options) check() error {
 	switch {
 	case !namespace.MatchString(o.Namespace) || len(o.Namespace) > 63:
@@ -169,7 +185,8 @@ func (o Options) check() error {
 
 var objectName = regexp.MustCompile(`^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$`)
 
-// checkName does not repeat an invalid name: the user may have given the secret itself.
+// checkName validates the name of a Kubernetes object. The error does not quote the name, because the user may have
+// passed a secret value by mistake.
 func checkName(kind, name string) error {
 	if !objectName.MatchString(name) {
 		return fail.WithHint(fail.Usagef("invalid %s name", kind), "use lower-case letters, digits, hyphens and dots")

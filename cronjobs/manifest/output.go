@@ -9,33 +9,35 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Manifest has the rendered objects.
+// Manifest holds the rendered Kubernetes objects.
 type Manifest struct {
-	form     string // what runs etcdha
+	form     string // the workload in words, such as "a DaemonSet" or "CronJobs"
 	commands []string
 	warnings []string
 	objects  []string // YAML documents
 }
 
-// Prepare returns the commands that create the Secrets from files beside the configuration. Lines that begin
-// with # are warnings.
+// Prepare returns the shell commands that create the required Secrets from files next to the configuration. The
+// commands are followed by warnings, which begin with #.
 func (m *Manifest) Prepare() []string { return slices.Concat(m.commands, m.warnings) }
 
-// maxAnnotations is the limit of Kubernetes for all annotations of an object. kubectl apply adds one with the object as JSON.
+// maxAnnotations is the Kubernetes limit on the total size of an object's annotations, in bytes.
 const maxAnnotations = 256 << 10
 
-// tooLargeToApply returns a warning if the configuration fits into a ConfigMap, but not into that annotation.
+// tooLargeToApply returns a warning if the ConfigMap is too large for "kubectl apply", which copies the whole object
+// into an annotation as JSON.
 func tooLargeToApply(configMap string) ([]string, error) {
 	item, err := yaml.YAMLToJSON([]byte(configMap))
 	added := len("kubectl.kubernetes.io/last-applied-configuration" + `"annotations":{},` + "\n")
 	if err != nil || len(item)+added <= maxAnnotations {
 		return nil, err
 	}
+
 	return []string{"# the ConfigMap is too large for kubectl apply, which copies it into an annotation (limit: 256 KiB); use kubectl " +
 		"apply --server-side"}, nil
 }
 
-// YAML renders one document for each object. A comment at the top has the lines of [Manifest.Prepare].
+// YAML returns one YAML document per object. A comment at the top contains the commands and warnings from [Manifest.Prepare].
 func (m *Manifest) YAML() ([]byte, error) {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "# This manifest runs etcdha as %s. It contains no secret values, only references to them.\n", m.form)
@@ -48,19 +50,21 @@ func (m *Manifest) YAML() ([]byte, error) {
 	for _, warning := range m.warnings {
 		fmt.Fprintln(&out, warning)
 	}
+
 	for _, object := range m.objects {
 		fmt.Fprintf(&out, "---\n%s", object)
 	}
 	return out.Bytes(), nil
 }
 
-// JSON renders a List of the objects, without comments.
+// JSON returns the objects as a Kubernetes List in JSON, without comments.
 func (m *Manifest) JSON() ([]byte, error) {
 	list := struct {
 		APIVersion string            `json:"apiVersion"`
 		Kind       string            `json:"kind"`
 		Items      []json.RawMessage `json:"items"`
 	}{"v1", "List", nil}
+
 	for _, object := range m.objects {
 		item, err := yaml.YAMLToJSON([]byte(object))
 		if err != nil {
@@ -68,6 +72,7 @@ func (m *Manifest) JSON() ([]byte, error) {
 		}
 		list.Items = append(list.Items, item)
 	}
+
 	data, err := json.MarshalIndent(list, "", "  ")
 	return append(data, '\n'), err
 }

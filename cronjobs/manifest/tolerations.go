@@ -9,10 +9,10 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// taintEffects has "" for a toleration of all effects.
+// taintEffects lists the valid effects of a toleration. The empty string matches all effects.
 var taintEffects = []string{"", "NoSchedule", "PreferNoSchedule", "NoExecute"}
 
-// tolerations returns the chart's value of that name.
+// tolerations converts o.Tolerations to the chart's "tolerations" value.
 func (o Options) tolerations() ([]any, error) {
 	if o.Tolerations == "" {
 		return nil, nil

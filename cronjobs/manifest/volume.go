@@ -8,18 +8,20 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// nfsExport matches SERVER:/PATH, as mount takes it. An IPv6 address is in brackets.
+// nfsExport matches SERVER:/PATH in the syntax of the mount command. An IPv6 address must be in brackets.
 var nfsExport = regexp.MustCompile(`^(?:([-.\w]+)|\[([0-9a-fA-F:.]+)\]):(/|/[^/].*)$`)
 
-// storeVolumes returns the chart's value of that name.
+// storeVolumes converts o.Claim or o.NFS to the chart's "storeVolumes" value.
 func (o Options) storeVolumes(c *config.File) (map[string]any, error) {
 	if o.Claim == "" && o.NFS == "" {
 		return map[string]any{}, nil
 	}
+
 	source, err := o.volumeSource()
 	if err != nil {
 		return nil, err
 	}
+
 	directories := slices.DeleteFunc(slices.Clone(c.Stores), func(s config.Store) bool { return !s.IsDirectory() })
 	switch len(directories) {
 	case 0:
@@ -34,7 +36,7 @@ func (o Options) storeVolumes(c *config.File) (map[string]any, error) {
 		"use only one directory as a store, or set storeVolumes in the Helm chart")
 }
 
-// volumeSource returns the volume as the specification of a pod has it.
+// volumeSource returns o.Claim or o.NFS as a volume source for a pod spec.
 func (o Options) volumeSource() (map[string]any, error) {
 	if o.NFS == "" {
 		return map[string]any{"persistentVolumeClaim": map[string]any{"claimName": o.Claim}}, checkName("PersistentVolumeClaim", o.Claim)
@@ -43,6 +45,7 @@ func (o Options) volumeSource() (map[string]any, error) {
 		return nil, fail.WithHint(fail.Usagef("a store cannot be both a PersistentVolumeClaim and an NFS export"),
 			"give either --pvc or --nfs")
 	}
+
 	parts := nfsExport.FindStringSubmatch(o.NFS)
 	if parts == nil {
 		return nil, fail.WithHint(fail.Usagef("invalid NFS export %q", o.NFS), "write SERVER:/PATH, such as 192.0.2.30:/exports/etcd")

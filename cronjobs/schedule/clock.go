@@ -2,15 +2,15 @@ package schedule
 
 import "time"
 
-// This file stores the time that a wall clock shows as if it were UTC, so that such times can be compared, and none is
-// skipped or repeated.
+// This file represents wall-clock readings as time.Time values in UTC. UTC never skips or repeats a time, so the
+// readings can be compared directly.
 
-// farthest is more than any clock differs from UTC. Alaska and Manila had a difference of 15 hours until they changed
-// the side of the date line.
+// maxOffset is an upper bound on the UTC offset of any time zone. Alaska and Manila had offsets of 15 hours before they
+// moved to the other side of the date line.
 const farthest = 26 * time.Hour
 
-// firstShown returns the first moment at which the clock of the zone shows w or a later time. The result never decreases
-// with a later w, whatever the changes of the zone.
+// firstShown returns the first instant at which the wall clock in zone shows w or a later time. A later w never gives
+// an earlier result, regardless of clock changes.
 func firstShown(w time.Time, zone *time.Location) time.Time {
 	from := w.Add(-farthest)
 	for {
@@ -25,12 +25,13 @@ func firstShown(w time.Time, zone *time.Location) time.Time {
 	}
 }
 
-// latestShown returns the latest time, in whole seconds, that the clock of the zone has shown until t. After the clock
-// was set back, this is later than the time that it shows at t.
+// latestShown returns the highest wall-clock reading in zone up to the instant t, in whole seconds. Just after the
+// clock was set back, the result is later than the reading at t.
 func latestShown(t time.Time, zone *time.Location) time.Time {
-	t = time.Unix(t.Unix(), 0).UTC() // the second that has begun
+	t = time.Unix(t.Unix(), 0).UTC() // round down to a whole second
 	offset, _ := offsetAt(t, zone)
 	latest := t.Add(offset)
+
 	for from := t.Add(-2 * farthest); ; {
 		offset, end := offsetAt(from, zone)
 		if end.IsZero() || end.After(t) {
@@ -43,11 +44,11 @@ func latestShown(t time.Time, zone *time.Location) time.Time {
 	}
 }
 
-// offsetAt returns how far the clock of the zone is ahead of UTC at t, and until when, in UTC. A zero end means
-// forever.
+// offsetAt returns the UTC offset of zone at t, and the UTC time at which the offset ends. end is zero if the offset never ends.
 func offsetAt(t time.Time, zone *time.Location) (offset time.Duration, end time.Time) {
 	local := t.In(zone)
 	_, seconds := local.Zone()
+
 	if _, end = local.ZoneBounds(); !end.IsZero() {
 		end = end.UTC()
 	}

@@ -11,19 +11,22 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Doubt returns an error if a valid schedule probably does not mean what its author wants, and otherwise nil. The hint has the
-// schedule that does. Cron, and so CronJobs of Kubernetes, accept these schedules, too.
+// Doubt returns an error if a valid schedule probably does not do what its author intended. The error's hint suggests a
+// corrected schedule. Cron and Kubernetes CronJobs also accept such misleading schedules.
 func Doubt(spec string) error {
 	fields := strings.Fields(spec)
 	if strings.HasPrefix(spec, "@") || len(fields) < len(places)-1 {
 		return nil
 	}
+
 	if len(fields) == len(places) {
 		if err := doubtSixth(fields); err != nil {
 			return err
 		}
 		fields = fields[1:]
 	}
+
+	// Look for a step that does not divide the hour or the day evenly, such as */7 minutes.
 	for i, unit := range []struct {
 		name, of, letter string
 		number           int
@@ -32,6 +35,7 @@ func Doubt(spec string) error {
 		if err != nil || step < 1 || !strings.HasPrefix(fields[i], "*/") || unit.number%step == 0 {
 			continue
 		}
+
 		var at []string
 		for k := 0; k < unit.number; k += step {
 			at = append(at, strconv.Itoa(k))
@@ -43,7 +47,8 @@ func Doubt(spec string) error {
 	return nil
 }
 
-// doubtSixth doubts a schedule of five fields with another star behind: it makes an hourly job of a daily one.
+// checkExtraStar returns an error if a six-field schedule looks like a five-field schedule with an extra trailing "*".
+// This mistake turns a daily job into an hourly job.
 func doubtSixth(fields []string) error {
 	six, five := strings.Join(fields, " "), strings.Join(fields[:len(fields)-1], " ")
 	is, err := Parse(six, time.UTC)
@@ -51,13 +56,14 @@ func doubtSixth(fields []string) error {
 	if err != nil || fiveErr != nil || fields[1] == "*" || fields[2] != "*" || fields[5] != "*" {
 		return nil
 	}
+
 	return fail.WithHint(fmt.Errorf("%q runs every %s, because it has six fields, so the first field means seconds, not minutes",
 		six, inUnits(is.Interval())),
 		"to run every %s, write %q; to keep the current interval, write %q",
 		inUnits(meant.Interval()), five, strings.Join(fields[1:], " "))
 }
 
-// inUnits formats a duration in the largest unit of which it is a multiple.
+// inUnits formats d in the largest unit that divides it evenly, such as "2 days" or "90 minutes".
 func inUnits(d time.Duration) string {
 	for _, u := range []struct {
 		length time.Duration

@@ -16,10 +16,10 @@ const everyPrefix = "@every "
 
 var parser = cron.NewParser(cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor)
 
-// places has the fields of a schedule in their order.
+// cronFields describes the fields of a cron schedule, in order.
 var places = []struct {
 	name, want string
-	parser     cron.Parser // for this field only
+	parser     cron.Parser // parses only this field
 	bits       func(*cron.SpecSchedule) uint64
 }{
 	{"second", "seconds are 0 to 59", cron.NewParser(cron.Second), func(s *cron.SpecSchedule) uint64 { return s.Second }},
@@ -30,9 +30,15 @@ var places = []struct {
 	{"day of the week", "days of the week are 0 to 6 or sun to sat, and Sunday is 0", cron.NewParser(cron.Dow), func(s *cron.SpecSchedule) uint64 { return s.Dow }},
 }
 
-// Parse parses five fields of cron, six fields with seconds first, a descriptor such as @daily, or @every with a duration
-// of whole seconds (see [ParseDuration]). zone is the time zone of the fields. A schedule without a slot within five
-// years, such as 31 February, is an error. Errors have hints.
+// Parse parses a schedule in one of these forms:
+//
+//   - five cron fields
+//   - six cron fields, with seconds first
+//   - a descriptor such as @daily
+//   - @every with a duration of whole seconds (see [ParseDuration])
+//
+// The fields are interpreted in zone. A schedule that does not fire within five years, such as February 31, is an
+// error. All errors carry hints.
 func Parse(spec string, zone *time.Location) (Schedule, error) {
 	spec = strings.TrimSpace(spec)
 	switch {
@@ -43,6 +49,8 @@ func Parse(spec string, zone *time.Location) (Schedule, error) {
 	case strings.HasPrefix(spec, everyPrefix):
 		return parseEvery(strings.TrimSpace(strings.TrimPrefix(spec, everyPrefix)))
 	}
+
+	// Detect a descriptor without its "@", such as "daily".
 	if _, err := parser.Parse("@" + spec); err == nil {
 		return Schedule{}, fail.WithHint(fmt.Errorf("invalid schedule %q", spec), "write %q", "@"+spec)
 	}
@@ -51,11 +59,13 @@ func Parse(spec string, zone *time.Location) (Schedule, error) {
 			return Schedule{}, err
 		}
 	}
+
 	parsed, err := parser.Parse(spec)
 	fields, ok := parsed.(*cron.SpecSchedule)
 	if err != nil || !ok {
 		return Schedule{}, fail.WithHint(fmt.Errorf("invalid schedule %q", spec), "%s", formHint)
 	}
+
 	fields.Location = time.UTC
 	s := Schedule{fields: *fields, zone: zone}
 	if s.Next(anyTime).IsZero() {
@@ -68,11 +78,12 @@ func Parse(spec string, zone *time.Location) (Schedule, error) {
 const formHint = `use five fields (minute, hour, day of the month, month, day of the week) such as "30 2 * * *", ` +
 	`six fields starting with seconds, @hourly, @daily, @weekly, @monthly, or @every 6h`
 
-// anyTime is a time after which each day of the calendar occurs within five years.
+// referenceTime is the starting point for checking that a schedule ever fires. Every calendar date occurs within the
+// following five years.
 var anyTime = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// checkFields returns an error that names the invalid field, which the parser does not. It also refuses two mistakes that
-// the parser accepts: a field without a value, and text after a star.
+// checkFields validates each cron field separately, because the cron parser's errors do not name the invalid field. It
+// also rejects two mistakes that the parser accepts: a field without a value, and a range that starts with "*" or "?".
 func checkFields(fields []string) error {
 	names := places
 	switch len(fields) {
@@ -82,6 +93,7 @@ func checkFields(fields []string) error {
 	default:
 		return fail.WithHint(fmt.Errorf("invalid schedule %q", strings.Join(fields, " ")), "%s", formHint)
 	}
+
 	for i, p := range names {
 		parsed, err := p.parser.Parse(fields[i])
 		spec, ok := parsed.(*cron.SpecSchedule)
@@ -104,8 +116,8 @@ func parseEvery(text string) (Schedule, error) {
 	return Schedule{every: every}, nil
 }
 
-// ParseDuration parses a duration: weeks and days, followed by what [time.ParseDuration] accepts, as in 1w, 1d12h, 90m or
-// 1h30m. A day always has 24 hours. Errors have hints.
+// ParseDuration is like [time.ParseDuration], but also accepts leading weeks and days, as in 1w or 1d12h. A day always
+// has 24 hours. All errors carry hints.
 func ParseDuration(text string) (time.Duration, error) {
 	d, err := duration.Parse(text)
 	switch {

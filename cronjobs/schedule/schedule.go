@@ -1,10 +1,12 @@
-// Package schedule computes the slots of a job: the times for which it is scheduled. It reads no clock.
+// Package schedule computes the slots of a job, which are the times at which the job is scheduled. It never reads the clock.
 //
-// It uses robfig/cron, with two differences. A daily job runs once a day also when the clocks change: a skipped time
-// means the first moment after it, and a repeated time means the first of the two. And "@every" counts from a fixed
-// time, so that all instances agree on the slots.
+// It uses robfig/cron, with two differences:
 //
-// Slots are whole seconds in UTC, and each is later than the one before it.
+//   - A daily job runs exactly once on a day when the clocks change. If its time is skipped, it runs right after the gap.
+//     If its time is repeated, it runs at the first occurrence.
+//   - "@every" intervals are measured from a fixed time, so that all daemons agree on the slots.
+//
+// Slots are whole seconds in UTC, and are strictly increasing.
 package schedule
 
 import (
@@ -16,12 +18,12 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// Schedule has the slots of a job. The zero value has none. Two schedules from the same text and location are equal
-// according to reflect.DeepEqual.
+// Schedule defines the slots of a job, which are its scheduled times. The zero value has no slots. Two schedules that
+// are parsed from the same text and time zone are equal according to reflect.DeepEqual.
 type Schedule struct {
-	fields cron.SpecSchedule // in UTC, as a wall clock that never changes
-	zone   *time.Location    // of the fields; nil for @every
-	every  time.Duration     // of @every, whole seconds; 0 for fields
+	fields cron.SpecSchedule // evaluated in UTC, so that clock changes do not affect it
+	zone   *time.Location    // time zone of the cron fields; nil for @every
+	every  time.Duration     // interval of @every in whole seconds; 0 for a cron schedule
 }
 
 // IsZero reports whether s is the zero value, which has no slots.
@@ -30,15 +32,16 @@ func (s Schedule) IsZero() bool { return s.zone == nil && s.every == 0 }
 // Zone returns the time zone of the schedule, or nil for @every, which has none.
 func (s Schedule) Zone() *time.Location { return s.zone }
 
-// maxAge is how far Latest looks back: a year, plus the hours by which a clock can change.
+// maxAge is how far back [Schedule.Latest] searches: a year, plus a margin for clock changes.
 const maxAge = 367 * 24 * time.Hour
 
-// Next returns the first slot after t, or zero if there is none within five years.
+// Next returns the first slot after t, or the zero time if there is none within five years.
 //
-// If the schedule names certain hours, each time has one slot a day: the first moment at which the wall clock shows that
-// time or a later one. So 02:30 means 03:00 on the day that skips it, and only the first 02:30 on the day that repeats
-// it. If the schedule has every hour, each moment at which the clock shows a matching time is a slot, so that an hourly
-// job runs in each hour of real time.
+// If the schedule is limited to certain hours, each matching time has one slot per day, even when the clocks change. On
+// a day that skips 02:30, the slot is at 03:00. On a day that repeats 02:30, only the first 02:30 is a slot.
+//
+// If the schedule matches every hour, a slot occurs whenever the wall clock shows a matching time. An hourly job
+// therefore runs once in every elapsed hour.
 func (s Schedule) Next(t time.Time) time.Time {
 	switch {
 	case s.every > 0:
@@ -49,6 +52,7 @@ func (s Schedule) Next(t time.Time) time.Time {
 	case s.fields.Hour&everyHour == everyHour:
 		return s.nextShown(t)
 	}
+
 	w := s.fields.Next(latestShown(t, s.zone))
 	if w.IsZero() {
 		return w
@@ -56,18 +60,19 @@ func (s Schedule) Next(t time.Time) time.Time {
 	return firstShown(w, s.zone)
 }
 
-// everyHour has the bits of all 24 hours.
+// everyHour is the bit mask of a cron hour field that matches all 24 hours.
 const everyHour = 1<<24 - 1
 
-// nextShown returns the first moment after t at which the clock shows a time that matches the fields.
+// nextShown returns the first instant after t at which the wall clock matches the cron fields.
 func (s Schedule) nextShown(t time.Time) time.Time {
 	limit := t.AddDate(5, 0, 0)
 	for from := t; from.Before(limit); {
 		offset, end := offsetAt(from, s.zone)
 		after := from
 		if from.After(t) {
-			after = from.Add(-time.Nanosecond) // the first moment of an offset may be a slot itself
+			after = from.Add(-time.Nanosecond) // the instant of the clock change may itself be a slot
 		}
+
 		w := s.fields.Next(after.UTC().Add(offset))
 		if w.IsZero() {
 			break
@@ -77,15 +82,17 @@ func (s Schedule) nextShown(t time.Time) time.Time {
 		}
 		from = end
 	}
+
 	return time.Time{}
 }
 
-// Latest returns the last slot that is not after t, or zero if there is none within the year before t.
+// Latest returns the last slot at or before t, or the zero time if there is none in the year before t.
 func (s Schedule) Latest(t time.Time) time.Time {
 	if s.IsZero() {
 		return time.Time{}
 	}
-	// Next never decreases with its argument. So a binary search finds the last moment whose next slot is not after t.
+
+	// Double the search range until it contains a slot.
 	back := time.Second
 	for s.after(t.Add(-back), t) {
 		if back >= maxAge {
@@ -93,7 +100,9 @@ func (s Schedule) Latest(t time.Time) time.Time {
 		}
 		back = min(2*back, maxAge)
 	}
-	low, high := t.Add(-back), t // the next slot of low is not after t, that of high is
+
+	// Narrow the range by binary search, which works because Next is monotonic. The invariant is Next(low) <= t < Next(high).
+	low, high := t.Add(-back), t
 	for high.Sub(low) > time.Second {
 		middle := low.Add(high.Sub(low) / 2)
 		if s.after(middle, t) {
@@ -102,16 +111,17 @@ func (s Schedule) Latest(t time.Time) time.Time {
 			low = middle
 		}
 	}
+
 	return s.Next(low)
 }
 
-// after reports whether the first slot after from is after t.
+// hasNoSlot reports whether the interval (from, t] contains no slot.
 func (s Schedule) after(from, t time.Time) bool {
 	next := s.Next(from)
 	return next.IsZero() || next.After(t)
 }
 
-// Between counts the slots after a and before b, up to most.
+// Between returns the number of slots strictly between a and b. It stops counting at limit.
 func (s Schedule) Between(a, b time.Time, most int) int {
 	n := 0
 	for n < most {
@@ -123,17 +133,20 @@ func (s Schedule) Between(a, b time.Time, most int) int {
 	return n
 }
 
-// Interval returns the shortest time between two consecutive slots, without changes of the clock. It is zero if there are
-// no two slots within five years. Interval examines a number of slots from a fixed time on, which include the change of
-// a minute and of an hour.
+// Interval returns the shortest time between two consecutive slots, ignoring clock changes. It returns 0 if there are
+// fewer than two slots within five years.
+//
+// Interval samples a fixed number of slots from a fixed start time. The sample crosses a minute boundary and an hour boundary.
 func (s Schedule) Interval() time.Duration {
 	if s.every > 0 || s.zone == nil {
 		return s.every
 	}
+
 	const enough = 64
 	start := time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 	var shortest time.Duration
 	last := s.fields.Next(start.Add(-time.Second))
+
 	for range enough {
 		next := s.fields.Next(last)
 		if last.IsZero() || next.IsZero() || next.Sub(start) > 6*maxAge {
@@ -147,12 +160,13 @@ func (s Schedule) Interval() time.Duration {
 	return shortest
 }
 
-// Jitter returns a duration from 0 to below most that depends only on key. It spreads jobs with the same schedule, and
-// stays the same for each job.
+// Jitter derives a delay in the range [0, limit) from key. The same key always gives the same delay. Different keys
+// spread out jobs that share a schedule.
 func Jitter(most time.Duration, key string) time.Duration {
 	if most <= 0 {
 		return 0
 	}
+
 	sum := sha256.Sum256([]byte(key))
 	high, _ := bits.Mul64(binary.BigEndian.Uint64(sum[:]), uint64(most))
 	return time.Duration(high)

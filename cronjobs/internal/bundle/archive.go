@@ -18,14 +18,17 @@ import (
 
 const (
 	nameFormat = "20060102T150405Z.tar.zst"
-	// maxArchive limits the bytes that are unpacked. It is enough for 100,000 backups.
+
+	// maxArchive is the maximum unpacked size of a bundle, in bytes. It is enough for 100,000 backups.
 	maxArchive = 1 << 30
-	window     = 1 << 20
+
+	// window is the zstd window size, in bytes.
+	window = 1 << 20
 )
 
 func (s *Store) dir() string { return s.cluster + "/jobs/bundle/" }
 
-// Bundles lists the bundles of the cluster, the oldest first by the clock of the store.
+// Bundles lists the cluster's bundles, oldest first by their modification time in the store.
 func (s *Store) Bundles(ctx context.Context) (all []storage.Object, _ error) {
 	for o, err := range s.Store.List(ctx, s.dir()) {
 		if err != nil {
@@ -35,20 +38,23 @@ func (s *Store) Bundles(ctx context.Context) (all []storage.Object, _ error) {
 			all = append(all, o)
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b storage.Object) int { return a.Modified.Compare(b.Modified) })
 	return all, nil
 }
 
-// IsOutdated reports whether enough records are newer than all bundles to write another one.
+// IsOutdated reports whether a new bundle should be written, because at least [Worthwhile] records are newer than the
+// newest bundle.
 func (s *Store) IsOutdated(bundles []storage.Object) bool {
 	newer := s.records(func(r *record) bool { return len(bundles) == 0 || r.Modified.After(bundles[len(bundles)-1].Modified) })
 	return len(newer) >= Worthwhile
 }
 
-// records returns some records in the order of their keys, in which they compress best.
+// records returns the records for which wanted is true. They are sorted by key, because this order compresses best.
 func (s *Store) records(wanted func(*record) bool) (all []record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, backup := range s.backups {
 		for _, r := range backup {
 			if wanted(r) {
@@ -56,34 +62,39 @@ func (s *Store) records(wanted func(*record) bool) (all []record) {
 			}
 		}
 	}
+
 	slices.SortFunc(all, func(a, b record) int { return strings.Compare(a.Key, b.Key) })
 	return all
 }
 
-// Load reads the newest bundle, if there is one. After an error, the Store works with the copies that it got.
+// Load fills the cache from the newest bundle, if any. After an error, the Store remains usable with the records loaded so far.
 func (s *Store) Load(ctx context.Context) error {
 	all, err := s.Bundles(ctx)
 	if len(all) == 0 {
 		return err
 	}
+
 	key := all[len(all)-1].Key
 	packed, err := s.Store.Open(ctx, key)
 	if err != nil {
 		return err
 	}
 	defer packed.Close()
+
 	if err := s.unpack(packed); err != nil {
 		return fmt.Errorf("read %s: %w", key, err)
 	}
 	return nil
 }
 
+// unpack caches each record in a bundle whose size and modification time still match the store's listing.
 func (s *Store) unpack(packed io.Reader) error {
 	plain, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
 	if err != nil {
 		return err
 	}
 	defer plain.Close()
+
 	archive := tar.NewReader(io.LimitReader(plain, maxArchive))
 	for {
 		h, err := archive.Next()
@@ -93,10 +104,12 @@ func (s *Store) unpack(packed io.Reader) error {
 		if err != nil {
 			return err
 		}
+
 		r, isListed := s.lookup(h.Name)
 		if !isListed || r.Size != h.Size || r.Modified.Unix() != h.ModTime.Unix() {
 			continue
 		}
+
 		r.content = make([]byte, r.Size)
 		if _, err := io.ReadFull(archive, r.content); err != nil {
 			return err
@@ -105,13 +118,15 @@ func (s *Store) unpack(packed io.Reader) error {
 	}
 }
 
-// Save stores a bundle with the records that were read. If another one has the same second, the error is [storage.ErrExist].
+// Save writes a new bundle that contains every record that was read through [Store.Open]. It returns [storage.ErrExist]
+// if another bundle was written in the same second.
 func (s *Store) Save(ctx context.Context, now time.Time) error {
 	var packed bytes.Buffer
 	plain, err := zstd.NewWriter(&packed, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
 	if err != nil {
 		return err
 	}
+
 	archive := tar.NewWriter(plain)
 	for _, r := range s.records(func(r *record) bool { return r.wasRead }) {
 		h := &tar.Header{Name: r.Key, Mode: 0o600, Size: int64(len(r.content)), ModTime: r.Modified.Truncate(time.Second)}
@@ -125,10 +140,12 @@ func (s *Store) Save(ctx context.Context, now time.Time) error {
 	if err := errors.Join(archive.Close(), plain.Close()); err != nil {
 		return err
 	}
+
 	return s.Put(ctx, s.dir()+now.UTC().Format(nameFormat), lasting{&packed})
 }
 
-// lasting reads a new bundle. Others use it at once, and as a record it gets no cold storage class.
+// lasting marks the upload of a bundle as [storage.Lasting], because other processes may use the bundle as soon as it
+// exists. The mark also keeps the bundle out of cold storage classes.
 type lasting struct{ io.Reader }
 
 // Lasting implements [storage.Lasting].

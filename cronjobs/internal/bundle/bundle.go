@@ -1,9 +1,9 @@
-// Package bundle keeps copies of the manifests, signatures and reports of a cluster in one object, so that a process
-// which starts needs one request for them instead of thousands.
+// Package bundle caches the manifests, signatures and reports of a cluster in a single object, the bundle. A starting
+// process can then read all these records with one request instead of thousands.
 //
-// A bundle is only a cache. The listing says which backups exist, and a copy is used only while its original is listed with
-// the same size and time. The copies are byte for byte, so their readers check sums and signatures as always.
-// docs/store-format.md has the format.
+// A bundle is only a cache. The store's listing determines which backups exist. A cached copy is used only if the
+// original is listed with the same size and modification time. The copies are exact, so readers verify checksums and
+// signatures as usual. See docs/store-format.md for the format.
 package bundle
 
 import (
@@ -19,34 +19,36 @@ import (
 )
 
 const (
-	// Worthwhile is the number of small requests from which on a bundle is read, or written again.
+	// Worthwhile is the minimum number of small requests that a bundle must save to be worth reading or rewriting.
 	Worthwhile = 16
-	// maxRecord is the size of the largest object in a bundle, in bytes. Most have about 2 KiB.
+
+	// maxRecord is the maximum size of an object in a bundle, in bytes. Most objects are about 2 KiB.
 	maxRecord = 64 << 10
 )
 
-// Store is a store that reads records from a bundle. List the backups through it first. It is safe for concurrent use.
+// Store wraps a [storage.Store], and serves manifests, signatures and reports from a bundle. Callers must list the
+// backups with [Store.List] first. A Store is safe for concurrent use.
 type Store struct {
 	storage.Store
 	cluster string
 
 	mu      sync.Mutex
-	backups map[string]map[string]*record // by id, and by key
+	backups map[string]map[string]*record // indexed by backup ID, then by object key
 }
 
-// record is a listed manifest, signature or report.
+// record is a manifest, signature or report that appeared in the store's listing.
 type record struct {
 	storage.Object
-	content []byte // nil until it is loaded or read
+	content []byte // nil until loaded from a bundle or read from the store
 	wasRead bool
 }
 
-// Wrap returns a Store for the backups of a cluster. It has no copies before [Store.Load].
+// Wrap returns a Store for the backups of a cluster. Call [Store.Load] to fill its cache from a bundle.
 func Wrap(store storage.Store, cluster string) *Store {
 	return &Store{Store: store, cluster: cluster, backups: make(map[string]map[string]*record)}
 }
 
-// backupOf returns the id in the key of a record, and "" for any other key.
+// backupOf returns the backup ID in the key of a manifest, signature or report. It returns "" for any other key.
 func backupOf(key string) string {
 	parts := strings.SplitN(key, "/", 5) // cluster, lineage, "snapshots", id, name
 	isRecord := path.Ext(key) == ".json" || path.Ext(key) == ".sig"
@@ -56,7 +58,7 @@ func backupOf(key string) string {
 	return parts[3]
 }
 
-// List implements [storage.Store], and notes the size and the time of each record.
+// List implements [storage.Store]. It remembers the size and modification time of each listed record.
 func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		for o, err := range s.Store.List(ctx, prefix) {
@@ -73,8 +75,10 @@ func (s *Store) note(o storage.Object) {
 	if id == "" || o.Size > maxRecord {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.backups[id] == nil {
 		s.backups[id] = make(map[string]*record)
 	}
@@ -86,12 +90,13 @@ func (s *Store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error
 	return storage.ListDir(ctx, s.Store, dir)
 }
 
-// Open implements [storage.Store]. It keeps each record for [Store.Save].
+// Open implements [storage.Store]. It serves records from the cache if possible, and remembers them for [Store.Save].
 func (s *Store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	r, isRecord := s.lookup(key)
 	if !isRecord {
 		return s.Store.Open(ctx, key)
 	}
+
 	if r.content == nil {
 		original, err := s.Store.Open(ctx, key)
 		if err != nil {
@@ -102,6 +107,7 @@ func (s *Store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 			return nil, err
 		}
 	}
+
 	r.wasRead = true
 	s.update(r)
 	return io.NopCloser(bytes.NewReader(r.content)), nil
@@ -110,6 +116,7 @@ func (s *Store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 func (s *Store) lookup(key string) (record, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if r := s.backups[backupOf(key)][key]; r != nil {
 		return *r, true
 	}
@@ -122,10 +129,11 @@ func (s *Store) update(r record) {
 	s.backups[backupOf(r.Key)][r.Key] = &r
 }
 
-// Drop forgets the copies of a backup, so that its originals are read.
+// Drop discards the cached records of a backup, so that they are read from the underlying store again.
 func (s *Store) Drop(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, r := range s.backups[id] {
 		r.content, r.wasRead = nil, false
 	}

@@ -1,8 +1,10 @@
-// Package relist makes the listings of many backups cheap and quick.
+// Package relist reduces the cost and time of listing many backups.
 //
-// The id of a backup begins with its date, so a prefix selects the backups of one day. A [Cache] asks the store for the
-// current day and for that of the newest backup. The other days come from the last complete listing, which is repeated as
-// often as a budget allows, and at once if a recent object has changed or is gone. [Split] shortens a complete listing.
+// A backup ID begins with its date, so a key prefix selects the backups of one day. A [Cache] lists only the current
+// day and the day of the newest backup. It takes all other days from the last full listing. The full listing is
+// repeated as often as a budget allows, and immediately if a recent object has changed or disappeared.
+//
+// [Split] speeds up a full listing.
 package relist
 
 import (
@@ -16,45 +18,62 @@ import (
 )
 
 const (
-	// backupsDir ends the prefix of the backups of a lineage, and dayFormat begins their ids; see docs/store-format.md.
+	// backupsDir is the last element of the key prefix that holds a lineage's backups. See docs/store-format.md.
 	backupsDir = "/snapshots/"
-	dayFormat  = "20060102"
-	// longestSave is the default deadline of a save. Its backup appears at its end, with the date of its start.
+
+	// dayFormat is the layout of the date at the start of a backup ID.
+	dayFormat = "20060102"
+
+	// longestSave is the default deadline of a save. A backup is named after its start time, so it can appear in the
+	// store this long after the time in its ID.
 	longestSave = time.Hour
-	// clockSkew is how far the clock of another writer can be ahead. S3 and Azure refuse requests beyond it.
+
+	// clockSkew is how far another writer's clock can be ahead. S3 and Azure reject requests with a larger skew.
 	clockSkew = 15 * time.Minute
-	// longestPause between two complete listings keeps a whole day from passing unseen.
+
+	// longestPause is the maximum time between two full listings. A longer pause could miss the backups of an entire day.
 	longestPause = 24 * time.Hour
 )
 
-// Cache has the listings of the backups of one cluster in one store. Its methods may be called concurrently.
+// Cache caches the backup listings of one cluster in one store. It is safe for concurrent use.
 type Cache[T any] struct {
-	PerMinute int               // backups of a lineage that complete listings may have, on average; 0 turns the cache off
-	Key       func(T) string    // of an entry in the store
-	Same      func(a, b T) bool // reports whether the entry of a key is unchanged
-	Now       func() time.Time
+	// PerMinute limits how often a lineage is listed in full: with n backups, once every n/PerMinute minutes. Zero
+	// disables the cache.
+	PerMinute int
+
+	// Key returns the store key of an entry.
+	Key func(T) string
+
+	// Same reports whether two entries with the same key are identical.
+	Same func(a, b T) bool
+
+	Now func() time.Time
 
 	mu        sync.Mutex
-	lineages  map[string]*listing[T] // by prefix
-	newestDay string                 // of all lineages
+	lineages  map[string]*listing[T] // indexed by key prefix
+	newestDay string                 // date of the newest backup in any lineage
 }
 
-// listing is the last listing of a lineage.
+// listing is the cached list of one lineage's backup objects.
 type listing[T any] struct {
 	created time.Time
-	turn    chan struct{} // guards the other fields; a channel, so that a context can end the wait
-	entries []T           // sorted by key; replaced, never changed
-	due     time.Time     // of the next complete listing
+
+	// lock guards entries and due. It is a channel, so that waiting for it can be canceled.
+	turn chan struct{}
+
+	entries []T       // sorted by key; never modified in place
+	due     time.Time // time of the next full listing
 }
 
 // Lister lists the entries of a store whose keys begin with a prefix, sorted by key.
 type Lister[T any] func(ctx context.Context, prefix string) iter.Seq2[T, error]
 
-// List stands in for list. It caches only the prefixes that have all backups of a lineage.
+// List is a caching wrapper around list. It uses the cache only if prefix is the directory of a lineage's backups.
 func (c *Cache[T]) List(ctx context.Context, prefix string, list Lister[T]) iter.Seq2[T, error] {
 	if c.PerMinute == 0 || !strings.HasSuffix(prefix, backupsDir) {
 		return list(ctx, prefix)
 	}
+
 	return func(yield func(T, error) bool) {
 		entries, err := c.refresh(ctx, prefix, list)
 		if err != nil {
@@ -65,13 +84,14 @@ func (c *Cache[T]) List(ctx context.Context, prefix string, list Lister[T]) iter
 	}
 }
 
-// Changed discards the listings that began at or before the time at which older backups have changed.
+// Changed tells the cache that older backups changed at the given time. It discards all listings created at or before that time.
 func (c *Cache[T]) Changed(at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.lineages, func(_ string, l *listing[T]) bool { return !l.created.After(at) })
 }
 
+// refresh updates and returns the listing of a lineage. It lists only the recent days, unless a full listing is needed.
 func (c *Cache[T]) refresh(ctx context.Context, prefix string, list Lister[T]) ([]T, error) {
 	l := c.lineage(prefix)
 	select {
@@ -80,17 +100,20 @@ func (c *Cache[T]) refresh(ctx context.Context, prefix string, list Lister[T]) (
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	if c.Now().Before(l.due) {
 		isIntact, err := c.listRecent(ctx, l, prefix, list)
 		if isIntact || err != nil {
 			return l.entries, err
 		}
 	}
+
 	entries, err := collect(list(ctx, prefix))
 	if err != nil {
 		return nil, err
 	}
-	// Rounded down, so that a lineage within the budget is always listed completely.
+
+	// The division rounds down, so a lineage with fewer than PerMinute backups is always listed in full.
 	minutes := c.note(prefix, entries) / c.PerMinute
 	l.entries, l.due = entries, c.Now().Add(min(time.Duration(minutes)*time.Minute, longestPause))
 	return entries, nil
@@ -99,6 +122,7 @@ func (c *Cache[T]) refresh(ctx context.Context, prefix string, list Lister[T]) (
 func (c *Cache[T]) lineage(prefix string) *listing[T] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.lineages == nil {
 		c.lineages = make(map[string]*listing[T])
 	}
@@ -108,13 +132,15 @@ func (c *Cache[T]) lineage(prefix string) *listing[T] {
 	return c.lineages[prefix]
 }
 
-// listRecent replaces the recent days of a listing. It stops and reports false if anything but an addition has happened there.
+// listRecent lists the recent days again, and adds new entries to l. It stops and returns false if a cached entry has
+// changed or disappeared.
 func (c *Cache[T]) listRecent(ctx context.Context, l *listing[T], prefix string, list Lister[T]) (isIntact bool, _ error) {
 	for _, day := range c.recentDays() {
 		current, err := collect(list(ctx, prefix+day))
 		if err != nil {
 			return false, err
 		}
+
 		from, _ := c.search(l.entries, prefix+day)
 		to, _ := c.search(l.entries, prefix+day+"\xff")
 		for _, old := range l.entries[from:to] {
@@ -122,11 +148,13 @@ func (c *Cache[T]) listRecent(ctx context.Context, l *listing[T], prefix string,
 				return false, nil
 			}
 		}
+
 		if len(current) > to-from {
 			l.entries = slices.Concat(l.entries[:from], current, l.entries[to:])
 			c.note(prefix, current)
 		}
 	}
+
 	return true, nil
 }
 
@@ -134,13 +162,16 @@ func (c *Cache[T]) search(entries []T, key string) (int, bool) {
 	return slices.BinarySearchFunc(entries, key, func(entry T, key string) int { return strings.Compare(c.Key(entry), key) })
 }
 
+// recentDays returns the dates that a new backup could have, and the date of the newest known backup.
 func (c *Cache[T]) recentDays() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	days := []string{c.day(-longestSave), c.day(clockSkew)}
 	if c.newestDay != "" {
 		days = append(days, c.newestDay)
 	}
+
 	slices.Sort(days)
 	return slices.Compact(days)
 }
@@ -149,10 +180,11 @@ func (c *Cache[T]) day(fromNow time.Duration) string {
 	return c.Now().Add(fromNow).UTC().Format(dayFormat)
 }
 
-// note remembers the newest day of some entries that is not in the future, and returns the number of their backups.
+// observe updates c.newestDay from the entries, ignoring dates in the future. It returns the number of backups in the entries.
 func (c *Cache[T]) note(prefix string, entries []T) (backups int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	previous, today := "", c.day(clockSkew)
 	for _, entry := range entries {
 		id, _, _ := strings.Cut(strings.TrimPrefix(c.Key(entry), prefix), "/")
@@ -164,6 +196,7 @@ func (c *Cache[T]) note(prefix string, entries []T) (backups int) {
 		}
 		previous = id
 	}
+
 	return backups
 }
 

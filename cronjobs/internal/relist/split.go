@@ -14,31 +14,40 @@ import (
 )
 
 const (
-	pageSize   = 1000 // objects in a response of S3
+	pageSize   = 1000 // number of objects in one S3 list response
 	timeFormat = dayFormat + "T150405Z"
-	// parts is the number of ranges that are listed at once. Each wastes a part of its last page, so it must span several pages.
-	parts        = 4
+
+	// parts is the number of key ranges that are listed concurrently.
+	parts = 4
+
+	// pagesPerPart is the minimum expected number of pages per range. Each range wastes some of its last page, so short
+	// ranges are inefficient.
 	pagesPerPart = 4
 )
 
-// Split returns list, but for a lineage with many pages it lists ranges of time concurrently. If a range fails, it goes on with list.
+// Split wraps list to speed up listings of lineages that span many pages. It divides such a listing into time ranges,
+// and lists the ranges concurrently. If a range fails, it falls back to list.
 func Split(list Lister[storage.Object], store storage.Seeker, now time.Time) Lister[storage.Object] {
 	return func(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 		if !strings.HasSuffix(prefix, backupsDir) {
 			return list(ctx, prefix)
 		}
+
 		return func(yield func(storage.Object, error) bool) {
 			seen, first, mayTry := 0, "", true
 			for o, err := range list(ctx, prefix) {
 				if !yield(o, err) || err != nil {
 					return
 				}
+
 				if seen++; seen%pageSize == 1 {
 					first = o.Key
 				}
 				if seen%pageSize != 0 || !mayTry {
 					continue
 				}
+
+				// A page is complete. Try to list the remaining objects concurrently.
 				starts := startsAfter(prefix, first, o.Key, now)
 				if starts == nil {
 					continue
@@ -53,13 +62,15 @@ func Split(list Lister[storage.Object], store storage.Seeker, now time.Time) Lis
 	}
 }
 
-// startsAfter divides the time from the end of a page until now. It returns nil if that is only a few pages like this one.
+// rangeStarts divides the time between lastKey and now into equal ranges, and returns the start key of each range.
+// firstKey and lastKey delimit the page that was just listed. The result is nil if only a few more pages are expected.
 func startsAfter(prefix, firstKey, lastKey string, now time.Time) []string {
 	first, last := timeOf(prefix, firstKey), timeOf(prefix, lastKey)
 	step := now.Sub(last) / parts
 	if last.IsZero() || step/pagesPerPart <= max(last.Sub(first), time.Second) {
 		return nil
 	}
+
 	starts := []string{lastKey}
 	for i := 1; i < parts; i++ {
 		starts = append(starts, prefix+last.Add(time.Duration(i)*step).Format(timeFormat))
@@ -67,14 +78,15 @@ func startsAfter(prefix, firstKey, lastKey string, now time.Time) []string {
 	return starts
 }
 
-// timeOf returns the time in the id of a backup, or zero.
+// timeOf returns the timestamp of the backup ID in key, or the zero time if there is none.
 func timeOf(prefix, key string) time.Time {
 	text, _, _ := strings.Cut(strings.TrimPrefix(key, prefix), "-")
 	t, _ := time.Parse(timeFormat, text)
 	return t
 }
 
-// listRanges returns all objects after the first of some ascending keys.
+// listRanges returns all objects after starts[0]. It runs one concurrent listing for each start key. The keys must be
+// in ascending order.
 func listRanges(ctx context.Context, store storage.Seeker, prefix string, starts []string) ([]storage.Object, error) {
 	ranges := make([][]storage.Object, len(starts))
 	group, ctx := errgroup.WithContext(ctx)
@@ -90,6 +102,7 @@ func listRanges(ctx context.Context, store storage.Seeker, prefix string, starts
 			return nil
 		})
 	}
+
 	err := group.Wait()
 	return slices.Concat(ranges...), err
 }

@@ -1,5 +1,5 @@
-// Package yaml3 lets files that go.yaml.in/yaml/v3 accepted keep working. etcdha read its configuration with it, and it accepts a
-// few that are not valid YAML, such as those with a comment directly behind a quote.
+// Package yaml3 keeps old configuration files working. Earlier versions of etcdha used go.yaml.in/yaml/v3, which
+// accepts some invalid YAML, such as a comment directly after a closing quote.
 package yaml3
 
 import (
@@ -10,10 +10,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Valid returns the documents of a file as valid YAML. ok is false if version 3 refuses the file as well.
+// Valid parses data with yaml/v3 and re-encodes it as valid YAML. ok is false if yaml/v3 also rejects the data.
 func Valid(data []byte) (valid []byte, ok bool) {
 	var text bytes.Buffer
 	decoder, encoder := yaml.NewDecoder(bytes.NewReader(data)), yaml.NewEncoder(&text)
+
 	for {
 		var document yaml.Node
 		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
