@@ -99,7 +99,8 @@ func Daemon(c *config.File, text []byte, o Options) (*Manifest, error) {
 // CronJobs renders a CronJob for each job of each cluster. It returns a usage error if a CronJob cannot express a
 // schedule. [Manifest.Prepare] returns warnings about jobs and settings that need a daemon.
 func CronJobs(c *config.File, text []byte, o Options) (*Manifest, error) {
-	o.Kind, o.ServiceMonitor = cronJob, false
+	o.Kind = cronJob
+	o.ServiceMonitor = false
 	return render(c, text, o)
 }
 

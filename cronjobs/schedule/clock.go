@@ -49,7 +49,8 @@ func offsetAt(t time.Time, zone *time.Location) (offset time.Duration, end time.
 	local := t.In(zone)
 	_, seconds := local.Zone()
 
-	if _, end = local.ZoneBounds(); !end.IsZero() {
+	_, end = local.ZoneBounds()
+	if !end.IsZero() {
 		end = end.UTC()
 	}
 	return time.Duration(seconds) * time.Second, end

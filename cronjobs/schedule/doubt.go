@@ -50,7 +50,8 @@ func Doubt(spec string) error {
 // checkExtraStar returns an error if a six-field schedule looks like a five-field schedule with an extra trailing "*".
 // This mistake turns a daily job into an hourly job.
 func doubtSixth(fields []string) error {
-	six, five := strings.Join(fields, " "), strings.Join(fields[:len(fields)-1], " ")
+	six := strings.Join(fields, " ")
+	five := strings.Join(fields[:len(fields)-1], " ")
 	is, err := Parse(six, time.UTC)
 	meant, fiveErr := Parse(five, time.UTC)
 	if err != nil || fiveErr != nil || fields[1] == "*" || fields[2] != "*" || fields[5] != "*" {

@@ -125,7 +125,8 @@ func (s Schedule) after(from, t time.Time) bool {
 func (s Schedule) Between(a, b time.Time, most int) int {
 	n := 0
 	for n < most {
-		if a = s.Next(a); a.IsZero() || !a.Before(b) {
+		a = s.Next(a)
+		if a.IsZero() || !a.Before(b) {
 			break
 		}
 		n++

@@ -135,6 +135,7 @@ func (s *Store) Drop(id string) {
 	defer s.mu.Unlock()
 
 	for _, r := range s.backups[id] {
-		r.content, r.wasRead = nil, false
+		r.content = nil
+		r.wasRead = false
 	}
 }

@@ -115,7 +115,8 @@ func (c *Cache[T]) refresh(ctx context.Context, prefix string, list Lister[T]) (
 
 	// The division rounds down, so a lineage with fewer than PerMinute backups is always listed in full.
 	minutes := c.note(prefix, entries) / c.PerMinute
-	l.entries, l.due = entries, c.Now().Add(min(time.Duration(minutes)*time.Minute, longestPause))
+	l.entries = entries
+	l.due = c.Now().Add(min(time.Duration(minutes)*time.Minute, longestPause))
 	return entries, nil
 }
 
@@ -185,7 +186,8 @@ func (c *Cache[T]) note(prefix string, entries []T) (backups int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	previous, today := "", c.day(clockSkew)
+	previous := ""
+	today := c.day(clockSkew)
 	for _, entry := range entries {
 		id, _, _ := strings.Cut(strings.TrimPrefix(c.Key(entry), prefix), "/")
 		if id != previous {

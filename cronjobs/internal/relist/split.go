@@ -34,13 +34,16 @@ func Split(list Lister[storage.Object], store storage.Seeker, now time.Time) Lis
 		}
 
 		return func(yield func(storage.Object, error) bool) {
-			seen, first, mayTry := 0, "", true
+			seen := 0
+			first := ""
+			mayTry := true
 			for o, err := range list(ctx, prefix) {
 				if !yield(o, err) || err != nil {
 					return
 				}
 
-				if seen++; seen%pageSize == 1 {
+				seen++
+				if seen%pageSize == 1 {
 					first = o.Key
 				}
 				if seen%pageSize != 0 || !mayTry {
@@ -65,7 +68,8 @@ func Split(list Lister[storage.Object], store storage.Seeker, now time.Time) Lis
 // rangeStarts divides the time between lastKey and now into equal ranges, and returns the start key of each range.
 // firstKey and lastKey delimit the page that was just listed. The result is nil if only a few more pages are expected.
 func startsAfter(prefix, firstKey, lastKey string, now time.Time) []string {
-	first, last := timeOf(prefix, firstKey), timeOf(prefix, lastKey)
+	first := timeOf(prefix, firstKey)
+	last := timeOf(prefix, lastKey)
 	step := now.Sub(last) / parts
 	if last.IsZero() || step/pagesPerPart <= max(last.Sub(first), time.Second) {
 		return nil

@@ -13,13 +13,20 @@ import (
 // Valid parses data with yaml/v3 and re-encodes it as valid YAML. ok is false if yaml/v3 also rejects the data.
 func Valid(data []byte) (valid []byte, ok bool) {
 	var text bytes.Buffer
-	decoder, encoder := yaml.NewDecoder(bytes.NewReader(data)), yaml.NewEncoder(&text)
+	decoder := yaml.NewDecoder(bytes.NewReader(data))
+	encoder := yaml.NewEncoder(&text)
 
 	for {
 		var document yaml.Node
-		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
 			return text.Bytes(), encoder.Close() == nil
-		} else if err != nil || encoder.Encode(&document) != nil {
+		}
+		if err != nil {
+			return nil, false
+		}
+
+		if err := encoder.Encode(&document); err != nil {
 			return nil, false
 		}
 	}
