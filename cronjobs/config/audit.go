@@ -20,7 +20,7 @@ func (a *Audit) shape() *shape {
 		file("kubeconfigFile", &a.Kubeconfig),
 		textsByName("skip", &a.Skip, func(r *reader, id string, reason value) {
 			if !reason.given() {
-				r.wrong(reason, "a reason is required to skip this check", "add a reason, as in "+id+`: "we have only one rack"`)
+				r.reject(reason, "a reason is required to skip this check", "add a reason, as in "+id+`: "we have only one rack"`)
 			}
 		}),
 	}}

@@ -46,7 +46,7 @@ func recipientOf(all *seal.Recipients) func(*reader, value) string {
 	return func(r *reader, v value) string {
 		if !v.unknown() {
 			if err := all.Add(v.text); err != nil {
-				r.wrong(v, err.Error(), "use an age public key (age1..., printed by age-keygen -y) or an ssh public key; "+
+				r.reject(v, err.Error(), "use an age public key (age1..., printed by age-keygen -y) or an ssh public key; "+
 					"for a file of keys, use recipientsFiles")
 			}
 		}
@@ -88,7 +88,7 @@ func percentage(r *reader, v value) (float64, bool) {
 	digits, percent := strings.CutSuffix(v.text, "%")
 	share, err := strconv.ParseFloat(digits, 64)
 	if !percent || err != nil || !(share > 0 && share <= 100) {
-		r.wrong(v, "invalid percentage", "use more than 0% and at most 100%, as in 15%")
+		r.reject(v, "invalid percentage", "use more than 0% and at most 100%, as in 15%")
 		return 0, false
 	}
 	return share / 100, true

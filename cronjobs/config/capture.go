@@ -21,7 +21,7 @@ func (c *Cluster) capture() key {
 		case strings.EqualFold(v.text, "true"):
 			c.Capture = c.storeNames()
 		case !strings.EqualFold(v.text, "false") && !v.unknown():
-			r.wrong(v, what, fix)
+			r.reject(v, what, fix)
 		}
 	})
 
@@ -49,7 +49,7 @@ func (c *Cluster) captureInterval() key {
 	k.read = func(r *reader, from section) bool {
 		given := read(r, from)
 		if err := changelog.CheckInterval(c.CaptureInterval); err != nil && c.CaptureInterval != 0 {
-			r.wrong(r.at(&c.CaptureInterval), err.Error(), "write captureInterval: 10s, or leave it out")
+			r.reject(r.valueOf(&c.CaptureInterval), err.Error(), "write captureInterval: 10s, or leave it out")
 		}
 		return given
 	}
@@ -75,7 +75,7 @@ func (r *reader) capturedStores(c *Cluster, from section, wanted []value) []stri
 
 	for _, v := range wanted {
 		if v.checkable() && !slices.ContainsFunc(own, func(store value) bool { return store.text == v.text || store.unknown() }) {
-			r.wrong(v, strconv.Quote(v.raw)+" is not a store of the cluster",
+			r.reject(v, strconv.Quote(v.raw)+" is not a store of the cluster",
 				"add it to the cluster's stores, or choose from: "+strings.Join(c.storeNames(), ", "))
 		}
 	}

@@ -90,8 +90,8 @@ func (c *Cluster) shape() *shape {
 		withFiles(&c.WithFiles),
 		dir("dataDir", &c.DataDir),
 		scalar("snapshotFrom", aText, &c.SnapshotFrom, snapshotFrom),
-		part("tls", c.tls()),
-		part("auth", &shape{"auth", append([]key{text("user", &c.User, asWritten)}, secret("auth", "password", &c.Password)...)}),
+		subsection("tls", c.tls()),
+		subsection("auth", &shape{"auth", append([]key{text("user", &c.User, asWritten)}, secret("auth", "password", &c.Password)...)}),
 		textsByName("zones", &c.Zones, checkZone),
 		{name: "stores", kind: aList, example: "[s3], using store names defined in this file", read: func(r *reader, from section) bool {
 			var given bool
@@ -100,14 +100,14 @@ func (c *Cluster) shape() *shape {
 		}},
 		c.capture(),
 		c.captureInterval(),
-		part("encryption", c.Encryption.shape()),
-		part("keep", keepShape(&c.Keep)),
+		subsection("encryption", c.Encryption.shape()),
+		subsection("keep", keepShape(&c.Keep)),
 		boolean("extendLocks", &c.ExtendLocks),
-		part("rehearsal", c.Rehearsal.shape()),
-		part("audit", c.Audit.shape()),
-		part("foreign", c.Foreign.shape()),
+		subsection("rehearsal", c.Rehearsal.shape()),
+		subsection("audit", c.Audit.shape()),
+		subsection("foreign", c.Foreign.shape()),
 		scalar("sample", aText, &c.Sample, percentage),
-		part("budget", c.Budget.shape()),
+		subsection("budget", c.Budget.shape()),
 		c.jobs(),
 	}}
 }
@@ -122,7 +122,7 @@ func (r *reader) clusters(from section) ([]Cluster, bool) {
 	own, given := r.sections(e, new(Cluster).shape())
 	shared := r.below(from, defaultsShape, defaults())
 
-	seen := make(names)
+	seen := make(seenNames)
 	var all []Cluster
 	for i, m := range own {
 		if m.unreadable && len(m.entries) == 0 || r.scope != nil && !r.scope.clusters[i] {
@@ -140,7 +140,7 @@ func (r *reader) clusters(from section) ([]Cluster, bool) {
 		r.checkCluster(c)
 		r.checkForeign(c)
 		r.checkLocks(c)
-		seen.add(r, r.at(&c.Name))
+		seen.add(r, r.valueOf(&c.Name))
 
 		all = append(all, *c)
 	}
@@ -151,25 +151,25 @@ func (r *reader) clusters(from section) ([]Cluster, bool) {
 }
 
 func (r *reader) checkCluster(c *Cluster) {
-	r.pair(&c.Cert, &c.Key)
-	for _, v := range append([]value{r.at(&c.Local)}, r.values[&c.Endpoints]...) {
-		r.checkEndpoint(v, c.InsecureTransport || r.at(&c.InsecureTransport).unknown())
+	r.checkKeyPair(&c.Cert, &c.Key)
+	for _, v := range append([]value{r.valueOf(&c.Local)}, r.values[&c.Endpoints]...) {
+		r.checkEndpoint(v, c.InsecureTransport || r.valueOf(&c.InsecureTransport).unknown())
 	}
 
-	switch user := r.at(&c.User); {
+	switch user := r.valueOf(&c.User); {
 	case user.given() && c.Password == "":
-		r.wrong(user, "a user is set without a password", "set password or passwordFile in the same section")
+		r.reject(user, "a user is set without a password", "set password or passwordFile in the same section")
 	case c.Password != "" && !user.given():
-		r.wrong(r.at(&c.Password), "a password is set without a user", "set user in the same section")
+		r.reject(r.valueOf(&c.Password), "a password is set without a user", "set user in the same section")
 	}
 
 	if len(c.WithFiles) > 0 && !c.Encryption.Encrypts() {
-		r.wrong(r.at(&c.WithFiles), "host files can be included only in encrypted backups, but this cluster's backups are not encrypted",
+		r.reject(r.valueOf(&c.WithFiles), "host files can be included only in encrypted backups, but this cluster's backups are not encrypted",
 			"set encryption.recipients, or remove this setting")
 	}
 
 	if n := c.Rehearsal.Members; n != 1 && n != 3 && n != 5 {
-		r.wrong(r.at(&c.Rehearsal.Members), "must be 1, 3 or 5", "set it to the number of voters in the cluster; the default is 3")
+		r.reject(r.valueOf(&c.Rehearsal.Members), "must be 1, 3 or 5", "set it to the number of voters in the cluster; the default is 3")
 	}
 }
 
@@ -197,19 +197,19 @@ func (r *reader) checkEndpoint(v value, insecure bool) {
 	u, err := url.Parse(v.text)
 	switch {
 	case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.Port() == "":
-		r.wrong(v, "must be the client URL of a member", "write https://HOST:PORT, as in https://10.0.0.11:2379")
+		r.reject(v, "must be the client URL of a member", "write https://HOST:PORT, as in https://10.0.0.11:2379")
 	case u.User != nil:
-		r.wrong(v, "the URL must not contain a password", "set auth.user and auth.passwordFile")
+		r.reject(v, "the URL must not contain a password", "set auth.user and auth.passwordFile")
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		r.wrong(v, "the URL must have only a host and a port", "write https://HOST:PORT, as in https://10.0.0.11:2379")
+		r.reject(v, "the URL must have only a host and a port", "write https://HOST:PORT, as in https://10.0.0.11:2379")
 	case u.Scheme == "http" && !insecure:
-		r.wrong(v, "http:// is not encrypted", "use https://, or set tls.insecureTransport: true")
+		r.reject(v, "http:// is not encrypted", "use https://, or set tls.insecureTransport: true")
 	}
 }
 
 func snapshotFrom(r *reader, v value) (string, bool) {
 	if !slices.Contains([]string{"auto", "host", "stream"}, v.text) {
-		r.wrong(v, "must be auto, host or stream", "remove the key to let the daemon choose")
+		r.reject(v, "must be auto, host or stream", "remove the key to let the daemon choose")
 	}
 	return v.text, true
 }
@@ -217,9 +217,9 @@ func snapshotFrom(r *reader, v value) (string, bool) {
 func checkZone(r *reader, member string, v value) {
 	switch {
 	case !v.given():
-		r.wrong(v, "the zone name is missing", "add the member's zone, as in "+member+": zone-a")
+		r.reject(v, "the zone name is missing", "add the member's zone, as in "+member+": zone-a")
 	case v.text == "true" || v.text == "false":
-		r.wrong(v, "the zone name must be a string, not a boolean",
+		r.reject(v, "the zone name must be a string, not a boolean",
 			`quote names such as "no", "on" and "off", which are booleans in YAML 1.1`)
 	}
 }
@@ -239,11 +239,11 @@ func (r *reader) storesOf(from section, stores []Store) ([]Store, bool) {
 		switch {
 		case !v.checkable():
 		case slices.ContainsFunc(wanted[:i], func(other value) bool { return other.text == v.text }):
-			r.wrong(v, "duplicate store "+strconv.Quote(v.raw), "remove one of them")
+			r.reject(v, "duplicate store "+strconv.Quote(v.raw), "remove one of them")
 		case at < 0:
-			r.wrong(v, "unknown store "+strconv.Quote(v.raw), fixStore(v.text, stores))
+			r.reject(v, "unknown store "+strconv.Quote(v.raw), storeHint(v.text, stores))
 		case samePlace(stores[at], all) != "":
-			r.wrong(v, "the store "+strconv.Quote(v.raw)+" has the same location as "+strconv.Quote(samePlace(stores[at], all)),
+			r.reject(v, "the store "+strconv.Quote(v.raw)+" has the same location as "+strconv.Quote(samePlace(stores[at], all)),
 				"remove one of them: both would write to the same place, so there would be only one copy")
 		default:
 			all = append(all, stores[at])
@@ -264,7 +264,7 @@ func samePlace(s Store, others []Store) string {
 }
 
 // storeHint returns the hint for an "unknown store" error.
-func fixStore(name string, stores []Store) string {
+func storeHint(name string, stores []Store) string {
 	var known []string
 	for _, s := range stores {
 		known = append(known, s.Name)

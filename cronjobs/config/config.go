@@ -32,7 +32,7 @@ func (f *File) shape() *shape {
 	f.Concurrency = 4
 
 	return &shape{"the file", []key{
-		part("server", f.Server.shape()),
+		subsection("server", f.Server.shape()),
 		number("concurrency", &f.Concurrency),
 		dir("spoolDir", &f.SpoolDir),
 		{name: "webhooks", kind: aList, below: new(Webhook).shape(), read: func(r *reader, from section) bool {
@@ -61,7 +61,7 @@ func (r *reader) file(root entry) *File {
 	r.fill(s, from)
 
 	if f.Concurrency < 1 {
-		r.wrong(r.at(&f.Concurrency), "must be at least 1", "the default is 4")
+		r.reject(r.valueOf(&f.Concurrency), "must be at least 1", "the default is 4")
 	}
 
 	f.Server.Line = root.line

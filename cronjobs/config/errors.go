@@ -50,7 +50,7 @@ func (e Errors) Is(target error) bool { return target == fail.ErrUsage }
 
 // sorted sorts the errors by line and removes duplicates. Duplicates occur because an error in the "defaults" section
 // is reported once for each cluster.
-func (e Errors) inOrder() Errors {
+func (e Errors) sorted() Errors {
 	slices.SortStableFunc(e, func(a, b *Error) int { return cmp.Compare(a.Line, b.Line) })
 
 	seen := make(map[Error]bool, len(e))

@@ -69,9 +69,9 @@ func number(name string, field *int) key {
 		n, err := strconv.Atoi(v.text)
 		switch {
 		case err != nil:
-			r.wrong(v, "must be a whole number", "write for example "+name+": "+strconv.Itoa(max(*field, 1)))
+			r.reject(v, "must be a whole number", "write for example "+name+": "+strconv.Itoa(max(*field, 1)))
 		case n < 0:
-			r.wrong(v, "must not be negative", "use 0 or more")
+			r.reject(v, "must not be negative", "use 0 or more")
 		}
 		return n, err == nil && n >= 0
 	})
@@ -80,7 +80,7 @@ func number(name string, field *int) key {
 func boolean(name string, field *bool) key {
 	return scalar(name, aBoolean, field, func(r *reader, v value) (bool, bool) {
 		if !strings.EqualFold(v.text, "true") && !strings.EqualFold(v.text, "false") {
-			r.wrong(v, "must be true or false", "write "+name+": true or "+name+": false")
+			r.reject(v, "must be true or false", "write "+name+": true or "+name+": false")
 		}
 		return strings.EqualFold(v.text, "true"), true
 	})
@@ -90,7 +90,7 @@ func duration(name string, field *time.Duration) key {
 	return scalar(name, aText, field, func(r *reader, v value) (time.Duration, bool) {
 		d, err := schedule.ParseDuration(v.text)
 		if err != nil {
-			r.wrong(v, v.describe(err), fail.Hint(err))
+			r.reject(v, v.describe(err), fail.Hint(err))
 		}
 		return d, err == nil
 	})
@@ -110,10 +110,10 @@ func zone(name string, field **time.Location) key {
 		loc, err := time.LoadLocation(v.text)
 		switch {
 		case v.text == "Local": // time.Local.String would not work here: it returns "UTC" in a container
-			r.wrong(v, "the Local time zone can differ from host to host", "specify the time zone by name, as in Europe/Berlin")
+			r.reject(v, "the Local time zone can differ from host to host", "specify the time zone by name, as in Europe/Berlin")
 			return nil, false
 		case err != nil:
-			r.wrong(v, "unknown time zone", "use a name such as UTC or Europe/Berlin (names are case-sensitive)")
+			r.reject(v, "unknown time zone", "use a name such as UTC or Europe/Berlin (names are case-sensitive)")
 			return nil, false
 		}
 
@@ -153,7 +153,7 @@ func (r *reader) list(e entry) []value {
 	for _, item := range n.Content {
 		v := r.value(entry{path: e.path, line: item.Line, node: item})
 		if !v.given() {
-			r.wrong(v, "an entry is empty", "remove it, or write [] for an empty list")
+			r.reject(v, "an entry is empty", "remove it, or write [] for an empty list")
 			v.text = Placeholder
 		}
 		all = append(all, v)
@@ -185,7 +185,7 @@ func textsByName[T ~string](name string, field *map[string]T, check func(r *read
 }
 
 // subsection defines a YAML key that holds a nested section with the keys of s.
-func part(name string, s *shape) key {
+func subsection(name string, s *shape) key {
 	return key{name: name, kind: aSection, below: s, read: func(r *reader, from section) bool {
 		r.fill(s, r.below(from, name, s))
 		return true
@@ -196,13 +196,13 @@ func part(name string, s *shape) key {
 // contains it. Setting either key in a cluster overrides both keys in the "defaults" section.
 //
 // sectionName is the SECTION part of the name that is matched against secretKeys.
-func secret[T ~string](of, name string, field *T) []key {
+func secret[T ~string](sectionName, name string, field *T) []key {
 	return []key{{name: name, kind: aText, read: func(r *reader, from section) bool {
 		// Record every secret that is written in plain text, even a default that is overridden.
 		for _, m := range from {
 			if e, ok := m.entries[name]; ok {
 				n := resolved(e.node)
-				r.literal(of+"."+name, value{path: e.path, line: n.Line, text: n.Value, raw: n.Value})
+				r.recordLiteral(sectionName+"."+name, value{path: e.path, line: n.Line, text: n.Value, raw: n.Value})
 			}
 		}
 

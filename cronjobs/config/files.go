@@ -14,16 +14,16 @@ import (
 // single preset such as "kubeadm".
 func withFiles(field *[]string) key {
 	const name = "files"
-	several := list(name, field, func(r *reader, v value) string {
-		if isWord(v.text) {
+	fileList := list(name, field, func(r *reader, v value) string {
+		if isPreset(v.text) {
 			return v.text
 		}
 		return r.plainFile(v)
 	})
 
-	word := single(name, aText, field, func(r *reader, v value) {
-		if !v.unknown() && !isWord(v.text) {
-			r.wrong(v, "must be the name of a Kubernetes installer, such as "+kubeadm.Word+" or k3s, or a list of files",
+	preset := single(name, aText, field, func(r *reader, v value) {
+		if !v.unknown() && !isPreset(v.text) {
+			r.reject(v, "must be the name of a Kubernetes installer, such as "+kubeadm.Word+" or k3s, or a list of files",
 				"write the files as [/srv/pki/ca.key, /srv/pki/sa.key]")
 		}
 		*field = []string{v.text}
@@ -31,25 +31,25 @@ func withFiles(field *[]string) key {
 
 	return key{name: name, kind: aTextOrList, read: func(r *reader, from section) bool {
 		if e, ok := from.entry(name); ok && resolved(e.node).Kind == yaml.ScalarNode {
-			return word.read(r, from)
+			return preset.read(r, from)
 		}
-		return several.read(r, from)
+		return fileList.read(r, from)
 	}}
 }
 
 // isPreset reports whether text is an installer name, such as "kubeadm", that stands for that installer's files.
-func isWord(text string) bool { return text == kubeadm.Word || installer.IsWord(text) }
+func isPreset(text string) bool { return text == kubeadm.Word || installer.IsWord(text) }
 
 // checkFiles reports an error if more than one cluster uses a files preset such as "kubeadm". The private keys of this
 // host's Kubernetes cluster must not end up in the backups of other clusters.
 func (r *reader) checkFiles(all []Cluster) {
 	var first string
 	for _, c := range all {
-		switch word := slices.IndexFunc(c.WithFiles, isWord); {
-		case word < 0:
+		switch preset := slices.IndexFunc(c.WithFiles, isPreset); {
+		case preset < 0:
 		case first != "":
 			r.fail(c.Line, fmt.Sprintf("backups of clusters %s and %s would both include the %s files from the daemon's host",
-				first, c.Name, c.WithFiles[word]),
+				first, c.Name, c.WithFiles[preset]),
 				`set "files" only for the cluster that runs on the daemon's host`)
 		default:
 			first = c.Name
@@ -60,7 +60,7 @@ func (r *reader) checkFiles(all []Cluster) {
 // hostCluster returns the name of the cluster that uses a files preset such as "kubeadm", or "" if there is none.
 func hostCluster(all []Cluster) string {
 	for _, c := range all {
-		if slices.ContainsFunc(c.WithFiles, isWord) {
+		if slices.ContainsFunc(c.WithFiles, isPreset) {
 			return c.Name
 		}
 	}

@@ -32,14 +32,14 @@ func (f *Foreign) shape() *shape {
 		scalar("store", aText, &f.Store, func(r *reader, v value) (Store, bool) {
 			at := slices.IndexFunc(r.stores, func(s Store) bool { return s.Name == v.text })
 			if at < 0 {
-				r.wrong(v, "unknown store "+strconv.Quote(v.raw), fixStore(v.text, r.stores))
+				r.reject(v, "unknown store "+strconv.Quote(v.raw), storeHint(v.text, r.stores))
 				return Store{}, false
 			}
 			return r.stores[at], true
 		}),
 		scalar("match", aText, &f.Match, func(r *reader, v value) (string, bool) {
 			if _, err := path.Match(v.text, ""); err != nil || strings.Contains(v.text, "/") {
-				r.wrong(v, "must be a file name pattern without a directory", `write for example match: "etcd-snapshot-*"`)
+				r.reject(v, "must be a file name pattern without a directory", `write for example match: "etcd-snapshot-*"`)
 			}
 			return v.text, true
 		}),
@@ -58,7 +58,7 @@ func (c *Cluster) endpoints() key {
 	k.read = func(r *reader, from section) bool {
 		given := read(r, from)
 		if _, isForeign := from.entry("foreign"); !given && !isForeign {
-			r.missing(from, k.name, "[https://10.0.0.11:2379]")
+			r.reportMissing(from, k.name, "[https://10.0.0.11:2379]")
 		}
 		return given
 	}
@@ -67,7 +67,7 @@ func (c *Cluster) endpoints() key {
 }
 
 func (r *reader) checkForeign(c *Cluster) {
-	store := r.at(&c.Foreign.Store)
+	store := r.valueOf(&c.Foreign.Store)
 	scheduled := c.Has(jobname.VerifyForeign)
 	needsMembers := len(c.Jobs) > 1 || len(c.Capture) > 0 || c.Local != ""
 
@@ -75,10 +75,10 @@ func (r *reader) checkForeign(c *Cluster) {
 	case scheduled && !store.given():
 		r.fail(c.Line, "cluster "+c.Name+": the verify-foreign job has no store to read", "write foreign: {store: NAME}")
 	case store.given() && !scheduled:
-		r.wrong(store, "the verify-foreign job, which reads this store, has no schedule",
+		r.reject(store, "the verify-foreign job, which reads this store, has no schedule",
 			`in the jobs section, add verify-foreign: {schedule: "0 * * * *"}`)
 	case c.Foreign.Store.hasKeep():
-		r.wrong(store, "etcdha never removes another tool's snapshots", "remove keep from the store "+strconv.Quote(c.Foreign.Store.Name))
+		r.reject(store, "etcdha never removes another tool's snapshots", "remove keep from the store "+strconv.Quote(c.Foreign.Store.Name))
 	case c.IsOffline() && needsMembers:
 		r.fail(c.Line, "cluster "+c.Name+": without endpoints, only the verify-foreign job can run",
 			"add endpoints, or remove the other jobs and the \"local\" and \"capture\" settings")
@@ -89,18 +89,18 @@ func (r *reader) checkForeign(c *Cluster) {
 // checks them nor writes to them. It reports an error if a cluster would write backups to such a store.
 func (r *reader) separateForeign(f *File) {
 	for _, c := range f.Clusters {
-		theirs := c.Foreign.Store
+		foreign := c.Foreign.Store
 		isInside := func(s Store) bool {
-			return s.Name == theirs.Name || theirs.place() != "" && strings.HasPrefix(s.place()+"/", strings.TrimSuffix(theirs.place(), "/")+"/")
+			return s.Name == foreign.Name || foreign.place() != "" && strings.HasPrefix(s.place()+"/", strings.TrimSuffix(foreign.place(), "/")+"/")
 		}
-		if theirs.Name == "" {
+		if foreign.Name == "" {
 			continue
 		}
 
 		f.Stores = slices.DeleteFunc(slices.Clone(f.Stores), isInside)
 		for _, other := range f.Clusters {
 			if slices.ContainsFunc(other.Stores, isInside) {
-				r.fail(other.Line, "cluster "+other.Name+" would write into the store "+theirs.Name+", "+
+				r.fail(other.Line, "cluster "+other.Name+" would write into the store "+foreign.Name+", "+
 					"which contains another tool's snapshots", "configure a separate store for this cluster")
 			}
 		}

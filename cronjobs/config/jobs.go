@@ -82,11 +82,11 @@ func (r *reader) jobs(from section, s *shape, timeZone *time.Location) []Job {
 
 		e, ok := job.entry("schedule")
 		if !ok {
-			r.missing(job, "schedule", `"0 * * * *", or off`)
+			r.reportMissing(job, "schedule", `"0 * * * *", or off`)
 			continue
 		}
 
-		if spec := r.value(e); spec.given() && !off(spec) {
+		if spec := r.value(e); spec.given() && !isOff(spec) {
 			all = append(all, r.job(jobname.Name(k.name), job, timeZone))
 		}
 	}
@@ -95,18 +95,18 @@ func (r *reader) jobs(from section, s *shape, timeZone *time.Location) []Job {
 
 // isOff reports whether a schedule disables its job. "false" is accepted too, because YAML 1.1 tools such as Helm
 // convert "off" to "false".
-func off(spec value) bool { return spec.text == "off" || spec.text == "false" }
+func isOff(spec value) bool { return spec.text == "off" || spec.text == "false" }
 
 func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) Job {
 	job := Job{Name: name, Deadline: name.Traits().Deadline}
 	r.fill(job.shape(&timeZone), from)
-	spec := r.at(&job.Spec)
+	spec := r.valueOf(&job.Spec)
 	job.Line = spec.line
 
 	r.checkHTTP(&job.Ping, "its pings")
 	if job.Deadline == 0 {
-		r.wrong(r.at(&job.Deadline), "must be greater than zero",
-			"use a longer duration, or remove the key to use the default of "+short(name.Traits().Deadline))
+		r.reject(r.valueOf(&job.Deadline), "must be greater than zero",
+			"use a longer duration, or remove the key to use the default of "+formatDuration(name.Traits().Deadline))
 	}
 
 	if spec.unknown() {
@@ -115,13 +115,13 @@ func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) J
 
 	p := r.parsedSchedule(spec.text, timeZone)
 	if p.err != nil {
-		r.wrong(spec, spec.describe(p.err), fail.Hint(p.err))
+		r.reject(spec, spec.describe(p.err), fail.Hint(p.err))
 		return job
 	}
 	job.Schedule = p.schedule
 
 	if job.Jitter > 0 && job.Jitter >= p.interval && p.interval > 0 {
-		r.wrong(r.at(&job.Jitter), "must be shorter than the "+short(p.interval)+" interval between runs",
+		r.reject(r.valueOf(&job.Jitter), "must be shorter than the "+formatDuration(p.interval)+" interval between runs",
 			"use a shorter duration, or run the job less often")
 	}
 	return job
@@ -149,8 +149,8 @@ func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 		// If the job is inherited from the "defaults" section, report errors at the cluster's line. The defaults may be
 		// valid for other clusters.
 		e, ok := jobs[0].entries[string(job.Name)]
-		if _, mine := own.entries["jobs"]; !mine || !ok {
-			e = entry{path: own.below("jobs") + "." + string(job.Name), line: own.line}
+		if _, hasOwnJobs := own.entries["jobs"]; !hasOwnJobs || !ok {
+			e = entry{path: own.pathOf("jobs") + "." + string(job.Name), line: own.line}
 		}
 
 		switch job.Name {
@@ -166,7 +166,7 @@ func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 }
 
 // formatDuration formats d without trailing zero units: 1h instead of 1h0m0s.
-func short(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	text := d.String()
 	if trimmed := strings.TrimSuffix(text, "m0s"); trimmed != text {
 		text = trimmed + "m"

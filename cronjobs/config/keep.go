@@ -37,7 +37,7 @@ func keepDuration(name string, field *time.Duration) key {
 	return scalar(name, aText, field, func(r *reader, v value) (time.Duration, bool) {
 		d, err := retention.ParseDuration(v.text)
 		if err != nil {
-			r.wrong(v, "invalid duration "+strconv.Quote(v.raw),
+			r.reject(v, "invalid duration "+strconv.Quote(v.raw),
 				"use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported")
 		}
 		return d, err == nil
@@ -47,7 +47,7 @@ func keepDuration(name string, field *time.Duration) key {
 // keepIsUnknown reports whether a retention rule of p comes from an unresolved variable.
 func (r *reader) keepIsUnknown(p *retention.Policy) bool {
 	return slices.ContainsFunc([]any{&p.Last, &p.Hourly, &p.Daily, &p.Weekly, &p.Monthly, &p.Yearly, &p.Within, &p.Moments},
-		func(rule any) bool { return r.at(rule).unknown() })
+		func(rule any) bool { return r.valueOf(rule).unknown() })
 }
 
 // keepKey defines the "keep" key of a store. A "keep" section without rules is an error, because it could mean either
@@ -59,11 +59,11 @@ func (s *Store) keepKey() key {
 			return false
 		}
 
-		known := len(r.errors)
+		errorsBefore := len(r.errors)
 		rules := keepShape(&s.Keep)
 		r.fill(rules, r.below(from, "keep", rules))
 
-		isValid := len(r.errors) == known
+		isValid := len(r.errors) == errorsBefore
 		if isValid && s.Keep.Check() != nil && !r.keepIsUnknown(&s.Keep) {
 			r.fail(e.line, e.path+": has no rules", "add a rule, such as last: 3, or remove the section to use the rules of the cluster")
 		}

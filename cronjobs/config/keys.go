@@ -72,7 +72,7 @@ func (s *shape) names() []string {
 }
 
 // unknownKeyHint returns the hint for an "unknown key" error.
-func (s *shape) fix(name string) string {
+func (s *shape) unknownKeyHint(name string) string {
 	if near := s.nearest(name); near != "" {
 		return "did you mean " + near + "?"
 	}

@@ -28,18 +28,18 @@ func (r *reader) checkLocks(c *Cluster) {
 		return
 	}
 
-	at := r.at(&c.ExtendLocks)
+	at := r.valueOf(&c.ExtendLocks)
 	locked := slices.DeleteFunc(slices.Clone(c.Stores), func(s Store) bool { return s.LockFor() == 0 })
 	prune := slices.IndexFunc(c.Jobs, func(j Job) bool { return j.Name == jobname.Prune })
 
 	switch {
 	case len(locked) == 0:
-		r.wrong(at, "none of the cluster's stores uses object locks", "add lock-mode and lock-for to the URL of a store")
+		r.reject(at, "none of the cluster's stores uses object locks", "add lock-mode and lock-for to the URL of a store")
 	case prune < 0:
-		r.wrong(at, "object locks cannot be extended, because the prune job has no schedule",
+		r.reject(at, "object locks cannot be extended, because the prune job has no schedule",
 			`in the jobs section, add prune: {schedule: "30 5 * * *"}`)
 	case slices.ContainsFunc(locked, func(s Store) bool { return s.LockFor() < 2*c.Jobs[prune].Schedule.Interval() }):
-		r.wrong(at, "lock-for must be at least twice the interval between runs of the prune job",
+		r.reject(at, "lock-for must be at least twice the interval between runs of the prune job",
 			"raise lock-for, or prune more often")
 	}
 }

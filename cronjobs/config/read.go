@@ -144,20 +144,20 @@ func readPart(path string, data []byte, o Options, s *scope) (*File, error) {
 	}
 
 	if len(r.errors) > 0 {
-		if valid := asBefore(data); valid != nil {
+		if valid := convertLegacyYAML(data); valid != nil {
 			file, err := readPart(path, valid, o, s)
 			return file, withoutLines(err)
 		}
-		return nil, r.errors.inOrder()
+		return nil, r.errors.sorted()
 	}
 
-	file.references = r.inOrder()
+	file.references = r.sortedReferences()
 	return file, nil
 }
 
 // convertLegacyYAML converts invalid YAML that earlier etcdha versions accepted into valid YAML. It returns nil if data
 // is already valid or cannot be converted.
-func asBefore(data []byte) []byte {
+func convertLegacyYAML(data []byte) []byte {
 	if syntaxError(data).Message == "" {
 		return nil
 	}
@@ -192,14 +192,14 @@ func (r *reader) parse(data []byte) *yaml.Node {
 		r.fail(0, "the file is empty", example)
 		return nil
 	case err != nil:
-		r.malformed(data)
+		r.reportSyntaxError(data)
 		return nil
 	}
 
 	if err = decoder.Decode(&second); err == nil {
 		r.fail(second.Line, "a second YAML document begins here", "remove the ---: a file holds one configuration")
 	} else if !errors.Is(err, io.EOF) {
-		r.malformed(data)
+		r.reportSyntaxError(data)
 	}
 
 	root := resolved(first.Content[0])
@@ -220,7 +220,7 @@ func (r *reader) fail(line int, what, fix string) {
 }
 
 // recordReference records that the configuration uses a variable or file. For repeated uses, it keeps the lowest line number.
-func (r *reader) refer(kind Kind, name string, line int) {
+func (r *reader) recordReference(kind Kind, name string, line int) {
 	ref := Reference{Kind: kind, Name: name}
 	if known, ok := r.references[ref]; !ok || line < known {
 		r.references[ref] = line
@@ -234,9 +234,9 @@ func (r *reader) refer(kind Kind, name string, line int) {
 var secretKeys = regexp.MustCompile(`(?i)(password|secret|token|` + secretStoreKeys() + `|webhooks?[.]url|[.]pingurl|headers[.].*(auth|cookie|key|secret|token).*)$`)
 
 // recordLiteral records a [Literal] reference if v is a secret in plain text. key has the form SECTION.KEY.
-func (r *reader) literal(key string, v value) {
+func (r *reader) recordLiteral(key string, v value) {
 	if secretKeys.MatchString(key) && v.given() && !strings.Contains(v.raw, "${") {
-		r.refer(Literal, v.path, v.line)
+		r.recordReference(Literal, v.path, v.line)
 	}
 }
 
@@ -244,7 +244,7 @@ func (r *reader) literal(key string, v value) {
 // reference in the "defaults" section is omitted if every cluster overrides it.
 func (f *File) References() []Reference { return f.references }
 
-func (r *reader) inOrder() []Reference {
+func (r *reader) sortedReferences() []Reference {
 	var all []Reference
 	for ref, line := range r.references {
 		ref.Line = line

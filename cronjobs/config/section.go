@@ -20,7 +20,7 @@ type mapping struct {
 	order   []string // keys in the order in which they appear in the file
 
 	// misspelled lists the valid keys that the user seems to have misspelled. They are not also reported as missing.
-	misspelt []string
+	misspelled []string
 
 	// unreadable is true if part of the mapping could not be read. It suppresses follow-up errors about missing keys.
 	unreadable bool
@@ -34,24 +34,24 @@ type section []*mapping
 func (r *reader) fill(s *shape, from section) {
 	for _, k := range s.keys {
 		if k.read != nil && !k.read(r, from) && k.example != "" {
-			r.missing(from, k.name, k.example)
+			r.reportMissing(from, k.name, k.example)
 		}
 	}
 }
 
 // reportMissing reports that a required key is missing or empty, unless an earlier error already explains why.
-func (r *reader) missing(from section, name, example string) {
+func (r *reader) reportMissing(from section, name, example string) {
 	fix := "write for example " + name + ": " + example
 	if e, ok := from.entry(name); ok {
 		r.fail(e.line, e.path+": must not be empty", fix)
-	} else if own := from[0]; !own.unreadable && !slices.Contains(own.misspelt, name) {
-		r.fail(own.line, own.below(name)+": missing", fix)
+	} else if own := from[0]; !own.unreadable && !slices.Contains(own.misspelled, name) {
+		r.fail(own.line, own.pathOf(name)+": missing", fix)
 	}
 }
 
 // valueOf returns the YAML value that was read into a field, so that an error can point to its line. For a list, it
 // returns the first item. The text of the result is empty if the key was missing or empty.
-func (r *reader) at(field any) value {
+func (r *reader) valueOf(field any) value {
 	if all := r.values[field]; len(all) > 0 {
 		return all[0]
 	}
@@ -86,12 +86,12 @@ func (r *reader) mapping(s *shape, path string, e entry) *mapping {
 	m := &mapping{path: path, line: e.line, entries: make(map[string]entry)}
 
 	n := resolved(e.node)
-	if !r.untagged(n, cmp.Or(path, "the file")) {
+	if !r.checkUntagged(n, cmp.Or(path, "the file")) {
 		m.unreadable = true
 		return m
 	}
 	if n.Kind != yaml.MappingNode {
-		r.fail(n.Line, path+": must be a section with keys", s.mappingFix(n))
+		r.fail(n.Line, path+": must be a section with keys", s.mappingHint(n))
 		m.unreadable = true
 		return m
 	}
@@ -102,7 +102,7 @@ func (r *reader) mapping(s *shape, path string, e entry) *mapping {
 	return m
 }
 
-func (s *shape) mappingFix(n *yaml.Node) string {
+func (s *shape) mappingHint(n *yaml.Node) string {
 	switch {
 	case n.Tag == "!!null":
 		return "indent the section's settings below it, or remove the empty section"
@@ -117,19 +117,19 @@ func (s *shape) mappingFix(n *yaml.Node) string {
 // add validates a key and adds it to m. Keys outside the reader's scope are skipped.
 func (r *reader) add(m *mapping, s *shape, key, node *yaml.Node) {
 	key = resolved(key)
-	where := m.below(key.Value)
+	where := m.pathOf(key.Value)
 
 	switch {
 	case key.Kind != yaml.ScalarNode:
-		r.fail(key.Line, m.at("a key must be text, not a mapping or a list"), "quote a key that begins with { or [")
+		r.fail(key.Line, m.withPath("a key must be text, not a mapping or a list"), "quote a key that begins with { or [")
 	case key.Tag == "!!merge":
 		m.unreadable = true
-		r.fail(key.Line, m.at("merge keys (<<) are not supported"), "move shared cluster settings to the defaults section")
+		r.fail(key.Line, m.withPath("merge keys (<<) are not supported"), "move shared cluster settings to the defaults section")
 	case m.entries[key.Value].node != nil:
 		r.fail(key.Line, where+": duplicate key", fmt.Sprintf("remove one of them; the other is on line %d", m.entries[key.Value].line))
 	case s != nil && !s.has(key.Value):
-		m.misspelt = append(m.misspelt, s.nearest(key.Value))
-		r.fail(key.Line, where+": unknown key", s.fix(key.Value))
+		m.misspelled = append(m.misspelled, s.nearest(key.Value))
+		r.fail(key.Line, where+": unknown key", s.unknownKeyHint(key.Value))
 	case r.scope.omits(m, s, key.Value):
 	default:
 		m.entries[key.Value] = entry{path: where, line: key.Line, node: node}
@@ -138,7 +138,7 @@ func (r *reader) add(m *mapping, s *shape, key, node *yaml.Node) {
 }
 
 // withPath prefixes an error message with the path of the mapping.
-func (m *mapping) at(what string) string {
+func (m *mapping) withPath(what string) string {
 	if m.path == "" {
 		return what
 	}
@@ -146,7 +146,7 @@ func (m *mapping) at(what string) string {
 }
 
 // pathOf returns the dotted path of a key in m, for use in error messages.
-func (m *mapping) below(name string) string {
+func (m *mapping) pathOf(name string) string {
 	if storage.CheckElement(name) != nil {
 		name = strconv.Quote(name)
 	}

@@ -39,9 +39,9 @@ func (s *Server) shape() *shape {
 }
 
 func (r *reader) checkServer(s *Server) {
-	r.pair(&s.CertFile, &s.KeyFile)
+	r.checkKeyPair(&s.CertFile, &s.KeyFile)
 
-	listen := r.at(&s.Listen)
+	listen := r.valueOf(&s.Listen)
 	if !listen.checkable() {
 		return
 	}
@@ -55,14 +55,14 @@ func (r *reader) checkServer(s *Server) {
 
 func (r *reader) checkSocket(s *Server, listen value, path string) {
 	if !filepath.IsAbs(path) {
-		r.wrong(listen, "the socket path must be absolute", "write three slashes, as in unix:///run/etcdha/daemon.sock")
+		r.reject(listen, "the socket path must be absolute", "write three slashes, as in unix:///run/etcdha/daemon.sock")
 	} else if err := socket.CheckPath(path); err != nil {
-		r.wrong(listen, "the socket path is too long", fail.Hint(err))
+		r.reject(listen, "the socket path is too long", fail.Hint(err))
 	}
 
 	for _, file := range []*string{&s.CertFile, &s.KeyFile, &s.ClientCAFile} {
-		if v := r.at(file); v.given() {
-			r.wrong(v, "a Unix socket does not use TLS", "remove this setting; only the daemon's user can connect to the socket")
+		if v := r.valueOf(file); v.given() {
+			r.reject(v, "a Unix socket does not use TLS", "remove this setting; only the daemon's user can connect to the socket")
 		}
 	}
 }
@@ -71,13 +71,13 @@ func (r *reader) checkAddress(s *Server, listen value) {
 	host, port, err := s.HostPort()
 	switch {
 	case err != nil:
-		r.wrong(listen, "invalid address", "write HOST:PORT, as in 127.0.0.1:2391, [::1]:2391 or :2391, or unix:///run/etcdha/daemon.sock")
+		r.reject(listen, "invalid address", "write HOST:PORT, as in 127.0.0.1:2391, [::1]:2391 or :2391, or unix:///run/etcdha/daemon.sock")
 	case port == 0:
-		r.wrong(listen, "the port must be a number from 1 to 65535", "write for example 127.0.0.1:2391")
+		r.reject(listen, "the port must be a number from 1 to 65535", "write for example 127.0.0.1:2391")
 	case host != "" && !httpguts.ValidHostHeader(host):
-		r.wrong(listen, "the host must be an IP address or a hostname", "write for example 127.0.0.1:2391")
+		r.reject(listen, "the host must be an IP address or a hostname", "write for example 127.0.0.1:2391")
 	case !IsLoopback(host) && s.TokenFile == "" && s.ClientCAFile == "":
-		r.wrong(listen, "anyone who can reach this address could read the status page and the metrics",
+		r.reject(listen, "anyone who can reach this address could read the status page and the metrics",
 			"set tokenFile or clientCAFile, or listen on 127.0.0.1")
 	}
 }
@@ -100,11 +100,11 @@ func IsLoopback(host string) bool {
 }
 
 // checkKeyPair reports an error if only one of certFile and keyFile is set.
-func (r *reader) pair(certFile, keyFile *string) {
-	switch cert, key := r.at(certFile), r.at(keyFile); {
+func (r *reader) checkKeyPair(certFile, keyFile *string) {
+	switch cert, key := r.valueOf(certFile), r.valueOf(keyFile); {
 	case cert.given() && !key.given():
-		r.wrong(cert, "requires keyFile", "set keyFile too, or remove certFile")
+		r.reject(cert, "requires keyFile", "set keyFile too, or remove certFile")
 	case key.given() && !cert.given():
-		r.wrong(key, "requires certFile", "set certFile too, or remove keyFile")
+		r.reject(key, "requires certFile", "set certFile too, or remove keyFile")
 	}
 }

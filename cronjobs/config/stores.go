@@ -128,7 +128,7 @@ func (r *reader) storesByName(from section) []Store {
 		r.fill(s, section{r.mapping(s, e.path, e)})
 		store.setOthers(secrets)
 
-		r.checkStore(store, func(name string) value { return r.at(secrets[name]) })
+		r.checkStore(store, func(name string) value { return r.valueOf(secrets[name]) })
 		all = append(all, *store)
 	}
 	return all
@@ -136,13 +136,13 @@ func (r *reader) storesByName(from section) []Store {
 
 func (r *reader) checkName(v value) {
 	if storage.CheckElement(v.text) != nil {
-		r.wrong(v, "invalid name", "use at most 255 characters (A-Z a-z 0-9 . _ -), and do not begin with a dot")
+		r.reject(v, "invalid name", "use at most 255 characters (A-Z a-z 0-9 . _ -), and do not begin with a dot")
 	}
 }
 
 // checkStore validates the URL and the credentials of a store. secretValue returns the configured value of the named secret.
-func (r *reader) checkStore(store *Store, at func(name string) value) {
-	if address := r.at(&store.URL); address.checkable() {
+func (r *reader) checkStore(store *Store, secretValue func(name string) value) {
+	if address := r.valueOf(&store.URL); address.checkable() {
 		r.checkURL(store, address)
 	}
 
@@ -153,22 +153,22 @@ func (r *reader) checkStore(store *Store, at func(name string) value) {
 	for _, kind := range kinds.All {
 		var given []storage.Secret
 		for _, s := range kind.Credentials.Secrets {
-			if at(s.Name).given() {
+			if secretValue(s.Name).given() {
 				given = append(given, s)
 			}
 		}
-		lacking := slices.IndexFunc(given, func(s storage.Secret) bool { return s.Needs != "" && !at(s.Needs).given() })
+		lacking := slices.IndexFunc(given, func(s storage.Secret) bool { return s.Needs != "" && !secretValue(s.Needs).given() })
 
 		switch {
 		case len(given) == 0:
 		case known && store.IsDirectory():
-			r.wrong(at(given[0].Name), "a directory store does not use access keys", "remove the key")
+			r.reject(secretValue(given[0].Name), "a directory store does not use access keys", "remove the key")
 		case known && own.Scheme != kind.Scheme:
-			r.wrong(at(given[0].Name), "this setting applies to "+kind.Name+", but the store is on "+own.Name, "remove the key")
+			r.reject(secretValue(given[0].Name), "this setting applies to "+kind.Name+", but the store is on "+own.Name, "remove the key")
 		case lacking >= 0:
-			r.wrong(at(given[lacking].Name), given[lacking].Needs+" is missing", kind.Credentials.Rule)
+			r.reject(secretValue(given[lacking].Name), given[lacking].Needs+" is missing", kind.Credentials.Rule)
 		case len(given) > 1 && kind.Credentials.Alternatives:
-			r.wrong(at(given[1].Name), "cannot be used together with "+given[0].Name, kind.Credentials.Rule)
+			r.reject(secretValue(given[1].Name), "cannot be used together with "+given[0].Name, kind.Credentials.Rule)
 		}
 	}
 }
@@ -176,20 +176,20 @@ func (r *reader) checkStore(store *Store, at func(name string) value) {
 // checkURL validates the URL of a store. It also resolves relative paths in the URL against the directory of the configuration.
 func (r *reader) checkURL(store *Store, address value) {
 	if err := kinds.CheckPlace(address.text, r.inDir("")); err != nil {
-		r.wrong(address, err.Error(), fail.Hint(err))
+		r.reject(address, err.Error(), fail.Hint(err))
 		return
 	}
 
 	kind, u, ok := kinds.Find(address.text)
 	if !ok {
-		r.wrong(address, "must be a directory or a store URL",
+		r.reject(address, "must be a directory or a store URL",
 			"use a directory path, or a URL such as s3://backups/etcd?region=eu-central-1")
 		return
 	}
 
 	switch _, _, err := kind.Parse(u); {
 	case err != nil:
-		r.wrong(address, err.Error(), cmp.Or(fail.Hint(err), "write for example "+kind.Example))
+		r.reject(address, err.Error(), cmp.Or(fail.Hint(err), "write for example "+kind.Example))
 	case !strings.Contains(address.text, "://"):
 		store.URL = r.inDir(address.text)
 		if strings.Contains(store.URL, ":") && !filepath.IsAbs(store.URL) {
@@ -250,7 +250,7 @@ func (r *reader) withCAFile(v value, u *url.URL) string {
 	}
 
 	file := r.inDir(name)
-	r.refer(PlainFile, file, v.line)
+	r.recordReference(PlainFile, file, v.line)
 	if file == name {
 		return v.text
 	}

@@ -47,7 +47,7 @@ func (v value) describe(err error) string {
 }
 
 // reject records an error about v, with a description of the problem and a suggested fix.
-func (r *reader) wrong(v value, what, fix string) { r.fail(v.line, v.path+": "+what, fix) }
+func (r *reader) reject(v value, what, fix string) { r.fail(v.line, v.path+": "+what, fix) }
 
 // resolved returns the target of n if n is a YAML alias, and n itself otherwise.
 func resolved(n *yaml.Node) *yaml.Node {
@@ -64,15 +64,15 @@ func (r *reader) value(e entry) value {
 
 	switch {
 	case n.Kind == yaml.MappingNode:
-		r.wrong(v, "must be a single value, not a mapping", "write the value after the colon")
+		r.reject(v, "must be a single value, not a mapping", "write the value after the colon")
 		return v
 	case n.Kind == yaml.SequenceNode:
-		r.wrong(v, "must be a single value, not a list", "write the value after the colon, without a leading dash or brackets")
+		r.reject(v, "must be a single value, not a list", "write the value after the colon, without a leading dash or brackets")
 		return v
-	case !r.untagged(n, e.path):
+	case !r.checkUntagged(n, e.path):
 		return v
 	case n.Tag == "!!null":
-		r.wrong(v, "no value", "set a value, or remove the key")
+		r.reject(v, "no value", "set a value, or remove the key")
 		return v
 	}
 
@@ -83,7 +83,7 @@ func (r *reader) value(e entry) value {
 
 // checkUntagged reports an error and returns false if n has a YAML tag. A tag such as !!binary would change how the
 // value is read.
-func (r *reader) untagged(n *yaml.Node, path string) bool {
+func (r *reader) checkUntagged(n *yaml.Node, path string) bool {
 	if n.Style&yaml.TaggedStyle != 0 {
 		r.fail(n.Line, path+": YAML tags are not supported", "remove the YAML tag, or quote the value if the ! is part of it")
 		return false
@@ -138,22 +138,22 @@ func (r *reader) variable(v value, name string, closed bool) (string, bool) {
 	const literal = "; a literal $ is written $$"
 	switch {
 	case !closed:
-		r.wrong(v, "${ is not closed", "write ${NAME}"+literal)
+		r.reject(v, "${ is not closed", "write ${NAME}"+literal)
 		return "", false
 	case !variableName.MatchString(name):
-		r.wrong(v, "invalid variable name between ${ and }", "write ${NAME}, with letters, digits and _"+literal)
+		r.reject(v, "invalid variable name between ${ and }", "write ${NAME}, with letters, digits and _"+literal)
 		return "", false
 	}
-	r.refer(Variable, name, v.line)
+	r.recordReference(Variable, name, v.line)
 
 	content, ok := r.o.LookupEnv(name)
 	content = VariableValue(v.path[strings.LastIndex(v.path, ".")+1:], content)
 	switch {
 	case !ok:
-		r.wrong(v, "the variable "+name+" is not set", "set it in the daemon's environment"+literal)
+		r.reject(v, "the variable "+name+" is not set", "set it in the daemon's environment"+literal)
 		return "", false
 	case content == "":
-		r.wrong(v, "the variable "+name+" is empty", "set it, or remove ${"+name+"}")
+		r.reject(v, "the variable "+name+" is empty", "set it, or remove ${"+name+"}")
 		return "", false
 	default:
 		return content, true
@@ -165,21 +165,21 @@ func (r *reader) plainFile(v value) string {
 	if !v.checkable() {
 		return v.text
 	}
-	if !r.namesFile(v) {
+	if !r.checkFileName(v) {
 		return Placeholder
 	}
 
 	name := r.inDir(v.text)
-	r.refer(PlainFile, name, v.line)
+	r.recordReference(PlainFile, name, v.line)
 	return name
 }
 
 // checkFileName reports an error and returns false if v looks like a secret instead of a file path. Later errors would
 // leak such a "path" to the logs, the status page and webhooks.
-func (r *reader) namesFile(v value) bool {
+func (r *reader) checkFileName(v value) bool {
 	for _, begin := range []string{"AGE-SECRET-KEY-", "AGE-PLUGIN-", "-----BEGIN", "http://", "https://"} {
 		if strings.HasPrefix(strings.ToUpper(v.text), strings.ToUpper(begin)) || textfile.HasPrivateKey(v.text) {
-			r.wrong(v, "must be a file path, not the file's content",
+			r.reject(v, "must be a file path, not the file's content",
 				"put the content into a file that only the daemon can read, and specify that file's path")
 			return false
 		}
@@ -189,18 +189,18 @@ func (r *reader) namesFile(v value) bool {
 
 // content is the result of reading the first line of a secret file.
 type content struct {
-	text string
-	what string // error message, or "" on success
+	text    string
+	problem string // error message, or "" on success
 }
 
 // secretFile reads a secret from the first line of a file.
 func (r *reader) secretFile(v value) Secret {
-	if v.unknown() || !r.namesFile(v) {
+	if v.unknown() || !r.checkFileName(v) {
 		return Placeholder
 	}
 
 	name := r.inDir(v.text)
-	r.refer(SecretFile, name, v.line)
+	r.recordReference(SecretFile, name, v.line)
 
 	c, ok := r.contents[name]
 	if !ok {
@@ -208,8 +208,8 @@ func (r *reader) secretFile(v value) Secret {
 		r.contents[name] = c
 	}
 
-	if c.what != "" {
-		r.wrong(v, c.what,
+	if c.problem != "" {
+		r.reject(v, c.problem,
 			"put the value on the first line of "+strconv.Quote(r.inDir(v.raw))+", and make the file readable by the daemon")
 		return Placeholder
 	}
@@ -219,12 +219,12 @@ func (r *reader) secretFile(v value) Secret {
 func (r *reader) firstLine(name string) content {
 	data, err := r.o.ReadFile(name)
 	if err != nil {
-		return content{what: "cannot read the file: " + reason(err)}
+		return content{problem: "cannot read the file: " + reason(err)}
 	}
 
 	line := textfile.FirstLine(data)
 	if line == "" {
-		return content{what: "the first line of the file is empty"}
+		return content{problem: "the first line of the file is empty"}
 	}
 	return content{text: line}
 }

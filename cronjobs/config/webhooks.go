@@ -35,7 +35,7 @@ func checkTemplate(r *reader, v value) string {
 	}
 
 	if err := payload.Check(v.text); err != nil {
-		r.wrong(v, v.describe(err), "write "+payload.Choices()+`, or a template that escapes each string with the json function, `+
+		r.reject(v, v.describe(err), "write "+payload.Choices()+`, or a template that escapes each string with the json function, `+
 			`as in '{"content": {{json .Text}}}'`)
 	}
 	return v.text
@@ -48,12 +48,12 @@ func (r *reader) webhooks(from section) []Webhook {
 	}
 
 	var all []Webhook
-	seen := make(names)
+	seen := make(seenNames)
 	sections, _ := r.sections(e, new(Webhook).shape())
 	for _, m := range sections {
 		w := new(Webhook)
 		r.fill(w.shape(), section{m})
-		seen.add(r, r.at(&w.Name))
+		seen.add(r, r.valueOf(&w.Name))
 		r.checkHTTP(&w.URL, "its webhook")
 		all = append(all, *w)
 	}
@@ -63,7 +63,7 @@ func (r *reader) webhooks(from section) []Webhook {
 // checkHTTP reports an error if address is set but is not an HTTP or HTTPS URL. purpose is used in the hint.
 func (r *reader) checkHTTP(address *Secret, purpose string) {
 	if text := address.Reveal(); text != "" && !strings.Contains(text, Placeholder) && !isHTTP(text) {
-		r.wrong(r.at(address), "must be a URL that begins with https:// or http://",
+		r.reject(r.valueOf(address), "must be a URL that begins with https:// or http://",
 			"use the full URL that your provider gave you for "+purpose)
 	}
 }
@@ -75,13 +75,13 @@ func isHTTP(text string) bool {
 
 // checkHeader validates a webhook header. Its errors never quote the value, which may be a secret.
 func checkHeader(r *reader, name string, v value) {
-	r.literal("headers."+name, v)
+	r.recordLiteral("headers."+name, v)
 
 	switch {
 	case !httpguts.ValidHeaderFieldName(name):
-		r.wrong(v, "invalid header name", "write for example Authorization")
+		r.reject(v, "invalid header name", "write for example Authorization")
 	case !httpguts.ValidHeaderFieldValue(v.text):
-		r.wrong(v, "invalid header value", "the value must be a single line; check for a trailing line break")
+		r.reject(v, "invalid header value", "the value must be a single line; check for a trailing line break")
 	}
 }
 
@@ -98,16 +98,16 @@ func nameKey(field *string, example string) key {
 }
 
 // seenNames maps each name in a list to its line number. It is used to detect duplicates.
-type names map[string]int
+type seenNames map[string]int
 
 // add records a name, or reports an error if the name is a duplicate.
-func (n names) add(r *reader, v value) {
+func (n seenNames) add(r *reader, v value) {
 	if !v.checkable() {
 		return
 	}
 
 	if line, ok := n[v.text]; ok {
-		r.wrong(v, "duplicate name", "use another name; this name is already used on line "+strconv.Itoa(line))
+		r.reject(v, "duplicate name", "use another name; this name is already used on line "+strconv.Itoa(line))
 		return
 	}
 	n[v.text] = v.line

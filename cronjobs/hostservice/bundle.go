@@ -48,7 +48,7 @@ func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
 	for _, ref := range refs {
 		name, isInside := strings.CutPrefix(filepath.Clean(ref.Name), dir+"/")
 		if !isInside && ref.Kind == config.SecretFile {
-			s.doubt("hosts", "%s is outside %s, so it will not be copied to the other hosts", ref.Name, dir)
+			s.warn("hosts", "%s is outside %s, so it will not be copied to the other hosts", ref.Name, dir)
 		}
 		if !isInside || isDir(ref.Name) {
 			continue
@@ -59,7 +59,7 @@ func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
 		}
 		if content, err := textfile.Read(ref.Name); err == nil {
 			in.Files[name] = content
-			in.Modified[name] = modified(ref.Name)
+			in.Modified[name] = modTime(ref.Name)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (s *Installer) Pack(ctx context.Context, f *config.File) (*Bundle, error) {
 }
 
 func refuseRecoveryKey(f *config.File, name string) error {
-	keys := publicHalves(name)
+	keys := publicKeys(name)
 	if slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return slices.Contains(keys, c.Encryption.RecoveryRecipient) }) {
 		return fail.WithHint(fail.Unsafef("%s contains the recovery key, which must not be copied to the nodes", name),
 			"give the nodes a separate key; see docs/keys.md")
@@ -86,7 +86,7 @@ func refuseRecoveryKey(f *config.File, name string) error {
 }
 
 // publicKeys returns the public keys that correspond to the private keys in the named files.
-func publicHalves(names ...string) []string {
+func publicKeys(names ...string) []string {
 	var identities seal.Identities
 	for _, name := range names {
 		_ = identities.AddFile(name, nil) // files without a private key are ignored
@@ -106,7 +106,7 @@ func recipientsOf(c config.Cluster) []string {
 // hasCluster reports whether the bundle is for the same cluster as old, which is from this host's current
 // configuration. id is the ID of the running cluster, or 0 if unknown. If either side's ID is unknown, the clusters
 // match if they have the same name and share a store.
-func (in *Bundle) continues(old config.Cluster, id uint64, samePlace func(a, b string) bool) bool {
+func (in *Bundle) hasCluster(old config.Cluster, id uint64, samePlace func(a, b string) bool) bool {
 	sent, ok := in.Clusters[old.Name]
 	if id != 0 && sent.ID != 0 {
 		return id == sent.ID
@@ -122,7 +122,7 @@ func (in *Bundle) continues(old config.Cluster, id uint64, samePlace func(a, b s
 // JoinCommand is the command that copies a host's configuration and secrets to another host.
 const JoinCommand = "etcdha init --hosts HOST"
 
-const otherWay = "if the remote host has the correct files, copy them to this host: on the remote host, run " + JoinCommand
+const reverseJoinHint = "if the remote host has the correct files, copy them to this host: on the remote host, run " + JoinCommand
 
 // checkRecipients returns an error if the bundle would bring back a retired recipient, or drop a current recipient. A
 // recipient may be dropped only if the bundle lists it as retired, or if it is one of this host's node keys.
@@ -137,11 +137,11 @@ func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 		if slices.Contains(sent, recipient) {
 			return fail.WithHint(fail.Unsafef("this host's configuration would bring back a retired key on the remote host. "+
 				"This host still encrypts backups to %s, but %s/%s on the remote host lists that key as no longer in use",
-				recipient, dir, retiredName), otherWay)
+				recipient, dir, retiredName), reverseJoinHint)
 		}
 	}
 
-	nodeKeys := slices.DeleteFunc(publicHalves(old.Encryption.IdentityFiles...), func(recipient string) bool {
+	nodeKeys := slices.DeleteFunc(publicKeys(old.Encryption.IdentityFiles...), func(recipient string) bool {
 		return recipient == old.Encryption.RecoveryRecipient
 	})
 	accounted := slices.Concat(sent, textfile.Entries(in.Files[retiredName]), nodeKeys)
@@ -149,7 +149,7 @@ func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 		if !slices.Contains(accounted, recipient) {
 			return fail.WithHint(fail.Unsafef("new backups on the remote host would no longer be encrypted to %s, "+
 				"so the private key for that public key could not decrypt them", recipient),
-				otherWay+"\nif you removed that key on purpose, mark it as no longer in use. On this host, run: echo '%s' >>%s/%s",
+				reverseJoinHint+"\nif you removed that key on purpose, mark it as no longer in use. On this host, run: echo '%s' >>%s/%s",
 				recipient, dir, retiredName)
 		}
 	}
@@ -161,7 +161,7 @@ var privateKeys = regexp.MustCompile(`AGE-SECRET-KEY-[A-Z0-9-]+`)
 
 // mergeKeys returns sent, followed by any private keys that only old contains. Existing backups may still need the old
 // keys. It returns an error if an old key would be lost.
-func keepKeys(name string, old, sent []byte, isIdentity bool) ([]byte, error) {
+func mergeKeys(name string, old, sent []byte, isIdentity bool) ([]byte, error) {
 	if bytes.Equal(old, sent) || len(old) == 0 {
 		return sent, nil
 	}

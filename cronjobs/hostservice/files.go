@@ -15,15 +15,15 @@ import (
 
 // File permissions.
 const (
-	secret fs.FileMode = 0o600
-	public fs.FileMode = 0o644
+	secretMode fs.FileMode = 0o600
+	publicMode fs.FileMode = 0o644
 )
 
 // CreateFile creates a file atomically. If the file already exists, CreateFile succeeds only if the content is the
 // same. It never overwrites a file.
 func CreateFile(name, content string, mode fs.FileMode) error {
-	switch had, err := textfile.Read(name); {
-	case err == nil && string(had) == content:
+	switch existing, err := textfile.Read(name); {
+	case err == nil && string(existing) == content:
 		return nil
 	case err == nil:
 		return fail.WithHint(fail.Unsafef("%s already exists, and its content is different", name),
@@ -52,7 +52,7 @@ func CreateFile(name, content string, mode fs.FileMode) error {
 
 // replaceDated atomically replaces a secret file, and then sets its modification time.
 func replaceDated(name string, content []byte, at time.Time) error {
-	if err := replaceFile(name, bytes.NewReader(content), secret); err != nil {
+	if err := replaceFile(name, bytes.NewReader(content), secretMode); err != nil {
 		return err
 	}
 	return os.Chtimes(name, time.Time{}, at)
@@ -80,7 +80,7 @@ func replaceFile(name string, content io.Reader, mode fs.FileMode) error {
 }
 
 // modTime returns the modification time of a file, or the zero time if the file is missing.
-func modified(name string) time.Time {
+func modTime(name string) time.Time {
 	info, err := os.Stat(name)
 	if err != nil {
 		return time.Time{}

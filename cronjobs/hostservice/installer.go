@@ -59,6 +59,6 @@ func (s *Installer) ok(step, format string, args ...any) {
 	s.Report(snapshot.Check{Name: step, Verdict: snapshot.Match, Detail: fmt.Sprintf(format, args...)})
 }
 
-func (s *Installer) doubt(step, format string, args ...any) {
+func (s *Installer) warn(step, format string, args ...any) {
 	s.Report(snapshot.Check{Name: step, Verdict: snapshot.NotComparable, Detail: fmt.Sprintf(format, args...)})
 }

@@ -35,7 +35,7 @@ func (s *Installer) Join(ctx context.Context, in *Bundle, tempDir string, prove 
 	if err != nil {
 		return err
 	}
-	if err := s.checkReached(ctx, in, tempDir); err != nil {
+	if err := s.checkSameCluster(ctx, in, tempDir); err != nil {
 		return err
 	}
 
@@ -53,12 +53,12 @@ func (s *Installer) Join(ctx context.Context, in *Bundle, tempDir string, prove 
 // of the service.
 func (s *Installer) restartOrUndo(ctx context.Context, changes []change) error {
 	// Determine the systemctl commands that would restore the current state.
-	back := []string{"stop"}
-	if systemctl(ctx, unitLimit, "is-active", "etcdha") == nil {
-		back = []string{"restart"}
+	undoVerbs := []string{"stop"}
+	if systemctl(ctx, unitTimeout, "is-active", "etcdha") == nil {
+		undoVerbs = []string{"restart"}
 	}
-	if systemctl(ctx, unitLimit, "is-enabled", "etcdha") != nil {
-		back = append(back, "disable")
+	if systemctl(ctx, unitTimeout, "is-enabled", "etcdha") != nil {
+		undoVerbs = append(undoVerbs, "disable")
 	}
 
 	err := s.Restart(ctx)
@@ -67,9 +67,9 @@ func (s *Installer) restartOrUndo(ctx context.Context, changes []change) error {
 	}
 
 	ctx = context.WithoutCancel(ctx)
-	err = errors.Join(err, s.undo(changes), systemctl(ctx, unitLimit, "daemon-reload"))
-	for _, verb := range back {
-		err = errors.Join(err, systemctl(ctx, unitLimit, verb, "etcdha"))
+	err = errors.Join(err, s.undo(changes), systemctl(ctx, unitTimeout, "daemon-reload"))
+	for _, verb := range undoVerbs {
+		err = errors.Join(err, systemctl(ctx, unitTimeout, verb, "etcdha"))
 	}
 	return err
 }
@@ -87,23 +87,23 @@ type change struct {
 // planJoin returns the file changes that are needed to install the bundle. The configuration file comes last, so that
 // it never refers to a file that has not been written yet.
 func (s *Installer) planJoin(ctx context.Context, in *Bundle) (changes []change, _ error) {
-	identities, err := s.checkReplaced(ctx, in)
+	identities, err := s.checkReplaceable(ctx, in)
 	if err != nil {
 		return nil, err
 	}
 
-	dir, last := filepath.Split(s.Config)
+	dir, configName := filepath.Split(s.Config)
 	names := slices.Sorted(maps.Keys(in.Files))
-	names = slices.DeleteFunc(names, func(name string) bool { return name == last })
+	names = slices.DeleteFunc(names, func(name string) bool { return name == configName })
 
-	for _, name := range append(names, last) {
+	for _, name := range append(names, configName) {
 		path := filepath.Join(dir, name)
-		c := change{name: path, oldTime: modified(path), newTime: in.Modified[name]}
+		c := change{name: path, oldTime: modTime(path), newTime: in.Modified[name]}
 		c.old, err = textfile.Read(c.name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if c.new, err = keepKeys(c.name, c.old, in.Files[name], slices.Contains(identities, c.name)); err != nil {
+		if c.new, err = mergeKeys(c.name, c.old, in.Files[name], slices.Contains(identities, c.name)); err != nil {
 			return nil, err
 		}
 
@@ -133,12 +133,12 @@ func (s *Installer) checkNotOlder(changes []change, identities []string) error {
 	}
 
 	return fail.WithHint(fail.Unsafef("that host has newer files: %s", strings.Join(newer, ", ")),
-		otherWay+"\nif this host has the right files, mark them as newer by running here: touch %s", strings.Join(newer, " "))
+		reverseJoinHint+"\nif this host has the right files, mark them as newer by running here: touch %s", strings.Join(newer, " "))
 }
 
 // checkReplaceable returns an error unless the bundle can safely replace this host's current configuration. It returns
 // the paths of the identity files in the current configuration.
-func (s *Installer) checkReplaced(ctx context.Context, in *Bundle) (identities []string, _ error) {
+func (s *Installer) checkReplaceable(ctx context.Context, in *Bundle) (identities []string, _ error) {
 	const hint = "if that host's etcdha configuration is no longer needed, run on that host: mv %s %[1]s.old"
 	dir := filepath.Dir(s.Config)
 
@@ -151,7 +151,7 @@ func (s *Installer) checkReplaced(ctx context.Context, in *Bundle) (identities [
 	}
 
 	for _, c := range old.Clusters {
-		if !in.continues(c, s.Settings.ClusterID(ctx, c), s.Settings.SamePlace) {
+		if !in.hasCluster(c, s.Settings.ClusterID(ctx, c), s.Settings.SamePlace) {
 			return nil, fail.WithHint(fail.Unsafef("that host already has a configuration, %s, which is for another cluster (%s)",
 				s.Config, c.Name), hint, dir)
 		}
@@ -165,9 +165,9 @@ func (s *Installer) checkReplaced(ctx context.Context, in *Bundle) (identities [
 
 // checkSameCluster returns an error if the bundle's endpoints lead to a different etcd cluster when they are used from
 // this host. It unpacks the bundle into the temporary directory dir.
-func (s *Installer) checkReached(ctx context.Context, in *Bundle, dir string) error {
+func (s *Installer) checkSameCluster(ctx context.Context, in *Bundle, dir string) error {
 	for name, content := range in.Files {
-		if err := replaceFile(filepath.Join(dir, name), bytes.NewReader(content), secret); err != nil {
+		if err := replaceFile(filepath.Join(dir, name), bytes.NewReader(content), secretMode); err != nil {
 			return err
 		}
 	}
@@ -268,7 +268,7 @@ func (s *Installer) undo(changes []change) (err error) {
 		failed := replaceDated(c.name, c.old, c.oldTime)
 		err = errors.Join(err, failed)
 		if failed == nil {
-			s.doubt("configuration", "%s was rolled back to its previous content", c.name)
+			s.warn("configuration", "%s was rolled back to its previous content", c.name)
 		}
 	}
 	return err
@@ -284,7 +284,7 @@ func (s *Installer) removeNew(name string) error {
 		return err
 	}
 
-	s.doubt("configuration", "%s is removed again", name)
+	s.warn("configuration", "%s is removed again", name)
 	if name == environmentFile {
 		return s.removeNew(environmentDropInFile)
 	}

@@ -20,7 +20,7 @@ import (
 const ProofStep = "proof"
 
 // proofTimeout limits the test backup and rehearsal. It is long enough for the largest database over a slow link.
-const proofLimit = 2 * time.Hour
+const proofTimeout = 2 * time.Hour
 
 // proofSettings is appended to a copy of the service's unit and drop-ins, to turn the copy into a one-shot test run.
 //
@@ -70,16 +70,16 @@ func (s *Installer) Prove(ctx context.Context, unit *systemdunit.Service, outcom
 	for _, f := range unit.Files {
 		content += f.Text + "\n\n"
 	}
-	content += fmt.Sprintf(proofSettings, inUnit(program), ProofStep, s.Config, proofLimit.Seconds(), stdout, stderr)
-	if err := CreateFile(copied, content, secret); err != nil {
+	content += fmt.Sprintf(proofSettings, unitQuote(program), ProofStep, s.Config, proofTimeout.Seconds(), stdout, stderr)
+	if err := CreateFile(copied, content, secretMode); err != nil {
 		return "", err
 	}
 
 	stop := s.Waiting(func() string { return "run a test backup and rehearsal under systemd" })
-	err = systemctl(ctx, proofLimit+unitLimit, "start", name)
+	err = systemctl(ctx, proofTimeout+unitTimeout, "start", name)
 	stop()
 	if err != nil {
-		_ = systemctl(context.WithoutCancel(ctx), unitLimit, "stop", "--no-block", name) // may fail if the unit never started
+		_ = systemctl(context.WithoutCancel(ctx), unitTimeout, "stop", "--no-block", name) // may fail if the unit never started
 	}
 
 	// The output files are missing if the unit never started.
@@ -93,7 +93,7 @@ func (s *Installer) Prove(ctx context.Context, unit *systemdunit.Service, outcom
 
 // checkVersion returns an error unless the given etcdha binary has the same version as the running binary.
 func (s *Installer) checkVersion(ctx context.Context, program string) error {
-	ctx, cancel := context.WithTimeout(ctx, unitLimit)
+	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 
 	printed, err := exec.CommandContext(ctx, program, "version").Output()

@@ -38,11 +38,11 @@ const (
 	environmentDropInFile = unitFile + ".d/init-environment.conf"
 
 	// unitTimeout limits a systemctl command. It is longer than the service's TimeoutStopSec= plus a wait for the network.
-	unitLimit = 5 * time.Minute
+	unitTimeout = 5 * time.Minute
 
 	// startupWait is how long to wait before checking that a restarted daemon is still running. A daemon that cannot
 	// start exits within this time. The wait is shorter than the unit's RestartSec=.
-	startWatch = 2 * time.Second
+	startupWait = 2 * time.Second
 )
 
 const dropIn = `# Written by etcdha init. The service reads this host's certificates, keys and db in place, so it sees renewed certificates.
@@ -74,7 +74,7 @@ func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) 
 	}
 
 	if _, err := os.Stat(environmentFile); err == nil {
-		if err := CreateFile(environmentDropInFile, environmentDropIn, public); err != nil {
+		if err := CreateFile(environmentDropInFile, environmentDropIn, publicMode); err != nil {
 			return err
 		}
 	}
@@ -99,14 +99,14 @@ func (s *Installer) Prepare(ctx context.Context, f *config.File, dirs []string) 
 func (s *Installer) Restart(ctx context.Context) error {
 	const hint = "see the log for the cause: journalctl -u etcdha -n 20"
 	for _, verb := range []string{"enable", "restart"} { // "systemctl enable" also reloads the unit files
-		if err := systemctl(ctx, unitLimit, verb, "etcdha"); err != nil {
+		if err := systemctl(ctx, unitTimeout, verb, "etcdha"); err != nil {
 			return fail.WithHint(err, hint)
 		}
 	}
 
-	err := timer.Sleep(ctx, startWatch)
+	err := timer.Sleep(ctx, startupWait)
 	if err == nil {
-		err = systemctl(ctx, unitLimit, "is-active", "etcdha")
+		err = systemctl(ctx, unitTimeout, "is-active", "etcdha")
 	}
 	if err != nil {
 		return fail.WithHint(fmt.Errorf("the service exited after it started: %w", err), hint)
@@ -118,7 +118,7 @@ func (s *Installer) Restart(ctx context.Context) error {
 
 // IsUp reports whether the service is enabled and running.
 func IsUp(ctx context.Context) bool {
-	return systemctl(ctx, unitLimit, "is-active", "etcdha") == nil && systemctl(ctx, unitLimit, "is-enabled", "etcdha") == nil
+	return systemctl(ctx, unitTimeout, "is-active", "etcdha") == nil && systemctl(ctx, unitTimeout, "is-enabled", "etcdha") == nil
 }
 
 func systemctl(ctx context.Context, limit time.Duration, args ...string) error {
@@ -162,20 +162,20 @@ func (s *Installer) writeDropIn(dirs []string) (changed bool, err error) {
 		return false, err
 	}
 
-	missing := readOnly(dirs, content)
+	missing := readOnlyDirs(dirs, content)
 	for _, dir := range missing {
 		// The "-" prefix lets the service start even if the store's network share is not mounted. The daemon can then
 		// report the problem.
-		content += "ReadWritePaths=" + inUnit("-"+dir) + "\n"
+		content += "ReadWritePaths=" + unitQuote("-"+dir) + "\n"
 	}
 
-	switch still := readOnly(dirs, content); {
+	switch still := readOnlyDirs(dirs, content); {
 	case len(still) > 0:
 		return false, fail.WithHint(fail.Usagef("the service is not allowed to write to %s. etcdha grants that access in the drop-in %s, "+
 			"but another drop-in overrides that setting", still[0], dropInFile),
-			"add ReadWritePaths=%s to the last file that systemctl cat etcdha shows", inUnit("-"+still[0]))
+			"add ReadWritePaths=%s to the last file that systemctl cat etcdha shows", unitQuote("-"+still[0]))
 	case isNew:
-		if err := CreateFile(dropInFile, content, public); err != nil {
+		if err := CreateFile(dropInFile, content, publicMode); err != nil {
 			return false, err
 		}
 		s.ok("service", "%s lets the service read this host's certificates and keys", dropInFile)
@@ -190,7 +190,7 @@ func (s *Installer) writeDropIn(dirs []string) (changed bool, err error) {
 }
 
 // readOnlyDirs returns the directories that the service's ReadWritePaths= would not cover if its drop-in had the given content.
-func readOnly(dirs []string, content string) []string {
+func readOnlyDirs(dirs []string, content string) []string {
 	h := systemdunit.Host{FS: host.Root, Changed: map[string]string{dropInFile: content}}
 	service, _ := h.Load(cmp.Or(h.Find(filepath.Base(unitFile)), unitFile)) // systemd itself reports invalid unit files
 
@@ -247,7 +247,7 @@ func (s *Installer) installUnit(ctx context.Context) error {
 		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", self),
 			"install %s /usr/local/bin && /usr/local/bin/etcdha init", text.Quote(self))
 	}
-	return CreateFile(unitFile, systemd.UnitFor(inUnit(self)), public)
+	return CreateFile(unitFile, systemd.UnitFor(unitQuote(self)), publicMode)
 }
 
 // updateUnit updates the unit file to this version of etcdha, as a package upgrade would.
@@ -273,7 +273,7 @@ func isHidden(path string) bool {
 }
 
 // unitQuote quotes a path for use in a unit file. See systemd.syntax(7).
-func inUnit(path string) string { return strconv.Quote(strings.ReplaceAll(path, "%", "%%")) }
+func unitQuote(path string) string { return strconv.Quote(strings.ReplaceAll(path, "%", "%%")) }
 
 // giveToService makes the service's user the owner of a directory store, if the store is empty or only root has written
 // to it. Files that root writes to the store later get the owner of their directory.

@@ -22,9 +22,9 @@ func parse(content []byte) (*Installation, error) {
 		return nil, errors.New("the configuration is not valid YAML")
 	}
 
-	left := maxNodes
-	in := &Installation{document: withoutAliases(&document, &left)}
-	if left < 0 {
+	remaining := maxNodes
+	in := &Installation{document: withoutAliases(&document, &remaining)}
+	if remaining < 0 {
 		return nil, errors.New("the configuration is too large")
 	}
 	return in, nil
@@ -32,7 +32,7 @@ func parse(content []byte) (*Installation, error) {
 
 // withoutAliases returns a deep copy of n with all YAML aliases expanded. It decrements *remaining for each child node,
 // and stops copying when the count becomes negative.
-func withoutAliases(n *yaml.Node, left *int) *yaml.Node {
+func withoutAliases(n *yaml.Node, remaining *int) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
@@ -42,11 +42,11 @@ func withoutAliases(n *yaml.Node, left *int) *yaml.Node {
 	copied.Content = nil
 
 	for _, child := range n.Content {
-		*left--
-		if *left < 0 {
+		*remaining--
+		if *remaining < 0 {
 			break
 		}
-		copied.Content = append(copied.Content, withoutAliases(child, left))
+		copied.Content = append(copied.Content, withoutAliases(child, remaining))
 	}
 	return &copied
 }
@@ -113,22 +113,22 @@ func items(n *yaml.Node) []*yaml.Node {
 // removeItems removes the unwanted items from the list under key, and returns their text. If the list becomes empty,
 // the key is removed too.
 func removeItems(n *yaml.Node, key string, isUnwanted func(*yaml.Node) bool) (removed []string) {
-	left := list()
+	kept := list()
 	for _, item := range items(get(n, key)) {
 		if isUnwanted(item) {
 			removed = append(removed, textOf(item))
 		} else {
-			left.Content = append(left.Content, item)
+			kept.Content = append(kept.Content, item)
 		}
 	}
 
 	switch {
 	case len(removed) == 0:
-	case len(left.Content) == 0:
+	case len(kept.Content) == 0:
 		remove(n, key)
 	default:
-		left.Style = yaml.FlowStyle
-		set(n, key, left)
+		kept.Style = yaml.FlowStyle
+		set(n, key, kept)
 	}
 	return removed
 }

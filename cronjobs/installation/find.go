@@ -37,7 +37,7 @@ func Find(backups []*snapshot.Backup, identities *seal.Identities) (Found, error
 			return Found{From: b}, err
 		}
 
-		missing, err := in.compare(backups[len(backups)-1].Encryption.Recipients)
+		missing, err := in.missingRecipients(backups[len(backups)-1].Encryption.Recipients)
 		if err != nil {
 			return Found{From: b}, fmt.Errorf("the installation (saved configuration and secrets) in backup %s: %w", b.ID, err)
 		}
@@ -49,7 +49,7 @@ func Find(backups []*snapshot.Backup, identities *seal.Identities) (Found, error
 
 // missingRecipients returns the fingerprints in newest that are not among the installation's recipients. It returns
 // [ErrOutdated] if the installation has a recipient that is not in newest.
-func (in *Installation) compare(newest []string) (missing []string, _ error) {
+func (in *Installation) missingRecipients(newest []string) (missing []string, _ error) {
 	var own seal.Recipients
 	for _, recipient := range in.Recipients() {
 		if err := own.Add(recipient); err != nil {

@@ -33,26 +33,26 @@ type Host struct {
 // webhook or ping in h also overrides the saved setting. Fit returns human-readable descriptions of the settings that
 // it dropped.
 func (in *Installation) Fit(h Host) (omitted []string, _ error) {
-	found, err := parse(h.Config)
+	host, err := parse(h.Config)
 	if err != nil {
 		return nil, err
 	}
 
 	// Rename saved secrets whose names collide with the host's secrets, so that no other store gets the host's credentials.
-	if err := in.collect(h.Secrets, in.secret); err != nil {
+	if err := in.collectSecrets(h.Secrets, in.secret); err != nil {
 		return nil, err
 	}
 
-	omitted = slices.Concat(in.omitPrograms(), in.omitOldHost(found), in.fitStore(found, h.IsStore))
+	omitted = slices.Concat(in.omitPrograms(), in.omitOldHost(host), in.fitStore(host, h.IsStore))
 	if !h.IsSigned {
-		omitted = slices.Concat(omitted, in.omitDirectories(found), in.omitFiles())
+		omitted = slices.Concat(omitted, in.omitDirectories(host), in.omitFiles())
 	}
 
-	in.fitConnection(found)
-	in.fitAlerts(found)
+	in.fitConnection(host)
+	in.fitAlerts(host)
 
 	maps.Copy(in.Secrets, h.Secrets)
-	return omitted, in.collect(nil, func(name string) ([]byte, error) {
+	return omitted, in.collectSecrets(nil, func(name string) ([]byte, error) {
 		if content, ok := in.Secrets[name]; ok {
 			return content, nil
 		}
@@ -61,8 +61,8 @@ func (in *Installation) Fit(h Host) (omitted []string, _ error) {
 }
 
 // fitConnection copies the cluster name and the etcd connection settings from the host's configuration.
-func (in *Installation) fitConnection(found *Installation) {
-	cluster, from := in.cluster(), found.cluster()
+func (in *Installation) fitConnection(host *Installation) {
+	cluster, from := in.cluster(), host.cluster()
 	for i, key := range slices.Backward(keys(from)) {
 		if key == "name" || key == "auth" || slices.Contains(hostKeys, key) {
 			remove(cluster, key)
@@ -72,14 +72,14 @@ func (in *Installation) fitConnection(found *Installation) {
 }
 
 // fitAlerts copies the webhooks and the snapshot job's ping URL from the host's configuration.
-func (in *Installation) fitAlerts(found *Installation) {
-	for _, given := range items(get(found.root(), "webhooks")) {
+func (in *Installation) fitAlerts(host *Installation) {
+	for _, given := range items(get(host.root(), "webhooks")) {
 		all := items(get(in.root(), "webhooks"))
 		all = slices.DeleteFunc(all, func(w *yaml.Node) bool { return textOf(get(w, "name")) == textOf(get(given, "name")) })
 		set(in.root(), "webhooks", list(append(all, given)...))
 	}
 
-	if ping := get(found.cluster(), "jobs", "snapshot", "pingUrlFile"); ping != nil {
+	if ping := get(host.cluster(), "jobs", "snapshot", "pingUrlFile"); ping != nil {
 		job := get(in.cluster(), "jobs", "snapshot")
 		remove(job, "pingUrl")
 		set(job, "pingUrlFile", ping)
@@ -92,8 +92,8 @@ func (in *Installation) fitAlerts(found *Installation) {
 //     such as the object lock, are preserved.
 //   - Otherwise, if there is only one saved store, the host's store replaces it.
 //   - Otherwise, the host's store is added.
-func (in *Installation) fitStore(found *Installation, isGiven func(url string) bool) (omitted []string) {
-	given := values(get(found.root(), "stores"))[0]
+func (in *Installation) fitStore(host *Installation, isGiven func(url string) bool) (omitted []string) {
+	given := values(get(host.root(), "stores"))[0]
 	stores := get(in.root(), "stores")
 	names := items(get(in.cluster(), "stores"))
 	urlOf := func(name *yaml.Node) string { return textOf(get(stores, name.Value, "url")) }
@@ -122,8 +122,8 @@ func (in *Installation) fitStore(found *Installation, isGiven func(url string) b
 }
 
 // addParams copies the query parameters of oldURL to url. Parameters that url already has are not overwritten.
-func addParams(url *yaml.Node, from string) {
-	_, old, isOldValid := kinds.Find(from)
+func addParams(url *yaml.Node, oldURL string) {
+	_, old, isOldValid := kinds.Find(oldURL)
 	_, u, isValid := kinds.Find(textOf(url))
 	if isOldValid && isValid && old.RawQuery != "" {
 		query := old.Query()
@@ -149,14 +149,14 @@ const needsSignature = ", which is restored only with --verify-key: add it to th
 
 // omitDirectories removes the directory stores that are not in the host's configuration. init makes the service user
 // the owner of each directory store, so an unsigned installation must not choose the directories.
-func (in *Installation) omitDirectories(found *Installation) (omitted []string) {
+func (in *Installation) omitDirectories(host *Installation) (omitted []string) {
 	cluster := in.cluster()
 	stores := get(in.root(), "stores")
 
 	for _, name := range keys(stores) {
 		store := get(stores, name)
 		url := textOf(get(store, "url"))
-		if !kinds.IsDirectory(url) || slices.Contains(values(get(found.root(), "stores")), store) {
+		if !kinds.IsDirectory(url) || slices.Contains(values(get(host.root(), "stores")), store) {
 			continue
 		}
 
@@ -167,7 +167,7 @@ func (in *Installation) omitDirectories(found *Installation) (omitted []string) 
 		isNamed := func(n *yaml.Node) bool { return textOf(n) == name }
 		removeItems(cluster, "stores", isNamed)
 		if len(removeItems(cluster, "capture", isNamed)) > 0 && get(cluster, "capture") == nil {
-			set(cluster, "capture", get(found.cluster(), "capture"))
+			set(cluster, "capture", get(host.cluster(), "capture"))
 		}
 		if isNamed(get(cluster, "foreign", "store")) {
 			remove(cluster, "foreign")
@@ -189,7 +189,7 @@ func (in *Installation) omitFiles() (omitted []string) {
 
 // omitOldHost removes settings that were specific to the old host: a spool directory that does not exist here, and a
 // server that listens on a host-specific address.
-func (in *Installation) omitOldHost(found *Installation) (omitted []string) {
+func (in *Installation) omitOldHost(host *Installation) (omitted []string) {
 	root := in.root()
 	spool := textOf(get(root, "spoolDir"))
 	if _, err := os.Stat(spool); spool != "" && err != nil {
@@ -198,15 +198,15 @@ func (in *Installation) omitOldHost(found *Installation) (omitted []string) {
 	}
 
 	server := config.Server{Listen: textOf(get(root, "server", "listen"))}
-	host, port, _ := server.HostPort() // port is 0 for a Unix socket
-	fitsAll := host == "" || config.IsLoopback(host) || net.ParseIP(host).IsUnspecified()
+	address, port, _ := server.HostPort() // port is 0 for a Unix socket
+	fitsAll := address == "" || config.IsLoopback(address) || net.ParseIP(address).IsUnspecified()
 	if port != 0 && !fitsAll {
 		omitted = append(omitted, "server.listen: "+server.Listen)
 		remove(root, "server")
 	}
 
 	if get(root, "server") == nil {
-		set(root, "server", get(found.root(), "server"))
+		set(root, "server", get(host.root(), "server"))
 	}
 	return omitted
 }

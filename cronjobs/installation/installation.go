@@ -60,7 +60,7 @@ func open(m *snapshot.Manifest, identities *seal.Identities) (*Installation, err
 	}
 
 	in.Secrets = files
-	return in, in.collect(nil, in.secret)
+	return in, in.collectSecrets(nil, in.secret)
 }
 
 func (in *Installation) secret(name string) ([]byte, error) {
@@ -120,7 +120,7 @@ func (in *Installation) encode() ([]byte, error) {
 // collectSecrets rebuilds in.Secrets from the files that the configuration refers to, and rewrites their paths to point
 // into [SecretsDir]. A file gets a numeric suffix if its name is already used for different content, either by another
 // collected file or in taken.
-func (in *Installation) collect(taken map[string][]byte, read func(name string) ([]byte, error)) error {
+func (in *Installation) collectSecrets(taken map[string][]byte, read func(name string) ([]byte, error)) error {
 	all := make(map[string][]byte)
 	err := in.renameFiles(func(name string) (string, error) {
 		content, err := read(name)

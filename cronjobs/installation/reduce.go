@@ -69,7 +69,7 @@ func (in *Installation) renameFiles(rename func(name string) (string, error)) (f
 	for _, section := range in.sectionsWithFiles() {
 		for _, key := range keys(section) {
 			for _, n := range items(get(section, key)) {
-				if namesFiles(key) && n.Value != "" {
+				if isFileKey(key) && n.Value != "" {
 					setText(n, renamed(textOf(n)))
 				}
 			}
@@ -109,7 +109,7 @@ func values(mapping *yaml.Node) (all []*yaml.Node) {
 }
 
 // isFileKey reports whether the value of a configuration key is a file path or a list of file paths.
-func namesFiles(key string) bool {
+func isFileKey(key string) bool {
 	for _, kind := range kinds.All {
 		for _, secret := range kind.Credentials.Secrets {
 			if secret.Name == key {

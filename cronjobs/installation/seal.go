@@ -136,15 +136,15 @@ func pack(content []byte, dir string, c config.Cluster) (*Installation, error) {
 		}
 		return filepath.Join(dir, name)
 	}
-	for _, n := range in.places() {
+	for _, n := range in.hostPaths() {
 		setText(n, absolute(textOf(n)))
 	}
 
-	return in, in.collect(nil, func(name string) ([]byte, error) { return readRegular(absolute(name)) })
+	return in, in.collectSecrets(nil, func(name string) ([]byte, error) { return readRegular(absolute(name)) })
 }
 
 // hostPaths returns the YAML nodes that hold paths on the host: directory stores, and host files to include in backups.
-func (in *Installation) places() (all []*yaml.Node) {
+func (in *Installation) hostPaths() (all []*yaml.Node) {
 	for _, store := range values(get(in.root(), "stores")) {
 		if url := get(store, "url"); !strings.Contains(textOf(url), "://") {
 			all = append(all, url)

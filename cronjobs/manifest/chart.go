@@ -90,19 +90,19 @@ func fromYAML(text string) (map[string]any, error) {
 		}
 	}
 
-	asText(&document)
+	tagAsStrings(&document)
 	content := map[string]any{}
 	err := document.Decode(&content)
 	return content, err
 }
 
 // tagAsStrings marks every scalar in the tree as a string.
-func asText(n *yamlv4.Node) {
+func tagAsStrings(n *yamlv4.Node) {
 	if n.Kind == yamlv4.ScalarNode {
 		n.Tag = "!!str"
 	}
 	for _, below := range n.Content {
-		asText(below)
+		tagAsStrings(below)
 	}
 }
 
@@ -164,7 +164,7 @@ func (r refusal) Error() string { return string(r) }
 
 // renderError converts a template error for the user. A message from the template's "fail" function becomes a usage
 // error without the template position.
-func usage(err error) error {
+func renderError(err error) error {
 	refused, ok := errors.AsType[refusal](err)
 	if !ok {
 		return fmt.Errorf("render objects: %w", err)

@@ -131,7 +131,7 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 
 	m, err := chart.manifest()
 	if err != nil {
-		return nil, usage(err)
+		return nil, renderError(err)
 	}
 	return m, nil
 }

@@ -7,12 +7,12 @@ import "time"
 
 // maxOffset is an upper bound on the UTC offset of any time zone. Alaska and Manila had offsets of 15 hours before they
 // moved to the other side of the date line.
-const farthest = 26 * time.Hour
+const maxOffset = 26 * time.Hour
 
 // firstShown returns the first instant at which the wall clock in zone shows w or a later time. A later w never gives
 // an earlier result, regardless of clock changes.
 func firstShown(w time.Time, zone *time.Location) time.Time {
-	from := w.Add(-farthest)
+	from := w.Add(-maxOffset)
 	for {
 		offset, end := offsetAt(from, zone)
 		if t := w.Add(-offset); end.IsZero() || t.Before(end) {
@@ -32,7 +32,7 @@ func latestShown(t time.Time, zone *time.Location) time.Time {
 	offset, _ := offsetAt(t, zone)
 	latest := t.Add(offset)
 
-	for from := t.Add(-2 * farthest); ; {
+	for from := t.Add(-2 * maxOffset); ; {
 		offset, end := offsetAt(from, zone)
 		if end.IsZero() || end.After(t) {
 			return latest

@@ -15,12 +15,12 @@ import (
 // corrected schedule. Cron and Kubernetes CronJobs also accept such misleading schedules.
 func Doubt(spec string) error {
 	fields := strings.Fields(spec)
-	if strings.HasPrefix(spec, "@") || len(fields) < len(places)-1 {
+	if strings.HasPrefix(spec, "@") || len(fields) < len(cronFields)-1 {
 		return nil
 	}
 
-	if len(fields) == len(places) {
-		if err := doubtSixth(fields); err != nil {
+	if len(fields) == len(cronFields) {
+		if err := checkExtraStar(fields); err != nil {
 			return err
 		}
 		fields = fields[1:]
@@ -49,19 +49,19 @@ func Doubt(spec string) error {
 
 // checkExtraStar returns an error if a six-field schedule looks like a five-field schedule with an extra trailing "*".
 // This mistake turns a daily job into an hourly job.
-func doubtSixth(fields []string) error {
+func checkExtraStar(fields []string) error {
 	six := strings.Join(fields, " ")
 	five := strings.Join(fields[:len(fields)-1], " ")
-	is, err := Parse(six, time.UTC)
-	meant, fiveErr := Parse(five, time.UTC)
+	actual, err := Parse(six, time.UTC)
+	intended, fiveErr := Parse(five, time.UTC)
 	if err != nil || fiveErr != nil || fields[1] == "*" || fields[2] != "*" || fields[5] != "*" {
 		return nil
 	}
 
 	return fail.WithHint(fmt.Errorf("%q runs every %s, because it has six fields, so the first field means seconds, not minutes",
-		six, inUnits(is.Interval())),
+		six, inUnits(actual.Interval())),
 		"to run every %s, write %q; to keep the current interval, write %q",
-		inUnits(meant.Interval()), five, strings.Join(fields[1:], " "))
+		inUnits(intended.Interval()), five, strings.Join(fields[1:], " "))
 }
 
 // inUnits formats d in the largest unit that divides it evenly, such as "2 days" or "90 minutes".

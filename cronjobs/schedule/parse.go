@@ -17,7 +17,7 @@ const everyPrefix = "@every "
 var parser = cron.NewParser(cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor)
 
 // cronFields describes the fields of a cron schedule, in order.
-var places = []struct {
+var cronFields = []struct {
 	name, want string
 	parser     cron.Parser // parses only this field
 	bits       func(*cron.SpecSchedule) uint64
@@ -68,7 +68,7 @@ func Parse(spec string, zone *time.Location) (Schedule, error) {
 
 	fields.Location = time.UTC
 	s := Schedule{fields: *fields, zone: zone}
-	if s.Next(anyTime).IsZero() {
+	if s.Next(referenceTime).IsZero() {
 		return Schedule{},
 			fail.WithHint(fmt.Errorf("%q never occurs", spec), "check the day and the month: this date does not occur within five years")
 	}
@@ -80,16 +80,16 @@ const formHint = `use five fields (minute, hour, day of the month, month, day of
 
 // referenceTime is the starting point for checking that a schedule ever fires. Every calendar date occurs within the
 // following five years.
-var anyTime = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
+var referenceTime = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // checkFields validates each cron field separately, because the cron parser's errors do not name the invalid field. It
 // also rejects two mistakes that the parser accepts: a field without a value, and a range that starts with "*" or "?".
 func checkFields(fields []string) error {
-	names := places
+	names := cronFields
 	switch len(fields) {
-	case len(places):
-	case len(places) - 1:
-		names = places[1:]
+	case len(cronFields):
+	case len(cronFields) - 1:
+		names = cronFields[1:]
 	default:
 		return fail.WithHint(fmt.Errorf("invalid schedule %q", strings.Join(fields, " ")), "%s", formHint)
 	}

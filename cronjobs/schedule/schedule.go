@@ -94,7 +94,7 @@ func (s Schedule) Latest(t time.Time) time.Time {
 
 	// Double the search range until it contains a slot.
 	back := time.Second
-	for s.after(t.Add(-back), t) {
+	for s.hasNoSlot(t.Add(-back), t) {
 		if back >= maxAge {
 			return time.Time{}
 		}
@@ -105,7 +105,7 @@ func (s Schedule) Latest(t time.Time) time.Time {
 	low, high := t.Add(-back), t
 	for high.Sub(low) > time.Second {
 		middle := low.Add(high.Sub(low) / 2)
-		if s.after(middle, t) {
+		if s.hasNoSlot(middle, t) {
 			high = middle
 		} else {
 			low = middle
@@ -116,15 +116,15 @@ func (s Schedule) Latest(t time.Time) time.Time {
 }
 
 // hasNoSlot reports whether the interval (from, t] contains no slot.
-func (s Schedule) after(from, t time.Time) bool {
+func (s Schedule) hasNoSlot(from, t time.Time) bool {
 	next := s.Next(from)
 	return next.IsZero() || next.After(t)
 }
 
 // Between returns the number of slots strictly between a and b. It stops counting at limit.
-func (s Schedule) Between(a, b time.Time, most int) int {
+func (s Schedule) Between(a, b time.Time, limit int) int {
 	n := 0
-	for n < most {
+	for n < limit {
 		a = s.Next(a)
 		if a.IsZero() || !a.Before(b) {
 			break
@@ -143,12 +143,12 @@ func (s Schedule) Interval() time.Duration {
 		return s.every
 	}
 
-	const enough = 64
+	const samples = 64
 	start := time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 	var shortest time.Duration
 	last := s.fields.Next(start.Add(-time.Second))
 
-	for range enough {
+	for range samples {
 		next := s.fields.Next(last)
 		if last.IsZero() || next.IsZero() || next.Sub(start) > 6*maxAge {
 			break
@@ -163,13 +163,13 @@ func (s Schedule) Interval() time.Duration {
 
 // Jitter derives a delay in the range [0, limit) from key. The same key always gives the same delay. Different keys
 // spread out jobs that share a schedule.
-func Jitter(most time.Duration, key string) time.Duration {
-	if most <= 0 {
+func Jitter(limit time.Duration, key string) time.Duration {
+	if limit <= 0 {
 		return 0
 	}
 
 	sum := sha256.Sum256([]byte(key))
-	high, _ := bits.Mul64(binary.BigEndian.Uint64(sum[:]), uint64(most))
+	high, _ := bits.Mul64(binary.BigEndian.Uint64(sum[:]), uint64(limit))
 	return time.Duration(high)
 }
 

@@ -62,7 +62,7 @@ func backupOf(key string) string {
 func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		for o, err := range s.Store.List(ctx, prefix) {
-			s.note(o)
+			s.remember(o)
 			if !yield(o, err) {
 				return
 			}
@@ -70,7 +70,7 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Objec
 	}
 }
 
-func (s *Store) note(o storage.Object) {
+func (s *Store) remember(o storage.Object) {
 	id := backupOf(o.Key)
 	if id == "" || o.Size > maxRecord {
 		return

@@ -59,7 +59,7 @@ type listing[T any] struct {
 	created time.Time
 
 	// lock guards entries and due. It is a channel, so that waiting for it can be canceled.
-	turn chan struct{}
+	lock chan struct{}
 
 	entries []T       // sorted by key; never modified in place
 	due     time.Time // time of the next full listing
@@ -95,8 +95,8 @@ func (c *Cache[T]) Changed(at time.Time) {
 func (c *Cache[T]) refresh(ctx context.Context, prefix string, list Lister[T]) ([]T, error) {
 	l := c.lineage(prefix)
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.lock <- struct{}{}:
+		defer func() { <-l.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -114,7 +114,7 @@ func (c *Cache[T]) refresh(ctx context.Context, prefix string, list Lister[T]) (
 	}
 
 	// The division rounds down, so a lineage with fewer than PerMinute backups is always listed in full.
-	minutes := c.note(prefix, entries) / c.PerMinute
+	minutes := c.observe(prefix, entries) / c.PerMinute
 	l.entries = entries
 	l.due = c.Now().Add(min(time.Duration(minutes)*time.Minute, longestPause))
 	return entries, nil
@@ -128,7 +128,7 @@ func (c *Cache[T]) lineage(prefix string) *listing[T] {
 		c.lineages = make(map[string]*listing[T])
 	}
 	if c.lineages[prefix] == nil {
-		c.lineages[prefix] = &listing[T]{created: c.Now(), turn: make(chan struct{}, 1)}
+		c.lineages[prefix] = &listing[T]{created: c.Now(), lock: make(chan struct{}, 1)}
 	}
 	return c.lineages[prefix]
 }
@@ -152,7 +152,7 @@ func (c *Cache[T]) listRecent(ctx context.Context, l *listing[T], prefix string,
 
 		if len(current) > to-from {
 			l.entries = slices.Concat(l.entries[:from], current, l.entries[to:])
-			c.note(prefix, current)
+			c.observe(prefix, current)
 		}
 	}
 
@@ -182,7 +182,7 @@ func (c *Cache[T]) day(fromNow time.Duration) string {
 }
 
 // observe updates c.newestDay from the entries, ignoring dates in the future. It returns the number of backups in the entries.
-func (c *Cache[T]) note(prefix string, entries []T) (backups int) {
+func (c *Cache[T]) observe(prefix string, entries []T) (backups int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

@@ -51,7 +51,7 @@ func Split(list Lister[storage.Object], store storage.Seeker, now time.Time) Lis
 				}
 
 				// A page is complete. Try to list the remaining objects concurrently.
-				starts := startsAfter(prefix, first, o.Key, now)
+				starts := rangeStarts(prefix, first, o.Key, now)
 				if starts == nil {
 					continue
 				}
@@ -67,7 +67,7 @@ func Split(list Lister[storage.Object], store storage.Seeker, now time.Time) Lis
 
 // rangeStarts divides the time between lastKey and now into equal ranges, and returns the start key of each range.
 // firstKey and lastKey delimit the page that was just listed. The result is nil if only a few more pages are expected.
-func startsAfter(prefix, firstKey, lastKey string, now time.Time) []string {
+func rangeStarts(prefix, firstKey, lastKey string, now time.Time) []string {
 	first := timeOf(prefix, firstKey)
 	last := timeOf(prefix, lastKey)
 	step := now.Sub(last) / parts

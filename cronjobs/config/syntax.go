@@ -11,39 +11,39 @@ import (
 
 // Substrings that identify error messages of the YAML library.
 const (
-	quoted = "while scanning a quoted scalar"
-	aKey   = "mapping values are not allowed"
+	msgOpenQuote    = "while scanning a quoted scalar"
+	msgMisplacedKey = "mapping values are not allowed"
 )
 
 // reportSyntaxError finds the line that makes data invalid YAML, and reports an error with a hint for that line.
-func (r *reader) malformed(data []byte) {
+func (r *reader) reportSyntaxError(data []byte) {
 	bad := syntaxError(data)
-	if _, text := split(data, bad.Mark.Line); bytes.ContainsRune(text[:len(text)-len(bytes.TrimLeft(text, " \t"))], '\t') {
+	if _, text := splitAtLine(data, bad.Mark.Line); bytes.ContainsRune(text[:len(text)-len(bytes.TrimLeft(text, " \t"))], '\t') {
 		r.fail(bad.Mark.Line, "the line is indented with a tab", "YAML is indented with spaces")
 		return
 	}
 
 	line := lineOf(data, bad)
-	before, _ := split(data, line)
+	before, _ := splitAtLine(data, line)
 
 	// The real mistake may be an unclosed quote or bracket on an earlier line. The parser notices such a mistake only
 	// at the next quote or key.
 	switch open := syntaxError(before); {
-	case open.ContextMsg == quoted || bad.ContextMsg == quoted:
-		line = cmp.Or(unpaired(data), line)
-	case open.Message != "" && strings.Contains(bad.Message, aKey):
+	case open.ContextMsg == msgOpenQuote || bad.ContextMsg == msgOpenQuote:
+		line = cmp.Or(unpairedQuoteLine(data), line)
+	case open.Message != "" && strings.Contains(bad.Message, msgMisplacedKey):
 		bad = open
 		line = min(lineOf(before, open), line-1)
 	}
 
-	_, text := split(data, line)
+	_, text := splitAtLine(data, line)
 	switch {
 	case bytes.Count(text, []byte(`"`))%2 == 1:
 		r.fail(line, "a quote is probably not closed", `add the closing " to this line`)
 	case strings.Contains(bad.Message, "unknown anchor"), // the library's message is not shown, because it could quote a secret
 		strings.Contains(bad.Message, "expected alphabetic or numeric"):
 		r.fail(line, "a value begins with * or &, which are special in YAML", `quote it, as in "* * * * *"`)
-	case strings.Contains(bad.Message, aKey):
+	case strings.Contains(bad.Message, msgMisplacedKey):
 		r.fail(line, "a key is not allowed here", "check the indentation, and quote values that contain a colon and a space")
 	case strings.Contains(bad.Message, "cannot start any token"):
 		r.fail(line, "a value begins with a character that is special in YAML", `quote it, as in "@hourly"`)
@@ -68,7 +68,7 @@ func lineOf(data []byte, bad yaml.LoadError) int {
 }
 
 // unpairedQuoteLine returns the number of the first line with an odd count of double quotes, or 0 if there is none.
-func unpaired(data []byte) int {
+func unpairedQuoteLine(data []byte) int {
 	n := 0
 	for line := range bytes.Lines(data) {
 		n++
@@ -80,7 +80,7 @@ func unpaired(data []byte) int {
 }
 
 // splitAtLine returns the line with the given number, and all data before that line. Line numbers start at 1.
-func split(data []byte, number int) (before, line []byte) {
+func splitAtLine(data []byte, number int) (before, line []byte) {
 	n := 0
 	end := 0
 	for line := range bytes.Lines(data) {
