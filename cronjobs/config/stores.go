@@ -148,7 +148,8 @@ func (r *reader) checkStore(store *Store, secretValue func(name string) value) {
 
 	// The backend is unknown if the URL is an unresolved variable, which could expand to any URL.
 	own, _, known := kinds.Find(store.URL)
-	known = known && store.URL != "" && (own.Name != "" || !strings.Contains(store.URL, Placeholder))
+	isUnresolved := own.Name == "" && strings.Contains(store.URL, Placeholder)
+	known = known && store.URL != "" && !isUnresolved
 
 	for _, kind := range kinds.All {
 		var given []storage.Secret

@@ -103,7 +103,9 @@ func (s *Installer) planJoin(ctx context.Context, in *Bundle) (changes []change,
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if c.new, err = mergeKeys(c.name, c.old, in.Files[name], slices.Contains(identities, c.name)); err != nil {
+
+		c.new, err = mergeKeys(c.name, c.old, in.Files[name], slices.Contains(identities, c.name))
+		if err != nil {
 			return nil, err
 		}
 
@@ -183,7 +185,9 @@ func (s *Installer) checkSameCluster(ctx context.Context, in *Bundle, dir string
 
 	// An unreachable cluster is not an error here. The test backup that runs later reports the cause.
 	for _, c := range f.Clusters {
-		if got, want := s.Settings.ClusterID(ctx, c), in.Clusters[c.Name].ID; got != 0 && want != 0 && got != want {
+		got := s.Settings.ClusterID(ctx, c)
+		want := in.Clusters[c.Name].ID
+		if got != 0 && want != 0 && got != want {
 			return fail.WithHint(fail.Unsafef("on the host being set up, the etcd endpoints lead to another cluster: "+
 				"the cluster id there is %x, not %x", got, want),
 				"list only this cluster's nodes in --hosts")

@@ -62,7 +62,8 @@ func (in *Installation) Fit(h Host) (omitted []string, _ error) {
 
 // fitConnection copies the cluster name and the etcd connection settings from the host's configuration.
 func (in *Installation) fitConnection(host *Installation) {
-	cluster, from := in.cluster(), host.cluster()
+	cluster := in.cluster()
+	from := host.cluster()
 	for i, key := range slices.Backward(keys(from)) {
 		if key == "name" || key == "auth" || slices.Contains(hostKeys, key) {
 			remove(cluster, key)

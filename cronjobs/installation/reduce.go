@@ -38,7 +38,11 @@ func (in *Installation) reduce(name string) error {
 	// Do not leak anything about other clusters. The server's status page shows them, and YAML comments may mention them.
 	if len(all) > 1 {
 		remove(root, "server")
-		walk(in.document, func(n *yaml.Node) { n.HeadComment, n.LineComment, n.FootComment = "", "", "" })
+		walk(in.document, func(n *yaml.Node) {
+			n.HeadComment = ""
+			n.LineComment = ""
+			n.FootComment = ""
+		})
 	}
 
 	return nil

@@ -56,7 +56,8 @@ func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.R
 		set(get(in.cluster(), "encryption"), "recoveryRecipient", scalar(recovery))
 	}
 
-	if in.Secrets[configName], err = in.encode(); err != nil {
+	in.Secrets[configName], err = in.encode()
+	if err != nil {
 		return nil, err
 	}
 	return snapshot.SealInstallation(ctx, in.Secrets, to)

@@ -103,7 +103,9 @@ func (s *Store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 			return nil, err
 		}
 		defer original.Close()
-		if r.content, err = io.ReadAll(io.LimitReader(original, maxRecord+1)); err != nil {
+
+		r.content, err = io.ReadAll(io.LimitReader(original, maxRecord+1))
+		if err != nil {
 			return nil, err
 		}
 	}
