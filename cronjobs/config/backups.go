@@ -40,8 +40,8 @@ func (e *Encryption) shape() *shape {
 	}}
 }
 
-// recipientOf returns a function that validates a public key by adding it to all. The key must be compatible with the
-// keys that were added before.
+// recipientOf returns a function that validates a public key by adding it to the given set. The key must be
+// compatible with the keys that are already in the set.
 func recipientOf(all *seal.Recipients) func(*reader, value) string {
 	return func(r *reader, v value) string {
 		if !v.unknown() {

@@ -159,8 +159,8 @@ func (in *Bundle) checkRecipients(old config.Cluster, dir string) error {
 
 var privateKeys = regexp.MustCompile(`AGE-SECRET-KEY-[A-Z0-9-]+`)
 
-// mergeKeys returns sent, followed by any private keys that only old contains. Existing backups may still need the old
-// keys. It returns an error if an old key would be lost.
+// mergeKeys returns the new content of a file, followed by any private keys that only the old content has. Existing
+// backups may still need the old keys. mergeKeys returns an error if an old key would be lost.
 func mergeKeys(name string, old, sent []byte, isIdentity bool) ([]byte, error) {
 	if bytes.Equal(old, sent) || len(old) == 0 {
 		return sent, nil

@@ -18,7 +18,8 @@ const maxNodes = 1 << 18
 
 func parse(content []byte) (*Installation, error) {
 	var document yaml.Node
-	if yaml.Unmarshal(content, &document) != nil || len(document.Content) != 1 { // the YAML error is dropped, because it could quote a secret
+	// The YAML error is dropped, because it could quote a secret.
+	if yaml.Unmarshal(content, &document) != nil || len(document.Content) != 1 {
 		return nil, errors.New("the configuration is not valid YAML")
 	}
 

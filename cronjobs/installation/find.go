@@ -47,8 +47,8 @@ func Find(backups []*snapshot.Backup, identities *seal.Identities) (Found, error
 	return Found{}, nil
 }
 
-// missingRecipients returns the fingerprints in newest that are not among the installation's recipients. It returns
-// [ErrOutdated] if the installation has a recipient that is not in newest.
+// missingRecipients returns the fingerprints of the newest backup's recipients that the installation lacks. It returns
+// [ErrOutdated] if the installation has a recipient that the newest backup lacks.
 func (in *Installation) missingRecipients(newest []string) (missing []string, _ error) {
 	var own seal.Recipients
 	for _, recipient := range in.Recipients() {

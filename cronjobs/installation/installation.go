@@ -118,8 +118,8 @@ func (in *Installation) encode() ([]byte, error) {
 }
 
 // collectSecrets rebuilds in.Secrets from the files that the configuration refers to, and rewrites their paths to point
-// into [SecretsDir]. A file gets a numeric suffix if its name is already used for different content, either by another
-// collected file or in taken.
+// into [SecretsDir]. A file gets a numeric suffix if its name is already used for different content. The taken map
+// holds additional files whose names are in use.
 func (in *Installation) collectSecrets(taken map[string][]byte, read func(name string) ([]byte, error)) error {
 	all := make(map[string][]byte)
 	err := in.renameFiles(func(name string) (string, error) {

@@ -48,7 +48,7 @@ func (in *Installation) reduce(name string) error {
 	return nil
 }
 
-// inherit recursively copies the keys that own lacks from defaults. The two forms of a secret, such as "password" and
+// inherit recursively fills in a section's missing keys from defaults. The two forms of a secret, such as "password" and
 // "passwordFile", are treated as one key.
 func inherit(own, defaults *yaml.Node) {
 	for _, key := range keys(defaults) {

@@ -87,7 +87,8 @@ func (s *Store) Load(ctx context.Context) error {
 	return nil
 }
 
-// unpack caches each record in a bundle whose size and modification time still match the store's listing.
+// unpack caches the records of a bundle. It skips a record if the store lists a different size or modification time,
+// or does not list the record at all.
 func (s *Store) unpack(packed io.Reader) error {
 	plain, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
 	if err != nil {
