@@ -205,7 +205,8 @@ func printList(w io.Writer, rows []listed) error {
 			id += " (" + r.Hidden.String() + ")"
 		}
 
-		console.PrintRow(tab, id, r.Revision, r.TotalKeys, console.Size(r.DB.Size), console.Size(r.Stored.Size), r.HashKV.Live, r.verified(), formatReport(r.Rehearsal))
+		console.PrintRow(tab, id, r.Revision, r.TotalKeys, console.Size(r.DB.Size), console.Size(r.Stored.Size),
+			r.HashKV.Live, r.verified(), formatReport(r.Rehearsal))
 	}
 	return tab.Flush()
 }
