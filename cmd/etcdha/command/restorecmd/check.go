@@ -23,11 +23,11 @@ type restoreCheckOptions struct {
 	source   option.Source
 	format   option.Format
 
-	isStep bool // of recover, which lists the remaining steps itself
+	isStep bool // running as a step of etcdha recover, which lists the remaining steps itself
 	result checkResult
 }
 
-// RecoverCompareCommand is restore check as a step of recover.
+// RecoverCompareCommand returns the hidden variant of restore check that etcdha recover runs.
 func RecoverCompareCommand() *cli.Command {
 	command := restoreCheckCommand(&restoreCheckOptions{isStep: true})
 	command.Name, command.Hidden, command.UsageText = "compare", true, ""
@@ -49,7 +49,8 @@ The exit code is 10 if something is missing.`,
 }
 
 func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions) error {
-	arg, err := c.OneArg(option.FileOrID) // after a restore, a moment alone could choose a backup of the new cluster
+	// Require the argument. After a restore, --at or --rev alone could select a backup of the new cluster.
+	arg, err := c.OneArg(option.FileOrID)
 	if err != nil {
 		return err
 	}
@@ -62,6 +63,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 		return err
 	}
 	warnOfOwnEtcd(c, was.Storage)
+
 	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
 		return err
@@ -73,6 +75,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	if err != nil {
 		return err
 	}
+
 	console.Printf(c.Stdout, "Cluster %x, compared with %s\n", is.Members.ClusterID, src.Name)
 	checks := was.Compare(is)
 	o.result.Snapshot, o.result.Checks = src.Name, checks
@@ -83,12 +86,14 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	return checks.Err()
 }
 
-// refuseOwn refuses a backup of the restored cluster itself. After the first one, latest no longer means the backup that
-// was restored. An id is not refused: a cluster that etcdctl restored with the old token may look like the old one.
+// refuseOwn refuses a backup that was taken from the restored cluster itself. Once such a backup exists, "latest" no
+// longer names the backup that was restored. An explicit ID is allowed, because a cluster that etcdctl restored with
+// the old token can look like the old cluster.
 func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, arg string, src *source.Source, is *check.Cluster) error {
 	if src.Backup == nil || strings.HasPrefix(src.Backup.ID, arg) || is.Status == nil {
 		return nil
 	}
+
 	own, err := src.Catalog.SameLife(ctx, src.Backup, is.Status)
 	if err == nil && own {
 		return fail.WithHint(fail.Usagef("cannot check a restore against %s: that backup was taken from this cluster, and the cluster "+
@@ -103,6 +108,7 @@ func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, ar
 func seeRestored(ctx context.Context, config etcdclient.Config) (*check.Cluster, error) {
 	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
 	defer m.Client.Close()
+
 	seen, err := m.Observe(ctx)
 	if err != nil {
 		return nil, option.WithRecoveryOrder(err)

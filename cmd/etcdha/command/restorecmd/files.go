@@ -54,6 +54,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 		return fail.Usagef("--print writes no files: omit --apply")
 	}
 	o.apply = o.apply && !c.DryRun
+
 	id, err := c.OneArg("ID")
 	if err != nil {
 		return err
@@ -62,6 +63,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	if err != nil {
 		return err
 	}
+
 	b := src.Backup
 	elsewhere := func() string {
 		if earlier := source.WithKeys(ctx, src.Catalog, b); earlier != nil {
@@ -72,6 +74,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	if b.Files == nil {
 		return fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID), "%s", elsewhere())
 	}
+
 	var kept *snapshot.Files
 	err = o.source.TryCopies(c, src, func(src *source.Source) (err error) {
 		kept, err = src.Catalog.Files(ctx, src.Backup)
@@ -87,6 +90,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	if o.print != "" {
 		return o.printFile(c, files, b.ID)
 	}
+
 	if !b.Files.AreComplete() {
 		c.Log.Warn("some files could not be read when this backup was taken: check that all CAs and keys are listed, or try an older backup")
 	}
@@ -97,7 +101,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	return o.placeAll(ctx, c, files, b.ID)
 }
 
-// warnOfLackedCAKey warns if a host without the key of etcd's CA has taken the backup. An installer would create a new CA.
+// warnOfLackedCAKey warns if the backup lacks the private key of etcd's CA. Without that key, an installer would create a new CA.
 func warnOfLackedCAKey(c *cmdline.Call, files []snapshot.HostFile) {
 	key := installer.LackedCAKey(func(name string) bool {
 		return slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name })
@@ -118,7 +122,7 @@ func (o *restoreFilesOptions) printFile(c *cmdline.Call, files []snapshot.HostFi
 		"omit --print to list the files in the backup")
 }
 
-// placeAll prints the state of each file of a backup.
+// placeAll prints the state of each host file in a backup. With --apply, it also writes the missing files.
 func (o *restoreFilesOptions) placeAll(ctx context.Context, c *cmdline.Call, files []snapshot.HostFile, id string) error {
 	var differ []string
 	missing := 0

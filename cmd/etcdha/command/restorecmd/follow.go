@@ -57,21 +57,25 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	if c.Would("keep a standby in %s", o.dataDir) {
 		return nil
 	}
+
 	monitor := &standbyMonitor{log: c.Log}
 	stop, err := monitor.serve(ctx, o.listen)
 	if err != nil {
 		return err
 	}
 	defer stop()
-	host, _ := os.Hostname() // a report without a name is still shown
+
+	host, _ := os.Hostname() // the host name is optional in a report
 	stores := &followedStores{call: c, options: &o.store}
 	if standby, _ := replay.FindStandby(ctx, o.dataDir); standby != nil { // the follower replaces an unreadable standby
 		stores.lineage = standby.Lineage
 	}
+
 	err = replay.Follow(ctx, replay.FollowOptions{
 		DataDir: o.dataDir, Name: host, Report: monitor.report, Now: cmdline.Now, Log: c.Log,
 		Choose: stores.choose,
 	})
+
 	state, _ := monitor.current()
 	switch {
 	case errors.Is(err, replay.ErrRestored):

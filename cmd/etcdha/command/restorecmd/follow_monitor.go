@@ -19,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/restore/replay"
 )
 
-// standbyMonitor shows the state of a follower in the log, to probes and to Prometheus.
+// standbyMonitor publishes the state of restore follow in the log, in health probes and in metrics.
 type standbyMonitor struct {
 	log *slog.Logger
 
@@ -29,12 +29,13 @@ type standbyMonitor struct {
 	logged  time.Time
 }
 
-// logEvery is how often a follower says where it is.
+// logEvery is how often the standby's revision is logged.
 const logEvery = time.Minute
 
 func (m *standbyMonitor) report(s replay.State, problem error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if isDue := s != m.state && cmdline.Now().Sub(m.logged) >= logEvery; isDue || s.Backup != m.state.Backup {
 		m.logged = cmdline.Now()
 		m.log.Info("the standby is ready", "revision", s.Revision, "of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
@@ -42,17 +43,19 @@ func (m *standbyMonitor) report(s replay.State, problem error) {
 	m.state, m.problem = s, problem
 }
 
-// current judges the state again, because a follower that hangs reports nothing.
+// current returns the standby's state and its problem, if any. It rechecks the state's age, because a hung follower
+// stops reporting.
 func (m *standbyMonitor) current() (replay.State, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.problem != nil {
 		return m.state, m.problem
 	}
 	return m.state, m.state.Problem(cmdline.Now())
 }
 
-// serve answers at an address until stop is called. The address may be empty.
+// serve serves the probes and metrics at an address until stop is called. With an empty address, it does nothing.
 func (m *standbyMonitor) serve(ctx context.Context, address string) (stop func(), err error) {
 	var l net.Listener
 	switch path, isSocket := strings.CutPrefix(address, listen.UnixScheme); {
@@ -66,9 +69,11 @@ func (m *standbyMonitor) serve(ctx context.Context, address string) (stop func()
 	if err != nil {
 		return nil, fail.WithHint(fail.Usagef("--listen: %v", err), "give a free port, such as --listen 127.0.0.1:9381")
 	}
+
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(prometheus.CollectorFunc(m.collect))
 	health := listen.Health{Alive: func() (string, error) { return "ok", nil }, Ready: m.ready, Metrics: promhttp.HandlerFor(registry, promhttp.HandlerOpts{})}
+
 	ctx, cancel := context.WithCancel(ctx)
 	var serving fail.Group
 	serving.Go(func() {
@@ -79,7 +84,7 @@ func (m *standbyMonitor) serve(ctx context.Context, address string) (stop func()
 	return func() { cancel(); serving.Wait() }, nil
 }
 
-// ready does not repeat the problem, which can name the store: anybody may ask.
+// ready implements the readiness probe. The probe is unauthenticated, so its error omits the details, which may name the store.
 func (m *standbyMonitor) ready() (string, error) {
 	s, problem := m.current()
 	if problem != nil {
@@ -94,6 +99,7 @@ func (m *standbyMonitor) collect(metrics chan<- prometheus.Metric) {
 	gauge := func(name, help string, value float64) {
 		metrics <- prometheus.MustNewConstMetric(prometheus.NewDesc("etcdha_standby_"+name, help, []string{"cluster"}, nil), prometheus.GaugeValue, value, s.Cluster)
 	}
+
 	ready := 0.0
 	if problem == nil {
 		ready = 1

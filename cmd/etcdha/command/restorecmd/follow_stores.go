@@ -15,39 +15,43 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// followedStores answers the repeated question of a follower.
+// followedStores repeatedly finds the newest state in the stores for restore follow.
 type followedStores struct {
 	call        *cmdline.Call
 	options     *option.Store
-	stores      *source.Stores // nil until they are opened, and after a failure of all
-	reopenAfter time.Time      // when the failed ones are tried again
-	lineage     string         // that the standby follows; "" before its first backup
+	stores      *source.Stores // nil until opened, and after all stores have failed
+	reopenAfter time.Time      // when to retry the failed stores
+	lineage     string         // the lineage that the standby follows; "" before its first backup
 	warned      []source.Passed
 }
 
-// reopenShare limits the wait for a store that hangs to a tenth of the time, because the standby does not advance meanwhile.
+// reopenShare limits the retries of failed stores to a tenth of the total time. The standby does not advance during a retry.
 const reopenShare = 10
 
-// choose is [replay.FollowOptions.Choose]. It follows a restore of the first site, but not another cluster with its name.
+// choose implements [replay.FollowOptions.Choose]. It keeps following the primary cluster after a restore, but does not
+// switch to another cluster with the same name.
 func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog, string) bool) (n replay.Newest, err error) {
 	if began := cmdline.Now(); f.stores == nil || len(f.stores.Failed) > 0 && began.After(f.reopenAfter) {
 		defer func() { f.reopenAfter = began.Add(reopenShare * cmdline.Now().Sub(began)) }()
+
 		if f.stores, err = f.options.OpenAll(ctx, f.call, 0); err != nil {
 			return n, err
 		}
 	}
+
 	first := f.stores.Open[0].Catalog
 	choice, err := f.stores.Choose(ctx, source.Query{
 		Ref: source.Now, Unattended: true, Standby: f.lineage,
 		Skip: func(s source.Store, l snapshot.Listing) bool { return skip(s.Catalog, l.ID) },
 	})
-	if errors.Is(err, fail.ErrUsage) { // that kind would end the follower
+	if errors.Is(err, fail.ErrUsage) { // a usage error would stop the follower
 		err = fmt.Errorf("no usable backup: %s", err.Error())
 	}
 	if err != nil {
-		f.stores = nil // opening them again shows backups that were hidden since
+		f.stores = nil // reopening the stores also finds newly hidden backups
 		return replay.Newest{Catalog: first}, err
 	}
+
 	f.lineage = choice.Backup.Cluster.Lineage
 	if !slices.EqualFunc(choice.Passed, f.warned, func(a, b source.Passed) bool { return a.URL == b.URL && a.ID == b.ID }) {
 		source.WarnOfPassed(f.call.Log, choice.Passed)
@@ -58,7 +62,7 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 	}, nil
 }
 
-// doubtOf returns why the cluster may be further than a choice, or nil.
+// doubtOf returns why the cluster may have newer data than the chosen state, or nil.
 func doubtOf(choice *source.Choice) error {
 	if n := len(choice.Later); n > 0 {
 		if last := choice.Later[n-1]; last.Cluster.Lineage != choice.Backup.Cluster.Lineage && !last.Trusted() {

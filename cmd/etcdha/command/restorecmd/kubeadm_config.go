@@ -81,6 +81,7 @@ func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOp
 	if err != nil {
 		return err
 	}
+
 	node, err := host.ThisNode(ctx, cmdline.SplitLists(o.peerURLs), cluster.APIServers)
 	if err != nil {
 		return err
@@ -97,6 +98,7 @@ func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOp
 	if err := o.fitToHost(c, cluster, &node); err != nil {
 		return err
 	}
+
 	config, err := cluster.For(node)
 	if err != nil {
 		return err
@@ -108,7 +110,7 @@ func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOp
 	return err
 }
 
-// fitToHost compares the files and the servers that the cluster names with those of this host.
+// fitToHost checks the cluster's certificate directory against this host, and sets the node's external etcd.
 func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmCluster, node *host.KubeadmNode) error {
 	settings, err := cluster.Settings()
 	if err != nil {
@@ -119,6 +121,7 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 			"and it has no ca.crt. The existing CAs are in %s", dir, host.KubeadmPKI),
 			"move the existing CAs to %s, then replace %s with a link to %[1]s", dir, host.KubeadmPKI)
 	}
+
 	servers := cmdline.SplitLists(o.servers)
 	if o.servers != "" {
 		if settings.External == nil {
@@ -128,6 +131,7 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 			return fmt.Errorf("--etcd-servers: %w", err)
 		}
 	}
+
 	node.External = settings.ExternalEtcdHere(servers)
 	if here := node.External; here != nil && here.CertFile != settings.External.CertFile {
 		c.Log.Warn("the file named by etcd.external.certFile is missing on this host", "missing", settings.External.CertFile, "using",
@@ -144,6 +148,7 @@ func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*h
 	case o.nodeOnly:
 		return host.KubeadmWithoutCluster(ctx)
 	}
+
 	from := ""
 	if len(c.Args) == 1 {
 		from = c.Args[0]
@@ -151,6 +156,7 @@ func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*h
 	if info, err := os.Stat(from); err == nil && info.IsDir() {
 		return o.clusterInDir(ctx, c, from)
 	}
+
 	if err := o.state.Check(c); err != nil {
 		return nil, err
 	}
@@ -159,6 +165,7 @@ func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*h
 		return nil, err
 	}
 	defer in.Close()
+
 	revision, err := o.state.RevisionIn(ctx, c, in)
 	if err != nil {
 		return nil, err
@@ -166,16 +173,19 @@ func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*h
 	return o.clusterIn(ctx, in.DB, revision)
 }
 
-// clusterInDir reads a data directory, whose member is the default of --name and --peer-urls.
+// clusterInDir reads kubeadm's settings from a data directory. The directory's member provides the defaults for --name
+// and --peer-urls.
 func (o *kubeadmConfigOptions) clusterInDir(ctx context.Context, c *cmdline.Call, dir string) (cluster *host.KubeadmCluster, err error) {
 	if o.look.Now || o.state.Moment.IsGiven(c) || c.IsSet("before") {
 		return nil, fail.Usagef("--now, --at, --rev and --before cannot be used with a data directory")
 	}
+
 	files := datadir.In(dir)
 	if datadir.InUse(files.DB) {
 		return nil, fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", dir),
 			"to read from the running cluster instead, omit the directory and pass --now")
 	}
+
 	owner, _ := files.Owner() // zero if the WAL is elsewhere
 	err = dbfile.View(files.DB, func(db *dbfile.File) error {
 		content, err := db.Content(ctx)
@@ -202,6 +212,7 @@ func checkDataDir(cluster *host.KubeadmCluster, dir string) error {
 	if err != nil || settings.External != nil {
 		return err
 	}
+
 	given, err := os.Stat(dir)
 	if err != nil {
 		return err
@@ -219,9 +230,10 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 		return nil, err
 	}
 	if o.encryption == "" {
-		own, _ := textfile.Read(host.EncryptionFile(host.FindAPIServer())) // most ConfigMaps are not encrypted
+		own, _ := textfile.Read(host.EncryptionFile(host.FindAPIServer())) // the keys are optional, because ConfigMaps are rarely encrypted
 		keys = kubernetes.KeysIn(own)
 	}
+
 	prefix, err := o.look.Prefix.In(ctx, db)
 	if err != nil {
 		return nil, err
@@ -234,7 +246,7 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 	return cluster, err
 }
 
-// warnOfGaps logs what the configuration cannot bring back.
+// warnOfGaps warns about the settings that the generated configuration cannot restore.
 func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.KubeadmNode) {
 	if cluster.Kubelet == "" {
 		c.Log.Warn("the etcd data contains no ConfigMap kube-system/kubelet-config, so kubelet will use kubeadm's defaults")
@@ -243,6 +255,7 @@ func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.Kubeadm
 		c.Log.Warn("this host lacks the encryption keys for Secrets: restore the encryption configuration file, then run the command again",
 			"file", cluster.Encryption[0].File)
 	}
+
 	moved := len(cluster.APIServers) > 0 && !slices.Contains(cluster.APIServers, netip.AddrPortFrom(node.Address, node.Port))
 	if settings, _ := cluster.Settings(); settings.Endpoint == "" && moved {
 		c.Log.Warn("kube-proxy and the other nodes still connect to the address of the old control-plane host, because the cluster has "+

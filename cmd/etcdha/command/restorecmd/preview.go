@@ -27,7 +27,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// previewOptions are the flags of a restore that is only looked at.
+// previewOptions are the flags for previewing a restore.
 type previewOptions struct {
 	wanted  bool
 	against string // FILE or ID
@@ -58,6 +58,7 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions, src
 		return withoutKey(err)
 	}
 	defer back.Close()
+
 	prefix, err := o.without.prefix.In(ctx, back.DB)
 	if err != nil {
 		return err
@@ -66,15 +67,18 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions, src
 	if err != nil {
 		return err
 	}
+
 	present, name, done, err := o.openPresent(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer done()
+
 	var presentDB *dbfile.File
 	if present != nil {
 		presentDB = present.DB
 	}
+
 	p, err := preview.New(ctx, prefix, back.DB, presentDB, without...)
 	if err != nil {
 		return fmt.Errorf("preview %s: %w", src.Name, err)
@@ -86,6 +90,7 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions, src
 	if len(p.Back) == 0 && len(p.Gone) == 0 {
 		return fail.Usagef("--preview: no Kubernetes objects found below %s", prefix)
 	}
+
 	o.result.setContent(src, back.Report)
 	o.result.Preview = newPreviewResult(p)
 	printPreview(c.Stdout, src, back.Report, p, name, o.without.found)
@@ -106,8 +111,8 @@ func openDB(ctx context.Context, src *source.Source, spoolDir string) (*source.O
 	return opened, nil
 }
 
-// openPresent opens a snapshot of the present cluster: the one of --against, or a new one. Without endpoints on the command
-// line, a cluster that does not answer is not an error, and the result is nil. The caller calls done.
+// openPresent opens the snapshot to compare with: the value of --against, or a new snapshot of the live cluster. If the
+// cluster is down and no endpoints were typed, opened is nil without an error. The caller must call done.
 func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (opened *source.Opened, name string, done func(), err error) {
 	if o.preview.against != "" {
 		src, err := o.source.Open(ctx, c, o.preview.against)
@@ -120,6 +125,7 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (open
 		}
 		return opened, src.Name, func() { _ = opened.Close() }, nil
 	}
+
 	dir, err := option.NewSpoolDir(o.spoolDir)
 	if err != nil {
 		return nil, "", nil, err
@@ -135,6 +141,7 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (open
 		return nil, "", nil,
 			fail.WithHint(fmt.Errorf("read the live cluster: %w", err), "omit the endpoints to see only the objects in the snapshot")
 	}
+
 	src, err := source.FromFile(file, nil, cmdline.Now)
 	if err == nil {
 		opened, err = openDB(ctx, src, o.spoolDir)
@@ -145,7 +152,7 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (open
 	return opened, name, func() { _, _ = opened.Close(), dir.Close() }, nil
 }
 
-// savePresent takes a snapshot of a member, which needs no quorum.
+// savePresent saves a snapshot of the most up-to-date member. It works without quorum.
 func (o *restoreOptions) savePresent(ctx context.Context, c *cmdline.Call, file string) (member string, err error) {
 	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
@@ -156,6 +163,7 @@ func (o *restoreOptions) savePresent(ctx context.Context, c *cmdline.Call, file 
 		return "", err
 	}
 	defer cluster.Close()
+
 	newest := cluster.Newest()
 	s := snapshot.SaveOptions{
 		Member: newest, File: file, Emergency: true, LiveHash: snapshot.LiveOff,
@@ -176,6 +184,7 @@ func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.
 	for _, id := range leftOut {
 		console.Printf(w, "  %s%s\n", id, inNamespace(id))
 	}
+
 	switch {
 	case present == "":
 		fmt.Fprint(w, "\nCannot show which objects will be lost: the live cluster is not responding. "+
@@ -188,11 +197,13 @@ func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.
 	printHazards(w, p, ". To omit these objects, add --without TYPE/NAME or --without "+webhooks)
 }
 
-// printHazards prints what can keep the restored cluster from working. remedy is appended to the sentence about blockers.
+// printHazards prints the objects that could keep the restored cluster from working. remedy is appended to the sentence
+// about blocking objects.
 func printHazards(w io.Writer, p *preview.Preview, remedy string) {
 	if len(p.Nodes) > 0 {
 		console.Printf(w, "\nThe restore will bring back Nodes that no longer exist: %s\n", strings.Join(p.Nodes, ", "))
 	}
+
 	if len(p.Blockers) > 0 {
 		fmt.Fprintf(w, "\n%s until a Pod behind their Service is running%s:\n",
 			console.Paint(w, console.Yellow, "These objects will block requests"), remedy)
@@ -202,6 +213,7 @@ func printHazards(w io.Writer, p *preview.Preview, remedy string) {
 		}
 		_ = tab.Flush()
 	}
+
 	for i, v := range p.Volumes {
 		if i == 0 {
 			fmt.Fprintf(w, "\n%s. Stop the Pods that currently write to them:\n",
@@ -219,6 +231,7 @@ func printCounts(w io.Writer, title string, counts map[objects.ID]int) {
 		byType[id.Type] = append(byType[id.Type], id)
 		total += n
 	}
+
 	fmt.Fprintf(w, "\n%s: %s\n", title, english.Plural(total, "object", ""))
 	tab := console.NewColumns(w)
 	for _, t := range slices.SortedFunc(maps.Keys(byType), func(a, b objects.Type) int { return cmp.Compare(a.String(), b.String()) }) {
@@ -226,6 +239,7 @@ func printCounts(w io.Writer, title string, counts map[objects.ID]int) {
 		slices.SortFunc(ids, func(a, b objects.ID) int {
 			return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.Namespace, b.Namespace))
 		})
+
 		var places []string
 		for _, id := range ids {
 			sum += counts[id]
@@ -233,6 +247,7 @@ func printCounts(w io.Writer, title string, counts map[objects.ID]int) {
 				places = append(places, fmt.Sprintf("%s %d", id.Namespace, counts[id]))
 			}
 		}
+
 		const shown = 8
 		if more := len(places) - shown; more > 0 {
 			places = append(places[:shown], fmt.Sprintf("and %d more namespaces", more))

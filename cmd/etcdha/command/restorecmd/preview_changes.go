@@ -16,7 +16,8 @@ import (
 	"github.com/etcdha/etcdha/restore/source"
 )
 
-// RecoverPreviewCommand returns what recover --at runs on a host. Unlike restore --preview, it omits the objects that stay as they are.
+// RecoverPreviewCommand returns the hidden preview command that etcdha recover --at runs on a host. Unlike restore
+// --preview, it omits unchanged objects.
 func RecoverPreviewCommand() *cli.Command {
 	o := &restoreOptions{preview: previewOptions{wanted: true, onlyChanges: true}}
 	return &cli.Command{
@@ -34,7 +35,7 @@ func previewChanges(ctx context.Context, c *cmdline.Call, o *restoreOptions) err
 	return previewRestore(ctx, c, o, src)
 }
 
-// printChanges compares a snapshot with the present, which may be nil.
+// printChanges prints how a restore would change the live cluster. present is nil if the cluster does not answer.
 func printChanges(w io.Writer, p *preview.Preview, back, present *source.Opened) {
 	keys := text.Count(back.Report.TotalKeys, "key")
 	if present == nil {

@@ -32,10 +32,12 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	if src.Backup == nil && src.Replayed != nil {
 		name = "the standby"
 	}
+
 	console.Printf(w, "Restored %s into %s\n\n", name, dataDirOf(o))
 	console.Printf(w, "  member     %s %x of cluster %x\n", o.Name, r.MemberID, r.ClusterID)
 	fmt.Fprintf(w, "  content    revision %d, %s, HashKV %08x, verified during the restore\n",
 		r.Report.Revision, text.Count(r.Report.TotalKeys, "key"), r.Report.HashKV)
+
 	if src.Backup != nil && src.Backup.Kind == snapshot.KindEmergency {
 		fmt.Fprintf(w, "  %s\n",
 			console.Paint(w, console.Yellow,
@@ -49,6 +51,7 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	if src.Backup != nil && !src.Backup.Trusted() {
 		console.Printf(w, "  %s it %s\n", console.Paint(w, console.Yellow, "SUSPICIOUS"), src.Backup.Suspicious)
 	}
+
 	if old := oldDataOf(o); old != "" {
 		console.Printf(w, "  old data   %s\n", old)
 	}
@@ -63,6 +66,7 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	console.Printf(w, "  token      %s\n", r.Token)
 	printInherited(w, r.Report)
 	printUnknownVersion(w, all.server(), r.Report.StorageVersion)
+
 	if o.BumpRevision == 0 {
 		fmt.Fprint(w, "\nIf the cluster has backups newer than this snapshot, its next backup will be marked suspicious\n"+
 			"because the cluster seems to have lost data.\n"+
@@ -116,11 +120,12 @@ func isRemote(rawURL string) bool {
 	return err == nil && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
 }
 
-// printStart prints how to start the members, and first what to run on the other hosts.
+// printStart prints the restore commands for the other hosts, and then how to start the members.
 func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *restore.Result) error {
 	if err := o.printOthers(c.Stdout, c, src); err != nil {
 		return err
 	}
+
 	w := c.Stdout
 	if sameMembers(r.Report.Members, o.member) {
 		dir, err := filepath.Abs(dataDirOf(o.member))
@@ -134,6 +139,7 @@ func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *rest
 			}
 			wal = "is " + wal
 		}
+
 		console.Printf(w,
 			"\nMember names and peer URLs are unchanged. You can reuse the old units and manifests if their --data-dir is %s "+
 				"and their --wal-dir %s\n", dir, wal)
@@ -144,6 +150,7 @@ func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *rest
 			return err
 		}
 	}
+
 	if o.joinLater {
 		console.Printf(w, "\nA restore creates only voters. Once they are running, add the learner from the target file:\n  %s\n",
 			advice.ByHand.Line(advice.Change{Verb: "apply --target", Names: []string{o.target}}))
@@ -157,6 +164,7 @@ func printFlags(w io.Writer, o restore.Options) error {
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprint(w, "\nStart the members with these flags, and keep their other settings, such as certificates and client URLs:\n")
 	for _, member := range flags {
 		fmt.Fprintf(w, "\n  etcd")
@@ -168,18 +176,20 @@ func printFlags(w io.Writer, o restore.Options) error {
 	return nil
 }
 
-// printRendered prints how to run the member to --out or stdout, which is a file for this host, and the rest to stderr.
+// printRendered writes the member's flags, manifest or unit to --out or stdout. All other output goes to stderr.
 func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *restore.Result) error {
 	printRestored(c.Stderr, src, o, r)
 	if err := o.printOthers(c.Stderr, c, src); err != nil {
 		return err
 	}
+
 	var clientURLs []string
 	for _, m := range r.Report.Members {
 		clientURLs = append(clientURLs, m.ClientURLs...)
 	}
 	m := membership.RestoredMember(o.member.Name, o.member.PeerURLs, clientURLs, o.member.InitialCluster, cmp.Or(host.ImageVersion(o.image), r.Report.ClusterVersion))
 	m.Image, m.Flags = o.image, o.settings(c, r)
+
 	dir, err := filepath.Abs(dataDirOf(o.member))
 	if err != nil {
 		return err
@@ -190,6 +200,7 @@ func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *r
 			return err
 		}
 	}
+
 	rendered, err := m.Render(o.render)
 	if err != nil {
 		return err
@@ -201,18 +212,20 @@ func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *r
 	return err
 }
 
-// findImage finds the image of etcd for --render static-pod before the restore, unless it was given. A snapshot has only the
-// version of the cluster, such as 3.5.0, whose members can have any patch release.
+// findImage chooses the etcd image for --render static-pod, unless --image is given. A snapshot alone is not enough,
+// because it records only the cluster version, such as 3.5.0, and not the patch release.
 func (o *restoreOptions) findImage(src *source.Source) error {
 	if o.render != membership.RenderStaticPod {
 		return nil
 	}
+
 	version := ""
 	if src.Backup != nil {
 		version = src.Backup.Member.Version
 	} else if src.LogRevision() > 0 {
 		version = o.source.Standby.Version
 	}
+
 	image := etcdflags.OfHost("/").Image
 	if own := host.ImageVersion(image); o.image == "" && own != "" && !etcdversion.Older(own, version) {
 		o.image = image
@@ -220,6 +233,7 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 	if o.image == "" && version != "" {
 		o.image = membership.Image(version)
 	}
+
 	switch {
 	case o.image == "":
 		return fail.WithHint(fail.Usagef("--render static-pod: cannot determine the etcd version from this host or from %s",
@@ -230,14 +244,16 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 	return nil
 }
 
-// settings returns the flags that all members have to share, from the old etcd of this host. If it has none, a db near etcd's
-// default quota gets 8 GiB, the most that etcd advises: otherwise the restored cluster would soon accept no writes.
+// settings returns the flags that all members must share, taken from this host's old etcd. If no quota is set and the
+// db is large, it sets 8 GiB, the maximum that etcd recommends. The restored cluster would otherwise soon reject
+// writes.
 func (o *restoreOptions) settings(c *cmdline.Call, r *restore.Result) []string {
 	host := etcdflags.OfHost("/").Flags
 	flags := etcdflags.SharedIn(host)
 	if _, known := etcdflags.Value(flags, etcdflags.Quota); !known && r.Report.TotalSize > nearQuota {
 		flags = append(flags, "--"+etcdflags.Quota+"=8589934592")
 	}
+
 	if host == nil {
 		c.Log.Warn("cannot find the old etcd's flags on this host, so custom settings are not copied",
 			"hint", "copy any flags that you need from the old members, such as --"+etcdflags.Quota)
@@ -245,4 +261,4 @@ func (o *restoreOptions) settings(c *cmdline.Call, r *restore.Result) []string {
 	return flags
 }
 
-const nearQuota = 1 << 30 // half of etcd's default
+const nearQuota = 1 << 30 // in bytes; half of etcd's default quota

@@ -79,11 +79,14 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	if err != nil {
 		return err
 	}
-	if s := o.source.Store.Settings; s.Cluster != nil && !c.IsTyped("members", "drill") { // a drill needs members to lose
+
+	// Use the configured number of members, except for a drill, which needs several members.
+	if s := o.source.Store.Settings; s.Cluster != nil && !c.IsTyped("members", "drill") {
 		if src.Backup != nil || !s.IsDefault {
 			o.members = s.Cluster.Rehearsal.Members
 		}
 	}
+
 	r := rehearsal.Options{
 		Members: o.members, Command: etcd, Dir: o.spoolDir, Kubernetes: o.kubernetes,
 		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log,
@@ -99,6 +102,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 			return err
 		}
 	}
+
 	var recovered time.Duration
 	if o.format.ForPeople() {
 		showRehearsal(c.Stdout, src, &r, &recovered)
@@ -106,6 +110,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	if o.keep {
 		r.Keep = func(ctx context.Context, cluster *throwaway.Cluster) error { return keep(ctx, c.Stdout, cluster) }
 	}
+
 	checks, logs, err := src.Rehearse(ctx, r)
 	if err != nil {
 		return withoutKey(err)
@@ -113,11 +118,14 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	for _, name := range logs {
 		c.Log.Info("member log kept", "file", name)
 	}
-	// An interrupt that ended --keep comes after the rehearsal.
+
+	// Record the result even after an interrupt, which is the normal way to end --keep.
 	err = src.Record(context.WithoutCancel(ctx), snapshot.Report{Kind: snapshot.ReportRehearsal, Time: cmdline.Now(), Checks: checks, Etcdha: c.Version})
+
 	if done, jsonErr := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: checks.Err() == nil, Checks: checks}); done {
 		return errors.Join(err, jsonErr)
 	}
+
 	if checks.ContentErr() == nil {
 		fmt.Fprintf(c.Stdout, "\n%s with the snapshot in %.1f s. A real recovery also needs time to restart the control plane\n",
 			console.Paint(c.Stdout, console.Green, "Restored and compared"), recovered.Seconds())
@@ -130,7 +138,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	return err
 }
 
-// addAPIServer adds the kube-apiserver, if one is named.
+// addAPIServer adds the binary from --kube-apiserver to the rehearsal, if that flag is set.
 func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 	if o.apiserver == "" {
 		if o.encryption != "" {
@@ -138,6 +146,7 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 		}
 		return nil
 	}
+
 	if r.KubeAPIServer, err = cmdline.GivenCommand("kube-apiserver", o.apiserver); err != nil || o.encryption == "" {
 		return err
 	}
@@ -170,6 +179,7 @@ func keep(ctx context.Context, w io.Writer, cluster *throwaway.Cluster) error {
 	if cluster.APIServer != nil {
 		fmt.Fprintf(w, "\n  kubectl --kubeconfig=%s get all --all-namespaces\n", text.Quote(cluster.APIServer.Kubeconfig))
 	}
+
 	<-ctx.Done()
 	return nil
 }

@@ -31,18 +31,20 @@ type restoreOptions struct {
 	apiserverStopped bool
 	moment           option.Moment
 	without          withoutOptions
-	target           string // a file, or -
-	joinLater        bool   // the target has a learner
-	render           string // how to run the member, as for member add
-	out              string // file for that
-	image            string // of etcd
+	target           string // a file, or "-" for stdin
+	joinLater        bool   // the target file lists a learner
+	render           string // format of the member's generated configuration
+	out              string // output file for --render
+	image            string // etcd image for --render static-pod
 	preview          previewOptions
 	spoolDir         string
 	source           option.Source
 	format           option.Format
 
-	result   restoreResult
-	fallBack func(why error) *source.Source // returns the standby in place of a store that the user has not named; may be nil
+	result restoreResult
+
+	// fallBack returns the standby db if a store that the user did not name has failed. It may be nil.
+	fallBack func(why error) *source.Source
 }
 
 func (o *restoreOptions) flags() []cli.Flag {
@@ -115,7 +117,7 @@ etcdha restore backup.db --kubernetes --target cluster.yaml --data-dir /var/lib/
 	}
 }
 
-// EtcdctlRestoreCommand is the name of the command in older versions of etcdctl.
+// EtcdctlRestoreCommand returns the alias "snapshot restore", as older versions of etcdctl name the command.
 func EtcdctlRestoreCommand() *cli.Command {
 	o := &restoreOptions{source: option.Source{Restores: true}}
 	return &cli.Command{
@@ -131,6 +133,7 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 	if o.preview.against != "" {
 		return fail.Usagef("--against requires --preview")
 	}
+
 	if err := o.complete(ctx, c); err != nil {
 		return err
 	}
@@ -141,6 +144,7 @@ func (o *restoreOptions) restoreAnyCopy(ctx context.Context, c *cmdline.Call, sr
 	if err := o.findImage(src); err != nil {
 		return err
 	}
+
 	option.WarnOfLaterChanges(ctx, c, src)
 	o.member.Moment, o.member.CheckVersion = src.Moment, o.server().Check
 	if o.kubernetes && o.member.BumpRevision == 0 {
@@ -148,6 +152,7 @@ func (o *restoreOptions) restoreAnyCopy(ctx context.Context, c *cmdline.Call, sr
 			return err
 		}
 	}
+
 	return o.source.TryCopies(c, src, func(src *source.Source) error { return o.restoreFrom(ctx, c, src) })
 }
 
@@ -156,6 +161,7 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", src.Name, err)
 	}
+
 	notRaised := !o.kubernetes && o.member.BumpRevision == 0
 	warned := notRaised && src.HasKubernetes(ctx)
 	if warned {
@@ -167,22 +173,26 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 		}
 	}
 	warnOfInstaller(c, dataDirOf(o.member))
+
 	if c.DryRun {
 		if notRaised && !warned {
 			warnNotRaised(c, false)
 		}
 		return o.printDryRun(ctx, c, src)
 	}
+
 	result, err := restore.Restore(ctx, in, o.member)
 	if err != nil {
 		err = withHostSetAside(err, dataDirOf(o.member))
 		return withoutKey(option.WithWAL(ctx, src, fmt.Errorf("restore %s: %w", src.Name, err)))
 	}
+
 	o.result.setContent(src, result.Report)
 	o.result.Member, o.result.OldData = newRestoredMember(o.member, result), oldDataOf(o.member)
 	if notRaised && !warned {
 		warnNotRaised(c, result.Report.Values.HasKubernetes())
 	}
+
 	if o.render != "" {
 		return o.printRendered(c, src, result)
 	}
@@ -199,7 +209,7 @@ func warnOfInstaller(c *cmdline.Call, dataDir string) {
 
 func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source) error {
 	name, revision := src.Name, src.LogRevision()
-	if src.Moment != nil { // only the db shows whether it has that moment
+	if src.Moment != nil { // only the db itself shows whether it contains the moment
 		cut, err := src.Verify(ctx, "")
 		if err != nil {
 			return err
@@ -214,6 +224,7 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 	if revision > 0 {
 		name += fmt.Sprint(" at revision ", revision)
 	}
+
 	storage := o.storageVersion(ctx, c, src)
 	if err := ctx.Err(); err != nil {
 		return err
@@ -221,14 +232,15 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 	if err := o.server().Check(storage); err != nil {
 		return err
 	}
+
 	o.result.setSource(src, revision)
 	c.Would("restore %s into %s; --preview compares the snapshot with the live cluster", name, dataDirOf(o.member))
 	printUnknownVersion(c.Stdout, o.server(), storage)
 	return nil
 }
 
-// warnNotRaised warns of a restore that keeps the revision of the snapshot. A client resumes its watch at the last revision that it
-// has seen, and etcd then waits for that revision without an error.
+// warnNotRaised warns that the restore keeps the snapshot's revision. A client resumes its watch at the last revision
+// that it saw, and etcd silently waits until it reaches that revision again.
 func warnNotRaised(c *cmdline.Call, isKubernetes bool) {
 	if isKubernetes {
 		c.Log.Warn("this is Kubernetes data: without --kubernetes, the revision will decrease, so controllers and kubelets will miss changes")
@@ -240,7 +252,7 @@ func warnNotRaised(c *cmdline.Call, isKubernetes bool) {
 			restore.KubernetesBump))
 }
 
-// complete sets the rest of the options for the member. With --kubernetes, it makes sure that no apiserver runs.
+// complete fills in the remaining options for the member. With --kubernetes, it also checks that no apiserver is running.
 func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err error) {
 	m := &o.member
 	if o.target != "" {
@@ -248,6 +260,7 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 			return err
 		}
 	}
+
 	m.PeerURLs, m.InitialCluster = cmdline.SplitLists(o.peerURLs), strings.Join(cmdline.SplitLists(m.InitialCluster), ",")
 	if m.Without, err = o.without.selection(); err != nil {
 		return err
@@ -263,12 +276,14 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 			return err
 		}
 	}
+
 	if !o.kubernetes {
 		if c.IsSet("apiserver") || c.IsSet("apiserver-stopped") {
 			return fail.Usagef("--apiserver and --apiserver-stopped require --kubernetes")
 		}
 		return nil
 	}
+
 	m.MarkCompacted = true
 	if o.apiserverStopped {
 		return nil

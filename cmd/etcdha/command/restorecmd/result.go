@@ -21,7 +21,7 @@ import (
 type restoreResult struct {
 	option.Outcome
 	Snapshot string          `json:"snapshot,omitempty"`
-	Revision int64           `json:"revision,omitempty"` // before a bump
+	Revision int64           `json:"revision,omitempty"` // the snapshot's revision, before any bump
 	Member   *restoredMember `json:"member,omitempty"`
 	Preview  *previewResult  `json:"preview,omitempty"`
 	OldData  string          `json:"oldData,omitempty"`
@@ -33,7 +33,7 @@ type restoreResult struct {
 	DowngradeTo string   `json:"downgradeTo,omitempty"`
 }
 
-// setSource records what is known without reading the db.
+// setSource fills in the fields of the result that are known without reading the db.
 func (r *restoreResult) setSource(src *source.Source, revision int64) {
 	*r = restoreResult{Snapshot: src.Name, Revision: revision}
 	if b := src.Backup; b != nil {
@@ -59,7 +59,7 @@ type restoredMember struct {
 	ClusterID string `json:"clusterID"` // hexadecimal
 	Token     string `json:"token"`
 	DataDir   string `json:"dataDir"`
-	Revision  int64  `json:"revision"` // after a bump
+	Revision  int64  `json:"revision"` // the member's revision, after any bump
 }
 
 func restoreWithResult(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {
@@ -81,7 +81,7 @@ func newRestoredMember(o restore.Options, r *restore.Result) *restoredMember {
 // previewResult has the counts and the names of a [preview.Preview].
 type previewResult struct {
 	Back     []objectCount `json:"back"`
-	Gone     []objectCount `json:"gone"` // null if the present cluster is not known
+	Gone     []objectCount `json:"gone"` // null if the live cluster could not be read
 	Nodes    []string      `json:"nodes,omitempty"`
 	Blockers []string      `json:"blockers,omitempty"`
 	Volumes  []string      `json:"volumes,omitempty"`
@@ -112,6 +112,7 @@ func sortedCounts(counts map[objects.ID]int) []objectCount {
 	for id, n := range counts {
 		all = append(all, objectCount{Type: id.Type.String(), Namespace: id.Namespace, Count: n})
 	}
+
 	slices.SortFunc(all, func(a, b objectCount) int {
 		return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Namespace, b.Namespace))
 	})
