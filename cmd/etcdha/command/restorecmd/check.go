@@ -30,7 +30,9 @@ type restoreCheckOptions struct {
 // RecoverCompareCommand returns the hidden variant of restore check that etcdha recover runs.
 func RecoverCompareCommand() *cli.Command {
 	command := restoreCheckCommand(&restoreCheckOptions{isStep: true})
-	command.Name, command.Hidden, command.UsageText = "compare", true, ""
+	command.Name = "compare"
+	command.Hidden = true
+	command.UsageText = ""
 	command.Usage = "compare the restored cluster with the snapshot (used by etcdha recover)"
 	return command
 }
@@ -78,7 +80,8 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 
 	console.Printf(c.Stdout, "Cluster %x, compared with %s\n", is.Members.ClusterID, src.Name)
 	checks := was.Compare(is)
-	o.result.Snapshot, o.result.Checks = src.Name, checks
+	o.result.Snapshot = src.Name
+	o.result.Checks = checks
 	console.PrintChecks(c.Stdout, checks)
 	if was.Kubernetes && !o.isStep {
 		printRemaining(ctx, c, src, is, o.source.Etcd)

@@ -41,7 +41,11 @@ db, even if the store is unavailable.`,
 				Action:      cmdline.NotEmpty("data-dir"),
 				Usage:       "`DIR` in which a later restore will create the member",
 			},
-			&cli.StringFlag{Name: "listen", Destination: &o.listen, Usage: "`[IP]:PORT` for /healthz, /readyz and /metrics over HTTP, or unix:///PATH"},
+			&cli.StringFlag{
+				Name:        "listen",
+				Destination: &o.listen,
+				Usage:       "`[IP]:PORT` for /healthz, /readyz and /metrics over HTTP, or unix:///PATH",
+			},
 		}, o.store.Flags()),
 		Action: cmdline.Action(followStore, o),
 	}

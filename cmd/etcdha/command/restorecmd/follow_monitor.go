@@ -40,7 +40,8 @@ func (m *standbyMonitor) report(s replay.State, problem error) {
 		m.logged = cmdline.Now()
 		m.log.Info("the standby is ready", "revision", s.Revision, "of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
 	}
-	m.state, m.problem = s, problem
+	m.state = s
+	m.problem = problem
 }
 
 // current returns the standby's state and its problem, if any. It rechecks the state's age, because a hung follower
@@ -72,7 +73,11 @@ func (m *standbyMonitor) serve(ctx context.Context, address string) (stop func()
 
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(prometheus.CollectorFunc(m.collect))
-	health := listen.Health{Alive: func() (string, error) { return "ok", nil }, Ready: m.ready, Metrics: promhttp.HandlerFor(registry, promhttp.HandlerOpts{})}
+	health := listen.Health{
+		Alive:   func() (string, error) { return "ok", nil },
+		Ready:   m.ready,
+		Metrics: promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
+	}
 
 	ctx, cancel := context.WithCancel(ctx)
 	var serving fail.Group

@@ -34,7 +34,8 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 	if began := cmdline.Now(); f.stores == nil || len(f.stores.Failed) > 0 && began.After(f.reopenAfter) {
 		defer func() { f.reopenAfter = began.Add(reopenShare * cmdline.Now().Sub(began)) }()
 
-		if f.stores, err = f.options.OpenAll(ctx, f.call, 0); err != nil {
+		f.stores, err = f.options.OpenAll(ctx, f.call, 0)
+		if err != nil {
 			return n, err
 		}
 	}

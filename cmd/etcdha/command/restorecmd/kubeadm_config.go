@@ -64,7 +64,12 @@ change restored objects. DIR is the data directory of a stopped member.`,
 			},
 			&cli.UintFlag{Name: "bind-port", Destination: &o.port,
 				Usage: "`PORT` of kube-apiserver (default: the cluster's previous setting)"},
-			&cli.StringFlag{Name: "patches", Destination: &o.patches, Action: cmdline.NotEmpty("patches"), Usage: "`DIR` with the patches for kubeadm (default: " + kubeadm.Patches + ", if it exists)"},
+			&cli.StringFlag{
+				Name:        "patches",
+				Destination: &o.patches,
+				Action:      cmdline.NotEmpty("patches"),
+				Usage:       "`DIR` with the patches for kubeadm (default: " + kubeadm.Patches + ", if it exists)",
+			},
 			&cli.BoolFlag{Name: "node-only", Destination: &o.nodeOnly,
 				Usage: "do not read etcd data; the output is sufficient to create a kubeconfig on a control-plane node"},
 			o.encryption.Flag(),
@@ -86,12 +91,15 @@ func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOp
 	if err != nil {
 		return err
 	}
-	node.Member, node.Port = o.member, cmp.Or(uint16(o.port), node.Port)
-	if node.Socket, err = cri.Choose(host.Root, cluster.Runtimes); err != nil {
+	node.Member = o.member
+	node.Port = cmp.Or(uint16(o.port), node.Port)
+	node.Socket, err = cri.Choose(host.Root, cluster.Runtimes)
+	if err != nil {
 		return err
 	}
 	if o.patches != "" {
-		if node.Patches, err = filepath.Abs(o.patches); err != nil {
+		node.Patches, err = filepath.Abs(o.patches)
+		if err != nil {
 			return err
 		}
 	}
@@ -194,7 +202,8 @@ func (o *kubeadmConfigOptions) clusterInDir(ctx context.Context, c *cmdline.Call
 		}
 		for _, m := range content.Members {
 			if m.ID == owner.Member || len(content.Members) == 1 {
-				o.member, o.peerURLs = cmp.Or(o.member, m.Name), cmp.Or(o.peerURLs, strings.Join(m.PeerURLs, ","))
+				o.member = cmp.Or(o.member, m.Name)
+				o.peerURLs = cmp.Or(o.peerURLs, strings.Join(m.PeerURLs, ","))
 			}
 		}
 		cluster, err = o.clusterIn(ctx, db, math.MaxInt64)

@@ -149,7 +149,12 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (open
 	if err != nil {
 		return nil, "", nil, errors.Join(err, dir.Close())
 	}
-	return opened, name, func() { _, _ = opened.Close(), dir.Close() }, nil
+
+	done = func() {
+		_ = opened.Close()
+		_ = dir.Close()
+	}
+	return opened, name, done, nil
 }
 
 // savePresent saves a snapshot of the most up-to-date member. It works without quorum.
@@ -235,7 +240,8 @@ func printCounts(w io.Writer, title string, counts map[objects.ID]int) {
 	fmt.Fprintf(w, "\n%s: %s\n", title, english.Plural(total, "object", ""))
 	tab := console.NewColumns(w)
 	for _, t := range slices.SortedFunc(maps.Keys(byType), func(a, b objects.Type) int { return cmp.Compare(a.String(), b.String()) }) {
-		ids, sum := byType[t], 0
+		ids := byType[t]
+		sum := 0
 		slices.SortFunc(ids, func(a, b objects.ID) int {
 			return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.Namespace, b.Namespace))
 		})

@@ -188,7 +188,8 @@ func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *r
 		clientURLs = append(clientURLs, m.ClientURLs...)
 	}
 	m := membership.RestoredMember(o.member.Name, o.member.PeerURLs, clientURLs, o.member.InitialCluster, cmp.Or(host.ImageVersion(o.image), r.Report.ClusterVersion))
-	m.Image, m.Flags = o.image, o.settings(c, r)
+	m.Image = o.image
+	m.Flags = o.settings(c, r)
 
 	dir, err := filepath.Abs(dataDirOf(o.member))
 	if err != nil {
@@ -196,7 +197,8 @@ func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *r
 	}
 	m.DataDir = dir
 	if o.member.WALDir != "" {
-		if m.WALDir, err = filepath.Abs(o.member.WALDir); err != nil {
+		m.WALDir, err = filepath.Abs(o.member.WALDir)
+		if err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,11 @@ etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.IntFlag{Name: "members", Destination: &o.members, Value: 3, Usage: "`N` members: 1, 3 or 5"},
 			option.EtcdFlag(&o.etcd),
-			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "also raise the revision, as restore --kubernetes does"},
+			&cli.BoolFlag{
+				Name:        "kubernetes",
+				Destination: &o.kubernetes,
+				Usage:       "also raise the revision, as restore --kubernetes does",
+			},
 			&cli.StringFlag{Name: "kube-apiserver", Destination: &o.apiserver, Usage: "kube-apiserver `BINARY` to run against the " +
 				"temporary cluster, to check that it serves every object in the snapshot"},
 			&cli.StringFlag{
@@ -147,7 +151,8 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 		return nil
 	}
 
-	if r.KubeAPIServer, err = cmdline.GivenCommand("kube-apiserver", o.apiserver); err != nil || o.encryption == "" {
+	r.KubeAPIServer, err = cmdline.GivenCommand("kube-apiserver", o.apiserver)
+	if err != nil || o.encryption == "" {
 		return err
 	}
 	if _, err := os.Stat(o.encryption); err != nil {

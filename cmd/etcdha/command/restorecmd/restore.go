@@ -57,7 +57,12 @@ func (o *restoreOptions) flags() []cli.Flag {
 		&cli.BoolFlag{Name: "set-aside", Destination: &o.setAside,
 			Usage: "allow a non-empty --data-dir; the stopped member's old data is renamed once the restored data is complete"},
 		&cli.StringFlag{Name: "name", Destination: &m.Name, Value: host.DefaultName, Usage: "`NAME` of the new member"},
-		&cli.StringFlag{Name: "initial-cluster", Destination: &m.InitialCluster, Value: host.DefaultName + "=" + host.DefaultPeerURL, Usage: "all new members, `NAME=PEER-URL,...`"},
+		&cli.StringFlag{
+			Name:        "initial-cluster",
+			Destination: &m.InitialCluster,
+			Value:       host.DefaultName + "=" + host.DefaultPeerURL,
+			Usage:       "all new members, `NAME=PEER-URL,...`",
+		},
 		&cli.StringFlag{
 			Name:        "target",
 			Destination: &o.target,
@@ -67,7 +72,12 @@ func (o *restoreOptions) flags() []cli.Flag {
 		},
 		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token,
 			Usage: "`TOKEN` of the new cluster (default: derived from the snapshot, the members and --bump-revision)"},
-		&cli.StringFlag{Name: "initial-advertise-peer-urls", Destination: &o.peerURLs, Value: host.DefaultPeerURL, Usage: "peer `URL`s of the new member"},
+		&cli.StringFlag{
+			Name:        "initial-advertise-peer-urls",
+			Destination: &o.peerURLs,
+			Value:       host.DefaultPeerURL,
+			Usage:       "peer `URL`s of the new member",
+		},
 		&cli.StringFlag{Name: "restore-id", Destination: &m.RestoreID,
 			Usage: "`TEXT` that distinguishes this restore from other restores of the same snapshot; use the same value on each host"},
 		&cli.BoolFlag{Name: "skip-hash-check", Destination: &m.SkipHashCheck, Usage: "allow a db that has no digest (such as a copy " +
@@ -148,7 +158,8 @@ func (o *restoreOptions) restoreAnyCopy(ctx context.Context, c *cmdline.Call, sr
 	option.WarnOfLaterChanges(ctx, c, src)
 	o.member.Moment, o.member.CheckVersion = src.Moment, o.server().Check
 	if o.kubernetes && o.member.BumpRevision == 0 {
-		if o.member.BumpRevision, err = option.KubernetesBump(ctx, c, src); err != nil {
+		o.member.BumpRevision, err = option.KubernetesBump(ctx, c, src)
+		if err != nil {
 			return err
 		}
 	}
@@ -188,7 +199,8 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	}
 
 	o.result.setContent(src, result.Report)
-	o.result.Member, o.result.OldData = newRestoredMember(o.member, result), oldDataOf(o.member)
+	o.result.Member = newRestoredMember(o.member, result)
+	o.result.OldData = oldDataOf(o.member)
 	if notRaised && !warned {
 		warnNotRaised(c, result.Report.Values.HasKubernetes())
 	}
@@ -208,7 +220,8 @@ func warnOfInstaller(c *cmdline.Call, dataDir string) {
 }
 
 func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source) error {
-	name, revision := src.Name, src.LogRevision()
+	name := src.Name
+	revision := src.LogRevision()
 	if src.Moment != nil { // only the db itself shows whether it contains the moment
 		cut, err := src.Verify(ctx, "")
 		if err != nil {
@@ -261,8 +274,10 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 		}
 	}
 
-	m.PeerURLs, m.InitialCluster = cmdline.SplitLists(o.peerURLs), strings.Join(cmdline.SplitLists(m.InitialCluster), ",")
-	if m.Without, err = o.without.selection(); err != nil {
+	m.PeerURLs = cmdline.SplitLists(o.peerURLs)
+	m.InitialCluster = strings.Join(cmdline.SplitLists(m.InitialCluster), ",")
+	m.Without, err = o.without.selection()
+	if err != nil {
 		return err
 	}
 	if m.Token != "" && c.IsSet("restore-id") {
@@ -272,7 +287,8 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 		m.SetAside = option.AsideSuffix()
 	}
 	if o.owner != "" {
-		if m.Owner, err = restore.ParseOwner(o.owner); err != nil {
+		m.Owner, err = restore.ParseOwner(o.owner)
+		if err != nil {
 			return err
 		}
 	}

@@ -37,7 +37,8 @@ type restoreResult struct {
 func (r *restoreResult) setSource(src *source.Source, revision int64) {
 	*r = restoreResult{Snapshot: src.Name, Revision: revision}
 	if b := src.Backup; b != nil {
-		r.Emergency, r.Missing = b.Kind == snapshot.KindEmergency, b.Missing
+		r.Emergency = b.Kind == snapshot.KindEmergency
+		r.Missing = b.Missing
 		if !b.Trusted() {
 			r.Suspicious = b.Suspicious
 		}
