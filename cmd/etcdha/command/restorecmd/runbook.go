@@ -65,6 +65,7 @@ func writeRunbook(ctx context.Context, c *cmdline.Call, o *runbookOptions) error
 	if err != nil {
 		return o.writeStored(ctx, c, err)
 	}
+
 	book.Name = fmt.Sprintf("%x", book.ID)
 	if err := o.addStore(ctx, c, book); err != nil {
 		if o.check || !o.source.Store.IsImplied() || ctx.Err() != nil {
@@ -72,17 +73,20 @@ func writeRunbook(ctx context.Context, c *cmdline.Call, o *runbookOptions) error
 		}
 		c.Log.Warn("cannot read the backups, so the runbook will not explain how to restore one", "error", err, "hint", fail.Hint(err))
 	}
+
 	if o.check {
 		return o.rehearse(ctx, c, book)
 	}
 	return book.Write(console.DataWriter(c.Stdout))
 }
 
-// writeStored writes the newest runbook that the daemon has stored, if the cluster does not answer because of lost.
+// writeStored prints the newest runbook that the daemon has stored. clusterErr says why the cluster does not answer,
+// and is returned if no runbook can be printed.
 func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost error) error {
 	if o.check || errors.Is(lost, fail.ErrUsage) || ctx.Err() != nil {
 		return lost
 	}
+
 	stored, err := o.readStored(ctx, c)
 	if _, asks := errors.AsType[*snapshot.LineagesError](err); asks {
 		return fail.ReplaceHint(err, "the cluster is not responding; select its lineage with --cluster NAME/LINEAGE")
@@ -96,12 +100,14 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost 
 			"hint", "if the verify key comes from the configuration, use: --store URL --config "+os.DevNull)
 		return lost
 	}
+
 	c.Log.Warn("the cluster is not responding: printing the newest runbook in the store", "error", lost)
 	_, err = console.DataWriter(c.Stdout).Write(stored)
 	return err
 }
 
-// readStored returns the runbook of the lineage that a restore would choose: from the store of that backup, or else from any other.
+// readStored returns the stored runbook of the lineage that a restore would choose. It prefers the store that has the
+// newest backup.
 func (o *runbookOptions) readStored(ctx context.Context, c *cmdline.Call) ([]byte, error) {
 	stores, err := o.source.OpenStores(ctx, c)
 	if err != nil {
@@ -111,6 +117,7 @@ func (o *runbookOptions) readStored(ctx context.Context, c *cmdline.Call) ([]byt
 	if _, asks := errors.AsType[*snapshot.LineagesError](err); asks {
 		return nil, err
 	}
+
 	read := func(ctx context.Context, s source.Store) ([]byte, error) {
 		own := *s.Catalog
 		if newest != nil {
@@ -123,6 +130,7 @@ func (o *runbookOptions) readStored(ctx context.Context, c *cmdline.Call) ([]byt
 			return stored, nil
 		}
 	}
+
 	all, err := source.Read(ctx, stores, read)
 	if err != nil {
 		return nil, err
@@ -137,6 +145,7 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 	}
 	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
 	defer m.Client.Close()
+
 	seen, err := m.Observe(ctx)
 	if err != nil {
 		return nil, option.WithRecoveryOrder(err)
@@ -145,6 +154,7 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 		return nil, fail.WithHint(errors.New("cannot generate the runbook: the cluster has no quorum"),
 			"docs/disasters.md has recovery steps for any cluster; begin with: etcdha member status")
 	}
+
 	book, err := runbook.Observe(ctx, seen, m.Client.Registry(m.Endpoints))
 	if err != nil {
 		return nil, err
@@ -154,12 +164,13 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 	return book, nil
 }
 
-// addStore adds the backups, if a store is given.
+// addStore adds the stores and the newest backup to the runbook, if a store is given.
 func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
 	if len(o.source.Store.URLs.Value()) == 0 {
 		c.Log.Warn("no store was specified, so the runbook will not explain how to restore a backup")
 		return nil
 	}
+
 	stores, err := o.source.OpenStores(ctx, c)
 	if err != nil {
 		return err
@@ -167,6 +178,7 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 	if err := book.AddStores(o.describeStores(stores.Open[0].Catalog.Cluster)); err != nil {
 		return err
 	}
+
 	listed, err := source.Read(ctx, stores, func(ctx context.Context, s source.Store) ([]snapshot.Listing, error) {
 		return s.Catalog.Index(ctx)
 	})
@@ -179,6 +191,7 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 		o.source.Store.WarnOfNearby(ctx, c, stores.Open...)
 		return nil
 	}
+
 	if o.newest, err = o.source.OpenBackup(ctx, c, snapshot.Latest); err != nil {
 		return err
 	}
@@ -189,19 +202,21 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 	return book.AddBackup(ctx, o.newest.Backup, catalogs...)
 }
 
-// describeStores returns how other hosts open the same backups. It has no secrets.
+// describeStores returns the settings that other hosts need to open the same backups. The result contains no secrets.
 func (o *runbookOptions) describeStores(cluster string) runbook.Stores {
 	from := &o.source.Store
 	s := runbook.Stores{Cluster: cluster, Identities: from.Identities.Value(), VerifyKeys: from.VerifyKeys.Value()}
 	for _, url := range from.URLs.Value() {
 		s.URLs = append(s.URLs, from.WithParams(url))
 	}
+
 	if configured := from.Settings.Cluster; configured != nil {
 		keys := configured.Encryption
 		s.Recipients, s.RecipientsFiles, s.SignKey = keys.Recipients, keys.RecipientsFiles, keys.SignKeyFile
 	}
+
 	s.Config = namedCredentials(from)
-	if o.check && from.Settings.File == "" { // the commands run on this host, and must use the same settings
+	if o.check && from.Settings.File == "" { // --check runs the commands here, and they must not read another configuration
 		s.Config = os.DevNull
 	} else if o.check && from.IsImplied() {
 		s.Config = from.Settings.File
@@ -209,7 +224,7 @@ func (o *runbookOptions) describeStores(cluster string) runbook.Stores {
 	return s
 }
 
-// rehearse runs the commands on a throwaway cluster.
+// rehearse runs the runbook's commands on a throwaway cluster.
 func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
 	if book.Installer != nil {
 		return fail.WithHint(fail.Usagef("--check cannot test the recovery commands for a cluster managed by %s", book.Installer.Name),
@@ -218,6 +233,7 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	if book.Backup == nil {
 		return fail.WithHint(fail.Usagef("--check needs a backup"), "give --store, or set ETCDHA_STORE")
 	}
+
 	etcd, err := cmdline.EtcdCommand(o.etcd)
 	if err != nil {
 		return err
@@ -226,11 +242,13 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	if err != nil {
 		return err
 	}
+
 	src := o.newest
 	r := rehearsal.Options{Members: sizeOf(len(book.Members)), Command: etcd, Dir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log}
 	book.AddCheck(&r, self)
 	console.Printf(c.Stdout, "Running the runbook for %s on a temporary cluster with %s\n", src.Name, text.Count(r.Members, "member"))
 	r.OnCheck = func(check snapshot.Check) { console.PrintCheck(c.Stdout, check) }
+
 	checks, logs, err := src.Rehearse(ctx, r)
 	if err != nil {
 		return err
@@ -238,17 +256,19 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	for _, name := range logs {
 		c.Log.Info("member log kept", "file", name)
 	}
+
 	if err := checks.ContentErr(); err != nil {
 		return err
 	}
 	if err := checks.Err(); err != nil {
 		return err
 	}
+
 	console.PrintNext(c.Stdout, "etcdha restore runbook%s > new && mv new runbook.md", option.RepeatConnection(c)+o.source.Store.Repeat(c))
 	return nil
 }
 
-// sizeOf returns the size of a throwaway cluster that can lose as many members as one of n.
+// sizeOf returns the size of the throwaway cluster (1, 3 or 5) that best matches the fault tolerance of n members.
 func sizeOf(n int) int {
 	switch {
 	case n < 3:

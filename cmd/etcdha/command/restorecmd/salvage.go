@@ -64,28 +64,33 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 	if option.IsDir(o.out) || slices.ContainsFunc(c.Args, func(arg string) bool { return o.out != "" && option.SameFile(arg, o.out) }) {
 		return fail.WithHint(fail.Usagef("--out %s must not be a directory or one of the inputs", o.out), "name a new file")
 	}
+
 	plan, err := o.store.OpenSalvage(ctx, c, c.Args, o.spoolDir, salvage.Options{AcceptPartial: o.acceptMissing})
 	if err != nil {
 		return err
 	}
 	defer plan.Close()
+
 	s, saved := salvaged{Plan: plan.Plan}, new(snapshot.Saved)
-	writes := o.out != "" || o.dryRun || c.IsTyped("store") // the store of the environment is only read
+	writes := o.out != "" || o.dryRun || c.IsTyped("store") // a store from the environment is only read, never written
 	if err = plan.Err(); err == nil && writes {
 		if s, saved, err = o.write(ctx, c, plan); s.result == nil {
 			return err
 		}
 	}
+
 	if plan.Err() != nil && len(plan.Doubtful) > 0 {
 		err = fail.ReplaceHint(err, "another member or a backup may still have the undamaged data; "+
 			"to make a snapshot without the values that look damaged:\n%s --accept-missing --out %s",
 			o.repeat(c, plan.Newest), text.Quote(cmp.Or(o.out, "salvaged.db")))
 	}
+
 	out := s.output()
 	out.NewestBackup = compareWithBackup(s, plan.Newest)
 	if done, printErr := o.format.Print(c.Stdout, out); done {
 		return errors.Join(err, printErr)
 	}
+
 	s.print(c.Stdout)
 	out.NewestBackup.print(c.Stdout)
 	for _, stored := range cmp.Or(saved, new(snapshot.Saved)).Stores {
@@ -99,7 +104,7 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 	return err
 }
 
-// repeat returns the command with its sources, and with some more of the typed flags.
+// repeat returns this command line with its directories, stores and keys. more names further flags to repeat.
 func (o *salvageOptions) repeat(c *cmdline.Call, newest *snapshot.Backup, more ...string) string {
 	flags := c.Repeat(more...) + o.store.Repeat(c) + c.Repeat("encrypt-to", "recipients-file", "sign-key")
 	if c.IsTyped("store") && o.wouldBePlain(newest) {
@@ -121,6 +126,7 @@ func (o *salvageOptions) printNext(c *cmdline.Call, s salvaged, newest *snapshot
 	if o.out == "" {
 		return
 	}
+
 	fmt.Fprintf(c.Stdout, "\nSnapshot saved at %s\n", text.Line(o.out))
 	if s.Verdict == salvage.Partial && newest != nil {
 		console.PrintNext(c.Stdout, "etcdha snapshot diff %s %s%s", newest.ID, text.Quote(o.out), o.store.Repeat(c))
@@ -129,15 +135,17 @@ func (o *salvageOptions) printNext(c *cmdline.Call, s salvaged, newest *snapshot
 	console.PrintNext(c.Stdout, "etcdha restore rehearse %s", text.Quote(o.out))
 }
 
-// write writes the snapshot to --out, and to the stores that were typed. If it fails, it returns a result only if the snapshot was kept somewhere.
+// write writes the snapshot to --out and to the stores on the command line. After an error, s.result is set only if the
+// snapshot was saved somewhere.
 func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *option.Salvage) (s salvaged, saved *snapshot.Saved, err error) {
 	best := plan.Members[0]
 	save := snapshot.SaveOptions{
 		Emergency: !plan.Complete || best.Cluster == 0, Missing: missingRevisions(plan.Plan),
 		SpoolDir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version,
 	}
+
 	var lost error
-	if c.IsTyped("store") && !o.dryRun { // before the work begins
+	if c.IsTyped("store") && !o.dryRun { // open the stores first, to fail before the long salvage
 		if err = o.applySeal(&save, plan.Newest); err == nil {
 			_, lost, err = option.OpenToSave(ctx, c, &o.store, &save)
 		}
@@ -145,6 +153,7 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *optio
 			return s, nil, cmp.Or(err, lost)
 		}
 	}
+
 	c.Log.Info("making the snapshot", "entries", plan.Entries)
 	var result *salvage.Result
 	file := o.out
@@ -156,6 +165,7 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *optio
 	if err != nil {
 		return s, nil, errors.Join(err, lost)
 	}
+
 	if len(save.Catalogs) > 0 {
 		save.Member = snapshot.Gone(file, best.Cluster, best.Member, best.Name, result.Report)
 		if saved, err = o.save(ctx, c, save, result.Report.Members); saved == nil && o.out == "" {
@@ -171,17 +181,20 @@ func (o *salvageOptions) save(
 	for _, catalog := range s.Catalogs {
 		option.ShowHidden(c, catalog)(ctx)
 	}
+
 	var endpoints []string
 	for _, m := range members {
 		endpoints = append(endpoints, m.ClientURLs...)
 	}
+
 	settings := o.store.Settings
-	settings.Live = settings.Cluster        // it connects to no member
-	writer, _ := settings.NewWriter(c, nil) // only typed files are refused
+	settings.Live = settings.Cluster        // a salvage has no live cluster that could differ
+	writer, _ := settings.NewWriter(c, nil) // cannot fail without --with-files
 	return writer.Save(ctx, s, endpoints)
 }
 
-// applySeal refuses to put plain Secrets beside encrypted backups. The store may have been named only as a source.
+// applySeal sets the encryption of the new backup. It refuses to store plaintext Secrets next to encrypted backups,
+// because the user may have meant --store only as a source.
 func (o *salvageOptions) applySeal(save *snapshot.SaveOptions, newest *snapshot.Backup) error {
 	err := o.seal.Apply(save)
 	if err == nil && o.wouldBePlain(newest) {

@@ -12,27 +12,29 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// comparedBackup is the newest backup in a store, beside the data directories that are left.
+// comparedBackup compares the newest backup in the stores with the salvaged data directories.
 type comparedBackup struct {
 	ID       string    `json:"id"`
 	Started  time.Time `json:"started"`
 	Revision int64     `json:"revision"`
-	Newer    bool      `json:"newer"` // than the directories
-	// Behind is the number of revisions by which one is behind the other. Without a snapshot of the directories, only
-	// their db files count, and there can be more.
+	Newer    bool      `json:"newer"` // the backup is newer than the directories
+
+	// Behind is the distance between the backup and the directories, in revisions. If no snapshot was made, revisions
+	// that are only in the WAL are not counted.
 	Behind int64 `json:"behind"`
 
-	apart   string // the time between the backup and the last write to the log
+	apart   string // the time between the backup and the last WAL write, as text
 	atLeast bool
 	partial bool
 }
 
-// compareWithBackup compares what the directories have with a backup, which may be nil. Within one cluster the raft log
-// decides which is newer, and else the revision.
+// compareWithBackup compares the salvaged data with a backup, which may be nil. For the same cluster ID, the Raft
+// position decides which is newer. Otherwise, the revision does.
 func compareWithBackup(s salvaged, b *snapshot.Backup) *comparedBackup {
 	if b == nil {
 		return nil
 	}
+
 	best, revision := s.Members[0], s.Revision
 	if s.result != nil {
 		revision = s.result.Report.CurrentRevision()
@@ -41,10 +43,12 @@ func compareWithBackup(s salvaged, b *snapshot.Backup) *comparedBackup {
 	if b.Cluster.ID == fmt.Sprintf("%x", best.Cluster) && s.Last.Index > 0 {
 		newer = salvage.Position{Term: b.RaftTerm, Index: b.RaftIndex}.Compare(s.Last) > 0
 	}
+
 	behind := revision - b.Revision
 	if newer {
 		behind = -behind
 	}
+
 	compared := &comparedBackup{
 		ID: b.ID, Started: b.Started, Revision: b.Revision, Newer: newer, Behind: max(0, behind),
 		atLeast: s.result == nil, partial: !s.Verdict.IsExact(),
@@ -59,6 +63,7 @@ func (b *comparedBackup) print(w io.Writer) {
 	if b == nil {
 		return
 	}
+
 	by := english.Plural(int(b.Behind), "revision", "") + b.apart
 	switch {
 	case b.Newer:

@@ -9,30 +9,30 @@ import (
 	"github.com/etcdha/etcdha/restore/salvage"
 )
 
-// salvageOutput is the output of restore salvage for programs.
+// salvageOutput is the JSON output of restore salvage.
 type salvageOutput struct {
 	Complete  bool            `json:"complete"` // every acknowledged write can be recovered
 	Voters    int             `json:"voters"`
 	Survivors int             `json:"survivors"` // voters with an intact log
-	Members   []salvageMember `json:"members"`   // the one with the newest log first
+	Members   []salvageMember `json:"members"`   // sorted by Raft log, newest first
 	Snapshot  *salvagedFile   `json:"snapshot,omitempty"`
 
 	Verdict    salvage.Verdict `json:"verdict"`
 	Sources    []string        `json:"sources,omitempty"`
 	Unverified int             `json:"unverified"`         // values without a second copy
-	Doubtful   []string        `json:"doubtful,omitempty"` // keys whose value looks damaged; the snapshot does not have them
-	Missing    [][2]int64      `json:"missing,omitempty"`  // first and last revisions
-	Affected   []string        `json:"affected,omitempty"` // keys
+	Doubtful   []string        `json:"doubtful,omitempty"` // keys that were omitted because their values look damaged
+	Missing    [][2]int64      `json:"missing,omitempty"`  // ranges of missing revisions, as first and last
+	Affected   []string        `json:"affected,omitempty"` // keys that the damage is known to affect
 	V2Keys     bool            `json:"v2Keys,omitempty"`   // etcd has keys of its v2 API, which no snapshot contains
 
-	NewestBackup *comparedBackup `json:"newestBackup,omitempty"` // in the store
+	NewestBackup *comparedBackup `json:"newestBackup,omitempty"`
 }
 
 type salvageMember struct {
 	ID        string    `json:"id"` // in hex
 	Name      string    `json:"name,omitempty"`
 	Directory string    `json:"directory"`
-	Term      uint64    `json:"term"` // of the last entry
+	Term      uint64    `json:"term"` // Raft term of the last log entry
 	Index     uint64    `json:"index"`
 	Written   time.Time `json:"written"`
 	Damage    string    `json:"damage,omitempty"`
@@ -40,11 +40,11 @@ type salvageMember struct {
 
 type salvagedFile struct {
 	Revision        int64 `json:"revision"`
-	CertainRevision int64 `json:"certainRevision"` // later writes may be missing, unless complete
-	Entries         int   `json:"entries"`         // of the log that were applied
-	Unconfirmed     int   `json:"unconfirmed"`     // of these, entries that may never have been acknowledged
-	Refused         int   `json:"refused"`         // requests whose user lacks a permission that older members did not ask for
-	OverQuota       int   `json:"overQuota"`       // nested transactions that only older members accept while the db is full
+	CertainRevision int64 `json:"certainRevision"` // writes after this revision may be missing, unless the salvage is complete
+	Entries         int   `json:"entries"`         // number of Raft log entries applied
+	Unconfirmed     int   `json:"unconfirmed"`     // applied entries that may never have been acknowledged
+	Refused         int   `json:"refused"`         // requests skipped for a permission that older etcd versions did not check
+	OverQuota       int   `json:"overQuota"`       // nested transactions that only older etcd versions accept over the quota
 
 	CertainTime time.Time `json:"certainTime,omitzero"`
 }
@@ -55,6 +55,7 @@ func (s salvaged) output() salvageOutput {
 		Verdict: s.Verdict, Sources: s.Sources, Unverified: s.Unverified, Doubtful: s.Doubtful, Affected: s.Guessed,
 		V2Keys: s.HasV2Keys(),
 	}
+
 	for _, r := range s.Missing {
 		out.Missing = append(out.Missing, [2]int64{r.First, r.Last})
 	}
@@ -64,6 +65,7 @@ func (s salvaged) output() salvageOutput {
 			Written: m.Written.UTC(), Damage: damageOf(m),
 		})
 	}
+
 	if result := s.result; result != nil {
 		out.Snapshot = &salvagedFile{
 			Revision: result.Report.Revision, CertainRevision: result.Certain, CertainTime: s.at,

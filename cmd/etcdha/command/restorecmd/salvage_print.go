@@ -16,20 +16,24 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// salvaged is a plan, and its snapshot if one was made.
+// salvaged is a salvage plan and, if a snapshot was made, its result.
 type salvaged struct {
 	*salvage.Plan
 	result *salvage.Result // may be nil
-	at     time.Time       // of the certain revision; zero: not known
+
+	// at is when the last certain revision was written, or zero if that is unknown.
+	at time.Time
 }
 
-// newSalvaged reads from the leases of Kubernetes in a snapshot file up to which time it has everything.
+// newSalvaged combines a plan and its result. If later writes may be missing, it dates the last certain revision by the
+// Kubernetes Leases in the snapshot file.
 func newSalvaged(ctx context.Context, plan *salvage.Plan, result *salvage.Result, file string) salvaged {
 	s := salvaged{Plan: plan, result: result}
 	if result == nil || plan.Verdict != salvage.Prefix {
 		return s
 	}
-	_ = dbfile.View(file, func(db *dbfile.File) error { // without leases, the time is not known
+
+	_ = dbfile.View(file, func(db *dbfile.File) error { // without Leases, the time stays unknown
 		timeline, err := objects.ReadTimeline(ctx, db, nil)
 		if err == nil {
 			s.at, _ = timeline.Time(result.Certain)
@@ -42,6 +46,7 @@ func newSalvaged(ctx context.Context, plan *salvage.Plan, result *salvage.Result
 // print prints what is damaged, what was used, and the verdict.
 func (s salvaged) print(w io.Writer) {
 	s.printDamage(w)
+
 	tab := console.NewColumns(w)
 	console.PrintRow(tab, "MEMBER", "LAST ENTRY", "TERM", "WRITTEN", "DIRECTORY")
 	for _, m := range s.Members {
@@ -52,9 +57,11 @@ func (s salvaged) print(w io.Writer) {
 		console.PrintRow(tab, nameOf(m), m.Last.Index, m.Last.Term, written, m.Dir)
 	}
 	_ = tab.Flush()
+
 	printList(w, "Used", s.Sources)
 	printList(w, "Not used, because the data may come from a different cluster history", s.Ignored)
 	s.printVerdict(w)
+
 	if s.HasV2Keys() {
 		fmt.Fprintf(w, "%s: this etcd has v2 keys, which snapshots cannot contain. Keep the data directories\n",
 			console.Paint(w, console.Yellow, "Keys of the v2 API are left out"))
@@ -64,6 +71,7 @@ func (s salvaged) print(w io.Writer) {
 			"If a member was removed or was started with --force-new-cluster, run the command again without its directory\n",
 			m.Dir, s.Members[0].Dir)
 	}
+
 	if s.result != nil {
 		printSalvageResult(w, s.result)
 	}
@@ -73,6 +81,7 @@ func (s salvaged) print(w io.Writer) {
 				"To provide one, add another member's directory or a backup\n",
 			english.Plural(s.Unverified, "value", ""))
 	}
+
 	printList(w, "These values look damaged, and are left out", s.Doubtful)
 	printList(w, "The damage is known to affect these keys; compare them with a backup or with your manifests", s.Guessed)
 }
@@ -85,6 +94,7 @@ func (s salvaged) printDamage(w io.Writer) {
 	if len(all) == 0 {
 		return
 	}
+
 	fmt.Fprintln(w, "Damaged:")
 	for _, d := range all {
 		console.Printf(w, "  %s: %s\n", d.File, d.Err.Error())
@@ -127,11 +137,11 @@ func (s salvaged) printVerdict(w io.Writer) {
 		if s.SettingsLost {
 			fmt.Fprintln(w, "  etcd's users, roles and alarms are lost, so authentication is disabled")
 		}
-	case salvage.Lost: // the error says so
+	case salvage.Lost: // reported by the plan's error
 	}
 }
 
-// printDoubt prints the verdict if only doubtful values keep the result from being exact.
+// printDoubt prints the verdict for a salvage whose only loss is some values that look damaged.
 func (s salvaged) printDoubt(w io.Writer) {
 	others := "All acknowledged writes to the other keys can be recovered"
 	if s.OtherKeys != salvage.Complete {
@@ -141,7 +151,7 @@ func (s salvaged) printDoubt(w io.Writer) {
 	fmt.Fprintf(w, "\n%s: the stored data looks damaged, and no second copy was found. %s%s\n", lost, others, s.reservation("but"))
 }
 
-// reservation ends a headline if some values have no second copy.
+// reservation returns a caveat for the headline if some values could not be compared with a second copy.
 func (s salvaged) reservation(conjunction string) string {
 	if s.Unverified == 0 {
 		return ""
@@ -149,7 +159,7 @@ func (s salvaged) reservation(conjunction string) string {
 	return fmt.Sprintf(", %s %s could not be compared with a second copy", conjunction, english.Plural(s.Unverified, "value", ""))
 }
 
-// end returns up to where an exact result has everything.
+// end describes the point up to which the salvaged data is complete.
 func (s salvaged) end() string {
 	switch {
 	case s.result == nil && s.Entries > 0:
@@ -162,14 +172,15 @@ func (s salvaged) end() string {
 	return fmt.Sprintf("revision %d, at %s,", s.result.Certain, s.at.UTC().Format(time.RFC3339))
 }
 
-// maxListed is how many items of a list are printed. JSON has all.
+// maxListed is the maximum number of items in a printed list. The JSON output is not truncated.
 const maxListed = 20
 
-// missingRevisions describes what a partial result lacks. It is "" for others.
+// missingRevisions lists the revisions that a partial salvage lacks. For any other verdict, it returns "".
 func missingRevisions(plan *salvage.Plan) string {
 	if plan.Verdict != salvage.Partial {
 		return ""
 	}
+
 	var parts []string
 	for i, r := range plan.Missing {
 		if i == maxListed {

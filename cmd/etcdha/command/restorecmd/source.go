@@ -19,17 +19,18 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// fileIDOrDirs are the arguments of restore, which also takes data directories of members.
+// fileIDOrDirs is the argument placeholder of restore, which also accepts members' data directories.
 const fileIDOrDirs = option.FileOrID + "|DIR..."
 
-// withSource calls use for what is restored. If a store that the user has not named then fails, it calls use for the standby alone.
-// A failed call must leave nothing behind.
+// withSource opens the source of the restore, and calls use with it. If a store that the user did not name fails, it
+// retries with the standby db. use must clean up after a failure.
 func (o *restoreOptions) withSource(ctx context.Context, c *cmdline.Call, use func(*source.Source) error) error {
 	src, done, err := o.openSource(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer done()
+
 	err = use(src)
 	isOfStore := option.IsDamagedOrGone(err) || errors.Is(err, seal.ErrNoIdentity)
 	if o.fallBack == nil || !isOfStore {
@@ -38,25 +39,27 @@ func (o *restoreOptions) withSource(ctx context.Context, c *cmdline.Call, use fu
 	return use(o.fallBack(err))
 }
 
-// openSource opens what is restored. The caller calls done, which removes temporary files.
+// openSource opens the source of the restore. The caller must call done, which removes temporary files.
 func (o *restoreOptions) openSource(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
 	if len(c.Args) == 0 || !option.IsDir(c.Args[0]) {
 		src, err = o.openBesideStandby(ctx, c)
 		return src, func() {}, err
 	}
+
 	if err := o.checkDirs(c); err != nil {
 		return nil, nil, err
 	}
 	if err := o.moment.Check(c); err != nil {
 		return nil, nil, err
 	}
+
 	if src, done, err = o.salvage(ctx, c); err == nil {
 		o.moment.Use(c, src)
 	}
 	return src, done, err
 }
 
-// withoutKey adds to the hint of an error where other data may be, if no identity opens a backup.
+// withoutKey extends the hint of a decryption error: where to find the key, and which other sources may have the data.
 func withoutKey(err error) error {
 	if !errors.Is(err, seal.ErrNoIdentity) {
 		return err
@@ -67,16 +70,18 @@ func withoutKey(err error) error {
 			"data directories (etcdha restore salvage DIR... --out FILE), or an unencrypted store (etcdha snapshot list --store URL)")
 }
 
-// withHostSetAside advises host set-aside if the member of this host's etcd is in the way. For any other directory, that command
-// would stop the wrong etcd.
+// withHostSetAside suggests "etcdha host set-aside" if the data of this host's own etcd blocks the restore. For any
+// other directory, that command would stop the wrong etcd.
 func withHostSetAside(err error, dataDir string) error {
 	if !errors.Is(err, datadir.ErrHasMember) {
 		return err
 	}
+
 	own := etcdflags.OfHost("/")
 	if own.IsManaged() || !isSameDir(dataDir, own.DataDir()) {
 		return err
 	}
+
 	hint := "if etcd still works with the existing data, keep that data: a restore can lose recent writes\n"
 	if datadir.InUse(datadir.In(dataDir).DB) { // host set-aside does not check the quorum
 		name := text.Quote(cmp.Or(own.Value("name"), "NAME"))
@@ -85,7 +90,7 @@ func withHostSetAside(err error, dataDir string) error {
 	return fail.ReplaceHint(err, "%sto restore anyway, first stop etcd and move its data out of the way: etcdha host set-aside", hint)
 }
 
-// hasRealDB reports whether a directory has the db of a member. Kubespray runs etcdctl backup, whose db has no keys.
+// hasRealDB reports whether a directory has a db with data. Kubespray runs "etcdctl backup", which writes a db without keys.
 func hasRealDB(dir string) bool {
 	const emptyDB = 32 << 10
 	info, err := os.Stat(datadir.In(dir).DB)
@@ -104,6 +109,7 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 		} else if err != nil {
 			c.Log.Warn("using the files of the member, although "+err.Error(), "hint", fail.Hint(err))
 		}
+
 		if o.setAside || !option.SameFile(dir, dataDirOf(o.member)) {
 			continue
 		}
@@ -111,7 +117,9 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 			"first try to start etcd with this directory. Trying does not discard its data. "+
 				"To restore anyway, add --set-aside, which keeps the old data under another name")
 	}
-	if strings.Contains(o.member.InitialCluster, ",") { // a log is applied in other steps each time, so that the db files differ
+
+	// Two salvages of the same directory produce different db files, so they cannot form one cluster.
+	if strings.Contains(o.member.InitialCluster, ",") {
 		return fail.WithHint(fail.Usagef("all members of a new cluster must be restored from the same snapshot. If you ran %s on "+
 			"each host, each run would create a different snapshot", c.Name),
 			"create the snapshot once: etcdha restore salvage%s --out FILE; then copy FILE to each host, and restore from it",
@@ -120,12 +128,13 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 	return nil
 }
 
-// salvage makes a temporary snapshot from data directories, logs included.
+// salvage makes a temporary snapshot from the db and WAL files in data directories.
 func (o *restoreOptions) salvage(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
 	var options salvage.Options
 	if len(c.Args) == 1 && option.SameFile(c.Args[0], dataDirOf(o.member)) {
 		options.WALDir = o.member.WALDir
 	}
+
 	plan, err := o.source.Store.OpenSalvage(ctx, c, c.Args, o.spoolDir, options)
 	if err != nil {
 		return nil, nil, err
@@ -135,16 +144,19 @@ func (o *restoreOptions) salvage(ctx context.Context, c *cmdline.Call) (src *sou
 			err = errors.Join(err, plan.Close())
 		}
 	}()
+
 	file, result, err := plan.WriteTemporary(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	w := c.Stdout
-	if o.render != "" { // stdout is a file for this host
+	if o.render != "" { // stdout is reserved for the output of --render
 		w = c.Stderr
 	}
 	newSalvaged(ctx, plan.Plan, result, file).print(w)
 	fmt.Fprintln(w)
+
 	if src, err = o.source.Open(ctx, c, file); err != nil {
 		return nil, nil, err
 	}

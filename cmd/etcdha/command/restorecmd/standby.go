@@ -20,7 +20,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// need is [option.Store.Need]. A standby can be restored without a store.
+// need implements [option.Store.Need]. A standby db can be restored without a store.
 func (o *restoreOptions) need(c *cmdline.Call) option.Need {
 	if o.isNow(c) && option.IsDir(filepath.Join(dataDirOf(o.member), datadir.Standby)) {
 		return option.MayUseStore
@@ -32,20 +32,22 @@ func (o *restoreOptions) isNow(c *cmdline.Call) bool {
 	return slices.Equal(c.Args, []string{source.Now}) || len(c.Args) == 0 && c.IsSet("rev")
 }
 
-// openBesideStandby opens what is restored. If the data directory has a standby, that is used as far as it goes.
+// openBesideStandby opens the source of the restore. It reuses a standby db in the data directory, if there is one.
 func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call) (*source.Source, error) {
 	if err := o.moment.Check(c); err != nil {
 		return nil, err
 	}
+
 	isNow := o.isNow(c)
 	standby, err := replay.FindStandby(ctx, dataDirOf(o.member))
 	if err != nil {
-		hasNoStore := len(o.source.Store.URLs.Value()) == 0 || o.source.Store.IsImplied() // that one may be of another cluster
+		hasNoStore := len(o.source.Store.URLs.Value()) == 0 || o.source.Store.IsImplied() // an implied store may belong to another cluster
 		if isNow && hasNoStore {
 			return nil, err
 		}
 		c.Log.Warn("cannot use the standby db (prepared by etcdha restore follow); continuing without it", "error", err)
 	}
+
 	o.source.Standby, o.source.Lenient = standby, o.member.SkipHashCheck
 	if standby == nil || !isNow {
 		return o.moment.OpenOnly(ctx, c, &o.source)
@@ -54,7 +56,8 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 	return o.storeOrStandby(ctx, c, standby)
 }
 
-// storeOrStandby opens the moment in the store, or the standby as it is if the store is gone or has less.
+// storeOrStandby opens the requested moment in the store. It uses only the standby db if the store is unavailable or
+// has older data.
 func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, standby *replay.Standby) (*source.Source, error) {
 	store, alone := &o.source.Store, source.FromStandby(standby, cmdline.Now)
 	fits := o.fits(c, standby)
@@ -69,10 +72,12 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 			"as of %s", at),
 			"to restore another revision, another time or another cluster, pass --store")
 	}
+
 	if err := store.Ping(ctx, c, standbyPatience); errors.Is(err, storage.ErrUnavailable) && fits {
 		c.Log.Warn("the store is not responding: using the standby, which is at "+at, "error", err)
 		return alone, nil
 	}
+
 	withoutStore := "to restore the standby at " + at + ": use \"now\", add --config /dev/null, and omit --store and ETCDHA_STORE"
 	src, err := o.moment.OpenOnly(ctx, c, &o.source)
 	if store.IsImplied() && fits && ctx.Err() == nil {
@@ -88,6 +93,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 		}
 		o.fallBack = fallBack
 	}
+
 	switch {
 	case err != nil:
 		return nil, fail.ReplaceHint(err, "%s", strings.TrimSpace(fail.Hint(err)+"\n"+withoutStore))
@@ -114,7 +120,8 @@ func (o *restoreOptions) fits(c *cmdline.Call, standby *replay.Standby) bool {
 	return hasCluster && (!o.moment.IsGiven(c) || o.moment.Revision == standby.Revision)
 }
 
-// checkContinues returns why a backup cannot replace the standby. A second site can have the configuration of a cluster of its own.
+// checkContinues returns an error if a backup cannot be used in place of the standby. The configuration at a second
+// site may describe a different cluster.
 func checkContinues(ctx context.Context, src *source.Source, standby *replay.Standby) error {
 	if src == nil || src.Backup == nil {
 		return nil
@@ -129,5 +136,5 @@ func checkContinues(ctx context.Context, src *source.Source, standby *replay.Sta
 	return nil
 }
 
-// standbyPatience is how long a failover waits for a store, which may have been lost with the first site.
+// failoverStoreTimeout is how long a failover waits for a store, which may have been lost with the primary site.
 const standbyPatience = 10 * time.Second

@@ -27,29 +27,32 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// useTarget sets the member of this host and the new cluster from the file of --target. The members can have other
-// names and addresses than before. A learner joins the cluster later: a restore makes only voters.
+// useTarget reads the new cluster and this host's member from the file in --target. Names and addresses may differ from
+// the old cluster. A restore creates only voters, so a learner must join later.
 func (o *restoreOptions) useTarget(ctx context.Context, c *cmdline.Call) error {
 	if c.IsTyped("initial-cluster", "initial-advertise-peer-urls") {
 		return fail.Usagef("--target already sets the names and peer URLs of all members: omit --initial-cluster and " +
 			"--initial-advertise-peer-urls")
 	}
+
 	target, err := option.ReadTarget(o.target, c.Stdin)
 	if err != nil {
 		return err
 	}
+
 	voters := slices.DeleteFunc(slices.Clone(target.Members), func(m membership.TargetMember) bool { return m.Learner })
 	here, err := o.memberHere(ctx, c, voters)
 	if err != nil {
 		return err
 	}
+
 	o.member.Name, o.peerURLs = here.Name, strings.Join(here.PeerURLs, ",")
 	o.member.InitialCluster = initialCluster(voters)
 	o.joinLater = len(voters) < len(target.Members)
 	return nil
 }
 
-// memberHere returns the member that --name names or, without it, whose peer URLs have an address of this host.
+// localMember returns the voter selected by --name or, without that flag, the voter with a peer URL on this host.
 func (o *restoreOptions) memberHere(ctx context.Context, c *cmdline.Call, voters []membership.TargetMember) (membership.TargetMember, error) {
 	byName := c.IsTyped("name")
 	var own []string
@@ -59,6 +62,7 @@ func (o *restoreOptions) memberHere(ctx context.Context, c *cmdline.Call, voters
 			return membership.TargetMember{}, fail.WithHint(err, "give --name")
 		}
 	}
+
 	var names []string
 	var found []membership.TargetMember
 	for _, m := range voters {
@@ -67,6 +71,7 @@ func (o *restoreOptions) memberHere(ctx context.Context, c *cmdline.Call, voters
 			found = append(found, m)
 		}
 	}
+
 	switch {
 	case len(found) == 1:
 		return found[0], nil
@@ -98,6 +103,7 @@ func sameMembers(old []dbfile.Member, o restore.Options) bool {
 	if err != nil || len(members) != len(old) {
 		return false
 	}
+
 	for _, m := range old {
 		isKept := false
 		for name, urls := range members { // etcd 3.5.1 to 3.5.19 omit the name of a promoted learner
@@ -110,15 +116,16 @@ func sameMembers(old []dbfile.Member, o restore.Options) bool {
 	return true
 }
 
-// printOthers prints what to run on the other hosts of the new cluster. They need no file of --target.
+// printOthers prints the restore command for each other host of the new cluster. The commands do not need the --target file.
 func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.Source) error {
 	members, err := types.NewURLsMap(o.member.InitialCluster)
 	if err != nil || len(members) < 2 {
 		return err
 	}
+
 	fmt.Fprintln(w, "\nOn each other host, before its etcd starts:")
 	store, files := "", []string{src.Name}
-	if src.LogRevision() > 0 { // of a standby
+	if src.LogRevision() > 0 { // the source is a standby db
 		files = []string{filepath.Join(dataDirOf(o.member), datadir.Standby)}
 	}
 	if src.IsObject() {
@@ -131,12 +138,14 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 	if len(files) > 0 {
 		console.Printf(w, "  (that host needs these paths, so copy or mount them first: %s)\n", strings.Join(files, ", "))
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if name != o.member.Name {
 			console.Printf(w, "\n  etcdha restore %s%s%s --name %s --initial-advertise-peer-urls %s --initial-cluster %s\n", text.Quote(src.Name), store, o.moment.Repeat(c, src)+o.repeatElsewhere(c),
 				text.Quote(name), text.Quote(strings.Join(members[name].StringSlice(), ",")), text.Quote(o.member.InitialCluster))
 		}
 	}
+
 	fmt.Fprint(w, "\nIf a host has lost its disk and you skip the restore on that host, keep its etcd stopped.\n"+
 		"Once the other members are up, replace that host's member; "+advice.AskStatus+"\n")
 	return nil
@@ -149,11 +158,13 @@ func storeElsewhere(c *cmdline.Call, from *option.Store, choice *source.Choice) 
 		flags += " --store " + text.Quote(from.URLElsewhere(has.URL))
 		hasRemote = hasRemote || !kinds.IsDirectory(has.URL)
 	}
+
 	if from.HasCluster(c) {
 		flags += unlessTyped(c, "cluster", choice.Catalog.Cluster)
 	}
 	flags += unlessTyped(c, "identity", from.Identities.Value()...) + unlessTyped(c, "verify-key", from.VerifyKeys.Value()...)
 	files = slices.Concat(from.Identities.Value(), from.VerifyKeys.Value())
+
 	if file := namedCredentials(from); file != "" {
 		flags += unlessTyped(c, "config", file)
 	}
@@ -175,7 +186,8 @@ func hasCredentials(from *option.Store) bool {
 	})
 }
 
-// namedCredentials returns the configuration if a command has to name it to get the credentials of the stores, or "".
+// namedCredentials returns the path of the configuration if another command needs --config to get the stores'
+// credentials. Otherwise, it returns "".
 func namedCredentials(from *option.Store) string {
 	if from.Settings.IsDefault || !hasCredentials(from) {
 		return ""
@@ -195,15 +207,16 @@ func unlessTyped(c *cmdline.Call, flag string, values ...string) (s string) {
 	return s
 }
 
-// repeatElsewhere returns the flags that are the same on each host. The connection is only for this one, and each host has
-// to make sure for itself that no apiserver runs.
+// repeatElsewhere returns the flags to repeat on the other hosts. It omits the connection, which is specific to this
+// host, and --apiserver-stopped, because each host must check for a running apiserver itself.
 func (o *restoreOptions) repeatElsewhere(c *cmdline.Call) string {
 	here := []string{"name", "initial-cluster", "initial-advertise-peer-urls", "target", "store", "spool-dir", "apiserver-stopped", "at", "rev"}
 	for _, row := range option.ConnectionTable {
 		here = append(here, row.Name)
 	}
+
 	again := c.Repeat(slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return slices.Contains(here, flag) })...)
-	if o.kubernetes && !c.IsTyped("bump-revision") { // a host that is restored after new backups would compute another one
+	if o.kubernetes && !c.IsTyped("bump-revision") { // pin the bump, because a newer backup would change the computed value
 		again += fmt.Sprintf(" --bump-revision %d", o.member.BumpRevision)
 	}
 	return again

@@ -15,7 +15,8 @@ import (
 	"github.com/etcdha/etcdha/restore/source"
 )
 
-// server returns the etcd that will start with the restored data. Another directory than that of this host's etcd may be for any.
+// server returns the etcd version that will run on the restored data. The version is unknown if the data directory does
+// not belong to this host's etcd.
 func (o *restoreOptions) server() etcdversion.Server {
 	if o.render == membership.RenderStaticPod {
 		return etcdversion.Server{Version: etcdversion.OfImage(o.image), From: "--image"}
@@ -26,7 +27,7 @@ func (o *restoreOptions) server() etcdversion.Server {
 	return etcdversion.Server{}
 }
 
-// isSameDir reports whether a path means a directory, which need not exist yet.
+// isSameDir reports whether path refers to the directory dir, which need not exist yet.
 func isSameDir(path, dir string) bool {
 	absolute, err := filepath.Abs(path)
 	first, _ := os.Stat(path)
@@ -34,11 +35,12 @@ func isSameDir(path, dir string) bool {
 	return err == nil && absolute == dir || os.SameFile(first, second)
 }
 
-// storageVersion returns that of a source, for a dry run.
+// storageVersion returns the etcd storage version of a source, or "" if it is unknown. A dry run uses it.
 func (o *restoreOptions) storageVersion(ctx context.Context, c *cmdline.Call, src *source.Source) string {
 	if src.Backup != nil {
 		return src.Backup.StorageVersion
 	}
+
 	opened, err := openDB(ctx, src, o.spoolDir)
 	if err != nil {
 		c.Log.Warn("cannot determine which etcd version wrote the data", "error", err)
@@ -48,14 +50,15 @@ func (o *restoreOptions) storageVersion(ctx context.Context, c *cmdline.Call, sr
 	return opened.Report.StorageVersion
 }
 
-// printUnknownVersion says that the versions were not compared, unless every etcd starts with the data.
+// printUnknownVersion notes that the target's etcd version could not be checked. It prints nothing if every supported
+// version can read the data.
 func printUnknownVersion(w io.Writer, server etcdversion.Server, storage string) {
 	if limit := etcdversion.Limit(storage); limit != "" && server.Version == "" {
 		console.Printf(w, "  etcd       cannot tell which version of etcd will use this directory; %s\n", limit)
 	}
 }
 
-// warnOfOwnEtcd warns if the etcd of this host cannot start with data that may be for it.
+// warnOfOwnEtcd warns if this host's etcd cannot start with data of the given storage version.
 func warnOfOwnEtcd(c *cmdline.Call, storage string) {
 	if err := etcdflags.OfHost("/").Server().Check(storage); err != nil {
 		c.Log.Warn("on this host, "+err.Error(), "hint", fail.Hint(err))

@@ -19,15 +19,16 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// withoutOptions choose the objects that a restored cluster comes back without.
+// withoutOptions are the flags that omit objects from a restore.
 type withoutOptions struct {
 	names     cli.StringSlice
 	namespace string
 	prefix    option.Prefix
-	found     []objects.ID // set by the selection
+	found     []objects.ID // the omitted objects, filled in during the restore
 }
 
-// webhooks stands for all admission webhooks. After a restore, their services may have no Pod yet, and they block everything.
+// webhooks is the value of --without that omits all admission webhooks. After a restore, a webhook without a running
+// Pod can block every request.
 const webhooks = "webhooks"
 
 func (o *withoutOptions) flags() []cli.Flag {
@@ -40,7 +41,7 @@ func (o *withoutOptions) flags() []cli.Flag {
 	}
 }
 
-// selection returns nil if nothing is left out.
+// selection returns the function that finds the keys to omit, or nil without --without.
 func (o *withoutOptions) selection() (restore.Selection, error) {
 	var wanted []*leftOut
 	for _, name := range o.names.Value() {
@@ -48,23 +49,27 @@ func (o *withoutOptions) selection() (restore.Selection, error) {
 			wanted = append(wanted, &leftOut{what: webhooks, selects: isWebhook})
 			continue
 		}
+
 		selector, err := objects.NewSelector(name, o.namespace)
 		if err != nil || !strings.Contains(name, "/") {
 			return nil, fail.WithHint(fail.Usagef("--without %q is not TYPE/NAME", name), "for example --without deployments/web -n shop, or --without %s", webhooks)
 		}
 		wanted = append(wanted, &leftOut{what: name, selects: selector.Selects})
 	}
+
 	if len(wanted) == 0 {
 		if o.namespace != "" {
 			return nil, fail.Usagef("--namespace requires --without")
 		}
 		return nil, nil
 	}
+
 	return func(ctx context.Context, db *dbfile.File, revision int64) (keys [][]byte, err error) {
 		prefix, err := o.prefix.In(ctx, db)
 		if err != nil {
 			return nil, err
 		}
+
 		known := false
 		err = db.ForEachLiveAt(ctx, revision, func(r dbfile.Record) error {
 			id, ok := objects.ParseKey(prefix, r.Key)
@@ -78,6 +83,7 @@ func (o *withoutOptions) selection() (restore.Selection, error) {
 		if err == nil && !known {
 			err = fail.Usagef("--without: the snapshot has no Kubernetes objects under %s", prefix)
 		}
+
 		for _, w := range wanted {
 			if err == nil {
 				err = w.check()
@@ -87,7 +93,7 @@ func (o *withoutOptions) selection() (restore.Selection, error) {
 	}, nil
 }
 
-// keys returns the keys of what is left out.
+// keys returns the etcd keys of the omitted objects.
 func (o *withoutOptions) keys(ctx context.Context, db *dbfile.File, revision int64) ([][]byte, error) {
 	selection, err := o.selection()
 	if selection == nil {
@@ -96,7 +102,7 @@ func (o *withoutOptions) keys(ctx context.Context, db *dbfile.File, revision int
 	return selection(ctx, db, revision)
 }
 
-// leftOut is what one --without selects.
+// leftOut is one value of --without, and the objects that it matches.
 type leftOut struct {
 	what    string
 	selects func(objects.ID) bool
@@ -140,6 +146,7 @@ func (o *withoutOptions) print(w io.Writer, dataDir string) {
 		fmt.Fprintf(w, "  left out   nothing, because the snapshot has no %s\n", webhooks)
 		return
 	}
+
 	dir := restore.LeftOut(dataDir)
 	console.Printf(w, "  left out   %d, saved as files in %s\n", len(o.found), dir)
 	for _, id := range o.found {
