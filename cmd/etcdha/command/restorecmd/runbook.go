@@ -159,7 +159,8 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 	if err != nil {
 		return nil, err
 	}
-	book.Written, book.Version = cmdline.Now(), c.Version
+	book.Written = cmdline.Now()
+	book.Version = c.Version
 	book.AddHosts(o.service, "", config)
 	return book, nil
 }
@@ -192,7 +193,8 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 		return nil
 	}
 
-	if o.newest, err = o.source.OpenBackup(ctx, c, snapshot.Latest); err != nil {
+	o.newest, err = o.source.OpenBackup(ctx, c, snapshot.Latest)
+	if err != nil {
 		return err
 	}
 	catalogs := []*snapshot.Catalog{o.newest.Catalog}
@@ -212,7 +214,9 @@ func (o *runbookOptions) describeStores(cluster string) runbook.Stores {
 
 	if configured := from.Settings.Cluster; configured != nil {
 		keys := configured.Encryption
-		s.Recipients, s.RecipientsFiles, s.SignKey = keys.Recipients, keys.RecipientsFiles, keys.SignKeyFile
+		s.Recipients = keys.Recipients
+		s.RecipientsFiles = keys.RecipientsFiles
+		s.SignKey = keys.SignKeyFile
 	}
 
 	s.Config = namedCredentials(from)
@@ -244,7 +248,14 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	}
 
 	src := o.newest
-	r := rehearsal.Options{Members: sizeOf(len(book.Members)), Command: etcd, Dir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log}
+	r := rehearsal.Options{
+		Members: sizeOf(len(book.Members)),
+		Command: etcd,
+		Dir:     o.spoolDir,
+		Now:     cmdline.Now,
+		Random:  cmdline.Random,
+		Log:     c.Log,
+	}
 	book.AddCheck(&r, self)
 	console.Printf(c.Stdout, "Running the runbook for %s on a temporary cluster with %s\n", src.Name, text.Count(r.Members, "member"))
 	r.OnCheck = func(check snapshot.Check) { console.PrintCheck(c.Stdout, check) }

@@ -33,7 +33,8 @@ type salvageOptions struct {
 
 func salvageCommand() *cli.Command {
 	o := new(salvageOptions)
-	o.store.Need, o.store.WritesIfTyped = option.Optional, true
+	o.store.Need = option.Optional
+	o.store.WritesIfTyped = true
 	return &cli.Command{
 		Name:  "salvage",
 		Usage: "make a snapshot from members' data directories after damage or loss of quorum",
@@ -71,10 +72,13 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 	}
 	defer plan.Close()
 
-	s, saved := salvaged{Plan: plan.Plan}, new(snapshot.Saved)
+	s := salvaged{Plan: plan.Plan}
+	saved := new(snapshot.Saved)
 	writes := o.out != "" || o.dryRun || c.IsTyped("store") // a store from the environment is only read, never written
-	if err = plan.Err(); err == nil && writes {
-		if s, saved, err = o.write(ctx, c, plan); s.result == nil {
+	err = plan.Err()
+	if err == nil && writes {
+		s, saved, err = o.write(ctx, c, plan)
+		if s.result == nil {
 			return err
 		}
 	}
@@ -168,7 +172,8 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *optio
 
 	if len(save.Catalogs) > 0 {
 		save.Member = snapshot.Gone(file, best.Cluster, best.Member, best.Name, result.Report)
-		if saved, err = o.save(ctx, c, save, result.Report.Members); saved == nil && o.out == "" {
+		saved, err = o.save(ctx, c, save, result.Report.Members)
+		if saved == nil && o.out == "" {
 			result = nil
 		}
 	}

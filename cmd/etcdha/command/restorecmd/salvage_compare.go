@@ -35,7 +35,8 @@ func compareWithBackup(s salvaged, b *snapshot.Backup) *comparedBackup {
 		return nil
 	}
 
-	best, revision := s.Members[0], s.Revision
+	best := s.Members[0]
+	revision := s.Revision
 	if s.result != nil {
 		revision = s.result.Report.CurrentRevision()
 	}

@@ -53,7 +53,8 @@ func (o *restoreOptions) openSource(ctx context.Context, c *cmdline.Call) (src *
 		return nil, nil, err
 	}
 
-	if src, done, err = o.salvage(ctx, c); err == nil {
+	src, done, err = o.salvage(ctx, c)
+	if err == nil {
 		o.moment.Use(c, src)
 	}
 	return src, done, err

@@ -48,7 +48,8 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 		c.Log.Warn("cannot use the standby db (prepared by etcdha restore follow); continuing without it", "error", err)
 	}
 
-	o.source.Standby, o.source.Lenient = standby, o.member.SkipHashCheck
+	o.source.Standby = standby
+	o.source.Lenient = o.member.SkipHashCheck
 	if standby == nil || !isNow {
 		return o.moment.OpenOnly(ctx, c, &o.source)
 	}
@@ -59,7 +60,8 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 // storeOrStandby opens the requested moment in the store. It uses only the standby db if the store is unavailable or
 // has older data.
 func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, standby *replay.Standby) (*source.Source, error) {
-	store, alone := &o.source.Store, source.FromStandby(standby, cmdline.Now)
+	store := &o.source.Store
+	alone := source.FromStandby(standby, cmdline.Now)
 	fits := o.fits(c, standby)
 	at := fmt.Sprintf("revision %d of %s/%s, dated %s", standby.Revision, standby.Cluster, standby.Lineage,
 		standby.Time.UTC().Format(time.RFC3339))

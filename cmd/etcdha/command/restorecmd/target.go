@@ -46,7 +46,8 @@ func (o *restoreOptions) useTarget(ctx context.Context, c *cmdline.Call) error {
 		return err
 	}
 
-	o.member.Name, o.peerURLs = here.Name, strings.Join(here.PeerURLs, ",")
+	o.member.Name = here.Name
+	o.peerURLs = strings.Join(here.PeerURLs, ",")
 	o.member.InitialCluster = initialCluster(voters)
 	o.joinLater = len(voters) < len(target.Members)
 	return nil
@@ -124,7 +125,8 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 	}
 
 	fmt.Fprintln(w, "\nOn each other host, before its etcd starts:")
-	store, files := "", []string{src.Name}
+	store := ""
+	files := []string{src.Name}
 	if src.LogRevision() > 0 { // the source is a standby db
 		files = []string{filepath.Join(dataDirOf(o.member), datadir.Standby)}
 	}
@@ -210,7 +212,9 @@ func unlessTyped(c *cmdline.Call, flag string, values ...string) (s string) {
 // repeatElsewhere returns the flags to repeat on the other hosts. It omits the connection, which is specific to this
 // host, and --apiserver-stopped, because each host must check for a running apiserver itself.
 func (o *restoreOptions) repeatElsewhere(c *cmdline.Call) string {
-	here := []string{"name", "initial-cluster", "initial-advertise-peer-urls", "target", "store", "spool-dir", "apiserver-stopped", "at", "rev"}
+	here := []string{
+		"name", "initial-cluster", "initial-advertise-peer-urls", "target", "store", "spool-dir", "apiserver-stopped", "at", "rev",
+	}
 	for _, row := range option.ConnectionTable {
 		here = append(here, row.Name)
 	}
