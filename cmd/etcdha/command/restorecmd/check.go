@@ -60,31 +60,31 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	if err != nil {
 		return err
 	}
-	was, err := check.ReadSnapshot(ctx, src, o.spoolDir)
+	original, err := check.ReadSnapshot(ctx, src, o.spoolDir)
 	if err != nil {
 		return err
 	}
-	warnOfOwnEtcd(c, was.Storage)
+	warnOfOwnEtcd(c, original.Storage)
 
 	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
 		return err
 	}
-	is, err := seeRestored(ctx, config)
+	restored, err := observeRestored(ctx, config)
 	if err == nil {
-		err = o.refuseOwn(ctx, c, arg, src, is)
+		err = o.refuseOwn(ctx, c, arg, src, restored)
 	}
 	if err != nil {
 		return err
 	}
 
-	console.Printf(c.Stdout, "Cluster %x, compared with %s\n", is.Members.ClusterID, src.Name)
-	checks := was.Compare(is)
+	console.Printf(c.Stdout, "Cluster %x, compared with %s\n", restored.Members.ClusterID, src.Name)
+	checks := original.Compare(restored)
 	o.result.Snapshot = src.Name
 	o.result.Checks = checks
 	console.PrintChecks(c.Stdout, checks)
-	if was.Kubernetes && !o.isStep {
-		printRemaining(ctx, c, src, is, o.source.Etcd)
+	if original.Kubernetes && !o.isStep {
+		printRemaining(ctx, c, src, restored, o.source.Etcd)
 	}
 	return checks.Err()
 }
@@ -92,12 +92,12 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 // refuseOwn refuses a backup that was taken from the restored cluster itself. Once such a backup exists, "latest" no
 // longer names the backup that was restored. An explicit ID is allowed, because a cluster that etcdctl restored with
 // the old token can look like the old cluster.
-func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, arg string, src *source.Source, is *check.Cluster) error {
-	if src.Backup == nil || strings.HasPrefix(src.Backup.ID, arg) || is.Status == nil {
+func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, arg string, src *source.Source, restored *check.Cluster) error {
+	if src.Backup == nil || strings.HasPrefix(src.Backup.ID, arg) || restored.Status == nil {
 		return nil
 	}
 
-	own, err := src.Catalog.SameLife(ctx, src.Backup, is.Status)
+	own, err := src.Catalog.SameLife(ctx, src.Backup, restored.Status)
 	if err == nil && own {
 		return fail.WithHint(fail.Usagef("cannot check a restore against %s: that backup was taken from this cluster, and the cluster "+
 			"has not been restored since", src.Name),
@@ -108,7 +108,7 @@ func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, ar
 	return err
 }
 
-func seeRestored(ctx context.Context, config etcdclient.Config) (*check.Cluster, error) {
+func observeRestored(ctx context.Context, config etcdclient.Config) (*check.Cluster, error) {
 	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
 	defer m.Client.Close()
 

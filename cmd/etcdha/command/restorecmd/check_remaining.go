@@ -13,17 +13,17 @@ import (
 )
 
 // printRemaining prints the steps that are still needed in Kubernetes after a restore.
-func printRemaining(ctx context.Context, c *cmdline.Call, src *source.Source, is *check.Cluster, etcd option.Connection) {
+func printRemaining(ctx context.Context, c *cmdline.Call, src *source.Source, restored *check.Cluster, etcd option.Connection) {
 	w := c.Stdout
 	fmt.Fprint(w, "\nRemaining steps, if not already done:\n")
 	fmt.Fprintf(w, "- %s\n", apiservercmd.AfterRestore(ctx, c, etcd)) // console.Printf would escape the line breaks
 	fmt.Fprint(w, "- restart kube-controller-manager, kube-scheduler and the kubelets: "+
 		"their caches can be newer than the snapshot.\n  On each node:\n    systemctl restart kubelet\n")
 
-	if is.NodesErr != nil {
+	if restored.NodesErr != nil {
 		console.Printf(w, "- delete nodes that have not come back. Look for them with kubectl get nodes, "+
-			"because etcdha could not list the nodes: %v\n", is.NodesErr)
-	} else if lost := check.MissingNodes(is.Nodes, cmdline.Now(), option.Retype(c, src.Name)); lost != "" {
+			"because etcdha could not list the nodes: %v\n", restored.NodesErr)
+	} else if lost := check.MissingNodes(restored.Nodes, cmdline.Now(), option.Retype(c, src.Name)); lost != "" {
 		fmt.Fprintf(w, "- %s\n", lost) // several lines, in which node names are already quoted
 	}
 }

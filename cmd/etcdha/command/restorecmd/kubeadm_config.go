@@ -37,7 +37,7 @@ type kubeadmConfigOptions struct {
 	nodeOnly                  bool
 	encryption                option.Encryption
 	state                     option.State
-	look                      option.DB
+	db                        option.DB
 }
 
 func kubeadmConfigCommand() *cli.Command {
@@ -73,7 +73,7 @@ change restored objects. DIR is the data directory of a stopped member.`,
 			&cli.BoolFlag{Name: "node-only", Destination: &o.nodeOnly,
 				Usage: "do not read etcd data; the output is sufficient to create a kubeconfig on a control-plane node"},
 			o.encryption.Flag(),
-		}, o.state.Flags(), o.look.Flags()),
+		}, o.state.Flags(), o.db.Flags()),
 		Action: cmdline.UrgentAction(printKubeadmConfig, o),
 	}
 }
@@ -141,9 +141,9 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 	}
 
 	node.External = settings.ExternalEtcdHere(servers)
-	if here := node.External; here != nil && here.CertFile != settings.External.CertFile {
+	if local := node.External; local != nil && local.CertFile != settings.External.CertFile {
 		c.Log.Warn("the file named by etcd.external.certFile is missing on this host", "missing", settings.External.CertFile, "using",
-			here.CertFile)
+			local.CertFile)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 // cluster reads kubeadm's settings from the source that the user has named.
 func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*host.KubeadmCluster, error) {
 	switch {
-	case o.nodeOnly && (len(c.Args) > 0 || o.look.Now):
+	case o.nodeOnly && (len(c.Args) > 0 || o.db.Now):
 		return nil, fail.Usagef("--node-only does not read etcd data: omit FILE|ID|DIR and --now")
 	case o.nodeOnly:
 		return host.KubeadmWithoutCluster(ctx)
@@ -168,7 +168,7 @@ func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*h
 	if err := o.state.Check(c); err != nil {
 		return nil, err
 	}
-	in, err := o.look.Open(ctx, c, from, &o.state)
+	in, err := o.db.Open(ctx, c, from, &o.state)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*h
 // clusterInDir reads kubeadm's settings from a data directory. The directory's member provides the defaults for --name
 // and --peer-urls.
 func (o *kubeadmConfigOptions) clusterInDir(ctx context.Context, c *cmdline.Call, dir string) (cluster *host.KubeadmCluster, err error) {
-	if o.look.Now || o.state.Moment.IsGiven(c) || c.IsSet("before") {
+	if o.db.Now || o.state.Moment.IsGiven(c) || c.IsSet("before") {
 		return nil, fail.Usagef("--now, --at, --rev and --before cannot be used with a data directory")
 	}
 
@@ -243,7 +243,7 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 		keys = kubernetes.KeysIn(own)
 	}
 
-	prefix, err := o.look.Prefix.In(ctx, db)
+	prefix, err := o.db.Prefix.In(ctx, db)
 	if err != nil {
 		return nil, err
 	}

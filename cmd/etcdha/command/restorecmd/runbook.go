@@ -82,9 +82,9 @@ func writeRunbook(ctx context.Context, c *cmdline.Call, o *runbookOptions) error
 
 // writeStored prints the newest runbook that the daemon has stored. clusterErr says why the cluster does not answer,
 // and is returned if no runbook can be printed.
-func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost error) error {
-	if o.check || errors.Is(lost, fail.ErrUsage) || ctx.Err() != nil {
-		return lost
+func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, clusterErr error) error {
+	if o.check || errors.Is(clusterErr, fail.ErrUsage) || ctx.Err() != nil {
+		return clusterErr
 	}
 
 	stored, err := o.readStored(ctx, c)
@@ -92,16 +92,16 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost 
 		return fail.ReplaceHint(err, "the cluster is not responding; select its lineage with --cluster NAME/LINEAGE")
 	}
 	if err != nil {
-		return lost
+		return clusterErr
 	}
 	if len(o.source.Store.VerifyKeys.Value()) > 0 {
 		c.Log.Warn("the newest runbook in the store is not printed, because --verify-key requires a signature "+
 			"and runbooks are not signed: omit --verify-key to print the runbook",
 			"hint", "if the verify key comes from the configuration, use: --store URL --config "+os.DevNull)
-		return lost
+		return clusterErr
 	}
 
-	c.Log.Warn("the cluster is not responding: printing the newest runbook in the store", "error", lost)
+	c.Log.Warn("the cluster is not responding: printing the newest runbook in the store", "error", clusterErr)
 	_, err = console.DataWriter(c.Stdout).Write(stored)
 	return err
 }

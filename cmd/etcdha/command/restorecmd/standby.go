@@ -75,7 +75,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 			"to restore another revision, another time or another cluster, pass --store")
 	}
 
-	if err := store.Ping(ctx, c, standbyPatience); errors.Is(err, storage.ErrUnavailable) && fits {
+	if err := store.Ping(ctx, c, failoverStoreTimeout); errors.Is(err, storage.ErrUnavailable) && fits {
 		c.Log.Warn("the store is not responding: using the standby, which is at "+at, "error", err)
 		return alone, nil
 	}
@@ -139,4 +139,4 @@ func checkContinues(ctx context.Context, src *source.Source, standby *replay.Sta
 }
 
 // failoverStoreTimeout is how long a failover waits for a store, which may have been lost with the primary site.
-const standbyPatience = 10 * time.Second
+const failoverStoreTimeout = 10 * time.Second

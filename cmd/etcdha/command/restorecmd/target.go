@@ -41,20 +41,20 @@ func (o *restoreOptions) useTarget(ctx context.Context, c *cmdline.Call) error {
 	}
 
 	voters := slices.DeleteFunc(slices.Clone(target.Members), func(m membership.TargetMember) bool { return m.Learner })
-	here, err := o.memberHere(ctx, c, voters)
+	local, err := o.localMember(ctx, c, voters)
 	if err != nil {
 		return err
 	}
 
-	o.member.Name = here.Name
-	o.peerURLs = strings.Join(here.PeerURLs, ",")
+	o.member.Name = local.Name
+	o.peerURLs = strings.Join(local.PeerURLs, ",")
 	o.member.InitialCluster = initialCluster(voters)
 	o.joinLater = len(voters) < len(target.Members)
 	return nil
 }
 
 // localMember returns the voter selected by --name or, without that flag, the voter with a peer URL on this host.
-func (o *restoreOptions) memberHere(ctx context.Context, c *cmdline.Call, voters []membership.TargetMember) (membership.TargetMember, error) {
+func (o *restoreOptions) localMember(ctx context.Context, c *cmdline.Call, voters []membership.TargetMember) (membership.TargetMember, error) {
 	byName := c.IsTyped("name")
 	var own []string
 	if !byName {
@@ -212,14 +212,14 @@ func unlessTyped(c *cmdline.Call, flag string, values ...string) (s string) {
 // repeatElsewhere returns the flags to repeat on the other hosts. It omits the connection, which is specific to this
 // host, and --apiserver-stopped, because each host must check for a running apiserver itself.
 func (o *restoreOptions) repeatElsewhere(c *cmdline.Call) string {
-	here := []string{
+	local := []string{
 		"name", "initial-cluster", "initial-advertise-peer-urls", "target", "store", "spool-dir", "apiserver-stopped", "at", "rev",
 	}
 	for _, row := range option.ConnectionTable {
-		here = append(here, row.Name)
+		local = append(local, row.Name)
 	}
 
-	again := c.Repeat(slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return slices.Contains(here, flag) })...)
+	again := c.Repeat(slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return slices.Contains(local, flag) })...)
 	if o.kubernetes && !c.IsTyped("bump-revision") { // pin the bump, because a newer backup would change the computed value
 		again += fmt.Sprintf(" --bump-revision %d", o.member.BumpRevision)
 	}
