@@ -36,9 +36,15 @@ func newMachine(t *testing.T) *machine {
 	m.Service.Config = serviceConfig
 	t.Setenv("PATH", programsDir)
 	m.program("systemctl", systemctl)
-	m.program("journalctl", `tail -n 5 "/run/units/etcd.log"`)
+	m.program("journalctl", journalctl)
 	return m
 }
+
+// journalctl prints the end of etcd's log, as text or as JSON.
+const journalctl = `tail -n 5 /run/units/etcd.log | case "$*" in
+*'-o json'*) sed 's/["\\]/\\&/g; s/\t/\\t/g; s/.*/{"MESSAGE":"&"}/' ;;
+*) cat ;;
+esac`
 
 // Run serves a request in a new directory, as the remote side of --ssh does.
 func (m *machine) Run(ctx context.Context, r remote.Request) (string, error) {
