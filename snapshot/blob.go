@@ -18,8 +18,8 @@ const (
 	fieldBlob      = 3
 )
 
-// decodeInPlace is a call option that decodes a snapshot stream into [blob] values without copying. The generated code
-// copies the data twice, which takes a third of the client's processor time.
+// decodeInPlace is a call option that decodes a snapshot stream into [blob] values without copying. The generated protobuf code
+// would copy the data twice, and those copies take a third of the client's processor time.
 var decodeInPlace = grpc.ForceCodecV2(blobCodec{encoding.GetCodecV2(proto.Name)})
 
 // blob is a decoded SnapshotResponse whose data is still in gRPC's receive buffers.

@@ -55,13 +55,14 @@ type Catalog struct {
 	// listed, compared with their manifest, and copied.
 	Identities *seal.Identities
 
-	// CacheDir is a private, temporary directory for decoded snapshots, or "" for no cache. If there is ample disk
-	// space, Fetch caches each compressed or encrypted snapshot there in plain form. Later calls read the cached file
-	// instead of the store. The caller removes the directory.
+	// CacheDir is a private, temporary directory for decoded snapshots, or "" for no cache. If there is ample disk space, Fetch
+	// keeps a decompressed and decrypted copy of each snapshot that it has to decode. Later calls read the cached file instead of
+	// the store. The caller removes the directory.
 	CacheDir string
 
-	// Connect connects to the live cluster. Methods that are given only the cluster's status use it to compare keys. If
-	// Connect is nil, they compare only raft counters and revisions, and cannot distinguish a cluster from its clone.
+	// Connect connects to the live cluster. Methods that are given only the cluster's status call Connect to compare the cluster's
+	// etcd keys with a backup. If Connect is nil, these methods compare only raft counters and revisions, and cannot distinguish a
+	// cluster from its clone.
 	Connect func(context.Context) (*Cluster, error)
 
 	// MayAct is an optional hook that can cancel a save into this catalog or a copy from it. It is called right before
@@ -245,8 +246,8 @@ func (c *Catalog) readManifests(ctx context.Context, listed []Listing) ([]*Backu
 	return backups, slices.DeleteFunc(problems, func(p Problem) bool { return p.Err == nil }), nil
 }
 
-// unavailableError returns the first error among problems that is [storage.ErrUnavailable], or nil. It detects a store
-// that lists objects but does not return them.
+// unavailableError returns the first error among problems that is [storage.ErrUnavailable], or nil. Such an error can mean that
+// the store lists its objects but cannot deliver their content.
 //
 // A listing should fail with this error only if no backup was readable. A single object may be unreadable because of a
 // missing permission or a bad disk, and must not hide the other backups.
@@ -304,8 +305,8 @@ func (c *Catalog) readSmall(ctx context.Context, key string) ([]byte, error) {
 	return data, err
 }
 
-// recordReader supplies the bytes of a record or a manifest to Put. It implements [storage.Lasting], because another
-// etcdha instance may already rely on the object when the writer gives up waiting for the Put.
+// recordReader supplies the bytes of a record or a manifest to Put. It implements [storage.Lasting], so that the store keeps the
+// object even if the writer has given up waiting for the Put. Another etcdha instance may already rely on the object by then.
 type recordReader struct{ *bytes.Reader }
 
 func newRecordReader(data []byte) recordReader { return recordReader{bytes.NewReader(data)} }

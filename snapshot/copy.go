@@ -25,10 +25,9 @@ type Copied struct {
 	Damaged error
 }
 
-// Copy copies a backup into another store, byte for byte, under the same keys. It
-// compares the data with the manifest before the new object is complete, and reads the
-// object back before it writes the manifest. After an interruption, the next Copy
-// continues.
+// Copy copies a backup into another store, byte for byte, under the same object keys. It compares the data with the manifest
+// before the new object is complete, and reads the object back before it writes the manifest. After an interruption, the next
+// Copy continues.
 //
 // If the other store has a backup with the same id and snapshot, Copy adds only missing
 // reports and holds. It skips damaged records and copies the rest.
@@ -44,7 +43,7 @@ func (c *Catalog) CopyWith(ctx context.Context, b *Backup, to storage.Store, o C
 	exists := false
 	reread, manifest, err := c.readManifest(ctx, b.prefix)
 	if err == nil {
-		// Check the data against the manifest that was just read, because the destination gets that manifest.
+		// Use the manifest that was just read from now on. The destination gets that manifest, so the copied data must match it.
 		b = &Backup{Manifest: reread, prefix: b.prefix, reports: b.reports, holds: b.holds}
 		exists, err = c.existsIn(ctx, b, target, o)
 	}
@@ -196,7 +195,7 @@ func (c *Catalog) copyManifest(ctx context.Context, b *Backup, to *Catalog, mani
 		return err
 	}
 
-	// Verify the signature again, because it was read a second time and these bytes are copied.
+	// Verify the signature again. It was read anew for the copy, so it may differ from the signature that was verified earlier.
 	if len(c.VerifyKeys) > 0 {
 		if err := checkSignature(c.VerifyKeys, manifest, signature); err != nil {
 			return err
@@ -206,9 +205,9 @@ func (c *Catalog) copyManifest(ctx context.Context, b *Backup, to *Catalog, mani
 	return to.putManifest(ctx, b, manifest, signature)
 }
 
-// checkNotSwept checks that the backup's data still exists after its manifest was written. If a concurrent prune has
-// removed the data as a leftover, checkNotSwept deletes the manifest. The prune makes the matching check, so at least
-// one side detects the race; see [Catalog.removeUncommitted].
+// checkNotSwept checks that the backup's data still exists after its manifest was written. If a concurrent prune has removed the
+// data as a leftover, checkNotSwept deletes the manifest. The prune, in turn, looks for a new manifest after it has deleted the
+// data. At least one of the two therefore detects the race; see [Catalog.removeUncommitted].
 func (c *Catalog) checkNotSwept(ctx context.Context, b *Backup) error {
 	key := path.Join(b.prefix, b.Stored.Name)
 	if store, ok := c.Store.(storage.Ranger); ok && store.ReadRange(ctx, key, make([]byte, 1), 0) == nil {

@@ -52,7 +52,7 @@ func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, man
 	m := *b.Manifest
 	m.Encryption = &Encryption{Format: encryptionFormat, Recipients: o.Recipients.Fingerprints()}
 	m.Files = nil
-	m.Installation = nil // it is encrypted to the old recovery key
+	m.Installation = nil // the installation archive is still encrypted to the old recovery key
 	copied := &Backup{Manifest: &m, prefix: b.prefix}
 
 	if err := c.encryptData(ctx, b, to, copied, o.Recipients); err != nil {
@@ -189,7 +189,8 @@ func (c *Catalog) encryptFiles(ctx context.Context, b *Backup, to *Catalog, copi
 	return to.putAndCheck(ctx, path.Join(copied.prefix, filesName), sealed)
 }
 
-// discard tries to delete the encrypted objects of a failed copy. If they remain, they block the next copy for a day.
+// discard tries to delete the encrypted objects of a failed copy. Objects that remain block the next copy until a prune removes
+// them, at least a day later.
 func (c *Catalog) discard(ctx context.Context, copied *Backup) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
 	defer cancel()

@@ -43,9 +43,9 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 	}), nil
 }
 
-// majority returns the ids of a majority of voters with identical data, or nil if there is no such majority. It queries
-// all voters one at a time, even voters that are not among the endpoints. Their current hashes are comparable, because
-// etcd accepts no writes during a CORRUPT alarm.
+// majority returns the ids of a majority of voters with identical data, or nil if there is no such majority. It queries all
+// voters one at a time, even voters that are not among the endpoints. etcd accepts no writes during a CORRUPT alarm, so hashes
+// that are taken at different times are comparable.
 func (c *Cluster) majority(ctx context.Context) []uint64 {
 	type content struct {
 		hash                uint32

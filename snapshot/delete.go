@@ -42,8 +42,10 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 	return p, nil
 }
 
-// releaseMisdated marks b for removal if the plan keeps it only because it is dated in the future. An undamaged,
-// correctly dated backup must be able to replace b, because this host's clock may be the wrong clock.
+// releaseMisdated marks b for removal if the plan keeps b only because it is dated in the future.
+//
+// The date of b may be right and this host's clock wrong, in which case b is really the newest backup. The removal therefore
+// requires another undamaged backup that is not dated in the future and has at least the revision of b.
 func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Time) error {
 	i := slices.IndexFunc(p.Decisions, func(d PruneDecision) bool { return d.Backup.ID == b.ID })
 	lock, err := p.catalog.Locked(ctx, b)
@@ -55,8 +57,8 @@ func (p *PrunePlan) releaseMisdated(ctx context.Context, b *Backup, now time.Tim
 	}
 
 	others := *p.catalog
-	// Search other lineages only if b is far in the future. Otherwise b may belong to the newest lineage, even if
-	// earlier lineages have higher revisions.
+	// Search other lineages for a replacement only if b is dated far in the future. If b is only slightly ahead, it may belong to
+	// the newest lineage. A backup of an earlier lineage cannot replace b then, even if it has a higher revision.
 	if others.IsFarFuture(b.Started) {
 		others.Lineage = ""
 	}

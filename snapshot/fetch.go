@@ -70,7 +70,7 @@ func (c *Catalog) decode(ctx context.Context, b *Backup, stored io.Reader, w io.
 		return fmt.Errorf("fetch backup %s: %w", b.ID, copyErr)
 	}
 
-	// Check the stored bytes even if no identity matched, because a damaged header also looks like a wrong key.
+	// Check the stored bytes even if no identity could decrypt them. A damaged header causes the same error as a wrong key.
 	sum, err := opened.Sum()
 	if err != nil {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, err)

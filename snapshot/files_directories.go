@@ -69,8 +69,8 @@ func readDirectory(dir string) (HostDirectory, error) {
 	}, nil
 }
 
-// siblingLink returns the target's name if dir is a symbolic link to a sibling directory, and "" otherwise. Other links
-// are treated as directories, because they may point to a disk that a new host lacks.
+// siblingLink returns the target's name if dir is a symbolic link to a sibling directory, and "" otherwise. A link to any other
+// place is archived as an ordinary directory, because its target may be on a disk that a new host lacks.
 func siblingLink(dir string, target fs.FileInfo) string {
 	link, err := os.Readlink(dir)
 	if err != nil {

@@ -14,14 +14,16 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// The installation archive holds the configuration and secrets of the daemon that took the backup. It is encrypted
-// separately from the host files, because only one recipient may read it. The archive is embedded in the manifest. As a
-// result, the signature covers it, earlier etcdha versions copy it, and it needs no extra request.
+// The installation archive holds the configuration and secrets of the daemon that took the backup. It is encrypted separately
+// from the host files, because only one recipient may read it. The archive is embedded in the manifest. The manifest's signature
+// therefore covers the archive, and earlier etcdha versions copy it along with the manifest. Storing the archive needs no extra
+// request.
 
 // maxInstallation is the size limit of the installation archive, in bytes. It is large enough for a CA bundle.
 const maxInstallation = 512 << 10
 
-// SealInstallation archives and encrypts files for [SaveOptions.Installation]. files maps relative paths to contents.
+// SealInstallation archives and encrypts files for [SaveOptions.Installation]. The map holds the content of each file, keyed by
+// relative path.
 func SealInstallation(ctx context.Context, files map[string][]byte, to *seal.Recipients) ([]byte, error) {
 	if to == nil {
 		return nil, fail.Usagef("cannot save the configuration without a recipient (public key) to encrypt it to")

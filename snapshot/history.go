@@ -107,8 +107,8 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 const liveHistoryHint = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. " +
 	"Leave the cluster running. Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
 
-// ResolveTime finds the first backup that started at or after the given time. If this backup's history lacks that
-// moment, so do all other backups. See [Catalog.Resolve] for the live parameter.
+// ResolveTime finds the first backup that started at or after the given time. No other backup needs to be tried: earlier backups
+// end before that time, and later backups reach no further back. See [Catalog.Resolve] for the live parameter.
 func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(context.Context) *pb.StatusResponse) (*Backup, error) {
 	backups, _, err := c.Line(ctx, live)
 	if err != nil {
@@ -130,8 +130,8 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s", liveHistoryHint, newest.ID)
 }
 
-// ResolveSince returns the smallest set of backups that covers the available history since the given time, oldest
-// first. The history may have holes. The set is empty if no backup was taken in that period. ResolveSince also returns
+// ResolveSince returns the smallest set of backups that covers the available history since the given time, oldest first. Some
+// revisions of that period may be in no backup. The set is empty if no backup was taken in that period. ResolveSince also returns
 // the period's unreadable backups. See [Catalog.Resolve] for the live parameter.
 func (c *Catalog) ResolveSince(ctx context.Context, since time.Time, live func(context.Context) *pb.StatusResponse) ([]*Backup, []Problem, error) {
 	backups, problems, err := c.Line(ctx, live)
@@ -151,7 +151,7 @@ func (c *Catalog) ResolveSince(ctx context.Context, since time.Time, live func(c
 // minimalCover returns the smallest subset of the backups that still contains all their changes. The input must be
 // sorted by time. A backup contains the state at its first revision and the changes after that revision.
 func minimalCover(all []*Backup) (chosen []*Backup) {
-	known := int64(0) // the last revision of the chosen backups
+	known := int64(0) // the highest revision that the backups chosen so far contain
 	for i := 0; i < len(all); i++ {
 		known = max(known, all[i].Period().First)
 		for i+1 < len(all) && all[i+1].Period().First <= known {

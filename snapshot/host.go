@@ -28,8 +28,8 @@ const (
 	FromStream From = "stream"
 )
 
-// minHostCopy is the minimum db size for a file copy, in bytes. A member sends a much smaller db all at once, which
-// leaves no time to copy the file; see [pausedSnapshot].
+// minHostCopy is the minimum db size for a file copy, in bytes. The file is copied while the member's snapshot stream is paused.
+// A much smaller db fits into the stream's buffers, so its stream cannot be paused; see [pausedSnapshot].
 const minHostCopy = 16 << 20
 
 // Host configures how a save copies the db file of a member on this host. It can be reused for many saves.

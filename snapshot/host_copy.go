@@ -18,16 +18,21 @@ import (
 // that the member would have streamed, except in free pages.
 type hostCopy struct {
 	streamSummary
-	file  *dbcopy.File // nil until the size is known
-	proof []byte       // the db bytes after headSize, received from the member after the copy
+
+	// file writes the copy to the spool and hashes it. It is nil until the size of the db is known.
+	file *dbcopy.File
+
+	// proof holds the bytes that the member streamed after the file was copied. They start at offset headSize of the db.
+	// [hostCopy.compare] checks the copy against them.
+	proof []byte
 
 	checksum io.Writer // see [save.startChecksum]
 }
 
 const (
-	// headSize is the number of leading bytes that come from the stream instead of the db file. It covers the two meta
-	// pages at the largest page size. The member generates these pages for each snapshot, while the file's meta pages
-	// belong to newer transactions.
+	// headSize is the number of leading bytes that come from the stream instead of the db file. It covers bbolt's two meta pages at
+	// the largest page size. The member generates the meta pages for each snapshot. The meta pages in the db file cannot be used,
+	// because they belong to newer transactions.
 	headSize = 2 * 64 << 10
 
 	// copyStall is how long a file copy may make no progress. It is shorter than a stream's stall timeout, because
@@ -51,7 +56,7 @@ const (
 // fill copies the member's db file to the spool while a paused snapshot keeps the pages unchanged. The copy is valid
 // only if it passes verification and [hostCopy.compare]. The caller must call [hostCopy.stop].
 func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time.Duration, progress func(done, total int64)) error {
-	hashCtx := ctx // hashing continues after the snapshot is released
+	hashCtx := ctx // not limited by pauseLimit, because hashing continues after the stream is closed
 	ctx, cancel := context.WithTimeoutCause(ctx, pauseLimit, errCopyTimeout)
 	defer cancel()
 	ctx, giveUp := context.WithCancelCause(ctx)
@@ -91,7 +96,8 @@ func (c *hostCopy) fill(ctx context.Context, m *Member, spool *Spool, stall time
 		return spool.explain(err)
 	}
 
-	// Prove that the transaction stayed open during the copy, by reading more than the member can have sent while paused.
+	// Prove that the snapshot's transaction stayed open during the copy. The member ends the transaction when it has sent the last
+	// byte, and it can send fewer than maxUnread bytes during the pause. If that many bytes still arrive, it had not finished.
 	c.proof = make([]byte, maxUnread)
 	if _, err := io.ReadFull(paused, c.proof); err != nil {
 		return streamError(ctx, m, err)
@@ -106,8 +112,8 @@ func (c *hostCopy) stop() {
 	}
 }
 
-// copyDBFile writes head and the rest of the db file to w. The file must be opened after the snapshot has started,
-// because a defragmentation may replace it until then.
+// copyDBFile writes head and the rest of the db file to w. The file must be opened after the snapshot has started, because a
+// defragmentation could otherwise replace the file in between.
 func copyDBFile(ctx context.Context, w io.Writer, name string, head []byte, size int64, progress func(done, total int64)) error {
 	db, err := os.Open(name)
 	if err != nil {

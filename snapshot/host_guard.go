@@ -17,8 +17,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// pauseLimit is how long a file copy may keep a member's snapshot transaction open. The transaction blocks a
-// defragmentation or a growth of the db's memory map, and either of these in turn blocks all writers.
+// pauseLimit is how long a file copy may keep a member's snapshot transaction open. etcd cannot defragment the db or grow its
+// memory map while the transaction is open. While etcd waits to do either, all writes are blocked.
 const pauseLimit = 30 * time.Second
 
 // guardedConn is the file descriptor on which the guard process inherits the connection.
@@ -93,8 +93,8 @@ func startGuard(ctx context.Context, guard []string, conn *net.TCPConn) error {
 	return nil
 }
 
-// duplicate returns a second file descriptor for the connection. It avoids conn.File, which would make reads on the
-// connection block a thread, and Close wait for those reads.
+// duplicate returns a second file descriptor for the connection. It avoids conn.File, which would put the connection into
+// blocking mode. Each read would then block a thread, and Close would wait for the read.
 func duplicate(conn *net.TCPConn) (*os.File, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {

@@ -20,9 +20,10 @@ import (
 // checkOwnsFiles checks that the files belong to the member that client is connected to. The ids in the files do not
 // prove this: a cloned machine has the same ids, and so does a second cluster restored from the same snapshot.
 //
-// The check sends a request with a random number and looks for the number in the WAL. The request lists the alarms, as
-// `etcdctl endpoint health` does. Every member logs this request and ignores its member id, which carries the number.
-// This works wherever the files are readable: in containers, as an unprivileged user, and over any network.
+// The check sends a request with a random number and looks for the number in the WAL. The request lists the alarms, as `etcdctl
+// endpoint health` does. The number travels in the request's MemberID field, which etcd ignores. Every member of the cluster
+// writes the request to its WAL. The check works wherever the files are readable: in containers, as an unprivileged user, and
+// over any network.
 func (m *Member) checkOwnsFiles(ctx context.Context, client *clientv3.Client, files datadir.Files) error {
 	ctx, cancel := m.withTimeout(ctx)
 	defer cancel()

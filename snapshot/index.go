@@ -49,12 +49,12 @@ func listingsOf(all []*entry) []Listing {
 	return listed
 }
 
-// readNewest reads manifests from newest to oldest, until the callback enough returns true. The callback receives the
-// backups in groups. Each group is older than the previous group, and is sorted oldest first. Backups from the same
-// second share a group, because their ids do not show their order.
+// readNewest reads manifests from newest to oldest, until the callback returns true. The callback receives the backups in groups.
+// Each group is older than the previous group, and is sorted oldest first. Backups from the same second share a group, because
+// their ids do not show their order.
 //
-// The first group has one backup, which is usually sufficient. The size then doubles, so that a long search takes few
-// round trips.
+// The first group has one backup, which is usually sufficient. Each further group is twice as large, so that a long search takes
+// few round trips.
 func (c *Catalog) readNewest(ctx context.Context, listed []Listing, enough func([]*Backup) (bool, error)) ([]Problem, error) {
 	listed = slices.SortedStableFunc(slices.Values(listed), func(a, b Listing) int { return b.began().Compare(a.began()) })
 

@@ -43,8 +43,8 @@ func (c *Catalog) JobRecords(ctx context.Context, job string) ([]JobRecord, erro
 	return all, nil
 }
 
-// JobName returns the name under which the cluster records a job. If several clusters share a cluster name, the lineage
-// is appended. Their records for the same scheduled time would otherwise collide.
+// JobName returns the name under which the cluster records a job. If several clusters share a cluster name, the lineage is
+// appended. Without the lineage, two clusters that run the job at the same scheduled time would write the same record.
 func (o *Ownership) JobName(job string) string {
 	if o.SharedSince.IsZero() {
 		return job

@@ -66,9 +66,9 @@ func (c *Catalog) leftovers(ctx context.Context, all []*entry, lineage string, n
 
 // isUnwritable reports whether err means that the store is full or read-only.
 //
-// A directory store must write a file to read its clock. A prune has to work on a full disk too, so it falls back to
-// the local clock. If the local clock is a day ahead, the worst outcome is that a running upload loses its data and
-// fails.
+// A directory store must write a file to read its clock, which fails on a full disk. A prune has to work there too, so it falls
+// back to the local clock. If the local clock is a day ahead, the prune may mistake a running upload for a leftover and delete
+// its data. At worst, that upload fails.
 func isUnwritable(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
 }

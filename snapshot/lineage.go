@@ -21,9 +21,9 @@ func newLineage(clusterID uint64, random io.Reader) (string, error) {
 	return fmt.Sprintf("%x-%s", clusterID, suffix), err
 }
 
-// chooseLineage returns the lineage to restore from, or "" to use the newest trusted backup of any lineage. It prefers
-// the live cluster's lineage. Otherwise it takes the newest lineage, and fails if other lineages compete with it. A
-// lineage whose ordinary backups are all suspicious is skipped in favor of its predecessor.
+// chooseLineage returns the lineage to restore from, or "" to use the newest trusted backup of any lineage. It prefers the live
+// cluster's lineage. Otherwise it takes the newest lineage, and fails if another cluster with the same name may still be saving
+// backups. A lineage whose ordinary backups are all suspicious is skipped in favor of its predecessor.
 func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func(context.Context) *pb.StatusResponse) (string, error) {
 	if !slices.ContainsFunc(listed, func(l Listing) bool { return l.Lineage != listed[0].Lineage }) {
 		return "", nil
@@ -42,7 +42,8 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 		if err != nil {
 			return "", err
 		}
-		// If the connection has failed, ignore the live cluster. Its raft counters alone could match a clone's lineage.
+		// If the connection has failed, ignore the live cluster's status. Without a connection, etcd keys cannot be compared, and the
+		// raft counters alone could select the lineage of a clone.
 		if c.Connect != nil && w.member == nil {
 			return c.chooseLineage(ctx, listed, nil)
 		}
@@ -98,8 +99,8 @@ func (e *LineagesError) Error() string {
 	return fmt.Sprintf("the store holds several lineages (separate histories) of cluster %s: %s", e.Cluster, strings.Join(lines, ", "))
 }
 
-// recentBackups reads the backups with the given cluster id, back to the newest trusted, ordinary backup. It returns
-// them oldest first, whatever their kind.
+// recentBackups reads the backups with the given cluster id, starting with the newest. It stops at the first trusted, ordinary
+// backup. It returns the backups that it has read, of any kind, oldest first.
 func (c *Catalog) recentBackups(ctx context.Context, listed []Listing, clusterID uint64) ([]*Backup, []Problem, error) {
 	own := slices.DeleteFunc(slices.Clone(listed), func(l Listing) bool { return !strings.HasPrefix(l.Lineage, fmt.Sprintf("%x-", clusterID)) })
 	own = slices.DeleteFunc(own, c.overtaken(own))
@@ -119,9 +120,10 @@ func (c *Catalog) recentBackups(ctx context.Context, listed []Listing, clusterID
 // id. The cluster therefore continues the newest trusted backup only if its raft log is not behind that backup. Older
 // lineages with the same id are not considered.
 //
-// After a data loss, the newest backups are suspicious. The trusted lineage still takes precedence, so a cluster whose
-// data returns also returns to its lineage. However, an emptied cluster eventually outgrows the old revision. Once a
-// suspicious backup has reached half of the trusted revision, only [Catalog.Accept] can make the cluster trusted again.
+// After a data loss, the newest backups are suspicious. If the cluster gets its data back, it continues the trusted lineage
+// again. However, a cluster that started over empty also reaches the old revision eventually, and would look as if its data were
+// back. The trusted lineage is therefore ruled out once a suspicious backup has reached half of the trusted revision. From then
+// on, only [Catalog.Accept] can make the cluster trusted again.
 //
 // Emergency backups are ignored, because the surviving member may have been behind.
 func continuedLineage(recent []*Backup, s *pb.StatusResponse) string {

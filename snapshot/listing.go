@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Backups are listed directory by directory in order to skip the change log. A capture deletes 115,000 log objects a
-// day. A versioned bucket keeps a delete marker for each object, and a recursive listing would scan all these markers.
+// Backups are listed directory by directory in order to skip the change log. The capture of changes deletes 115,000 objects of
+// that log a day. A versioned bucket keeps a delete marker for each object, and a recursive listing would scan all these markers.
 
 // maxDirs is the largest number of subdirectories that are listed one by one. A directory with more entries gets one
 // recursive listing. This limits the number of requests in a bucket shared with other programs.
@@ -61,9 +61,9 @@ type strayFilter struct {
 
 // isStray reports whether an object belongs to another program.
 //
-// In the reports and holds directories, a name may start with a time but lack a record's suffix. If it extends the name
-// of an existing record, the file is a stray copy made by an editor or a sync tool. Otherwise it is a renamed record,
-// which verification must see.
+// In the reports and holds directories, a file name may start with a time, like a record's name, but lack a record's suffix. If
+// the name starts with the name of an existing record, the file is a stray copy made by an editor or a sync tool. Otherwise the
+// file is a renamed record. It does not count as stray, so that verification can report it.
 func (f *strayFilter) isStray(key string) bool {
 	if !isEtcdhaKey(strings.Split(key, "/")) {
 		return false // callers need to count unrelated objects; see [maxForeign]

@@ -33,15 +33,15 @@ type liveResult struct {
 	detail  string
 }
 
-// compareLive compares the snapshot's HashKV with the HashKV of m at the same revision. The snapshot is hashed with the
-// compact revision that m reports.
+// compareLive compares the snapshot's HashKV with the HashKV of m at the same revision. The hash depends on the compact revision,
+// so the snapshot is hashed with the compact revision that m reports.
 func compareLive(ctx context.Context, m *Member, db *dbfile.File, report *dbfile.Report) liveResult {
 	revision := report.CurrentRevision()
 	resp, err := m.hashKV(ctx, revision, hashTimeout)
 	// A member reports a compact revision of -1 before its first compaction.
 	if err == nil && max(resp.CompactRevision, 0) < report.CompactRevision && m.Status.Header.Revision == revision {
-		// The response came from etcd's cache of compaction hashes. Revision 0 bypasses the cache and returns the hash
-		// at the newest revision.
+		// The member reports an older compact revision than the snapshot has, so the response came from etcd's cache of earlier hashes.
+		// Ask again with revision 0, which bypasses the cache and returns the hash at the newest revision.
 		resp, err = m.hashKV(ctx, 0, hashTimeout)
 		if err == nil && hashedRevision(resp) != revision {
 			return liveResult{NotComparable, fmt.Sprintf("%s has advanced to revision %d", m, hashedRevision(resp))}
@@ -70,8 +70,8 @@ func compareLive(ctx context.Context, m *Member, db *dbfile.File, report *dbfile
 	return liveResult{Match, fmt.Sprintf("HashKV %08x at revision %d, same on %s", want, revision, m)}
 }
 
-// hashedRevision returns the revision at which the hash was computed. etcd 3.5 does not report it, so the header's
-// revision is the fallback. etcd reads the header's revision after hashing, so it may be higher.
+// hashedRevision returns the revision at which the hash was computed. etcd 3.5 does not report it, so the header's revision is
+// the fallback. etcd reads the header's revision after hashing, so the fallback may be too high.
 func hashedRevision(resp *pb.HashKVResponse) int64 {
 	if resp.HashRevision == 0 {
 		return resp.GetHeader().GetRevision()
@@ -89,8 +89,9 @@ func describeHashError(m *Member, revision int64, err error) string {
 	return etcdclient.Explain(m.Endpoint, err).Error()
 }
 
-// Live compares a snapshot with the member that streamed it, whose id is source. If source is 0 (unknown), it uses the
-// first endpoint. If all is true, it compares the snapshot with every member, one at a time and the leader last.
+// Live compares a snapshot with the member that streamed it. The parameter named source is the id of that member. If the id is 0
+// (unknown), Live uses the first endpoint. If the parameter named all is true, Live compares the snapshot with every member, one
+// at a time and the leader last.
 func (c *Cluster) Live(ctx context.Context, db *dbfile.File, report *dbfile.Report, source uint64, all bool, now func() time.Time) Checks {
 	var checks Checks
 	if all || source != 0 && c.Member(source) == nil {

@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Marks is a sample of a cluster's most recently created keys, which serves as a fingerprint of its history. If a
-// cluster has a different key that was created in the sampled revisions, its history differs. Unlike a HashKV, marks
+// Marks is a sample of a cluster's most recently created keys, which serves as a fingerprint of its history. A cluster has
+// another history if it has a key that was created in the sampled revisions but is not in the sample. Unlike a HashKV, marks
 // remain comparable after a compaction, because a key keeps its creation revision.
 type Marks struct {
 	Of    string `json:"of"`    // the sampled key range: "leases", "masterleases" or "all"
@@ -24,7 +24,8 @@ type Marks struct {
 	// the creation revision and 4 bits of the key's hash, which is too little to confirm a guessed key name.
 	Created string `json:"created"`
 
-	// Modified is the sum of the sampled keys' modification revisions. It is comparable until revision Last is compacted.
+	// Modified is the sum of the sampled keys' modification revisions. It can be compared with a live cluster until that cluster has
+	// compacted revision Last.
 	Modified int64 `json:"modified,omitempty"`
 }
 
@@ -37,8 +38,8 @@ const (
 
 	marksOfAll = "all"
 
-	// maxMarkedSize is the largest db, in bytes, for which all keys are sampled. The member reads the whole key range
-	// into memory.
+	// maxMarkedSize is the largest db, in bytes, for which all keys are sampled. The limit is needed because the member reads the
+	// whole key range into memory.
 	maxMarkedSize = 16 << 20
 
 	maxMarks = 16
@@ -93,7 +94,7 @@ func (m *Member) marks(ctx context.Context) (all []Marks) {
 		}
 
 		marks := Marks{Of: of, Last: found.Header.Revision, Created: strings.Join(created, " ")}
-		if found.More { // exclude the oldest revision, whose keys may be incomplete
+		if found.More { // leave out the oldest revision, because the query's limit may have cut off some of its keys
 			marks.First = found.Kvs[len(found.Kvs)-1].CreateRevision + 1
 		}
 		marks.Modified = marks.sumModified(found.Kvs)
@@ -128,7 +129,8 @@ func (m *Manifest) Follows(earlier *Manifest) bool {
 	return true
 }
 
-// contradict reports whether m has a key that was created in the revision range of the earlier sample, but is missing from it.
+// contradict reports whether m has a key that was created in the revision range of the earlier sample, but is missing from that
+// sample.
 func (m Marks) contradict(earlier Marks) bool {
 	if m.Of != earlier.Of {
 		return false
@@ -147,7 +149,7 @@ func (m Marks) contradict(earlier Marks) bool {
 
 // markComparison is the result of comparing a live member's keys with a backup's [Marks].
 type markComparison struct {
-	// shared is the number of sampled live keys that the backup also has. foreign is the number that it lacks.
+	// shared counts the sampled live keys that the backup also has. foreign counts the sampled live keys that the backup lacks.
 	shared, foreign int
 
 	ranges          int  // the number of key ranges that were queried successfully

@@ -80,8 +80,8 @@ type Cluster struct {
 	log     *slog.Logger
 }
 
-// Newest returns the member with the highest raft index. Pass its status to [Catalog.SameLife], because a lagging
-// member would seem to belong to another lineage.
+// Newest returns the member with the highest raft index. Use this member's status for [Catalog.SameLife]. With the status of a
+// lagging member, the cluster would seem to belong to another lineage.
 func (c *Cluster) Newest() *Member {
 	return slices.MaxFunc(c.Members, func(a, b *Member) int { return cmp.Compare(a.Status.RaftIndex, b.Status.RaftIndex) })
 }
@@ -374,9 +374,9 @@ func rank(m *Member) int {
 	return rank
 }
 
-// checkCurrent returns why the member cannot be the source of a backup, or "". It sends a linearizable read, which
-// makes the member catch up with the leader. The member must then have applied at least committed, a commit index that
-// the caller read earlier.
+// checkCurrent returns why the member cannot be the source of a backup, or "". It sends a linearizable read, which makes the
+// member catch up with the leader. The member's applied index must then have reached the given commit index, which the caller
+// read earlier.
 func (m *Member) checkCurrent(ctx context.Context, committed uint64) string {
 	switch {
 	case m.Status.IsLearner:
@@ -388,7 +388,7 @@ func (m *Member) checkCurrent(ctx context.Context, committed uint64) string {
 	readCtx, cancel := m.withTimeout(ctx)
 	defer cancel()
 	_, err := m.client.Get(readCtx, "\x00", clientv3.WithCountOnly())
-	if err != nil && !strings.Contains(err.Error(), "permission denied") { // etcd checks permissions after it has caught up
+	if err != nil && !strings.Contains(err.Error(), "permission denied") { // etcd catches up before it checks permissions
 		return "is cut off from its leader: " + etcdclient.Explain(m.Endpoint, err).Error()
 	}
 

@@ -8,8 +8,8 @@ import (
 	"github.com/etcdha/etcdha/internal/duration"
 )
 
-// A backup is dated in the future if the clock of either its writer or its reader is wrong. Revisions, not dates,
-// therefore decide whether such a backup is the newest.
+// A backup is dated in the future if the clock of either its writer or its reader is wrong. etcdha cannot tell which clock is
+// wrong, so it compares revisions instead of dates to decide whether such a backup is the newest.
 
 const (
 	// usualSkew is an upper bound on the skew between clocks synchronized by NTP. A save warns about a larger skew.
@@ -52,9 +52,9 @@ func (c *Catalog) overtaken(listed []Listing) func(Listing) bool {
 
 // splitMisdated separates out the backups that look newest only because they are dated in the future.
 //
-// Within a lineage, revisions decide; see [Catalog.overtaken]. Revisions are not comparable across lineages, so any
-// far-future backup outside the given lineage is misdated. If lineage is "", it defaults to the lineage of the newest
-// backup that is not far in the future.
+// Within a lineage, the revisions show whether such a backup is really the newest; see [Catalog.overtaken]. Revisions are not
+// comparable across lineages. Outside the given lineage, every backup that is dated far in the future therefore counts as
+// misdated. If lineage is "", it defaults to the lineage of the newest backup that is not far in the future.
 func (c *Catalog) splitMisdated(listed []Listing, lineage string) (dated, misdated []Listing) {
 	isFar := func(l Listing) bool { return c.IsFarFuture(l.began()) }
 	near := slices.DeleteFunc(slices.Clone(listed), isFar)

@@ -9,18 +9,22 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
-// A cluster has moved between two backups if they have members in common and none of these members has kept its client
-// address. A cloned machine that saves while the original is off also looks like a move. A prune therefore keeps the
-// last backup before a move, and a restore mentions that backup.
+// A cluster has moved between two backups if the backups have members in common, and none of these members has kept its client
+// address.
+//
+// The addresses also change if a cloned machine saves while the original machine is off. In that case, the last backup before the
+// move is the newest backup of the original, which may hold the production data. etcdha cannot tell the two cases apart. A prune
+// therefore keeps the last backup before every move, and a restore mentions that backup.
 
-// originalGracePeriod is how long a machine that has stopped saving backups may still be the production machine.
+// originalGracePeriod is how long etcdha assumes that a machine that has stopped saving backups may still be the production
+// machine, and the machine that saves now only its clone.
 const originalGracePeriod = 30 * 24 * time.Hour
 
 // placement says whether two backups come from the same machines, judging by the members' addresses.
 type placement int
 
 const (
-	unknownPlace placement = iota // the backups have no member with known addresses in common, as after a restore
+	unknownPlace placement = iota // no member has recorded addresses in both backups, as after a restore
 	samePlace
 	otherPlace // the cluster has moved
 )
@@ -41,7 +45,7 @@ func (m *Manifest) comparePlace(other *Manifest) placement {
 			return samePlace
 		case len(kept) < min(len(ours), len(theirs)): // an address was replaced
 			place = otherPlace
-		default: // weak evidence, because a cloned machine has the same loopback addresses
+		default: // at most loopback URLs match, which is weak evidence: a cloned machine has them too
 			place = cmp.Or(place, samePlace)
 		}
 	}
@@ -63,9 +67,10 @@ func (m *Manifest) HasOtherAddresses(other *Manifest) bool {
 // Deprecated: Use [Manifest.Writer].
 func (m *Manifest) WriterBefore(*Manifest) string { return m.Writer() }
 
-// beforeMoves returns the last backup before each move of the cluster to other addresses, within originalGracePeriod.
-// The input and the result are sorted oldest first. If next is not nil, it is treated as the backup that follows the
-// lineage. As in retention, trusted and suspicious backups form separate series.
+// beforeMoves returns the last backup before each move of the cluster to other addresses, within originalGracePeriod. The input
+// and the result are sorted oldest first. The parameter named next is an optional backup that is treated as following the
+// lineage's last backup. As in retention, a trusted backup is compared with the following trusted backup, and a suspicious backup
+// with the following suspicious backup.
 func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup) {
 	nextTrusted := next
 	nextSuspicious := next
@@ -92,8 +97,10 @@ func beforeMoves(lineage []*Backup, next *Backup, now time.Time) (last []*Backup
 	return last
 }
 
-// neededForMoves returns the result of beforeMoves, plus the later backups that the next prune needs to detect the same
-// moves. If all members were replaced after a move, only a backup from before the replacement still shows the move.
+// neededForMoves returns the result of beforeMoves, plus the later backups that the next prune needs to detect the same moves.
+//
+// A move shows only between two backups that have members in common. If all members were replaced after a move, the newest
+// backups no longer show it. A backup from between the move and the replacement must then be kept too.
 func neededForMoves(lineage []*Backup, next *Backup, now time.Time) (needed []*Backup) {
 	for _, before := range beforeMoves(lineage, next, now) {
 		needed = append(needed, before)
@@ -135,8 +142,8 @@ func (c *Catalog) BeforeMoves(ctx context.Context, listed []Listing, b *Backup) 
 		skipped = append(skipped, newer...)
 	}
 
-	// Also compare the backups newer than b across lineages. A machine and its clone may each have saved suspicious
-	// backups in a separate lineage.
+	// Compare the backups that are newer than b once more, this time across lineages. A machine and its clone may each have saved
+	// suspicious backups in a separate lineage, and the loop above compares only within a lineage.
 	slices.SortFunc(skipped, byStart)
 	all = append(all, beforeMoves(skipped, nil, b.Started)...)
 
@@ -158,8 +165,8 @@ const maxSampled = 128
 // readMoves reads enough backups of one lineage to detect its address changes, and returns them oldest first.
 // isComplete is false if the store failed to return a manifest.
 //
-// In a large lineage, readMoves first reads an evenly spaced sample. It then fills in the newest gaps in which the
-// addresses changed, reading about maxSampled more backups at most.
+// In a large lineage, readMoves first reads an evenly spaced sample. Where the addresses differ between two neighboring samples,
+// it then reads the backups in between. It starts with the newest such pair, and stops after about maxSampled more backups.
 func (c *Catalog) readMoves(ctx context.Context, listed []Listing) (_ []*Backup, isComplete bool) {
 	listed = slices.SortedFunc(slices.Values(listed), func(a, b Listing) int { return cmp.Compare(a.ID, b.ID) })
 

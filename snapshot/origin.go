@@ -18,8 +18,8 @@ type Origin struct {
 	// Previous is the start time of the previous ordinary backup in the lineage.
 	Previous time.Time `json:"previous,omitzero"`
 
-	// Ahead holds the dates in other lineages that were still in the future when this lineage started, keyed by
-	// lineage. Such dates come from wrong clocks.
+	// Ahead maps other lineages to the time of their last write, if that time was still in the future when this lineage started.
+	// Such a time comes from a wrong clock, so it does not show that the two lineages were in use at the same time.
 	Ahead map[string]time.Time `json:"ahead,omitempty"`
 
 	// Replaces is the lineage that the cluster had most likely left when this lineage started.

@@ -41,8 +41,8 @@ type Ownership struct {
 	// IsNewcomer is set if the store has lineages, but none matches the cluster's id or data.
 	IsNewcomer bool
 
-	// NeedsBackup is set if the store does not yet show that this cluster runs at the same time as the other clusters.
-	// A new backup would record this fact.
+	// NeedsBackup is set if another active cluster uses the same name, and this cluster's newest backup does not record that yet. A
+	// new backup would record it in [Origin.Rivals].
 	NeedsBackup bool
 }
 
@@ -57,9 +57,11 @@ func (o *Ownership) IsOther(lineage string) bool {
 	return slices.ContainsFunc(o.Others, func(other OtherCluster) bool { return other.Newest.Cluster.Lineage == lineage })
 }
 
-// Whose determines which backups belong to the cluster of member m. If m is nil, it assumes the cluster that wrote the
-// catalog's lineage, or else the newest lineage. A caller that has already read the backups of all lineages can pass
-// them as known, so that no manifest is read again.
+// Whose determines which backups belong to the cluster of member m. If m is nil, Whose answers for the cluster that wrote the
+// catalog's lineage, or else the newest lineage.
+//
+// The parameter named known may hold the backups of all lineages, if the caller has already read them. No manifest is then read
+// again.
 func (c *Catalog) Whose(ctx context.Context, m *Member, known []*Backup) (*Ownership, error) {
 	return ownershipOf(c.searchByMember(ctx, m, known))
 }
@@ -102,7 +104,7 @@ type ownerSearch struct {
 	Catalog
 	status *pb.StatusResponse // nil without a live cluster
 	member *Member            // nil if only the status is available, so that keys cannot be compared
-	listed []Listing          // nil until the store is listed; decide removes other clusters' backups
+	listed []Listing          // nil until the store is listed; the decide method drops other clusters' backups
 
 	Ownership
 	all      []*lineageSummary // all lineages, oldest first
@@ -163,7 +165,7 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 		w.latest, w.problems, err = w.recentBackups(ctx, w.listed, w.status.Header.ClusterId)
 	}
 
-	return cmp.Or(err, ctx.Err()) // a canceled comparison would look as if nothing differed
+	return cmp.Or(err, ctx.Err()) // a comparison that was canceled finds no difference, so its result is invalid
 }
 
 // assume sets the ownership without a live cluster. It assumes that the cluster wrote the given lineage, or else the
@@ -175,8 +177,8 @@ func (w *ownerSearch) assume(lineage string) {
 	}
 }
 
-// addOthers adds the lineages for which isRival is true to w.Others. If a rival is older than this cluster, lineages
-// that ended before the rival started are attributed to the rival and added too.
+// addOthers adds the lineages for which isRival is true to w.Others. If a rival is older than this cluster, addOthers also adds
+// the lineages that ended before the rival started. They are presumably earlier lineages of the rival.
 func (w *ownerSearch) addOthers(isRival func(*lineageSummary) bool) {
 	var olderBegan time.Time
 	for _, l := range slices.Backward(w.all) {

@@ -35,8 +35,8 @@ func (w *ownerSearch) findOwn(ctx context.Context) *lineageSummary {
 	return nil
 }
 
-// hasBypassed reports whether the cluster descends directly from lineage l, and not from the newer lineage with the
-// same id. Raft counters alone cannot show this, because any new cluster eventually exceeds the old counters.
+// hasBypassed reports whether the live cluster descends directly from lineage l, although a newer lineage has the same cluster
+// id. A raft term and index beyond those of l do not prove this, because any new cluster reaches them eventually.
 func (w *ownerSearch) hasBypassed(ctx context.Context, l, newer *lineageSummary) bool {
 	isProven := w.hasLogOf(l.head) && (l.isRival(newer) || w.compare(ctx, l.head).matches())
 	isBetween := func(b *Backup) bool { return b.Started.After(l.head.Started) && w.hasLogOf(b) }
@@ -72,8 +72,8 @@ func (w *ownerSearch) findOthers(ctx context.Context) {
 	if w.own == nil {
 		w.presumed = w.findPresumed(ctx)
 	} else if w.own.trusted == nil {
-		// This cluster seems to have lost its data, but another cluster with that data may still be writing a change
-		// log. An error is harmless, because the other cluster's next backup reveals it too.
+		// This cluster seems to have lost its data, but another cluster with that data may still be writing a change log. Read the
+		// change logs to detect such a cluster. Ignore errors, because that cluster's next backup will reveal it too.
 		_ = w.addLogs(ctx, w.all, w.own)
 	}
 
@@ -99,9 +99,11 @@ func (w *ownerSearch) findOthers(ctx context.Context) {
 	})
 }
 
-// isTakenOver reports whether a clone has written the newest backups in this cluster's lineage. The clone cannot detect
-// this itself, because cloning looks like a restart. A disk rollback also leaves a cluster behind the newest backups,
-// but such a cluster was not running separately while they were taken.
+// isTakenOver reports whether a clone has written the newest backups in this cluster's lineage. The clone cannot detect this
+// itself, because to the clone, being cloned looks like a restart.
+//
+// After a takeover, this cluster is behind the newest backups of its lineage. The same is true after its disks were rolled back.
+// The difference is that after a takeover, this cluster was running separately while those backups were taken.
 func (w *ownerSearch) isTakenOver(ctx context.Context, l *lineageSummary) bool {
 	if !w.hasID(l) || w.isBumpedSince(l.head) {
 		return false
@@ -112,9 +114,10 @@ func (w *ownerSearch) isTakenOver(ctx context.Context, l *lineageSummary) bool {
 	case common == nil:
 		return false
 	case w.compare(ctx, l.head).differs():
-		// A rolled-back cluster that has caught up also ends up here, until the old lineage is considered inactive.
+		// This case also matches a cluster that was rolled back and has since reached the old revision again. Such a cluster is
+		// mistaken for a second cluster until the old lineage counts as inactive.
 		return true
-	case l.head.RaftTerm == common.RaftTerm: // the cluster that wrote the backups never restarted, so it is not a clone
+	case l.head.RaftTerm == common.RaftTerm: // a clone starts a new raft term, so no clone has written these backups
 		return false
 	}
 
@@ -136,8 +139,10 @@ func (w *ownerSearch) compare(ctx context.Context, b *Backup) markComparison {
 	return w.compared[b.prefix]
 }
 
-// hasLogOf reports whether the cluster's raft log can be a continuation of backup b. Each revision since b needs at
-// least one raft entry. A restore starts a new raft log.
+// hasLogOf reports whether the cluster's raft log can be a continuation of the log at backup b.
+//
+// Each revision needs at least one raft entry, so the raft index must have grown at least as much as the revision. This rules out
+// a restored cluster, which keeps its revision but starts a new raft log.
 func (w *ownerSearch) hasLogOf(b *Backup) bool {
 	isLater := b.Cluster.ID == w.clusterID() && continues(b, w.status)
 	return isLater && int64(w.status.RaftIndex-b.RaftIndex) >= w.status.Header.Revision-b.Period().Last

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// This file decides which of two clusters that saved alternately is the original, and which is the clone. If the clone
-// stops saving, a test has ended. If the original stops saving, production may be down.
+// This file decides which of two clusters that saved alternately is the original, and which is the clone. The answer matters when
+// one of them stops saving. A clone that stops is probably a finished test. An original that stops may be a production outage, so
+// a restore must still offer its backups.
 
 // candidates returns the lineages among which the user must choose for a restore. These are the competing lineages,
 // plus inactive lineages that may belong to the original of a cloned cluster.
@@ -18,23 +19,26 @@ func (c *Catalog) candidates(ctx context.Context, current []*lineageSummary) []*
 	})
 }
 
-// mayBeOriginal reports whether l may belong to the original cluster, and the active lineage to its clone. It returns
-// false once l has been inactive for longer than originalGracePeriod.
+// mayBeOriginal reports whether l may belong to the original cluster, while the active lineage belongs to a clone of that
+// cluster. It returns false once l has been inactive for longer than originalGracePeriod.
 func (c *Catalog) mayBeOriginal(ctx context.Context, l, active *lineageSummary) bool {
 	isRecent := !l.isRetired() && active.last.Sub(l.last) <= originalGracePeriod
 	return isRecent && l.tookTurns(active) && c.original(ctx, l, active) != active
 }
 
-// tookTurns reports whether the clusters of two lineages saved alternately. If the cluster ids differ, as after a
-// restore on new hosts, a single late backup from the old hosts is not enough.
+// tookTurns reports whether the clusters of two lineages saved alternately. If the cluster ids differ, as after a restore on new
+// hosts, l must have received at least two backups since the other lineage started. A single backup may be just a late save from
+// the old hosts.
 func (l *lineageSummary) tookTurns(other *lineageSummary) bool {
 	overlaps := l.isRival(other) && l.wroteDuring(other) && other.wroteDuring(l)
 	return overlaps && (l.head.Cluster.ID == other.head.Cluster.ID || l.savedTwiceDuring(other))
 }
 
-// original returns which of two lineages belongs to the original cluster, or nil if the store fails. It picks the
-// lineage that has kept the addresses from before the split, or else the older lineage. The younger lineage has these
-// addresses if the clone saved first and so took over the original's lineage.
+// original returns which of two lineages belongs to the original cluster, or nil if the store fails.
+//
+// The original is the cluster that has kept the addresses from before the cloning. It normally writes the older lineage, which is
+// also the answer if the addresses do not decide. However, if the clone saved first, the clone continued the older lineage, and
+// the original had to start the younger lineage.
 func (c *Catalog) original(ctx context.Context, older, younger *lineageSummary) *lineageSummary {
 	if younger.since.Before(older.since) {
 		older, younger = younger, older

@@ -23,9 +23,9 @@ type lineageSummary struct {
 	isMisdated  bool
 }
 
-// summarizeLineages summarizes each lineage that has a readable ordinary backup, sorted by the date of its newest such
-// backup. For the remaining lineages, it returns the unreadable backups as omitted. It caches the manifests that it
-// reads in listed.
+// summarizeLineages summarizes each lineage that has a readable ordinary backup, sorted by the date of its newest such backup.
+// The second result holds the unreadable backups of the lineages that have no summary. The manifests that it reads are cached in
+// the given listings.
 func (c *Catalog) summarizeLineages(ctx context.Context, listed []Listing) (all []*lineageSummary, omitted []Problem, _ error) {
 	byName := make(map[string][]Listing)
 	for _, l := range slices.DeleteFunc(slices.Clone(listed), c.overtaken(listed)) {
@@ -81,8 +81,10 @@ func (l *lineageSummary) add(b *Backup) {
 	}
 }
 
-// addLogs advances each lineage's last write time to the end of its change log. It skips lineages with the same cluster
-// id as own. Their logs may come from this very cluster, written before its capture noticed the new lineage.
+// addLogs advances each lineage's last write time to the end of its change log.
+//
+// It skips the lineages that have the same cluster id as the live cluster's own lineage, if that is given. The live cluster
+// itself may have written to their logs, before the capture of its changes noticed the new lineage.
 func (c *Catalog) addLogs(ctx context.Context, all []*lineageSummary, own *lineageSummary) error {
 	for _, l := range all {
 		if own != nil && l.head.Cluster.ID == own.head.Cluster.ID {
@@ -151,14 +153,15 @@ func (l *lineageSummary) isRival(other *lineageSummary) bool {
 	return isRecorded || overlaps
 }
 
-// ranBeside reports whether the cluster of l ran at the same time as the cluster of live, which is known to be running now.
+// ranBeside reports whether the cluster of l ran at the same time as the cluster of the given lineage. The caller must know that
+// the second cluster is running now.
 func (l *lineageSummary) ranBeside(live *lineageSummary) bool {
 	ranMeanwhile := l != live && l.wroteDuring(live) && !l.isSplitByLoss(live)
 	return ranMeanwhile || l.isRival(live)
 }
 
-// IsRivalOf reports whether b and own are known to come from different clusters with the same name. Each backup must be
-// the newest in its lineage.
+// IsRivalOf reports whether the two backups are known to come from different clusters with the same name. Each backup must be the
+// newest in its lineage.
 func (b *Backup) IsRivalOf(own *Backup) bool {
 	theirs := &lineageSummary{name: b.Cluster.Lineage}
 	ours := &lineageSummary{name: own.Cluster.Lineage}
@@ -180,13 +183,13 @@ func (l *lineageSummary) isUnrelated(other *lineageSummary) bool {
 	return slices.Contains(l.head.origin().Unrelated, other.name) || slices.Contains(other.head.origin().Unrelated, l.name)
 }
 
-// isSplitByLoss reports whether one of the two lineages was written by a member of the other's cluster that restarted
-// on an empty disk. This is treated as data loss and not as a second cluster, even if the other members keep running.
+// isSplitByLoss reports whether both lineages come from one cluster, in which a member restarted on an empty disk and began its
+// own lineage. This is treated as data loss and not as a second cluster, even if the other members keep running.
 func (l *lineageSummary) isSplitByLoss(other *lineageSummary) bool {
 	return l.isEmptied(other.head) || other.isEmptied(l.head)
 }
 
-// isEmptied reports whether l seems to come from a member that lost its data. full is a backup of the intact cluster.
+// isEmptied reports whether l seems to come from a member that lost its data. The argument is a backup of the intact cluster.
 func (l *lineageSummary) isEmptied(full *Backup) bool {
 	b := l.head
 	wasMember := slices.ContainsFunc(full.Members, func(m StoredMember) bool { return m.ID == b.Member.ID || m.Name == b.Member.Name })
@@ -211,7 +214,7 @@ func contenders(current []*lineageSummary) []*lineageSummary {
 	})
 }
 
-// dropUnlessAll filters out the lineages for which drop is true. If none would remain, it returns all of them.
+// dropUnlessAll filters out the lineages for which the callback returns true. If none would remain, it returns all of them.
 func dropUnlessAll(all []*lineageSummary, drop func(*lineageSummary) bool) []*lineageSummary {
 	if rest := slices.DeleteFunc(slices.Clone(all), drop); len(rest) > 0 {
 		return rest

@@ -12,8 +12,8 @@ import (
 
 // This file decides whether a cluster that begins a lineage has replaced an earlier cluster.
 
-// CheckName returns [fail.ErrUsage] if another cluster already uses the catalog's cluster name. The name is available
-// if it has no backups, or if the cluster of m wrote them or has replaced their cluster.
+// CheckName returns [fail.ErrUsage] if another cluster already uses the catalog's cluster name. The name is available if it has
+// no backups. It is also available if the cluster of m wrote the backups, or has replaced the cluster that wrote them.
 func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
 	w, err := c.searchByMember(ctx, m, nil)
 	if err != nil {
@@ -88,19 +88,23 @@ func (w *ownerSearch) isSuccessorOf(ctx context.Context, l *lineageSummary) bool
 		return !comparison.differs()
 	case w.hasID(l):
 		return true
-	case len(l.head.origin().Marks) == 0: // there are no keys to compare, so accept any restored cluster
+	case len(l.head.origin().Marks) == 0: // the backup has no key samples to compare, so accept any restored cluster
 		return w.status.Header.Revision > int64(w.status.RaftIndex)
 	default:
 		return comparison.shared > comparison.foreign
 	}
 }
 
-// isRestoredFrom reports whether the cluster was restored from l without a revision bump. Each revision needs a raft
-// entry, so any revisions in excess of the raft index were inherited from a snapshot.
+// isRestoredFrom reports whether the cluster was restored from a backup in l, without a revision bump.
+//
+// Each new revision needs a raft entry, so a cluster that started empty never has a revision above its raft index. A restore
+// keeps the snapshot's revision but starts a new raft log. A revision above the raft index therefore shows a restore. The key
+// samples then show whether the snapshot came from l.
 func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *lineageSummary) bool {
 	revision := w.status.Header.Revision
 	inherited := revision - int64(w.status.RaftIndex)
-	// A clone of a restored cluster also has more revisions than raft entries.
+	// If the cluster that wrote l was itself restored, a clone of that cluster also has a revision above its raft index. Such a
+	// clone was not restored from l.
 	isCopyOfRestored := w.hasID(l) && l.head.Revision > int64(l.head.RaftIndex)
 	if inherited <= 0 || isCopyOfRestored {
 		return false

@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// ErrWhole means that the whole backup must be read, because a partial read would save too little or has failed. After
-// a failure, the returned error also wraps the cause.
+// ErrWhole means that the whole backup must be read, because a partial read has failed or would not be much faster. After a
+// failure, the returned error also wraps the cause.
 var ErrWhole = errors.New("the whole backup must be read")
 
 // History is a partial local copy of a backup's db. It contains the changes since the last compaction, and needs no
@@ -90,7 +90,7 @@ func (h *History) open(ctx context.Context, size int64, m *Manifest) (err error)
 		return ErrWhole
 	}
 
-	// Raise the budget. Only the start of each large value was located, so more reads may follow.
+	// Allow more reads than planned. LocateRecords reports only where each large value starts, so the rest must be read too.
 	h.part.stored.budget = h.part.stored.size
 	for _, r := range ranges {
 		if err := h.part.fetch(r); err != nil {
@@ -101,8 +101,9 @@ func (h *History) open(ctx context.Context, size int64, m *Manifest) (err error)
 	return h.readRemainder(ctx, m)
 }
 
-// readRemainder fetches the data outside the located pages: the rest of large values, and the small buckets. Damage and
-// store failures thus surface now, while the caller can still fall back to a full read to diagnose them.
+// readRemainder fetches the data outside the pages that LocateRecords has found: the rest of large values, and the small bbolt
+// buckets. Reading this data early reveals damage and store failures while the caller can still fall back to a full read, which
+// diagnoses them.
 func (h *History) readRemainder(ctx context.Context, m *Manifest) error {
 	content, err := h.DB.Content(ctx)
 	if err != nil {
@@ -164,7 +165,7 @@ func (p *partialCopy) explain(err error) error {
 		return fmt.Errorf("%w: %w", ErrWhole, err)
 	}
 
-	// The error concerns the spool or a passphrase. A full read would only prompt for the passphrase again.
+	// The remaining errors concern the spool or a passphrase. A full read would not help, and would prompt for the passphrase again.
 	return err
 }
 
@@ -238,7 +239,7 @@ type rangeReader struct {
 	window []byte
 	at     int64 // the offset of window in the object
 	read   int64 // the total number of bytes downloaded
-	budget int64 // the remaining cost, in bytes, before reads fail with ErrWhole
+	budget int64 // how many more bytes may be spent before reads fail with ErrWhole
 	err    error // the store's error, saved because the decoders may hide it
 }
 

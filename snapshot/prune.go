@@ -163,7 +163,7 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 			continue
 		}
 
-		mayBeOurs := w.own == nil && isActive // the retention rules may be meant for the cluster of l
+		mayBeOurs := w.own == nil && isActive // the user's cluster may be the one that writes l
 		if mayBeOurs && l.savedTwiceDuring(pruned) {
 			return fail.WithHint(fmt.Errorf("cannot tell which cluster's backups to prune: several clusters use the name %s", c.Cluster),
 				"connect to your cluster with the flags of snapshot save, or select its lineage:\n"+
@@ -239,7 +239,8 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 		return err
 	}
 
-	// Read the change log without checking signatures. A reader that does not require signatures still needs unsigned segments.
+	// Read the change log without checking signatures. Unsigned segments must count too, because a restore that does not require
+	// signatures can use them.
 	log := &changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: p.Lineage}
 	index, err := log.Index(ctx)
 	if err != nil {

@@ -120,8 +120,8 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 // removalBatchSize is the number of backups that are removed concurrently. Each removal takes about ten sequential requests.
 const removalBatchSize = 16
 
-// removeBatch removes backups concurrently and returns one error per backup. If stale is not nil, the plan is out of
-// date and nothing is removed. The second result is the value of stale for the next batch.
+// removeBatch removes backups concurrently and returns one error per backup. The parameter named stale says why the plan is out
+// of date, or is nil. If it is set, nothing is removed. The caller passes the second result in that parameter on the next call.
 func (p *PrunePlan) removeBatch(ctx context.Context, batch []PruneDecision, stale error, mayAct func() error) (errs []error, _ error) {
 	errs = make([]error, len(batch))
 	outdated := make([]error, len(batch))
@@ -277,8 +277,8 @@ func (c *Catalog) checkKept(ctx context.Context, b *Backup, e *entry) error {
 	return nil
 }
 
-// removeObjects deletes the entry's unlocked objects. A report's lock can expire long after the data's lock, so a later
-// prune deletes the report. If all objects are locked, the error is [storage.ErrLocked].
+// removeObjects deletes the entry's unlocked objects. A report's lock can expire long after the data's lock, in which case the
+// report is left for a later prune. If all objects are locked, the error is [storage.ErrLocked].
 func (c *Catalog) removeObjects(ctx context.Context, e *entry) error {
 	var locked error
 	removed := false

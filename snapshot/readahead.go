@@ -21,7 +21,7 @@ func copyAhead(w io.Writer, r io.Reader) error {
 		free <- make([]byte, readAheadSize)
 	}
 
-	var readErr error // set before the channel full is closed
+	var readErr error // set before the channel of filled buffers is closed
 	go func() {
 		defer close(full)
 		defer fail.Catch(&readErr)

@@ -84,9 +84,9 @@ func (c *Catalog) AddReport(ctx context.Context, b *Backup, r Report) error {
 	return fmt.Errorf("save the %s report of backup %s: %w", r.Kind, b.ID, storage.ErrExist)
 }
 
-// Examined returns when the newest report of the given kinds was written, or zero if unknown. It normally takes the
-// time from the report's name. If an earlier writer's wrong clock has pushed the name into the future, Examined reads
-// the report itself.
+// Examined returns when the newest report of the given kinds was written, or zero if unknown. It normally takes the time from the
+// report's name. That time can be in the future, because each name must sort after the earlier names, even those from a wrong
+// clock. In that case, Examined reads the time from the report itself.
 func (c *Catalog) Examined(ctx context.Context, b *Backup, kinds ...string) (time.Time, error) {
 	at := b.ReportedAt(kinds...)
 	if !c.IsFuture(at) {

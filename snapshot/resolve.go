@@ -126,7 +126,8 @@ func (c *Catalog) findByKeyword(ctx context.Context, listed []Listing, s Search)
 		}
 	}
 
-	// Compare with the time in the id. It has whole seconds, like the times that users copy.
+	// Use the time in the backup's id, which is in whole seconds. Users copy times in whole seconds, and a more precise start time
+	// would be later than the copied time.
 	if !until.IsZero() {
 		listed = slices.DeleteFunc(listed, func(l Listing) bool { return l.began().After(until) })
 	}

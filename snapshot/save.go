@@ -60,8 +60,8 @@ type SaveOptions struct {
 	Log      *slog.Logger
 	Progress func(done, total int64) // reports progress in bytes; may be nil
 
-	// Waiting is an optional hook that is called when only the uploads remain. The hook may call state to get a
-	// progress text, until Save calls the returned stop function.
+	// Waiting is an optional hook that is called when only the uploads remain. Its argument is a function that returns a progress
+	// text. The hook may use that function until Save calls the stop function that the hook returns.
 	Waiting func(state func() string) (stop func())
 
 	Version string // the etcdha version, recorded in the manifest

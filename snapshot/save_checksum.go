@@ -8,9 +8,9 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// startChecksum starts a fast checksum of the snapshot and returns its writer. The caller must write the snapshot,
-// including the trailer, while it computes the SHA-256. A later checksum of the spool would prove nothing, because the
-// spool could have changed.
+// startChecksum starts a fast checksum of the snapshot and returns its writer. The caller must feed the snapshot, including the
+// trailer, to this writer in the same pass that computes the SHA-256. A checksum that is computed later from the spool would
+// prove nothing, because the spool could have changed.
 //
 // The checksum shows that a stored object decodes to the original bytes, at far less cost than a second SHA-256. It is
 // never stored. It need not resist forgery, because the stored object is also verified by its own SHA-256.

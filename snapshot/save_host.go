@@ -48,8 +48,8 @@ func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 	}
 	s.received = &c.streamSummary
 
-	// Without a leader, checkOwnsFiles cannot prove that the file belongs to the member, so compare the HashKV instead.
-	// There are no writes for the hashing to block.
+	// Without a leader, checkOwnsFiles cannot prove that the file belongs to the member, so compare the HashKV instead. Hashing
+	// blocks writes, but a member without a leader has none.
 	leaderless := s.Member.Status.Leader == 0
 	if leaderless {
 		s.LiveHash = LiveOn

@@ -68,9 +68,9 @@ func (c *Catalog) readAncestry(ctx context.Context, m *Member, s *pb.StatusRespo
 	return p, nil
 }
 
-// isIgnorable reports whether a save can continue lineage despite this unreadable backup. A pruned backup is always
-// ignorable. After a store failure, a backup is ignorable if it is in that lineage and the cluster has reached its
-// revision.
+// isIgnorable reports whether a save can continue the given lineage although this backup is unreadable. A backup that was pruned
+// meanwhile is always ignorable. A backup that the store failed to return is ignorable if it is in the given lineage and the
+// cluster has reached the backup's revision.
 func (p Problem) isIgnorable(lineage string, s *pb.StatusResponse) bool {
 	pruned := errors.Is(p.Err, storage.ErrNotExist)
 	isReached := p.Lineage == lineage && HighestRevision([]Listing{{ID: p.ID}}) <= s.Header.Revision
@@ -91,8 +91,9 @@ func storeFailure(problems []Problem) error {
 	return nil
 }
 
-// findAncestry calls readAncestry for the save's member, and logs why a new lineage starts. If a store failure would
-// start a new lineage, it returns an error instead, except for an emergency backup.
+// findAncestry calls readAncestry for the save's member, and logs why a new lineage starts. If no lineage was found and the store
+// failed to return a manifest, it returns an error instead of starting a new lineage. An emergency backup is exempt from this
+// rule.
 func (s *save) findAncestry(ctx context.Context, c *Catalog) (ancestry, error) {
 	p, err := c.readAncestry(ctx, s.Member, s.Member.Status, s.Emergency)
 	leavesLineage := err == nil && p.lineage == "" && p.lastTrusted != nil
@@ -143,8 +144,8 @@ func (s *save) isBehindLog(ctx context.Context, c *Catalog, lineage string) bool
 	return err == nil && resp.Header.Revision < last
 }
 
-// newerProblem returns an unreadable backup that is newer than all readable backups, or nil. Such a backup forces a new
-// lineage, because its raft index is unknown.
+// newerProblem returns an unreadable backup that is newer than all readable backups, or nil. Such a backup forces a new lineage,
+// because without its raft index, etcdha cannot tell whether the cluster continues it.
 func newerProblem(problems []Problem, newest *Backup) *Problem {
 	for _, p := range problems {
 		if at, ok := idTime(p.ID); ok && (newest == nil || at.After(newest.Started)) {

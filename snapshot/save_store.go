@@ -152,7 +152,7 @@ func (s *save) storeErrors() error {
 	return errors.Join(errs...)
 }
 
-// upload starts the uploads and calls produce, which must leave a verified snapshot in the spool. The uploads can
+// upload starts the uploads and calls the produce callback, which must leave a verified snapshot in the spool. The uploads can
 // complete only after produce succeeds. If produce fails, nothing is stored, and upload can be called again.
 func (s *save) upload(ctx context.Context, produce func(context.Context) error) (*sync.WaitGroup, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -163,7 +163,8 @@ func (s *save) upload(ctx context.Context, produce func(context.Context) error) 
 		return uploads, nil
 	}
 
-	// Cancel before ending the spool, so that the failing uploads are not mistaken for a failure of every store.
+	// Cancel ctx before ending the spool. Ending the spool makes all uploads fail, and they would otherwise cancel ctx first, with
+	// errAllStoresFailed as the cause.
 	cancel(err)
 	s.spool.End(err)
 	if errors.Is(context.Cause(ctx), errAllStoresFailed) {
@@ -204,8 +205,8 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 	return &uploads
 }
 
-// reserveSpoolSpace returns a context in which uploads leave enough disk space for the spool. A store on the spool's
-// disk must run out of space first, because all other stores depend on the spool.
+// reserveSpoolSpace returns a context in which uploads leave enough disk space for the spool. If a store shares a disk with the
+// spool and the disk fills up, only that store should fail. A failure of the spool would fail all stores.
 func (s *save) reserveSpoolSpace(ctx context.Context) context.Context {
 	dir := cmp.Or(s.SpoolDir, os.TempDir())
 	spool := s.spool

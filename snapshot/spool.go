@@ -158,7 +158,7 @@ func (s *Spool) End(err error) {
 	})
 }
 
-// update calls change with the lock held, and wakes the readers if they can proceed.
+// update calls the given function with the lock held, and wakes the readers if they can proceed.
 func (s *Spool) update(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

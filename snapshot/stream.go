@@ -17,8 +17,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// writeSize is the size of the write buffer, equal to two stream messages. This little data is hashed and written while
-// it is still in the CPU cache, which takes a fifth less time than with a 1 MiB buffer.
+// writeSize is the size of the write buffer, equal to two stream messages. With such a small buffer, the data is still in the CPU
+// cache when it is hashed and written. This takes a fifth less time than with a 1 MiB buffer.
 const writeSize = 64 << 10
 
 // DefaultStallTimeout is how long a stream may make no progress. A member sends pages as

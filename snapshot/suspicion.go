@@ -68,13 +68,13 @@ func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 	return append([]*Backup{found.Backup}, found.Later()...), nil
 }
 
-// minBump is the smallest revision increase since a backup that indicates a restore with a revision bump. It is half of
-// the bump for Kubernetes, because the restore may start from an older revision. No workload writes this many revisions
-// between two backups.
+// minBump is the smallest revision increase since a backup that indicates a restore with a revision bump. It is only half of the
+// bump that a Kubernetes restore adds, because the restore may have used an older backup with a lower revision. No workload
+// writes this many revisions between two backups.
 const minBump = 500_000_000
 
-// suspicion returns why a new backup may lack the data of its cluster, or "". before is the newest trusted backup, or
-// nil. lost is true if the cluster continues a lineage of suspicious backups.
+// suspicion returns why a new backup may lack the data of its cluster, or "". The parameter named before is the newest trusted
+// backup, or nil. The parameter named lost is true if the cluster continues a lineage of suspicious backups.
 //
 // Within a lineage, revisions never decrease, and losing most keys is suspicious only for Kubernetes. A new lineage
 // means that the cluster was restored or bootstrapped on empty disks. A bumped revision shows a deliberate restore,
@@ -170,8 +170,8 @@ func onlySuspicious(backups []*Backup) []*Backup {
 	return slices.DeleteFunc(slices.Clone(backups), func(b *Backup) bool { return b.Kind != KindOrdinary || b.Trusted() })
 }
 
-// WarnOfSuspicious logs a warning if ref resolved to the backup found because newer backups are suspicious. later holds
-// the newer backups, sorted by time.
+// WarnOfSuspicious logs a warning if the search for ref has skipped suspicious backups. The parameter named found is the backup
+// that was chosen instead. The parameter named later holds the backups that are newer than the chosen backup, sorted by time.
 func (c *Catalog) WarnOfSuspicious(ref string, found *Backup, later []*Backup) {
 	passed := onlySuspicious(later)
 	if c.Log == nil || len(passed) == 0 {

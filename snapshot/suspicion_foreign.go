@@ -1,6 +1,6 @@
 package snapshot
 
-// ForeignSuspicion returns why a snapshot taken by another tool may lack the data of its cluster, or "". before
+// ForeignSuspicion returns why a snapshot taken by another tool may lack the data of its cluster, or "". The second argument
 // describes the last trusted snapshot. Both manifests need only ID, Revision, TotalKeys and Events.
 //
 // Such a snapshot has no lineage, so it is treated as the first backup of a new lineage. A slightly lower revision is

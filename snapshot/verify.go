@@ -89,7 +89,8 @@ func verifyContent(ctx context.Context, r io.ReaderAt, size int64, now func() ti
 }
 
 func (v *Verification) inspect(ctx context.Context) error {
-	// Check the form of streamed snapshots only. A db copied from a data directory has no digest, and its form may differ.
+	// Only a streamed snapshot, which has a digest, must pass CheckSnapshotForm. A db that was copied from a data directory can be
+	// intact and still fail that check.
 	if v.DB.HasDigest() {
 		if err := v.DB.CheckSnapshotForm(); err != nil {
 			return err

@@ -130,7 +130,8 @@ func (c *Catalog) VerifyStored(ctx context.Context, b *Backup, now func() time.T
 	return append(Checks{check}, files...), err
 }
 
-// storedCheck converts the outcome of reading the stored bytes into a Check. It returns err unless err indicates damage.
+// storedCheck converts the outcome of reading the stored bytes into a Check. Damage becomes a Check with the verdict Mismatch.
+// Any other error is returned.
 func storedCheck(b *Backup, err error, took time.Duration) (Check, error) {
 	check := Check{Name: RungStored, Verdict: Match, Detail: fmt.Sprintf("%d bytes, SHA-256 matches the manifest", b.Stored.Size),
 		Seconds: took.Seconds()}
