@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// writers is the number of goroutines that race to create the same object. A leader election could have
-	// this many candidates.
+	// writers is the number of goroutines that race to create the same object. That many instances of etcdha could compete in a
+	// leader election.
 	writers = 16
 
 	// roundTrips is the number of small objects that are written and read back, one after another.
@@ -304,11 +304,12 @@ func (p *prober) checkRemoval(ctx context.Context) (string, error) {
 	return "a deleted object can no longer be read", nil
 }
 
-// deleteUnlocked tests the permission to delete in a store that locks objects. Deleting a locked object fails with or
-// without this permission.
+// deleteUnlocked tests whether the credentials may delete objects in a store that locks objects. A locked object is useless for
+// this test, because deleting it fails with or without the permission.
 //
-// If possible, it sends a batch delete, which reaches the server even for a missing key. Otherwise it deletes the
-// objects of the store's self-tests, some of which may be unlocked.
+// If the store can delete several objects in one request, deleteUnlocked sends such a request for an object that does not exist.
+// The request still reaches the server, which checks the permission. Otherwise, deleteUnlocked deletes the objects that the
+// store's self-tests have written, because some of them may be unlocked.
 func (p *prober) deleteUnlocked(ctx context.Context) error {
 	if batch, ok := p.store.(storage.BatchDeleter); ok {
 		return batch.DeleteAll(ctx, []string{path.Join(p.prefix, "missing")})
