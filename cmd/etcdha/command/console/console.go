@@ -1,5 +1,6 @@
-// Package console prints human-readable text and prompts. All text goes through a screen, which escapes the characters
-// that control a terminal, and wraps prose to its width. Tables go to [Verbatim], and data for programs to [DataWriter].
+// Package console prints human-readable text and prompts. All text goes through a writer called a screen. A screen escapes
+// control characters, and wraps prose to the width of the terminal. Write tables to [Verbatim], and write data for programs to
+// [DataWriter].
 package console
 
 import (
@@ -63,7 +64,7 @@ func barProgress(what string) func(done, total int64) {
 	}
 }
 
-// Waiting shows a status text until stop is called. On a terminal, it updates one line with the elapsed time.
+// Waiting shows a status text until the returned function is called. On a terminal, it updates one line with the elapsed time.
 // Otherwise, it logs periodically.
 func (c *Console) Waiting(state func() string) (stop func()) {
 	const clearLine = "\r\x1b[K"

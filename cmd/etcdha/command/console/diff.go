@@ -20,7 +20,7 @@ func PrintDiff(w io.Writer, name string, before, after []byte) {
 	})
 }
 
-// EachChange calls show with each line that is removed or added. The line begins with - or +.
+// EachChange calls the callback for each line that is removed or added. The line begins with - or +.
 func EachChange(name string, before, after []byte, show func(removed bool, line string)) {
 	for line := range strings.Lines(string(diff.Diff(name, before, name, after))) {
 		switch {

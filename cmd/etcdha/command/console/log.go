@@ -11,7 +11,8 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// NewLog returns a log that writes key=value lines to a screen. If plain is set, it writes sentences for people instead.
+// NewLog returns a log that writes key=value lines to a screen. If the parameter named plain is true, the log writes sentences
+// for people instead.
 func NewLog(w io.Writer, plain bool, o *slog.HandlerOptions) *slog.Logger {
 	if plain {
 		return slog.New(plainHandler{w: w, level: o.Level})

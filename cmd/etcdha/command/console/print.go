@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// Elapsed returns the duration for the end of a line, or "" if it is short.
+// Elapsed formats a duration for printing at the end of a line. It returns "" if the duration is short.
 func Elapsed(w io.Writer, took time.Duration) string {
 	if took < time.Second/20 {
 		return ""
@@ -74,7 +74,7 @@ func PrintNext(w io.Writer, format string, args ...any) {
 	Printf(Verbatim(w), "\n%s  %s\n", Paint(w, Faint, "next"), fmt.Sprintf(format, args...))
 }
 
-// PrintThen is like [PrintNext], but prints an instruction before the command. first may be "".
+// PrintThen is like [PrintNext], but prints an instruction before the command. The instruction may be "".
 func PrintThen(w io.Writer, first, command string) {
 	if first != "" {
 		Printf(w, "\n%s", first)

@@ -11,9 +11,8 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// screen writes text for people to stdout or stderr. It escapes control characters, so that
-// no name, key or message can control the terminal. Each write must have whole characters.
-// On a terminal, it wraps the lines of each write.
+// screen writes text for people to stdout or stderr. It escapes control characters, so that no name, key or message can control
+// the terminal. A write must not end in the middle of a UTF-8 character. On a terminal, the screen wraps the lines of each write.
 type screen struct {
 	io.Writer
 	colour string    // placeholder for a color escape; random, so that printed text cannot forge it
@@ -39,7 +38,7 @@ func (s *screen) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Unwrapped returns the writer of a screen, for data that must not be escaped.
+// Unwrapped returns the writer that underlies a screen, for data that must not be escaped.
 func Unwrapped(w io.Writer) io.Writer {
 	if s, ok := w.(*screen); ok {
 		return s.Writer
@@ -71,7 +70,7 @@ func DataWriter(stdout io.Writer) io.Writer {
 	return Unwrapped(stdout)
 }
 
-// IsTerminal reports whether w, or the writer of a screen, is a terminal.
+// IsTerminal reports whether w is a terminal, or a screen that writes to a terminal.
 func IsTerminal(w io.Writer) bool {
 	f, ok := Unwrapped(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))

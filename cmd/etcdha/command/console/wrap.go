@@ -19,7 +19,7 @@ var (
 	label = regexp.MustCompile(`^ *(\S+( \S+)? {2,})*((etcdha:|error:|warning:|hint:|->|-|\d+\.) )?`)
 )
 
-// wrapLines wraps each line of s. The rest of a line is aligned with the text after its label.
+// wrapLines wraps each line of s. Continuation lines are aligned with the text after the line's label, such as "hint:".
 func wrapLines(s string, width int) string {
 	lines := strings.Split(s, "\n")
 	continuesCommand := false
@@ -34,7 +34,7 @@ func wrapLines(s string, width int) string {
 	return strings.Join(lines, "\n")
 }
 
-// cutLabel splits a line, which may have colours, after its label.
+// cutLabel splits a line into its label, such as "hint: ", and the text that follows. The line may contain color codes.
 func cutLabel(line string) (head, rest string) {
 	end := len(label.FindString(withoutColours(line)))
 	for _, code := range colourCode.FindAllStringIndex(line, -1) {
@@ -45,8 +45,8 @@ func cutLabel(line string) (head, rest string) {
 	return line[:end], line[end:]
 }
 
-// Wrap returns head and one line of prose, broken at spaces to fit a width. Further lines are indented by the width of head.
-// A word or a command is never broken, even if it is too long.
+// Wrap breaks one line of prose at spaces, so that it fits the width. The first line starts with the given head, and further
+// lines are indented by the width of that head. A word or a command is never broken, even if it is too long.
 func Wrap(head, prose string, width int) string {
 	var out strings.Builder
 	out.WriteString(head)

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// This file finds the commands in a sentence, so that wrapping does not break them. Hints have no markup, because they
-// also go into JSON, logs and webhooks. A command is therefore recognized by its program name. Ambiguous text counts as
-// a command: a long line does no harm, but half a pasted command can.
+// This file finds the commands in a sentence, so that wrapping does not break them. Hints have no markup, because they also go
+// into JSON, logs and webhooks. A command is therefore recognized by its program name. Ambiguous text counts as a command: an
+// overlong line is harmless, but a user might paste and run only half of a broken command.
 
 // programs matches the names of the programs that messages suggest.
 const programs = `etcdha|etcdctl|etcdutl|kubectl|kubeadm|crictl|helm|k0s|k3s|rke2|talosctl|oc|ansible-playbook|` +
@@ -27,8 +27,8 @@ var (
 
 	shellWord = regexp.MustCompile(`^('[^']*'|"([^"\\]|\\.)*"|\\.|[^ ])*`)
 
-	// proseWord matches one unbreakable word of prose. It keeps a flag with its placeholder, a number with its unit, a
-	// default with its value, and a word with the [Elapsed] time after it.
+	// proseWord matches a piece of prose that must stay on one line. This is usually a single word. It can also be a flag with its
+	// placeholder, a number with its unit, a default with its value, or a word with the [Elapsed] time after it.
 	proseWord = regexp.MustCompile(`^(--[\w-]+ [A-Z]{2}|\(?[\d.]+ ([KMGT]iB|%)|\(default: )?[^ ]*(  \d+\.\ds[^ ]*)?`)
 
 	sentenceEnd = regexp.MustCompile(`[^.][.?]$`)
@@ -57,7 +57,8 @@ func unbreakable(s string) int {
 
 func startsCommand(s string) bool { return commandStart.MatchString(s) || scriptStart.MatchString(s) }
 
-// endsCommand reports whether a command ends at its last word, so that rest is prose.
+// endsCommand reports whether a command inside a sentence ends after the given word. The first argument is the command up to and
+// including that word. The last argument is the text that follows the word.
 func endsCommand(command, word, rest string) bool {
 	next, _, _ := strings.Cut(rest, " ")
 	switch {
