@@ -75,8 +75,8 @@ type Cluster interface {
 	// Observe returns the members, including whether each is marked for removal. It fails without quorum.
 	Observe(ctx context.Context) (*Membership, error)
 
-	// Lock acquires the exclusive right to restart an apiserver. It blocks until the current holder has released the
-	// lock or died, and calls wait with that holder's name.
+	// Lock acquires the exclusive right to restart an apiserver. It blocks until the current holder has released the lock or died,
+	// and passes that holder's name to the callback while it waits.
 	Lock(ctx context.Context, h Holder, wait func(holder string)) (Lock, error)
 }
 

@@ -41,9 +41,9 @@ func (c *KubeClient) putClusterConfiguration(ctx context.Context, object map[str
 	return nil
 }
 
-// ChangeClusterConfiguration applies change to kubeadm's configuration in the cluster, and reports whether anything
-// changed. After a conflict with a concurrent update, it calls change again. It returns [ErrNoKubeadm] if the
-// configuration does not exist.
+// ChangeClusterConfiguration applies an edit function to kubeadm's configuration in the cluster, and reports whether anything
+// changed. After a conflict with a concurrent update, it calls the function again. It returns [ErrNoKubeadm] if the configuration
+// does not exist.
 func (c *KubeClient) ChangeClusterConfiguration(ctx context.Context, change func(string) (string, error)) (bool, error) {
 	var conflict error
 	for range maxUpdateAttempts {

@@ -132,7 +132,7 @@ func (c copies) save(data []byte, now time.Time) (name string, err error) {
 	}
 }
 
-// writeDurably writes data to a temporary file and calls commit to move that file to path.
+// writeDurably writes data to a temporary file and calls the given function to move that file to path.
 func writeDurably(path string, data []byte, commit func(*atomicfile.File) error) error {
 	f, err := atomicfile.Create(path)
 	if err != nil {

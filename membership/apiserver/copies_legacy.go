@@ -13,8 +13,8 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// legacyCopies is the directory that earlier releases used as [DefaultCopies]. Agents installed by those releases still
-// use it. The service user owns the parent directory and could replace this directory, so a file in it is trusted only
+// legacyCopies is the directory that earlier releases used as [DefaultCopies]. Agents installed by those releases still use it.
+// The service user owns the parent directory and could replace this directory. A file in the directory is therefore trusted only
 // if root owns both the file and the directory.
 var legacyCopies = "/var/lib/etcdha/apiserver"
 
@@ -44,9 +44,9 @@ func (c copies) checkLegacyOwner() error {
 
 func (c copies) includesLegacy() bool { return c.dir == legacyCopies || c.dir == currentCopies }
 
-// withLegacyDir opens [legacyCopies] and passes it to use. It returns [fs.ErrNotExist] if a custom copies directory is
-// configured, or if the legacy directory has an untrusted owner. The open handle keeps referring to the checked
-// directory, even if its path is replaced.
+// withLegacyDir opens [legacyCopies] and passes it to the callback. It returns [fs.ErrNotExist] if a custom copies directory is
+// configured, or if the legacy directory has an untrusted owner. The open handle keeps referring to the checked directory, even
+// if its path is replaced.
 func (c copies) withLegacyDir(use func(*os.Root) error) error {
 	if !c.includesLegacy() {
 		return fs.ErrNotExist

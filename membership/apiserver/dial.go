@@ -103,8 +103,8 @@ func (d *dialer) config() (etcdclient.Config, error) {
 	return etcdclient.Config{CACert: ca, Cert: cert, Key: key, DialTimeout: d.timeout, CommandTimeout: d.timeout}, nil
 }
 
-// withoutKind strips an error of its kind, such as [fail.ErrUsage], and keeps its text and hint. The kind would blame
-// etcdha's command line for a mistake in the apiserver's file.
+// withoutKind strips an error of its kind, such as [fail.ErrUsage], and keeps its text and hint. The mistake is in the
+// apiserver's file, and a usage error would wrongly point the user to etcdha's command line.
 func withoutKind(err error) error {
 	if err == nil {
 		return nil

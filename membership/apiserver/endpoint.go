@@ -24,12 +24,13 @@ var ErrOtherCluster = errors.New("another cluster answers")
 // every apiserver of two control planes with three hosts each.
 const endpointRequests = 6
 
-// CheckEndpoint verifies that the cluster's controlPlaneEndpoint leads to the same cluster as the local apiserver,
-// whose address is own. It returns the endpoint as HOST:PORT. The address is empty if the cluster has no endpoint, or
-// if the error is unrelated to the endpoint.
+// CheckEndpoint verifies that the cluster's controlPlaneEndpoint leads to the same cluster as the local apiserver. The last
+// argument is the address of the local apiserver. It returns the endpoint as HOST:PORT. The result is empty if the cluster has no
+// endpoint, or if the error is unrelated to the endpoint.
 //
-// Certificates and objects cannot identify a cluster, because a restore preserves them. CheckEndpoint compares
-// revisions instead: the endpoint's revision must lie between the local revisions read just before and after.
+// Certificates and objects cannot identify a cluster, because a restore preserves them. CheckEndpoint compares revisions instead:
+// it reads the local revision, then the endpoint's revision, and then the local revision again. The endpoint's revision must lie
+// between the two local revisions.
 func CheckEndpoint(ctx context.Context, kubeconfig, own string) (address string, _ error) {
 	direct, err := OpenOwnKube(kubeconfig, own)
 	if err != nil {
@@ -88,8 +89,8 @@ func ServedRevision(ctx context.Context, kubeconfig string) int64 {
 	return slices.Max(seen)
 }
 
-// OpenOwnKube is like [OpenKube], but connects to the local apiserver instead of the kubeconfig's server. own is the
-// address that [OwnAddress] returns.
+// OpenOwnKube is like [OpenKube], but connects to the local apiserver instead of the kubeconfig's server. The second argument is
+// the address that [OwnAddress] returns.
 func OpenOwnKube(kubeconfig, own string) (*KubeClient, error) {
 	return openKubeAt(kubeconfig, own, "kubernetes") // the certificate may lack the loopback address
 }

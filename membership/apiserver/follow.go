@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// DefaultPeriod is the default interval between membership checks. An operator who withdraws a member waits for two
-	// checks before the agent drops that member from the server list.
+	// DefaultPeriod is the default interval between membership checks. The agent drops a withdrawn member from the server list after
+	// two checks, so the interval determines how long the operator waits.
 	DefaultPeriod = 10 * time.Second
 
 	// DefaultSettle is how long, by default, a new server list must be stable before it is applied. It is longer than
@@ -63,7 +63,7 @@ type Local struct {
 
 	Secure bool // the apiserver connects to etcd over TLS
 
-	// Left reports whether an interrupted rewiring was left behind for [Site.Resume] to finish.
+	// Left reports whether there is an interrupted rewiring that [Site.Resume] must finish.
 	Left func() (bool, error)
 
 	// Site returns the apiserver's [Site]. It is called only when the apiserver has to be checked or rewired.
@@ -270,8 +270,8 @@ func (c *checkRun) choose(m *Membership) (Choice, error) { return Choose(c.wish(
 
 // act rewires the apiserver if a change is due. Otherwise it reports which servers the apiserver uses.
 //
-// It never does both in one check. A report promises that every later rewiring takes into account all withdrawals up to
-// the report's revision.
+// It never does both in one check, so every rewiring after a report is based on a newer member list. Operators rely on this: once
+// a report has confirmed a withdrawal, the apiserver does not start using the withdrawn member.
 func (c *checkRun) act(ctx context.Context) error {
 	choice, refused := c.choose(c.members)
 	c.metrics.refused.Set(boolToFloat(refused != nil))
@@ -289,7 +289,8 @@ func (c *checkRun) act(ctx context.Context) error {
 		return errors.Join(withStage("choose the servers", refused), c.confirm(ctx))
 	}
 
-	// While a command is changing the membership, keep restarting the waiting period. Withdrawals are exempt.
+	// While a command is changing the membership, keep restarting the waiting period, because more changes may follow. A list that
+	// drops a withdrawn member does not wait for the command to end.
 	if c.members.IsChanging && !c.pending.withdrawn {
 		c.pending.since = c.Now()
 	}

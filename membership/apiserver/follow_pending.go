@@ -35,8 +35,9 @@ func (p pending) next(now time.Time, servers []string, inStep, withdrawn bool) p
 // exists reports whether a new list is waiting to be applied.
 func (p pending) exists() bool { return p.checks > 0 }
 
-// withdrawalChecks is the number of consecutive checks that must agree before a withdrawn member is dropped. The
-// withdrawal is an operator's decision and does not flap, but the rest of the list can.
+// withdrawalChecks is the number of consecutive checks that must agree before a withdrawn member is dropped. The withdrawal
+// itself needs no second check, because it is an operator's decision. The second check confirms that the rest of the new list is
+// stable.
 const withdrawalChecks = 2
 
 // isDue reports whether the pending list has been stable for long enough to be applied.
@@ -62,7 +63,8 @@ const (
 	// maxRewireBackoff is the longest delay between rewiring attempts, each of which may restart the apiserver twice.
 	maxRewireBackoff = time.Hour
 
-	// maxConfigBackoff is the longest delay between attempts to update kubeadm's configuration, which restart nothing.
+	// maxConfigBackoff is the longest delay between attempts to update kubeadm's configuration. It is shorter than maxRewireBackoff,
+	// because these attempts restart nothing.
 	maxConfigBackoff = 10 * time.Minute
 )
 

@@ -126,9 +126,8 @@ func isOutdated(last, r Report) bool {
 	return !reflect.DeepEqual(r, last) || since >= reportRenewal
 }
 
-// NewReport builds the report for the apiserver configured in f. It uses w to map server URLs to members. announced is
-// the result of [Announced]. The caller adds the host and time, and writes the report only after [Site.Serving] has
-// succeeded.
+// NewReport builds the report for the apiserver configured in f. It uses w to map server URLs to members. The last argument is
+// the result of [Announced]. The caller adds the host and time, and writes the report only after [Site.Serving] has succeeded.
 //
 // NewReport fails if a server belongs to no member, because it is then unknown which members the apiserver uses.
 func NewReport(f *etcdservers.File, m *Membership, w Wish, announced []string) (Report, error) {

@@ -48,7 +48,7 @@ func (a *Agent) check() error {
 	return nil
 }
 
-// command returns the command line of the agent, starting with name.
+// command returns the command line of the agent, with the given name as the program.
 func (a *Agent) command(name string) []string {
 	line := []string{name, "apiserver", "follow", "--file=" + a.Follow, "--copies=" + a.Copies, "--listen=" + a.Listen}
 	if a.Timeout != 0 {

@@ -75,7 +75,7 @@ func (a *Agent) container() (object, error) {
 			"allowPrivilegeEscalation": false,
 			"readOnlyRootFilesystem":   true,
 			"capabilities":             capabilities,
-			// With SELinux, no other container type may write the manifest.
+			// With SELinux, only a container of type spc_t may write the manifest.
 			"seLinuxOptions": object{"type": "spc_t"},
 		},
 	}

@@ -47,8 +47,8 @@ func (c copies) journalPath() string { return filepath.Join(c.dir, c.prefix()+"c
 // holds that journal's SHA-256.
 func (c copies) finishedPath() string { return filepath.Join(c.dir, c.prefix()+"finished") }
 
-// lockPath returns the path of the local lock file. It prefers an existing lock file from an earlier release, because
-// the owner name in that file is needed to take over a killed process's lock in etcd.
+// lockPath returns the path of the local lock file. It prefers an existing lock file from an earlier release, because that file
+// holds the name under which a killed process may still own the lock in etcd. Only the same name can take that lock over.
 func (c copies) lockPath() string {
 	name := c.prefix() + "owner"
 	isLegacy := false

@@ -116,7 +116,7 @@ type statusError struct {
 
 func (e *statusError) Error() string { return fmt.Sprintf("%d %s", e.code, e.message) }
 
-// do sends a request, and decodes the response into object.
+// do sends a request, and decodes the response into the last argument.
 func (c *KubeClient) do(ctx context.Context, method, path string, body []byte, object any) error {
 	request, err := http.NewRequestWithContext(ctx, method, c.server+path, bytes.NewReader(body))
 	if err != nil {

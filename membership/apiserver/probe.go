@@ -106,9 +106,9 @@ func getReadyz(ctx context.Context, address string, config *tls.Config) error {
 
 // requestError wraps the error of a request that got no response.
 //
-// A timeout or a refused or broken connection becomes [ErrNotReady], because kube-apiserver opens its port before it
-// can respond and drops connections when it exits. A certificate or protocol error does not, because it indicates that
-// a different server listens on the port.
+// A timeout or a refused or broken connection becomes [ErrNotReady], because kube-apiserver opens its port before it can respond
+// and drops connections when it exits. A certificate or protocol error does not become ErrNotReady, because it indicates that a
+// different server listens on the port.
 func requestError(address string, err error) error {
 	netErr, ok := errors.AsType[net.Error](err)
 	isDown := ok && netErr.Timeout()

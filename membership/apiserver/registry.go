@@ -112,8 +112,8 @@ type Registry interface {
 	Kubernetes(ctx context.Context) (bool, error)
 }
 
-// Unconfirmed returns the apiservers that have not yet confirmed that they no longer use a withdrawn member. Reports
-// from before the withdrawal are not confirmations. Apiservers whose hostname or address is in excused are skipped.
+// Unconfirmed returns the apiservers that have not yet confirmed that they no longer use a withdrawn member. Reports from before
+// the withdrawal are not confirmations. The last argument lists the hostnames or addresses of apiservers that need not confirm.
 // Unconfirmed has no side effects.
 //
 // An apiserver with a report must confirm even if default/kubernetes does not list it. It may be restarting, or its

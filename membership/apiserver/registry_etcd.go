@@ -48,7 +48,7 @@ type EtcdRegistry struct {
 // NewRegistry returns a registry that uses the given etcd endpoints. If all of them become unavailable, the registry
 // falls back to members that were added later.
 //
-// conn returns the connection to an endpoint; the caller closes these connections. prefix is kube-apiserver's
+// The callback returns the connection to an endpoint, and the caller closes these connections. The prefix is kube-apiserver's
 // --etcd-prefix, or "" for the default.
 func NewRegistry(conn func(endpoint string) (*grpc.ClientConn, error), endpoints []string, prefix string) *EtcdRegistry {
 	return &EtcdRegistry{conn: conn, endpoints: etcdclient.NewEndpoints(endpoints), prefix: keyPrefix(prefix)}

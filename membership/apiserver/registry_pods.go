@@ -26,7 +26,8 @@ const nodesPrefix = "minions/"
 //   - The host has no report, or only a report from another cluster.
 //   - The host has no agent, and the pod has the same server list as the host's last report.
 //
-// Otherwise the list may be changing, and only the host's report proves that the apiserver is ready with it.
+// In all other cases, the server list may be changing. Only the host's report then proves that the apiserver is ready with the
+// list.
 //
 // Errors are ignored, because the etcd user may lack permission to read pods. Each host must then write its own report.
 func (r *EtcdRegistry) addPods(ctx context.Context, endpoints []Endpoint) {

@@ -26,10 +26,12 @@ func readReports(kvs []*mvccpb.KeyValue) ([]Report, error) {
 // withReports attaches reports to the apiservers that are registered in Kubernetes. It then appends the apiservers that
 // are known only from a report.
 //
-// Several apiservers may share an address, and a host may be renamed. If n apiservers share an address, the n newest
-// reports for that address are used. Older reports are used too if their agents may still be running.
+// An address can have several reports: several apiservers may share the address, and a renamed host leaves a report under its old
+// name. If n apiservers share an address, the n newest reports for that address are used. Older reports are used too if their
+// agents may still be running.
 //
-// A report with a different cluster ID was brought in by a restore. It is used only for a registered apiserver.
+// A report with a different cluster ID comes from a restored backup. Such a report is used only if its apiserver is still
+// registered.
 func withReports(registered []Endpoint, reports []Report, cluster uint64) []Endpoint {
 	reports = slices.Clone(reports)
 	slices.SortStableFunc(reports, func(a, b Report) int { return newerFirst(a, b, cluster) })
@@ -102,12 +104,14 @@ func clusterRank(r Report, cluster uint64) int {
 	return 1
 }
 
-// isRecent reports whether r is so close in time to the newest report that the agents of both may still be running.
+// isRecent reports whether r was written so shortly before the newest report that the agent of r may still be running.
 func isRecent(r, newest Report) bool {
 	return r.ClusterID == newest.ClusterID && newest.At.Sub(r.At) < agentStale
 }
 
-// isSupersededBy reports whether r is stale and newer comes from the same host, under a different hostname or file name.
+// isSupersededBy reports whether the given report replaces r. This is the case if r is much older and both reports come from the
+// same host, judging by their addresses. A host leaves such an old report when its hostname or the name of its apiserver's file
+// changes.
 func (r *Report) isSupersededBy(newer Report) bool {
 	if len(r.Addresses) == 0 || isRecent(*r, newer) {
 		return false

@@ -70,7 +70,8 @@ func listXattrs(path string) ([]string, error) {
 	return strings.FieldsFunc(string(list), func(r rune) bool { return r == 0 }), err
 }
 
-// readAttribute returns the result of an xattr system call. It calls read once to get the size, and again to get the data.
+// readAttribute returns the result of an xattr system call. It calls the given function once to get the size, and again to get
+// the data.
 func readAttribute(read func([]byte) (int, error)) ([]byte, error) {
 	size, err := read(nil)
 	if err != nil || size == 0 {

@@ -42,9 +42,9 @@ type Site struct {
 	// certain to exit. It is nil if kubelet restarts the apiserver.
 	Restart func(context.Context) error
 
-	// Revive restarts an apiserver that was not ready before the change. It is optional, and is used only if Restart is
-	// nil. It exists because kubelet ignores a changed manifest until kubelet has reached an apiserver at least once
-	// since its start.
+	// Revive restarts an apiserver that was not ready before the change. It is optional, and is used only if Restart is nil. kubelet
+	// would normally restart the apiserver. However, a newly started kubelet ignores changed manifests until it has reached an
+	// apiserver.
 	Revive func(context.Context) error
 
 	// Recheck is an optional last check of the current membership. It is called under the lock, before anything is
@@ -112,7 +112,7 @@ func (s *Site) Rewire(ctx context.Context, f *etcdservers.File, servers []string
 	if err := c.resume(ctx); err != nil {
 		return fmt.Errorf("cannot resume an earlier change that was interrupted: %w", err)
 	}
-	c.Restart = s.Restart // resume may have replaced Restart with Revive
+	c.Restart = s.Restart // the resume method may have set c.Restart to s.Revive
 
 	if SameServers(f.Servers, servers) {
 		return c.checkRestarted(ctx)

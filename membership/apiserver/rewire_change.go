@@ -20,8 +20,8 @@ const (
 	// pollInterval is the delay between checks while waiting for an apiserver or a lock.
 	pollInterval = time.Second
 
-	// writeTime is the time allowed for writing and syncing a file. It is shorter than the remaining lifetime of a lock
-	// lease that is being renewed.
+	// writeTime is the time allowed for writing and syncing a file. The lock must last at least this long before a write begins,
+	// which is always true while its lease is being renewed.
 	writeTime = 5 * time.Second
 )
 
@@ -41,7 +41,7 @@ type rewrite struct {
 	restarting bool
 }
 
-// begin is like prepare, but requires the file to contain the apiserver's command line. The command line is needed to
+// begin is like [Site.prepare], but requires the file to contain the apiserver's command line. The command line is needed to
 // recognize the running process.
 func (s *Site) begin(f *etcdservers.File) (*rewrite, error) {
 	if len(f.Args) == 0 {

@@ -61,8 +61,8 @@ func (c *rewrite) checkSafe(ctx context.Context) error {
 // checkMembers checks the new server list against the current membership. The lock must be in the same cluster as the
 // new servers, or it protects nothing.
 //
-// The list must not add a learner or a withdrawn member. The operator who is removing a member may already have been
-// told that no apiserver uses it.
+// The list must not add a learner or a withdrawn member. An operator may already have been told that no apiserver uses the
+// withdrawn member, and may remove that member at any moment.
 func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -179,9 +179,9 @@ func checkAnswer(a answer) error {
 	return nil
 }
 
-// checkSameHistory returns an error if the servers do not have the same data. Comparing cluster IDs is not enough. An
-// etcd that starts with old flags on an empty disk either bootstraps a cluster with the old IDs, or joins the restored
-// cluster without its data.
+// checkSameHistory returns an error if the servers do not have the same data. Comparing cluster IDs is not enough. An etcd that
+// starts with its old flags on an empty disk can have the right cluster ID without the data. It may have bootstrapped a new
+// cluster with the old IDs, or joined a restored cluster without receiving the restored data.
 func checkSameHistory(all []answer) error {
 	same := true
 	var cluster uint64

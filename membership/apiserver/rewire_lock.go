@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// LockTTL is how long the lock lasts after its holder dies. If the holder was killed after writing the file, its
-	// apiserver looks ready but is about to restart. No other apiserver may restart until that restart has finished.
+	// LockTTL is how long the lock lasts after its holder dies. It covers a whole restart. If the holder was killed after writing
+	// the file, its apiserver looks ready but is about to restart. No other apiserver may restart until that restart has finished.
 	LockTTL = DefaultTimeout + restartGrace
 
 	// releaseTimeout limits the attempt to release a lock. An unreleased lock expires by itself.

@@ -65,8 +65,9 @@ func (c *rewrite) restoreFile() error {
 	return replace(c.path, old)
 }
 
-// finishRollback waits until kube-apiserver is ready with the restored file, and deletes the journal. If a restart was
-// requested earlier, it always requests a second restart, because the first may still be queued with the new list.
+// finishRollback waits until kube-apiserver is ready with the restored file, and deletes the journal. If a restart was requested
+// earlier, finishRollback requests another, even if the apiserver runs with the old list. The earlier restart may still be
+// pending, and may start the apiserver with the new list.
 func (c *rewrite) finishRollback(ctx context.Context) error {
 	g := goal{servers: c.record.From, old: c.record.Processes, acceptOldAfter: c.Now().Add(restartGrace)}
 

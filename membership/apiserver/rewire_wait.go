@@ -24,9 +24,8 @@ type goal struct {
 	// old lists the processes that ran before the change and must exit.
 	old []identity
 
-	// acceptOldAfter is the time after which an old process with the right servers is accepted. The zero value means
-	// never. A rollback needs this, because kubelet may not have noticed the change and so may never restart the
-	// process.
+	// acceptOldAfter is the time after which an old process with the right servers is accepted. The zero value means never. A
+	// rollback needs this: if the file was restored before kubelet noticed the change, kubelet never restarts the process.
 	acceptOldAfter time.Time
 
 	allowSeveral bool // more than one process is accepted

@@ -18,8 +18,8 @@ type Wish struct {
 	// Answers maps URLs in Current to the member IDs that the servers reported. It identifies servers whose URLs match
 	// no member, such as DNS aliases. If Answers is nil, such servers belong to no member.
 	//
-	// DNS names that did not respond are assumed to belong to the unhealthy members, provided that there are at least
-	// as many such members as names.
+	// A DNS name that did not respond is assumed to belong to an unhealthy member, unless there are more such names than unhealthy
+	// members.
 	Answers map[string]uint64
 
 	// Secure is true if the apiserver has a client certificate or a CA for etcd. A secure apiserver uses only https://

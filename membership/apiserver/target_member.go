@@ -118,8 +118,8 @@ func (t target) isLocal(m *Member) bool {
 		len(m.ClientURLs) > 0 && t.isSingleHost()
 }
 
-// isSingleHost reports whether the whole cluster runs on one host. It assumes so if all client URLs are distinct
-// loopback URLs, because members on different hosts would have identical loopback URLs.
+// isSingleHost reports whether the whole cluster runs on one host. It assumes so if all client URLs are loopback URLs, and no two
+// are equal. Members on different hosts would normally use the same port, so their loopback URLs would be equal.
 func (t target) isSingleHost() bool {
 	var all []string
 	for _, m := range t.Members {
