@@ -136,7 +136,7 @@ func filesWithAddresses() []string {
 	return slices.Concat(names, kubeadm.Kubeconfigs(), etcdflags.OfHost("/").Files())
 }
 
-// rewrite applies change to the content of a file, and preserves the owner and mode. It ignores a missing file.
+// rewrite applies an edit function to the content of a file, and preserves the owner and mode. It ignores a missing file.
 func rewrite(name string, change func(string) string) error {
 	data, err := textfile.Read(name)
 	switch text := string(data); {

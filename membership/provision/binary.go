@@ -79,7 +79,7 @@ func extract(ctx context.Context, image, target string) error {
 	}
 	defer unmount()
 
-	// OpenRoot keeps a symbolic link in the image from resolving to the host's etcd.
+	// Use OpenRoot, so that a symbolic link in the image cannot lead to the host's own etcd binary.
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
@@ -112,9 +112,9 @@ func queryVersion(ctx context.Context, program string, flags ...string) (string,
 
 var versionLine = regexp.MustCompile(`(?m)^etcd Version: (\d+\.\d+\.\d+\S*)`)
 
-// checkSettings returns an error that lists the settings that the running etcd accepts but the next version does not.
-// As a flag, such a setting prevents the new etcd from starting. In an environment variable or a configuration file,
-// the setting is ignored.
+// checkSettings returns an error that lists the settings that the running etcd accepts but the next version does not. If such a
+// setting is a flag, the new etcd does not start. If it is in an environment variable or a configuration file, the new etcd
+// ignores it.
 func checkSettings(ctx context.Context, running, next string, flags []string) error {
 	var all, unknown []string
 	for name, value := range etcdflags.Each(flags) {
@@ -178,8 +178,8 @@ func sameContent(a, b string) bool {
 	return err == nil && first == second
 }
 
-// checkValues has the running etcd binary validate the requested settings and any manually edited settings. It skips
-// manually edited settings that etcd --help does not list.
+// checkValues validates the requested settings and any manually edited settings, by passing them to the binary of the running
+// etcd. It skips manually edited settings that etcd --help does not list.
 func (c Change) checkValues(ctx context.Context, next []string) error {
 	pid := c.process()
 	help, _ := output(ctx, programOf(pid), "--help")

@@ -43,17 +43,19 @@ type Certificate struct {
 	ServesClients     bool
 	IsOptional        bool // etcd can run without this certificate
 
-	// Like is the certificate chain of the model member, and CAs are the CAs that this member trusts. Both are in PEM.
+	// Like is the certificate chain of the existing member whose setup is copied. CAs are the CAs that the existing member trusts.
+	// Both are in PEM.
 	Like, CAs []byte
 
-	// CAFile is the path of the CA certificate on the model member's host.
+	// CAFile is the path of the CA certificate on the host of the existing member whose setup is copied.
 	CAFile string
 
 	// OperatorCAFile is the CA file with which the user connects to etcd.
 	OperatorCAFile string
 
-	// Own lists the names and addresses of the new member. Others lists the names and addresses of the existing
-	// members. The new certificate copies the subject, names and addresses from Like, but replaces Others with Own.
+	// Own lists the names and addresses of the new member. Others lists the names and addresses of the existing members. The new
+	// certificate copies the subject, names and addresses of [Certificate.Like]. In the copy, the new member's names replace those
+	// of the existing members.
 	Own, Others []string
 
 	// KeepsName means that the common name must not change, because the members accept only this name.
@@ -97,8 +99,8 @@ func (c Certificate) checkInstalled() error {
 	return nil
 }
 
-// makeKey generates a private key on this host and returns the public key. It uses the same key type as the model
-// member, because --cipher-suites may allow only that type.
+// makeKey generates a private key on this host and returns the public key. It uses the same key type as the existing member's
+// certificate, because --cipher-suites may allow only that type.
 func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	var key crypto.Signer
 	if like, isRSA := textfile.Certificates(c.Like)[0].PublicKey.(*rsa.PublicKey); isRSA {
@@ -121,8 +123,8 @@ func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	return x509.MarshalPKIXPublicKey(key.Public())
 }
 
-// keysOfCA returns the files on this host that are named like a CA key of kubeadm or cfssl. It searches next to
-// caFiles, kubeadm's etcd CA and the CA of the host's etcd connection. It also follows symbolic links.
+// keysOfCA returns the files on this host that are named like a CA key of kubeadm or cfssl. It searches the directories of the
+// given CA files, of kubeadm's etcd CA, and of the CA with which this host connects to etcd. It also follows symbolic links.
 func keysOfCA(caFiles ...string) (keys []string) {
 	own, _ := host.OwnConnection()
 	for _, name := range append(caFiles, filepath.Join(host.CertificatesDir(), "etcd/ca.crt"), own.CACert) {
@@ -240,7 +242,7 @@ func (c Certificate) template(now time.Time) *x509.Certificate {
 	return t
 }
 
-// install writes the issued certificate and its key. Existing files are first renamed with suffix.
+// install writes the issued certificate and its key. Existing files are first renamed by appending the given suffix.
 func (c Certificate) install(suffix string) error {
 	key, err := textfile.Read(c.KeyFile + pendingSuffix)
 	if err != nil {

@@ -84,8 +84,8 @@ func (c Change) edit() (next *etcdflags.Setup, edits map[string]string, err erro
 	return next, next.EditsSince(setup), nil
 }
 
-// isApplied reports whether the files contain the change and etcd is running with it. For a plain restart or a
-// certificate renewal, it relies on the record n.
+// isApplied reports whether the files contain the change and etcd is running with it. For a plain restart or a certificate
+// renewal, the settings do not change, so it relies on the given change record.
 func (c Change) isApplied(n changeRecord, now time.Time) bool {
 	next, edits, err := c.edit()
 	pid := c.process()
@@ -165,7 +165,7 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 	return p, c.checkAndPrepare(ctx, running, localEtcd().StagedProgram(), next.Flags, host.ProgramOf(next).Prepare)
 }
 
-// checkAndPrepare checks that the staged etcd accepts the flags, if the change is an upgrade. It then calls prepare,
+// checkAndPrepare checks that the staged etcd accepts the flags, if the change is an upgrade. It then calls the given function,
 // which may pull an image.
 func (c Change) checkAndPrepare(ctx context.Context, running, staged string, flags []string, prepare func(context.Context) error) error {
 	if c.Upgrades {
@@ -240,7 +240,8 @@ func (c Change) install(n changeRecord, edits map[string]string, program string)
 	replaces := c.Upgrades && c.Image == ""
 	if replaces && n.Program == "" {
 		n.Program = program
-		// A rollback stages the saved binary. Do not overwrite that binary, so that the rollback command can be repeated.
+		// In a rollback, the staged binary is the one that the upgrade has saved. Do not overwrite the saved binary in that case, so
+		// that the rollback command can be repeated.
 		if !sameContent(localEtcd().StagedProgram(), oldProgram(program)) {
 			err = keepProgram(program, programOf(n.Etcd))
 		}

@@ -18,8 +18,8 @@ type Ports struct {
 	New  [][]string // URLs at which etcd will listen
 }
 
-// connect checks that no firewall blocks this host from the given ports. A refused connection is expected for
-// [Ports.New], so a firewall that imitates a closed port goes undetected there.
+// connect checks that no firewall blocks this host from the given ports. Nothing listens at [Ports.New] yet, so a refused
+// connection counts as success there. A firewall that refuses connections to these ports therefore goes undetected.
 func (*Local) connect(ctx context.Context, p Ports) (_ None, err error) {
 	for i, urls := range append(p.Open, p.New...) {
 		isNew := i >= len(p.Open)

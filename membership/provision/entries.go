@@ -100,8 +100,8 @@ func (e Entry) editInPlace(suffix string) error {
 	return host.WriteFile(e.Path, string(e.Content))
 }
 
-// replace writes a file, and saves the host's original for [Local.restoreOriginals]. A conflicting file from an earlier
-// command is renamed with suffix.
+// replace writes a file, and saves the host's original for [Local.restoreOriginals]. If an earlier command has written the file
+// with other content, that file is set aside under a name with the given suffix.
 func (e Entry) replace(suffix string) error {
 	list := writtenFiles()
 	existing, _ := textfile.Read(e.Path) // the file may be missing
@@ -119,7 +119,7 @@ func (e Entry) replace(suffix string) error {
 	return writeFile(e.Path, e.Content, e.Mode)
 }
 
-// keepOriginal renames an existing file with originalSuffix, and adds name to the list of written files.
+// keepOriginal renames an existing file by appending originalSuffix, and adds the file's name to the list of written files.
 func keepOriginal(name string, list []string, suffix string) error {
 	if exists(name) {
 		if err := setAside(suffix, name+originalSuffix); err != nil {

@@ -73,8 +73,8 @@ type Etcd struct {
 	Configure string          // how to change settings through the installer
 }
 
-// inspect returns the state of this host. near is the peer URL of an existing member, from which the host's peer URLs
-// are derived. inspect first waits for any kubeadm join that an interrupted command has started.
+// inspect returns the state of this host. The argument is the peer URL of an existing member. This host's peer URLs are derived
+// from that URL. inspect first waits for any kubeadm join that an interrupted command has started.
 func (l *Local) inspect(ctx context.Context, near string) (r Report, err error) {
 	r.JoinFailed, err = l.awaitJoin(ctx, nil)
 	if err != nil {

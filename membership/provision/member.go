@@ -262,8 +262,8 @@ type Launch struct {
 	Wait    time.Duration
 }
 
-// start starts etcd for a newly added member, like etcdha member join. It returns once the member has received its data
-// and is guarded against bootstrapping a new cluster.
+// start starts etcd for a newly added member, like etcdha member join. It returns once the member has received its data and is
+// configured so that it cannot bootstrap a new cluster.
 func (l *Local) start(ctx context.Context, launch Launch) (None, error) {
 	l.Control.Wait = launch.Wait
 	setup := etcdflags.OfHost("/")
@@ -276,9 +276,9 @@ func (l *Local) start(ctx context.Context, launch Launch) (None, error) {
 	return None{}, s.StartNew(ctx, launch.Cluster)
 }
 
-// retire keeps a stopped etcd from starting again by renaming its unit or manifest. A unit that belongs to a package is
-// guarded against bootstrapping instead. If isRollback is set, retire restores the files that the host had before
-// [Install].
+// retire keeps a stopped etcd from starting again by renaming its unit or manifest. A unit that belongs to a package is not
+// renamed, but configured so that etcd cannot bootstrap a new cluster. If isRollback is set, retire restores the files that the
+// host had before [Install].
 func (l *Local) retire(ctx context.Context, isRollback bool) (_ None, err error) {
 	setup := etcdflags.OfHost("/")
 	switch {

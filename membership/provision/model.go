@@ -25,7 +25,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Model describes the model member: the running member whose setup is copied to new members.
+// Model describes the existing, running member whose setup is copied to new members.
 type Model struct {
 	Name, Hostname string
 	Addresses      []string // the IP addresses of the member's host
@@ -171,8 +171,8 @@ type Member struct {
 
 // MemberWith returns a new member with the given setup. The member has the same user and the same kinds of certificates as m.
 //
-// own lists the names of the new member and its host. others lists the names and addresses of the existing members and
-// their hosts.
+// The second argument lists the names of the new member and its host. The third argument lists the names and addresses of the
+// existing members and their hosts.
 func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 	flags := setup.Flags
 	n := Member{Setup: setup, ProgramSum: m.ProgramSum, User: m.User, Group: m.Group, Shared: make(map[string][]byte)}
@@ -185,7 +185,8 @@ func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 			urls = "initial-advertise-peer-urls"
 		}
 		if len(m.Public[ca]) == 0 && verify(m.Public[kind], m.Public["peer-trusted-ca-file"], x509.ExtKeyUsageAny) == nil {
-			// Without client certificates, etcd may have no client CA. Use the peer CA, which has signed this certificate.
+			// An etcd that does not require client certificates may have no client CA. Use the peer CA instead, which has signed this
+			// certificate.
 			ca = "peer-trusted-ca-file"
 		}
 

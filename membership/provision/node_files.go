@@ -104,7 +104,7 @@ func (f NodeFile) isNeeded() (bool, error) {
 	return sum != f.Sum && !f.IsPerHost, nil
 }
 
-// install writes the file if it is needed. An existing file is first renamed with suffix.
+// install writes the file if it is needed. An existing file is first renamed by appending the given suffix.
 func (f NodeFile) install(suffix string) error {
 	isNeeded, err := f.isNeeded()
 	if err != nil || !isNeeded {

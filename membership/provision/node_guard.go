@@ -14,16 +14,17 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// guardPatch is the file name of the kubeadm patch that guards etcd. The name sorts before all other etcd patches, so
-// kubeadm applies the patch while the pod still has only one container.
+// guardPatch is the file name of the kubeadm patch that keeps etcd from bootstrapping a new cluster. The name sorts before all
+// other etcd patches, so kubeadm applies the patch while the pod still has only one container.
 const guardPatch = "etcd!guard+json.json"
 
 func joinPatches() string { return joinConfig + ".d" }
 
-// guardFirstStart adds a patch that makes kubeadm write a guarded etcd manifest, and returns the patch directory for
-// kubeadm. Guarding etcd from the start avoids a later restart of etcd and the apiserver.
+// guardFirstStart adds a kubeadm patch that keeps the new etcd from ever bootstrapping a new cluster, and returns the patch
+// directory for kubeadm. Adding this guard after the first start would restart etcd and the apiserver.
 //
-// A guarded etcd needs an existing WAL. If the WAL's location is uncertain, no patch is added, and etcd must be guarded later.
+// An etcd with this guard starts only if its WAL exists. If the WAL's location is uncertain, no patch is added, and the guard
+// must be added later.
 func (j Join) guardFirstStart() (patches string, _ error) {
 	names, _ := filepath.Glob(kubeadm.Patches + "/*")
 	files := make(map[string][]byte)

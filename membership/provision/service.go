@@ -50,8 +50,8 @@ func (*Local) stopService(ctx context.Context, _ None) (None, error) {
 	return None{}, run(ctx, "systemctl", "disable", "--now", serviceUnit)
 }
 
-// deleteSecrets deletes the service's secrets that another host also has. elsewhere holds [Report.Secrets] of the
-// remaining hosts. All other files are kept and returned, because they may include the only copy of a key.
+// deleteSecrets deletes the service's secrets that another host also has. The argument holds the checksums of the remaining
+// hosts' secrets; see [Report.Secrets]. All other files are kept and returned, because they may include the only copy of a key.
 func (l *Local) deleteSecrets(_ context.Context, elsewhere []string) (kept []string, err error) {
 	for name, sum := range l.Service.secrets() {
 		if sum != "" && slices.Contains(elsewhere, sum) {

@@ -23,7 +23,7 @@ type Setup struct {
 	Flags       []string // the etcd flags that the files set
 	Files       []Entry  // includes the parent directories
 	Directories []Entry  // the directories and log files that etcd needs
-	Binary      string   // where to copy the model member's etcd binary; "" if no copy is needed
+	Binary      string   // where to put the etcd binary copied from an existing member; "" if no copy is needed
 
 	// Restricted holds the owner and mode of each binary or certificate that is not world-readable.
 	Restricted []Entry
@@ -41,11 +41,11 @@ type Newcomer struct {
 // A SetupPlan lists the files that a new member's host will receive. Its flags use host paths, even if etcd runs in a container.
 type SetupPlan struct {
 	Setup
-	Version   string   // the etcd version on the host; "" if the binary is copied from the model member
+	Version   string   // the etcd version on the host; "" if the binary is copied from an existing member
 	Corrected []string // the flags that must change in the host's existing setup
 	Warnings  []string
 
-	// HasIdleEtcd means that the host has an empty etcd on localhost, such as a newly installed package starts.
+	// HasIdleEtcd means that the host has an empty etcd on localhost, like the etcd that a newly installed package starts.
 	HasIdleEtcd bool
 
 	Created   []string // directories and logs that the host lacks
@@ -60,8 +60,8 @@ func (e Etcd) IsForCluster() bool {
 	return len(urls) > 0 && !etcdclient.OnLoopback(urls[0])
 }
 
-// planSetup computes the files for a new member without writing them. It starts from the host's existing setup, or from
-// the files of the model member.
+// planSetup computes the files for a new member without writing them. It starts from the host's existing setup, or from the files
+// of the existing member that [Model] describes.
 func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error) {
 	own := etcdflags.OfHost("/")
 	setup := own
@@ -135,7 +135,7 @@ func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
 		return false, errOtherData(own.DataDir())
 	}
 
-	// The db does not have the keys of the v2 API.
+	// Check separately for keys of the v2 API, which are not stored in the db.
 	switch hasKeys, err := files.HasV2Keys(); {
 	case err != nil:
 		return false, fmt.Errorf("%w, which cannot be read: %w", errOtherData(own.DataDir()), err)
@@ -145,8 +145,8 @@ func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
 	return true, nil
 }
 
-// overlay returns this host's setup as it would be with the model member's files added. It keeps a unit from a package
-// if that unit reads the added files.
+// overlay returns this host's setup as it would be after copying the existing member's files to this host. A unit that a package
+// has installed on this host stays in use if that unit reads the copied files.
 func (n Newcomer) overlay() *etcdflags.Setup {
 	m := n.Model.Setup
 	texts := make(map[string]string)
@@ -168,8 +168,9 @@ var unitPaths = regexp.MustCompile(`(?m)^(WorkingDirectory|ReadWritePaths|Standa
 // helperLines matches the commands that a unit runs before or after etcd, such as a chown of the data directory.
 var helperLines = regexp.MustCompile(`(?m)^Exec(StartPre|StartPost|StopPost)=.*`)
 
-// withOwnNames replaces the model member's names in text with the new member's names. It handles only places other than
-// flags: the paths in a unit, and variables such as THIS_IP from which flags are built.
+// withOwnNames adapts the text of a file that is copied from an existing member. It replaces that member's names with the new
+// member's names in the paths of a unit, and in variables such as THIS_IP. It does not change etcd's flags; see
+// [Newcomer.settings].
 func (n Newcomer) withOwnNames(text string) string {
 	text = unitPaths.ReplaceAllStringFunc(text, func(line string) string {
 		return regexp.MustCompile(`/\S+`).ReplaceAllStringFunc(line, n.ownPath)

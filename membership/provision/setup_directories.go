@@ -15,8 +15,8 @@ import (
 // planDirectories adds to p the directories and log files that must be created, and etcd's existing directories that
 // need another owner or mode.
 //
-// On the model member's host, a directory's mode may be the only protection of a password. If the same directory is
-// open to other users on this host, the files in it get stricter modes.
+// A file that is copied from the existing member may hold a password that only the mode of its directory protects. If the same
+// directory is open to other users on this host, the copied files get stricter modes.
 func (n Newcomer) planDirectories(ctx context.Context, setup *etcdflags.Setup, p *SetupPlan) {
 	var closed []string
 	isExposed := func(e Entry) bool {
@@ -74,8 +74,8 @@ func (n Newcomer) directoriesOfModel(setup *etcdflags.Setup, p *SetupPlan) (all 
 	return sortUnique(all)
 }
 
-// planOwnDirectory plans to give an existing etcd directory the same owners as on the model member's host. It never
-// adds permissions to the mode.
+// planOwnDirectory plans to give an existing etcd directory the same owners as on the host whose setup is copied. It never adds
+// permissions to the mode.
 func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, existing fs.FileInfo, p *SetupPlan) {
 	isStricterLocally := existing.IsDir() && withinMode(e.Mode, existing.Mode()) != e.Mode
 	if isStricterLocally && n.mayLackAccess(ctx, e, existing) { // give the etcd user access by making it the owner
@@ -92,7 +92,8 @@ func (n Newcomer) planOwnDirectory(ctx context.Context, e Entry, existing fs.Fil
 	}
 }
 
-// mayLackAccess reports whether the etcd user may have less access to an existing directory than on the model member's host.
+// mayLackAccess reports whether the etcd user may have less access to an existing directory than on the host whose setup is
+// copied.
 func (n Newcomer) mayLackAccess(ctx context.Context, e Entry, existing fs.FileInfo) bool {
 	user, group := ownersOf(ctx, existing)
 	if n.Model.User == "" || user == n.Model.User {

@@ -18,7 +18,7 @@ func isSharedHostFile(name string) bool {
 	return exists(name) && (!host.IsNamedAfterEtcd(name) || systemdunit.IsSharedDropIn(name))
 }
 
-// pathOf returns the path on the new host for one of the model member's files.
+// pathOf returns the path on the new host for a file that is copied from the existing member.
 func (n Newcomer) pathOf(e Entry) string {
 	m := n.Model.Setup
 	unit := path.Join(path.Dir(host.UnitFile), path.Base(m.Path)) // never write to a directory that packages own
@@ -34,8 +34,8 @@ func (n Newcomer) pathOf(e Entry) string {
 	return unit
 }
 
-// planFiles adds to p the files of setup that are missing or different on this host. The unit or manifest comes last,
-// so that this file marks a complete installation.
+// planFiles adds to p the setup's files that are missing or different on this host. The unit or manifest comes last, so that this
+// file marks a complete installation.
 func (n Newcomer) planFiles(setup *etcdflags.Setup, p *SetupPlan) error {
 	names := slices.DeleteFunc(setup.Files(), func(name string) bool { return name == setup.Path })
 
@@ -49,7 +49,7 @@ func (n Newcomer) planFiles(setup *etcdflags.Setup, p *SetupPlan) error {
 		}
 
 		var e Entry
-		isEditedInPlace := n.KeepsOwn || path.Dir(name) == staticpod.Dir // kubelet would also run a renamed manifest
+		isEditedInPlace := n.KeepsOwn || path.Dir(name) == staticpod.Dir // kubelet would run a renamed old manifest as a second pod
 		if !isEditedInPlace {
 			e = n.originalOf(name)
 		}
@@ -65,8 +65,8 @@ func (n Newcomer) planFiles(setup *etcdflags.Setup, p *SetupPlan) error {
 	return nil
 }
 
-// originalOf returns the model member's file that is copied to the given path. If there is no such file, it returns an
-// entry with mode 0644.
+// originalOf returns the existing member's file that is copied to the given path. If there is no such file, it returns an entry
+// with mode 0644.
 func (n Newcomer) originalOf(name string) Entry {
 	for _, e := range n.Model.Setup.Files {
 		if n.pathOf(e) == name {

@@ -46,7 +46,7 @@ func isSameSetting(name, a, b string) bool {
 	return a == b
 }
 
-// settings returns the settings to change in setup for the new member. An empty value removes the setting.
+// settings returns the settings that must change in the given setup for the new member. An empty value removes the setting.
 func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want map[string]string, warnings []string, _ error) {
 	want = etcdflags.Map(n.Model.Setup.Flags)
 	have := etcdflags.Map(setup.Flags)
@@ -100,7 +100,7 @@ func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want ma
 	return want, warnings, nil
 }
 
-// renaming returns the mapping from the model member's names to the new member's names.
+// renaming returns the mapping from the names of the existing member, whose setup is copied, to the new member's names.
 func (n Newcomer) renaming() etcdflags.Renaming {
 	hostname, _ := os.Hostname()
 	return etcdflags.Renaming{
@@ -123,8 +123,8 @@ func hostOf(urls []string) string { return append(etcdclient.Hosts(urls...), "")
 
 func (n Newcomer) ownPath(name string) string { return n.renaming().Path(name) }
 
-// ownURLs translates the model member's URLs to URLs on this host. unmatched lists the URLs in networks to which this
-// host is not connected.
+// ownURLs translates URLs of the existing member, whose setup is copied, to URLs on this host. The second result lists the URLs
+// that have no translation, because this host is not connected to their network.
 func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own, unmatched []string) {
 	peer, _ := url.Parse(n.PeerURLs[0]) // the URL was validated during planning
 	for _, text := range urls {
@@ -150,8 +150,9 @@ func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own,
 	return own, unmatched
 }
 
-// ownHost returns this host's equivalent of a name or address of the model member, or "" if there is none. A
-// host-specific name is translated to an IP address unless isAdvertised is set, because etcd cannot listen on a name.
+// ownHost translates a name or address of the existing member, whose setup is copied, to this host's equivalent. It returns "" if
+// there is none. A name that belongs to one host becomes an IP address, because etcd cannot listen on a name. The result can be a
+// name if isAdvertised is set.
 func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) string {
 	peer := hostOf(n.PeerURLs)
 	isAny := net.ParseIP(old).IsUnspecified()
@@ -178,7 +179,7 @@ func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) st
 	return own
 }
 
-// addressOf resolves name to one of the model member's addresses. It returns "" if name refers to another host.
+// addressOf resolves a host name to one of the addresses of m. It returns "" if the name refers to another host.
 func (m Model) addressOf(ctx context.Context, name string) string {
 	for _, address := range m.Addresses {
 		if host.IsAt(ctx, "//"+net.JoinHostPort(name, "0"), []string{address}) {
@@ -194,8 +195,8 @@ func routeTo(address string) string {
 	return hostOf(urls)
 }
 
-// checkListeners returns an error if this host's existing setup does not listen on every network in which clients reach
-// the model member.
+// checkListeners returns an error if this host's existing setup does not listen on every network in which clients reach the
+// existing member.
 func (n Newcomer) checkListeners(ctx context.Context, own *etcdflags.Setup) error {
 	listens := etcdclient.Hosts(etcdflags.Values(own.Flags, "listen-client-urls")...)
 	if slices.ContainsFunc(listens, func(address string) bool { return net.ParseIP(address).IsUnspecified() }) {
