@@ -24,8 +24,8 @@ type CaptureRun struct {
 	Store  string
 	MayAct func() error // see [Run.MayAct]
 
-	// InTurn calls save under the rules of the snapshot job: save gets that job's deadline, and never runs at the same
-	// time as an exclusive job.
+	// InTurn runs the given function, which saves a backup, under the rules of the snapshot job. The function gets that job's
+	// deadline, and never runs at the same time as an exclusive job such as defrag.
 	InTurn func(ctx context.Context, save func(context.Context) error) error
 
 	// Report receives the state of the capture. Each argument may be zero:

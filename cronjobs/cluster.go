@@ -163,8 +163,8 @@ func (c *cluster) run() {
 	}
 }
 
-// runOnce opens the worker and runs the cluster until it is stopped. On failure, it returns the error and the name of
-// the failed part, for [status.Trouble].
+// runOnce opens the worker and runs the cluster until it is stopped. On failure, it returns the error and a label that says what
+// has failed, for [status.Trouble].
 func (c *cluster) runOnce() (what string, err error) {
 	defer fail.Recover(c.log, &err)
 	what = "cluster" // set early, so that it is also returned after a panic
@@ -253,10 +253,12 @@ func (c *cluster) accept() bool {
 
 // isIdle reports whether this instance can hand the cluster over to another instance.
 //
-// A running attempt prevents a handover, but the pause between two attempts does not. An unsaved record also prevents a
-// handover, because the other instance would run the slot again. After maxRecordWait, the record is disregarded,
-// because the other instance may be able to reach the store. An unfit instance may interrupt any attempt except a
-// backup that is expected to succeed.
+// A running attempt prevents a handover, but the pause between two attempts does not. An unsaved record also prevents a handover,
+// because the other instance would run the slot again. After maxRecordWait, the record no longer prevents a handover, because the
+// other instance may be able to reach the store.
+//
+// If this instance's snapshots or reachability checks keep failing, a handover may interrupt any attempt, except a backup that is
+// expected to succeed.
 func (c *cluster) isIdle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -276,7 +278,8 @@ func (c *cluster) isIdle() bool {
 
 // isSaving reports whether a backup is running and is expected to succeed. c.mu must be held.
 //
-// Failed reachability checks are ignored here. The load of the backup may be their cause, and would affect the next host too.
+// A backup is expected to succeed even if reachability checks are failing. The load of the backup itself may make them fail, and
+// another instance would have the same problem.
 func (c *cluster) isSaving() bool { return c.runningSaves > 0 && !c.saveFailed }
 
 // takeoverMargin is the time that an instance gets for a backup in addition to the job's deadline. It is longer than
@@ -286,7 +289,8 @@ const takeoverMargin = 15 * time.Minute
 // overdueTurns returns how long the next backup has been overdue, in turns. A turn is the time that one instance gets
 // to take the backup.
 //
-// The result is based on the backups in the stores. A job record covers only one instance, and several instances may be acting.
+// The result is based on the backups in the stores, not on job records. Several instances may be taking backups, and a record
+// shows the run of only one.
 func (c *cluster) overdueTurns() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -297,7 +301,7 @@ func (c *cluster) overdueTurns() int {
 		return 0
 	}
 
-	// Count from the start of this instance at the earliest. All instances may have started together, as after an update.
+	// Do not count the time before this instance started. All instances may have been down and started together, as after an update.
 	from := j.since
 	if b := c.lastSeen().Newest(); b != nil {
 		slot := j.Schedule.Next(b.Started)
@@ -324,7 +328,7 @@ func (c *cluster) active() string {
 	return e.Active()
 }
 
-// inherit copies the state of the stopped cluster old: its last observation, its unsaved records, and any ongoing
+// inherit copies the state of the stopped cluster that c replaces: its last observation, its unsaved records, and any ongoing
 // outage. The observation is shown until a new observation replaces it.
 func (c *cluster) inherit(old *cluster) {
 	old.mu.Lock()

@@ -66,7 +66,7 @@ type Run struct {
 	Attempt int       // starts at 1
 
 	// MayAct returns an error if this instance may no longer be active. Call it before each step that cannot be undone.
-	// [election.Term] documents how long the result is valid, and which step may take longer.
+	// [election.Term] documents how long the result is valid, and which step may outlast that time.
 	MayAct func() error
 
 	// Unlocked reports that the job runs without the election lock, because an etcd alarm blocks the lock.
@@ -81,7 +81,7 @@ type Run struct {
 	// Suspicious is called if the snapshot job's backup is suspicious in the named store. It may be nil.
 	Suspicious func(store string, b *status.Backup)
 
-	// Beside reports that another instance may be active, and may defragment members during this run.
+	// Beside is set if another instance may be active, and may defragment members during this run.
 	Beside bool
 }
 
@@ -90,12 +90,12 @@ type Records interface {
 	// Last returns the record of the newest slot of a job, or nil if no run was recorded.
 	Last(ctx context.Context, job jobname.Name) (*status.Record, error)
 
-	// Unrecorded builds a record for the newest backup if the snapshot job left no record of it. This happens when the
-	// instance was killed, or has not written the record yet. last is the result of Last. Unrecorded returns nil if no
-	// backup is newer than last.
+	// Unrecorded builds a record for the newest backup if the snapshot job left no record of it. This happens when the instance was
+	// killed, or has not written the record yet. The argument is the result of [Records.Last]. Unrecorded returns nil if no backup
+	// is newer than that record.
 	//
-	// In the result, Instance is empty. Missed is the number of slots since last that have no backup, or 0 if last is
-	// nil. The next record that is written includes these missed slots.
+	// In the result, Instance is empty. Missed is the number of slots since the given record that have no backup, or 0 if the given
+	// record is nil. The next record that is written includes these missed slots.
 	Unrecorded(ctx context.Context, last *status.Record) (*status.Record, error)
 
 	// Add writes a record. It returns [ErrRecorded] if the slot already has a record.

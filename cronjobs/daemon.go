@@ -32,9 +32,8 @@ type Options struct {
 	// Use is called with each accepted configuration, before it takes effect. May be nil.
 	Use func(*config.File)
 
-	// Try checks a cluster that is new or changed in a reloaded configuration. An error rejects the whole
-	// configuration. Try is not called at startup, when a faulty cluster does not affect the other clusters. May be
-	// nil.
+	// Try checks a cluster that is new or changed in a reloaded configuration. An error rejects the whole configuration. Try is not
+	// called at startup: the daemon then starts even if one cluster is faulty. May be nil.
 	Try func(*config.File, config.Cluster) error
 
 	// Open returns the worker of a cluster. When the cluster's configuration changes, the old worker is closed and Open
@@ -90,8 +89,8 @@ type Candidate struct {
 
 // Elector decides when this instance is active for one cluster. [election.Elector] implements it.
 type Elector interface {
-	// Run takes part in the election until ctx ends. It calls lead for each term, with a context that ends
-	// with the term. The lock is released only after lead has returned.
+	// Run takes part in the election until ctx ends. It calls the given function for each term, with a context that ends with the
+	// term. The lock is released only after the function has returned.
 	Run(ctx context.Context, lead func(context.Context, election.Term))
 
 	// Active returns the name of the active instance, or "" if it is not known.

@@ -38,9 +38,9 @@ func (c *cluster) addTrouble(what string, err error) {
 	c.troubles = newest
 }
 
-// reminderPeriod is how often the event for an ongoing failure is repeated, in case the earlier event was lost or
-// forgotten. For jobs, the period is measured between slots, because the runs of a daily job do not end exactly a day
-// apart.
+// reminderPeriod is how often the event for an ongoing failure is repeated, in case the earlier event was lost or forgotten. For
+// jobs, the period is measured between the scheduled times. Two runs of a daily job can end less than a day apart, which would
+// skip a reminder.
 const reminderPeriod = 24 * time.Hour
 
 // logRun logs the result of a run. A watch job, such as health, is logged at debug level unless it has a new failure.
@@ -64,8 +64,8 @@ func (c *cluster) logRun(r status.Record, isNew bool) {
 	}
 }
 
-// notifyRun sends an event when a job begins to fail, and when it passes again. An ongoing failure is reported daily,
-// and by each instance that becomes active. before is the record of the previous run, or nil if unknown. The result
+// notifyRun sends an event when a job begins to fail, and when it passes again. An ongoing failure is reported daily, and by each
+// instance that becomes active. The parameter named before is the record of the previous run, or nil if unknown. The result
 // reports whether a failure event could not be delivered.
 //
 // The service in package daemon replaces these events with alerts that all instances share.

@@ -11,7 +11,8 @@ import (
 
 // inactivity tracks a period in which this instance sees no active instance for the cluster, or cannot start the cluster.
 //
-// No run fails in such a period, and no active instance can report the problem. Every instance therefore reports it.
+// No job runs in such a period, so no failed run raises an alert. There is also no active instance that could report the problem.
+// Every instance therefore reports it.
 type inactivity struct {
 	since      time.Time // zero if an instance is active
 	notifiedAt time.Time // when the last event was sent; zero if none was sent

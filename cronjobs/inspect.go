@@ -28,7 +28,8 @@ func (d *Daemon) Inspect(ctx context.Context) status.Fleet {
 	for i := range fleet.Clusters {
 		c := &fleet.Clusters[i]
 
-		// Backdate the start, so that missing data is reported now. No later observation will supply the data.
+		// Backdate the start time. A newly started daemon waits for further observations before it reports missing data, but Inspect
+		// observes only once.
 		c.Since = c.Since.Add(-status.Stale)
 		for _, s := range c.Stores {
 			if len(s.Backups) > 0 && s.Backups[0].Started.Before(c.Since) {

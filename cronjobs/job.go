@@ -49,8 +49,9 @@ func newJob(cluster string, j config.Job, now time.Time) *job {
 
 // pastRuns returns the history from which the job's next run is planned. The cluster's mu must be held.
 //
-// A run from before this term is used only after the records were read, because other instances may have run the job
-// since. For a watch job, such a run is never used, because the job writes no record while its result stays the same.
+// Other instances may have run the job before this term began. A run from before this term therefore counts only after the stored
+// records have been read. For a watch job, such a run never counts: the job writes no record while its result stays the same, so
+// its newest record may be much older than its last run.
 func (j *job) pastRuns() pastRuns {
 	p := pastRuns{last: j.last, from: j.termStart, neverRan: j.isLoaded && j.last == nil}
 	if p.neverRan && !j.Name.Traits().Watch {
@@ -79,16 +80,16 @@ func (j *job) schedule() string {
 
 // isRescheduled reports whether j is a defrag job whose schedule has changed since its last run. The cluster's mu must be held.
 //
-// Such a job waits for its next slot: members must not be defragmented at noon because the new schedule had a slot last
-// night. Other jobs do not disturb the cluster, so they need not wait.
+// Such a job waits for its next slot instead of catching up. Otherwise, a change to a nightly schedule at noon would start a
+// defragmentation at once, for last night's slot. Other jobs do not disturb the cluster, so they need not wait.
 func (j *job) isRescheduled() bool {
 	return j.Name == jobname.Defrag && j.last != nil && j.last.Schedule != "" && j.last.Schedule != j.schedule()
 }
 
 // mergeRecords updates the job with the results of [Records.Last] and [Records.Unrecorded]. The cluster's mu must be held.
 //
-// It recounts the missed slots of unsaved records, because those runs may have begun before the last record was known.
-// An unsaved record takes precedence over a record derived from the same run's backup, because it has more detail.
+// An unsaved record may have been made before the last stored record was known, so mergeRecords counts its missed slots again. If
+// an unsaved record and the result of Unrecorded describe the same run, the unsaved record is used, because it has more detail.
 func (j *job) mergeRecords(last, found *status.Record) {
 	newest := last
 	if last != nil {
@@ -112,9 +113,9 @@ func (j *job) mergeRecords(last, found *status.Record) {
 	}
 }
 
-// replaces reports whether r should replace last as the job's last run. This is the case if r has a later slot, or if
-// last was derived from a backup and r is the real record of the same run. A real record already includes its missed
-// slots; see [unreportedMisses].
+// replaces reports whether r should replace the job's last known record. This is the case if r has a later slot. It is also the
+// case if the last known record was only derived from a backup, and r is the real record of the same run. The real record already
+// counts the slots that were missed before that run; see [unreportedMisses].
 func replaces(r, last *status.Record) bool {
 	if last == nil || r.Slot.After(last.Slot) {
 		return true
@@ -123,8 +124,10 @@ func replaces(r, last *status.Record) bool {
 	return last.Instance == "" && r.Instance != "" && (r.Slot.Equal(last.Slot) || during)
 }
 
-// recount sets the number of missed slots in each of runs. The runs are sorted, and follow last. For the runs up to and
-// including found, the total is capped at found.Missed, the number of slots without a backup.
+// recount sets the number of missed slots in each of the given runs. The runs are sorted, and come after the last stored record.
+//
+// The parameter named found is the result of [Records.Unrecorded], and may be nil. Its Missed field counts the slots that have no
+// backup. The runs up to its slot together report no more missed slots than that.
 func (j *job) recount(last, found *status.Record, runs []*status.Record) {
 	before := last
 	left := 0

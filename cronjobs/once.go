@@ -118,7 +118,7 @@ func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Re
 // lockTimeout limits how long a snapshot waits for the election lock, which is unavailable while etcd has no quorum.
 const lockTimeout = 2 * time.Minute
 
-// stopIfHopeless calls stop if the election lock can never be taken, for example because a file is missing.
+// stopIfHopeless calls the given function if the election lock can never be taken, for example because a file is missing.
 func stopIfHopeless(ctx context.Context, e Elector, stop func()) {
 	for timer.Sleep(ctx, time.Second) == nil {
 		if _, err := e.Trouble(); isHopeless(err) {
@@ -176,8 +176,8 @@ func (d *Daemon) find(name string, wanted jobname.Name) (*cluster, *job, error) 
 	return nil, nil, fail.Usagef("no cluster %s in %s", name, d.file.Path)
 }
 
-// once runs a job one time. If locked is false, the run gets a slot outside the schedule, because another instance may
-// be about to run the most recent slot.
+// once runs a job one time. If this instance does not hold the election lock, the run gets a slot outside the schedule, because
+// another instance may be about to run the most recent slot.
 func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, locked bool) (status.Record, error) {
 	slot := func(now time.Time) plan {
 		if locked {
@@ -218,7 +218,8 @@ func (o *openCluster) once(ctx context.Context, lock election.Term, j *job, lock
 	p := slot(c.o.Now())
 	if err != nil { // without the records, it is unknown whether the most recent slot has run
 		p = plan{slot: c.o.Now().Truncate(time.Second).UTC()}
-		// Write the record anyway, because this process exits after the run.
+		// Allow the record to be written although the earlier records are unknown. This process exits after the run, so it cannot write
+		// the record later.
 		j.isLoaded = true
 	}
 	return t.runSlot(ctx, j, p, leave)

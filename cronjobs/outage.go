@@ -28,8 +28,8 @@ const (
 	// emergencyDeadline limits the time of one emergency backup.
 	emergencyDeadline = time.Hour
 
-	// maxSilence is how long the member may fail to respond before the wait for outageAfter restarts. It spans several
-	// requests, and is shorter than outageAfter.
+	// maxSilence is how long the member may fail to respond before its time without a leader is counted from zero again. It spans
+	// several requests, and is shorter than outageAfter.
 	maxSilence = outageAfter / 2
 )
 

@@ -112,8 +112,8 @@ func planNow(j config.Job, last *status.Record, now time.Time) plan {
 // planUnscheduled plans a run with a slot outside the schedule. The slot is the current second, or the first second
 // after the last run if that is later.
 //
-// Two runs must not share a slot: a slot has only one record, and all work done since the slot began is attributed to
-// it. The run waits for its slot to begin, so that its backup is not older than the slot.
+// Two runs must not share a slot. A slot has only one record, and all work since the start of a slot counts as the work of that
+// slot's run. The run waits for its slot to begin, so that its backup is not older than the slot.
 func planUnscheduled(last *status.Record, now time.Time) plan {
 	p := plan{slot: now.Truncate(time.Second).UTC(), at: now}
 	if last == nil {

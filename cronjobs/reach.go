@@ -20,12 +20,12 @@ const (
 	// no handover.
 	reachGrace = reachPeriod + 10*time.Second
 
-	// reachBackoff is how long a passive instance stays out of the election after an outage longer than reachGrace. The
-	// delay lets the active instance notice the end of the outage first.
+	// reachBackoff is how long a passive instance stays out of the election after an outage longer than reachGrace. The delay lets
+	// the active instance notice the end of the outage first, so that it keeps the cluster.
 	reachBackoff = 3 * reachRetry
 
-	// relapseWithin is the period after a backoff in which a new failure doubles the next backoff. Under overload, the
-	// checks of all instances fail intermittently, so one successful check does not make an instance a better choice.
+	// relapseWithin is how long after the end of a backoff a new failed check doubles the next backoff. Under overload, the checks
+	// of all instances fail intermittently. One successful check then does not show that an instance should take over.
 	relapseWithin = 2 * time.Minute
 
 	// maxBackoff is the longest time that an instance stays out of the election after its checks pass again.
@@ -34,7 +34,8 @@ const (
 
 // reacher is a [Worker] that can check its access to the members and stores. The check is much cheaper than an observation.
 type reacher interface {
-	// Reach returns an error if no member answers, or if a store cannot be read. canSave means that a backup is still possible.
+	// Reach returns an error if no member answers, or if a store cannot be read. The first result reports whether a backup is still
+	// possible despite the error.
 	Reach(ctx context.Context) (canSave bool, err error)
 }
 
@@ -129,8 +130,8 @@ func (c *cluster) noteReach(canSave, hasFailed bool) (hasChanged bool) {
 	return hasChanged
 }
 
-// sawCommonFailureEnd reports whether another instance has just recovered from failed snapshots. This suggests that a
-// cause common to all instances is gone. It updates c.failedPeer. c.mu must be held.
+// sawCommonFailureEnd reports whether another instance has just recovered from failed snapshots. If so, the snapshots probably
+// failed on all instances for the same reason, and that reason is gone. It updates c.failedPeer. c.mu must be held.
 func (c *cluster) sawCommonFailureEnd() bool {
 	j := c.job(jobname.Snapshot)
 	if j == nil || j.last == nil {

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// recheckPeriod is how often a failed job checks whether the cluster's verdict has improved. The check makes no requests.
+	// recheckPeriod is how often a failed job checks whether a problem has disappeared from the cluster's health verdict. The check
+	// makes no requests.
 	recheckPeriod = 10 * time.Second
 
 	// probePeriod is the time between two calls of MayPass for a failed job.
@@ -70,7 +71,8 @@ func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 	case last.Passed:
 		r.isWanted = probe(warningPeriod)
 	case j.Name == jobname.Defrag:
-		// Defragmentation disturbs the members, so repeat the job only if the probe has just found nothing to defragment.
+		// Defragmentation disturbs the members, so repeat the job only if MayPass has just found nothing to defragment. The extra run
+		// then only clears the failure.
 		r.isWanted = probe(probePeriod)
 	case c.hasImproved(j):
 		r.isWanted = true

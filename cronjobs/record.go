@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// recordTimeout limits the time to write a record. It also applies after a term has ended, when the lease is no
-	// longer renewed.
+	// recordTimeout limits the time to write a record. A record is written even after this instance's term has ended, so the write
+	// needs a limit of its own.
 	recordTimeout = 10 * time.Second
 
 	// maxUnsaved is the maximum number of unsaved records per job. A store retains the same number of records.
@@ -33,7 +33,7 @@ func errorKind(err error) string {
 	switch {
 	case isLate:
 		return status.KindDeadline
-	case hasKind && own.Kind() == status.KindChanges: // kept distinct, because a good backup does not resolve a change log failure
+	case hasKind && own.Kind() == status.KindChanges: // a separate kind, because a good backup does not fix a failed change log
 		return status.KindChanges
 	case hasKind && own.Kind() == status.KindPutOff:
 		return status.KindPutOff
@@ -166,8 +166,10 @@ func (c *cluster) updateFitness(passed bool) {
 	}
 }
 
-// unreportedMisses returns the number of slots missed before last that no stored record reports. This happens if an
-// instance was killed after taking a backup, but before writing its record.
+// unreportedMisses returns the number of missed slots that the next record must report on behalf of the given record.
+//
+// The number is 0 unless the given record was only derived from a backup, as when an instance was killed before writing the real
+// record. A derived record is never stored, so its missed slots would otherwise go unreported.
 func unreportedMisses(last *status.Record) int {
 	if last == nil || last.Instance != "" {
 		return 0
@@ -197,7 +199,8 @@ func (o *openCluster) saveRecord(ctx context.Context, j *job, r status.Record) {
 
 // flushRecords writes the unsaved records, oldest first. It stops at the first failed write and returns the error.
 //
-// The job's last record must have been read first, because another instance may have reported the unsaved slots as missed.
+// The caller must first read the job's last stored record; see [job.mergeRecords]. Another instance may have stored a later
+// record, which counts the runs of the unsaved records as missed. Writing the unsaved records would then contradict that record.
 func (o *openCluster) flushRecords(ctx context.Context, j *job) error {
 	c := o.cluster
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)

@@ -129,7 +129,7 @@ func (d *Daemon) use(file *config.File) (gone, replaced []*cluster) {
 	return gone, replaced
 }
 
-// replace replaces the stopped cluster old with a cluster that uses the new configuration, and starts the new cluster.
+// replace replaces the given stopped cluster with a cluster that uses the new configuration, and starts the new cluster.
 func (d *Daemon) replace(file *config.File, old *cluster) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

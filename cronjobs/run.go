@@ -48,8 +48,8 @@ func (t *term) run(ctx context.Context, j *job) bool {
 	return !errors.Is(err, errInterrupted)
 }
 
-// runSlot runs a planned slot, and records the result unless the run was interrupted. It returns the run's record and
-// error. The caller must call [cluster.enter] first, and pass the resulting leave function.
+// runSlot runs a planned slot, and records the result unless the run was interrupted. It returns the run's record and error. The
+// caller must call [cluster.enter] first, and pass the function that it returns.
 func (t *term) runSlot(ctx context.Context, j *job, p plan, leave func()) (status.Record, error) {
 	c := t.opened.cluster
 	now := c.o.Now()
@@ -190,7 +190,7 @@ func (c *cluster) setRunning(j *job, running time.Time, attempt int) {
 // enter waits until an attempt may start: no conflicting job is running, and the instance is below its limit of
 // concurrent runs. Watch jobs, such as health, never wait.
 //
-// If ok is true, the caller must call leave when the attempt ends. Calling leave more than once is safe.
+// If ok is true, the caller must call the returned function when the attempt ends. Calling it more than once is safe.
 func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), ok bool) {
 	if name.Traits().Watch {
 		if !c.accept() {
@@ -215,8 +215,9 @@ func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), o
 	}), true
 }
 
-// acquire waits for a place at the daemon's gate. For an exclusive job, it also takes the cluster's exclusive
-// semaphore. It never holds either while waiting for the other. It returns false if ctx ends or the cluster is stopped.
+// acquire waits for a place at the daemon's gate. For an exclusive job, it also takes the cluster's exclusive semaphore. It never
+// keeps the place while it waits for the semaphore, or the semaphore while it waits for a place. It returns false if ctx ends or
+// the cluster is stopped.
 func (c *cluster) acquire(ctx context.Context, name jobname.Name) bool {
 	ctx, cancel := c.untilStopping(ctx)
 	defer cancel()
@@ -232,7 +233,8 @@ func (c *cluster) acquire(ctx context.Context, name jobname.Name) bool {
 		default:
 		}
 
-		// Another exclusive job is running. Wait for it outside the gate.
+		// Another exclusive job is running. Give up the place at the gate while waiting for that job, so that other runs can use the
+		// place.
 		c.gate.leave(name == jobname.Snapshot)
 		select {
 		case c.exclusive <- struct{}{}: // the other job has finished; queue at the gate again

@@ -219,9 +219,10 @@ func (c *cluster) isLoaded(j *job) bool {
 	return j.isLoaded
 }
 
-// lacksLineage reports whether a backup was taken after the run last, while some store still has only backups of an
-// earlier lineage. This happens after a restore, because a capture saves its base backup only to its own store. c.mu
-// must be held.
+// lacksLineage reports whether some store lacks a backup of the cluster's current lineage, which another store has received after
+// the given run. c.mu must be held.
+//
+// This happens after a restore. The capture of changes then saves a new base backup, but only to its own store.
 func (c *cluster) lacksLineage(last *status.Record) bool {
 	latest := c.lastSeen().Latest(status.Listed)
 	if latest == nil || !latest.Started.After(last.Finished) || latest.Started.After(c.o.Now()) {
