@@ -15,9 +15,9 @@ import (
 
 // This file handles hosts whose IP address has changed.
 //
-// etcd cannot change peer URLs without a quorum, so data that lists its member at an old address is unusable. If a
-// minority has moved, these members join again. If a majority has moved, the cluster is salvaged. The roster remembers
-// the old addresses after the settings were rewritten.
+// etcd cannot change peer URLs without a quorum, so a data directory is unusable if it lists its own member at an old address. If
+// a minority of the members has moved, these members join again. If a majority has moved, the cluster is restored from a snapshot
+// that is salvaged from the data directories. The [Roster] keeps the old addresses, which the rewritten settings no longer show.
 
 // findMoves records the changed addresses in v.Moves, and updates the reports of the moved hosts to their new addresses.
 func (v *View) findMoves() {
@@ -126,8 +126,8 @@ func (v *View) checkMoves() error {
 	return nil
 }
 
-// readdress returns the step that writes the new addresses on stopped hosts, or nil if it is not needed. Every run
-// repeats the step once, because an interrupted run may have left it half done.
+// readdress returns the step that writes the new addresses on stopped hosts, or nil if it is not needed. Each run of the recovery
+// performs the step once, even if an earlier run has started it. That run may have been interrupted halfway.
 func (v *View) readdress(on []*Host) *Step {
 	if len(v.Moves) == 0 || v.hasDone(Readdress) {
 		return nil

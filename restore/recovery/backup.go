@@ -57,14 +57,14 @@ type Backup struct {
 	// End is the value of --at that selects the end of the change log.
 	End string `json:"end,omitempty"`
 
-	// IsUnjudged means that the store holds only this lineage. Without an earlier lineage to compare with, a loss of
-	// data would not have been detected.
+	// IsUnjudged means that the store holds only this backup's lineage. If the lineage began with a loss of data, the store had no
+	// earlier backup to compare with, and so did not mark the backup as suspicious.
 	IsUnjudged bool `json:"unjudged,omitempty"`
 
 	Failed       []int    `json:"failed,omitempty"`       // indexes of the stores that cannot be read
 	FailedStores []string `json:"failedStores,omitempty"` // a message for each unreadable store
 
-	// Passed has a message for each backup with a later date that was skipped as unreadable or misdated.
+	// Passed has a message for each skipped backup that is dated later than this backup, but is unreadable or misdated.
 	Passed []string `json:"passed,omitempty"`
 
 	// Unavailable explains why a newer, possibly intact backup could not be read.
@@ -147,12 +147,13 @@ func (b *Backup) state() *State {
 	return &s
 }
 
-// IsNewer reports whether b restores a later state than other. Hosts can report different backups, because each may
+// IsNewer reports whether b restores a later state than the other backup. Hosts can report different backups, because each may
 // have its own store directory, and because they read a growing change log at different times.
 //
-// A backup is preferred if its store marks the other backup's lineage as suspicious: a directory that was wiped
-// together with the cluster cannot detect the loss itself. Within a lineage, revisions decide, because a clock can be
-// wrong.
+// A store directory may have been wiped together with the cluster. It then holds only backups of the emptied cluster, and cannot
+// tell that they lack data. A backup is therefore preferred if its store marks the other backup's lineage as suspicious.
+//
+// Within a lineage, the higher revision wins, because a clock can be wrong.
 func (b *Backup) IsNewer(other *Backup) bool {
 	if b.suspects(other) != other.suspects(b) {
 		return b.suspects(other)
@@ -163,7 +164,8 @@ func (b *Backup) IsNewer(other *Backup) bool {
 	return b.endTime().After(other.endTime())
 }
 
-// suspects reports whether b's store marks the lineage of other as suspicious, while other's store could not judge it.
+// suspects reports whether the store of b marks the other backup's lineage as suspicious, while the other backup's own store has
+// no earlier lineage to compare with.
 func (b *Backup) suspects(other *Backup) bool {
 	isOfOther := func(later status.Backup) bool { return later.Lineage == other.Lineage && later.Lineage != b.Lineage }
 	return other.IsUnjudged && slices.ContainsFunc(b.Suspicious, isOfOther)
@@ -183,8 +185,9 @@ func (b *Backup) snapshotTime() time.Time {
 // endTime returns a time up to which the backup and its change log include every write.
 func (b *Backup) endTime() time.Time { return later(b.snapshotTime(), b.Log.Until) }
 
-// PassedOver describes the skipped stores and backups that may have newer data than v.Backup. It omits stores that fail
-// only on hosts other than the one that reported v.Backup, because a directory often exists on only one host.
+// PassedOver describes the skipped stores and backups that may have newer data than v.Backup. It lists an unreadable store only
+// if the host that reported v.Backup cannot read it. Failures on other hosts are normal, because a store directory often exists
+// on only one host.
 func (v *View) PassedOver() []string {
 	var backups []string
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
@@ -225,9 +228,9 @@ func (v *View) NeedsContent() bool {
 	return !s.canUseOwnData() || s.state.Cluster != v.Backup.Cluster || len(v.where(v.isBare)) > 0
 }
 
-// mayBeWiped reports whether a cluster may have lost its kube-system namespace. Backups by earlier versions do not
-// record that namespace in the manifest, so only their content shows whether it existed or the cluster uses another key
-// prefix.
+// mayBeWiped reports whether a cluster may have lost its kube-system namespace. The namespace also seems to be missing if the
+// cluster uses another key prefix. Backups by earlier etcdha versions do not record the namespace in the manifest, so their
+// content must be read to tell the two cases apart.
 func (v *View) mayBeWiped(s *State) bool {
 	b := v.Backup
 	isBehind := b.IsKubernetes && s.Revision < b.Revision

@@ -21,8 +21,8 @@ func (v *View) lastMembers(s *source) []dbfile.Member {
 		return s.state.Members
 	}
 
-	// Drop a recently added learner if the user has named its host, so that it is treated like any other new host.
-	// Another program may have promoted the learner.
+	// The record may list a recently added member as a learner although another program has since promoted it. If the user has named
+	// the host of such a learner, drop the learner, so that the host is treated like any other new host.
 	return filter(r.Members, func(m dbfile.Member) bool {
 		h := v.hostOf(m)
 		isNewLearner := m.IsLearner && !lists(s.state.Members, m)
@@ -53,7 +53,8 @@ func (v *View) newerRecord(s *source) (newest *host.MemberRecord) {
 // or may have been part of another cluster.
 func (h *Host) hasRecordOf(s *source) bool {
 	r := h.MemberRecord
-	// Without a source there is nothing to compare with, but the record may point to a host that has the data or the store.
+	// No data and no backup was found, so there is no cluster to compare the record with. Accept the record anyway, because it may
+	// point to a host that has the data or the store.
 	if s.mode == modeLost {
 		return slices.ContainsFunc(r.Members, h.runs)
 	}
@@ -63,8 +64,8 @@ func (h *Host) hasRecordOf(s *source) bool {
 	return slices.ContainsFunc(recorded, h.runs) && (sharesHost || r.Cluster == s.state.Cluster)
 }
 
-// isAfterSource reports whether a member record was written after the source. It compares both revision and time,
-// because a snapshot file may have no time, and a rebuilt cluster starts its revisions over.
+// isAfterSource reports whether a member record was written after the data from which the cluster is recovered. It compares both
+// revision and time, because a snapshot file may have no time, and a rebuilt cluster starts its revisions over.
 func (v *View) isAfterSource(r *host.MemberRecord, s *source) bool {
 	revision := s.state.Revision
 	if s.mode == modeRestore {
@@ -112,7 +113,7 @@ func (v *View) hasLeft(h *Host, s *source) bool {
 // seemsRemoved guesses from the host's data whether its member was removed: the data was set aside, or is outdated. It
 // is used for hosts that neither the restored member list nor a removal record mentions.
 func (v *View) seemsRemoved(h *Host, s *source) bool {
-	// A restore clears etcd's list of removed members, so any restored cluster may have removed some.
+	// A restore clears etcd's list of removed members. An empty list therefore proves nothing if the cluster was ever restored.
 	mayHaveRemoved := s.state.Removed > 0 || s.state.Revision >= RestoredRevision
 	if s.canUseOwnData() || len(s.state.Members) == 0 || !mayHaveRemoved {
 		return false

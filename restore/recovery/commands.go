@@ -68,8 +68,8 @@ func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 		args = append(args, fmt.Sprint("--bump-revision=", bump))
 	}
 
-	// Pass --apiserver-stopped, because the cluster's kube-apiservers are stopped by now. Any that still runs belongs
-	// to a workload.
+	// Pass --apiserver-stopped, because the cluster's kube-apiservers are stopped by now. A kube-apiserver process that still runs
+	// belongs to a workload, not to this control plane.
 	return etcdha("restore", append(args, "--kubernetes", "--apiserver-stopped", "--restore-id="+v.RestoreID)...)
 }
 

@@ -33,7 +33,7 @@ func (v *View) complete(s *source) (*Step, error) {
 		}
 	}
 
-	// Starting a kube-apiserver has priority until one is running. After that, the members have priority.
+	// Until one kube-apiserver is running, start kube-apiservers before members. After that, bring back the members first.
 	early := v.startAPIServers(s)
 	late := cmp.Or(v.resume(s), v.join(s))
 	if slices.ContainsFunc(v.apiServers(s), func(h *Host) bool { return h.APIServer.Runs }) {
@@ -52,7 +52,8 @@ func (v *View) stabilize(s *source) *Step {
 	busy := v.where(func(h *Host) bool { return h.isBusy() && v.obstacle(h, s.hosts) == nil })
 
 	return cmp.Or(
-		// Readdress comes before Renew, because its certificates were signed for the private keys that a renewal replaces.
+		// Readdress comes before Renew. Readdress installs certificates that were signed for the current private keys, and Renew
+		// replaces those keys.
 		stop(moved), v.readdress(moved),
 		newStep(Renew, v.where((*Host).canRenew), renew),
 		newStep(AwaitEtcd, busy, nil), // a busy etcd may be a slow voter
@@ -88,7 +89,7 @@ func (v *View) startAPIServers(s *source) *Step {
 // eventsResource is the resource name for events in --etcd-servers-overrides.
 const eventsResource = "/events"
 
-// startEvents returns the step that starts the separate etcd for events, if kube-apiserver needs one to start. That
+// startEvents returns the step that starts the separate etcd for events, if kube-apiserver cannot start without that etcd. That
 // etcd has no backup, because events expire within an hour.
 func (v *View) startEvents(*source) (*Step, error) {
 	members := v.where(func(h *Host) bool { return h.Events != nil })
@@ -144,7 +145,7 @@ func (v *View) finishNodes(s *source) *Step {
 	)
 }
 
-// isPartlyListedIn reports whether servers lists some of the cluster's voters, but not all. It reports false if the
+// isPartlyListedIn reports whether the given server list has some of the cluster's voters, but not all. It reports false if the
 // list has any other address, such as a load balancer.
 func (s *State) isPartlyListedIn(servers []string) bool {
 	named := len(filter(s.voters(), func(m dbfile.Member) bool { return intersect(m.ClientURLs, servers) }))

@@ -25,8 +25,8 @@ func (c *Configured) Withheld() string {
 	return fmt.Sprintf("cannot confirm that the hosts belong to the cluster configured in %s; if they do, pass --config %[1]s", c.File)
 }
 
-// HostsOf returns the hosts that belong to the configured cluster. It relies on addresses, because two clusters can
-// have the same IDs and the same CA. isKnown reports whether a host has already been confirmed.
+// HostsOf returns the hosts that belong to the configured cluster. It relies on addresses, because two clusters can have the same
+// IDs and the same CA. The callback reports whether a host is already known to belong to that cluster.
 func (v *View) HostsOf(c *Configured, isKnown func(*Host) bool) []*Host {
 	endpoints := dbfile.Member{ClientURLs: c.Endpoints}
 	known := v.where(func(h *Host) bool {
@@ -59,7 +59,7 @@ func (c *Configured) seemsForeign(h *Host) bool {
 	return h.isSetUp() && len(c.Endpoints) > 0
 }
 
-// listsPeer reports whether the data or the settings of h name a member that runs on other.
+// listsPeer reports whether the data or the settings of h name a member that runs on the other host.
 func (h *Host) listsPeer(other *Host) bool {
 	return slices.ContainsFunc(h.knownMembers(), func(m dbfile.Member) bool {
 		return other.runs(m) && !slices.ContainsFunc(addressesOf(m), etcdclient.IsLoopback)

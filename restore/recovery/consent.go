@@ -96,8 +96,8 @@ func (p *Plan) Unanswered() error {
 
 // abandonedHint returns a hint on how to bring back an unreachable host instead of abandoning it.
 //
-// Members on empty disks must be stopped first. They vote under their old IDs, and would elect the returning host even
-// if it lacks acknowledged writes.
+// Members that run on empty disks must be stopped first. They vote under their old IDs, but have forgotten the writes that they
+// acknowledged. They would elect the returning host as leader even if it lacks some of those writes.
 func (p *Plan) abandonedHint() string {
 	s := p.view.source()
 	empty := p.view.where(func(h *Host) bool {
@@ -151,7 +151,8 @@ func (p *Plan) covers(v *View, step *Step) bool {
 		return !slices.Contains(p.Abandoned, p.view.unreachableAt(u.Addresses...))
 	})
 
-	// Check that a restore was approved, because its first steps also occur in plans without a restore.
+	// If a restore is now needed, check that the approved plan has a restore. Checking only this step is not enough, because the
+	// steps that prepare a restore also occur in plans without a restore.
 	hasRestore := slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Kind == Restore })
 	addsRestore := !v.source().canUseOwnData() && step.Commands != nil && !hasRestore
 

@@ -81,8 +81,8 @@ func (r *Recovery) AwaitEndpoint(ctx context.Context, v *View) Endpoint {
 	})
 }
 
-// pollEndpoint checks the endpoint repeatedly, and returns the last result. limit returns the total time to keep
-// trying, given the latest result.
+// pollEndpoint checks the endpoint repeatedly, and returns the last result. The callback returns the total time to keep trying,
+// given the latest result.
 func (r *Recovery) pollEndpoint(ctx context.Context, limit func(Endpoint) time.Duration) Endpoint {
 	if r.Endpoint == nil {
 		return Endpoint{}
@@ -101,9 +101,10 @@ func (r *Recovery) pollEndpoint(ctx context.Context, limit func(Endpoint) time.D
 	}
 }
 
-// guardEndpoint delays a step that writes through the endpoint while the endpoint points to another cluster, and fails
-// on timeout. Another site would accept the writes, because it trusts the same certificates. For new hosts, the
-// endpoint must be confirmed to point to this cluster.
+// guardEndpoint delays a step that writes through the controlPlaneEndpoint, as long as the endpoint points to another cluster. It
+// fails on timeout. The other cluster would accept the writes, because it trusts the same certificates.
+//
+// If the step runs on a new host, guardEndpoint also waits until the endpoint is confirmed to point to this cluster.
 func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error {
 	if step.Kind != Mark && step.Kind != Rewire {
 		return nil
@@ -126,9 +127,9 @@ func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error
 		"point the controlPlaneEndpoint only at %s, and repeat the command", names(v.readyAPIServers()))
 }
 
-// EndpointTasks returns follow-up tasks for endpoint failures that are not errors. There are two cases: operators often
-// point the endpoint at new hosts only after the recovery, and a single host may be unable to reach itself through a
-// healthy load balancer.
+// EndpointTasks returns follow-up tasks for a failed endpoint check that does not fail the recovery. There are two such cases.
+// Operators often point the endpoint at new hosts only after the recovery. Also, a single host may be unable to reach itself
+// through a healthy load balancer.
 func (v *View) EndpointTasks(e Endpoint) []Task {
 	switch ready := v.readyAPIServers(); {
 	case e.fails() && len(v.Target) > 0:

@@ -10,8 +10,8 @@ import (
 // SnapshotCopy is the path on a host to which the unpacked snapshot file is copied.
 const SnapshotCopy = "/var/lib/etcdha-recover-file/snapshot.db"
 
-// FileBackup returns a Backup that represents a verified snapshot file. The file includes every write before until,
-// which is zero if unknown.
+// FileBackup returns a Backup that represents a verified snapshot file. The last argument is the time up to which the file
+// includes every write, or zero if that is unknown.
 func FileBackup(name string, c *Content, until time.Time) *Backup {
 	return &Backup{
 		ID: name, IsFile: true, Opens: true, Content: c, Size: c.Size, Revision: c.Revision, Log: Log{Revision: c.Revision},

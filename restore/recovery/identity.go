@@ -27,7 +27,8 @@ func (v *View) checkIdentity() error {
 // checkHosts returns an error if the hosts belong to different clusters, or if an installer manages their etcd.
 func (v *View) checkHosts() error {
 	for i, a := range v.Hosts {
-		// One managed host rules out the whole cluster, because a new host shows no sign of the installer.
+		// Refuse the whole cluster if an installer manages even one host. The other hosts may be new, and so show no sign of the
+		// installer yet.
 		if a.Etcd.Manager != "" {
 			return fail.WithHint(fail.Unsafef("%s manages etcd on %s, so etcdha will not change this cluster", a.Etcd.Manager, a.Name),
 				"see docs/hosts.md for that installer's recovery procedure")
@@ -75,8 +76,8 @@ func (h *Host) members() []dbfile.Member {
 // differ reports whether two lists of CAs are both nonempty and have no CA in common.
 func differ(a, b []string) bool { return len(a) > 0 && len(b) > 0 && !intersect(a, b) }
 
-// wereListedTogether reports whether a single host or the backup lists all of the members. Some of the members may
-// since have bootstrapped their own clusters.
+// wereListedTogether reports whether a single host or the backup lists all of the members. If so, they once formed one cluster,
+// even if some of them have since bootstrapped their own clusters.
 func (v *View) wereListedTogether(members []dbfile.Member) bool {
 	all := func(is func(dbfile.Member) bool) bool { return len(filter(members, is)) == len(members) }
 	if v.Backup != nil && all(v.Backup.lists) {
@@ -155,7 +156,7 @@ func (v *View) findForeignHost() (_ *Host, why string) {
 		if h.isSetUp() && !matchesHosts {
 			return h, "different members"
 		}
-		// A rebuilt cluster is left to checkNoOtherCluster.
+		// Skip a cluster that was rebuilt on the same hosts. [View.checkNoOtherCluster] handles that case.
 		if b.Content != nil && !rebuilt && differ(h.KubernetesCAs, b.Content.KubernetesCAs) {
 			return h, "different CAs"
 		}

@@ -33,9 +33,9 @@ const setAsideFlag = "--set-aside"
 
 // resumeVoter returns the step that starts a stopped voter, or nil if h is nil.
 //
-// The step may replace the member only if its db has none of the cluster's writes. An etcd that bootstrapped on an
-// empty disk leaves such a db: the files are intact and have the old member ID, but etcd exits when the leader contacts
-// it.
+// If the voter's db has none of the cluster's writes, the step may set the data aside and replace the member. Such a db is left
+// by an etcd that bootstrapped on an empty disk. Its files are intact and have the old member ID, but an etcd that uses them
+// exits when the leader contacts it.
 func (v *View) resumeVoter(h *Host, s *source) *Step {
 	const firstRevision = 1
 	switch {

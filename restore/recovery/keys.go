@@ -92,7 +92,8 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 		return nil
 	}
 
-	// Users who back up no host files store their keys elsewhere. Remind them only in a real recovery.
+	// If the backup includes no host files, the user presumably stores the keys elsewhere. Remind the user of the keys only in a
+	// real recovery, not in a trial.
 	if len(c.KeptFiles) == 0 && (isTrial || v.Backup.Files) {
 		return nil
 	}

@@ -59,8 +59,9 @@ func (v *View) isOfOtherHosts(s *State) bool {
 
 // checkWorthRepairing refuses to repair a cluster whose data is older than the backup.
 //
-// There are two exceptions if the cluster ID matches the backup: stopped members are started, and a cluster that has
-// regained its old revision gets its missing members back. In these cases, the loss is reported after the repair.
+// Two repairs are allowed anyway if the cluster ID matches the backup. One is to start stopped members. The other is to bring
+// back the missing members of a cluster that has reached the backup's revision again. In both cases, the loss of data is reported
+// after the repair.
 func (v *View) checkWorthRepairing(s *source) error {
 	if v.Backup == nil || !s.canUseOwnData() || len(v.done) > 0 {
 		return nil

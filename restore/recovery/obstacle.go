@@ -72,8 +72,8 @@ func (h *Host) linkErr(to *Host) error {
 	return nil
 }
 
-// checkUnreachablePeers returns an error if the group cannot connect to enough peers for a quorum. It checks the peers
-// on hosts to which etcdha cannot log in.
+// checkUnreachablePeers returns an error if the given hosts cannot connect to enough peers for a quorum. It checks the
+// connections to the peers on hosts to which etcdha cannot log in.
 func (v *View) checkUnreachablePeers(s *State, group []*Host) (err error) {
 	isConnected := func(m dbfile.Member) bool {
 		if !v.unreachableOf(m).isUpIn(s) {

@@ -102,8 +102,8 @@ func (v *View) checkAllSeen() (err error) {
 	return err
 }
 
-// start returns the next step toward starting the members that have intact data. Every other etcd is stopped first,
-// because it may have a member's ID and vote without that member's raft log.
+// start returns the next step toward starting the members that have intact data. Every other etcd is stopped first, because such
+// an etcd may have a member's ID without that member's raft log. Its vote could elect a leader that lacks acknowledged writes.
 func (v *View) start(s *source) (*Step, error) {
 	group, err := v.connectedGroup(s.hosts)
 	if !v.canFormQuorum(s.state, group) {

@@ -22,7 +22,8 @@ const maxSteps = 200
 // Plan predicts all steps of the recovery. It fails if any step would be refused, so that nothing is stopped for a
 // recovery that cannot finish.
 func (v *View) Plan() (*Plan, error) {
-	// Check before the hosts get a shared roster, which would make two clusters look like one.
+	// Check that the hosts belong to one cluster before they get a shared roster. With that roster, two clusters would look like
+	// one.
 	if err := v.checkIdentity(); err != nil {
 		return nil, err
 	}
@@ -60,8 +61,8 @@ func (v *View) Plan() (*Plan, error) {
 	return nil, fail.WithHint(errors.New("cannot find a recovery plan for the hosts' current state"), "see docs/disasters.md#by-hand")
 }
 
-// checkKeepsVoters refuses a rollback that would leave out a healthy voter. end is the predicted final view. A rollback
-// that has already stopped etcd is allowed to continue.
+// checkKeepsVoters refuses a rollback that would leave out a healthy voter. The argument is the predicted view after the last
+// step. A rollback that has already stopped etcd is allowed to continue.
 func (v *View) checkKeepsVoters(end *View) error {
 	before, after := v.source(), end.source()
 	if !v.GoesBack() || before.mode != modeServing && v.isPresentSaved(&before) {

@@ -140,7 +140,8 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 	if err := v.checkNoOtherCluster(&s); err != nil {
 		return nil, nil, err
 	}
-	// Refuse a split cluster, because a backup of one of its parts would become the newest backup.
+	// Refuse a cluster that has split into separate parts. A backup of one part would become the newest backup, although it may lack
+	// the writes of the other parts.
 	if err := errors.Join(v.checkNotForced(), v.checkOneGroup(&s)); err != nil {
 		return nil, nil, err
 	}

@@ -64,8 +64,8 @@ func (r *Roster) replaces(s *State) bool {
 	return r.isOf(s) || r.Rollback != nil && r.Rollback.From == s.Cluster
 }
 
-// shouldVote reports whether the host should run a voter after the recovery. Learners are not promoted. A removed
-// member is added again only if the user names its host and the cluster has a single member, as after
+// shouldVote reports whether the host should run a voter after the recovery. A host that ran a learner is not promoted to a
+// voter. A removed member is added again only if the user names its host and the cluster has a single member, as after
 // --force-new-cluster.
 func (v *View) shouldVote(h *Host, s *source) bool {
 	if len(v.Target) > 0 {
@@ -124,9 +124,9 @@ func (v *View) knownMembers() (all []dbfile.Member) {
 	return append(all, v.ownBackup().Members...)
 }
 
-// ownBackup returns the backup's state if its members are relevant, and an empty state otherwise. They are irrelevant
-// if the backup belongs to another cluster, during a rollback, and if the running cluster is newer than the snapshot
-// file.
+// ownBackup returns the backup's state if the members in the backup matter for this recovery, and an empty state otherwise. They
+// do not matter in three cases: the backup belongs to another cluster, the recovery is a rollback, or the running cluster is
+// newer than the snapshot file.
 func (v *View) ownBackup() *State {
 	keepsHosts := v.Rollback != nil && v.Rollback.From != 0
 	if v.Backup == nil || keepsHosts || v.isNewerThanFile() {

@@ -261,7 +261,8 @@ func (r *Recovery) tolerateFailure(k Kind, h *Host, err error) bool {
 	case (k == Save || k == Compare) && !errors.Is(err, context.Canceled):
 		v := r.plan.view
 		isOptional := v.StoresAreImplied && v.source().mode != modeRestore && v.CurrentRollback() == nil
-		// The comparison is optional if an earlier run did the restore, because users may have changed a lot since.
+		// The comparison with the backup is optional if an earlier run did the restore. Users may have changed many objects since then,
+		// so a difference does not show a failed restore.
 		isOptional = isOptional || k == Compare && !slices.Contains(r.done, Restore)
 		// Retry the comparison. It is read-only, and members that have just joined can be slow.
 		if k == Compare && !isOptional {
@@ -305,7 +306,7 @@ func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration
 	return strings.Join(printed, ""), errs
 }
 
-// wait observes the hosts until due returns no step.
+// wait observes the hosts until the callback returns no step.
 func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ *View, err error) {
 	for began := r.Now(); err == nil; {
 		step := due(v)

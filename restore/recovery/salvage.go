@@ -55,8 +55,9 @@ func (v *View) salvageHost() *Host {
 	return first(v.where(func(h *Host) bool { return h.Destination == v.Salvage.On.Destination }))
 }
 
-// prefersSalvage reports whether to restore the salvaged data instead of the backup. It also reports true if the
-// salvage failed for an unrelated reason, such as a full disk, so that the data is not discarded.
+// prefersSalvage reports whether to restore the salvaged data instead of the backup. It also reports true if the salvage failed
+// for another reason than damaged data, such as a full disk. Falling back to the backup would then discard data that can still be
+// salvaged.
 func (v *View) prefersSalvage() bool {
 	if v.Salvage.Err != nil {
 		return !errors.Is(v.Salvage.Err, fail.ErrVerification)

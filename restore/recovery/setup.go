@@ -55,7 +55,8 @@ func (v *View) isNode(h *Host) bool {
 	return h.Kubeadm.Program && (isNew || slices.ContainsFunc(v.knownAPIServers(), h.Is))
 }
 
-// isBare reports whether a node is new or was reset. It also detects an interrupted setup, because kubelet is set up last.
+// isBare reports whether a node is new or was reset. A node whose setup was interrupted counts too: kubelet is set up last, so
+// its files are still missing.
 func (v *View) isBare(h *Host) bool {
 	return v.isNode(h) && h.APIServer.File == "" && (!h.Kubeadm.Certificates || !h.Kubeadm.Kubelet)
 }
@@ -193,13 +194,13 @@ func (v *View) isUnmarked(h *Host) bool {
 		return false
 	}
 
-	// An embedded kubelet certificate indicates that an interrupted run has set up the host.
+	// A certificate that is embedded in kubelet's kubeconfig indicates that an interrupted run has set up the host.
 	isSetUpAnew := v.targetOf(h) != nil || v.hasDone(SetUpAPIServer) || h.Kubeadm.Embedded
 	return isSetUpAnew || v.hasRestored(new(v.source()))
 }
 
-// mark returns the commands that annotate, taint and label the host's Node. The label is set last, so that an
-// interrupted step is repeated.
+// mark returns the commands that annotate, taint and label the host's Node. The label is set last. If the step is interrupted,
+// the missing label makes the next run repeat it.
 func mark(h *Host) []remote.Command {
 	return []remote.Command{h.kubeadmConfig("--now"), etcdha("host annotate-node"), phase("mark-control-plane")}
 }

@@ -158,7 +158,8 @@ func (v *View) serving() (all []*State) {
 // bestServing returns the serving cluster that is the best source, or nil.
 func (v *View) bestServing() (best *State) {
 	for _, s := range v.serving() {
-		// Check that the quorum is real. Members that bootstrapped on empty disks vote under their old IDs.
+		// Check that the quorum is real. A member that bootstrapped on an empty disk votes under its old ID, but must not count,
+		// because it lacks the data.
 		hasRealQuorum := s.isMajority(func(m dbfile.Member) bool { h := v.hostOf(m); return h == nil || !h.hasLostData(s) })
 		isCurrent := v.Backup == nil || !s.beganAfter(v.Backup)
 		isCandidate := hasRealQuorum && isCurrent && v.canBeSource(s)
@@ -177,7 +178,7 @@ func (v *View) bestData() (best *Data) {
 			continue
 		}
 
-		// Also check the served state, because the files of a running member give only an upper bound for its revision.
+		// For a running member, also check the revision that it serves. Its files give only an upper bound for the revision.
 		servesLess := v.Backup != nil && h.Etcd.Serving != nil && h.Etcd.Serving.beganAfter(v.Backup)
 		isOlder := servesLess || v.Backup != nil && d.isOlderThan(v.Backup)
 		if !isOlder && (best == nil || d.isBetterThan(best)) {
@@ -187,7 +188,7 @@ func (v *View) bestData() (best *Data) {
 	return best
 }
 
-// isBetterThan reports whether d is a better source for a recovery than other.
+// isBetterThan reports whether d is a better source for a recovery than the other data directory.
 func (d *Data) isBetterThan(other *Data) bool {
 	switch {
 	case !d.sameHistory(&other.State):
@@ -202,8 +203,8 @@ func (d *Data) isBetterThan(other *Data) bool {
 
 // canBeSource reports whether a recovery may use the data of cluster s.
 //
-// An empty cluster qualifies only if its own backup is empty, too. A cluster named in --replace does not qualify if
-// another cluster is serving, if a snapshot file was given, or if it is behind the backup.
+// An empty cluster qualifies only if its own backup is empty, too. A cluster named in --replace does not qualify if it is behind
+// the backup, if a snapshot file was given, or if another cluster is serving.
 func (v *View) canBeSource(s *State) bool {
 	isOutdated := v.hasFile() || v.Backup != nil && s.beganAfter(v.Backup)
 	if isOutdated && v.replaces(s) {

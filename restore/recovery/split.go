@@ -19,10 +19,12 @@ func (s *State) isApartFrom(other *State) bool {
 	return s != other && (areBothAlone || isUnlisted)
 }
 
-// haveDiverged reports whether the members serve different data. This happens when a member is restored with its old
-// ID, and applies the leader's log a second time.
+// haveDiverged reports whether members that share one raft log serve different data. This happens when a member is restored with
+// its old ID, and applies the leader's log a second time.
 //
-// It reports false while an etcd serves a different history. The recovery first stops that etcd, and then compares again.
+// An etcd that does not share that log, for example because it bootstrapped on an empty disk, also serves different data. That is
+// not a divergence, so haveDiverged reports false while such an etcd is serving. The recovery first stops that etcd, and then
+// compares the members again.
 func (v *View) haveDiverged(s *source) bool {
 	hasStray := slices.ContainsFunc(v.serving(), func(other *State) bool { return !other.sameHistory(s.state) })
 	return !hasStray && slices.ContainsFunc(s.hosts, func(h *Host) bool { return h.Etcd.SeesDivergence })
@@ -53,7 +55,7 @@ func (v *View) checkOneGroup(s *source) error {
 	return v.splitError(what, first(v.where(isAhead)))
 }
 
-// splitError returns an error that lists each host's data, with the commands that reunite the cluster. stopped is a
+// splitError returns an error that lists each host's data, with the commands that reunite the cluster. The second argument is a
 // host that has newer data but is not serving, or nil.
 func (v *View) splitError(what string, stopped *Host) error {
 	var clusters []string

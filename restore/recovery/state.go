@@ -114,9 +114,11 @@ func (s *State) otherInstallation(other *State) bool {
 	return s.UID != "" && other.UID != "" && s.UID != other.UID
 }
 
-// lacksSystemOf reports whether s lacks the kube-system namespace that other has. This shows that etcd was bootstrapped
-// again, even if the IDs match. kube-apiserver creates kube-system only at startup, so a running kube-apiserver writes
-// to the empty etcd without recreating the namespace.
+// lacksSystemOf reports whether s lacks the kube-system namespace that the other state has. This shows that etcd was bootstrapped
+// again, even if the IDs match.
+//
+// kube-apiserver creates kube-system only at startup. A kube-apiserver that kept running therefore writes to the empty etcd
+// without recreating the namespace.
 func (s *State) lacksSystemOf(other *State) bool {
 	isNew := s.LacksSystem && !s.DeletedSystem && s.Revision < RestoredRevision
 	return isNew && other.UID != ""
@@ -146,8 +148,8 @@ func (s *State) sameHistory(other *State) bool {
 	return s.sameInstallation(other) || !isAlone(s, other) && !isAlone(other, s)
 }
 
-// outranks reports whether s should be kept in preference to other, a cluster with a different history. The older
-// Kubernetes installation wins, because the newer installation began on empty disks.
+// outranks reports whether s should be kept in preference to another cluster that has a different history. The older Kubernetes
+// installation wins, because the newer installation began on empty disks.
 func (s *State) outranks(other *State) bool {
 	if s.otherInstallation(other) {
 		return s.InstalledAt.Before(other.InstalledAt)
@@ -158,9 +160,11 @@ func (s *State) outranks(other *State) bool {
 	return s.Revision > other.Revision
 }
 
-// beganAfter reports whether the cluster was created anew after the backup, which rules it out as the source. A lower
-// revision under a different cluster ID is not enough, because the user may have restored an earlier moment on purpose.
-// See [View.CheckNotLost].
+// beganAfter reports whether the cluster was created anew after the backup was taken. A recovery does not use the data of such a
+// cluster.
+//
+// A different cluster ID with a lower revision does not prove this, because the user may have restored an earlier moment on
+// purpose. See [View.CheckNotLost].
 func (s *State) beganAfter(b *Backup) bool {
 	if s.UID != "" {
 		return s.InstalledAt.After(b.Started) || s.otherInstallation(b.state())

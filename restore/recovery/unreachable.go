@@ -109,8 +109,9 @@ func (v *View) missing(s *source) []*Unreachable {
 
 // mayHaveJoined returns the members that may have joined after the data to be restored was written.
 //
-// The candidates come from the hosts' settings, which list the members at the time when each host joined. Such a list
-// is ignored as outdated if the restored data already includes the host, and records removed members.
+// The candidates come from each host's settings, which list the members at the time when that host joined. If the restored data
+// already includes the host, the list is older than the data. If the data also shows that members were removed, the list may name
+// removed members. In that case, a listed member counts only if the host's kube-apiserver uses it.
 func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 	isFullySalvaged := s.mode == modeSalvage && v.Salvage != nil && v.Salvage.isComplete()
 	if s.canUseOwnData() || isFullySalvaged {

@@ -27,8 +27,8 @@ func (w Witnesses) Evidence(revision int64) string {
 	return ""
 }
 
-// NeedsWitnesses reports whether a restore would abandon enough hosts to form a quorum on their own. Hosts with new
-// addresses are included, because they may be clones whose originals are still running.
+// NeedsWitnesses reports whether a restore would abandon so many hosts that they could form a quorum on their own. Hosts with new
+// addresses count as abandoned, because they may be clones whose originals are still running.
 func (v *View) NeedsWitnesses() bool {
 	s := v.source()
 	isRestore := s.mode == modeRestore || s.mode == modeSalvage
