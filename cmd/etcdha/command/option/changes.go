@@ -60,7 +60,7 @@ func (o *Source) Choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 	return choice, nil
 }
 
-// choose is like [Source.Choose], but returns a source that reads the choice.
+// choose is like [Source.Choose], but returns a source from which the selected backup or moment can be read.
 func (o *Source) choose(ctx context.Context, c *cmdline.Call, q source.Query) (*source.Source, error) {
 	choice, err := o.Choose(ctx, c, q)
 	if err != nil {
@@ -96,7 +96,7 @@ func WarnOfFork(c *cmdline.Call, choice *source.Choice) {
 				fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
 }
 
-// FromChoice returns the source that reads a choice.
+// FromChoice returns the source from which the chosen backup or moment can be read.
 func (o *Source) FromChoice(c *cmdline.Call, choice *source.Choice) *source.Source {
 	choice.Catalog.Progress = c.Progress("fetch")
 	if m := choice.Moment; m != nil {
@@ -142,8 +142,8 @@ func IsDamagedOrGone(err error) bool {
 	return errors.Is(err, fail.ErrVerification) || errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrNotExist)
 }
 
-// TryCopies calls use with src. If the backup is damaged or missing, it retries with each copy in the other stores. use
-// must clean up after a failure.
+// TryCopies passes src to the callback. If the backup is damaged or missing, it retries with each copy in the other stores. The
+// callback must clean up after a failure.
 func (o *Source) TryCopies(c *cmdline.Call, src *source.Source, use func(*source.Source) error) error {
 	err := use(src)
 	if src.Choice == nil {

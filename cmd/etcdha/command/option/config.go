@@ -31,11 +31,12 @@ func HasDefaultConfig() bool {
 
 // ReadConfig reads the daemon's configuration for an interactive command.
 //
-// Variables and files that only the service can read become [config.Placeholder], so that a missing webhook secret
-// cannot block a recovery. Certificates with a placeholder are replaced by this host's own.
+// Variables and files that only the service can read become [config.Placeholder], so that a missing webhook secret cannot block a
+// recovery. If a certificate setting has a placeholder, this host's own certificate is used instead.
 func ReadConfig(path string) (*config.File, error) { return readConfig(path, path == DefaultConfig) }
 
-// readConfig implements [ReadConfig]. For isOfService, see [endpoints.Fit].
+// readConfig implements [ReadConfig]. isOfService means that the file is the configuration of this host's service; see
+// [endpoints.Fit].
 func readConfig(path string, isOfService bool) (*config.File, error) {
 	f, err := config.Read(path, config.Options{}.OrPlaceholders())
 	if err != nil {
@@ -76,8 +77,8 @@ func HasOwnConfig(path string) (bool, error) {
 	return comments.ReplaceAllString(string(content), "") != comments.ReplaceAllString(systemd.Config, ""), err
 }
 
-// withOtherMembers returns the endpoints for a configured cluster. If no configured endpoint answers, other known
-// members are put in front.
+// withOtherMembers returns the endpoints for a configured cluster. If no configured endpoint answers, the endpoints of other
+// known members come first in the result.
 func withOtherMembers(ctx context.Context, log *slog.Logger, cluster *config.Cluster, etcd etcdclient.Config) []string {
 	all := endpoints.NewFinder(cluster, log).Complete(ctx, etcd)
 	if others := all[:len(all)-len(etcd.Endpoints)]; len(others) > 0 {

@@ -23,7 +23,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// CategoryConnection is the topic of the help that has the flags of a [Connection].
+// CategoryConnection is the help topic that lists the flags of a [Connection].
 const CategoryConnection = "connection"
 
 // Connection has etcdctl's flags for how to reach etcd.
@@ -60,7 +60,7 @@ type ConnectionFlag struct {
 	address    bool // selects the members to connect to
 	nonEmpty   bool // an empty value is an error, because it would select other members
 	identity   bool // selects a certificate or a CA, in place of kubeadm's
-	anyCluster bool // the flag's variables also apply to an apiserver's etcd, which may be another cluster
+	anyCluster bool // the flag's environment variables also apply to an apiserver's etcd, which may be another cluster
 }
 
 // ConnectionTable lists the connection flags, with the same names, defaults and variables as in etcdctl.
@@ -331,8 +331,8 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 	return config, err
 }
 
-// announce logs which connection was detected on this host. It uses the debug level if the configuration file has
-// already been announced.
+// announce logs which connection was detected on this host. It uses the debug level if the configuration file describes the
+// cluster, because the use of that file has already been logged.
 func (o *Connection) announce(c *cmdline.Call, line string) {
 	if o.isConfigured {
 		c.Log.Debug(line)
@@ -348,8 +348,8 @@ func hasOwnTLS(c *cmdline.Call) bool {
 	return slices.ContainsFunc(ConnectionTable, func(f ConnectionFlag) bool { return f.identity && c.IsSet(f.Name) })
 }
 
-// replacesHost reports whether the user's flags replace this host's connection settings. TLS flags always do. --user
-// alone does only if etcd is reachable without the host's settings.
+// replacesHost reports whether the user's flags replace this host's connection settings. TLS flags always replace them. Without
+// TLS flags, --user replaces them only if etcd is reachable without the host's settings.
 func replacesHost(ctx context.Context, c *cmdline.Call, config etcdclient.Config) bool {
 	if hasOwnTLS(c) || !c.IsSet("user") {
 		return hasOwnTLS(c)
@@ -368,8 +368,9 @@ func replacesHost(ctx context.Context, c *cmdline.Call, config etcdclient.Config
 // should be used.
 func (o *Connection) Endpoints() []string { return cmdline.SplitLists(o.endpoints.Value()...) }
 
-// findEndpoints sets --endpoints, or finds the members by --discovery-srv, which has priority as in
-// etcdctl. The flag --endpoints has priority over the variable of --discovery-srv.
+// findEndpoints fills in the endpoints from --endpoints, or finds the members through --discovery-srv. As in etcdctl,
+// --discovery-srv takes precedence. However, --endpoints on the command line overrides the environment variable for
+// --discovery-srv.
 func (o *Connection) findEndpoints(ctx context.Context, c *cmdline.Call, config *etcdclient.Config) (err error) {
 	config.Endpoints = o.Endpoints()
 	if slices.ContainsFunc(config.Endpoints, func(url string) bool { return strings.Contains(url, "@") }) { // the error must not quote the URL

@@ -20,9 +20,9 @@ func (o *Connection) FlagsOfAPIServer() []cli.Flag {
 // ConfigOfAPIServer returns the connection to an apiserver's etcd servers. It uses the apiserver's own certificates,
 // unless flags override them.
 //
-// Environment variables for endpoints and certificates are ignored. They may point to another etcd, while the lock and
-// the marks must be stored in the apiserver's etcd. The user and the password may come from variables, to keep the
-// password off the command line.
+// Environment variables for endpoints and certificates are ignored. They may point to another etcd, but the restart lock and the
+// marks of withdrawn members must be stored in the apiserver's etcd. The user and the password may come from variables, to keep
+// the password off the command line.
 func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *etcdservers.File, servers []string) (etcdclient.Config, error) {
 	typed := *o
 	for _, flag := range ConnectionTable {
@@ -36,7 +36,7 @@ func (o *Connection) ConfigOfAPIServer(ctx context.Context, c *cmdline.Call, f *
 	if !c.IsTyped("cacert") {
 		config.CACert = ca
 	}
-	if c.IsTyped("cert", "key") { // keep the pair together, even if one half comes from a variable
+	if c.IsTyped("cert", "key") { // take both from the user's settings, even if one of the two comes from a variable
 		cert = o.Client.Cert
 		key = o.Client.Key
 	}

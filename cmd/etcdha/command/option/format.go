@@ -49,8 +49,8 @@ func (f *Format) FlagOf(usage string, forms ...Format) *cli.StringFlag {
 	}
 }
 
-// checkForm returns a validator that refuses unknown formats. Its hint mentions --out, because -o names an output file
-// in many programs.
+// checkForm returns a validator that refuses unknown formats. Its hint mentions --out, because the user may have taken -o for the
+// name of an output file, as it is in many programs.
 func checkForm(names []string) func(*cli.Context, string) error {
 	return func(c *cli.Context, form string) error {
 		err := cmdline.OneOf("write-out", names...)(c, form)

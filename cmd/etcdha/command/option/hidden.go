@@ -11,9 +11,11 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// FindBackups prepares a catalog for reading. It selects the store's only cluster, and reveals the backups that were
-// hidden in a versioned store. If no backup is left at all, it reveals every deleted backup, because a prune never
-// removes the newest.
+// FindBackups prepares a catalog for reading. If the store has only one cluster, FindBackups selects that cluster. In a versioned
+// store, it also reveals the hidden backups, whose objects were deleted or overwritten but remain as older versions.
+//
+// If no backup is left at all, it reveals every deleted backup. A prune never removes the newest backup, so something else must
+// have emptied the store.
 func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
 	store := catalog.Store
 	versions, ok := store.(storage.Versioner)
@@ -64,7 +66,8 @@ func warnOfHidden(c *cmdline.Call, view *hidden.View, store storage.Store) {
 	}
 }
 
-// ShowHidden lets a save see the hidden backups in a store, so that it continues their lineage. Call find to search for them.
+// ShowHidden lets a save see the hidden backups in a store, so that it continues their lineage. The returned function searches
+// for these backups.
 func ShowHidden(c *cmdline.Call, catalog *snapshot.Catalog) (find func(context.Context)) {
 	versions, ok := catalog.Store.(storage.Versioner)
 	if !ok {

@@ -61,7 +61,7 @@ func (o *Store) ConfiguredKeep(rawURL string) (retention.Policy, bool) {
 		return retention.Policy{}, false
 	}
 
-	// An exact match comes first, because a URL without an endpoint can mean buckets of the same name on several servers.
+	// Try an exact match first. A URL without an endpoint can match several configured stores, if their buckets have the same name.
 	i := slices.IndexFunc(cluster.Stores, func(s config.Store) bool { return SamePlace(o.WithParams(rawURL), s.URL) })
 	if i < 0 {
 		i = slices.IndexFunc(cluster.Stores, func(s config.Store) bool { return o.matches(rawURL, s) })

@@ -123,8 +123,8 @@ func (m *Cluster) AllZones() map[string]string {
 	return all
 }
 
-// Observe observes the cluster once. During a CORRUPT alarm, it also compares the members' hashes, because the alarm
-// may name the wrong member. A member that returns no hash is not assumed to be intact.
+// Observe observes the cluster once. During a CORRUPT alarm, it also compares the members' hashes, because the member that the
+// alarm names may not be the corrupt member. A member that returns no hash is not assumed to be intact.
 func (m *Cluster) Observe(ctx context.Context) (*membership.Observation, error) {
 	o, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
 	if err == nil && o.Alarmed(membership.Corrupt) {

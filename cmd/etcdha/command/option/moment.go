@@ -43,8 +43,8 @@ func (o *Moment) Flags() []cli.Flag {
 // IsGiven reports whether the user has chosen a moment.
 func (o *Moment) IsGiven(c *cmdline.Call) bool { return c.IsSet("at") || c.IsSet("rev") }
 
-// Repeat returns the flags that select the same moment in a suggested command. For a change log, it pins the revision,
-// because the log keeps growing.
+// Repeat returns the flags that select the same moment in a suggested command. For a change log, the flags name the exact
+// revision, because the log keeps growing and the same flags could later select a newer revision.
 func (o *Moment) Repeat(c *cmdline.Call, src *source.Source) string {
 	if revision := src.LogRevision(); revision > 0 {
 		return fmt.Sprintf(" --rev %d", revision)
@@ -68,7 +68,7 @@ func (o *Moment) OpenOnly(ctx context.Context, c *cmdline.Call, from *Source) (*
 	return o.Open(ctx, c, from, arg)
 }
 
-// Open opens the snapshot arg. If arg is empty, it finds the backup whose history has the moment.
+// Open opens the snapshot that arg names. If arg is empty, Open finds the backup whose history contains the moment.
 func (o *Moment) Open(ctx context.Context, c *cmdline.Call, from *Source, arg string) (src *source.Source, err error) {
 	if err := o.Check(c); err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// nearbyLimit is how long the search for a better URL may delay a message.
+// nearbyLimit is how long etcdha searches for a similar store URL that has backups. The search delays an error or a warning.
 const nearbyLimit = 10 * time.Second
 
 // ErrNearby marks an error whose hint names the stores that the user has probably meant.
@@ -67,7 +67,7 @@ func (o *Store) nearbyHint(ctx context.Context, c *cmdline.Call, stores []source
 	return "there are backups at another level of this path; to use them, give:\n  " + strings.Join(lines, "\n  ")
 }
 
-// nearbyFlags returns a line of flags for each cluster near a store.
+// nearbyFlags returns one line of flags for each cluster that has backups in a parent or child path of the store.
 func (o *Store) nearbyFlags(ctx context.Context, s source.Store) (lines []string) {
 	rawURL := o.URLElsewhere(s.URL)
 	dir, err := pathOf(rawURL)

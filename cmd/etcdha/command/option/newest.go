@@ -16,7 +16,7 @@ import (
 
 // checkNewest applies [source.LatestPolicy]. If the choice is ambiguous, the error has a command line for each candidate.
 func (o *Source) checkNewest(ctx context.Context, c *cmdline.Call, ref string, choice *source.Choice) error {
-	isRestored := len(c.Args) == 0 || c.Args[0] == ref // false for the second snapshot of a preview
+	isRestored := len(c.Args) == 0 || c.Args[0] == ref // false for the snapshot that a preview only compares with
 	policy := source.LatestPolicy{
 		Stores:         o.Stores,
 		Live:           o.Live(c),

@@ -24,8 +24,8 @@ var (
 	fileArgument = regexp.MustCompile(`^(?: --\S+)* (?:FILE|\S+\.db)\b`)
 )
 
-// AddTypedFlags adds the user's flags to every etcdha command in a text that lacks them. The flags go directly after
-// the command's name, because the end of a command in a sentence is unknown.
+// AddTypedFlags adds the user's flags to every etcdha command in a text that lacks them. The flags go directly after the
+// command's name, because it is hard to tell where a command ends inside a sentence.
 func AddTypedFlags(c *cmdline.Call, text string) string {
 	if c.IsSet("identity") || c.Configured.Identity {
 		text = strings.ReplaceAll(text, " --identity FILE", "")

@@ -64,7 +64,8 @@ func (b bucket) listSome(ctx context.Context, prefix string) (objects []storage.
 	return objects, nil
 }
 
-// describe returns a hint with the newest objects of other tools below dir, and with a store of etcdha if there is one.
+// describe returns a hint that lists the newest objects that other tools have stored below dir. If etcdha has a store there, the
+// hint mentions that store too.
 func (b bucket) describe(dir string, objects []storage.Object) string {
 	var stores []source.Location
 	var others []storage.Object

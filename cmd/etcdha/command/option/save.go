@@ -15,8 +15,8 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// ChooseMember returns the member to take the snapshot from. If the db is copied on this host, a child process of
-// etcdha guards the copy.
+// ChooseMember returns the member to take the snapshot from. If the db is copied on this host, a child process of etcdha ends a
+// copy that takes too long; see [snapshot.GuardConnection].
 func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot.Host, emergency bool) (_ *snapshot.Member, err error) {
 	diskspace.AddDataDir(host.DataDir)
 	host.Guard, err = cmdline.OwnGuard()
@@ -26,11 +26,11 @@ func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot
 	return cluster.ChooseOnHost(ctx, host, emergency)
 }
 
-// OpenToSave opens the stores for a new backup, and returns the URLs of the available stores. unavailable joins the
-// errors of the other stores, for the caller to report after the save.
+// OpenToSave opens the stores for a new backup, and returns the URLs of the available stores. The second result joins the errors
+// of the unavailable stores. The caller reports that error after the save.
 func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.SaveOptions) (urls []string, unavailable, err error) {
 	wanted := o.URLs.Value()
-	if len(wanted) == 0 { // saving only to a file needs no keys
+	if len(wanted) == 0 { // a save without a store needs no encryption or signing keys
 		return nil, nil, nil
 	}
 

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// CategoryKeys is the topic of the help that has the flags for keys.
+// CategoryKeys is the help topic that lists the flags for encryption and signing keys.
 const CategoryKeys = "keys"
 
 // Seal has the flags for how a new backup is compressed, encrypted and signed.
@@ -68,8 +68,8 @@ func (o *Seal) KeyFlags() []cli.Flag {
 	}
 }
 
-// CheckPlain refuses encryption and signing flags on the command line, because a plain snapshot file supports neither.
-// protects reports whether such keys are set elsewhere, for example in the environment.
+// CheckPlain refuses encryption and signing flags on the command line, because a plain snapshot file supports neither. The first
+// result reports whether encryption or signing keys are set elsewhere, for example in the environment.
 func (o *Seal) CheckPlain(c *cmdline.Call) (protects bool, err error) {
 	for _, flag := range []string{"encrypt-to", "recipients-file", "sign-key"} {
 		if c.IsTyped(flag) {
@@ -83,7 +83,7 @@ func (o *Seal) CheckPlain(c *cmdline.Call) (protects bool, err error) {
 // Encrypts reports whether there are recipients.
 func (o *Seal) Encrypts() bool { return len(o.Recipients.Value())+len(o.RecipientFiles.Value()) > 0 }
 
-// Apply reads the keys, and sets how a backup is sealed.
+// Apply reads the recipients and the signing key, and sets the options for compression, encryption and signing in s.
 func (o *Seal) Apply(s *snapshot.SaveOptions) error {
 	err := checkKnown("encrypt-to", o.Recipients.Value()...)
 	if err == nil {

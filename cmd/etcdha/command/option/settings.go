@@ -36,7 +36,7 @@ type Settings struct {
 	isChosenByFlag bool        // --store or --cluster selected Live from several clusters
 }
 
-// Alone returns the configuration without the other clusters. s.Cluster must not be nil.
+// Alone returns a configuration that contains only s.Cluster, which must not be nil.
 func (s Settings) Alone() *config.File {
 	f := s.content
 	f.Clusters = []config.Cluster{*s.Cluster}
@@ -145,7 +145,8 @@ func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Se
 	r := o.request(ctx, c)
 	s := Settings{File: cmp.Or(named, DefaultConfig), IsDefault: named == "", isRequired: named != "" || r.lacksStore()}
 
-	// A command that changes hosts must not assume that this host belongs to the configured cluster. Only the addresses decide.
+	// A command that changes hosts must not assume that this host belongs to the configured cluster, even with the service's own
+	// file. Only a comparison of addresses may decide that.
 	changesHosts := o.store != nil && o.store.NamesHosts != nil
 	f, err := readConfig(s.File, s.File == DefaultConfig && !changesHosts)
 	if err != nil {
@@ -189,7 +190,7 @@ func (o options) apply(ctx context.Context, c *cmdline.Call, r *request, s Setti
 	if err == nil {
 		err = o.etcd.use(ctx, c, s)
 	}
-	if o.store != nil && o.store.Settings.Cluster != s.Cluster { // the store option has chosen backups under another name
+	if o.store != nil && o.store.Settings.Cluster != s.Cluster { // the store has fallen back to the default cluster name; see [Store.dropName]
 		return Settings{File: s.File}, err
 	}
 	return s, err
@@ -204,8 +205,8 @@ func (s Settings) tolerate(c *cmdline.Call, err error) error {
 	return nil
 }
 
-// checkKnown refuses a value that is a placeholder because only the service can read it; see [ReadConfig]. The hint
-// names the flag to pass instead.
+// checkKnown returns an error if a value is a placeholder. A placeholder stands for a setting that only the service can read; see
+// [ReadConfig]. The hint names the flag to pass instead.
 func checkKnown(flag string, values ...string) error {
 	if !isUnknown(values...) {
 		return nil

@@ -33,7 +33,8 @@ func UnlessFiles(c *cmdline.Call) Need {
 	return NeedsStore
 }
 
-// need requires a store unless any argument is a file. The other argument may name a Kubernetes object.
+// need returns the [Need] of a command that reads a db. The command needs no store if one of its arguments is a file. A second
+// argument does not matter, because it may name a Kubernetes object.
 func (o *DB) need(c *cmdline.Call) Need {
 	if o.Now || countFiles(c.Args) > 0 {
 		return MayUseStore
@@ -41,7 +42,7 @@ func (o *DB) need(c *cmdline.Call) Need {
 	return NeedsStore
 }
 
-// countFiles returns how many arguments need no store: readable files, and objects.
+// countFiles returns how many arguments need no store: readable files, and URLs of objects in a bucket.
 func countFiles(args []string) int { return len(readable(args)) + len(filter(args, IsObject)) }
 
 // A request describes which cluster and stores a command refers to, according to its flags, the environment and the host.
@@ -79,7 +80,7 @@ func (o options) request(ctx context.Context, c *cmdline.Call) *request {
 	return r
 }
 
-// lacksStore reports whether the command would fail without the stores of a file.
+// lacksStore reports whether the command would fail without the stores from the configuration file.
 func (r *request) lacksStore() bool { return r.need == NeedsStore && !r.givesStores }
 
 // choose sets s.Live and s.Cluster. It returns an error if the user must select a cluster.
@@ -132,7 +133,7 @@ func (r *request) chooseBackups(s *Settings, candidates []*config.Cluster) *conf
 		return s.Live
 	case anyMembersFit && len(candidates) == 1:
 		return candidates[0]
-	case r.givesStores: // all backups under one name have the same keys
+	case r.givesStores: // the name is enough, because all backups under one name use the same encryption and signing keys
 		return only(filter(candidates, func(c *config.Cluster) bool { return c.Name == r.name || c.Name == DefaultName }))
 	case r.name != "" && !r.saves:
 		return only(candidates)

@@ -152,7 +152,8 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 	own := hostConnection()
 	endpoints := o.Endpoints()
 	if !o.givesMembers() {
-		// Prefer the host's own connection to the same endpoints from the file, because it falls back to the other members.
+		// If the file names this host's own endpoints, prefer the host's connection settings. Unlike the file's settings, they fall
+		// back to the other members.
 		o.isOfHost = overlap(ctx, file.Endpoints, own.Endpoints) && !isIdentified(c)
 		if !o.isOfHost {
 			if err := checkKnown("endpoints", file.Endpoints...); err != nil {

@@ -14,8 +14,8 @@ import (
 
 // useName takes the cluster's name from the configuration file.
 //
-// Without a file, --store selects the backups under the name "default". If the store has such backups, a command that
-// only reads the default file implicitly may still mean them.
+// Without a configuration file, --store selects the backups under the name "default". A user who has not passed --config may
+// still mean those backups. If the store has any, useName therefore either falls back to that name or warns that it ignores them.
 func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, saves bool) {
 	if o.HasCluster(c) {
 		return
@@ -50,8 +50,8 @@ func (o *Store) dropName(c *cmdline.Call, why string) {
 	o.Settings.Cluster = nil
 }
 
-// meansUnnamed reports whether a command probably means the backups under the default name. That is the case if an
-// argument is the ID of such a backup, or if one of them belongs to another cluster.
+// meansUnnamed reports whether a command probably means the backups under the default name. That is the case if an argument is
+// the ID of such a backup, or if such a backup has a cluster ID that no backup under the configured name has.
 func meansUnnamed(args []string, unnamed, named []snapshot.Listing) bool {
 	isArgument := func(l snapshot.Listing) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(l.ID, arg) })
@@ -77,7 +77,7 @@ func (o *Store) index(ctx context.Context, c *cmdline.Call, urls []string, name 
 	for _, url := range urls {
 		limited, cancel := context.WithTimeout(ctx, listTimeout)
 		stop := c.Waiting(func() string { return "list " + source.Place(url) })
-		copied := *o // an abandoned call may keep reading its copy
+		copied := *o // a call that hangs is abandoned, and may go on reading the options
 		listed, _ := timer.Within(limited, c.Log, 0, func() ([]snapshot.Listing, error) {
 			store, err := copied.Open(limited, c, url, false)
 			if err != nil {

@@ -39,7 +39,7 @@ func (o *Store) given(c *cmdline.Call) []string {
 	return o.URLs.Value()
 }
 
-// use fills in the stores, the cluster name and the keys from the configuration file.
+// use fills in the stores, the cluster name and the keys for decryption and verification from the configuration file.
 func (o *Store) use(ctx context.Context, c *cmdline.Call, s Settings, saves bool) error {
 	if o == nil {
 		return nil
@@ -215,9 +215,9 @@ func shellHasCredentials(rawURL string) bool {
 	return hasProfile || slices.ContainsFunc(kind.Credentials.Secrets, isExported)
 }
 
-// matches reports whether a given URL names a configured store. The URL may omit parameters, even the endpoint. If the
-// environment has credentials, the endpoint must match, because they may be for a bucket of the same name on the
-// default endpoint.
+// matches reports whether a given URL names a configured store. The URL may omit parameters, even the endpoint. However, if the
+// environment has credentials, the endpoints must match. Such credentials may be meant for another bucket of the same name, on
+// the provider's default endpoint.
 func (o *Store) matches(given string, store config.Store) bool {
 	if kinds.IsDirectory(given) && store.IsDirectory() {
 		return SamePlace(given, store.URL) || sameDirectory(placeOf(given), placeOf(store.URL))
@@ -244,7 +244,7 @@ func sameDirectory(a, b string) bool {
 	}
 }
 
-// inherit returns rawURL with its missing parameters copied from other.
+// inherit returns rawURL with its missing parameters copied from the second URL.
 func inherit(rawURL, other string) string {
 	_, from, ok := kinds.Find(other)
 	if !ok || isUnknown(other) {

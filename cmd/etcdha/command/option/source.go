@@ -60,7 +60,7 @@ func (o *Source) OpenOnly(ctx context.Context, c *cmdline.Call) (*source.Source,
 	return o.Open(ctx, c, arg)
 }
 
-// Open opens the file arg if it exists, or the object that it names. Otherwise it looks for a backup in the store.
+// Open opens the local file or the bucket object that arg names. If arg names neither, Open looks for a backup in the store.
 func (o *Source) Open(ctx context.Context, c *cmdline.Call, arg string) (*source.Source, error) {
 	return o.open(ctx, c, source.Query{Ref: arg})
 }
@@ -137,7 +137,7 @@ func (o *Source) withLineages(c *cmdline.Call, arg string, err error) error {
 	return fail.ReplaceHint(err, "%s", hint)
 }
 
-// linesForLineages returns the typed command for each lineage, the newest first.
+// linesForLineages returns the user's command line once for each lineage, changed to select that lineage, the newest first.
 func linesForLineages(c *cmdline.Call, arg string, several *snapshot.LineagesError) string {
 	var lines []string
 	for _, b := range slices.Backward(several.Newest) {
@@ -224,8 +224,8 @@ func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.Etcd
 
 // KubernetesBump returns a revision bump that exceeds every revision in the cluster's backups.
 //
-// An earlier restore of the same backup may have reached higher revisions. Unless that cluster was backed up, only the
-// user knows them, so the function logs a reminder.
+// If the same backup was restored before, the restored cluster may have reached higher revisions. etcdha knows those revisions
+// only if that cluster was backed up, so KubernetesBump logs a reminder for the user.
 func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
 	if src.Backup == nil {
 		c.Log.Info("if you have restored this file before, use a larger --bump-revision, so that revisions do not go backwards. "+

@@ -26,7 +26,8 @@ import (
 // DefaultName is the cluster name that is used if the user gives none.
 const DefaultName = "default"
 
-// Store has the flags that select the stores, one cluster's backups in them, and the keys for these backups.
+// Store has the flags that select the stores and one cluster's backups in them. It also has the flags for the keys that decrypt
+// these backups and verify their signatures.
 type Store struct {
 	URLs       cli.StringSlice
 	Cluster    string // NAME or NAME/LINEAGE
@@ -43,7 +44,7 @@ type Store struct {
 
 	areConfigured  bool                         // URLs come from the configuration file
 	isNamed        bool                         // Cluster comes from the configuration file
-	mayLackKeys    bool                         // the configuration is ignored, or its keys are for another cluster or store
+	mayLackKeys    bool                         // the configuration is ignored, or its key files are for another cluster or store
 	completed      map[string]string            // maps each given URL to that URL with the configured parameters
 	identitiesFrom string                       // the configuration file, if only Identities come from it
 	received       map[string]map[string]string // credentials sent by etcdha recover, by store URL
@@ -52,16 +53,16 @@ type Store struct {
 	identities     *seal.Identities // cached, because a pipe can be read only once
 }
 
-// Flags returns --store, --cluster, the keys, and the parameters of all kinds of store.
+// Flags returns --store, --cluster, --identity, --verify-key, and the flags for the URL parameters of all kinds of store.
 func (o *Store) Flags() []cli.Flag { return o.FlagsFor("`URL` or directory of the backups") }
 
-// FlagsFor is like [Store.Flags], with a custom help text for --store. Every command accepts --store repeatedly, so
-// that [Store.KeepOne] can refuse a second store.
+// FlagsFor is like [Store.Flags], with a custom help text for --store. --store can be repeated even in a command that uses one
+// store. [Store.KeepOne] can then refuse a second store.
 func (o *Store) FlagsFor(usage string) []cli.Flag {
 	return append(slices.Insert(o.PlaceFlags(usage), 2, o.KeyFlags()...), markerOf(options{store: o}))
 }
 
-// PlaceFlags is [Store.FlagsFor] without the keys and the configuration.
+// PlaceFlags is like [Store.FlagsFor], but omits --identity and --verify-key. The configuration file does not fill in its flags.
 func (o *Store) PlaceFlags(usage string) []cli.Flag {
 	flags := []cli.Flag{
 		&cli.StringSliceFlag{
@@ -93,7 +94,7 @@ func (o *Store) DeletedFlag() cli.Flag {
 		Usage: "in a versioned store, also read deleted backups and captured changes from old object versions, even unlocked ones"}
 }
 
-// KeyFlags returns the flags for the keys that open and verify backups.
+// KeyFlags returns the flags for the keys that decrypt backups and verify their signatures.
 func (o *Store) KeyFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{
@@ -123,7 +124,7 @@ func (o *Store) VerifyKeyFlag() cli.Flag {
 // IsTyped reports whether --store is on the command line. ETCDHA_STORE does not count, because it applies to every command.
 func (o *Store) IsTyped(c *cmdline.Call) bool { return c.IsTyped("store") }
 
-// HasCluster reports whether the user or the file has chosen a cluster.
+// HasCluster reports whether the user or the configuration file has chosen a cluster.
 func (o *Store) HasCluster(c *cmdline.Call) bool { return c.IsSet("cluster") || o.isNamed }
 
 // CheckGiven returns an error unless there is at least one store.
@@ -184,7 +185,8 @@ func (o *Store) findCluster(ctx context.Context, c *cmdline.Call, catalog *snaps
 	return nil
 }
 
-// NewCatalog returns a catalog with the keys, and without a store.
+// NewCatalog returns a catalog for the selected cluster, with the keys that decrypt backups and verify their signatures. The
+// caller sets the catalog's store.
 func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 	cluster, lineage, _ := strings.Cut(o.Cluster, "/")
 	if storage.CheckElement(cluster) != nil || lineage != "" && storage.CheckElement(lineage) != nil {
@@ -208,7 +210,7 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 	return catalog, err
 }
 
-// Open opens one store. With create, it creates a missing directory for a first backup.
+// Open opens one store. If the parameter named create is true, it creates a missing directory for a first backup.
 func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create bool) (storage.Store, error) {
 	o.WarnOfMissingSecret(c, rawURL)
 	open := storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Secrets: o.Secrets(rawURL)}
@@ -242,7 +244,7 @@ func (o *Store) readIdentities(ctx context.Context) (*seal.Identities, error) {
 	})
 }
 
-// Repeat returns the flags that select the same backups and keys in a suggested command.
+// Repeat returns the flags that select the same backups and key files in a suggested command.
 func (o *Store) Repeat(c *cmdline.Call) string {
 	if len(o.URLs.Value()) == 0 {
 		return c.Repeat("config", "identity")
@@ -283,7 +285,7 @@ func (o *Store) MissingIdentity(backups ...*snapshot.Backup) string {
 	return ""
 }
 
-// NoBackups returns an error if the store has backups, but none under the name of the catalog.
+// NoBackups returns an error if the store has backups, but none under the catalog's cluster name.
 func NoBackups(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog) error {
 	clusters, err := catalog.Clusters(ctx)
 	none := fail.Usagef("no backups of cluster %s in %s", path.Join(catalog.Cluster, catalog.Lineage), catalog.Store)

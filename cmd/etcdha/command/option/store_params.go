@@ -139,8 +139,8 @@ func (o *Store) URLForPods(rawURL string) string {
 	})
 }
 
-// CAIgnoredByPods returns the name of a CA variable that is set, but that [Store.URLForPods] ignores, and the flag to
-// use instead.
+// CAIgnoredByPods returns the name of an environment variable that sets a CA file but is ignored by [Store.URLForPods]. It also
+// returns the flag to use instead.
 func (o *Store) CAIgnoredByPods() (variable, flag string) {
 	for _, rawURL := range o.URLs.Value() {
 		kind, u, ok := kinds.Find(o.URLForPods(rawURL))
@@ -156,7 +156,8 @@ func (o *Store) CAIgnoredByPods() (variable, flag string) {
 	return "", ""
 }
 
-// urlIf returns a store's URL with all its parameters if needed is true for any parameter. Otherwise, it returns rawURL.
+// urlIf returns a store's URL with all its parameters if the callback returns true for any parameter. Otherwise, it returns
+// rawURL.
 func (o *Store) urlIf(rawURL string, needed func(*StoreParam) bool) string {
 	kind, u, ok := kinds.Find(o.WithParams(rawURL))
 	if !ok || !slices.ContainsFunc(o.params, func(p *StoreParam) bool { return p.Kind.Scheme == kind.Scheme && needed(p) }) {

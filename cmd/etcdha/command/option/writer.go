@@ -15,7 +15,8 @@ import (
 
 // A Writer saves backups for a command, with the same contents as the daemon's backups.
 type Writer struct {
-	// Fails makes Save return an error, instead of a warning, if a configured file is missing. The backup is stored either way.
+	// Fails, if set, makes Save return an error, instead of a warning, if a configured file is missing. The backup is stored either
+	// way.
 	Fails bool
 
 	contents backup.Contents
@@ -82,7 +83,8 @@ func (w *Writer) Save(ctx context.Context, s snapshot.SaveOptions, endpoints []s
 		return nil, fmt.Errorf("--with-files: %w", filesErr)
 	}
 
-	// Sealing can fail if the command uses other keys than the configuration.
+	// Encrypting the installation can fail if the command uses other recipients than the configuration file. The backup is then
+	// saved without it.
 	s.Installation, err = w.contents.SealInstallation(ctx, s.Seal.Recipients)
 	if err != nil {
 		s.Log.Debug("the backup does not include the configuration and its secrets", "error", err)
