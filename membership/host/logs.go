@@ -87,11 +87,11 @@ func messagesUntilExit(entries string) string {
 
 	for line := range strings.Lines(entries) {
 		var entry struct {
-			ID      string `json:"MESSAGE_ID"`
-			Message string `json:"MESSAGE"`
+			ID      string          `json:"MESSAGE_ID"`
+			Message json.RawMessage `json:"MESSAGE"`
 		}
 		if json.Unmarshal([]byte(line), &entry) != nil {
-			continue // a binary message is an array
+			continue
 		}
 
 		switch entry.ID {
@@ -100,13 +100,28 @@ func messagesUntilExit(entries string) string {
 		case unitFailedID, unitSucceededID:
 			restart = -1
 		}
-		messages = append(messages, entry.Message)
+		messages = append(messages, journalText(entry.Message))
 	}
 
 	if restart > 0 {
 		messages = messages[:restart]
 	}
 	return strings.Join(messages, "\n")
+}
+
+// journalText decodes a field of a journal entry. journalctl prints a value as an array of bytes if it has
+// control characters, such as color codes, or is not UTF-8.
+func journalText(field json.RawMessage) string {
+	var value string
+	if err := json.Unmarshal(field, &value); err == nil {
+		return value
+	}
+
+	var raw []byte
+	if err := json.Unmarshal(field, &raw); err != nil {
+		return ""
+	}
+	return string(raw)
 }
 
 // stackLine matches the lines of a Go stack, which would hide the message of a panic.

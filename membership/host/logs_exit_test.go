@@ -9,7 +9,7 @@ func TestARestartDoesNotHideWhyAUnitExited(t *testing.T) {
 	entries := map[string]string{
 		"start":   `{"MESSAGE":"start"}`,
 		"fatal":   `{"MESSAGE":"fatal"}`,
-		"binary":  `{"MESSAGE":[0,255]}`,
+		"colored": `{"MESSAGE":[27,91,51,49,109,110,111]}`,
 		"failed":  `{"MESSAGE":"failed","MESSAGE_ID":"` + unitFailedID + `"}`,
 		"exited":  `{"MESSAGE":"exited","MESSAGE_ID":"` + unitSucceededID + `"}`,
 		"restart": `{"MESSAGE":"restart","MESSAGE_ID":"` + restartScheduledID + `"}`,
@@ -20,7 +20,7 @@ func TestARestartDoesNotHideWhyAUnitExited(t *testing.T) {
 		"start failed fatal restart start":  "start failed fatal",
 		"failed restart start fatal failed": "failed restart start fatal failed",
 		"failed restart start exited":       "failed restart start exited",
-		"start binary fatal":                "start fatal",
+		"start colored failed restart":      "start \x1b[31mno failed",
 	} {
 		var lines []string
 		for word := range strings.FieldsSeq(log) {
