@@ -8,25 +8,30 @@ import (
 )
 
 const (
-	// remindAfter is the time between two events for the same problem.
+	// remindAfter is how long a problem lasts before its event is sent again.
 	remindAfter = 24 * time.Hour
-	// forgetAfter is the age of its last event at which an alert leaves the record. Alertmanager has ended it by then.
+
+	// forgetAfter is how long an alert stays in the record after its last event. Alertmanager has ended the alert by then.
 	forgetAfter = 8 * remindAfter
-	// keptEnded limits the alerts that stay in the record after their end, for instances and stores that have missed it.
+
+	// keptEnded is the maximum number of ended alerts in the record. They are kept for the daemons and stores that have not
+	// learned of their end.
 	keptEnded = 32
 )
 
-// alert is one incident that the webhooks were told of. It is stored as JSON; see docs/store-format.md.
+// alert is one incident that was reported to the webhooks. It is stored as JSON; see docs/store-format.md.
 type alert struct {
 	ID        string       `json:"id"`
 	Version   int          `json:"version"` // grows with each change
 	Since     time.Time    `json:"since"`
-	Event     notify.Event `json:"event"`     // the last one
+	Event     notify.Event `json:"event"`     // the latest event of the incident
 	Delivered bool         `json:"delivered"` // a webhook has accepted Event
-	Reasons   []string     `json:"reasons"`   // of the problems that were sent
+	Reasons   []string     `json:"reasons"`   // the reason of each problem that was sent
 
-	// A problem may exist on one host only. So only the keeper ends an alert at once. Another instance first doubts it, and an instance
-	// that still has the problem confirms it and becomes its keeper.
+	// Keeper names the daemon that last sent or confirmed the alert. Only that daemon may end the alert immediately, because a
+	// problem may be visible on one host only.
+	//
+	// Any other daemon first sets Doubted. A daemon that still sees the problem then sets Confirmed and becomes the keeper.
 	Keeper    string    `json:"keeper"`
 	Doubted   time.Time `json:"doubted,omitzero"`
 	Confirmed time.Time `json:"confirmed,omitzero"`
@@ -48,7 +53,8 @@ func (a *alert) replaces(other *alert) bool {
 	return a.Version > other.Version
 }
 
-// merge returns the latest state of each alert of two lists, without old alerts. Of equal versions, it takes the first.
+// merge combines two lists of alerts and keeps the latest state of each alert. If two states have the same version, the first
+// list wins. Old alerts are dropped.
 func merge(first, second []alert, now time.Time) (all []alert) {
 	for _, a := range slices.Concat(first, second) {
 		switch i := slices.IndexFunc(all, func(known alert) bool { return known.ID == a.ID }); {
@@ -59,6 +65,8 @@ func merge(first, second []alert, now time.Time) (all []alert) {
 			all[i] = a
 		}
 	}
+
+	// Of the alerts that have ended, keep only the newest.
 	slices.SortStableFunc(all, func(a, b alert) int { return b.Event.Time.Compare(a.Event.Time) })
 	ended := 0
 	return slices.DeleteFunc(all, func(a alert) bool {
@@ -69,7 +77,7 @@ func merge(first, second []alert, now time.Time) (all []alert) {
 	})
 }
 
-// hasNews reports whether a list has an alert, or a state of one, that an older list lacks.
+// hasNews reports whether list contains an alert that is missing or outdated in the older list.
 func hasNews(list, older []alert) bool {
 	return slices.ContainsFunc(list, func(a alert) bool {
 		return !slices.ContainsFunc(older, func(old alert) bool { return old.ID == a.ID && !a.replaces(&old) })

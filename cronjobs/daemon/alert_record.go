@@ -15,24 +15,30 @@ import (
 )
 
 const (
-	// alertsJob is the name under which the alerts are stored beside the records of jobs.
+	// alertsJob is the job name under which the alerts are stored, next to the records of the real jobs.
 	alertsJob = "alerts"
-	// keptStates is how many states of the record stay in a store. Their names refuse the write of a daemon that has read an old state.
+
+	// keptStates is how many states of the alert record a store keeps. A daemon that has read an old state chooses an object name
+	// that is already taken, so the store refuses its write.
 	keptStates = 20
 )
 
-// alertState is the content of the record.
+// alertState is the JSON content of the alert record.
 type alertState struct {
 	Format int     `json:"format"`
 	Alerts []alert `json:"alerts"`
 }
 
-// alertRecord implements [sharedAlerts] with the stores of a cluster. Objects never change, so each state is a new object. Its name
-// follows from the name before, and a store accepts it from one daemon only.
+// alertRecord implements [sharedAlerts] with the stores of a cluster.
+//
+// Stored objects never change, so each state of the record is a new object. The name of the object is derived from the
+// previous name, and a store accepts each name from only one daemon.
 type alertRecord struct {
 	cluster config.Cluster
 	options jobs.Options
-	listed  map[string][]snapshot.JobRecord // by the stores that answered the last read
+
+	// listed holds the stored states by store name. It contains only the stores that answered the last read.
+	listed map[string][]snapshot.JobRecord
 }
 
 func (r *alertRecord) read(ctx context.Context) (all []alert, _ error) {
@@ -41,19 +47,22 @@ func (r *alertRecord) read(ctx context.Context) (all []alert, _ error) {
 		listed []snapshot.JobRecord
 		state  alertState
 	}
+
 	read := func(ctx context.Context, store string, catalog *snapshot.Catalog) (c content, err error) {
 		c.store = store
 		c.listed, err = catalog.JobRecords(ctx, alertsJob)
 		if err != nil || len(c.listed) == 0 {
 			return c, err
 		}
+
 		err = catalog.ReadJobRecord(ctx, c.listed[len(c.listed)-1], &c.state)
-		if errors.Is(err, fail.ErrVerification) { // the next state replaces it
+		if errors.Is(err, fail.ErrVerification) { // the next write replaces a damaged state
 			return c, nil
 		}
 		return c, err
 	}
 	contents, err := jobs.AskStores(ctx, r.cluster, r.options, read)
+
 	r.listed = make(map[string][]snapshot.JobRecord)
 	for _, c := range contents {
 		r.listed[c.store], all = c.listed, merge(all, c.state.Alerts, r.options.Now())
@@ -61,7 +70,8 @@ func (r *alertRecord) read(ctx context.Context) (all []alert, _ error) {
 	return all, err
 }
 
-// write writes to one store after the other. The first working store decides which daemon was first.
+// write saves the alerts in each store in turn. If two daemons write at once, the first working store decides which daemon
+// wins.
 func (r *alertRecord) write(ctx context.Context, all []alert) (failed error) {
 	state, isWritten := alertState{snapshot.Format, slices.Clone(all)}, false
 	for _, store := range r.cluster.Stores {
@@ -69,6 +79,7 @@ func (r *alertRecord) write(ctx context.Context, all []alert) (failed error) {
 		if !wasRead {
 			continue
 		}
+
 		only := config.Cluster{Name: r.cluster.Name, Stores: []config.Store{store}}
 		_, err := jobs.AskStores(ctx, only, r.options, func(ctx context.Context, _ string, c *snapshot.Catalog) (struct{}, error) {
 			return struct{}{}, addState(ctx, c, listed, state)
@@ -78,12 +89,14 @@ func (r *alertRecord) write(ctx context.Context, all []alert) (failed error) {
 		}
 		isWritten, failed = isWritten || err == nil, cmp.Or(failed, err)
 	}
+
 	if isWritten {
 		return nil
 	}
 	return failed
 }
 
+// addState writes a new state of the alert record to one store, and removes old states.
 func addState(ctx context.Context, c *snapshot.Catalog, listed []snapshot.JobRecord, state alertState) error {
 	next := snapshot.JobRecord{Job: alertsJob, Slot: c.Now().Truncate(24 * time.Hour)}
 	if n := len(listed); n > 0 && !listed[n-1].Slot.Before(next.Slot) {
@@ -92,9 +105,11 @@ func addState(ctx context.Context, c *snapshot.Catalog, listed []snapshot.JobRec
 	if err := c.AddJobRecord(ctx, next, state); err != nil {
 		return err
 	}
+
+	// Remove at most two old states. That is more than this call has added, and still fits in the time limit.
 	old := listed[:max(0, len(listed)+1-keptStates)]
-	for _, r := range old[:min(2, len(old))] { // more than was added, and few enough for the time limit
-		_ = c.RemoveJobRecord(ctx, r) // a lock or a policy may forbid it
+	for _, r := range old[:min(2, len(old))] {
+		_ = c.RemoveJobRecord(ctx, r) // an object lock or a bucket policy may forbid the removal
 	}
 	return nil
 }

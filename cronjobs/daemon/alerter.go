@@ -16,45 +16,60 @@ import (
 )
 
 const (
-	// judgePeriod is the time between two judgements of all clusters.
+	// judgePeriod is how often the daemon checks all clusters for problems.
 	judgePeriod = 10 * time.Second
-	// readPeriod is the time between two reads of the record of alerts. It is also read before each change.
+
+	// readPeriod is how often the daemon reads the alert record. The daemon also reads the record before each change.
 	readPeriod = 5 * time.Minute
-	// dangerReadPeriod takes its place while this daemon may have to confirm or end an alert, and after a change of the nodes.
+
+	// dangerReadPeriod replaces readPeriod while this daemon may have to confirm or end an alert, and after the members or
+	// daemons have changed.
 	dangerReadPeriod = 2 * judgePeriod
-	// writeAttempts lets each of the other daemons of a usual cluster write first.
+
+	// writeAttempts is how often a daemon tries to write the alert record. In a cluster of the usual size, that is enough even if
+	// every other daemon writes first.
 	writeAttempts = 5
 )
 
-// sharedAlerts is the record in which the daemons of a cluster keep its alerts.
+// sharedAlerts is the alert record: the list of alerts that all daemons of a cluster share.
 type sharedAlerts interface {
-	// read returns an error if no store can be read.
+	// read returns the recorded alerts. It fails if no store can be read.
 	read(ctx context.Context) ([]alert, error)
-	// write returns [storage.ErrExist] if another daemon has written since the last read.
+
+	// write replaces the recorded alerts. It returns [storage.ErrExist] if another daemon has written since the last read.
 	write(ctx context.Context, all []alert) error
 }
 
-// sender is a [notify.Notifier].
+// sender sends events to the webhooks. [notify.Notifier] implements it.
 type sender interface {
 	Tell(notify.Event)
 	Repeat(notify.Event)
 }
 
-// alerter opens and ends the alerts of one cluster. If the record cannot be used, it decides alone: two alerts are better than none.
+// alerter opens and ends the alerts of one cluster. If the shared alert record is unavailable, the alerter decides without the
+// other daemons, because a duplicate alert is better than none.
 type alerter struct {
 	self   identity
 	sender sender
-	outbox outbox // the only field for other goroutines
+	outbox outbox // the only field that other goroutines may use
 
 	view     view
 	notices  []alert
 	problems []problem
-	since    map[problemKey]time.Time // of the problems that are not symptoms
-	changed  time.Time                // when a member or a daemon last came or went; it may have left an alert
 
-	alerts           []alert // also those of other clusters with this name
-	lastRead         time.Time
-	queued           map[string]notify.Event // the last event of each alert that the sender got, by id
+	// since holds the time when each problem was first seen. It omits the symptoms of other problems.
+	since map[problemKey]time.Time
+
+	// changed is when a member or a daemon last appeared or disappeared. A daemon that is gone may have left an alert open.
+	changed time.Time
+
+	// alerts holds all known alerts, including the alerts of other clusters that have the same name.
+	alerts   []alert
+	lastRead time.Time
+
+	// queued maps the ID of each alert to its last event that was passed to the sender.
+	queued map[string]notify.Event
+
 	hasSentTampering bool
 }
 
@@ -74,22 +89,28 @@ func newAlerter(self witness, to sender) *alerter {
 	}
 }
 
-// update takes the state of the cluster and the events that package cronjobs has reported, and sends the events that follow from them.
+// update sends the alerts that follow from the current state of the cluster and from the events that package cronjobs
+// reported.
 func (t *alerter) update(ctx context.Context, c *status.Cluster, now time.Time, record sharedAlerts, reported []notify.Event) {
 	t.see(c, now.UTC())
 	t.notices = t.view.notices(reported)
+
+	// Decide on the cached alerts first. The shared record is read only if something changes or a periodic read is due.
 	d := t.decide(true)
 	if len(d.events) > 0 || hasNews(d.next, t.alerts) || t.isReadDue() {
 		d = t.agree(ctx, record)
 	}
 	t.alerts = d.next
+
 	t.publish(d.events)
 	t.endUnrecorded(reported)
+
 	t.hasSentTampering = slices.ContainsFunc(t.problems, func(p problem) bool {
 		return p.reason == status.ReasonTampered && (t.hasSentTampering || t.isDue(p))
 	})
 }
 
+// see stores the current state of the cluster and derives its problems.
 func (t *alerter) see(c *status.Cluster, now time.Time) {
 	if t.view.Cluster == nil || t.view.Here != c.Here {
 		t.lastRead = time.Time{}
@@ -97,9 +118,11 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 	if t.view.Cluster != nil && !hasSameNodes(t.view.Cluster, c) {
 		t.changed = now
 	}
+
 	t.view.Cluster, t.view.now = c, now
 	t.self.see(c)
 	t.problems = t.view.problems(t.findOpen(t.alerts, topic{subject: notify.Member}) != nil)
+
 	since := make(map[problemKey]time.Time)
 	for _, p := range t.problems {
 		if !p.isSymptom {
@@ -107,6 +130,8 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 		}
 	}
 	t.since = since
+
+	// Note the jobs that may be failing for an outside reason.
 	for _, job := range c.Jobs {
 		isExplained := slices.ContainsFunc(t.problems, func(p problem) bool {
 			hasKnownCause := p.isSymptom || p.isNews || p.reason == reasonStore
@@ -123,9 +148,11 @@ func hasSameNodes(a, b *status.Cluster) bool {
 	return slices.Equal(a.Daemons, b.Daemons) && slices.EqualFunc(a.Members, b.Members, isSame)
 }
 
-// agree decides on the newest state of the record, and writes the result before its events are sent.
+// agree reads the shared record, decides on its alerts and writes the result back. The caller sends the events only
+// afterwards.
 func (t *alerter) agree(ctx context.Context, record sharedAlerts) (d *decision) {
 	t.lastRead = t.view.now
+
 	for range writeAttempts {
 		stored, err := record.read(ctx)
 		t.alerts = merge(stored, t.alerts, t.view.now)
@@ -133,6 +160,7 @@ func (t *alerter) agree(ctx context.Context, record sharedAlerts) (d *decision) 
 		if err != nil || !hasNews(d.next, stored) {
 			return d
 		}
+
 		switch err := record.write(ctx, d.next); {
 		case err == nil:
 			return d
@@ -155,13 +183,15 @@ func (t *alerter) isReadDue() bool {
 	return t.view.now.Sub(t.lastRead).Abs() >= period
 }
 
-// isDue reports whether this instance has to send a problem, unless an alert has it.
+// isDue reports whether this daemon must send a problem, provided that no alert covers the problem yet.
 func (t *alerter) isDue(p problem) bool {
 	if p.isSymptom || !t.view.speaks() {
 		return false
 	}
+
 	now, since := t.view.now, t.since[keyOf(p)]
-	isOutdated := slices.ContainsFunc(t.alerts, func(a alert) bool { // another process has seen the end first
+	// The problem is outdated if another process has just ended its alert.
+	isOutdated := slices.ContainsFunc(t.alerts, func(a alert) bool {
 		hasJustEnded := !a.isOpen() && !a.Event.Time.Before(since) && now.Sub(a.Event.Time).Abs() < settleDelay
 		return hasJustEnded && a.topic() == topicOf(p.Event) && t.self.owns(&a)
 	})
@@ -172,7 +202,7 @@ func (t *alerter) hasProblem(about topic) bool {
 	return slices.ContainsFunc(t.problems, func(p problem) bool { return topicOf(p.Event) == about })
 }
 
-// findOpen returns the open alert of this cluster with a topic, or nil.
+// findOpen returns this cluster's open alert about the given topic, or nil.
 func (t *alerter) findOpen(all []alert, about topic) *alert {
 	for i := range all {
 		if a := &all[i]; a.isOpen() && a.topic() == about && t.self.owns(a) {
@@ -182,7 +212,8 @@ func (t *alerter) findOpen(all []alert, about topic) *alert {
 	return nil
 }
 
-// publish sends events. It also keeps an Alertmanager up to date with alerts that another process has opened or ended.
+// publish sends events to the webhooks. It also keeps Alertmanager up to date with alerts that another process has opened or
+// ended.
 func (t *alerter) publish(events []notify.Event) {
 	var firing []topic
 	queued := make(map[string]notify.Event)
@@ -190,19 +221,22 @@ func (t *alerter) publish(events []notify.Event) {
 		if a.Event.Kind == notify.Notice {
 			continue
 		}
+
 		last, wasQueued := t.queued[a.ID]
 		isDelivered, wasSent := t.outbox.state(last)
 		isFiring := a.isOpen() && t.self.owns(&a) && t.hasProblem(a.topic())
 		if isFiring {
 			firing = append(firing, a.topic())
 		}
+
 		switch {
 		case slices.Contains(events, a.Event), eventKeyOf(last) == eventKeyOf(a.Event):
 		case isFiring:
 			t.sender.Repeat(a.Event)
 		case !wasQueued || t.findOpen(t.alerts, a.topic()) != nil:
 			continue
-		case wasSent && !isDelivered: // the failure may still arrive, after the recovery from the other process
+		// This process may still deliver the failure after the other process has sent the recovery. Send the recovery again.
+		case wasSent && !isDelivered:
 			events = append(events, a.Event)
 		default:
 			t.sender.Repeat(a.Event)
@@ -210,19 +244,22 @@ func (t *alerter) publish(events []notify.Event) {
 		queued[a.ID] = a.Event
 	}
 	t.queued = queued
+
 	t.outbox.update(events, firing, t.view.now)
 	for _, e := range events {
 		t.sender.Tell(e)
 	}
 }
 
-// endUnrecorded sends the recoveries of this cluster's jobs for which the record has no alert. A single run, or an earlier version,
-// may have sent their failures.
+// endUnrecorded sends the recovery events of jobs that have no alert in the record. A single run or an earlier version of
+// etcdha may have sent the failure without recording it.
 func (t *alerter) endUnrecorded(reported []notify.Event) {
 	for _, e := range reported {
 		isRecorded := slices.ContainsFunc(t.alerts, func(a alert) bool {
 			isCurrent := a.isOpen() || a.Event.Time.After(e.Since)
-			return isCurrent && a.topic() == topicOf(e) // also of a namesake, whose failed run a new copy takes for its own
+			// The alerts of other clusters with the same name count too: a new copy of a cluster mistakes their failed runs for its
+			// own.
+			return isCurrent && a.topic() == topicOf(e)
 		})
 		if e.Kind == notify.Recovery && e.Cluster == t.view.Name && !isRecorded {
 			t.sender.Tell(e)
@@ -232,9 +269,11 @@ func (t *alerter) endUnrecorded(reported []notify.Event) {
 
 // outbox is the state that an [alerter] shares with the goroutines of the webhooks.
 type outbox struct {
-	mu        sync.Mutex
-	delivered map[eventKey]bool // has the events that this process has sent
-	firing    []topic
+	mu sync.Mutex
+	// delivered has an entry for each event that this process has sent. The value is true once a webhook has accepted the event.
+	delivered map[eventKey]bool
+
+	firing []topic
 }
 
 type eventKey struct {
@@ -248,6 +287,7 @@ func eventKeyOf(e notify.Event) eventKey { return eventKey{topicOf(e), e.Instanc
 func (o *outbox) update(sent []notify.Event, firing []topic, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	maps.DeleteFunc(o.delivered, func(k eventKey, _ bool) bool { return now.Sub(k.time) > forgetAfter })
 	for _, e := range sent {
 		o.delivered[eventKeyOf(e)] = false

@@ -21,31 +21,34 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// checkTimeout limits the check of one cluster or store. Single requests have shorter timeouts.
+// checkTimeout limits the check of one cluster or store. Individual requests have shorter timeouts.
 const checkTimeout = 2 * time.Minute
 
-// Checked has the checks of a cluster, a store or this host.
+// Checked holds the results of checking a cluster, a store or this host.
 type Checked struct {
-	Kind   string          `json:"kind"` // cluster, store, host
+	Kind   string          `json:"kind"` // "cluster", "store" or "host"
 	Name   string          `json:"name"`
 	Checks snapshot.Checks `json:"checks"`
 	Next   []NextRun       `json:"next,omitempty"`
 
-	id     string // etcd's id of a cluster, "": not known
-	dbSize int64  // largest db of a cluster in bytes, 0: not known
+	id     string // the etcd cluster ID, or "" if unknown
+	dbSize int64  // the size of the cluster's largest database in bytes, or 0 if unknown
 	room   int64  // bytes that the jobs of a cluster need in the spool directory
 }
 
-// Check checks everything, a few at a time, and returns the results in the order of the file.
+// Check checks all clusters and stores, a few at a time, and then this host. The results are in the order of the
+// configuration.
 func (s *Service) Check(ctx context.Context) ([]Checked, error) {
 	f := s.first
 	if s.Offline {
 		return s.checkFile(), nil
 	}
+
 	things := make([]Checked, len(f.Clusters)+len(f.Stores))
 	var looks errgroup.Group
 	looks.SetLimit(f.Concurrency)
 	fleet := s.fleet()
+
 	for i, cluster := range f.Clusters {
 		looks.Go(func() error {
 			things[i] = s.look("cluster", cluster.Name, func(t *Checked) { s.checkCluster(ctx, cluster, t) })
@@ -60,11 +63,12 @@ func (s *Service) Check(ctx context.Context) ([]Checked, error) {
 		})
 	}
 	err := looks.Wait()
+
 	sameClusters(things)
 	return append(things, s.checkedHost(ctx, things)), errors.Join(err, ctx.Err())
 }
 
-// checkFile checks what the configuration alone can show. Its errors were found when it was read.
+// checkFile runs the checks that need only the configuration file. Errors in the file were already reported when it was read.
 func (s *Service) checkFile() (things []Checked) {
 	fleet := s.fleet()
 	for i, cluster := range s.first.Clusters {
@@ -81,7 +85,7 @@ func (s *Service) checkFile() (things []Checked) {
 	return things
 }
 
-// look runs check for one thing. A panic becomes a failed check.
+// look calls check for one cluster or store, and returns the results. A panic becomes a failed check.
 func (s *Service) look(kind, name string, check func(*Checked)) Checked {
 	t := Checked{Kind: kind, Name: name}
 	err := func() (err error) {
@@ -98,12 +102,14 @@ func (s *Service) look(kind, name string, check func(*Checked)) Checked {
 func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *Checked) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+
 	w, err := s.worker(s.first, cluster)
 	if err != nil {
 		t.add("keys", "", err)
 		return
 	}
 	defer w.Close()
+
 	if err := w.CheckIdentities(); err != nil {
 		t.add("keys", "", err)
 	}
@@ -112,10 +118,12 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 		newest, err := w.NewestForeign(ctx)
 		t.add("foreign", "the newest snapshot is "+newest.Key, err)
 	}
+
 	if cluster.IsOffline() {
 		t.doubts(s.first, cluster)
 		return
 	}
+
 	if _, err := w.SealInstallation(); err != nil {
 		t.warn("installation", "backups do not include the configuration and its secrets: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
@@ -125,17 +133,20 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster config.Cluster, t *Checked) {
 	err := w.AskEndpoints(ctx)
 	seen := w.ObserveMembers(ctx)
-	t.files(w)                         // they are compared with the cluster
+	t.files(w) // needs the observed members, because the files are compared with the cluster
+
 	if errors.Is(err, fail.ErrUsage) { // every other request would fail with the same error
 		t.add("tls", "", fail.WithHint(err, "check tls.caFile, tls.certFile and tls.keyFile"))
 		return
 	}
+
 	stale := slices.IndexFunc(seen.Findings, func(f shown.Finding) bool { return f.Code == finding.EndpointStale })
-	if stale >= 0 && cluster.OfHost { // this host knows the members
+	if stale >= 0 && cluster.OfHost { // only a warning, because this host can find the members without the stale endpoint
 		t.warn("endpoints", "%s (%s)", seen.Findings[stale].Text, strings.ReplaceAll(seen.Findings[stale].Remedy, "\n", "; "))
 	} else {
 		t.add("endpoints", fmt.Sprintf("%d of %[1]d answer", len(cluster.Endpoints)), err)
 	}
+
 	t.id = seen.ID
 	t.members(seen)
 	t.capture(cluster)
@@ -143,10 +154,12 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 	t.skips(cluster)
 	t.roomFor(cluster)
 	t.zones(cluster.Zones, seen)
+
 	t.add("lock", "this host can take part in the daemon election as instance "+s.Jobs.Instance, s.tryLock(ctx, cluster))
 	if cluster.Local != "" {
 		t.local(ctx, w, cluster.Local)
 	}
+
 	for _, cert := range slices.SortedFunc(slices.Values(seen.Certificates), func(a, b shown.Certificate) int { return cmp.Compare(a.Name, b.Name) }) {
 		err := error(nil)
 		if !cert.Expires.After(s.Jobs.Now()) {
@@ -156,7 +169,8 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 	}
 }
 
-// local checks the member on this host. A member of another cluster is no failure: the hosts of both may share one configuration.
+// local checks the etcd member on this host. A member of another cluster causes only a warning, because the hosts of both
+// clusters may share one configuration.
 func (t *Checked) local(ctx context.Context, w *jobs.Worker, endpoint string) {
 	local, err := w.Local(ctx)
 	switch {
@@ -170,6 +184,7 @@ func (t *Checked) local(ctx context.Context, w *jobs.Worker, endpoint string) {
 	}
 }
 
+// add appends the result of one check. If err is not nil, the check fails and the error replaces the detail text.
 func (t *Checked) add(name, detail string, err error) {
 	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail}
 	if err != nil {
@@ -181,8 +196,8 @@ func (t *Checked) add(name, detail string, err error) {
 	t.Checks = append(t.Checks, check)
 }
 
-// members adds a check of the members. It fails if one is down: the file is not to blame, but the operator should
-// know now.
+// members checks that all members are healthy. A member that is down is not a configuration error, but the check still fails
+// so that the operator learns of it now.
 func (t *Checked) members(seen shown.Observation) {
 	if seen.Err != "" {
 		err := errors.New(seen.Err)
@@ -192,6 +207,7 @@ func (t *Checked) members(seen shown.Observation) {
 		t.add("members", "", err)
 		return
 	}
+
 	var down []string
 	for _, m := range seen.Members {
 		t.dbSize = max(t.dbSize, m.DBSize)
@@ -203,19 +219,21 @@ func (t *Checked) members(seen shown.Observation) {
 		t.add("members", "", errors.New(strings.Join(down, "; ")))
 		return
 	}
+
 	t.add("members", fmt.Sprintf("%d of %[1]d healthy, quorum survives the loss of %d", len(seen.Members), max(seen.Margin, 0)), nil)
 }
 
 func (s *Service) checkStore(ctx context.Context, c config.Store, t *Checked) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+
 	err := jobs.Probe(ctx, c, s.Jobs, func(f storage.Finding) { t.Checks = append(t.Checks, StoreCheck(f)) })
 	if err != nil {
 		t.add("store", "", err)
 	}
 }
 
-// StoreCheck returns what was found out about a store as a check.
+// StoreCheck converts a finding about a store into a check result.
 func StoreCheck(f storage.Finding) snapshot.Check {
 	check := snapshot.Check{Name: f.Name, Verdict: snapshot.Match, Detail: f.Detail, Seconds: f.Took.Seconds()}
 	switch {
@@ -227,11 +245,13 @@ func StoreCheck(f storage.Finding) snapshot.Check {
 	return check
 }
 
-// Inspect is [cronjobs.Daemon.Inspect], with the name of each active instance.
+// Inspect calls [cronjobs.Daemon.Inspect] and adds the name of each cluster's active instance.
 func (s *Service) Inspect(ctx context.Context) shown.Fleet {
 	fleet := s.daemon.Inspect(ctx)
+
 	ctx, cancel := context.WithTimeout(ctx, s.Election.Renew)
 	defer cancel()
+
 	var asking fail.Group
 	for i, cluster := range s.first.Clusters {
 		if !fleet.Clusters[i].Quorum {
@@ -240,7 +260,7 @@ func (s *Service) Inspect(ctx context.Context) shown.Fleet {
 		asking.Go(func() {
 			r := s.checkingRegistry(cluster)
 			defer r.Close()
-			attendance, _ := r.Attending(ctx) // none is known then
+			attendance, _ := r.Attending(ctx) // after an error, the active instance stays unknown
 			fleet.Clusters[i].Active = attendance.Active
 		})
 	}

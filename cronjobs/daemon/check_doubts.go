@@ -13,16 +13,17 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// warn adds a warning, which does not fail the check: what it describes may be intended.
+// warn adds a warning. A warning does not fail the check, because the setting may be intentional.
 func (t *Checked) warn(name, format string, args ...any) {
 	t.Checks = append(t.Checks, snapshot.Check{Name: name, Verdict: snapshot.NotComparable, Detail: "warning: " + fmt.Sprintf(format, args...)})
 }
 
-// doubts warns of settings that are probably missing.
+// doubts warns about settings that the user has probably forgotten.
 func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	if !isHeard(f, c) {
 		t.warn("alerts", "%v: %s", errUnheard, fail.Hint(errUnheard))
 	}
+
 	encrypted := c.Encryption.Encrypts()
 	remote := slices.ContainsFunc(c.Stores, func(s config.Store) bool { return !s.IsDirectory() })
 	onlyForeign := c.Has(jobname.VerifyForeign) && !c.Has(jobname.Snapshot)
@@ -33,6 +34,7 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	case remote:
 		t.warn("encryption", "backups contain every Secret of the cluster and are uploaded unencrypted; set recipients to encrypt them")
 	}
+
 	for _, j := range c.Jobs {
 		if err := schedule.Doubt(j.Spec); err != nil {
 			t.warn("jobs", "%s: %v; %s", j.Name, err, fail.Hint(err))
@@ -41,6 +43,7 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	if !c.Has(jobname.Snapshot) && !onlyForeign {
 		t.warn("jobs", "the snapshot job has no schedule: no backups are taken")
 	}
+
 	hasRules := slices.ContainsFunc(c.Stores, func(s config.Store) bool { return c.KeepIn(s.Name).Check() == nil })
 	if hasRules && !c.Has(jobname.Prune) {
 		t.warn("jobs", "keep is set, but the prune job has no schedule: old backups are never removed")
@@ -51,7 +54,7 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	}
 }
 
-// capture says where changes are captured, and warns of settings that do not fit.
+// capture reports which stores receive the captured changes, and warns about inconsistent settings.
 func (t *Checked) capture(c config.Cluster) {
 	keepsMoments := func(store string) bool { return c.KeepIn(store).Moments > 0 }
 
@@ -62,18 +65,19 @@ func (t *Checked) capture(c config.Cluster) {
 		}
 		return
 	}
+
 	t.add("capture", "the active daemon saves every etcd change in "+strings.Join(c.Capture, ", ")+
 		"; --once and CronJobs do not capture changes", nil)
 	switch {
 	case !c.Has(jobname.Prune):
 		t.warn("capture", "the prune job has no schedule: captured changes are never removed")
-	case !slices.ContainsFunc(c.Capture, keepsMoments): // one store with the moments is enough
+	case !slices.ContainsFunc(c.Capture, keepsMoments): // it is enough if one store sets keep.moments
 		t.warn("capture", "keep.moments is not set for %s: prune keeps only the changes captured since the second-newest backup",
 			strings.Join(c.Capture, ", "))
 	}
 }
 
-// skips adds an error for checks that the audit does not know.
+// skips adds a failure for each unknown check ID in the audit's skip setting.
 func (t *Checked) skips(c config.Cluster) {
 	for id := range c.Audit.Skip {
 		if !slices.ContainsFunc(audit.Checks(), func(known audit.Check) bool { return known.ID == id }) {
@@ -82,8 +86,8 @@ func (t *Checked) skips(c config.Cluster) {
 	}
 }
 
-// sameClusters warns if two names lead to the same cluster, as after endpoints were copied. The other cluster
-// then has no backup.
+// sameClusters warns if two configured clusters are the same etcd cluster. That happens when endpoints are copied by mistake,
+// and it leaves the intended cluster without backups.
 func sameClusters(things []Checked) {
 	first := make(map[string]string)
 	for i := range things {

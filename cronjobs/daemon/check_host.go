@@ -28,7 +28,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// failure returns nil if there are no errors. An empty slice in an error would not be nil.
+// failure converts a list of errors to an error. It returns nil for an empty list, which a plain conversion would not do.
 func failure(all config.Errors) error {
 	if len(all) == 0 {
 		return nil
@@ -36,11 +36,12 @@ func failure(all config.Errors) error {
 	return all
 }
 
-// checkServer checks the section server. The daemon does not start if that is wrong.
+// checkServer validates the server section of the configuration. The daemon does not start if the section is invalid.
 func checkServer(f *config.File) config.Errors {
 	if f.Server.Listen == "" {
 		return nil
 	}
+
 	if path, ok := strings.CutPrefix(f.Server.Listen, listen.UnixScheme); ok {
 		if err := usable(filepath.Dir(path)); err != nil {
 			return config.Errors{{File: f.Path, Line: f.Server.Line, What: "server.listen: " + err.Error(),
@@ -50,7 +51,8 @@ func checkServer(f *config.File) config.Errors {
 	return server.Check(f.Path, f.Server)
 }
 
-// checkSpool checks the configured spool directory. The daemon starts without it, since a disk may be mounted later.
+// checkSpool checks the configured spool directory. The daemon starts even if this check fails, because the disk may be
+// mounted later.
 func checkSpool(f *config.File) config.Errors {
 	if f.SpoolDir == "" {
 		return nil
@@ -77,17 +79,20 @@ func usable(dir string) error {
 	return nil
 }
 
-// checkedHost checks this host. clusters are the results for the clusters.
+// checkedHost checks the server settings and the spool directory of this host. The results in clusters say how much space the
+// jobs need.
 func (s *Service) checkedHost(ctx context.Context, clusters []Checked) Checked {
 	f := s.first
 	t := Checked{Kind: "host", Name: s.Jobs.Instance}
 	if f.Server.Listen != "" {
 		t.add("server", "the settings are valid; the daemon will listen on "+f.Server.Listen, failure(checkServer(f)))
 	}
+
 	var largest int64
 	for _, c := range clusters {
 		largest = max(largest, c.room)
 	}
+
 	dir, err := f.SpoolDir, failure(checkSpool(f))
 	if dir == "" {
 		dir = os.TempDir()
@@ -96,6 +101,7 @@ func (s *Service) checkedHost(ctx context.Context, clusters []Checked) Checked {
 	if err == nil {
 		err = diskspace.Check(diskspace.Temporary(ctx), dir, largest, "set spoolDir to a directory with more free space")
 	}
+
 	detail := dir
 	if largest > 0 {
 		detail += " has room for the largest job, " + humanize.IBytes(uint64(largest))
@@ -104,11 +110,12 @@ func (s *Service) checkedHost(ctx context.Context, clusters []Checked) Checked {
 	return t
 }
 
-// rehearsal checks the etcd that rehearsals run, unless it is the built-in one.
+// rehearsal checks that the etcd binary for rehearsals can be run. The built-in etcd needs no check.
 func (t *Checked) rehearsal(r config.Rehearsal) {
 	if r.Etcd == "" {
 		return
 	}
+
 	_, err := exec.LookPath(r.Etcd)
 	if err != nil {
 		err = fail.WithHint(fmt.Errorf("rehearsal.etcd: %w", err),
@@ -117,12 +124,13 @@ func (t *Checked) rehearsal(r config.Rehearsal) {
 	t.add("rehearsal", r.Etcd+" can be run", err)
 }
 
-// files checks that this instance can read the files that backups keep.
+// files checks that this instance can read the host files that are included in backups.
 func (t *Checked) files(w *jobs.Worker) {
 	kept, err := w.KeptFiles()
 	if kept == nil && err == nil {
 		return
 	}
+
 	detail := ""
 	if err == nil {
 		var all []snapshot.HostFile
@@ -132,27 +140,30 @@ func (t *Checked) files(w *jobs.Worker) {
 	t.add("files", detail, err)
 }
 
-// roomFor calculates the space for the largest job of a cluster, and checks that there is enough memory for a rehearsal.
+// roomFor calculates the spool space that the cluster's largest job needs. It also checks that a rehearsal has enough memory.
 func (t *Checked) roomFor(cluster config.Cluster) {
 	t.room = t.dbSize
 	if t.dbSize == 0 || !cluster.Has(jobname.Rehearse) {
 		return
 	}
+
 	o := rehearsal.Options{Members: cluster.Rehearsal.Members}
 	t.room += o.Room(t.dbSize)
 	t.add("memory", "enough for a rehearsal", footprint.CheckRehearsal(t.dbSize, 0, o.Members, 0))
 }
 
-// zones warns of names that no member has. The check does not fail, since the member may be added later.
+// zones warns if the zones setting names an unknown member. The check does not fail, because the member may be added later.
 func (t *Checked) zones(zones map[string]string, seen shown.Observation) {
 	if len(zones) == 0 || seen.Err != "" {
 		return
 	}
+
 	var names []string
 	for _, m := range seen.Members {
 		names = append(names, m.Name)
 	}
 	slices.Sort(names)
+
 	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(zones)), func(name string) bool { return slices.Contains(names, name) })
 	if len(unknown) == 0 {
 		t.add("zones", "every member named in the zones setting exists", nil)

@@ -8,10 +8,12 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
-// lockAttempts allows for a slow answer. The requests of an election have short limits, because the daemon repeats them.
+// lockAttempts is how often the check tries a request that times out. Election requests have short timeouts, because the
+// daemon normally retries them.
 const lockAttempts = 3
 
-// tryLock adds an entry to the attendance list of the election and removes it again. It does not take the lock.
+// tryLock checks that this host can take part in the election. It adds an entry to the list of running daemons and removes the
+// entry again. It does not take the election lock.
 func (s *Service) tryLock(ctx context.Context, cluster config.Cluster) error {
 	r := s.checkingRegistry(cluster)
 	defer r.Close()

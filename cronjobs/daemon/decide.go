@@ -12,25 +12,30 @@ import (
 )
 
 const (
-	// doubtWait is how long other instances have to confirm an alert. They read the record twice in that time.
+	// doubtWait is how long the other daemons have to confirm an alert that one daemon wants to end. They read the alert record
+	// twice in that time.
 	doubtWait = 2*dangerReadPeriod + judgePeriod/2
-	// maxDoubtPause limits the pause between two doubts, which doubles. Each costs two writes.
+
+	// maxDoubtPause is the longest pause before a daemon asks again for the confirmation of an alert. The pause doubles after
+	// each confirmation, because each request costs two writes.
 	maxDoubtPause = 10 * time.Minute
-	// deliveryWait is how long an event may be undelivered before other instances send it, too.
+
+	// deliveryWait is how long an event may stay undelivered before other daemons also send it.
 	deliveryWait = time.Minute
 )
 
-// decision is the next state of the alerts of a cluster, and the events that lead to it.
+// decision holds the next state of a cluster's alerts, and the events to send.
 type decision struct {
 	*alerter
 	next     []alert
 	events   []notify.Event
-	isShared bool // the record was just read
+	isShared bool // the shared alert record is available, so other daemons will see this decision
 }
 
-// decide changes nothing.
+// decide computes the next state of the alerts and the events to send. It does not modify the alerter.
 func (t *alerter) decide(isShared bool) *decision {
 	d := &decision{alerter: t, next: slices.Clone(t.alerts), isShared: isShared}
+
 	for i := range d.next {
 		switch a := &d.next[i]; {
 		case !a.isOpen():
@@ -41,16 +46,19 @@ func (t *alerter) decide(isShared bool) *decision {
 			d.reviewInherited(a)
 		}
 	}
+
 	for _, p := range t.problems {
 		if t.isDue(p) {
 			d.raise(p)
 		}
 	}
+
 	for i := range d.next {
 		if a := &d.next[i]; !a.Delivered && t.self.owns(a) {
 			d.checkDelivery(a)
 		}
 	}
+
 	for _, notice := range t.notices {
 		d.announce(notice)
 	}
@@ -66,12 +74,13 @@ func (d *decision) review(a *alert) {
 		}
 		return
 	}
+
 	text, isKnown := d.view.ending(a)
 	switch {
 	case !isKnown:
 	case a.topic().isOfActive():
 		d.end(a, text)
-	case now.Sub(d.view.Since) < 2*judgePeriod: // the records of the jobs may not be known yet
+	case now.Sub(d.view.Since) < 2*judgePeriod: // just after a start, the job records may not be loaded yet
 	case isKeeper:
 		d.end(a, text)
 	default:
@@ -79,14 +88,16 @@ func (d *decision) review(a *alert) {
 	}
 }
 
-// reviewInherited doubts or ends an open alert of a predecessor. If the problem has lasted, it ends together with the new alert.
+// reviewInherited doubts or ends an open alert of the cluster that this cluster has replaced. If the problem still exists, the
+// old alert stays open and ends together with the new alert.
 func (d *decision) reviewInherited(a *alert) {
 	text, isKnown := d.view.ending(a)
 	if !isKnown || d.hasProblem(a.topic()) {
 		return
 	}
+
 	d.doubt(a, text)
-	if !a.isOpen() { // the delivery is up to this cluster
+	if !a.isOpen() { // this cluster takes over the alert in order to deliver its recovery
 		a.Witnesses = []witness{d.self.witness}
 	}
 }
@@ -95,6 +106,7 @@ func (d *decision) reviewInherited(a *alert) {
 func (d *decision) doubt(a *alert, text string) {
 	now := d.view.now
 	isUnobserved := d.view.Observed.Before(a.Since) && a.Since.Before(now) // the members were last observed before the problem began
+
 	switch {
 	case !d.isShared:
 	case isUnobserved && a.Event.Subject != notify.Election:
@@ -108,6 +120,7 @@ func (d *decision) doubt(a *alert, text string) {
 	}
 }
 
+// end ends an alert with a recovery event.
 func (d *decision) end(a *alert, text string) {
 	d.send(a, notify.Event{Kind: notify.Recovery, Subject: a.Event.Subject, Job: a.Event.Job, Text: text, Since: a.Since})
 }
@@ -115,6 +128,7 @@ func (d *decision) end(a *alert, text string) {
 // raise opens an alert for a problem, or adds the problem to the open alert of its topic.
 func (d *decision) raise(p problem) {
 	now, about := d.view.now, topicOf(p.Event)
+
 	a := d.findOpen(d.next, about)
 	switch {
 	case a == nil && d.isCovered(p):
@@ -127,7 +141,7 @@ func (d *decision) raise(p problem) {
 		a = &d.next[len(d.next)-1]
 	case now.Sub(a.Event.Time).Abs() >= remindAfter:
 		a.Reasons = nil
-	case p.reason == status.ReasonTampered && !d.hasSentTampering: // the attacker can write the record, too
+	case p.reason == status.ReasonTampered && !d.hasSentTampering: // do not trust the record: an attacker can write it too
 	case !about.isOfActive() && d.isOfOtherHost(a, p):
 		a.Confirmed = time.Time{}
 	case !p.mayBeOver && slices.ContainsFunc(a.Reasons, d.isStaleDown): // Alertmanager would repeat that the member is down
@@ -135,10 +149,11 @@ func (d *decision) raise(p problem) {
 	case about.isOfActive() && !p.isNews, slices.Contains(a.Reasons, p.reason):
 		return
 	}
+
 	if !slices.Contains(a.Reasons, p.reason) {
 		a.Reasons = append(slices.Clone(a.Reasons), p.reason)
 	}
-	if !slices.Contains(d.events, a.Event) { // of several new problems, the worst is sent
+	if !slices.Contains(d.events, a.Event) { // if several problems are new, only the first and worst is sent
 		p.Since = time.Time{}
 		d.send(a, p.Event)
 	}
@@ -149,7 +164,9 @@ func (d *decision) isStaleDown(reason string) bool {
 	return strings.HasPrefix(reason, reasonDown) && !slices.ContainsFunc(d.problems, func(p problem) bool { return p.reason == reason })
 }
 
-// isCovered reports whether an open alert of another topic is about the same incident. A danger is news after a failed job.
+// isCovered reports whether an open alert of another topic already describes the same incident as the problem.
+//
+// An alert about a job that failed on a store does not cover a later problem that puts the cluster in danger.
 func (d *decision) isCovered(p problem) bool {
 	hasCommonCause := p.reason == reasonEtcd || p.reason == reasonStore && topicOf(p.Event).isOfActive()
 	return hasCommonCause && slices.ContainsFunc(d.next, func(a alert) bool {
@@ -159,26 +176,29 @@ func (d *decision) isCovered(p problem) bool {
 	})
 }
 
-// isOfOtherHost reports whether another daemon has confirmed an alert while this one ran without the problem. Such an alert, as of a
-// node that was reset, must not hide an outage of the cluster.
+// isOfOtherHost reports whether an alert is specific to another host: the daemon there confirmed the alert while this daemon
+// saw no problem. Such an alert, for example from a node that was reset, must not hide an outage of the cluster.
 func (d *decision) isOfOtherHost(a *alert, p problem) bool {
 	return a.Keeper != d.self.Instance && a.Confirmed.After(d.view.Since) && a.Confirmed.Before(d.since[keyOf(p)])
 }
 
-// send makes e the last event of an alert.
+// send queues an event and stores it as the latest event of the alert.
 func (d *decision) send(a *alert, e notify.Event) {
 	e.Time, e.Cluster, e.Instance = d.view.now, d.view.Name, d.self.Instance
-	if !topicOf(e).isOfActive() { // Alertmanager pairs these events by their instance
+	if !topicOf(e).isOfActive() { // Alertmanager matches a recovery to its failure by the instance name
 		e.Instance = cmp.Or(a.Event.Instance, e.Instance)
 	}
+
 	a.Event, a.Delivered, a.Keeper, a.Doubted, a.Version = e, false, d.self.Instance, time.Time{}, a.Version+1
 	d.events = append(d.events, e)
 }
 
-// checkDelivery notes that an event has arrived, or sends an event that another process could not deliver.
+// checkDelivery marks an alert as delivered once a webhook has accepted its event. It also resends an event that another
+// process could not deliver.
 func (d *decision) checkDelivery(a *alert) {
 	isDelivered, wasSent := d.outbox.state(a.Event)
 	isReopened := !a.isOpen() && d.findOpen(d.next, a.topic()) != nil
+
 	switch age := d.view.now.Sub(a.Event.Time); {
 	case isDelivered || isReopened:
 		a.Delivered, a.Version = true, a.Version+1

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// was recalls the problem of an open alert, for the end of the text of its recovery.
+// was returns the suffix " (was: ...)" for a recovery message. The suffix quotes the problem of the open alert.
 func (a *alert) was() string {
 	problem, _, _ := strings.Cut(a.Event.Error, "\n")
 	if problem == "" {
@@ -17,7 +17,8 @@ func (a *alert) was() string {
 	return " (was: " + problem + ")"
 }
 
-// jobEnding says how the alert of a job has ended. It names the members that were down, if their state is known.
+// jobEnding returns the recovery message for the alert of a job. For the health job, the message names the members that were
+// down, if their state is known.
 func (v view) jobEnding(a *alert) string {
 	if a.Event.Job != string(jobname.Health) {
 		return a.Event.Job + " succeeds again" + a.was()
@@ -46,7 +47,7 @@ func (v view) jobEnding(a *alert) string {
 	return "the members are healthy again" + a.was()
 }
 
-// captureEnding says how the alert of a capture has ended.
+// captureEnding returns the recovery message for an alert about the capture of changes.
 func (v view) captureEnding() string {
 	var stores []string
 	for _, c := range v.Captures {

@@ -12,7 +12,7 @@ import (
 // severalError prints several errors, one per line, after a title.
 type severalError struct {
 	title  string
-	errors error // its text has a line for each
+	errors error // its message has one line per error
 }
 
 func (e *severalError) Error() string {
@@ -21,7 +21,7 @@ func (e *severalError) Error() string {
 
 func (e *severalError) Unwrap() error { return e.errors }
 
-// Titled returns an error with a title and a line for each error, if err has several errors of a configuration.
+// Titled adds a title line to an error that holds several configuration errors. It returns any other error unchanged.
 func Titled(err error) error {
 	all, ok := errors.AsType[config.Errors](err)
 	if _, hasTitle := errors.AsType[*severalError](err); hasTitle || !ok || len(all) < 2 {

@@ -12,32 +12,36 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// fileWait limits the time to read a file for the configuration. The file may be on a mount whose server is gone, and
-// must not block everything else.
+// fileWait is the timeout for reading the configuration or a file that it names. The file may be on a network mount whose
+// server is gone, and must not block the daemon.
 const fileWait = 10 * time.Second
 
 var errHangs = errors.New("the file system is not responding, perhaps because of a hung network mount")
 
-// files reads files that may hang. Each file is read once at a time. Another caller waits for the rest of that time. A mount can be
-// detached and mounted again, and then a read of the old one hangs for ever. So a file that hangs is read once more when it has hung
-// for twice as long as before: reads that hang do not pile up.
+// files reads files that may hang. Concurrent callers share one read of a file and its timeout.
+//
+// A read hangs forever if its mount was detached, even after the file is mounted again. Therefore files eventually starts a
+// new read. The wait before each new read doubles, so that hung reads do not pile up.
 type files struct {
 	now func() time.Time
 
 	mu    sync.Mutex
-	going map[string]*reading
+	going map[string]*reading // the reads in progress, by file name
 }
 
+// reading is a read of a file that runs in the background.
 type reading struct {
 	*timer.Call[[]byte]
 	began time.Time
-	lasts time.Duration // after this time, the file is read once more
+	lasts time.Duration // how long the read may hang before a new read is started
 }
 
 func (f *files) read(name string) ([]byte, error) {
 	r := f.reading(name)
+
 	late := time.NewTimer(max(0, fileWait-f.now().Sub(r.began)))
 	defer late.Stop()
+
 	data, err := r.Wait(context.Background(), 0, late.C)
 	if errors.Is(err, timer.ErrAbandoned) {
 		return nil, fail.WithHint(&fs.PathError{Op: "read", Path: name, Err: errHangs},
@@ -46,9 +50,11 @@ func (f *files) read(name string) ([]byte, error) {
 	return data, err
 }
 
+// reading returns the read of a file that is in progress, or starts a new read.
 func (f *files) reading(name string) *reading {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	r := &reading{began: f.now(), lasts: 2 * fileWait}
 	if last := f.going[name]; last != nil {
 		if r.began.Sub(last.began) < last.lasts {
@@ -56,6 +62,7 @@ func (f *files) reading(name string) *reading {
 		}
 		r.lasts = 2 * last.lasts
 	}
+
 	r.Call = timer.Start(func() ([]byte, error) {
 		defer f.over(name, r)
 		return textfile.Read(name)
@@ -67,6 +74,7 @@ func (f *files) reading(name string) *reading {
 	return r
 }
 
+// over removes a finished read, unless a newer read has replaced it.
 func (f *files) over(name string, r *reading) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -75,7 +83,7 @@ func (f *files) over(name string, r *reading) {
 	}
 }
 
-// forget lets the next reader of a file that hangs read it once more.
+// forget abandons all reads in progress, so that the next caller starts a new read of a hung file.
 func (f *files) forget() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

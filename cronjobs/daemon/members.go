@@ -14,8 +14,10 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// fallbackFinder returns the finder that the job and the election of a single run share. It returns nil for a daemon, which
-// remembers the members, and for defrag: on a copy of a machine, that job would disturb the members of the original.
+// fallbackFinder returns the finder that the job and the election of a single run share.
+//
+// It returns nil for a daemon, because a daemon remembers the members. It also returns nil for the defrag job: on a cloned
+// machine, that job would disturb the members of the original cluster.
 func (s *Service) fallbackFinder(c config.Cluster) *endpoints.Finder {
 	if s.Single == nil || s.Single.Job == jobname.Defrag {
 		return nil
@@ -32,7 +34,7 @@ func (s *Service) fallbackFinder(c config.Cluster) *endpoints.Finder {
 func (s *Service) membersInBackup(ctx context.Context, c config.Cluster) (clusterID string, urls []string, _ error) {
 	latest := func(ctx context.Context, _ string, catalog *snapshot.Catalog) (*snapshot.Backup, error) {
 		found, err := catalog.Find(ctx, snapshot.Search{Ref: snapshot.Latest})
-		if errors.Is(err, fail.ErrUsage) { // the store has no backup, or those of two clusters
+		if errors.Is(err, fail.ErrUsage) { // the store has no backups, or has backups of two clusters
 			return nil, nil
 		}
 		return found.Backup, err

@@ -8,33 +8,38 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// A notice is recorded like an alert that has ended. Its id follows from its content, so the next active instance does not repeat it.
+// newNotice returns the alert that records a notice. The alert counts as ended from the start. Its ID is a hash of content, so
+// the next active daemon recognizes the notice and does not repeat it.
 func newNotice(content string, e notify.Event) alert {
 	return alert{ID: digest(content), Since: e.Time, Event: e}
 }
 
+// hasNamesake reports whether a store holds backups of another cluster with the same name.
 func hasNamesake(s status.Store) bool { return len(s.Namesakes) > 0 }
 
-// notices returns the notices of this cluster among the reported events, and those of a departure and of a namesake.
+// notices returns the notices among the reported events of this cluster. It adds a notice if this host has left the cluster,
+// and another if a store holds backups of a different cluster with the same name.
 func (v view) notices(reported []notify.Event) (all []alert) {
 	for _, e := range reported {
 		if e.Kind == notify.Notice && e.Cluster == v.Name {
 			all = append(all, newNotice(e.Text, e))
 		}
 	}
+
 	if f := v.Departure(); f != nil {
 		all = append(all, newNotice(v.ID+" "+v.instance+" "+f.Text, notify.Event{
 			Kind: notify.Notice, Subject: notify.Member, Time: v.now, Cluster: v.Name, Instance: v.instance, Hint: f.Remedy,
 			Text: v.Name + ": " + f.Text,
 		}))
 	}
+
 	i := slices.IndexFunc(v.Stores, hasNamesake)
 	if i < 0 || !v.Here {
 		return all
 	}
 	s := &v.Stores[i]
 	own, other := s.Latest(status.Failed), s.Namesakes[0]
-	if own == nil { // its first backup is due
+	if own == nil { // this cluster has no backup in the store yet
 		return all
 	}
 	return append(all, newNotice(own.Lineage+" "+other.Lineage, notify.Event{
@@ -43,7 +48,8 @@ func (v view) notices(reported []notify.Event) (all []alert) {
 	}))
 }
 
-// announce sends a notice unless the record has it. It keeps a notice that is still true from expiring there.
+// announce sends a notice unless it is already in the alert record. A recorded notice gets a new time now and then, so that it
+// does not expire while it is still true.
 func (d *decision) announce(notice alert) {
 	i := slices.IndexFunc(d.next, func(a alert) bool { return a.ID == notice.ID })
 	if i < 0 {

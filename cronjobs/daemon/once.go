@@ -16,22 +16,27 @@ type Outcome struct {
 	Summary string
 	Took    time.Duration
 	Err     error
-	Backup  string // id of the backup that the job snapshot has stored, even if another store has failed
+
+	// Backup is the ID of the backup that a snapshot job has stored. It is set even if one of several stores failed.
+	Backup string
 }
 
-// Once runs the job of Single now, for each of its clusters. A failure of one cluster does not affect the others.
-// Once calls done after each run, one at a time.
+// Once runs the job of [Options.Single] now, for each selected cluster. A failure of one cluster does not affect the others.
+// Once calls done after each run, never concurrently.
 func (s *Service) Once(ctx context.Context, done func(Outcome)) error {
 	job, clusters := s.Single.Job, s.first.Clusters
 	defer s.telling(ctx)()
+
 	var printing sync.Mutex
 	var failed []error
 	var runs errgroup.Group
 	runs.SetLimit(s.first.Concurrency)
+
 	for _, cluster := range clusters {
 		runs.Go(func() error {
 			name := cluster.Name
 			r, err := s.daemon.Once(ctx, name, job)
+
 			printing.Lock()
 			defer printing.Unlock()
 			if err != nil {
@@ -41,15 +46,16 @@ func (s *Service) Once(ctx context.Context, done func(Outcome)) error {
 			return nil
 		})
 	}
-	_ = runs.Wait() // its errors are in failed
+	_ = runs.Wait() // the goroutines collect their errors in a slice
+
 	if len(failed) > 1 {
 		return &severalError{fmt.Sprintf("%d of %d runs failed", len(failed), len(clusters)), errors.Join(failed...)}
 	}
 	return errors.Join(failed...)
 }
 
-// telling sends events to the webhooks in the background. The returned function waits until the last ones are sent, for at
-// most LastWords.
+// telling starts sending events to the webhooks in the background. The returned function waits up to [LastWords] for the
+// remaining events to be sent.
 func (s *Service) telling(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var all sync.WaitGroup

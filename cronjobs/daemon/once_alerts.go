@@ -12,8 +12,9 @@ import (
 // deliver implements [cronjobs.Options.Deliver].
 func (s *Service) deliver(e notify.Event) bool { return s.notify.Deliver(e, LastWords) }
 
-// ReportNotRun tells the webhooks that [New] has failed for a single run, as it does for a missing file or variable with a secret.
-// It sends nothing if the configuration itself is invalid, and nothing to a webhook whose own secrets are missing.
+// ReportNotRun tells the webhooks that a single run could not start because [New] failed, for example on a missing secret.
+//
+// It sends nothing if the configuration itself is invalid. It skips each webhook whose own secrets are missing.
 func ReportNotRun(o Options, cause error) {
 	limited := &files{now: o.Jobs.Now}
 	f, err := config.Read(o.Config, config.Options{ReadConfig: limited.read, ReadFile: limited.read, Run: o.Single}.OrPlaceholders())

@@ -16,26 +16,35 @@ import (
 )
 
 const (
-	// dangerDelay is how long a danger lasts before it is an alert. An election of etcd, or a restart of a member, is over by then.
+	// dangerDelay is how long a cluster must be in danger before an alert is sent. An etcd leader election or the restart of a
+	// member is over by then.
 	dangerDelay = 30 * time.Second
-	// downDelay is how long a member is seen down before that is an alert. It is as long as the attempts of the job health take.
+
+	// downDelay is how long a member must be down before an alert is sent. The health job takes equally long for all its
+	// attempts.
 	downDelay = 35 * time.Second
-	// settleDelay is longer than the time between two observations. It is the delay of a problem that may be over already.
+
+	// settleDelay is the delay before an alert for a problem that may already be over. It is longer than the time between two
+	// observations of the cluster.
 	settleDelay = 90 * time.Second
-	// runDelay takes its place during the run that will show it, such as the first backup of a restored cluster.
+
+	// runDelay replaces settleDelay while a job is running that may resolve the problem, such as the first backup of a restored
+	// cluster.
 	runDelay = 10 * time.Minute
-	// stallLimit is the history that Kubernetes keeps. After a longer stop of a capture, the changes get a hole.
+
+	// stallLimit is how long the capture of changes may stall before an alert is sent. Kubernetes keeps this much history, so a
+	// longer stall leaves a gap in the captured changes.
 	stallLimit = 5 * time.Minute
 )
 
-// Reasons of problems, beside the kinds of [status.Reason].
+// These constants and the kinds of [status.Cause] are the possible reasons of a problem.
 const (
-	reasonEtcd  = "etcd"  // it does not serve its data
-	reasonStore = "store" // one cannot be read
-	reasonDown  = "down " // the name of the member follows
+	reasonEtcd  = "etcd"  // etcd does not serve its data
+	reasonStore = "store" // a store cannot be read
+	reasonDown  = "down " // a prefix, followed by the name of the member that is down
 )
 
-// topic pairs a recovery with the events that it ends.
+// topic identifies what an alert is about. A recovery ends the earlier events that have the same topic.
 type topic struct {
 	subject notify.Subject
 	job     string
@@ -46,14 +55,24 @@ func topicOf(e notify.Event) topic { return topic{e.Subject, e.Job} }
 // isOfActive reports whether only the active instance knows the current state of the topic.
 func (t topic) isOfActive() bool { return t.subject == "" || t.subject == notify.Capture }
 
-// problem is a reason for an alert.
+// problem is a condition that can open an alert.
 type problem struct {
 	notify.Event
-	reason    string        // stays the same while the text changes
-	delay     time.Duration // before it is sent
-	isSymptom bool          // of another problem: it keeps an alert open, but opens none
-	isNews    bool          // it is sent although its job has an open alert for another reason
-	mayBeOver bool          // the run of the job has failed for a cause that may have ended since
+
+	// reason identifies the problem. It stays the same when the text of the event changes.
+	reason string
+
+	// delay is how long the problem must last before it is sent.
+	delay time.Duration
+
+	// isSymptom is true if another problem causes this problem. A symptom keeps an alert open, but never opens an alert.
+	isSymptom bool
+
+	// isNews is true if the problem is sent even when its job already has an open alert for another reason.
+	isNews bool
+
+	// mayBeOver is true if a job has failed for a cause that may have ended since.
+	mayBeOver bool
 }
 
 // view is what one instance knows of a cluster at one moment.
@@ -61,24 +80,31 @@ type view struct {
 	*status.Cluster
 	instance string
 	now      time.Time
-	// excused has the time when each job could last fail for a reason that is not its own, such as an outage, or on another instance.
+
+	// excused holds, for each job, the last time when a failure could have had an outside cause, such as an outage. Times when
+	// this instance was not active count too.
 	excused map[jobname.Name]time.Time
 }
 
-// problems returns the dangers of the verdict, the failed jobs and a stopped capture, the worst first. inOutage means that an alert
-// for a member without a leader is open.
+// problems returns the current problems, the worst first: the causes that put the cluster in danger, the failed jobs, and a
+// stalled capture of changes.
+//
+// inOutage is true if an alert about a member without a leader is open.
 func (v view) problems(inOutage bool) (all []problem) {
 	dangers := slices.DeleteFunc(status.Judge(*v.Cluster, v.now).Causes, func(r status.Cause) bool { return r.Level != status.Danger })
 	for i, r := range dangers {
-		if i == 0 && v.isDown() { // the verdict has the cause first
+		if i == 0 && v.isDown() { // the verdict lists the cause of an outage first
 			all = append(all, v.downProblem(r, inOutage))
 		} else {
 			all = append(all, v.dangerProblem(r))
 		}
 	}
+
+	// Only the active instance knows the state of the jobs and of the capture.
 	if !v.Here {
 		return all
 	}
+
 	for i := range v.Jobs {
 		job := &v.Jobs[i]
 		if job.Name == jobname.Health {
@@ -88,6 +114,7 @@ func (v view) problems(inOutage bool) (all []problem) {
 			all = append(all, v.jobProblem(job, len(dangers) > 0))
 		}
 	}
+
 	for _, c := range v.Coverages(v.now) {
 		if c.Behind {
 			return append(all, v.captureProblem(c))
@@ -117,12 +144,14 @@ func (v view) seesStores() bool {
 	return !slices.ContainsFunc(v.Stores, func(s status.Store) bool { return !s.InSight(v.now) })
 }
 
-// speaks reports whether this instance opens alerts. One that sees everything leaves that to the active one, which has the same verdict.
+// speaks reports whether this instance opens alerts. A passive instance that can see the members and the backups leaves the
+// alerts to the active instance, which reaches the same verdict.
 func (v view) speaks() bool {
 	isPassive := v.Active != "" && !v.Here
-	if isPassive && v.Departure() != nil { // its credentials may have been revoked
+	if isPassive && v.Departure() != nil { // this host has left the cluster, so its credentials may have been revoked
 		return false
 	}
+
 	seesMembers := v.Err == "" && v.InSight(v.now) && !v.isLeaderless()
 	seesBackups := v.seesStores() && v.KeyErr == ""
 	return !isPassive || !seesMembers || !seesBackups
@@ -139,15 +168,17 @@ func withDetails(c status.Cause) string {
 	return strings.Join(append([]string{c.Text}, c.Details...), "\n")
 }
 
+// downProblem returns the problem for a cluster that does not serve its data.
 func (v view) downProblem(r status.Cause, inOutage bool) problem {
 	if v.Err != "" && !v.IsDown {
 		r.Hint += "\nif " + v.instance + " has left the cluster, " + advice.CleanUp
 	}
+
 	p := problem{Event: v.dangerEvent(r), reason: reasonEtcd, delay: dangerDelay}
 	switch {
 	case v.Lost != nil && v.Emergency == nil:
 		p.Kind, p.Subject, p.reason, p.delay = notify.Emergency, notify.Data, "", 0
-	case v.isLeaderless() || inOutage: // a recovery stops the last members
+	case v.isLeaderless() || inOutage: // it is still the same outage when a recovery stops the last members
 		p.Kind, p.Subject = notify.Emergency, notify.Member
 	}
 	return p
@@ -168,7 +199,7 @@ func (v view) dangerProblem(r status.Cause) problem {
 	return p
 }
 
-// delayUntilRun returns the delay of a problem that the next run of a job probably ends. The job may be nil.
+// delayUntilRun returns the delay for a problem that the job's next run will probably resolve. The job may be nil.
 func (v view) delayUntilRun(job *status.Job) time.Duration {
 	if job != nil && (job.Attempt == 1 || v.hasJustPassed(job)) {
 		return runDelay
@@ -176,7 +207,7 @@ func (v view) delayUntilRun(job *status.Job) time.Duration {
 	return settleDelay
 }
 
-// hasJustPassed reports whether the result of a successful run may not be observed yet.
+// hasJustPassed reports whether a job succeeded so recently that the daemon may not have observed the result yet.
 func (v view) hasJustPassed(job *status.Job) bool {
 	return job.Last != nil && job.Last.Passed && v.now.Sub(job.Last.Finished) < dangerDelay
 }
@@ -190,11 +221,12 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 	if r.Kind == status.KindPutOff {
 		outcome = "was put off"
 	}
+
 	p := problem{isSymptom: v.isDown() || v.isSymptom(job, inDanger), Event: notify.Event{
 		Kind: notify.Failure, Job: string(job.Name), Error: r.Error, Hint: jobHint(job), Since: r.Started,
 		Text: fmt.Sprintf("%s: %s %s: %s (seen on %s)", v.Name, job.Name, outcome, r.Error, cmp.Or(r.Instance, v.instance)),
 	}}
-	if job.Name == jobname.Health { // its error names the member
+	if job.Name == jobname.Health { // the error of the health job already names the member
 		p.Text = fmt.Sprintf("%s: %s (seen on %s)", v.Name, r.Error, cmp.Or(r.Instance, v.instance))
 	}
 
@@ -207,13 +239,14 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 		p.delay = downDelay
 	case p.mayBeOver:
 		p.delay = v.delayUntilRun(job)
-	case job.Name == jobname.Health: // the next observation may show a danger
+	case job.Name == jobname.Health: // wait for the next observation, which may show that the cluster is in danger
 		p.delay = judgePeriod
 	}
 	return p
 }
 
-// downMembers returns a problem for each member that is down. The job health finds them too, but its next slot may be minutes away.
+// downMembers returns a problem for each member that is down. The health job also finds these members, but its next run may be
+// minutes away.
 func (v view) downMembers() (all []problem) {
 	if v.isDown() || v.hasCriticalFinding() {
 		return nil
@@ -232,7 +265,8 @@ func (v view) downMembers() (all []problem) {
 		switch {
 		case causes[i].Kind != finding.MemberDown:
 			text = "etcd member " + f.Member + " does not answer: " + causes[i].Text
-		case isAtLimit: // the verdict says so once, perhaps of a member whose alert was already sent
+		// The verdict mentions the quorum limit only once, possibly for a member whose alert was already sent.
+		case isAtLimit:
 			text += ". " + finding.AtLimit
 		}
 		all = append(all, problem{reason: reasonDown + f.Member, isNews: true, delay: downDelay, Event: notify.Event{
@@ -243,7 +277,8 @@ func (v view) downMembers() (all []problem) {
 	return all
 }
 
-// jobHint adds a command to the hint of a failed run, which often has none. The remedy of a finding has its own.
+// jobHint returns the hint of a job's failed run, followed by the command that runs the job by hand. Many failures have no
+// hint of their own. A hint of the health job already contains a command, so nothing is added to it.
 func jobHint(job *status.Job) string {
 	if job.Name == jobname.Health {
 		return cmp.Or(job.Last.Hint, status.ByHand(job.Name))
@@ -251,7 +286,7 @@ func jobHint(job *status.Job) string {
 	return strings.TrimSpace(job.Last.Hint + "\n" + status.ByHand(job.Name))
 }
 
-// isSymptom reports whether another alert has the cause of the failure of a job.
+// isSymptom reports whether another alert already describes the cause of a job's failure.
 func (v view) isSymptom(job *status.Job, inDanger bool) bool {
 	switch job.Name {
 	case jobname.Health:
@@ -272,6 +307,7 @@ func (v view) captureProblem(c status.Coverage) problem {
 		Hint:  strings.TrimSpace(c.Hint + "\nto test the store and the members, run on " + v.instance + ": etcdha daemon check"),
 		Text:  fmt.Sprintf("%s: daemon %s has captured no changes to store %s", v.Name, v.instance, c.Store),
 	}}
+
 	if stopped := v.now.Sub(c.Complete); !c.Complete.IsZero() && stopped >= stallLimit {
 		p.Text += " for " + status.Age(stopped)
 		p.delay = settleDelay
@@ -282,11 +318,12 @@ func (v view) captureProblem(c status.Coverage) problem {
 	return p
 }
 
-// ending returns the text of the recovery for an alert without a problem. isKnown is false if this instance would not see the problem.
+// ending returns the recovery message for an alert whose problem this instance does not see. isKnown is false if this instance
+// lacks the information to tell that the problem is over.
 func (v view) ending(a *alert) (text string, isKnown bool) {
 	seesMembers := v.Err == "" && v.InSight(v.now)
 	switch a.Event.Subject {
-	case "":
+	case "": // the alert of a job
 		name := jobname.Name(a.Event.Job)
 		isSound := name == jobname.Health && seesMembers && v.isSoundSince(a.Since)
 		isOver := isSound || v.hasRunSince(name, a.Since) && !v.mayBeExcused(name)
@@ -303,25 +340,27 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 		wasRead := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.InSight(v.now) })
 		return v.Name + ": the data loss is resolved: the data was restored, or a newer backup was accepted", hasData && wasRead
 	}
+
 	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool {
 		return s.Read.IsZero() || s.Tampering.Err != "" && slices.Contains(a.Reasons, status.ReasonTampered)
 	})
 	return v.Name + " is no longer in danger" + a.was(), seesMembers && !isUnread && !v.isDown()
 }
 
-// mayBeExcused reports whether a job may have passed only because planned work hides what it has found before.
+// mayBeExcused reports whether the health job may have passed only because it ignores findings during planned work.
 func (v view) mayBeExcused(name jobname.Name) bool {
 	return name == jobname.Health && v.Job(name) != nil && slices.ContainsFunc(v.Findings, func(f status.Finding) bool {
 		return !v.Notice(f) && membership.MayBePlanned(f.Code)
 	})
 }
 
-// isSoundSince reports whether an observation after a time has found nothing wrong with the members.
+// isSoundSince reports whether the members were observed after the given time and found healthy.
 func (v view) isSoundSince(since time.Time) bool {
 	return v.Observed.After(since) && !slices.ContainsFunc(v.Findings, func(f status.Finding) bool { return !v.Notice(f) })
 }
 
-// hasRunSince reports whether the last known run of a job is not older than a time. It is true for a job that was turned off.
+// hasRunSince reports whether a job has finished a run at or after the given time. It also returns true if the job is turned
+// off.
 func (v view) hasRunSince(name jobname.Name, since time.Time) bool {
 	job := v.Job(name)
 	return job == nil || job.Last != nil && !job.Last.Finished.Before(since)

@@ -1,7 +1,7 @@
-// Package daemon is the daemon as one service: package cronjobs with its configuration, which is watched, its
-// metrics, webhooks and server. It also checks a configuration against the real clusters and stores.
+// Package daemon assembles the daemon from its parts: package cronjobs, the watched configuration, the metrics, the webhooks
+// and the HTTP server. It also checks a configuration against the real clusters and stores.
 //
-// It is not offered to other programs: see docs/testing.md.
+// The package is not meant for other programs: see docs/testing.md.
 package daemon
 
 import (
@@ -32,27 +32,33 @@ import (
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
-// LastWords is how long the end of the daemon waits for events to be sent. The next active instance sends the alerts that
-// were not delivered.
+// LastWords is how long a stopping daemon waits for its events to be sent. The next active instance sends the alerts that were
+// not delivered.
 const LastWords = 5 * time.Second
 
-// configPeriod is the time between two checks whether the configuration has changed. Kubernetes
-// itself takes up to a minute to bring a changed ConfigMap to a pod.
+// configPeriod is how often the daemon checks whether the configuration has changed. Kubernetes itself takes up to a minute to
+// bring a changed ConfigMap to a pod.
 const configPeriod = 10 * time.Second
 
-// Options are for [New].
+// Options configure [New].
 type Options struct {
-	Config   string       // the file
-	Jobs     jobs.Options // with the clock and the log of the whole service
+	Config   string       // the path of the configuration file
+	Jobs     jobs.Options // also provides the clock and the logger for the whole service
 	Grace    time.Duration
-	Elect    bool // run the jobs of a cluster only as its leader
+	Elect    bool // run the jobs of a cluster only after winning its election
 	Election Election
-	Single   *config.Run                  // for [Service.Once]; nil for a daemon
-	Offline  bool                         // for a [Service.Check] that reads nothing but the configuration
-	Load     func() (*config.File, error) // reads the configuration for anything but [Service.Run]; nil: as the daemon does
+
+	// Single selects the job and the clusters for [Service.Once]. It is nil for a daemon.
+	Single *config.Run
+
+	// Offline makes [Service.Check] read only the configuration file.
+	Offline bool
+
+	// Load, if not nil, replaces the daemon's own way to read the configuration. Do not set it for [Service.Run].
+	Load func() (*config.File, error)
 }
 
-// Election has the times of the leader election; see [election.Check].
+// Election holds the durations of the leader election; see [election.Check].
 type Election struct{ Lease, Renew, Retry time.Duration }
 
 // Service is a daemon with its metrics, webhooks and server.
@@ -67,15 +73,20 @@ type Service struct {
 
 	first   *config.File // the configuration at the start
 	current atomic.Pointer[config.File]
-	finders sync.Map // of a single run, by the name of their cluster
+	finders sync.Map // the *endpoints.Finder of each cluster in a single run, by cluster name
 
 	started  time.Time
-	alerters sync.Map      // by the name of their cluster
-	reported sync.Map      // its keys are new notices, and recoveries of jobs that began to fail before started
-	wake     chan struct{} // makes the alerters judge at once
+	alerters sync.Map // the *alerter of each cluster, by cluster name
+
+	// reported is the set of events that wait for the alerters. It holds notices, and the recoveries of jobs that were already
+	// failing when the service started.
+	reported sync.Map
+
+	// wake triggers an immediate update of the alerts.
+	wake chan struct{}
 }
 
-// New reads the configuration.
+// New reads the configuration and returns a service that is not running yet.
 func New(o Options) (*Service, error) {
 	if o.Grace < 0 {
 		return nil, fail.WithHint(fail.Usagef("--grace must not be negative, got %s", o.Grace),
@@ -84,12 +95,14 @@ func New(o Options) (*Service, error) {
 	if err := election.Check(o.Election.Lease, o.Election.Renew, o.Election.Retry); err != nil {
 		return nil, err
 	}
+
 	now, log := o.Jobs.Now, o.Jobs.Log
 	s := &Service{Options: o, log: log, watch: &configWatch{path: o.Config, run: o.Single, files: files{now: now}}}
 	s.started, s.wake = now(), make(chan struct{}, 1)
 	s.metrics = metrics.New(s.fleet)
 	s.metrics.Log = log
 	s.notify = notify.New(notify.Options{Now: now, Log: log, Done: s.metrics.Notified, Accepted: s.accepted, StillTrue: s.stillTrue})
+
 	c := cronjobs.Options{
 		Instance: o.Jobs.Instance, Version: o.Jobs.Version,
 		Load: s.watch.read, Use: s.use, Try: s.try, Open: s.open, Grace: o.Grace,
@@ -108,6 +121,7 @@ func New(o Options) (*Service, error) {
 	if o.Elect {
 		c.Elect = s.elect
 	}
+
 	var err error
 	s.daemon, err = cronjobs.New(c)
 	return s, Titled(err)
@@ -116,7 +130,7 @@ func New(o Options) (*Service, error) {
 // File returns the configuration at the start.
 func (s *Service) File() *config.File { return s.first }
 
-// fleet is called only after the daemon was created.
+// fleet returns the state of all clusters. It must not be called before New has created the daemon.
 func (s *Service) fleet() shown.Fleet { return s.daemon.Fleet() }
 
 // use applies a configuration to everything except the daemon itself.
@@ -127,11 +141,14 @@ func (s *Service) use(f *config.File) {
 	for _, store := range f.Stores {
 		exposed.Warn(s.log, store.URL)
 	}
+
 	if s.first == nil {
 		s.first = f
 	} else {
 		WarnOfSchedules(s.log, f)
 	}
+
+	// A server section that has only moved to another line of the file is unchanged.
 	served, asked := s.first.Server, f.Server
 	served.Line, asked.Line = 0, 0
 	if served != asked {
@@ -139,7 +156,7 @@ func (s *Service) use(f *config.File) {
 	}
 }
 
-// WarnOfSchedules logs schedules that probably do not mean what their author wants.
+// WarnOfSchedules logs a warning for each schedule that probably does not run when its author expects.
 func WarnOfSchedules(log *slog.Logger, f *config.File) {
 	for _, c := range f.Clusters {
 		for _, j := range c.Jobs {
@@ -150,7 +167,7 @@ func WarnOfSchedules(log *slog.Logger, f *config.File) {
 	}
 }
 
-// try reads the keys and the certificates of a cluster.
+// try checks that the keys and the certificates of a cluster can be read.
 func (s *Service) try(f *config.File, c config.Cluster) error {
 	w, err := s.worker(f, c)
 	if err != nil {
@@ -162,7 +179,7 @@ func (s *Service) try(f *config.File, c config.Cluster) error {
 
 func (s *Service) open(f *config.File, c config.Cluster) (cronjobs.Worker, error) {
 	w, err := s.worker(f, c)
-	if err != nil { // an interface of a nil pointer would not be nil
+	if err != nil { // a nil *jobs.Worker would become a non-nil interface value
 		return nil, err
 	}
 	return w, nil
@@ -180,6 +197,7 @@ func (s *Service) elect(c config.Cluster, of cronjobs.Candidate) cronjobs.Electo
 	if s.Single != nil {
 		self += election.OnceSuffix
 	}
+
 	return election.New(election.Options{
 		Cluster: c.Name, Self: self, Idle: of.Idle, Fit: of.Fit, CutOff: of.CutOff, Due: of.Due, Taken: of.Taken, Alarmed: of.Alarmed,
 		Registry: jobs.NewRegistry(c, jobs.RegistryOptions{
@@ -191,20 +209,24 @@ func (s *Service) elect(c config.Cluster, of cronjobs.Candidate) cronjobs.Electo
 	})
 }
 
-// Run runs the daemon until ctx ends. A signal on asked reloads the configuration. The server and the webhooks
-// remain active until the last job has ended.
+// Run runs the daemon until ctx ends. Each signal on the channel reloads the configuration. The server and the webhooks remain
+// active until the last job has ended.
 func (s *Service) Run(ctx context.Context, asked <-chan os.Signal) error {
 	if err := failure(checkServer(s.first)); err != nil {
 		return Titled(err)
 	}
+
 	WarnOfSchedules(s.log, s.first)
 	if slices.ContainsFunc(s.first.Clusters, func(c config.Cluster) bool { return !isHeard(s.first, c) }) {
 		s.log.Warn(errUnheard.Error(), "hint", fail.Hint(errUnheard))
 	}
+
+	// The server and the webhooks have their own context, because they outlive the jobs.
 	showing, hide := context.WithCancel(context.WithoutCancel(ctx))
 	defer hide()
 	working, stop := context.WithCancel(ctx)
 	defer stop()
+
 	var beside errgroup.Group
 	if o := s.server(); o.Config.Listen != "" {
 		l, err := server.Listen(o)
@@ -212,7 +234,7 @@ func (s *Service) Run(ctx context.Context, asked <-chan os.Signal) error {
 			return err
 		}
 		beside.Go(func() (err error) {
-			defer stop() // without its server, the daemon ends, so that its supervisor restarts it
+			defer stop() // if the server fails, the daemon exits so that its supervisor restarts it
 			defer fail.Recover(s.log, &err)
 			return server.Serve(showing, l, o)
 		})
@@ -221,23 +243,25 @@ func (s *Service) Run(ctx context.Context, asked <-chan os.Signal) error {
 		s.contained(func() { s.notify.Run(showing, LastWords) })
 		return nil
 	})
+
 	go s.contained(s.sweep)
 	go s.runAlerters(working)
-	go s.contained(func() { s.follow(working, asked) }) // run does not wait for it: a file may hang
+	go s.contained(func() { s.follow(working, asked) }) // Run does not wait for this goroutine, because a file may hang
+
 	err := s.daemon.Run(working)
 	hide()
 	return errors.Join(err, beside.Wait())
 }
 
-// contained calls f, and logs a panic, so that everything else continues.
+// contained calls f and logs any panic, so that the rest of the service keeps running.
 func (s *Service) contained(f func()) {
 	var err error
 	defer fail.Recover(s.log, &err)
 	f()
 }
 
-// sweep removes what a killed process has left. The unencrypted data directories of a rehearsal contain every Secret
-// of the cluster.
+// sweep removes the temporary directories that a killed process has left behind. The data directories of a rehearsal are not
+// encrypted and contain every Secret of the cluster.
 func (s *Service) sweep() {
 	for _, dir := range throwaway.Sweep(cmp.Or(s.first.SpoolDir, os.TempDir())) {
 		s.log.Info("removed files left behind by an interrupted rehearsal", "dir", dir)
@@ -251,17 +275,18 @@ func (s *Service) server() server.Options {
 	}
 }
 
-// healthy takes the same mutexes as the jobs. If one is never released, it does not return.
+// healthy is the liveness check. It takes the same mutexes as the jobs, so it blocks if the daemon is deadlocked.
 func (s *Service) healthy() error {
 	s.fleet()
 	return nil
 }
 
-// follow reads the configuration again when it has changed, and when it is asked to.
+// follow reloads the configuration whenever it changes or a signal arrives.
 func (s *Service) follow(ctx context.Context, asked <-chan os.Signal) {
 	look := time.NewTicker(configPeriod)
 	defer look.Stop()
-	for ctx.Err() == nil { // checked first, since select may choose another channel
+
+	for ctx.Err() == nil { // select alone may pick another ready channel after ctx has ended
 		select {
 		case <-ctx.Done():
 			return
@@ -274,7 +299,8 @@ func (s *Service) follow(ctx context.Context, asked <-chan os.Signal) {
 			}
 			s.log.Info("reading the configuration again because it has changed")
 		}
+
 		s.Jobs.Stores.Renew()
-		_ = s.daemon.Reload() // it logs the error, and the page shows it
+		_ = s.daemon.Reload() // Reload logs its error, and the status page shows it
 	}
 }

@@ -12,20 +12,22 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
 )
 
-// configWatch reads the configuration, and reports whether it has changed since. A change of a file that it names counts
-// as well: a secret, a key of backups, or a certificate. A renewed certificate of a cluster needs no reload, since each connection
-// reads it again. But a certificate that was missing can make a rejected configuration valid. The CAs of a bucket are read when it
-// is opened, which a reload does again.
+// configWatch reads the configuration and detects later changes. It also watches the secrets, backup keys and certificates
+// that the configuration names.
+//
+// A renewed cluster certificate would work without a reload, because each connection reads it again. Certificates are watched
+// because a missing certificate may appear and make a rejected configuration valid. The CA certificates of a bucket do need a
+// reload, because they are read only when the bucket is opened.
 type configWatch struct {
 	path  string
 	run   *config.Run // nil for a daemon
 	files files
 
 	mu   sync.Mutex
-	sums map[string]contentSum // of each file when it was read
+	sums map[string]contentSum // the hash of each file at the time it was read
 
-	written config.File
-	fitted  []config.Cluster // its clusters after [endpoints.Fit]
+	written config.File      // the configuration before [endpoints.Fit]
+	fitted  []config.Cluster // the clusters after [endpoints.Fit]
 }
 
 type contentSum [sha256.Size]byte
@@ -38,11 +40,12 @@ func (w *configWatch) content(name string) ([]byte, error) {
 			return data, nil
 		}
 	}
+
 	w.sums[name] = sumOfContent(data, err)
 	return data, err
 }
 
-// sumOfContent returns zero if the file cannot be read.
+// sumOfContent returns the hash of a file's content, or zero if the file could not be read.
 func sumOfContent(data []byte, err error) contentSum {
 	if err != nil {
 		return contentSum{}
@@ -50,18 +53,22 @@ func sumOfContent(data []byte, err error) contentSum {
 	return sha256.Sum256(data)
 }
 
+// read loads the configuration, adapts it to this host, and remembers the hashes of all its files.
 func (w *configWatch) read() (*config.File, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	w.sums = make(map[string]contentSum) // changes from now on lead to a reload
 	w.written, w.fitted = config.File{}, nil
 	f, err := config.Read(w.path, config.Options{LookupEnv: os.LookupEnv, ReadConfig: w.content, ReadFile: w.content, Run: w.run})
 	if err != nil {
 		return nil, err
 	}
+
 	w.written = *f
 	w.fitted = w.fit()
 	f.Clusters = slices.Clone(w.fitted)
+
 	var names []string
 	for _, s := range f.Stores {
 		names = append(names, s.Files()...)
@@ -69,19 +76,22 @@ func (w *configWatch) read() (*config.File, error) {
 	for _, c := range f.Clusters {
 		names = append(append(names, c.CACert, c.Cert, c.Key), c.Encryption.KeyFiles()...)
 	}
-	for _, name := range names { // starts all reads first, so that the waits for files that hang overlap
+
+	// Start all reads first, so that the timeouts of hung files overlap.
+	for _, name := range names {
 		if name != "" {
 			w.files.reading(name)
 		}
 	}
 	w.know(names)
+
 	for i := range f.Clusters {
 		f.Clusters[i].Files = w.sumOf(f.Clusters[i].Encryption)
 	}
 	return f, nil
 }
 
-// fit returns the clusters of the file for this host as it is now.
+// fit returns a copy of the configured clusters, adapted to the current state of this host.
 func (w *configWatch) fit() []config.Cluster {
 	f := w.written
 	f.Clusters = slices.Clone(f.Clusters)
@@ -89,7 +99,7 @@ func (w *configWatch) fit() []config.Cluster {
 	return f.Clusters
 }
 
-// know reads the files that were not read yet. The worker reports the errors.
+// know remembers the hash of each named file that was not read yet. It ignores errors, because the worker reports them.
 func (w *configWatch) know(names []string) {
 	for _, name := range names {
 		if _, known := w.sums[name]; name != "" && !known {
@@ -98,7 +108,8 @@ func (w *configWatch) know(names []string) {
 	}
 }
 
-// sumOf returns one hash of all key files, which a worker reads only when it is opened.
+// sumOf returns a combined hash of all key files. A worker reads the keys only when it is opened, so a change must be
+// detected.
 func (w *configWatch) sumOf(e config.Encryption) string {
 	all := sha256.New()
 	for _, name := range e.KeyFiles() {
@@ -108,16 +119,18 @@ func (w *configWatch) sumOf(e config.Encryption) string {
 	return hex.EncodeToString(all.Sum(nil))
 }
 
-// changed reports whether a file, or the member of this host, has changed. A file that hangs counts as unchanged.
+// changed reports whether a watched file, or the etcd member on this host, has changed. A file that hangs counts as unchanged.
 func (w *configWatch) changed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	for name, sum := range w.sums {
 		data, err := w.files.read(name)
 		if !errors.Is(err, errHangs) && sumOfContent(data, err) != sum {
 			return true
 		}
 	}
+
 	return !slices.EqualFunc(w.fitted, w.fit(), func(a, b config.Cluster) bool {
 		return a.Local == b.Local && a.Cert == b.Cert && slices.Equal(a.Endpoints, b.Endpoints)
 	})

@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// report takes an event of package cronjobs, which knows only this process. A single run sends it as it is. A daemon leaves
-// the decision to its alerters.
+// report handles an event from package cronjobs, which does not know what other daemons have sent. A single run sends the
+// event unchanged. A daemon lets its alerters decide what to send.
 func (s *Service) report(e notify.Event) {
 	isJobRecovery := e.Kind == notify.Recovery && e.Subject == ""
 	switch {
@@ -24,24 +24,28 @@ func (s *Service) report(e notify.Event) {
 		s.recordRecovery(e)
 	case s.Single != nil:
 		s.notify.Tell(e)
-	case e.Subject == notify.Member && e.Error != "": // an emergency backup has failed; the outage has its alert
+	case e.Subject == notify.Member && e.Error != "": // an emergency backup has failed; the outage already has an alert
 		e.Kind, e.Subject = notify.Notice, notify.Backups
 		s.notify.Tell(e)
 	case e.Kind == notify.Notice, isJobRecovery && e.Since.Before(s.started):
 		s.reported.Store(e, nil)
 	}
+
 	s.judgeSoon()
 }
 
-// recordRecovery ends the alert of a job that a single run has repeated, so that the daemon sends no second recovery.
+// recordRecovery ends the recorded alert of a job that has succeeded in a single run. The daemon then sends no second
+// recovery.
 func (s *Service) recordRecovery(e notify.Event) {
 	record := s.alertRecord(e.Cluster)
 	if record == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), LastWords)
 	defer cancel()
-	all, _ := record.read(ctx) // after an error, the daemon ends the alert
+
+	all, _ := record.read(ctx) // if the read fails, the daemon ends the alert later
 	if a := s.alerter(record.cluster).findOpen(all, topicOf(e)); a != nil {
 		a.Event, a.Delivered, a.Version = e, true, a.Version+1
 		_ = record.write(ctx, all)
@@ -51,7 +55,7 @@ func (s *Service) recordRecovery(e notify.Event) {
 func (s *Service) judgeSoon() {
 	select {
 	case s.wake <- struct{}{}:
-	default: // one is pending
+	default: // an update is already pending
 	}
 }
 
@@ -59,6 +63,7 @@ func (s *Service) judgeSoon() {
 func (s *Service) runAlerters(ctx context.Context) {
 	tick := time.NewTicker(judgePeriod)
 	defer tick.Stop()
+
 	for ctx.Err() == nil {
 		s.contained(func() { s.updateAlerts(ctx) })
 		select {
@@ -75,6 +80,7 @@ func (s *Service) updateAlerts(ctx context.Context) {
 		reported = append(reported, e.(notify.Event))
 		s.reported.Delete(e)
 	}
+
 	fleet := s.fleet()
 	var all fail.Group
 	for _, c := range fleet.Clusters {
@@ -93,12 +99,13 @@ func (s *Service) updateAlerts(ctx context.Context) {
 	all.Wait()
 }
 
-// alertRecord returns nil without webhooks, and for a cluster that the configuration does not have.
+// alertRecord returns the alert record of a cluster. It returns nil if the cluster is unknown or no webhooks are configured.
 func (s *Service) alertRecord(cluster string) *alertRecord {
 	f := s.current.Load()
 	if f == nil || len(f.Webhooks) == 0 {
 		return nil
 	}
+
 	i := slices.IndexFunc(f.Clusters, func(c config.Cluster) bool { return c.Name == cluster })
 	if i < 0 {
 		return nil
@@ -115,7 +122,8 @@ func (s *Service) alerter(c config.Cluster) *alerter {
 	return t.(*alerter)
 }
 
-// machine tells a host from a clone with the same name, as far as this process can read its ids.
+// machine returns a hash of the machine IDs that this process can read. The hash distinguishes a host from a clone with the
+// same name.
 func machine() string {
 	system, _ := textfile.Read("/etc/machine-id")
 	hardware, _ := textfile.Read("/sys/class/dmi/id/product_uuid")
@@ -138,13 +146,14 @@ func (s *Service) stillTrue(e notify.Event) bool {
 	return ok && s.alertRecord(e.Cluster) != nil && t.(*alerter).outbox.isFiring(topicOf(e))
 }
 
-// errUnheard is the warning for a configuration in which a failure shows only in the log.
+// errUnheard is the warning for a configuration in which failures appear only in the log.
 var errUnheard = fail.WithHint(errors.New("failures would not be reported to anyone"),
 	"configure a webhook, a ping URL for a job, or a server address that Prometheus can scrape")
 
-// isHeard reports whether a failure of a cluster can reach a person.
+// isHeard reports whether the configuration has a way to report a cluster's failures to a person.
 func isHeard(f *config.File, c config.Cluster) bool {
-	isScraped := f.Server.TokenFile != "" || f.Server.ClientCAFile != "" // any address but loopback needs one
+	// Prometheus needs an address other than loopback, and the server requires a token or a client CA for such an address.
+	isScraped := f.Server.TokenFile != "" || f.Server.ClientCAFile != ""
 	return len(f.Webhooks) > 0 || isScraped || slices.ContainsFunc(c.Jobs, func(j config.Job) bool { return j.Ping != "" })
 }
 

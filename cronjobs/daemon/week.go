@@ -9,25 +9,27 @@ import (
 	shown "github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// NextRun has the next runs of a job. Its times are in the zone of the schedule, and include the jitter.
+// NextRun describes the upcoming runs of a job. Its times are in the time zone of the schedule, and include the jitter.
 type NextRun struct {
 	Job  jobname.Name `json:"job"`
 	Time time.Time    `json:"time"`
 	Zone string       `json:"timeZone"`
-	Week []Day        `json:"week"` // the rest of today, and seven days
+	Week []Day        `json:"week"` // the rest of today and the following seven days
 }
 
-// Day has the runs of a job on one day.
+// Day summarizes the runs of a job on one day.
 type Day struct {
 	Date  string    `json:"date"`
 	Runs  int       `json:"runs"` // counted up to MaxRunsADay
 	First time.Time `json:"first,omitzero"`
 }
 
-// MaxRunsADay is more than a job has that runs each minute, also on a day of 25 hours.
+// MaxRunsADay limits how many runs are counted for one day. A job that runs every minute stays below the limit, even on a day
+// of 25 hours.
 const MaxRunsADay = 2000
 
-// nextRuns returns the runs of the jobs of a cluster, as the daemon has planned them. Schedules in unknown variables have none.
+// nextRuns returns the upcoming runs of a cluster's jobs, as the daemon has planned them. It omits a job whose schedule comes
+// from a variable with an unknown value.
 func nextRuns(c config.Cluster, planned shown.Cluster, now time.Time) []NextRun {
 	var all []NextRun
 	for i, job := range c.Jobs {
@@ -39,9 +41,10 @@ func nextRuns(c config.Cluster, planned shown.Cluster, now time.Time) []NextRun 
 	return all
 }
 
-// week counts the runs from the next one on, day by day.
+// week counts the runs of a job for the rest of today and for each of the following seven days.
 func week(job config.Job, next, now time.Time) []Day {
 	jitter := next.Sub(job.Schedule.Latest(next))
+
 	days := make([]Day, 8)
 	from := now
 	for i := range days {
@@ -50,6 +53,7 @@ func week(job config.Job, next, now time.Time) []Day {
 		if day.Runs = job.Schedule.Between(from.Add(-jitter), end.Add(-jitter), MaxRunsADay); day.Runs > 0 {
 			day.First = job.Schedule.Next(from.Add(-jitter)).Add(jitter).In(now.Location())
 		}
+
 		days[i], from = day, end.Add(-time.Nanosecond) // a run at midnight belongs to the day that begins
 	}
 	return days

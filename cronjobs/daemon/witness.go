@@ -7,42 +7,48 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// keptWitnesses is more than the daemons of a cluster add in one incident. Pods may get a new name at each start.
+// keptWitnesses limits the number of witnesses in an alert. The limit is needed because a pod may get a new name at each
+// start. The daemons of a cluster add fewer witnesses than this in one incident.
 const keptWitnesses = 16
 
-// witness is a daemon that counts an alert as one of its cluster. A clone, or another cluster with the same name, may share the record.
+// witness identifies a daemon that considers an alert to be about its own cluster. The alert record needs witnesses because a
+// clone, or another cluster with the same name, may share the record.
 type witness struct {
 	Instance  string `json:"instance"`
-	Machine   string `json:"machine"`   // a hash
-	Endpoints string `json:"endpoints"` // a hash
+	Machine   string `json:"machine"`   // a hash of the host's machine IDs
+	Endpoints string `json:"endpoints"` // a hash of the configured endpoints
 	Lineage   string `json:"lineage"`   // see [lineageOf]
 }
 
-// identity is this daemon as a witness.
+// identity describes this daemon and its cluster, so that the daemon can recognize its own alerts.
 type identity struct {
 	witness
-	lineages map[string]bool // all that the cluster has had since this process started
+	lineages map[string]bool // every lineage that the cluster has had since this process started
 }
 
-// lineageOf returns the lineage of the newest trusted backup of a cluster. All its daemons agree on that, also while etcd is down or
-// empty. Before the first backup, it returns etcd's id of the cluster. It returns "" if neither identifies the cluster.
+// lineageOf returns the lineage of a cluster's newest trusted backup. All daemons of the cluster agree on this value, even
+// while etcd is down or empty.
+//
+// Before the first backup, lineageOf returns the etcd cluster ID. It returns "" if neither value identifies the cluster.
 func lineageOf(c *status.Cluster) string {
 	latest := c.Latest(status.Failed)
 	if isNew := c.Unsaved() && c.Lost == nil; latest != nil && !isNew {
 		return latest.Lineage
 	}
-	if slices.ContainsFunc(c.Stores, hasNamesake) { // a clone has the id of its original
+
+	if slices.ContainsFunc(c.Stores, hasNamesake) { // a clone has the same cluster ID as its original
 		return ""
 	}
 	return c.ID
 }
 
-// see notes the lineage of the cluster, and forgets lineages that have turned out to be of other clusters.
+// see records the current lineage of the cluster. It forgets lineages that have turned out to belong to other clusters.
 func (id *identity) see(c *status.Cluster) {
 	id.Lineage = lineageOf(c)
 	if id.Lineage != "" {
 		id.lineages[id.Lineage] = true
 	}
+
 	for _, s := range c.Stores {
 		for _, other := range s.Namesakes {
 			delete(id.lineages, other.Lineage)
@@ -52,7 +58,7 @@ func (id *identity) see(c *status.Cluster) {
 
 // owns reports whether an alert is about the cluster of this daemon.
 func (id *identity) owns(a *alert) bool {
-	// A clone has the lineage of its original for a while.
+	// A cloned host has the same instance name and, for a while, the same lineage as its original. Only the machine differs.
 	isTwin := func(w witness) bool { return w.Instance == id.Instance && w.Machine != id.Machine }
 	isOurs := func(w witness) bool {
 		isSelf := w.Instance == id.Instance && w.Endpoints == id.Endpoints
@@ -61,13 +67,16 @@ func (id *identity) owns(a *alert) bool {
 	return slices.ContainsFunc(a.Witnesses, isOurs) && !slices.ContainsFunc(a.Witnesses, isTwin)
 }
 
-// succeeds reports whether the cluster continues the cluster of an alert that this daemon does not own, as after a recovery or on a
-// replaced node. A restored copy looks the same at first, so the daemons of the original get time to confirm the alert.
+// succeeds reports whether this cluster has replaced the cluster that an alert is about. That happens after a recovery or on a
+// replaced node, where the daemon does not own the old alert.
+//
+// A restored copy looks the same at first, so the daemons of the original cluster get time to confirm the alert.
 func (v view) succeeds(a *alert) bool {
 	latest := v.Latest(status.Failed)
 	if latest == nil || v.isDown() || !strings.HasPrefix(latest.Lineage, v.ID+"-") {
 		return false
 	}
+
 	isPast := false
 	for _, s := range v.Stores {
 		if slices.ContainsFunc(s.Namesakes, func(n status.Namesake) bool { return a.isAbout(n.Lineage) }) {
@@ -78,17 +87,20 @@ func (v view) succeeds(a *alert) bool {
 	return isPast
 }
 
-// isAbout reports whether a witness has seen a lineage, or only the id of its cluster.
+// isAbout reports whether a witness of the alert has recorded the given lineage, or the cluster ID that the lineage starts
+// with.
 func (a *alert) isAbout(lineage string) bool {
 	id, _, _ := strings.Cut(lineage, "-")
 	return slices.ContainsFunc(a.Witnesses, func(w witness) bool { return w.Lineage == lineage || w.Lineage == id })
 }
 
-// sign adds this daemon to the witnesses of an alert. Its earlier entries stay, for daemons that have not seen a new lineage yet.
+// sign adds this daemon to the witnesses of an alert. The daemon's earlier entries stay, because other daemons may not have
+// seen the new lineage yet.
 func (id *identity) sign(a *alert) {
 	if id.Lineage == "" || slices.Contains(a.Witnesses, id.witness) {
 		return
 	}
+
 	kept := a.Witnesses[max(0, len(a.Witnesses)+1-keptWitnesses):]
 	a.Witnesses = append(slices.Clone(kept), id.witness)
 	a.Version++
