@@ -13,16 +13,17 @@ import (
 // errOutdated ends a term without a lock when the attendance list could not be read for too long.
 var errOutdated = errors.New("this daemon cannot be sure that it should stay active, because its list of running daemons is out of date")
 
-// precedence takes the place of the lock in a term without one: the attendance list said that this instance
-// comes first. It is valid for a lease duration, like a lock. If this instance has an entry on the list, that has
-// to be valid as well, since the other instances rely on it.
+// precedence replaces the lock while an etcd alarm blocks it. It records that the attendance list selected this instance.
+//
+// Like a lock, a precedence is valid for one lease duration. If this instance has an entry on the list, the entry must be
+// valid too, because the other instances rely on it.
 type precedence struct {
 	now   func() time.Time
 	lease time.Duration
-	entry Lock // nil: the list is empty
+	entry Lock // this instance's entry on the attendance list, or nil if the list is empty
 
 	mu   sync.Mutex
-	seen time.Time
+	seen time.Time // when the list last selected this instance
 }
 
 // Held implements [holds]. It also checks the wall clock, since the monotonic clock stops while a host sleeps.
@@ -32,8 +33,10 @@ func (p *precedence) Held(d time.Duration) error {
 			return err
 		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	now := p.now()
 	if age := max(now.Sub(p.seen), now.Round(0).Sub(p.seen.Round(0))); p.lease-age <= d {
 		return fmt.Errorf("%w: the list was last read %s ago", errOutdated, age.Round(time.Second/10))
@@ -47,8 +50,8 @@ func (p *precedence) confirm(at time.Time) {
 	p.seen = at
 }
 
-// alarmed waits while an alarm forbids a lock and no instance has one. It returns when this instance
-// has acted without a lock, or when there is a reason to try for the lock again.
+// alarmed follows the election while an etcd alarm blocks the lock and no instance holds it. It returns after this instance
+// has served a term without the lock, or when the caller should try to take the lock again.
 func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term)) {
 	for {
 		began := e.o.Now()
@@ -59,11 +62,13 @@ func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term))
 			e.failed(ctx, err)
 			return
 		}
+
 		if Acts(a, entry != nil, e.o.Due()) {
 			e.leave("")
 			e.unlocked(ctx, &precedence{now: e.o.Now, lease: e.o.LeaseDuration, entry: entry, seen: began}, lead)
 			return
 		}
+
 		if a.Active == "" && a.Alarmed {
 			e.setActive(a.actor())
 			if a.actor() != "" && a.actor() != e.o.Self {
@@ -77,7 +82,7 @@ func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term))
 	}
 }
 
-// leave sets which instance acts instead of this one under an alarm, and logs a change.
+// leave records which other instance takes the backups during an alarm, and logs each change. An empty name clears the record.
 func (e *Elector) leave(who string) {
 	e.trouble.forget()
 	if who != "" && who != e.left {
@@ -87,17 +92,19 @@ func (e *Elector) leave(who string) {
 	e.left = who
 }
 
-// unlocked is active without a lock, until a lock is possible or another instance comes first.
+// unlocked runs a term without the lock. The term ends when the lock becomes available or another instance gets priority.
 func (e *Elector) unlocked(ctx context.Context, p *precedence, lead func(context.Context, Term)) {
 	var lock Lock
 	why := e.term(ctx, p, true, lead, func(ctx context.Context) (err error) {
 		lock, err = e.stayFirst(ctx, p)
 		return err
 	})
+
 	switch {
 	case errors.Is(why, errLocked):
 		if p.entry != nil {
-			e.calm = e.o.Now() // only this instance acted; without an entry, another one may have acted as well
+			// No other instance was active, so the next term need not wait. Without an entry on the list, that would be uncertain.
+			e.calm = e.o.Now()
 		}
 		e.serve(ctx, lock, lead)
 	case lock != nil: // the term ended before the lock was taken
@@ -107,13 +114,14 @@ func (e *Elector) unlocked(ctx context.Context, p *precedence, lead func(context
 	}
 }
 
-// stayFirst checks in each retry period whether this instance still is the one that acts without a lock. It
-// returns the lock as soon as that can be taken, and always an error, which says why the term ends.
+// stayFirst checks once per retry period that this instance may still act without the lock. It always returns an error that
+// says why the term ends. If it was able to take the lock, it also returns the lock.
 func (e *Elector) stayFirst(ctx context.Context, p *precedence) (Lock, error) {
 	for {
 		if err := timer.Sleep(ctx, e.o.RetryPeriod); err != nil {
 			return nil, err
 		}
+
 		began := e.o.Now()
 		lock, err := e.o.Registry.Lead(ctx)
 		if err == nil && ctx.Err() != nil {
@@ -127,8 +135,9 @@ func (e *Elector) stayFirst(ctx context.Context, p *precedence) (Lock, error) {
 			return nil, taken
 		}
 		if !errors.Is(err, ErrAlarmed) {
-			continue // the last answer is valid until the renew deadline
+			continue // the previous confirmation stays valid until the renew deadline
 		}
+
 		a, err := e.o.Registry.Attending(ctx)
 		if err != nil {
 			continue

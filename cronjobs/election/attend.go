@@ -14,18 +14,19 @@ import (
 // attended is this instance's entry on the attendance list.
 type attended struct {
 	mu    sync.Mutex
-	lock  Lock // nil: it has no entry
+	lock  Lock // nil while this instance is not on the list
 	since time.Time
 }
 
-// entry returns this instance's entry on the list, or nil if other instances may not have seen it yet. An
-// instance that acts without an entry reads the list each retry period, and stops after a lease duration if it
-// cannot. So an entry counts when it is older than a lease duration. It also has to remain valid for some
-// time, or a term would end at once.
+// entry returns this instance's entry on the attendance list, or nil if the entry cannot be relied on.
+//
+// The entry must be at least one lease duration old. By then, any instance that acts without an entry has either read the list
+// again or stopped. The entry must also stay valid for some time, or a term would end immediately.
 func (e *Elector) entry() Lock {
 	a := &e.attended
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	if a.lock == nil || a.lock.Held(e.spare()+e.o.RetryPeriod) != nil || e.o.Now().Sub(a.since) < e.o.LeaseDuration {
 		return nil
 	}
@@ -38,9 +39,11 @@ func (a *attended) set(lock Lock, since time.Time) {
 	a.lock, a.since = lock, since
 }
 
-// attend keeps this instance on the list until ctx ends. It does not log its errors, since taking the lock fails
-// for the same reasons. An entry of the same name may be left from the process before this one, and then
-// expires. If it stays, another instance has the same name.
+// attend keeps this instance on the attendance list until ctx ends. It does not log request errors, because taking the lock
+// fails for the same reasons.
+//
+// The previous process may have left an entry with the same name, which soon expires. If the entry stays, attend reports that
+// another instance has the same name.
 func (e *Elector) attend(ctx context.Context) {
 	var refused time.Time
 	for ctx.Err() == nil {
@@ -48,6 +51,7 @@ func (e *Elector) attend(ctx context.Context) {
 			_ = timer.Sleep(ctx, e.o.RetryPeriod)
 			continue
 		}
+
 		lock, err := e.o.Registry.Attend(ctx)
 		if _, taken := errors.AsType[*TakenError](err); !taken {
 			refused = time.Time{}
@@ -55,7 +59,8 @@ func (e *Elector) attend(ctx context.Context) {
 		} else if refused.IsZero() {
 			refused = e.o.Now()
 		}
-		// A new leader of etcd extends each lease by its full duration.
+
+		// Allow two lease durations for an old entry to expire, because a new etcd leader restarts every lease.
 		if !refused.IsZero() && e.o.Now().Sub(refused) > 2*e.o.LeaseDuration {
 			e.namesakes.began(fail.WithHint(fmt.Errorf("another instance has the name %s", e.o.Self),
 				"give each instance its own name with --instance"))
@@ -64,21 +69,26 @@ func (e *Elector) attend(ctx context.Context) {
 			_ = timer.Sleep(ctx, e.o.RetryPeriod)
 			continue
 		}
+
+		// Stay on the list until the entry is lost, this instance should leave, or ctx ends.
 		e.attended.set(lock, e.o.Now())
 		for lock.Held(0) == nil && !e.standsAside(ctx) && timer.Sleep(ctx, e.o.RetryPeriod) == nil {
 		}
+
+		// Let the work in progress end before other instances see that the entry is gone.
 		e.attended.set(nil, time.Time{})
-		_ = timer.Sleep(ctx, e.spare()) // what this instance has begun ends before others see that the entry is gone
+		_ = timer.Sleep(ctx, e.spare())
 		e.release(ctx, lock)
 	}
 }
 
-// standsAside reports whether this instance should leave the list, since it is cut off, or not fit and there are others. Under
-// an alarm it stays, because the list cannot be changed then.
+// standsAside reports whether this instance should leave the attendance list. An instance that cannot do its work leaves if it
+// is cut off or if other instances are listed. During an etcd alarm it stays, because the list cannot be changed then.
 func (e *Elector) standsAside(ctx context.Context) bool {
 	if e.o.Fit() {
 		return false
 	}
+
 	a, err := e.o.Registry.Attending(ctx)
 	if err != nil || a.Alarmed {
 		return false
@@ -86,8 +96,7 @@ func (e *Elector) standsAside(ctx context.Context) bool {
 	return e.o.CutOff() || a.others(e.o.Self)
 }
 
-// release releases a lock, also if ctx has ended. It gives up when the lease would be over: then the
-// lock expires.
+// release releases a lock, even if ctx has ended. It gives up when the lease would expire anyway.
 func (e *Elector) release(ctx context.Context, lock Lock) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.spare())
 	defer cancel()

@@ -1,20 +1,20 @@
-// Package election decides which of several instances is active for a cluster.
+// Package election decides which of several daemon instances is active for a cluster.
 //
-// At most one instance has the lock. It knows by the monotonic clock how long the lock is still valid.
-// If it could not renew the lock for the renew deadline, it ends its term. The rest of the lease is
-// time to stop its work. Work that takes longer can do nothing irrevocable: [Term.MayAct] returns an
-// error after the end of a term, whatever ended it. The lock is released only when the work of the term has
-// stopped, or expires if it cannot be renewed until then.
+// At most one instance holds the lock. That instance uses the monotonic clock to know how long the lock stays valid. If it
+// cannot renew the lock within the renew deadline, it ends its term and uses the rest of the lease to stop its work. Work that
+// takes longer can do nothing irrevocable, because [Term.MayAct] returns an error once the term has ended. The lock is
+// released only after the work has stopped. It expires earlier if it cannot be renewed.
 //
-// Each cluster has its own election. To spread a fleet over its instances, each cluster prefers one of the
-// attending instances (rendezvous hashing of the names). An active instance hands over to the preferred one
-// when it is idle. An instance that is not fit leaves the attendance list, and hands over to any other.
+// Each cluster has its own election and its own attendance list, which names the running instances. To spread a fleet over the
+// instances, each cluster prefers one of the listed instances (rendezvous hashing of the names). An active instance hands over
+// to the preferred instance when it is idle. An instance that cannot do its work leaves the list, and hands over to any other
+// instance.
 //
-// While an alarm allows no lock, one instance acts without a lock; see [Acts]. It notices within a retry
-// period that an instance has the lock again. If it cannot read the lock, it stops as at the end of a
-// lease. For this reason, an instance that gets the lock waits until a lease duration has passed since it first
-// saw the lock taken. It waits again after each start, and after each alarm that it has seen. It does not
-// wait for an alarm that began and ended between two of its requests.
+// While an etcd alarm blocks the lock, one instance acts without the lock; see [Acts]. That instance notices within a retry
+// period when the lock is held again. If it cannot read the lock, it stops as if its lease had ended. A new holder of the lock
+// therefore waits until a lease duration has passed since it first saw the lock taken. The holder waits again after each
+// start, and after each alarm that it has seen. It does not wait for an alarm that began and ended between two of its
+// requests.
 package election
 
 import (
@@ -26,35 +26,42 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Defaults, equal to those of Kubernetes' leader election.
+// The default durations are the same as in the leader election of Kubernetes.
 const (
 	DefaultLeaseDuration = 15 * time.Second
 	DefaultRenewDeadline = 10 * time.Second
 	DefaultRetryPeriod   = 2 * time.Second
 )
 
-// Registry gives one instance access to the lock and the attendance list of a cluster, which are kept in its
-// etcd. Its methods may be called concurrently. An [Elector] closes a Registry that is an io.Closer.
+// Registry gives one instance access to a cluster's election lock and to its attendance list, which names the running
+// instances. Both are kept in the cluster's etcd.
+//
+// The methods may be called concurrently. An [Elector] closes a Registry that implements io.Closer.
 type Registry interface {
-	// Lead takes the lock if it is free. It returns a [*TakenError] if another instance has the lock, and
-	// [ErrAlarmed] if no instance has it and an alarm forbids a new one. The lock outlives ctx.
+	// Lead takes the lock if it is free. It returns a [*TakenError] if another instance holds the lock, and [ErrAlarmed] if the
+	// lock is free but an etcd alarm blocks it. The lock outlives ctx.
 	Lead(ctx context.Context) (Lock, error)
-	// Attend adds this instance to the list for as long as the returned lock is renewed. The lock outlives
-	// ctx. It is lost if the host gets another member than the entry names, unless an alarm forbids a new
-	// entry. Attend returns a [*TakenError] if the list has an entry of the same name.
+
+	// Attend adds this instance to the attendance list for as long as the returned lock is renewed. The lock outlives ctx. Attend
+	// returns a [*TakenError] if the list already has an entry with the same name.
+	//
+	// The entry names the etcd member on this host. The lock is lost when that member is replaced, unless an alarm blocks a new
+	// entry.
 	Attend(ctx context.Context) (Lock, error)
-	// Attending returns the current list, read from a quorum.
+
+	// Attending returns the current attendance list, read from a quorum.
 	Attending(ctx context.Context) (Attendance, error)
-	// Freed waits until no instance, or another one than before, has the lock. It notices that within half a retry
-	// period, so that the preferred instance is not too late. It returns an error if ctx ends, or if the lock cannot
-	// be read any more.
+
+	// Freed waits until the lock is free or has a new holder. It notices the change within half a retry period, so that the
+	// preferred instance can take the lock first. It returns an error if ctx ends or the lock can no longer be read.
 	Freed(ctx context.Context) error
 }
 
 // Lock is a key with a lease, renewed until it is released.
 type Lock interface {
-	// Held returns an error unless the lease is valid for at least d more.
+	// Held returns an error unless the lease stays valid for at least the given duration.
 	Held(d time.Duration) error
+
 	// Release releases the lock. After that, Held returns an error. If Release fails, the lock expires
 	// with its lease.
 	Release(ctx context.Context) error
@@ -63,28 +70,31 @@ type Lock interface {
 // Instance is one of several daemons with the same configuration.
 type Instance struct {
 	Name   string // unique among all instances
-	Member uint64 // id of the member on its host, 0: none
+	Member uint64 // the ID of the etcd member on the instance's host, or 0 if the host has no member
 }
 
-// Attendance is the attendance list, and the facts that decide who acts without a lock.
+// Attendance lists the running instances of a cluster. It also holds the facts that decide which instance acts during an etcd
+// alarm.
 type Attendance struct {
-	Active    string // the instance that has the lock, "" if none has
+	Active    string // the instance that holds the lock, or "" if the lock is free
 	Instances []Instance
-	Voters    []uint64 // ids of the members that vote
+	Voters    []uint64 // the IDs of the voting members
+
 	// Self is this instance, whether or not it is on the list. It is nil until the id of the member
 	// on its host is known.
-	Self    *Instance
+	Self *Instance
+
 	Alarmed bool // an alarm forbids a new lock
 }
 
-// ErrAlarmed means that an alarm forbids every lock.
+// ErrAlarmed means that no instance can take the lock because of an etcd alarm.
 var ErrAlarmed = errors.New("an etcd alarm is blocking the election lock, which decides which etcdha instance runs the jobs")
 
-// OnceSuffix ends the names of instances that exist for one run only. No cluster prefers them, so
-// no active instance hands over to them.
+// OnceSuffix is appended to the name of an instance that exists for one run only. An active instance never hands over to such
+// an instance.
 const OnceSuffix = "/once"
 
-// TakenError names the instance that has the lock, or the entry on the list.
+// TakenError names the instance that already holds the lock, or the requested entry on the attendance list.
 type TakenError struct {
 	Who string
 }
@@ -96,24 +106,30 @@ type Options struct {
 	Cluster  string
 	Self     string // name of this instance
 	Registry Registry
-	// Idle reports that a handover would interrupt nothing. It is called while lead runs.
+
+	// Idle reports whether a handover would interrupt no work. It is called during a term.
 	Idle func() bool
-	// Fit reports that this instance can do its work. An instance that is not fit leaves the cluster to the
-	// others, if there are any. Default: always true.
+
+	// Fit reports whether this instance can do its work. If it cannot, it leaves the cluster to the other instances, if there are
+	// any. The default always returns true.
 	Fit func() bool
-	// CutOff reports that an instance that is not fit can do nothing at all. It then leaves the attendance list even as the last
-	// one, so that no instance hands over to it. Default: always false.
+
+	// CutOff reports whether this instance can do no work at all. It matters only while Fit returns false. Such an instance
+	// leaves the attendance list even as the last entry, so that no instance hands over to it. The default always returns false.
 	CutOff func() bool
-	// Due returns how many instances, one after the other, had enough time to take the backup that is due and that
-	// none has taken. Default: always 0.
+
+	// Due measures how late the pending backup is. It returns the number of instances that could have taken the backup by now,
+	// one after the other. The default always returns 0.
 	Due func() int
-	// Taken is called each time that another instance is seen to have the lock, or to act without one under an
-	// alarm. May be nil.
+
+	// Taken is called whenever another instance is seen to hold the lock, or to act without the lock during an alarm. It may be
+	// nil.
 	Taken func(who string)
-	// Alarmed is called each time that the lock is free, and an alarm forbids it. May be nil.
+
+	// Alarmed is called whenever the lock is free but an etcd alarm blocks it. It may be nil.
 	Alarmed func()
 
-	// See [Check] for valid durations. LeaseDuration is also that of the registry's locks.
+	// See [Check] for valid durations. The locks of the Registry must use the same LeaseDuration.
 	LeaseDuration, RenewDeadline, RetryPeriod time.Duration
 
 	// Now has to be monotonic, as time.Now is.
@@ -125,10 +141,11 @@ type Options struct {
 // deadline has to be longer than that.
 const jitterFactor = 1.2
 
-// Check returns an error of the kind [fail.ErrUsage] for invalid durations. As in Kubernetes, the lease
-// duration has to exceed the renew deadline, and that has to exceed the retry period with jitter. In addition,
-// the time between the renew deadline and the end of the lease has to be at least a retry period, to stop the
-// work of the term. etcd needs a lease of whole seconds.
+// Check returns a [fail.ErrUsage] error if the durations of an election are invalid.
+//
+// As in Kubernetes, the lease duration must exceed the renew deadline, and the renew deadline must exceed the retry period
+// with jitter. In addition, the lease must last at least one retry period beyond the renew deadline, so that the work of a
+// term can stop. etcd needs a lease of whole seconds.
 func Check(lease, renew, retry time.Duration) error {
 	switch {
 	case retry <= 0:

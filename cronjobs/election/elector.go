@@ -15,24 +15,24 @@ import (
 // Elector takes part in the election of one cluster.
 type Elector struct {
 	o         Options
-	trouble   trouble // with the lock; attendance mostly fails for the same reason
-	namesakes trouble // another instance has the same name
+	trouble   trouble // errors in taking the lock; joining the attendance list mostly fails for the same reasons
+	namesakes trouble // set while another instance has the same name
 	attended  attended
 
 	mu     sync.Mutex
 	active string
 
-	// Used only by the goroutine of Run:
-	holder string    // the instance that last had the lock
-	seen   time.Time // when that was seen
-	left   string    // the instance that acts under the current alarm
-	// calm is when every other instance that acted without a lock has stopped, since it must have noticed
-	// the lock by then. Zero: not known, as at the start and under an alarm. During a term, only the watch
-	// function uses it.
+	// The remaining fields are used only by the goroutine of Run.
+	holder string
+	seen   time.Time // when another instance was last seen to hold the lock
+	left   string    // the other instance that takes the backups during the current alarm
+
+	// calm is the time by which every instance that acted without the lock must have noticed the lock and stopped. It is zero if
+	// unknown, as at the start and during an alarm. During a term, only the term's watch function uses this field.
 	calm time.Time
 }
 
-// New returns an elector. [Check] has to accept the durations.
+// New returns an elector. The durations in the options must pass [Check].
 func New(o Options) *Elector {
 	if o.LeaseDuration == 0 {
 		o.LeaseDuration = DefaultLeaseDuration
@@ -43,6 +43,7 @@ func New(o Options) *Elector {
 	if o.RetryPeriod == 0 {
 		o.RetryPeriod = DefaultRetryPeriod
 	}
+
 	if o.Fit == nil {
 		o.Fit = func() bool { return true }
 	}
@@ -58,6 +59,7 @@ func New(o Options) *Elector {
 	if o.Alarmed == nil {
 		o.Alarmed = func() {}
 	}
+
 	o.Log = o.Log.With("cluster", o.Cluster)
 	return &Elector{o: o,
 		trouble: trouble{log: o.Log, now: o.Now, level: slog.LevelWarn,
@@ -66,8 +68,8 @@ func New(o Options) *Elector {
 			end: "the instance name conflict is resolved"}}
 }
 
-// Trouble returns why this instance cannot take part, and since when. The error is nil if it can, and may
-// have a hint (internal/fail).
+// Trouble returns the error that keeps this instance out of the election, and the time when the failure began. The error is
+// nil if the instance takes part. It may carry a hint (see internal/fail).
 func (e *Elector) Trouble() (since time.Time, err error) {
 	if since, err = e.namesakes.get(); err != nil {
 		return since, err
@@ -75,10 +77,11 @@ func (e *Elector) Trouble() (since time.Time, err error) {
 	return e.trouble.get()
 }
 
-// Term is the time for which an instance is active.
+// Term is a period in which an instance is active.
 type Term struct {
-	// Unlocked reports that the term has no lock because of an alarm. Then only backups are taken.
+	// Unlocked is true if the term has no lock because of an etcd alarm. Such a term only takes backups.
 	Unlocked bool
+
 	// MayAct returns an error unless this instance remains active for at least the lease duration minus
 	// the renew deadline. Call it before each step that cannot be undone; the step must not take longer
 	// than that. After the end of the term's context, MayAct always returns an error. It may be called
@@ -94,9 +97,10 @@ type Term struct {
 // term, and releases the lock when lead has returned. If lead returns early, the term ends. Run is called once.
 func (e *Elector) Run(ctx context.Context, lead func(context.Context, Term)) {
 	if r, ok := e.o.Registry.(io.Closer); ok {
-		defer func() { _ = r.Close() }() // what is left there expires
+		defer func() { _ = r.Close() }() // any remaining keys expire with their leases
 	}
-	// Attendance ends last: until then, no other instance may act without a lock.
+
+	// This instance leaves the attendance list last. While it is listed, no other instance may act without the lock.
 	attending, leave := context.WithCancel(context.WithoutCancel(ctx))
 	var attendance sync.WaitGroup
 	attendance.Go(func() {
@@ -141,7 +145,8 @@ func (e *Elector) campaigned(ctx context.Context, lock Lock, err error, lead fun
 	case isTaken:
 		e.trouble.over()
 		e.leave("")
-		e.locked() // the new holder waits for that as well
+		// The new holder waits for the instances that acted without the lock, so this instance starts the same timer.
+		e.locked()
 		e.holder, e.seen = taken.Who, e.o.Now()
 		e.setActive(taken.Who)
 		e.o.Taken(taken.Who)
@@ -156,20 +161,23 @@ func (e *Elector) campaigned(ctx context.Context, lock Lock, err error, lead fun
 	}
 }
 
+// failed records an error of the election and waits for one retry period. It does nothing if ctx has ended.
 func (e *Elector) failed(ctx context.Context, err error) {
 	if ctx.Err() == nil {
 		e.trouble.began(err)
 		if e.o.Now().Sub(e.seen) >= e.o.LeaseDuration {
-			e.setActive("") // the lease of that instance may have ended
+			e.setActive("") // the lease of the last known holder may have expired
 		}
 		_ = timer.Sleep(ctx, e.o.RetryPeriod)
 	}
 }
 
-// letPreferred waits half a retry period if the cluster prefers another instance, so that this one gets the lock
-// first. The last holder of the lock does not count: it is dead or has released the lock, but may still be on the
-// list. A whole retry period would delay the takeover for too long if the preferred instance is dead as well. An instance that
-// is not fit waits until all others had their turn.
+// letPreferred waits half a retry period if the cluster prefers another instance, so that the preferred instance gets the lock
+// first. A whole retry period would delay the takeover too long if the preferred instance is dead.
+//
+// The last holder of the lock is never preferred. It is dead or has released the lock, but may still be on the list.
+//
+// An instance that cannot do its work waits until all other instances have had their turn.
 func (e *Elector) letPreferred(ctx context.Context) {
 	a, err := e.attendance(ctx)
 	switch names := a.names(e.o.Self, e.holder); {
@@ -181,8 +189,8 @@ func (e *Elector) letPreferred(ctx context.Context) {
 	}
 }
 
-// attendance reads the attendance list. If there is an alarm, another instance may act without a lock, so that
-// the next term has to wait for it.
+// attendance reads the attendance list. During an etcd alarm, another instance may act without the lock, so attendance makes
+// the next term wait for that instance to stop.
 func (e *Elector) attendance(ctx context.Context) (Attendance, error) {
 	a, err := e.o.Registry.Attending(ctx)
 	if err == nil && a.Alarmed {
@@ -191,8 +199,8 @@ func (e *Elector) attendance(ctx context.Context) (Attendance, error) {
 	return a, err
 }
 
-// Active returns the name of the active instance. It is "" if that is not known, or was last seen longer
-// than a lease duration ago.
+// Active returns the name of the active instance. It returns "" if that instance is unknown or was last seen more than a lease
+// duration ago.
 func (e *Elector) Active() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()

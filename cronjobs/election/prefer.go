@@ -9,9 +9,10 @@ import (
 	"strings"
 )
 
-// Prefer returns the name of the instance that should be active for a cluster, or "" if names is empty. It is
-// the one with the highest hash of both names (rendezvous hashing). So clusters spread evenly, all instances
-// agree, and an instance that starts or ends moves only its own clusters.
+// Prefer returns the name of the instance that should be active for a cluster, or "" if names is empty.
+//
+// It hashes each instance name together with the cluster name and picks the highest hash (rendezvous hashing). As a result,
+// all instances agree and the clusters spread evenly. When an instance starts or stops, only its own clusters move.
 func Prefer(cluster string, names []string) string {
 	if len(names) == 0 {
 		return ""
@@ -47,6 +48,7 @@ func Acts(a Attendance, attends bool, due int) bool {
 	if len(a.Instances) > 0 {
 		return attends && a.first() == a.Self.Name
 	}
+
 	if !a.beside(*a.Self) {
 		return true
 	}
@@ -59,7 +61,7 @@ func Acts(a Attendance, attends bool, due int) bool {
 	return due >= before
 }
 
-// first returns the name of the first instance on the list, which must not be empty.
+// first returns the name of the listed instance that has priority during an alarm. The list must not be empty.
 func (a Attendance) first() string {
 	return slices.MinFunc(a.Instances, func(x, y Instance) int {
 		return cmp.Or(cmp.Compare(a.place(x), a.place(y)), cmp.Compare(x.Name, y.Name))
@@ -88,7 +90,7 @@ func (a Attendance) leftTo() string {
 // beside reports whether the member on an instance's host is a voter.
 func (a Attendance) beside(i Instance) bool { return slices.Contains(a.Voters, i.Member) }
 
-// place returns the id of the voter on an instance's host, or the highest number if there is none.
+// place returns the sort key of an instance: the ID of the voter on its host. Instances without a voter sort last.
 func (a Attendance) place(i Instance) uint64 {
 	if a.beside(i) {
 		return i.Member
@@ -96,11 +98,11 @@ func (a Attendance) place(i Instance) uint64 {
 	return math.MaxUint64
 }
 
-// others reports whether the list has another instance that does not exist for one run only.
+// others reports whether the list has an instance other than self. It ignores instances that exist for one run only.
 func (a Attendance) others(self string) bool { return len(a.names(self, "")) > 1 }
 
-// names returns the names of this instance and of those on the list, except without and the
-// instances that exist for one run only.
+// names returns self followed by the names of the other listed instances. It omits the name given as the second argument, and
+// the instances that exist for one run only.
 func (a Attendance) names(self, without string) []string {
 	names := []string{self}
 	for _, i := range a.Instances {

@@ -19,14 +19,15 @@ var (
 	errNotFirst = errors.New("an etcd alarm is blocking the election, and the fallback rules no longer select this instance")
 )
 
-// serve is active under a lock, and releases it at the end. After a handover it waits, so that
-// another instance gets the lock first.
+// serve runs a term under the lock, and then releases the lock. After a handover it waits, so that another instance gets the
+// lock first.
 func (e *Elector) serve(ctx context.Context, lock Lock, lead func(context.Context, Term)) {
 	why := e.settle(ctx)
 	if why == nil {
 		why = e.term(ctx, lock, false, lead, e.giveWay)
 	}
 	e.release(ctx, lock)
+
 	switch {
 	case errors.Is(why, errGaveWay), errors.Is(why, errUnfit):
 		_ = timer.Sleep(ctx, 2*e.o.RetryPeriod)
@@ -35,9 +36,11 @@ func (e *Elector) serve(ctx context.Context, lock Lock, lead func(context.Contex
 	}
 }
 
-// settle waits until no other instance can be active without a lock. Such an instance checks the lock in each retry
-// period, and stops after a lease duration if it cannot. The wait is always necessary: the history in etcd has
-// revisions but no times, so it cannot show whether an alarm has just ended.
+// settle waits until no other instance can still be active without the lock. Such an instance checks the lock in each retry
+// period, and stops after a lease duration if the checks fail.
+//
+// The wait is always necessary. The history in etcd has revisions but no times, so it cannot show whether an alarm has just
+// ended.
 func (e *Elector) settle(ctx context.Context) error {
 	e.locked()
 	return timer.Sleep(ctx, e.calm.Sub(e.o.Now()))
@@ -50,21 +53,23 @@ func (e *Elector) locked() {
 	}
 }
 
-// holds is what a term depends on: a lock, or the [precedence] of this instance.
+// holds is the right of an instance to be active: either a [Lock] or a [precedence].
 type holds interface {
 	Held(d time.Duration) error
 }
 
-// term calls lead, and ends its context when by was not renewed for the renew deadline, or when watch
-// returns. It returns why the term ended.
+// term runs one term by calling lead, and returns the reason why the term ended. It cancels the context of lead when the lease
+// was not renewed within the renew deadline, or when watch returns.
 func (e *Elector) term(ctx context.Context, by holds, unlocked bool, lead func(context.Context, Term), watch func(context.Context) error) error {
 	if err := by.Held(e.spare()); err != nil { // for example after the host was suspended
 		return err
 	}
+
 	e.holder = e.o.Self
 	e.setActive(e.o.Self)
 	defer e.setActive("")
 	e.o.Log.Info("this instance is active", "unlocked", unlocked)
+
 	ctx, end := context.WithCancelCause(ctx)
 	var guards sync.WaitGroup
 	guards.Go(func() { end(e.contained(func() error { return e.guard(ctx, by) })) })
@@ -73,6 +78,7 @@ func (e *Elector) term(ctx context.Context, by holds, unlocked bool, lead func(c
 		<-ctx.Done()
 		e.o.Log.Info("this instance is no longer active", "why", context.Cause(ctx))
 	})
+
 	mayAct := func() error {
 		if ctx.Err() != nil { // the lock may still be valid until lead has returned
 			return fmt.Errorf("this instance is no longer active: %w", context.Cause(ctx))
@@ -82,39 +88,43 @@ func (e *Elector) term(ctx context.Context, by holds, unlocked bool, lead func(c
 	if err := e.contained(func() error { lead(ctx, Term{Unlocked: unlocked, MayAct: mayAct}); return nil }); err != nil {
 		end(fmt.Errorf("%w: %w", errReturned, err))
 	}
+
 	end(errReturned)
 	guards.Wait()
 	return context.Cause(ctx)
 }
 
-// guard returns an error before by has gone without renewal for the renew deadline. It never sleeps longer than by
-// is known to be valid.
+// guard watches the lease of a term, and returns an error just before the renew deadline passes. It never sleeps longer than
+// the lease is known to be valid.
 func (e *Elector) guard(ctx context.Context, by holds) error {
 	for {
 		err := by.Held(e.spare() + e.o.RetryPeriod)
 		step := e.o.RetryPeriod
 		if err != nil {
-			step /= 10
+			step /= 10 // the deadline is near, so check more often
 			err = by.Held(e.spare() + step)
 		}
 		if err != nil {
 			return err
 		}
+
 		if err := timer.Sleep(ctx, step); err != nil {
 			return err
 		}
 	}
 }
 
-// giveWay returns when this instance should hand over to another one: the cluster prefers an attending instance, or
-// this one is not fit and there are others. The preferred one has to be seen twice, a lease duration apart, so that
-// an instance that starts and ends again causes no handover. giveWay waits until the handover interrupts nothing, and
-// until no alarm forbids a new lock.
+// giveWay blocks until this instance should hand over. That is the case if the cluster prefers another listed instance, or if
+// this instance cannot do its work and others are listed.
+//
+// The preferred instance must be seen twice, a lease duration apart, so that a short-lived instance causes no handover.
+// giveWay also waits until the handover interrupts no work and no alarm blocks the lock.
 func (e *Elector) giveWay(ctx context.Context) error {
 	for before := e.o.Self; ; {
 		if err := e.sleepWhileFit(ctx, e.o.LeaseDuration); err != nil {
 			return err
 		}
+
 		a, err := e.attendance(ctx)
 		if err != nil || a.Alarmed || !e.o.Idle() {
 			continue
@@ -122,6 +132,7 @@ func (e *Elector) giveWay(ctx context.Context) error {
 		if !e.o.Fit() && a.others(e.o.Self) {
 			return errUnfit
 		}
+
 		preferred := Prefer(e.o.Cluster, a.names(e.o.Self, ""))
 		if preferred != e.o.Self && preferred == before {
 			return errGaveWay
@@ -130,7 +141,8 @@ func (e *Elector) giveWay(ctx context.Context) error {
 	}
 }
 
-// sleepWhileFit waits for d, or only for a retry period if this instance is not fit.
+// sleepWhileFit sleeps for the given duration. It checks once per retry period whether this instance can still do its work,
+// and returns early if not.
 func (e *Elector) sleepWhileFit(ctx context.Context, d time.Duration) error {
 	for ; d > 0; d -= e.o.RetryPeriod {
 		if err := timer.Sleep(ctx, min(d, e.o.RetryPeriod)); err != nil || !e.o.Fit() {

@@ -9,15 +9,15 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// trouble is a lasting error. It logs its begin and its end only.
+// trouble tracks an error that persists over many attempts. It logs only when the failure begins and when it ends.
 type trouble struct {
 	log       *slog.Logger
 	now       func() time.Time
 	level     slog.Level
-	what, end string // messages for the begin and the end
+	what, end string // the log messages for the start and the end of the failure
 
 	mu    sync.Mutex
-	err   error // nil: no trouble now
+	err   error // the latest error, or nil if nothing is failing
 	since time.Time
 }
 
@@ -40,7 +40,7 @@ func (t *trouble) over() {
 	t.err = nil
 }
 
-// forget ends the trouble without a message, since the caller logs another one.
+// forget clears the error without logging. The caller logs its own message.
 func (t *trouble) forget() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
