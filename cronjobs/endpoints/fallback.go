@@ -16,11 +16,12 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// FromBackup returns the cluster id, in hex, and the client URLs of the members in the newest backup of a cluster.
-// It returns no URLs if the stores have no backup, and an error if no store can be read.
+// FromBackup returns the cluster ID, in hex, and the client URLs of the members in the newest backup of a cluster. It returns
+// no URLs if the stores have no backup, and an error if no store can be read.
 type FromBackup func(context.Context) (clusterID string, urls []string, _ error)
 
-// fallback is the last source of members for a single run, which has seen none and usually has no saved record.
+// fallback is the last source of members for a single run. Unlike a daemon, a single run has not seen any members before, and
+// usually finds no saved member list.
 type fallback struct {
 	fromBackup FromBackup
 
@@ -32,11 +33,11 @@ type fallback struct {
 	backup *record // nil until a store has answered
 }
 
-// UseFallback lets the finder look into the data directory of this host's member and, if none of its members answers, into
-// the newest backup. Call it before any other method.
+// UseFallback gives the finder two more sources of members: first the data directory of this host's member, and then the
+// newest backup. Call it before any other method.
 //
-// Both may be copies from another machine, and others may write to a store. They count only if the configuration names nothing but
-// loopback, and only for servers that have a certificate of the cluster's CA.
+// Both sources may be copies from another machine, and other people may be able to write to a store. The finder therefore uses
+// them only if all configured endpoints are on loopback, and accepts only servers with a certificate from the cluster's CA.
 func (f *Finder) UseFallback(fromBackup FromBackup) {
 	c := f.cluster
 	if allOnLoopback(c.Endpoints) && c.CACert != "" && !c.InsecureSkipVerify {
@@ -44,7 +45,7 @@ func (f *Finder) UseFallback(fromBackup FromBackup) {
 	}
 }
 
-// askFallback returns the members of the fallback that answer.
+// askFallback returns the responding members from the data directory or the newest backup, and logs the result.
 func (f *Finder) askFallback(ctx context.Context, etcd etcdclient.Config) record {
 	found, err := f.searchFallback(ctx, etcd)
 
@@ -59,7 +60,8 @@ func (f *Finder) askFallback(ctx context.Context, etcd etcdclient.Config) record
 	return found
 }
 
-// searchFallback returns the members that answer, or else why none does. Both are empty if no other member is known.
+// searchFallback returns the members that respond, or an error that explains why none responds. Both results are empty if no
+// other member is known.
 func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (record, error) {
 	stored := othersWithTLS(f.readDataDir(ctx), etcd)
 	if found := f.probe(ctx, etcd, stored); len(found.URLs) > 0 {
@@ -72,7 +74,8 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 		return found, nil
 	}
 
-	// A restore has given the cluster a new id. This comes last, because a member that lost its disk may run as a new cluster, too.
+	// Accept any cluster ID, because a restore gives the cluster a new ID. This attempt comes last, because a member that lost
+	// its disk may also run as a new cluster.
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(stored.URLs, backup.URLs))))
 	if found := f.probe(ctx, etcd, record{URLs: all}); len(found.URLs) > 0 {
 		return found, nil
@@ -81,7 +84,8 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 	return record{}, errors.Join(storeErr, f.whySilent(ctx, etcd, all))
 }
 
-// othersWithTLS leaves the URLs that a connection lacks, and at which a server has to show a certificate.
+// othersWithTLS keeps only the record's HTTPS URLs that are not already endpoints of the connection. With HTTPS, a server has
+// to show a certificate.
 func othersWithTLS(r record, etcd etcdclient.Config) record {
 	r.URLs = slices.DeleteFunc(slices.Clone(r.URLs), func(url string) bool {
 		return host.IsNotHTTPS(url) || slices.Contains(etcd.Endpoints, url)
@@ -89,7 +93,7 @@ func othersWithTLS(r record, etcd etcdclient.Config) record {
 	return r
 }
 
-// whySilent returns the error of each URL.
+// whySilent connects to each URL and returns the joined errors.
 func (f *Finder) whySilent(ctx context.Context, etcd etcdclient.Config, urls []string) error {
 	failures := make([]error, len(urls))
 	var asking fail.Group
@@ -107,11 +111,13 @@ func (f *Finder) whySilent(ctx context.Context, etcd etcdclient.Config, urls []s
 	return errors.Join(failures...)
 }
 
-// readDataDir returns an empty record unless the configuration has a member on this host.
+// readDataDir returns the members that are listed in the local member's data directory. The record is empty if the
+// configuration has no member on this host.
 func (f *Finder) readDataDir(ctx context.Context) record {
 	if f.cluster.Local == "" {
 		return record{}
 	}
+
 	dir := cmp.Or(f.cluster.DataDir, etcdflags.OfHost("/").DataDir(), datadir.Default)
 	stored := host.MembersIn(ctx, f.log, dir, f.cluster.Local)
 
@@ -125,7 +131,7 @@ func (f *Finder) readDataDir(ctx context.Context) record {
 
 func port(endpoint string) string { return endpoint[strings.LastIndex(endpoint, ":")+1:] }
 
-// readBackup returns an empty record if no backup names the members.
+// readBackup returns the members that are listed in the newest backup. The record is empty if no backup lists members.
 func (f *Finder) readBackup(ctx context.Context) (record, error) {
 	f.fallback.mu.Lock()
 	defer f.fallback.mu.Unlock()
@@ -135,7 +141,7 @@ func (f *Finder) readBackup(ctx context.Context) (record, error) {
 		if err != nil {
 			return record{}, err
 		}
-		id, _ := strconv.ParseUint(hex, 16, 64) // 0 allows any cluster
+		id, _ := strconv.ParseUint(hex, 16, 64) // an invalid ID becomes 0, which matches any cluster
 		f.fallback.backup = &record{ClusterID: id, URLs: urls}
 	}
 	return *f.fallback.backup, nil

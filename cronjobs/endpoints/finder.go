@@ -1,10 +1,12 @@
 // Package endpoints finds the members of a configured cluster from this host, for the daemon and for the commands.
 //
-// The endpoints of the file come first. If none of them answers, the members that the daemon has seen are next, and then the endpoints
-// that the programs of this host use. For a daemon, a store is never a source: a clone would find the members of its original there,
-// and follow them for good. A single run, such as that of a CronJob, has one more source: see [Finder.UseFallback].
+// The configured endpoints come first. If none of them answers, the finder tries the members that the daemon has seen, and
+// then the endpoints that other programs on this host use.
 //
-// It is not offered to other programs: see docs/testing.md.
+// A daemon never takes members from a store: a cloned host would find the members of its original there, and follow them
+// permanently. A single run, such as a CronJob, has more sources: see [Finder.UseFallback].
+//
+// The package is not meant for other programs: see docs/testing.md.
 package endpoints
 
 import (
@@ -23,11 +25,14 @@ import (
 )
 
 const (
-	// defaultTimeout is for a connection without a command timeout.
+	// defaultTimeout limits a request if the connection has no command timeout.
 	defaultTimeout = 2 * time.Second
-	// stragglerWait is the time for further answers after the first one. A lost host must not delay each request by a whole timeout.
+
+	// stragglerWait is how long a probe waits for more members after the first member has answered. A dead host must not delay
+	// each request by a whole timeout.
 	stragglerWait = 250 * time.Millisecond
-	// unknownCluster is the id for an answer without one, as etcd's grpc-proxy gives it.
+
+	// unknownCluster stands in for the cluster ID if a response has none, as with etcd's grpc-proxy.
 	unknownCluster = 1
 )
 
@@ -38,21 +43,21 @@ type Finder struct {
 	fallback *fallback // nil without [Finder.UseFallback]
 
 	mu   sync.Mutex
-	seen record // by this process
+	seen record // the members that this process saw last
 
 	saving    sync.Mutex
-	hasWarned bool // that the record cannot be saved
+	hasWarned bool // a failure to save the record was already logged
 }
 
-// NewFinder makes no connection, and reads no file.
+// NewFinder returns a finder for a cluster. It makes no connection and reads no file.
 func NewFinder(c *config.Cluster, log *slog.Logger) *Finder { return &Finder{cluster: c, log: log} }
 
-// Known returns the endpoints of the file, and the client URLs of the members that this process has seen last.
+// Known returns the configured endpoints, followed by the client URLs of the members that this process saw last.
 func (f *Finder) Known() []string {
 	return etcdclient.Learn(slices.Clone(f.cluster.Endpoints), f.lastSeen().URLs)
 }
 
-// Complete returns the endpoints of a connection. If none of them answers, [Finder.Others] come before them.
+// Complete returns the endpoints of a connection. If none of them answers, it puts the URLs from [Finder.Others] in front.
 func (f *Finder) Complete(ctx context.Context, etcd etcdclient.Config) []string {
 	sources := f.sources(etcd)
 	hasOthers := len(sources) > 0 || f.fallback != nil
@@ -62,13 +67,14 @@ func (f *Finder) Complete(ctx context.Context, etcd etcdclient.Config) []string 
 	return slices.Concat(f.firstAnswering(ctx, etcd, sources).URLs, etcd.Endpoints)
 }
 
-// Others returns the members that answer at other endpoints than those of a connection, and the id of their cluster.
+// Others looks for members at URLs that are not endpoints of the connection. It returns the URLs that answer, and the ID of
+// their cluster.
 func (f *Finder) Others(ctx context.Context, etcd etcdclient.Config) (urls []string, clusterID uint64) {
 	found := f.firstAnswering(ctx, etcd, f.sources(etcd))
 	return found.URLs, found.ClusterID
 }
 
-// sources returns the lists of endpoints that a connection lacks, the best first.
+// sources returns the lists of other endpoints to try, the best list first. The lists omit the endpoints of the connection.
 func (f *Finder) sources(etcd etcdclient.Config) (all []record) {
 	for _, r := range []record{f.recall(etcd), {URLs: hostEndpoints(f.cluster)}} {
 		r.URLs = slices.DeleteFunc(slices.Clone(r.URLs), func(url string) bool { return slices.Contains(etcd.Endpoints, url) })
@@ -85,16 +91,19 @@ func (f *Finder) firstAnswering(ctx context.Context, etcd etcdclient.Config, sou
 			return found
 		}
 	}
+
 	if f.fallback != nil {
 		return f.askFallback(ctx, etcd)
 	}
 	return record{}
 }
 
-// probe returns the URLs of a record at which its cluster answers. If it has no id, the first answer decides.
+// probe tries all URLs of a record, and returns the URLs at which the record's cluster answers. If the record has no cluster
+// ID, the first answer determines the cluster.
 func (f *Finder) probe(ctx context.Context, etcd etcdclient.Config, r record) record {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(etcd.CommandTimeout, defaultTimeout))
 	defer cancel()
+
 	answers := make(chan record, len(r.URLs))
 	for _, url := range r.URLs {
 		go func() {
@@ -102,6 +111,7 @@ func (f *Finder) probe(ctx context.Context, etcd etcdclient.Config, r record) re
 			answers <- record{ClusterID: id, URLs: []string{url}}
 		}()
 	}
+
 	found := record{ClusterID: r.ClusterID}
 	for range r.URLs {
 		select {
@@ -114,18 +124,21 @@ func (f *Finder) probe(ctx context.Context, etcd etcdclient.Config, r record) re
 			}
 		}
 	}
+
 	slices.Sort(found.URLs)
 	return found
 }
 
-// clusterAt returns the id of the cluster that answers at a URL, or 0.
+// clusterAt returns the ID of the cluster that answers at a URL. The ID is 0 after an error.
 func (f *Finder) clusterAt(ctx context.Context, etcd etcdclient.Config, url string) (id uint64, err error) {
 	defer fail.Recover(f.log, &err)
+
 	client, err := etcd.Dial(url)
 	if err != nil {
 		return 0, err
 	}
 	defer client.Close()
+
 	list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{}) // needs no quorum
 	if err != nil {
 		return 0, err

@@ -12,8 +12,10 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// Follow changes the endpoints in a configuration file after a change of members. A list that has one of the removed or the current
-// URLs loses the former and gets the latter. The rest of the file stays byte for byte. Follow reports whether the file has changed.
+// Follow updates the endpoints in a configuration file after a membership change, and reports whether the file has changed.
+//
+// It edits the first list of endpoints that contains a removed or a current URL. It deletes the removed URLs from that list
+// and adds the current URLs. The rest of the file stays the same, byte for byte.
 func Follow(file string, removed, current []string) (bool, error) {
 	data, err := textfile.Read(file)
 	if err != nil {
@@ -23,6 +25,7 @@ func Follow(file string, removed, current []string) (bool, error) {
 	if list == nil {
 		return false, err
 	}
+
 	old := valuesOf(list)
 	wanted := slices.DeleteFunc(slices.Clone(old), func(url string) bool { return slices.Contains(removed, url) })
 	for _, url := range current {
@@ -33,6 +36,8 @@ func Follow(file string, removed, current []string) (bool, error) {
 	if slices.Equal(slices.Sorted(slices.Values(old)), slices.Sorted(slices.Values(wanted))) {
 		return false, nil
 	}
+
+	// Parse the edited text again to make sure that the edit has worked.
 	text := withList(string(data), list, wanted)
 	if written, _ := listOf([]byte(text), current); written == nil || !slices.Equal(valuesOf(written), wanted) {
 		return false, fmt.Errorf("%s, line %d: this form of a list cannot be edited", file, list.Line)
@@ -40,7 +45,8 @@ func Follow(file string, removed, current []string) (bool, error) {
 	return true, host.WriteFile(file, text)
 }
 
-// listOf returns the first list of endpoints that has one of some URLs, or nil. A URL on loopback can belong to any cluster.
+// listOf returns the first list of endpoints in a configuration that contains one of the given URLs, or nil. It ignores
+// loopback URLs, because they can belong to any cluster.
 func listOf(data []byte, urls []string) (*yaml.Node, error) {
 	var file struct {
 		Clusters []struct{ Endpoints yaml.Node }
@@ -48,6 +54,7 @@ func listOf(data []byte, urls []string) (*yaml.Node, error) {
 	if err := yaml.Unmarshal(data, &file); err != nil {
 		return nil, err
 	}
+
 	urls = slices.DeleteFunc(slices.Clone(urls), etcdclient.OnLoopback)
 	for _, c := range file.Clusters {
 		if firstCommon(valuesOf(&c.Endpoints), urls) != "" {
@@ -64,19 +71,21 @@ func valuesOf(list *yaml.Node) (values []string) {
 	return values
 }
 
-// withList replaces the text from the first item of a list to its last one. It returns "" if it cannot find them.
+// withList returns the YAML text with the items of a list replaced by urls. It returns "" if it cannot locate the items.
 func withList(text string, list *yaml.Node, urls []string) string {
 	lines := strings.SplitAfter(text, "\n")
 	first, last := list.Content[0], list.Content[len(list.Content)-1]
 	if last.Line > len(lines) {
 		return ""
 	}
+
 	before, _, hasFirst := strings.Cut(lines[first.Line-1], first.Value)
 	_, after, hasLast := strings.Cut(lines[last.Line-1], last.Value)
 	if !hasFirst || !hasLast {
 		return ""
 	}
 	before, after = strings.TrimRight(before, `"'`), strings.TrimLeft(after, `"'`)
+
 	between := ", "
 	if list.Style&yaml.FlowStyle == 0 {
 		between = "\n" + before
@@ -84,6 +93,7 @@ func withList(text string, list *yaml.Node, urls []string) string {
 			between = "\r" + between
 		}
 	}
+
 	items := `"` + strings.Join(urls, `"`+between+`"`) + `"`
 	return strings.Join(slices.Replace(lines, first.Line-1, last.Line, before+items+after), "")
 }

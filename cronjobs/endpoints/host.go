@@ -14,20 +14,23 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// ServiceConfig is the configuration of the service.
+// ServiceConfig is the path of the configuration file of the installed etcdha service.
 const ServiceConfig = "/etc/etcdha/config.yaml"
 
-// node is what the files of a host say about etcd.
+// node describes the etcd setup of a host, as read from the host's files.
 type node struct {
-	client     etcdclient.Config // how its programs connect
+	client     etcdclient.Config // how programs on the host connect to etcd
 	runsEtcd   bool
 	dataDir    string
 	listening  []string
 	advertised []string
 }
 
-// Fit completes a file that all nodes share with the client certificate and the member of this host. It makes no connection.
-// isOfService means that the file is installed as [ServiceConfig]. Any other file may be a copy from another cluster with the same paths.
+// Fit adapts a configuration that all nodes share to this host. It fills in the host's client certificate and etcd member, and
+// makes no connection.
+//
+// isOfService is true if the file is installed as [ServiceConfig]. Any other file may be a copy from another cluster that uses
+// the same paths.
 func Fit(f *config.File, isOfService bool) {
 	setup := etcdflags.OfHost("/")
 	n := node{
@@ -37,6 +40,7 @@ func Fit(f *config.File, isOfService bool) {
 		advertised: etcdflags.Values(setup.Flags, "advertise-client-urls"),
 	}
 	n.client, _ = host.OwnConnection()
+
 	for i := range f.Clusters {
 		if c := &f.Clusters[i]; len(c.Endpoints) > 0 {
 			n.fit(c, isOfService && c.Name == f.HostCluster)
@@ -44,13 +48,17 @@ func Fit(f *config.File, isOfService bool) {
 	}
 }
 
-// fit completes a cluster. isDeclared means that the file calls it the cluster of this host.
+// fit adapts one cluster to the host. isDeclared is true if the configuration names this cluster as the host's own cluster.
 func (n node) fit(c *config.Cluster, isDeclared bool) {
+	// Kubespray names the client certificate after the host, so the configured file may exist only on another host.
 	hasSameCA := c.CACert != "" && c.CACert == n.client.CACert
-	if hasSameCA && filepath.Dir(c.Cert) == filepath.Dir(n.client.Cert) && isMissing(c.Cert) { // Kubespray names it after the host
+	if hasSameCA && filepath.Dir(c.Cert) == filepath.Dir(n.client.Cert) && isMissing(c.Cert) {
 		c.Cert, c.Key = n.client.Cert, n.client.Key
 	}
-	c.OfHost = n.uses(c.Endpoints) || isDeclared && hasSameCA // after a recovery on new hosts, no address is the same
+
+	// Matching endpoints are not required for a declared cluster, because a recovery on new hosts changes every address.
+	c.OfHost = n.uses(c.Endpoints) || isDeclared && hasSameCA
+
 	isExternal := !n.runsEtcd && !slices.ContainsFunc(n.client.Endpoints, host.IsLocal)
 	switch {
 	case !c.OfHost:
@@ -60,13 +68,14 @@ func (n node) fit(c *config.Cluster, isDeclared bool) {
 		c.Local = n.member()
 	}
 
-	isOfOtherHost := c.DataDir != "" && isMissing(c.DataDir) // etcd's default has the name of the member
+	// The default data directory of etcd contains the member's name, so the configured path may exist only on another host.
+	isOfOtherHost := c.DataDir != "" && isMissing(c.DataDir)
 	if isOfOtherHost && c.OfHost && n.member() != "" {
 		c.DataDir = cmp.Or(n.dataDir, c.DataDir)
 	}
 }
 
-// uses reports whether the programs of the host use the cluster at some endpoints.
+// uses reports whether programs on the host use the cluster that has the given endpoints.
 func (n node) uses(endpoints []string) bool {
 	own := slices.Concat(n.listening, n.advertised)
 	isSameMember := firstCommon(own, endpoints) != "" && firstCommon(own, n.client.Endpoints) != ""
@@ -79,18 +88,19 @@ func (n node) member() string {
 	if i := slices.IndexFunc(n.client.Endpoints, host.IsLocal); i >= 0 && !mayBeBalancer {
 		return n.client.Endpoints[i]
 	}
-	return firstCommon(n.advertised, n.client.Endpoints) // by its name
+	return firstCommon(n.advertised, n.client.Endpoints) // the endpoint may use a host name, which IsLocal does not resolve
 }
 
-// hostEndpoints returns the endpoints at which the programs of this host reach a cluster now.
+// hostEndpoints returns the endpoints that programs on this host currently use for a cluster.
 func hostEndpoints(c *config.Cluster) []string {
 	if !c.OfHost {
 		return nil
 	}
+
 	own, _ := host.OwnConnection()
 	isOwnAddress := func(url string) bool { return host.IsLocal(url) && !etcdclient.OnLoopback(url) }
 	if allOnLoopback(c.Endpoints) && !slices.ContainsFunc(own.Endpoints, isOwnAddress) {
-		return nil // on a cloned disk, the list names the members of the original
+		return nil // the disk may be a clone, whose endpoints lead to the original cluster
 	}
 	return own.Endpoints
 }

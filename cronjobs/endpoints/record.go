@@ -20,38 +20,43 @@ import (
 )
 
 const (
-	// stateVariable is set by systemd, to directories with colons between them.
+	// stateVariable is the environment variable in which systemd lists the service's state directories, separated by colons.
 	stateVariable   = "STATE_DIRECTORY"
 	defaultStateDir = "/var/lib/etcdha"
-	// maxRecord is enough for the URLs of a hundred members, in bytes.
+
+	// maxRecord is the maximum size of a saved record in bytes. It is enough for the URLs of a hundred members.
 	maxRecord = 16 << 10
 )
 
-// record has the members of a cluster.
+// record lists the client URLs of a cluster's members.
 type record struct {
 	ClusterID uint64   `json:"clusterID,string"`
 	URLs      []string `json:"clientURLs"`
-	// SeenFrom is the address from which the host reached them. A clone of its disk that can reach them has another one.
+
+	// SeenFrom is the source address from which this host reached the members. It exposes a cloned disk: a clone that can reach
+	// the same members has a different address.
 	SeenFrom string `json:"seenFrom"`
 }
 
-// HasStateDir reports whether the daemon of a configuration file has a directory for [Finder.Save].
+// HasStateDir reports whether a daemon with the given configuration file has a directory for [Finder.Save].
 func HasStateDir(file string) bool { return file == ServiceConfig || os.Getenv(stateVariable) != "" }
 
-// path returns the file of the record. A configuration with other endpoints may mean another cluster, and so has another file.
+// path returns the path of the saved record. The file name depends on the configured endpoints, because different endpoints
+// may mean a different cluster.
 func (f *Finder) path() string {
 	dir, _, _ := strings.Cut(os.Getenv(stateVariable), ":")
 	sum := sha256.Sum256(fmt.Appendln(nil, f.cluster.Name, f.cluster.Endpoints))
 	return filepath.Join(cmp.Or(dir, defaultStateDir), fmt.Sprintf("members-%x.json", sum[:8]))
 }
 
-// Learn replaces the members that this process knows.
+// Learn replaces the known members with the members of an observation.
 func (f *Finder) Learn(o *membership.Observation) {
 	r := record{ClusterID: o.ClusterID}
 	for _, m := range o.Listed() {
 		r.URLs = append(r.URLs, m.ClientURLs...)
 	}
 	r.URLs = etcdclient.Learn(slices.Clone(f.cluster.Endpoints), r.URLs)[len(f.cluster.Endpoints):]
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.seen = r
@@ -63,17 +68,19 @@ func (f *Finder) lastSeen() record {
 	return f.seen
 }
 
-// Save keeps the learned members for later processes, if they have changed. It logs its first failure.
+// Save writes the learned members to disk for later processes, if they have changed. It logs only its first failure.
 func (f *Finder) Save() {
-	if !f.saving.TryLock() { // the disk may hang
+	if !f.saving.TryLock() { // an earlier call may be stuck on a hung disk
 		return
 	}
 	defer f.saving.Unlock()
+
 	r := f.lastSeen()
 	r.SeenFrom = sourceAddress(r.URLs)
 	if old, _ := readRecord(f.path()); reflect.DeepEqual(old, r) {
 		return
 	}
+
 	if err := writeRecord(f.path(), r); err != nil && !f.hasWarned {
 		f.hasWarned = true
 		f.log.Info("cannot save the member list, so the daemon will forget it on restart", "error", err,
@@ -81,10 +88,11 @@ func (f *Finder) Save() {
 	}
 }
 
-// sourceAddress returns the address from which this host reaches the members, or "". It is on loopback only if they all are.
+// sourceAddress returns the address from which this host reaches the members, or "". It returns a loopback address only if no
+// member is reached from another address.
 func sourceAddress(urls []string) (address string) {
 	for _, url := range urls {
-		own, _ := host.PeerURLLike(url) // the next member may have a route
+		own, _ := host.PeerURLLike(url) // if this member has no route, try the next member
 		for _, address = range etcdclient.Hosts(own...) {
 			if !etcdclient.IsLoopback(address) {
 				return address
@@ -94,12 +102,15 @@ func sourceAddress(urls []string) (address string) {
 	return address
 }
 
-// recall returns the members that this process has seen, or else the saved ones. Another user cannot direct a connection to a server
-// of its choice: its record counts only if each server has to show a certificate of the cluster's CA.
+// recall returns the members that this process has seen, or else the saved members.
+//
+// A file that belongs to another user counts only if every server must show a certificate from the cluster's CA. Otherwise,
+// that user could redirect the connection to any server.
 func (f *Finder) recall(etcd etcdclient.Config) record {
 	if seen := f.lastSeen(); seen.ClusterID != 0 {
 		return seen
 	}
+
 	r, isOwn := readRecord(f.path())
 	addresses, err := host.Addresses()
 	if err != nil { // the sandbox of the service forbids netlink
@@ -108,6 +119,7 @@ func (f *Finder) recall(etcd etcdclient.Config) record {
 	if r.ClusterID == 0 || !slices.Contains(addresses, r.SeenFrom) {
 		return record{}
 	}
+
 	isVerified := etcd.CACert != "" && !etcd.InsecureSkipVerify && !slices.ContainsFunc(r.URLs, host.IsNotHTTPS)
 	if !isOwn && !isVerified {
 		return record{}
@@ -115,13 +127,15 @@ func (f *Finder) recall(etcd etcdclient.Config) record {
 	return r
 }
 
-// readRecord returns an empty record unless name is a regular file with a valid one.
+// readRecord reads a saved record, and reports whether the current user owns the file. The record is empty unless the file is
+// a regular file with valid content.
 func readRecord(name string) (r record, isOwn bool) {
 	file, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return record{}, false
 	}
 	defer file.Close()
+
 	info, err := file.Stat()
 	if err != nil || !info.Mode().IsRegular() || json.NewDecoder(io.LimitReader(file, maxRecord)).Decode(&r) != nil {
 		return record{}, false
@@ -129,12 +143,14 @@ func readRecord(name string) (r record, isOwn bool) {
 	return r, isOfThisUser(info)
 }
 
-// writeRecord refuses the directory of another user, so that root leaves no file there that the service cannot use.
+// writeRecord saves a record atomically. It refuses a directory that belongs to another user, so that root does not leave a
+// file there that the service cannot use.
 func writeRecord(name string, r record) error {
 	dir := filepath.Dir(name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+
 	info, err := os.Stat(dir)
 	if err != nil {
 		return err
@@ -142,11 +158,13 @@ func writeRecord(name string, r record) error {
 	if !isOfThisUser(info) {
 		return fmt.Errorf("%s belongs to another user", dir)
 	}
+
 	file, err := atomicfile.Create(name)
 	if err != nil {
 		return err
 	}
 	defer file.Abort()
+
 	if err := json.NewEncoder(file).Encode(r); err != nil {
 		return err
 	}

@@ -9,8 +9,10 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// Stale returns the endpoints of the file that lead to no member. It returns none while a member does not answer, because any
-// endpoint may be another address of that member. An endpoint at which another cluster answers has its own finding.
+// Stale returns the configured endpoints that lead to no member. It returns nothing while a member does not answer, because
+// any endpoint may be another address of that member.
+//
+// An endpoint at which another cluster answers is not stale. A separate finding reports that case.
 func (f *Finder) Stale(ctx context.Context, etcd etcdclient.Config, o *membership.Observation) []string {
 	suspects := slices.Clone(f.cluster.Endpoints)
 	for _, m := range o.Listed() {
@@ -19,6 +21,8 @@ func (f *Finder) Stale(ctx context.Context, etcd etcdclient.Config, o *membershi
 		}
 		suspects = slices.DeleteFunc(suspects, func(url string) bool { return url == m.Endpoint || slices.Contains(m.ClientURLs, url) })
 	}
+
+	// Clear each remaining endpoint at which a server answers.
 	var probing fail.Group
 	for i, url := range suspects {
 		probing.Go(func() {
@@ -28,6 +32,7 @@ func (f *Finder) Stale(ctx context.Context, etcd etcdclient.Config, o *membershi
 		})
 	}
 	probing.Wait()
+
 	if ctx.Err() != nil || !o.HasQuorum {
 		return nil
 	}
