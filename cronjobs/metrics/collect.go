@@ -7,11 +7,13 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
+// cluster exports all gauges of one cluster.
 func (s *scrape) cluster(c *status.Cluster) {
 	verdict := status.Judge(*c, s.now)
 	for level := range status.Danger + 1 {
 		s.put(clusterVerdict, bit(level == verdict.Level), c.Name, level.String())
 	}
+
 	s.put(clusterActive, bit(c.Here), c.Name)
 	if c.Active != "" {
 		s.put(clusterActiveIs, 1, c.Name, c.Active)
@@ -20,21 +22,25 @@ func (s *scrape) cluster(c *status.Cluster) {
 	if c.Emergency != nil {
 		s.put(emergencySaved, bit(c.Emergency.Backup != ""), c.Name)
 	}
+
 	s.members(c)
 	s.certificates(c)
 	for i := range c.Stores {
 		s.store(c, &c.Stores[i])
 	}
+
 	for _, d := range c.Disks() {
 		s.put(diskFree, float64(d.Free), c.Name, d.Store, d.Dir)
 		s.put(diskLow, bit(d.IsLow), c.Name, d.Store, d.Dir)
 	}
+
 	if c.KeyErr != "" {
 		s.put(wrongIdentity, 1, c.Name)
 	}
 	if c.Encryption().LacksKeys {
 		s.put(lacksKeys, 1, c.Name)
 	}
+
 	for _, v := range c.Coverages(s.now) {
 		s.capture(c.Name, &v)
 	}
@@ -54,10 +60,13 @@ func (s *scrape) members(c *status.Cluster) {
 	if !c.InSight(s.now) || c.Offline {
 		return
 	}
+
 	s.put(clusterUp, 1, c.Name)
 	s.put(clusterQuorum, bit(c.Quorum), c.Name)
 	s.put(clusterMargin, float64(c.Margin), c.Name)
 	s.put(dataLost, bit(c.Lost != nil), c.Name)
+
+	// Several members may have the same finding, but each series must be exported only once.
 	shown := make(map[string]bool)
 	for _, alarm := range c.Alarms {
 		if kind, member, _ := strings.Cut(alarm, " on "); !shown[alarm] {
@@ -66,7 +75,7 @@ func (s *scrape) members(c *status.Cluster) {
 		}
 	}
 	for _, f := range c.Findings {
-		if key := f.Code + " " + f.Severity; !c.Notice(f) && !shown[key] { // several members may have the same
+		if key := f.Code + " " + f.Severity; !c.Notice(f) && !shown[key] {
 			shown[key] = true
 			s.put(clusterFinding, 1, c.Name, f.Code, f.Severity)
 		}
@@ -75,6 +84,7 @@ func (s *scrape) members(c *status.Cluster) {
 			s.put(clusterPlanned, 1, c.Name, f.Code, f.Member)
 		}
 	}
+
 	names := make(map[string]int)
 	for _, m := range c.Members {
 		names[m.Name]++
@@ -82,7 +92,7 @@ func (s *scrape) members(c *status.Cluster) {
 	for i := range c.Members {
 		m := &c.Members[i]
 		name := m.Name
-		if name == "" || names[name] > 1 { // it has not started yet, or several members have the same name
+		if name == "" || names[name] > 1 { // the member has not started yet, or its name is not unique
 			name = m.ID
 		}
 		s.member(c.Name, name, m)
@@ -93,10 +103,11 @@ func (s *scrape) member(cluster, name string, m *status.Member) {
 	s.put(memberHealthy, bit(m.Healthy), cluster, name)
 	s.put(memberLeader, bit(m.Leader), cluster, name)
 	s.put(memberLearner, bit(m.Learner), cluster, name)
+
 	if m.Healthy {
 		s.put(memberLag, float64(m.Lag), cluster, name)
 	}
-	if m.DBSize > 0 { // 0 if it did not answer
+	if m.DBSize > 0 { // the size is 0 if the member did not answer
 		s.put(memberDB, float64(m.DBSize), cluster, name)
 		s.put(memberInUse, float64(m.DBInUse), cluster, name)
 	}
@@ -113,6 +124,7 @@ func (s *scrape) certificates(c *status.Cluster) {
 			first[cert.Name] = cert.Expires
 		}
 	}
+
 	for name, at := range first {
 		s.at(certificate, at, c.Name, name)
 	}
@@ -126,6 +138,7 @@ func (s *scrape) job(c *status.Cluster, j *status.Job) {
 	if !j.Name.Traits().Watch {
 		s.put(jobOverdue, bit(c.Overdue(j)), cluster, name)
 	}
+
 	if r := j.Last; r != nil {
 		s.at(jobLastAt, r.Finished, cluster, name)
 		s.since(jobLastAge, r.Finished, cluster, name)

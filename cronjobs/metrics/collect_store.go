@@ -14,6 +14,7 @@ func (s *scrape) store(c *status.Cluster, st *status.Store) {
 	if t := st.Tampering; t.Searched || t.Backups > 0 {
 		s.put(storeTampered, float64(t.Backups), c.Name, st.Name)
 	}
+
 	known := !st.Read.IsZero()
 	if late := c.BackupOverdue(st, s.now); c.Job(jobname.Snapshot) != nil && (known || late) {
 		s.put(backupOverdue, bit(late), c.Name, st.Name)
@@ -21,20 +22,23 @@ func (s *scrape) store(c *status.Cluster, st *status.Store) {
 	if !known {
 		return
 	}
+
 	s.newest(backupAt, backupAge, c, st, status.Listed)
 	s.put(suspicious, bit(st.Suspicious() != nil), c.Name, st.Name)
 	s.newest(verifiedAt, verifiedAge, c, st, status.Verified)
 	s.newest(rehearsedAt, rehearsedAge, c, st, status.Rehearsed)
+
 	if newest := st.Latest(status.Listed); newest != nil {
 		s.put(backupDB, float64(newest.DBSize), c.Name, st.Name)
 		s.put(backupStored, float64(newest.StoredSize), c.Name, st.Name)
 		s.put(backupRevision, float64(newest.Revision), c.Name, st.Name)
 		s.put(backupDuration, newest.Finished.Sub(newest.Started).Seconds(), c.Name, st.Name)
 	}
+
 	s.contents(c, st)
 }
 
-// newest exports the start of the newest ordinary backup on the rung least or above.
+// newest exports the start time and the age of the newest ordinary backup that has at least the given level of verification.
 func (s *scrape) newest(at, age *family, c *status.Cluster, st *status.Store, least status.Rung) {
 	b := st.Latest(least)
 	if b == nil {
@@ -59,6 +63,7 @@ func (s *scrape) contents(c *status.Cluster, st *status.Store) {
 			damaged++
 		}
 	}
+
 	s.put(storeBackups, float64(len(st.Backups)-emergencies), c.Name, st.Name, "ordinary")
 	s.put(storeBackups, float64(emergencies), c.Name, st.Name, "emergency")
 	s.put(storeBytes, float64(bytes), c.Name, st.Name)
@@ -72,6 +77,7 @@ func (s *scrape) capture(cluster string, v *status.Coverage) {
 	}
 	s.since(captureLoss, v.Restorable, cluster, v.Store)
 	s.at(captureComplete, v.Complete, cluster, v.Store)
+
 	if !v.Log.Read.IsZero() {
 		s.at(captureSince, v.Log.Since, cluster, v.Store)
 		s.put(captureHoles, float64(len(v.Log.Holes)), cluster, v.Store)

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// ofJob is a job of a cluster.
+// ofJob identifies one job of one cluster.
 type ofJob struct {
 	cluster string
 	job     jobname.Name
@@ -17,7 +17,7 @@ type ofJob struct {
 // runs counts the runs of a job on this instance.
 type runs struct {
 	passed, failed, missed int
-	kinds                  map[string]int // of failure
+	kinds                  map[string]int // the number of failed runs, by kind of failure
 	success                time.Time      // end of the last known successful run, on any instance
 }
 
@@ -26,7 +26,8 @@ type notified struct {
 	sent, failed int
 }
 
-// kind returns the kind of a failed run. Unknown kinds become the last of [status.Kinds], to limit the values of the label.
+// kind returns the kind of failure of a run. It maps unknown kinds to the last entry of [status.Kinds], so that the label has
+// a limited number of values.
 func kind(r *status.Record) string {
 	if slices.Contains(status.Kinds, r.Kind) {
 		return r.Kind
@@ -38,9 +39,11 @@ func kind(r *status.Record) string {
 func (m *Metrics) Ran(r status.Record) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	c := m.count(ofJob{r.Cluster, r.Job})
 	c.missed += r.Missed
 	c.learn(&r)
+
 	if r.Passed {
 		c.passed++
 		return
@@ -49,6 +52,7 @@ func (m *Metrics) Ran(r status.Record) {
 	c.kinds[kind(&r)]++
 }
 
+// count returns the counters of a job, and creates them if necessary. The caller must hold m.mu.
 func (m *Metrics) count(j ofJob) *runs {
 	c := m.runs[j]
 	if c == nil {
@@ -58,11 +62,12 @@ func (m *Metrics) count(j ofJob) *runs {
 	return c
 }
 
-// learn remembers the last success of the job, since the record of a later failure may lack it.
+// learn remembers the time of the job's last success, because the record of a later failure may not include that time.
 func (c *runs) learn(r *status.Record) {
 	if r == nil {
 		return
 	}
+
 	at := r.LastSuccess
 	if r.Passed {
 		at = r.Finished
@@ -72,11 +77,12 @@ func (c *runs) learn(r *status.Record) {
 	}
 }
 
-// Notified counts an event that was sent to a webhook or, with an error, was not. Events of removed webhooks are
-// not counted.
+// Notified counts an event for a webhook: as sent if err is nil, and as failed otherwise. Events for removed webhooks are not
+// counted.
 func (m *Metrics) Notified(webhook string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	n := m.webhooks[webhook]
 	switch {
 	case n == nil:
@@ -87,10 +93,11 @@ func (m *Metrics) Notified(webhook string, err error) {
 	}
 }
 
-// counted exports the counters of the current jobs and webhooks, and drops those of removed jobs.
+// counted exports the counters of the current jobs and webhooks. It drops the counters of removed jobs.
 func (m *Metrics) counted(s *scrape, f *status.Fleet) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	there := make(map[ofJob]*runs, len(m.runs))
 	for i := range f.Clusters {
 		for k := range f.Clusters[i].Jobs {
@@ -103,6 +110,7 @@ func (m *Metrics) counted(s *scrape, f *status.Fleet) {
 		}
 	}
 	m.runs = there
+
 	for name, n := range m.webhooks {
 		s.put(notifications, float64(n.sent), name, "sent")
 		s.put(notifications, float64(n.failed), name, "failed")

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// family is one metric with all its labels.
+// family describes one metric and the names of its labels.
 type family struct {
 	name, help string
 	kind       prometheus.ValueType
@@ -17,7 +17,7 @@ type family struct {
 	desc       *prometheus.Desc
 }
 
-// families has all metrics of this package, in the order of docs/metrics.md.
+// families lists all metrics of this package, in the order of docs/metrics.md.
 var families []*family
 
 func declare(kind prometheus.ValueType, name, help string, labels ...string) *family {
@@ -45,7 +45,7 @@ var (
 
 var clusterVerdict = gauge("cluster_verdict", "1 for the cluster's current verdict: safe, warning or danger.", "cluster", "level")
 
-// A cluster and its members.
+// Metrics of a cluster and its members.
 var (
 	clusterActive   = gauge("cluster_active", "1 if this instance runs the cluster's jobs.", "cluster")
 	clusterActiveIs = gauge("cluster_active_info", "Always 1. The label names the active instance.", "cluster", "active")
@@ -78,7 +78,7 @@ var (
 		"cluster")
 )
 
-// A store of a cluster. Emergency backups and damaged backups do not count as the newest backup.
+// Metrics of each store of a cluster. Emergency backups and damaged backups do not count as the newest backup.
 var (
 	storeUp   = gauge("store_up", "1 if the last read of the store succeeded.", "cluster", "store")
 	storeRead = gauge("store_last_read_timestamp_seconds", "When the store was last read successfully.", "cluster", "store")
@@ -112,7 +112,7 @@ var (
 	diskLow = gauge("disk_low", "1 if the disk is low on space.", "cluster", "store", "directory")
 )
 
-// The capture of every change into a store.
+// Metrics of the continuous capture of changes into a store.
 var (
 	captureBehind = gauge("capture_behind",
 		"1 if the capture lags by over 2 minutes, has a permanent error, or did not start within 5 minutes.", "cluster", "store")
@@ -124,9 +124,11 @@ var (
 	captureDamaged = gauge("capture_damaged", "1 if captured changes are known to be damaged or missing.", "cluster", "store")
 )
 
-// A job of a cluster. The gauges come from the records in the stores, so that all instances export the same values;
-// the counters are about this instance. Durations are gauges of the last run: a histogram with ten buckets would be more than
-// half of all series, and has little to show for a job that runs once a day.
+// Metrics of each job of a cluster. The gauges come from the job records in the stores, so all instances export the same
+// values. The counters cover only this instance.
+//
+// Durations are gauges of the last run. A histogram with ten buckets would make up more than half of all series, and would
+// show little for a job that runs once a day.
 var (
 	jobNext     = gauge("job_next_run_timestamp_seconds", "When the job runs next.", "cluster", "job_name")
 	jobRunning  = gauge("job_running", "1 while this instance runs the job.", "cluster", "job_name")
@@ -155,7 +157,7 @@ func oneOf(words []string) string {
 	return strings.Join(words[:last], ", ") + ", or " + words[last]
 }
 
-// scrape is one request of Prometheus.
+// scrape collects the metrics for one request from Prometheus.
 type scrape struct {
 	ch  chan<- prometheus.Metric
 	now time.Time
@@ -169,14 +171,14 @@ func (s *scrape) put(f *family, value float64, labels ...string) {
 	s.ch <- metric
 }
 
-// at exports a time, unless it is zero.
+// at exports a time as a Unix timestamp. It exports nothing for the zero time.
 func (s *scrape) at(f *family, t time.Time, labels ...string) {
 	if !t.IsZero() {
 		s.put(f, float64(t.UnixMilli())/1000, labels...)
 	}
 }
 
-// since exports the age of a time, unless it is zero.
+// since exports the seconds that have passed since a time. It exports nothing for the zero time.
 func (s *scrape) since(f *family, t time.Time, labels ...string) {
 	if !t.IsZero() {
 		s.put(f, s.now.Sub(t).Seconds(), labels...)

@@ -19,10 +19,10 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Metrics has the metrics of one instance. It keeps only the counters. All gauges are made from the current state at
-// each scrape.
+// Metrics exports the metrics of one daemon instance. It stores only the counters, and computes all gauges from the current
+// state at each scrape.
 type Metrics struct {
-	Log *slog.Logger // gets the panics of a scrape; set it before the first one
+	Log *slog.Logger // logs a panic during a scrape; set it before the first scrape
 
 	fleet    func() status.Fleet
 	registry *prometheus.Registry
@@ -49,10 +49,11 @@ func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 }
 
-// Use sets the webhooks of a new configuration. The counters of removed ones are dropped.
+// Use sets the webhooks of a new configuration. It drops the counters of removed webhooks.
 func (m *Metrics) Use(hooks []config.Webhook) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	old := m.webhooks
 	m.webhooks = make(map[string]*notified)
 	for _, h := range hooks {
@@ -74,9 +75,11 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	m.contain(func() {
 		f := m.fleet()
 		s := &scrape{ch: ch, now: f.Now}
+
 		s.put(buildInfo, 1, f.Version, runtime.Version())
 		s.put(configLoaded, bit(f.Config.Err == ""))
 		s.at(configLoadedAt, f.Config.Loaded)
+
 		for i := range f.Clusters {
 			m.contain(func() { s.cluster(&f.Clusters[i]) })
 		}
