@@ -57,7 +57,8 @@ func (a *alert) replaces(other *alert) bool {
 // list wins. Old alerts are dropped.
 func merge(first, second []alert, now time.Time) (all []alert) {
 	for _, a := range slices.Concat(first, second) {
-		switch i := slices.IndexFunc(all, func(known alert) bool { return known.ID == a.ID }); {
+		i := slices.IndexFunc(all, func(known alert) bool { return known.ID == a.ID })
+		switch {
 		case now.Sub(a.Event.Time) > forgetAfter:
 		case i < 0:
 			all = append(all, a)

@@ -65,7 +65,8 @@ func (r *alertRecord) read(ctx context.Context) (all []alert, _ error) {
 
 	r.listed = make(map[string][]snapshot.JobRecord)
 	for _, c := range contents {
-		r.listed[c.store], all = c.listed, merge(all, c.state.Alerts, r.options.Now())
+		r.listed[c.store] = c.listed
+		all = merge(all, c.state.Alerts, r.options.Now())
 	}
 	return all, err
 }
@@ -73,7 +74,8 @@ func (r *alertRecord) read(ctx context.Context) (all []alert, _ error) {
 // write saves the alerts in each store in turn. If two daemons write at once, the first working store decides which daemon
 // wins.
 func (r *alertRecord) write(ctx context.Context, all []alert) (failed error) {
-	state, isWritten := alertState{snapshot.Format, slices.Clone(all)}, false
+	state := alertState{snapshot.Format, slices.Clone(all)}
+	isWritten := false
 	for _, store := range r.cluster.Stores {
 		listed, wasRead := r.listed[store.Name]
 		if !wasRead {
@@ -87,7 +89,8 @@ func (r *alertRecord) write(ctx context.Context, all []alert) (failed error) {
 		if errors.Is(err, storage.ErrExist) && !isWritten {
 			return err
 		}
-		isWritten, failed = isWritten || err == nil, cmp.Or(failed, err)
+		isWritten = isWritten || err == nil
+		failed = cmp.Or(failed, err)
 	}
 
 	if isWritten {

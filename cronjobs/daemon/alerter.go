@@ -119,7 +119,8 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 		t.changed = now
 	}
 
-	t.view.Cluster, t.view.now = c, now
+	t.view.Cluster = c
+	t.view.now = now
 	t.self.see(c)
 	t.problems = t.view.problems(t.findOpen(t.alerts, topic{subject: notify.Member}) != nil)
 
@@ -161,7 +162,8 @@ func (t *alerter) agree(ctx context.Context, record sharedAlerts) (d *decision) 
 			return d
 		}
 
-		switch err := record.write(ctx, d.next); {
+		err = record.write(ctx, d.next)
+		switch {
 		case err == nil:
 			return d
 		case !errors.Is(err, storage.ErrExist):
@@ -189,7 +191,8 @@ func (t *alerter) isDue(p problem) bool {
 		return false
 	}
 
-	now, since := t.view.now, t.since[keyOf(p)]
+	now := t.view.now
+	since := t.since[keyOf(p)]
 	// The problem is outdated if another process has just ended its alert.
 	isOutdated := slices.ContainsFunc(t.alerts, func(a alert) bool {
 		hasJustEnded := !a.isOpen() && !a.Event.Time.Before(since) && now.Sub(a.Event.Time).Abs() < settleDelay

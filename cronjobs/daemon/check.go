@@ -160,8 +160,9 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 		t.local(ctx, w, cluster.Local)
 	}
 
-	for _, cert := range slices.SortedFunc(slices.Values(seen.Certificates), func(a, b shown.Certificate) int { return cmp.Compare(a.Name, b.Name) }) {
-		err := error(nil)
+	byName := func(a, b shown.Certificate) int { return cmp.Compare(a.Name, b.Name) }
+	for _, cert := range slices.SortedFunc(slices.Values(seen.Certificates), byName) {
+		var err error
 		if !cert.Expires.After(s.Jobs.Now()) {
 			err = fmt.Errorf("expired at %s", cert.Expires.UTC().Format(time.RFC3339))
 		}
@@ -188,7 +189,8 @@ func (t *Checked) local(ctx context.Context, w *jobs.Worker, endpoint string) {
 func (t *Checked) add(name, detail string, err error) {
 	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail}
 	if err != nil {
-		check.Verdict, check.Detail = snapshot.Mismatch, strings.ReplaceAll(err.Error(), "\n", "; ")
+		check.Verdict = snapshot.Mismatch
+		check.Detail = strings.ReplaceAll(err.Error(), "\n", "; ")
 		if hint := fail.Hint(err); hint != "" {
 			check.Detail += " (" + hint + ")"
 		}
@@ -238,9 +240,11 @@ func StoreCheck(f storage.Finding) snapshot.Check {
 	check := snapshot.Check{Name: f.Name, Verdict: snapshot.Match, Detail: f.Detail, Seconds: f.Took.Seconds()}
 	switch {
 	case f.Err != nil && f.Asked:
-		check.Verdict, check.Detail = snapshot.Mismatch, f.Err.Error()
+		check.Verdict = snapshot.Mismatch
+		check.Detail = f.Err.Error()
 	case f.Err != nil:
-		check.Verdict, check.Detail = snapshot.NotAsked, f.Err.Error()
+		check.Verdict = snapshot.NotAsked
+		check.Detail = f.Err.Error()
 	}
 	return check
 }
@@ -269,5 +273,11 @@ func (s *Service) Inspect(ctx context.Context) shown.Fleet {
 }
 
 func (s *Service) checkingRegistry(cluster config.Cluster) *jobs.Registry {
-	return jobs.NewRegistry(cluster, jobs.RegistryOptions{Instance: s.Jobs.Instance + "-check", LeaseDuration: s.Election.Lease, RetryPeriod: s.Election.Retry, Now: s.Jobs.Now, Log: s.log})
+	return jobs.NewRegistry(cluster, jobs.RegistryOptions{
+		Instance:      s.Jobs.Instance + "-check",
+		LeaseDuration: s.Election.Lease,
+		RetryPeriod:   s.Election.Retry,
+		Now:           s.Jobs.Now,
+		Log:           s.log,
+	})
 }

@@ -15,7 +15,8 @@ import (
 
 // warn adds a warning. A warning does not fail the check, because the setting may be intentional.
 func (t *Checked) warn(name, format string, args ...any) {
-	t.Checks = append(t.Checks, snapshot.Check{Name: name, Verdict: snapshot.NotComparable, Detail: "warning: " + fmt.Sprintf(format, args...)})
+	detail := "warning: " + fmt.Sprintf(format, args...)
+	t.Checks = append(t.Checks, snapshot.Check{Name: name, Verdict: snapshot.NotComparable, Detail: detail})
 }
 
 // doubts warns about settings that the user has probably forgotten.

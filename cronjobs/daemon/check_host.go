@@ -93,7 +93,8 @@ func (s *Service) checkedHost(ctx context.Context, clusters []Checked) Checked {
 		largest = max(largest, c.room)
 	}
 
-	dir, err := f.SpoolDir, failure(checkSpool(f))
+	dir := f.SpoolDir
+	err := failure(checkSpool(f))
 	if dir == "" {
 		dir = os.TempDir()
 		err = usable(dir)

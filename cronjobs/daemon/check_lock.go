@@ -34,7 +34,8 @@ func attendBriefly(ctx context.Context, r election.Registry) error {
 
 func retryTimeouts(request func() error) (err error) {
 	for range lockAttempts {
-		if err = request(); !etcdclient.IsTimeout(err) {
+		err = request()
+		if !etcdclient.IsTimeout(err) {
 			break
 		}
 	}

@@ -37,7 +37,8 @@ func (t *alerter) decide(isShared bool) *decision {
 	d := &decision{alerter: t, next: slices.Clone(t.alerts), isShared: isShared}
 
 	for i := range d.next {
-		switch a := &d.next[i]; {
+		a := &d.next[i]
+		switch {
 		case !a.isOpen():
 		case t.self.owns(a):
 			t.self.sign(a)
@@ -67,10 +68,14 @@ func (t *alerter) decide(isShared bool) *decision {
 
 // review confirms, doubts or ends an open alert.
 func (d *decision) review(a *alert) {
-	now, isKeeper := d.view.now, a.Keeper == d.self.Instance
+	now := d.view.now
+	isKeeper := a.Keeper == d.self.Instance
 	if d.hasProblem(a.topic()) {
 		if !a.Doubted.IsZero() && (isKeeper || d.view.speaks()) {
-			a.Keeper, a.Doubted, a.Confirmed, a.Version = d.self.Instance, time.Time{}, now, a.Version+1
+			a.Keeper = d.self.Instance
+			a.Doubted = time.Time{}
+			a.Confirmed = now
+			a.Version++
 		}
 		return
 	}
@@ -113,7 +118,8 @@ func (d *decision) doubt(a *alert, text string) {
 	case a.Doubted.IsZero():
 		mayBeGone := a.Confirmed.Before(d.changed) || a.Confirmed.Before(d.view.Since)
 		if mayBeGone || now.Sub(a.Confirmed) >= min(a.Confirmed.Sub(a.Since), maxDoubtPause) {
-			a.Doubted, a.Version = now, a.Version+1
+			a.Doubted = now
+			a.Version++
 		}
 	case now.Sub(a.Doubted) >= doubtWait:
 		d.end(a, text)
@@ -127,7 +133,8 @@ func (d *decision) end(a *alert, text string) {
 
 // raise opens an alert for a problem, or adds the problem to the open alert of its topic.
 func (d *decision) raise(p problem) {
-	now, about := d.view.now, topicOf(p.Event)
+	now := d.view.now
+	about := topicOf(p.Event)
 
 	a := d.findOpen(d.next, about)
 	switch {
@@ -184,12 +191,18 @@ func (d *decision) isOfOtherHost(a *alert, p problem) bool {
 
 // send queues an event and stores it as the latest event of the alert.
 func (d *decision) send(a *alert, e notify.Event) {
-	e.Time, e.Cluster, e.Instance = d.view.now, d.view.Name, d.self.Instance
+	e.Time = d.view.now
+	e.Cluster = d.view.Name
+	e.Instance = d.self.Instance
 	if !topicOf(e).isOfActive() { // Alertmanager matches a recovery to its failure by the instance name
 		e.Instance = cmp.Or(a.Event.Instance, e.Instance)
 	}
 
-	a.Event, a.Delivered, a.Keeper, a.Doubted, a.Version = e, false, d.self.Instance, time.Time{}, a.Version+1
+	a.Event = e
+	a.Delivered = false
+	a.Keeper = d.self.Instance
+	a.Doubted = time.Time{}
+	a.Version++
 	d.events = append(d.events, e)
 }
 
@@ -201,7 +214,8 @@ func (d *decision) checkDelivery(a *alert) {
 
 	switch age := d.view.now.Sub(a.Event.Time); {
 	case isDelivered || isReopened:
-		a.Delivered, a.Version = true, a.Version+1
+		a.Delivered = true
+		a.Version++
 	case wasSent, age < deliveryWait, age > remindAfter:
 	case d.view.speaks() || !a.isOpen():
 		d.events = append(d.events, a.Event)

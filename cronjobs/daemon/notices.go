@@ -38,7 +38,8 @@ func (v view) notices(reported []notify.Event) (all []alert) {
 		return all
 	}
 	s := &v.Stores[i]
-	own, other := s.Latest(status.Failed), s.Namesakes[0]
+	own := s.Latest(status.Failed)
+	other := s.Namesakes[0]
 	if own == nil { // this cluster has no backup in the store yet
 		return all
 	}
@@ -54,8 +55,14 @@ func (d *decision) announce(notice alert) {
 	i := slices.IndexFunc(d.next, func(a alert) bool { return a.ID == notice.ID })
 	if i < 0 {
 		notice.Witnesses = []witness{d.self.witness}
-		d.next, d.events = append(d.next, notice), append(d.events, notice.Event)
-	} else if a := &d.next[i]; notice.Event.Time.Sub(a.Event.Time) >= remindAfter {
-		a.Event.Time, a.Version = notice.Event.Time, a.Version+1
+		d.next = append(d.next, notice)
+		d.events = append(d.events, notice.Event)
+		return
+	}
+
+	a := &d.next[i]
+	if notice.Event.Time.Sub(a.Event.Time) >= remindAfter {
+		a.Event.Time = notice.Event.Time
+		a.Version++
 	}
 }

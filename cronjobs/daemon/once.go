@@ -24,8 +24,11 @@ type Outcome struct {
 // Once runs the job of [Options.Single] now, for each selected cluster. A failure of one cluster does not affect the others.
 // Once calls done after each run, never concurrently.
 func (s *Service) Once(ctx context.Context, done func(Outcome)) error {
-	job, clusters := s.Single.Job, s.first.Clusters
-	defer s.telling(ctx)()
+	job := s.Single.Job
+	clusters := s.first.Clusters
+
+	flush := s.telling(ctx)
+	defer flush()
 
 	var printing sync.Mutex
 	var failed []error

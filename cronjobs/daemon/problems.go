@@ -177,9 +177,13 @@ func (v view) downProblem(r status.Cause, inOutage bool) problem {
 	p := problem{Event: v.dangerEvent(r), reason: reasonEtcd, delay: dangerDelay}
 	switch {
 	case v.Lost != nil && v.Emergency == nil:
-		p.Kind, p.Subject, p.reason, p.delay = notify.Emergency, notify.Data, "", 0
+		p.Kind = notify.Emergency
+		p.Subject = notify.Data
+		p.reason = ""
+		p.delay = 0
 	case v.isLeaderless() || inOutage: // it is still the same outage when a recovery stops the last members
-		p.Kind, p.Subject = notify.Emergency, notify.Member
+		p.Kind = notify.Emergency
+		p.Subject = notify.Member
 	}
 	return p
 }
@@ -188,7 +192,8 @@ func (v view) dangerProblem(r status.Cause) problem {
 	p := problem{Event: v.dangerEvent(r), reason: r.Kind, delay: dangerDelay, isSymptom: v.isDown()}
 	switch {
 	case r.Kind == status.ReasonTampered:
-		p.isSymptom, p.delay = false, 0
+		p.isSymptom = false
+		p.delay = 0
 	case r.Kind == status.ReasonInactive:
 		p.Subject = notify.Election
 	case v.hasNoStore() && !v.hasCriticalFinding():
@@ -217,7 +222,8 @@ func (v view) hasCriticalFinding() bool {
 }
 
 func (v view) jobProblem(job *status.Job, inDanger bool) problem {
-	r, outcome := job.Last, "failed"
+	r := job.Last
+	outcome := "failed"
 	if r.Kind == status.KindPutOff {
 		outcome = "was put off"
 	}

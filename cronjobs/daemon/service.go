@@ -96,9 +96,11 @@ func New(o Options) (*Service, error) {
 		return nil, err
 	}
 
-	now, log := o.Jobs.Now, o.Jobs.Log
+	now := o.Jobs.Now
+	log := o.Jobs.Log
 	s := &Service{Options: o, log: log, watch: &configWatch{path: o.Config, run: o.Single, files: files{now: now}}}
-	s.started, s.wake = now(), make(chan struct{}, 1)
+	s.started = now()
+	s.wake = make(chan struct{}, 1)
 	s.metrics = metrics.New(s.fleet)
 	s.metrics.Log = log
 	s.notify = notify.New(notify.Options{Now: now, Log: log, Done: s.metrics.Notified, Accepted: s.accepted, StillTrue: s.stillTrue})
@@ -149,8 +151,10 @@ func (s *Service) use(f *config.File) {
 	}
 
 	// A server section that has only moved to another line of the file is unchanged.
-	served, asked := s.first.Server, f.Server
-	served.Line, asked.Line = 0, 0
+	served := s.first.Server
+	asked := f.Server
+	served.Line = 0
+	asked.Line = 0
 	if served != asked {
 		s.log.Warn("restart the daemon to apply the changes in the server section", "file", f.Path)
 	}
@@ -187,7 +191,8 @@ func (s *Service) open(f *config.File, c config.Cluster) (cronjobs.Worker, error
 
 func (s *Service) worker(f *config.File, c config.Cluster) (*jobs.Worker, error) {
 	o := s.Jobs
-	o.Config, o.SpoolDir = f.Path, f.SpoolDir
+	o.Config = f.Path
+	o.SpoolDir = f.SpoolDir
 	o.Finder = s.fallbackFinder(c)
 	return jobs.New(c, o)
 }

@@ -59,7 +59,8 @@ func (w *configWatch) read() (*config.File, error) {
 	defer w.mu.Unlock()
 
 	w.sums = make(map[string]contentSum) // changes from now on lead to a reload
-	w.written, w.fitted = config.File{}, nil
+	w.written = config.File{}
+	w.fitted = nil
 	f, err := config.Read(w.path, config.Options{LookupEnv: os.LookupEnv, ReadConfig: w.content, ReadFile: w.content, Run: w.run})
 	if err != nil {
 		return nil, err
@@ -74,7 +75,8 @@ func (w *configWatch) read() (*config.File, error) {
 		names = append(names, s.Files()...)
 	}
 	for _, c := range f.Clusters {
-		names = append(append(names, c.CACert, c.Cert, c.Key), c.Encryption.KeyFiles()...)
+		names = append(names, c.CACert, c.Cert, c.Key)
+		names = append(names, c.Encryption.KeyFiles()...)
 	}
 
 	// Start all reads first, so that the timeouts of hung files overlap.

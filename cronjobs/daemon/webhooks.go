@@ -25,7 +25,8 @@ func (s *Service) report(e notify.Event) {
 	case s.Single != nil:
 		s.notify.Tell(e)
 	case e.Subject == notify.Member && e.Error != "": // an emergency backup has failed; the outage already has an alert
-		e.Kind, e.Subject = notify.Notice, notify.Backups
+		e.Kind = notify.Notice
+		e.Subject = notify.Backups
 		s.notify.Tell(e)
 	case e.Kind == notify.Notice, isJobRecovery && e.Since.Before(s.started):
 		s.reported.Store(e, nil)
@@ -47,7 +48,9 @@ func (s *Service) recordRecovery(e notify.Event) {
 
 	all, _ := record.read(ctx) // if the read fails, the daemon ends the alert later
 	if a := s.alerter(record.cluster).findOpen(all, topicOf(e)); a != nil {
-		a.Event, a.Delivered, a.Version = e, true, a.Version+1
+		a.Event = e
+		a.Delivered = true
+		a.Version++
 		_ = record.write(ctx, all)
 	}
 }

@@ -50,11 +50,13 @@ func week(job config.Job, next, now time.Time) []Day {
 	for i := range days {
 		end := time.Date(now.Year(), now.Month(), now.Day()+i+1, 0, 0, 0, 0, now.Location())
 		day := Day{Date: time.Date(now.Year(), now.Month(), now.Day()+i, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)}
-		if day.Runs = job.Schedule.Between(from.Add(-jitter), end.Add(-jitter), MaxRunsADay); day.Runs > 0 {
+		day.Runs = job.Schedule.Between(from.Add(-jitter), end.Add(-jitter), MaxRunsADay)
+		if day.Runs > 0 {
 			day.First = job.Schedule.Next(from.Add(-jitter)).Add(jitter).In(now.Location())
 		}
 
-		days[i], from = day, end.Add(-time.Nanosecond) // a run at midnight belongs to the day that begins
+		days[i] = day
+		from = end.Add(-time.Nanosecond) // a run at midnight belongs to the day that begins
 	}
 	return days
 }

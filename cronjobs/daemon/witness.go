@@ -32,7 +32,8 @@ type identity struct {
 // Before the first backup, lineageOf returns the etcd cluster ID. It returns "" if neither value identifies the cluster.
 func lineageOf(c *status.Cluster) string {
 	latest := c.Latest(status.Failed)
-	if isNew := c.Unsaved() && c.Lost == nil; latest != nil && !isNew {
+	isNew := c.Unsaved() && c.Lost == nil
+	if latest != nil && !isNew {
 		return latest.Lineage
 	}
 
