@@ -38,7 +38,8 @@ func (p *precedence) Held(d time.Duration) error {
 	defer p.mu.Unlock()
 
 	now := p.now()
-	if age := max(now.Sub(p.seen), now.Round(0).Sub(p.seen.Round(0))); p.lease-age <= d {
+	age := max(now.Sub(p.seen), now.Round(0).Sub(p.seen.Round(0)))
+	if p.lease-age <= d {
 		return fmt.Errorf("%w: the list was last read %s ago", errOutdated, age.Round(time.Second/10))
 	}
 	return nil
@@ -76,7 +77,11 @@ func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term))
 			}
 			e.leave(a.leftTo())
 		}
-		if timer.Sleep(ctx, e.o.RetryPeriod) != nil || a.Active != "" || !a.Alarmed {
+
+		if err := timer.Sleep(ctx, e.o.RetryPeriod); err != nil {
+			return
+		}
+		if a.Active != "" || !a.Alarmed {
 			return
 		}
 	}

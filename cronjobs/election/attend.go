@@ -36,7 +36,8 @@ func (e *Elector) entry() Lock {
 func (a *attended) set(lock Lock, since time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.lock, a.since = lock, since
+	a.lock = lock
+	a.since = since
 }
 
 // attend keeps this instance on the attendance list until ctx ends. It does not log request errors, because taking the lock
@@ -72,7 +73,10 @@ func (e *Elector) attend(ctx context.Context) {
 
 		// Stay on the list until the entry is lost, this instance should leave, or ctx ends.
 		e.attended.set(lock, e.o.Now())
-		for lock.Held(0) == nil && !e.standsAside(ctx) && timer.Sleep(ctx, e.o.RetryPeriod) == nil {
+		for lock.Held(0) == nil && !e.standsAside(ctx) {
+			if err := timer.Sleep(ctx, e.o.RetryPeriod); err != nil {
+				break
+			}
 		}
 
 		// Let the work in progress end before other instances see that the entry is gone.

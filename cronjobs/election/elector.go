@@ -104,7 +104,14 @@ func (e *Elector) Run(ctx context.Context, lead func(context.Context, Term)) {
 	attending, leave := context.WithCancel(context.WithoutCancel(ctx))
 	var attendance sync.WaitGroup
 	attendance.Go(func() {
-		for e.contained(func() error { e.attend(attending); return nil }) != nil {
+		for {
+			err := e.contained(func() error {
+				e.attend(attending)
+				return nil
+			})
+			if err == nil {
+				return
+			}
 			_ = timer.Sleep(attending, e.o.LeaseDuration)
 		}
 	})
@@ -147,7 +154,8 @@ func (e *Elector) campaigned(ctx context.Context, lock Lock, err error, lead fun
 		e.leave("")
 		// The new holder waits for the instances that acted without the lock, so this instance starts the same timer.
 		e.locked()
-		e.holder, e.seen = taken.Who, e.o.Now()
+		e.holder = taken.Who
+		e.seen = e.o.Now()
 		e.setActive(taken.Who)
 		e.o.Taken(taken.Who)
 		if err := e.o.Registry.Freed(ctx); err != nil {
@@ -180,7 +188,8 @@ func (e *Elector) failed(ctx context.Context, err error) {
 // An instance that cannot do its work waits until all other instances have had their turn.
 func (e *Elector) letPreferred(ctx context.Context) {
 	a, err := e.attendance(ctx)
-	switch names := a.names(e.o.Self, e.holder); {
+	names := a.names(e.o.Self, e.holder)
+	switch {
 	case err != nil:
 	case len(names) > 1 && !e.o.Fit():
 		_ = timer.Sleep(ctx, 2*e.o.RetryPeriod)

@@ -60,7 +60,9 @@ type holds interface {
 
 // term runs one term by calling lead, and returns the reason why the term ended. It cancels the context of lead when the lease
 // was not renewed within the renew deadline, or when watch returns.
-func (e *Elector) term(ctx context.Context, by holds, unlocked bool, lead func(context.Context, Term), watch func(context.Context) error) error {
+func (e *Elector) term(
+	ctx context.Context, by holds, unlocked bool, lead func(context.Context, Term), watch func(context.Context) error,
+) error {
 	if err := by.Held(e.spare()); err != nil { // for example after the host was suspended
 		return err
 	}
@@ -85,7 +87,11 @@ func (e *Elector) term(ctx context.Context, by holds, unlocked bool, lead func(c
 		}
 		return by.Held(e.spare())
 	}
-	if err := e.contained(func() error { lead(ctx, Term{Unlocked: unlocked, MayAct: mayAct}); return nil }); err != nil {
+	err := e.contained(func() error {
+		lead(ctx, Term{Unlocked: unlocked, MayAct: mayAct})
+		return nil
+	})
+	if err != nil {
 		end(fmt.Errorf("%w: %w", errReturned, err))
 	}
 
@@ -120,7 +126,8 @@ func (e *Elector) guard(ctx context.Context, by holds) error {
 // The preferred instance must be seen twice, a lease duration apart, so that a short-lived instance causes no handover.
 // giveWay also waits until the handover interrupts no work and no alarm blocks the lock.
 func (e *Elector) giveWay(ctx context.Context) error {
-	for before := e.o.Self; ; {
+	before := e.o.Self
+	for {
 		if err := e.sleepWhileFit(ctx, e.o.LeaseDuration); err != nil {
 			return err
 		}
