@@ -76,7 +76,9 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 
 	// Accept any cluster ID, because a restore gives the cluster a new ID. This attempt comes last, because a member that lost
 	// its disk may also run as a new cluster.
-	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(stored.URLs, backup.URLs))))
+	all := slices.Concat(stored.URLs, backup.URLs)
+	slices.Sort(all)
+	all = slices.Compact(all)
 	if found := f.probe(ctx, etcd, record{URLs: all}); len(found.URLs) > 0 {
 		return found, nil
 	}

@@ -74,7 +74,8 @@ func valuesOf(list *yaml.Node) (values []string) {
 // withList returns the YAML text with the items of a list replaced by urls. It returns "" if it cannot locate the items.
 func withList(text string, list *yaml.Node, urls []string) string {
 	lines := strings.SplitAfter(text, "\n")
-	first, last := list.Content[0], list.Content[len(list.Content)-1]
+	first := list.Content[0]
+	last := list.Content[len(list.Content)-1]
 	if last.Line > len(lines) {
 		return ""
 	}
@@ -84,7 +85,8 @@ func withList(text string, list *yaml.Node, urls []string) string {
 	if !hasFirst || !hasLast {
 		return ""
 	}
-	before, after = strings.TrimRight(before, `"'`), strings.TrimLeft(after, `"'`)
+	before = strings.TrimRight(before, `"'`)
+	after = strings.TrimLeft(after, `"'`)
 
 	between := ", "
 	if list.Style&yaml.FlowStyle == 0 {

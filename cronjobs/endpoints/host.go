@@ -53,7 +53,8 @@ func (n node) fit(c *config.Cluster, isDeclared bool) {
 	// Kubespray names the client certificate after the host, so the configured file may exist only on another host.
 	hasSameCA := c.CACert != "" && c.CACert == n.client.CACert
 	if hasSameCA && filepath.Dir(c.Cert) == filepath.Dir(n.client.Cert) && isMissing(c.Cert) {
-		c.Cert, c.Key = n.client.Cert, n.client.Key
+		c.Cert = n.client.Cert
+		c.Key = n.client.Key
 	}
 
 	// Matching endpoints are not required for a declared cluster, because a recovery on new hosts changes every address.
@@ -63,7 +64,8 @@ func (n node) fit(c *config.Cluster, isDeclared bool) {
 	switch {
 	case !c.OfHost:
 	case isExternal && allOnLoopback(c.Endpoints):
-		c.Endpoints, c.Local = n.client.Endpoints, ""
+		c.Endpoints = n.client.Endpoints
+		c.Local = ""
 	case c.Local == "" && c.User == "": // a password cannot be checked without quorum
 		c.Local = n.member()
 	}

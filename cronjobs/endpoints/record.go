@@ -137,7 +137,11 @@ func readRecord(name string) (r record, isOwn bool) {
 	defer file.Close()
 
 	info, err := file.Stat()
-	if err != nil || !info.Mode().IsRegular() || json.NewDecoder(io.LimitReader(file, maxRecord)).Decode(&r) != nil {
+	if err != nil || !info.Mode().IsRegular() {
+		return record{}, false
+	}
+
+	if err := json.NewDecoder(io.LimitReader(file, maxRecord)).Decode(&r); err != nil {
 		return record{}, false
 	}
 	return r, isOfThisUser(info)
