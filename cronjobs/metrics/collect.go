@@ -131,7 +131,8 @@ func (s *scrape) certificates(c *status.Cluster) {
 }
 
 func (s *scrape) job(c *status.Cluster, j *status.Job) {
-	cluster, name := c.Name, string(j.Name)
+	cluster := c.Name
+	name := string(j.Name)
 	s.at(jobNext, j.Next, cluster, name)
 	s.put(jobRunning, bit(!j.Running.IsZero()), cluster, name)
 	s.at(jobExpected, j.Expected, cluster, name)

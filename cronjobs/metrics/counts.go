@@ -119,7 +119,8 @@ func (m *Metrics) counted(s *scrape, f *status.Fleet) {
 
 // runs exports the counters of a job. They start at zero, so that the first run is an increase.
 func (s *scrape) runs(of ofJob, c *runs) {
-	cluster, job := of.cluster, string(of.job)
+	cluster := of.cluster
+	job := string(of.job)
 	s.put(jobRuns, float64(c.passed), cluster, job, "success")
 	s.put(jobRuns, float64(c.failed), cluster, job, "failure")
 	s.put(jobMissed, float64(c.missed), cluster, job)

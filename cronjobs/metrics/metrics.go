@@ -57,7 +57,8 @@ func (m *Metrics) Use(hooks []config.Webhook) {
 	old := m.webhooks
 	m.webhooks = make(map[string]*notified)
 	for _, h := range hooks {
-		if m.webhooks[h.Name] = old[h.Name]; old[h.Name] == nil {
+		m.webhooks[h.Name] = old[h.Name]
+		if old[h.Name] == nil {
 			m.webhooks[h.Name] = &notified{} // starts at zero, so that the first event is an increase
 		}
 	}
