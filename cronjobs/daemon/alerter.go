@@ -92,13 +92,13 @@ func newAlerter(self witness, to sender) *alerter {
 // update sends the alerts that follow from the current state of the cluster and from the events that package cronjobs
 // reported.
 func (t *alerter) update(ctx context.Context, c *status.Cluster, now time.Time, record sharedAlerts, reported []notify.Event) {
-	t.see(c, now.UTC())
+	t.observe(c, now.UTC())
 	t.notices = t.view.notices(reported)
 
 	// Decide on the cached alerts first. The shared record is read only if something changes or a periodic read is due.
 	d := t.decide(true)
 	if len(d.events) > 0 || hasNews(d.next, t.alerts) || t.isReadDue() {
-		d = t.agree(ctx, record)
+		d = t.decideShared(ctx, record)
 	}
 	t.alerts = d.next
 
@@ -110,8 +110,8 @@ func (t *alerter) update(ctx context.Context, c *status.Cluster, now time.Time, 
 	})
 }
 
-// see stores the current state of the cluster and derives its problems.
-func (t *alerter) see(c *status.Cluster, now time.Time) {
+// observe stores the current state of the cluster and derives its problems.
+func (t *alerter) observe(c *status.Cluster, now time.Time) {
 	if t.view.Cluster == nil || t.view.Here != c.Here {
 		t.lastRead = time.Time{}
 	}
@@ -121,7 +121,7 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 
 	t.view.Cluster = c
 	t.view.now = now
-	t.self.see(c)
+	t.self.observe(c)
 	t.problems = t.view.problems(t.findOpen(t.alerts, topic{subject: notify.Member}) != nil)
 
 	since := make(map[problemKey]time.Time)
@@ -149,9 +149,9 @@ func hasSameNodes(a, b *status.Cluster) bool {
 	return slices.Equal(a.Daemons, b.Daemons) && slices.EqualFunc(a.Members, b.Members, isSame)
 }
 
-// agree reads the shared record, decides on its alerts and writes the result back. The caller sends the events only
+// decideShared reads the shared record, decides on its alerts and writes the result back. The caller sends the events only
 // afterwards.
-func (t *alerter) agree(ctx context.Context, record sharedAlerts) (d *decision) {
+func (t *alerter) decideShared(ctx context.Context, record sharedAlerts) (d *decision) {
 	t.lastRead = t.view.now
 
 	for range writeAttempts {
@@ -176,8 +176,8 @@ func (t *alerter) agree(ctx context.Context, record sharedAlerts) (d *decision) 
 func (t *alerter) isReadDue() bool {
 	period := readPeriod
 	isConcerned := slices.ContainsFunc(t.alerts, func(a alert) bool {
-		mayDecide := a.isOpen() && (t.view.Here || !a.topic().isOfActive())
-		return mayDecide && (t.self.owns(&a) || t.view.succeeds(&a))
+		mayDecide := a.isOpen() && (t.view.Here || !a.topic().isActiveOnly())
+		return mayDecide && (t.self.owns(&a) || t.view.inheritsAlert(&a))
 	})
 	if isConcerned || t.view.now.Sub(t.changed) < readPeriod {
 		period = dangerReadPeriod
@@ -187,7 +187,7 @@ func (t *alerter) isReadDue() bool {
 
 // isDue reports whether this daemon must send a problem, provided that no alert covers the problem yet.
 func (t *alerter) isDue(p problem) bool {
-	if p.isSymptom || !t.view.speaks() {
+	if p.isSymptom || !t.view.opensAlerts() {
 		return false
 	}
 

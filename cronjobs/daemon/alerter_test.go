@@ -135,7 +135,7 @@ func TestEachDangerIsOneAlertAndOneEnd(t *testing.T) {
 			s.pass(settleDelay + judgePeriod)
 			dangers := 0
 			for _, e := range s.events {
-				if !topicOf(e).isOfActive() {
+				if !topicOf(e).isActiveOnly() {
 					dangers++
 				}
 				if e.Hint == "" || !strings.Contains(e.Text, " (seen on ") && e.Subject != notify.Capture {

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
-	shown "github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/finding"
 	"github.com/etcdha/etcdha/snapshot"
@@ -31,9 +31,9 @@ type Checked struct {
 	Checks snapshot.Checks `json:"checks"`
 	Next   []NextRun       `json:"next,omitempty"`
 
-	id     string // the etcd cluster ID, or "" if unknown
-	dbSize int64  // the size of the cluster's largest database in bytes, or 0 if unknown
-	room   int64  // bytes that the jobs of a cluster need in the spool directory
+	id         string // the etcd cluster ID, or "" if unknown
+	dbSize     int64  // the size of the cluster's largest database in bytes, or 0 if unknown
+	spoolBytes int64  // bytes that the jobs of a cluster need in the spool directory
 }
 
 // Check checks all clusters and stores, a few at a time, and then this host. The results are in the order of the
@@ -44,32 +44,32 @@ func (s *Service) Check(ctx context.Context) ([]Checked, error) {
 		return s.checkFile(), nil
 	}
 
-	things := make([]Checked, len(f.Clusters)+len(f.Stores))
-	var looks errgroup.Group
-	looks.SetLimit(f.Concurrency)
+	results := make([]Checked, len(f.Clusters)+len(f.Stores))
+	var group errgroup.Group
+	group.SetLimit(f.Concurrency)
 	fleet := s.fleet()
 
 	for i, cluster := range f.Clusters {
-		looks.Go(func() error {
-			things[i] = s.look("cluster", cluster.Name, func(t *Checked) { s.checkCluster(ctx, cluster, t) })
-			things[i].Next = nextRuns(cluster, fleet.Clusters[i], s.Jobs.Now())
+		group.Go(func() error {
+			results[i] = s.runCheck("cluster", cluster.Name, func(t *Checked) { s.checkCluster(ctx, cluster, t) })
+			results[i].Next = nextRuns(cluster, fleet.Clusters[i], s.Jobs.Now())
 			return nil
 		})
 	}
 	for i, store := range f.Stores {
-		looks.Go(func() error {
-			things[len(f.Clusters)+i] = s.look("store", store.Name, func(t *Checked) { s.checkStore(ctx, store, t) })
+		group.Go(func() error {
+			results[len(f.Clusters)+i] = s.runCheck("store", store.Name, func(t *Checked) { s.checkStore(ctx, store, t) })
 			return nil
 		})
 	}
-	err := looks.Wait()
+	err := group.Wait()
 
-	sameClusters(things)
-	return append(things, s.checkedHost(ctx, things)), errors.Join(err, ctx.Err())
+	warnOfDuplicateClusters(results)
+	return append(results, s.checkHost(ctx, results)), errors.Join(err, ctx.Err())
 }
 
 // checkFile runs the checks that need only the configuration file. Errors in the file were already reported when it was read.
-func (s *Service) checkFile() (things []Checked) {
+func (s *Service) checkFile() (results []Checked) {
 	fleet := s.fleet()
 	for i, cluster := range s.first.Clusters {
 		t := Checked{Kind: "cluster", Name: cluster.Name, Next: nextRuns(cluster, fleet.Clusters[i], s.Jobs.Now())}
@@ -77,16 +77,16 @@ func (s *Service) checkFile() (things []Checked) {
 		if e := cluster.Encryption; len(e.VerifyKeyFiles) > 0 && e.SignKeyFile == "" {
 			t.add("keys", "", jobs.ErrUnsigned)
 		}
-		t.capture(cluster)
-		t.doubts(s.first, cluster)
-		t.skips(cluster)
-		things = append(things, t)
+		t.checkCapture(cluster)
+		t.warnOfMissingSettings(s.first, cluster)
+		t.checkAuditSkips(cluster)
+		results = append(results, t)
 	}
-	return things
+	return results
 }
 
-// look calls check for one cluster or store, and returns the results. A panic becomes a failed check.
-func (s *Service) look(kind, name string, check func(*Checked)) Checked {
+// runCheck calls check for one cluster or store, and returns the results. A panic becomes a failed check.
+func (s *Service) runCheck(kind, name string, check func(*Checked)) Checked {
 	t := Checked{Kind: kind, Name: name}
 	err := func() (err error) {
 		defer fail.Recover(s.log, &err)
@@ -113,14 +113,14 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 	if err := w.CheckIdentities(); err != nil {
 		t.add("keys", "", err)
 	}
-	t.rehearsal(cluster.Rehearsal)
+	t.checkRehearsal(cluster.Rehearsal)
 	if cluster.Has(jobname.VerifyForeign) {
 		newest, err := w.NewestForeign(ctx)
 		t.add("foreign", "the newest snapshot is "+newest.Key, err)
 	}
 
 	if cluster.IsOffline() {
-		t.doubts(s.first, cluster)
+		t.warnOfMissingSettings(s.first, cluster)
 		return
 	}
 
@@ -133,14 +133,14 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster config.Cluster, t *Checked) {
 	err := w.AskEndpoints(ctx)
 	seen := w.ObserveMembers(ctx)
-	t.files(w) // needs the observed members, because the files are compared with the cluster
+	t.checkHostFiles(w) // needs the observed members, because the files are compared with the cluster
 
 	if errors.Is(err, fail.ErrUsage) { // every other request would fail with the same error
 		t.add("tls", "", fail.WithHint(err, "check tls.caFile, tls.certFile and tls.keyFile"))
 		return
 	}
 
-	stale := slices.IndexFunc(seen.Findings, func(f shown.Finding) bool { return f.Code == finding.EndpointStale })
+	stale := slices.IndexFunc(seen.Findings, func(f status.Finding) bool { return f.Code == finding.EndpointStale })
 	if stale >= 0 && cluster.OfHost { // only a warning, because this host can find the members without the stale endpoint
 		t.warn("endpoints", "%s (%s)", seen.Findings[stale].Text, strings.ReplaceAll(seen.Findings[stale].Remedy, "\n", "; "))
 	} else {
@@ -148,19 +148,19 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 	}
 
 	t.id = seen.ID
-	t.members(seen)
-	t.capture(cluster)
-	t.doubts(s.first, cluster)
-	t.skips(cluster)
-	t.roomFor(cluster)
-	t.zones(cluster.Zones, seen)
+	t.checkMemberHealth(seen)
+	t.checkCapture(cluster)
+	t.warnOfMissingSettings(s.first, cluster)
+	t.checkAuditSkips(cluster)
+	t.checkResources(cluster)
+	t.checkZones(cluster.Zones, seen)
 
 	t.add("lock", "this host can take part in the daemon election as instance "+s.Jobs.Instance, s.tryLock(ctx, cluster))
 	if cluster.Local != "" {
-		t.local(ctx, w, cluster.Local)
+		t.checkLocalMember(ctx, w, cluster.Local)
 	}
 
-	byName := func(a, b shown.Certificate) int { return cmp.Compare(a.Name, b.Name) }
+	byName := func(a, b status.Certificate) int { return cmp.Compare(a.Name, b.Name) }
 	for _, cert := range slices.SortedFunc(slices.Values(seen.Certificates), byName) {
 		var err error
 		if !cert.Expires.After(s.Jobs.Now()) {
@@ -170,9 +170,9 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 	}
 }
 
-// local checks the etcd member on this host. A member of another cluster causes only a warning, because the hosts of both
+// checkLocalMember checks the etcd member on this host. A member of another cluster causes only a warning, because the hosts of both
 // clusters may share one configuration.
-func (t *Checked) local(ctx context.Context, w *jobs.Worker, endpoint string) {
+func (t *Checked) checkLocalMember(ctx context.Context, w *jobs.Worker, endpoint string) {
 	local, err := w.Local(ctx)
 	switch {
 	case err != nil:
@@ -198,9 +198,9 @@ func (t *Checked) add(name, detail string, err error) {
 	t.Checks = append(t.Checks, check)
 }
 
-// members checks that all members are healthy. A member that is down is not a configuration error, but the check still fails
+// checkMemberHealth checks that all members are healthy. A member that is down is not a configuration error, but the check still fails
 // so that the operator learns of it now.
-func (t *Checked) members(seen shown.Observation) {
+func (t *Checked) checkMemberHealth(seen status.Observation) {
 	if seen.Err != "" {
 		err := errors.New(seen.Err)
 		if seen.Hint != "" {
@@ -250,25 +250,25 @@ func StoreCheck(f storage.Finding) snapshot.Check {
 }
 
 // Inspect calls [cronjobs.Daemon.Inspect] and adds the name of each cluster's active instance.
-func (s *Service) Inspect(ctx context.Context) shown.Fleet {
+func (s *Service) Inspect(ctx context.Context) status.Fleet {
 	fleet := s.daemon.Inspect(ctx)
 
 	ctx, cancel := context.WithTimeout(ctx, s.Election.Renew)
 	defer cancel()
 
-	var asking fail.Group
+	var requests fail.Group
 	for i, cluster := range s.first.Clusters {
 		if !fleet.Clusters[i].Quorum {
 			continue
 		}
-		asking.Go(func() {
+		requests.Go(func() {
 			r := s.checkingRegistry(cluster)
 			defer r.Close()
 			attendance, _ := r.Attending(ctx) // after an error, the active instance stays unknown
 			fleet.Clusters[i].Active = attendance.Active
 		})
 	}
-	asking.Wait()
+	requests.Wait()
 	return fleet
 }
 

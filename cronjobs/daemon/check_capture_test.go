@@ -23,7 +23,7 @@ func TestCheckOfCapture(t *testing.T) {
 		c.Keep.Moments = time.Hour
 		change(&c)
 		var checked Checked
-		checked.capture(c)
+		checked.checkCapture(c)
 		var got strings.Builder
 		for _, check := range checked.Checks {
 			got.WriteString(string(check.Verdict) + " " + check.Detail + "\n")
@@ -47,7 +47,7 @@ func TestMomentsInOneStoreAreEnough(t *testing.T) {
 		c.Stores[i].Keep.Last = 3
 
 		var checked Checked
-		checked.capture(c)
+		checked.checkCapture(c)
 		if warns := len(checked.Checks) > 1; warns != wantsWarning {
 			t.Errorf("with the moments in %d stores, the checks are %+v", 1-i, checked.Checks)
 		}

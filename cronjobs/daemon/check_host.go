@@ -18,7 +18,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
 	"github.com/etcdha/etcdha/cronjobs/server"
-	shown "github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/footprint"
@@ -28,8 +28,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// failure converts a list of errors to an error. It returns nil for an empty list, which a plain conversion would not do.
-func failure(all config.Errors) error {
+// errorOrNil converts a list of errors to an error. It returns nil for an empty list, which a plain conversion would not do.
+func errorOrNil(all config.Errors) error {
 	if len(all) == 0 {
 		return nil
 	}
@@ -43,7 +43,7 @@ func checkServer(f *config.File) config.Errors {
 	}
 
 	if path, ok := strings.CutPrefix(f.Server.Listen, listen.UnixScheme); ok {
-		if err := usable(filepath.Dir(path)); err != nil {
+		if err := checkWritableDir(filepath.Dir(path)); err != nil {
 			return config.Errors{{File: f.Path, Line: f.Server.Line, What: "server.listen: " + err.Error(),
 				Fix: "create the socket's directory, and make it writable for the daemon's user"}}
 		}
@@ -57,15 +57,15 @@ func checkSpool(f *config.File) config.Errors {
 	if f.SpoolDir == "" {
 		return nil
 	}
-	if err := usable(f.SpoolDir); err != nil {
+	if err := checkWritableDir(f.SpoolDir); err != nil {
 		return config.Errors{{File: f.Path, What: "spoolDir: " + err.Error(),
 			Fix: "create the directory, with access only for the daemon's user: mkdir -p -m 700 " + text.Quote(f.SpoolDir)}}
 	}
 	return nil
 }
 
-// usable returns an error unless the directory exists and is writable.
-func usable(dir string) error {
+// checkWritableDir returns an error unless the directory exists and is writable.
+func checkWritableDir(dir string) error {
 	info, err := os.Stat(dir)
 	switch {
 	case err != nil:
@@ -79,25 +79,25 @@ func usable(dir string) error {
 	return nil
 }
 
-// checkedHost checks the server settings and the spool directory of this host. The results in clusters say how much space the
+// checkHost checks the server settings and the spool directory of this host. The results in clusters say how much space the
 // jobs need.
-func (s *Service) checkedHost(ctx context.Context, clusters []Checked) Checked {
+func (s *Service) checkHost(ctx context.Context, clusters []Checked) Checked {
 	f := s.first
 	t := Checked{Kind: "host", Name: s.Jobs.Instance}
 	if f.Server.Listen != "" {
-		t.add("server", "the settings are valid; the daemon will listen on "+f.Server.Listen, failure(checkServer(f)))
+		t.add("server", "the settings are valid; the daemon will listen on "+f.Server.Listen, errorOrNil(checkServer(f)))
 	}
 
 	var largest int64
 	for _, c := range clusters {
-		largest = max(largest, c.room)
+		largest = max(largest, c.spoolBytes)
 	}
 
 	dir := f.SpoolDir
-	err := failure(checkSpool(f))
+	err := errorOrNil(checkSpool(f))
 	if dir == "" {
 		dir = os.TempDir()
-		err = usable(dir)
+		err = checkWritableDir(dir)
 	}
 	if err == nil {
 		err = diskspace.Check(diskspace.Temporary(ctx), dir, largest, "set spoolDir to a directory with more free space")
@@ -111,8 +111,8 @@ func (s *Service) checkedHost(ctx context.Context, clusters []Checked) Checked {
 	return t
 }
 
-// rehearsal checks that the etcd binary for rehearsals can be run. The built-in etcd needs no check.
-func (t *Checked) rehearsal(r config.Rehearsal) {
+// checkRehearsal checks that the etcd binary for rehearsals can be run. The built-in etcd needs no check.
+func (t *Checked) checkRehearsal(r config.Rehearsal) {
 	if r.Etcd == "" {
 		return
 	}
@@ -125,8 +125,8 @@ func (t *Checked) rehearsal(r config.Rehearsal) {
 	t.add("rehearsal", r.Etcd+" can be run", err)
 }
 
-// files checks that this instance can read the host files that are included in backups.
-func (t *Checked) files(w *jobs.Worker) {
+// checkHostFiles checks that this instance can read the host files that are included in backups.
+func (t *Checked) checkHostFiles(w *jobs.Worker) {
 	kept, err := w.KeptFiles()
 	if kept == nil && err == nil {
 		return
@@ -141,20 +141,20 @@ func (t *Checked) files(w *jobs.Worker) {
 	t.add("files", detail, err)
 }
 
-// roomFor calculates the spool space that the cluster's largest job needs. It also checks that a rehearsal has enough memory.
-func (t *Checked) roomFor(cluster config.Cluster) {
-	t.room = t.dbSize
+// checkResources calculates the spool space that the cluster's largest job needs. It also checks that a rehearsal has enough memory.
+func (t *Checked) checkResources(cluster config.Cluster) {
+	t.spoolBytes = t.dbSize
 	if t.dbSize == 0 || !cluster.Has(jobname.Rehearse) {
 		return
 	}
 
 	o := rehearsal.Options{Members: cluster.Rehearsal.Members}
-	t.room += o.Room(t.dbSize)
+	t.spoolBytes += o.Room(t.dbSize)
 	t.add("memory", "enough for a rehearsal", footprint.CheckRehearsal(t.dbSize, 0, o.Members, 0))
 }
 
-// zones warns if the zones setting names an unknown member. The check does not fail, because the member may be added later.
-func (t *Checked) zones(zones map[string]string, seen shown.Observation) {
+// checkZones warns if the zones setting names an unknown member. The check does not fail, because the member may be added later.
+func (t *Checked) checkZones(zones map[string]string, seen status.Observation) {
 	if len(zones) == 0 || seen.Err != "" {
 		return
 	}

@@ -41,9 +41,9 @@ func (t *alerter) decide(isShared bool) *decision {
 		switch {
 		case !a.isOpen():
 		case t.self.owns(a):
-			t.self.sign(a)
+			t.self.addWitness(a)
 			d.review(a)
-		case t.view.succeeds(a):
+		case t.view.inheritsAlert(a):
 			d.reviewInherited(a)
 		}
 	}
@@ -71,7 +71,7 @@ func (d *decision) review(a *alert) {
 	now := d.view.now
 	isKeeper := a.Keeper == d.self.Instance
 	if d.hasProblem(a.topic()) {
-		if !a.Doubted.IsZero() && (isKeeper || d.view.speaks()) {
+		if !a.Doubted.IsZero() && (isKeeper || d.view.opensAlerts()) {
 			a.Keeper = d.self.Instance
 			a.Doubted = time.Time{}
 			a.Confirmed = now
@@ -80,10 +80,10 @@ func (d *decision) review(a *alert) {
 		return
 	}
 
-	text, isKnown := d.view.ending(a)
+	text, isKnown := d.view.recoveryText(a)
 	switch {
 	case !isKnown:
-	case a.topic().isOfActive():
+	case a.topic().isActiveOnly():
 		d.end(a, text)
 	case now.Sub(d.view.Since) < 2*judgePeriod: // just after a start, the job records may not be loaded yet
 	case isKeeper:
@@ -96,7 +96,7 @@ func (d *decision) review(a *alert) {
 // reviewInherited doubts or ends an open alert of the cluster that this cluster has replaced. If the problem still exists, the
 // old alert stays open and ends together with the new alert.
 func (d *decision) reviewInherited(a *alert) {
-	text, isKnown := d.view.ending(a)
+	text, isKnown := d.view.recoveryText(a)
 	if !isKnown || d.hasProblem(a.topic()) {
 		return
 	}
@@ -149,11 +149,11 @@ func (d *decision) raise(p problem) {
 	case now.Sub(a.Event.Time).Abs() >= remindAfter:
 		a.Reasons = nil
 	case p.reason == status.ReasonTampered && !d.hasSentTampering: // do not trust the record: an attacker can write it too
-	case !about.isOfActive() && d.isOfOtherHost(a, p):
+	case !about.isActiveOnly() && d.isOfOtherHost(a, p):
 		a.Confirmed = time.Time{}
 	case !p.mayBeOver && slices.ContainsFunc(a.Reasons, d.isStaleDown): // Alertmanager would repeat that the member is down
 		a.Reasons = slices.DeleteFunc(slices.Clone(a.Reasons), d.isStaleDown)
-	case about.isOfActive() && !p.isNews, slices.Contains(a.Reasons, p.reason):
+	case about.isActiveOnly() && !p.isNews, slices.Contains(a.Reasons, p.reason):
 		return
 	}
 
@@ -175,11 +175,11 @@ func (d *decision) isStaleDown(reason string) bool {
 //
 // An alert about a job that failed on a store does not cover a later problem that puts the cluster in danger.
 func (d *decision) isCovered(p problem) bool {
-	hasCommonCause := p.reason == reasonEtcd || p.reason == reasonStore && topicOf(p.Event).isOfActive()
+	hasCommonCause := p.reason == reasonEtcd || p.reason == reasonStore && topicOf(p.Event).isActiveOnly()
 	return hasCommonCause && slices.ContainsFunc(d.next, func(a alert) bool {
-		isOfOtherTrouble := p.reason == reasonEtcd && len(a.Reasons) > 1 || d.isOfOtherHost(&a, p)
+		isOtherIncident := p.reason == reasonEtcd && len(a.Reasons) > 1 || d.isOfOtherHost(&a, p)
 		isOursAndOpen := a.isOpen() && d.self.owns(&a)
-		return isOursAndOpen && slices.Contains(a.Reasons, p.reason) && !isOfOtherTrouble
+		return isOursAndOpen && slices.Contains(a.Reasons, p.reason) && !isOtherIncident
 	})
 }
 
@@ -194,7 +194,7 @@ func (d *decision) send(a *alert, e notify.Event) {
 	e.Time = d.view.now
 	e.Cluster = d.view.Name
 	e.Instance = d.self.Instance
-	if !topicOf(e).isOfActive() { // Alertmanager matches a recovery to its failure by the instance name
+	if !topicOf(e).isActiveOnly() { // Alertmanager matches a recovery to its failure by the instance name
 		e.Instance = cmp.Or(a.Event.Instance, e.Instance)
 	}
 
@@ -217,7 +217,7 @@ func (d *decision) checkDelivery(a *alert) {
 		a.Delivered = true
 		a.Version++
 	case wasSent, age < deliveryWait, age > remindAfter:
-	case d.view.speaks() || !a.isOpen():
+	case d.view.opensAlerts() || !a.isOpen():
 		d.events = append(d.events, a.Event)
 	}
 }

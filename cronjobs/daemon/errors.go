@@ -9,23 +9,23 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 )
 
-// severalError prints several errors, one per line, after a title.
-type severalError struct {
+// multiError prints several errors, one per line, after a title.
+type multiError struct {
 	title  string
 	errors error // its message has one line per error
 }
 
-func (e *severalError) Error() string {
+func (e *multiError) Error() string {
 	return e.title + ":\n  " + strings.ReplaceAll(e.errors.Error(), "\n", "\n  ")
 }
 
-func (e *severalError) Unwrap() error { return e.errors }
+func (e *multiError) Unwrap() error { return e.errors }
 
 // Titled adds a title line to an error that holds several configuration errors. It returns any other error unchanged.
 func Titled(err error) error {
 	all, ok := errors.AsType[config.Errors](err)
-	if _, hasTitle := errors.AsType[*severalError](err); hasTitle || !ok || len(all) < 2 {
+	if _, hasTitle := errors.AsType[*multiError](err); hasTitle || !ok || len(all) < 2 {
 		return err
 	}
-	return &severalError{all[0].File + " has " + english.Plural(len(all), "error", ""), err}
+	return &multiError{all[0].File + " has " + english.Plural(len(all), "error", ""), err}
 }

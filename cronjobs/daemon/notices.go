@@ -38,12 +38,12 @@ func (v view) notices(reported []notify.Event) (all []alert) {
 		return all
 	}
 	s := &v.Stores[i]
-	own := s.Latest(status.Failed)
+	latest := s.Latest(status.Failed)
 	other := s.Namesakes[0]
-	if own == nil { // this cluster has no backup in the store yet
+	if latest == nil { // this cluster has no backup in the store yet
 		return all
 	}
-	return append(all, newNotice(own.Lineage+" "+other.Lineage, notify.Event{
+	return append(all, newNotice(latest.Lineage+" "+other.Lineage, notify.Event{
 		Kind: notify.Notice, Subject: notify.Backups, Time: v.now, Cluster: v.Name, Instance: v.instance, Hint: other.Hint(),
 		Text: fmt.Sprintf("%s: %s (seen on %s)", v.Name, s.NamesakeText(other), v.instance),
 	}))

@@ -27,7 +27,7 @@ func (s *Service) Once(ctx context.Context, done func(Outcome)) error {
 	job := s.Single.Job
 	clusters := s.first.Clusters
 
-	flush := s.telling(ctx)
+	flush := s.startNotifier(ctx)
 	defer flush()
 
 	var printing sync.Mutex
@@ -52,17 +52,17 @@ func (s *Service) Once(ctx context.Context, done func(Outcome)) error {
 	_ = runs.Wait() // the goroutines collect their errors in a slice
 
 	if len(failed) > 1 {
-		return &severalError{fmt.Sprintf("%d of %d runs failed", len(failed), len(clusters)), errors.Join(failed...)}
+		return &multiError{fmt.Sprintf("%d of %d runs failed", len(failed), len(clusters)), errors.Join(failed...)}
 	}
 	return errors.Join(failed...)
 }
 
-// telling starts sending events to the webhooks in the background. The returned function waits up to [LastWords] for the
+// startNotifier starts sending events to the webhooks in the background. The returned function waits up to [LastWords] for the
 // remaining events to be sent.
-func (s *Service) telling(ctx context.Context) (end func()) {
+func (s *Service) startNotifier(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var all sync.WaitGroup
-	all.Go(func() { s.contained(func() { s.notify.Run(ctx, LastWords) }) })
+	all.Go(func() { s.logPanic(func() { s.notify.Run(ctx, LastWords) }) })
 	return func() {
 		cancel()
 		all.Wait()

@@ -16,7 +16,7 @@ func (s *Service) deliver(e notify.Event) bool { return s.notify.Deliver(e, Last
 //
 // It sends nothing if the configuration itself is invalid. It skips each webhook whose own secrets are missing.
 func ReportNotRun(o Options, cause error) {
-	limited := &files{now: o.Jobs.Now}
+	limited := &fileReader{now: o.Jobs.Now}
 	f, err := config.Read(o.Config, config.Options{ReadConfig: limited.read, ReadFile: limited.read, Run: o.Single}.OrPlaceholders())
 	if err != nil {
 		return

@@ -52,8 +52,8 @@ type topic struct {
 
 func topicOf(e notify.Event) topic { return topic{e.Subject, e.Job} }
 
-// isOfActive reports whether only the active instance knows the current state of the topic.
-func (t topic) isOfActive() bool { return t.subject == "" || t.subject == notify.Capture }
+// isActiveOnly reports whether only the active instance knows the current state of the topic.
+func (t topic) isActiveOnly() bool { return t.subject == "" || t.subject == notify.Capture }
 
 // problem is a condition that can open an alert.
 type problem struct {
@@ -144,9 +144,9 @@ func (v view) seesStores() bool {
 	return !slices.ContainsFunc(v.Stores, func(s status.Store) bool { return !s.InSight(v.now) })
 }
 
-// speaks reports whether this instance opens alerts. A passive instance that can see the members and the backups leaves the
+// opensAlerts reports whether this instance opens alerts. A passive instance that can see the members and the backups leaves the
 // alerts to the active instance, which reaches the same verdict.
-func (v view) speaks() bool {
+func (v view) opensAlerts() bool {
 	isPassive := v.Active != "" && !v.Here
 	if isPassive && v.Departure() != nil { // this host has left the cluster, so its credentials may have been revoked
 		return false
@@ -324,23 +324,23 @@ func (v view) captureProblem(c status.Coverage) problem {
 	return p
 }
 
-// ending returns the recovery message for an alert whose problem this instance does not see. isKnown is false if this instance
+// recoveryText returns the recovery message for an alert whose problem this instance does not see. isKnown is false if this instance
 // lacks the information to tell that the problem is over.
-func (v view) ending(a *alert) (text string, isKnown bool) {
+func (v view) recoveryText(a *alert) (text string, isKnown bool) {
 	seesMembers := v.Err == "" && v.InSight(v.now)
 	switch a.Event.Subject {
 	case "": // the alert of a job
 		name := jobname.Name(a.Event.Job)
-		isSound := name == jobname.Health && seesMembers && v.isSoundSince(a.Since)
-		isOver := isSound || v.hasRunSince(name, a.Since) && !v.mayBeExcused(name)
-		return v.Name + ": " + v.jobEnding(a), v.Here && isOver
+		isHealthy := name == jobname.Health && seesMembers && v.isHealthySince(a.Since)
+		isOver := isHealthy || v.hasRunSince(name, a.Since) && !v.mayBeExcused(name)
+		return v.Name + ": " + v.jobRecoveryText(a), v.Here && isOver
 	case notify.Capture:
 		isUnknown := slices.ContainsFunc(v.Coverages(v.now), func(c status.Coverage) bool { return c.Complete.IsZero() })
-		return v.Name + ": " + v.captureEnding(), v.Here && !isUnknown
+		return v.Name + ": " + v.captureRecoveryText(), v.Here && !isUnknown
 	case notify.Election:
 		return fmt.Sprintf("%s: %s runs the jobs", v.Name, v.Active), v.Active != ""
 	case notify.Member:
-		return v.Name + ": the outage is over, and etcd has a leader" + a.was(), seesMembers && !v.isLeaderless()
+		return v.Name + ": the outage is over, and etcd has a leader" + a.problemSuffix(), seesMembers && !v.isLeaderless()
 	case notify.Data:
 		hasData := v.Revision > 0 && v.Lost == nil
 		wasRead := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.InSight(v.now) })
@@ -350,7 +350,7 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool {
 		return s.Read.IsZero() || s.Tampering.Err != "" && slices.Contains(a.Reasons, status.ReasonTampered)
 	})
-	return v.Name + " is no longer in danger" + a.was(), seesMembers && !isUnread && !v.isDown()
+	return v.Name + " is no longer in danger" + a.problemSuffix(), seesMembers && !isUnread && !v.isDown()
 }
 
 // mayBeExcused reports whether the health job may have passed only because it ignores findings during planned work.
@@ -360,8 +360,8 @@ func (v view) mayBeExcused(name jobname.Name) bool {
 	})
 }
 
-// isSoundSince reports whether the members were observed after the given time and found healthy.
-func (v view) isSoundSince(since time.Time) bool {
+// isHealthySince reports whether the members were observed after the given time and found healthy.
+func (v view) isHealthySince(since time.Time) bool {
 	return v.Observed.After(since) && !slices.ContainsFunc(v.Findings, func(f status.Finding) bool { return !v.Notice(f) })
 }
 

@@ -26,7 +26,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/page"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/cronjobs/server"
-	shown "github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/exposed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -98,7 +98,7 @@ func New(o Options) (*Service, error) {
 
 	now := o.Jobs.Now
 	log := o.Jobs.Log
-	s := &Service{Options: o, log: log, watch: &configWatch{path: o.Config, run: o.Single, files: files{now: now}}}
+	s := &Service{Options: o, log: log, watch: &configWatch{path: o.Config, run: o.Single, files: fileReader{now: now}}}
 	s.started = now()
 	s.wake = make(chan struct{}, 1)
 	s.metrics = metrics.New(s.fleet)
@@ -107,7 +107,7 @@ func New(o Options) (*Service, error) {
 
 	c := cronjobs.Options{
 		Instance: o.Jobs.Instance, Version: o.Jobs.Version,
-		Load: s.watch.read, Use: s.use, Try: s.try, Open: s.open, Grace: o.Grace,
+		Load: s.watch.read, Use: s.use, Try: s.checkKeys, Open: s.open, Grace: o.Grace,
 		Now: now, Log: log, Ran: s.metrics.Ran, Tell: s.report, Passed: s.notify.Ping,
 	}
 	if o.Single != nil {
@@ -133,7 +133,7 @@ func New(o Options) (*Service, error) {
 func (s *Service) File() *config.File { return s.first }
 
 // fleet returns the state of all clusters. It must not be called before New has created the daemon.
-func (s *Service) fleet() shown.Fleet { return s.daemon.Fleet() }
+func (s *Service) fleet() status.Fleet { return s.daemon.Fleet() }
 
 // use applies a configuration to everything except the daemon itself.
 func (s *Service) use(f *config.File) {
@@ -151,11 +151,11 @@ func (s *Service) use(f *config.File) {
 	}
 
 	// A server section that has only moved to another line of the file is unchanged.
-	served := s.first.Server
-	asked := f.Server
-	served.Line = 0
-	asked.Line = 0
-	if served != asked {
+	running := s.first.Server
+	configured := f.Server
+	running.Line = 0
+	configured.Line = 0
+	if running != configured {
 		s.log.Warn("restart the daemon to apply the changes in the server section", "file", f.Path)
 	}
 }
@@ -171,8 +171,8 @@ func WarnOfSchedules(log *slog.Logger, f *config.File) {
 	}
 }
 
-// try checks that the keys and the certificates of a cluster can be read.
-func (s *Service) try(f *config.File, c config.Cluster) error {
+// checkKeys checks that the keys and the certificates of a cluster can be read.
+func (s *Service) checkKeys(f *config.File, c config.Cluster) error {
 	w, err := s.worker(f, c)
 	if err != nil {
 		return err
@@ -216,50 +216,50 @@ func (s *Service) elect(c config.Cluster, of cronjobs.Candidate) cronjobs.Electo
 
 // Run runs the daemon until ctx ends. Each signal on the channel reloads the configuration. The server and the webhooks remain
 // active until the last job has ended.
-func (s *Service) Run(ctx context.Context, asked <-chan os.Signal) error {
-	if err := failure(checkServer(s.first)); err != nil {
+func (s *Service) Run(ctx context.Context, reload <-chan os.Signal) error {
+	if err := errorOrNil(checkServer(s.first)); err != nil {
 		return Titled(err)
 	}
 
 	WarnOfSchedules(s.log, s.first)
-	if slices.ContainsFunc(s.first.Clusters, func(c config.Cluster) bool { return !isHeard(s.first, c) }) {
-		s.log.Warn(errUnheard.Error(), "hint", fail.Hint(errUnheard))
+	if slices.ContainsFunc(s.first.Clusters, func(c config.Cluster) bool { return !hasAlerting(s.first, c) }) {
+		s.log.Warn(errNoAlerting.Error(), "hint", fail.Hint(errNoAlerting))
 	}
 
 	// The server and the webhooks have their own context, because they outlive the jobs.
-	showing, hide := context.WithCancel(context.WithoutCancel(ctx))
-	defer hide()
+	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopServing()
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 
-	var beside errgroup.Group
+	var background errgroup.Group
 	if o := s.server(); o.Config.Listen != "" {
 		l, err := server.Listen(o)
 		if err != nil {
 			return err
 		}
-		beside.Go(func() (err error) {
+		background.Go(func() (err error) {
 			defer stop() // if the server fails, the daemon exits so that its supervisor restarts it
 			defer fail.Recover(s.log, &err)
-			return server.Serve(showing, l, o)
+			return server.Serve(serving, l, o)
 		})
 	}
-	beside.Go(func() error {
-		s.contained(func() { s.notify.Run(showing, LastWords) })
+	background.Go(func() error {
+		s.logPanic(func() { s.notify.Run(serving, LastWords) })
 		return nil
 	})
 
-	go s.contained(s.sweep)
+	go s.logPanic(s.sweep)
 	go s.runAlerters(working)
-	go s.contained(func() { s.follow(working, asked) }) // Run does not wait for this goroutine, because a file may hang
+	go s.logPanic(func() { s.watchConfig(working, reload) }) // Run does not wait for this goroutine, because a file may hang
 
 	err := s.daemon.Run(working)
-	hide()
-	return errors.Join(err, beside.Wait())
+	stopServing()
+	return errors.Join(err, background.Wait())
 }
 
-// contained calls f and logs any panic, so that the rest of the service keeps running.
-func (s *Service) contained(f func()) {
+// logPanic calls f and logs any panic, so that the rest of the service keeps running.
+func (s *Service) logPanic(f func()) {
 	var err error
 	defer fail.Recover(s.log, &err)
 	f()
@@ -286,19 +286,19 @@ func (s *Service) healthy() error {
 	return nil
 }
 
-// follow reloads the configuration whenever it changes or a signal arrives.
-func (s *Service) follow(ctx context.Context, asked <-chan os.Signal) {
-	look := time.NewTicker(configPeriod)
-	defer look.Stop()
+// watchConfig reloads the configuration whenever it changes or a signal arrives.
+func (s *Service) watchConfig(ctx context.Context, reload <-chan os.Signal) {
+	ticker := time.NewTicker(configPeriod)
+	defer ticker.Stop()
 
 	for ctx.Err() == nil { // select alone may pick another ready channel after ctx has ended
 		select {
 		case <-ctx.Done():
 			return
-		case <-asked:
+		case <-reload:
 			s.log.Info("reading the configuration again: SIGHUP")
 			s.watch.files.forget()
-		case <-look.C:
+		case <-ticker.C:
 			if !s.watch.changed() {
 				continue
 			}

@@ -72,11 +72,11 @@ clusters:
 	}
 	defer w.Close()
 	look := func() status.Store { return w.Observe(t.Context()).Stores[0] }
-	asked := make(chan os.Signal)
-	go s.follow(t.Context(), asked)
+	reload := make(chan os.Signal)
+	go s.watchConfig(t.Context(), reload)
 	hangUp := func() {
-		asked <- syscall.SIGHUP
-		asked <- syscall.SIGHUP // taken when the first one has been handled
+		reload <- syscall.SIGHUP
+		reload <- syscall.SIGHUP // taken when the first one has been handled
 	}
 
 	if got := look(); !strings.Contains(got.Err, "certificate") {

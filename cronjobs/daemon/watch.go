@@ -21,19 +21,19 @@ import (
 type configWatch struct {
 	path  string
 	run   *config.Run // nil for a daemon
-	files files
+	files fileReader
 
 	mu   sync.Mutex
 	sums map[string]contentSum // the hash of each file at the time it was read
 
-	written config.File      // the configuration before [endpoints.Fit]
-	fitted  []config.Cluster // the clusters after [endpoints.Fit]
+	parsed config.File      // the configuration before [endpoints.Fit]
+	fitted []config.Cluster // the clusters after [endpoints.Fit]
 }
 
 type contentSum [sha256.Size]byte
 
-// content reads a file, and remembers its hash. Files that can be read only once, such as pipes, are not watched.
-func (w *configWatch) content(name string) ([]byte, error) {
+// readAndHash reads a file, and remembers its hash. Files that can be read only once, such as pipes, are not watched.
+func (w *configWatch) readAndHash(name string) ([]byte, error) {
 	data, err := w.files.read(name)
 	if err == nil { // after an error, Stat could hang as well
 		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
@@ -59,14 +59,14 @@ func (w *configWatch) read() (*config.File, error) {
 	defer w.mu.Unlock()
 
 	w.sums = make(map[string]contentSum) // changes from now on lead to a reload
-	w.written = config.File{}
+	w.parsed = config.File{}
 	w.fitted = nil
-	f, err := config.Read(w.path, config.Options{LookupEnv: os.LookupEnv, ReadConfig: w.content, ReadFile: w.content, Run: w.run})
+	f, err := config.Read(w.path, config.Options{LookupEnv: os.LookupEnv, ReadConfig: w.readAndHash, ReadFile: w.readAndHash, Run: w.run})
 	if err != nil {
 		return nil, err
 	}
 
-	w.written = *f
+	w.parsed = *f
 	w.fitted = w.fit()
 	f.Clusters = slices.Clone(w.fitted)
 
@@ -82,37 +82,37 @@ func (w *configWatch) read() (*config.File, error) {
 	// Start all reads first, so that the timeouts of hung files overlap.
 	for _, name := range names {
 		if name != "" {
-			w.files.reading(name)
+			w.files.startRead(name)
 		}
 	}
-	w.know(names)
+	w.hashFiles(names)
 
 	for i := range f.Clusters {
-		f.Clusters[i].Files = w.sumOf(f.Clusters[i].Encryption)
+		f.Clusters[i].Files = w.hashKeyFiles(f.Clusters[i].Encryption)
 	}
 	return f, nil
 }
 
 // fit returns a copy of the configured clusters, adapted to the current state of this host.
 func (w *configWatch) fit() []config.Cluster {
-	f := w.written
+	f := w.parsed
 	f.Clusters = slices.Clone(f.Clusters)
 	endpoints.Fit(&f, w.path == endpoints.ServiceConfig)
 	return f.Clusters
 }
 
-// know remembers the hash of each named file that was not read yet. It ignores errors, because the worker reports them.
-func (w *configWatch) know(names []string) {
+// hashFiles remembers the hash of each named file that was not read yet. It ignores errors, because the worker reports them.
+func (w *configWatch) hashFiles(names []string) {
 	for _, name := range names {
 		if _, known := w.sums[name]; name != "" && !known {
-			_, _ = w.content(name)
+			_, _ = w.readAndHash(name)
 		}
 	}
 }
 
-// sumOf returns a combined hash of all key files. A worker reads the keys only when it is opened, so a change must be
+// hashKeyFiles returns a combined hash of all key files. A worker reads the keys only when it is opened, so a change must be
 // detected.
-func (w *configWatch) sumOf(e config.Encryption) string {
+func (w *configWatch) hashKeyFiles(e config.Encryption) string {
 	all := sha256.New()
 	for _, name := range e.KeyFiles() {
 		sum := w.sums[name]

@@ -20,8 +20,8 @@ func TestFileThatHangs(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	w := &configWatch{path: pipe, files: files{now: time.Now}, sums: map[string]contentSum{pipe: {1}}}
-	w.files.reading(pipe).began = time.Now().Add(-fileWait)
+	w := &configWatch{path: pipe, files: fileReader{now: time.Now}, sums: map[string]contentSum{pipe: {1}}}
+	w.files.startRead(pipe).started = time.Now().Add(-fileWait)
 	for range 3 {
 		if _, err := w.files.read(pipe); !errors.Is(err, errHangs) || fail.Hint(err) == "" {
 			t.Errorf("error: %v", err)
@@ -30,7 +30,7 @@ func TestFileThatHangs(t *testing.T) {
 			t.Error("the hanging file counts as changed")
 		}
 	}
-	going := w.files.reading(pipe)
+	pending := w.files.startRead(pipe)
 	write, err := os.OpenFile(pipe, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -39,7 +39,7 @@ func TestFileThatHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	write.Close()
-	if data, err := going.Wait(t.Context(), 0, nil); string(data) != "hunter2" || err != nil {
+	if data, err := pending.Wait(t.Context(), 0, nil); string(data) != "hunter2" || err != nil {
 		t.Errorf("in the end: %q, %v", data, err)
 	}
 }
@@ -51,8 +51,8 @@ func TestFileIsMountedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	clock := time.Now()
-	w := &configWatch{path: name, files: files{now: func() time.Time { return clock }}, sums: map[string]contentSum{name: {1}}}
-	w.files.reading(name)
+	w := &configWatch{path: name, files: fileReader{now: func() time.Time { return clock }}, sums: map[string]contentSum{name: {1}}}
+	w.files.startRead(name)
 	var server *os.File // keeps silent
 	wait.Until(t, "the read has begun, so that there can be a writer", func(context.Context) (err error) {
 		server, err = os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK, 0)
@@ -81,10 +81,13 @@ func TestFileIsMountedAgain(t *testing.T) {
 // Whoever has repaired a mount does not have to wait.
 func TestReloadReadsAFileThatHangs(t *testing.T) {
 	clock := time.Now()
-	f := files{now: func() time.Time { return clock }, going: map[string]*reading{"config.yaml": {began: clock, lasts: time.Hour}}}
-	before := f.reading("config.yaml")
+	f := fileReader{
+		now:     func() time.Time { return clock },
+		pending: map[string]*pendingRead{"config.yaml": {started: clock, retryAfter: time.Hour}},
+	}
+	before := f.startRead("config.yaml")
 	f.forget()
-	if f.reading("config.yaml") == before {
+	if f.startRead("config.yaml") == before {
 		t.Error("the old read is used")
 	}
 }
@@ -105,7 +108,7 @@ stores:
 defaults:
   endpoints_are: none
 `)
-	w := &configWatch{path: filepath.Join(dir, "config.yaml"), files: files{now: time.Now}}
+	w := &configWatch{path: filepath.Join(dir, "config.yaml"), files: fileReader{now: time.Now}}
 	if _, err := w.read(); err == nil {
 		t.Fatal("an invalid file was accepted")
 	}

@@ -32,7 +32,7 @@ func (s *Service) report(e notify.Event) {
 		s.reported.Store(e, nil)
 	}
 
-	s.judgeSoon()
+	s.updateAlertsSoon()
 }
 
 // recordRecovery ends the recorded alert of a job that has succeeded in a single run. The daemon then sends no second
@@ -55,7 +55,7 @@ func (s *Service) recordRecovery(e notify.Event) {
 	}
 }
 
-func (s *Service) judgeSoon() {
+func (s *Service) updateAlertsSoon() {
 	select {
 	case s.wake <- struct{}{}:
 	default: // an update is already pending
@@ -68,7 +68,7 @@ func (s *Service) runAlerters(ctx context.Context) {
 	defer tick.Stop()
 
 	for ctx.Err() == nil {
-		s.contained(func() { s.updateAlerts(ctx) })
+		s.logPanic(func() { s.updateAlerts(ctx) })
 		select {
 		case <-ctx.Done():
 		case <-tick.C:
@@ -119,15 +119,15 @@ func (s *Service) alertRecord(cluster string) *alertRecord {
 func (s *Service) alerter(c config.Cluster) *alerter {
 	t, ok := s.alerters.Load(c.Name)
 	if !ok {
-		self := witness{Instance: s.Jobs.Instance, Machine: machine(), Endpoints: digest(fmt.Sprint(c.Endpoints))}
+		self := witness{Instance: s.Jobs.Instance, Machine: machineHash(), Endpoints: digest(fmt.Sprint(c.Endpoints))}
 		t, _ = s.alerters.LoadOrStore(c.Name, newAlerter(self, s.notify))
 	}
 	return t.(*alerter)
 }
 
-// machine returns a hash of the machine IDs that this process can read. The hash distinguishes a host from a clone with the
+// machineHash returns a hash of the machine IDs that this process can read. The hash distinguishes a host from a clone with the
 // same name.
-func machine() string {
+func machineHash() string {
 	system, _ := textfile.Read("/etc/machine-id")
 	hardware, _ := textfile.Read("/sys/class/dmi/id/product_uuid")
 	return digest("etcdha " + string(system) + string(hardware))
@@ -139,7 +139,7 @@ func digest(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byt
 func (s *Service) accepted(e notify.Event) {
 	if t, ok := s.alerters.Load(e.Cluster); ok {
 		t.(*alerter).outbox.accepted(e)
-		s.judgeSoon()
+		s.updateAlertsSoon()
 	}
 }
 
@@ -149,12 +149,12 @@ func (s *Service) stillTrue(e notify.Event) bool {
 	return ok && s.alertRecord(e.Cluster) != nil && t.(*alerter).outbox.isFiring(topicOf(e))
 }
 
-// errUnheard is the warning for a configuration in which failures appear only in the log.
-var errUnheard = fail.WithHint(errors.New("failures would not be reported to anyone"),
+// errNoAlerting is the warning for a configuration in which failures appear only in the log.
+var errNoAlerting = fail.WithHint(errors.New("failures would not be reported to anyone"),
 	"configure a webhook, a ping URL for a job, or a server address that Prometheus can scrape")
 
-// isHeard reports whether the configuration has a way to report a cluster's failures to a person.
-func isHeard(f *config.File, c config.Cluster) bool {
+// hasAlerting reports whether the configuration has a way to report a cluster's failures to a person.
+func hasAlerting(f *config.File, c config.Cluster) bool {
 	// Prometheus needs an address other than loopback, and the server requires a token or a client CA for such an address.
 	isScraped := f.Server.TokenFile != "" || f.Server.ClientCAFile != ""
 	return len(f.Webhooks) > 0 || isScraped || slices.ContainsFunc(c.Jobs, func(j config.Job) bool { return j.Ping != "" })

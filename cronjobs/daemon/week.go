@@ -6,7 +6,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
-	shown "github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
 // NextRun describes the upcoming runs of a job. Its times are in the time zone of the schedule, and include the jitter.
@@ -30,7 +30,7 @@ const MaxRunsADay = 2000
 
 // nextRuns returns the upcoming runs of a cluster's jobs, as the daemon has planned them. It omits a job whose schedule comes
 // from a variable with an unknown value.
-func nextRuns(c config.Cluster, planned shown.Cluster, now time.Time) []NextRun {
+func nextRuns(c config.Cluster, planned status.Cluster, now time.Time) []NextRun {
 	var all []NextRun
 	for i, job := range c.Jobs {
 		if next := planned.Jobs[i].Next; !next.IsZero() {

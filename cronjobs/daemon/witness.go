@@ -43,8 +43,8 @@ func lineageOf(c *status.Cluster) string {
 	return c.ID
 }
 
-// see records the current lineage of the cluster. It forgets lineages that have turned out to belong to other clusters.
-func (id *identity) see(c *status.Cluster) {
+// observe records the current lineage of the cluster. It forgets lineages that have turned out to belong to other clusters.
+func (id *identity) observe(c *status.Cluster) {
 	id.Lineage = lineageOf(c)
 	if id.Lineage != "" {
 		id.lineages[id.Lineage] = true
@@ -60,19 +60,19 @@ func (id *identity) see(c *status.Cluster) {
 // owns reports whether an alert is about the cluster of this daemon.
 func (id *identity) owns(a *alert) bool {
 	// A cloned host has the same instance name and, for a while, the same lineage as its original. Only the machine differs.
-	isTwin := func(w witness) bool { return w.Instance == id.Instance && w.Machine != id.Machine }
+	isClone := func(w witness) bool { return w.Instance == id.Instance && w.Machine != id.Machine }
 	isOurs := func(w witness) bool {
 		isSelf := w.Instance == id.Instance && w.Endpoints == id.Endpoints
 		return isSelf || id.lineages[w.Lineage]
 	}
-	return slices.ContainsFunc(a.Witnesses, isOurs) && !slices.ContainsFunc(a.Witnesses, isTwin)
+	return slices.ContainsFunc(a.Witnesses, isOurs) && !slices.ContainsFunc(a.Witnesses, isClone)
 }
 
-// succeeds reports whether this cluster has replaced the cluster that an alert is about. That happens after a recovery or on a
+// inheritsAlert reports whether this cluster has replaced the cluster that an alert is about. That happens after a recovery or on a
 // replaced node, where the daemon does not own the old alert.
 //
 // A restored copy looks the same at first, so the daemons of the original cluster get time to confirm the alert.
-func (v view) succeeds(a *alert) bool {
+func (v view) inheritsAlert(a *alert) bool {
 	latest := v.Latest(status.Failed)
 	if latest == nil || v.isDown() || !strings.HasPrefix(latest.Lineage, v.ID+"-") {
 		return false
@@ -95,9 +95,9 @@ func (a *alert) isAbout(lineage string) bool {
 	return slices.ContainsFunc(a.Witnesses, func(w witness) bool { return w.Lineage == lineage || w.Lineage == id })
 }
 
-// sign adds this daemon to the witnesses of an alert. The daemon's earlier entries stay, because other daemons may not have
+// addWitness adds this daemon to the witnesses of an alert. The daemon's earlier entries stay, because other daemons may not have
 // seen the new lineage yet.
-func (id *identity) sign(a *alert) {
+func (id *identity) addWitness(a *alert) {
 	if id.Lineage == "" || slices.Contains(a.Witnesses, id.witness) {
 		return
 	}

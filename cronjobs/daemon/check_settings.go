@@ -19,10 +19,10 @@ func (t *Checked) warn(name, format string, args ...any) {
 	t.Checks = append(t.Checks, snapshot.Check{Name: name, Verdict: snapshot.NotComparable, Detail: detail})
 }
 
-// doubts warns about settings that the user has probably forgotten.
-func (t *Checked) doubts(f *config.File, c config.Cluster) {
-	if !isHeard(f, c) {
-		t.warn("alerts", "%v: %s", errUnheard, fail.Hint(errUnheard))
+// warnOfMissingSettings warns about settings that the user has probably forgotten.
+func (t *Checked) warnOfMissingSettings(f *config.File, c config.Cluster) {
+	if !hasAlerting(f, c) {
+		t.warn("alerts", "%v: %s", errNoAlerting, fail.Hint(errNoAlerting))
 	}
 
 	encrypted := c.Encryption.Encrypts()
@@ -55,8 +55,8 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	}
 }
 
-// capture reports which stores receive the captured changes, and warns about inconsistent settings.
-func (t *Checked) capture(c config.Cluster) {
+// checkCapture reports which stores receive the captured changes, and warns about inconsistent settings.
+func (t *Checked) checkCapture(c config.Cluster) {
 	keepsMoments := func(store string) bool { return c.KeepIn(store).Moments > 0 }
 
 	if len(c.Capture) == 0 {
@@ -78,8 +78,8 @@ func (t *Checked) capture(c config.Cluster) {
 	}
 }
 
-// skips adds a failure for each unknown check ID in the audit's skip setting.
-func (t *Checked) skips(c config.Cluster) {
+// checkAuditSkips adds a failure for each unknown check ID in the audit's skip setting.
+func (t *Checked) checkAuditSkips(c config.Cluster) {
 	for id := range c.Audit.Skip {
 		if !slices.ContainsFunc(audit.Checks(), func(known audit.Check) bool { return known.ID == id }) {
 			t.add("audit", "", fail.WithHint(fmt.Errorf("skip: unknown check %q", id), "see all checks: etcdha audit explain"))
@@ -87,12 +87,12 @@ func (t *Checked) skips(c config.Cluster) {
 	}
 }
 
-// sameClusters warns if two configured clusters are the same etcd cluster. That happens when endpoints are copied by mistake,
+// warnOfDuplicateClusters warns if two configured clusters are the same etcd cluster. That happens when endpoints are copied by mistake,
 // and it leaves the intended cluster without backups.
-func sameClusters(things []Checked) {
+func warnOfDuplicateClusters(results []Checked) {
 	first := make(map[string]string)
-	for i := range things {
-		t := &things[i]
+	for i := range results {
+		t := &results[i]
 		if t.id == "" {
 			continue
 		}
