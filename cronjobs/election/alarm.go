@@ -51,22 +51,22 @@ func (p *precedence) confirm(at time.Time) {
 	p.seen = at
 }
 
-// alarmed follows the election while an etcd alarm blocks the lock and no instance holds it. It returns after this instance
+// waitDuringAlarm follows the election while an etcd alarm blocks the lock and no instance holds it. It returns after this instance
 // has served a term without the lock, or when the caller should try to take the lock again.
-func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term)) {
+func (e *Elector) waitDuringAlarm(ctx context.Context, lead func(context.Context, Term)) {
 	for {
 		began := e.o.Now()
-		e.calm = time.Time{}
+		e.unlockedTermsEnd = time.Time{}
 		entry := e.entry()
 		a, err := e.o.Registry.Attending(ctx)
 		if err != nil {
-			e.failed(ctx, err)
+			e.backOff(ctx, err)
 			return
 		}
 
 		if Acts(a, entry != nil, e.o.Due()) {
-			e.leave("")
-			e.unlocked(ctx, &precedence{now: e.o.Now, lease: e.o.LeaseDuration, entry: entry, seen: began}, lead)
+			e.deferTo("")
+			e.serveUnlocked(ctx, &precedence{now: e.o.Now, lease: e.o.LeaseDuration, entry: entry, seen: began}, lead)
 			return
 		}
 
@@ -75,7 +75,7 @@ func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term))
 			if a.actor() != "" && a.actor() != e.o.Self {
 				e.o.Taken(a.actor())
 			}
-			e.leave(a.leftTo())
+			e.deferTo(a.describeActor())
 		}
 
 		if err := timer.Sleep(ctx, e.o.RetryPeriod); err != nil {
@@ -87,21 +87,21 @@ func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term))
 	}
 }
 
-// leave records which other instance takes the backups during an alarm, and logs each change. An empty name clears the record.
-func (e *Elector) leave(who string) {
-	e.trouble.forget()
-	if who != "" && who != e.left {
+// deferTo records which other instance takes the backups during an alarm, and logs each change. An empty name clears the record.
+func (e *Elector) deferTo(who string) {
+	e.lockFailure.forget()
+	if who != "" && who != e.deferredTo {
 		e.o.Log.Warn("this daemon is not taking backups: an etcd alarm is blocking the election lock, "+
 			"and another daemon has priority during an alarm", "instance", who)
 	}
-	e.left = who
+	e.deferredTo = who
 }
 
-// unlocked runs a term without the lock. The term ends when the lock becomes available or another instance gets priority.
-func (e *Elector) unlocked(ctx context.Context, p *precedence, lead func(context.Context, Term)) {
+// serveUnlocked runs a term without the lock. The term ends when the lock becomes available or another instance gets priority.
+func (e *Elector) serveUnlocked(ctx context.Context, p *precedence, lead func(context.Context, Term)) {
 	var lock Lock
 	why := e.term(ctx, p, true, lead, func(ctx context.Context) (err error) {
-		lock, err = e.stayFirst(ctx, p)
+		lock, err = e.watchPrecedence(ctx, p)
 		return err
 	})
 
@@ -109,7 +109,7 @@ func (e *Elector) unlocked(ctx context.Context, p *precedence, lead func(context
 	case errors.Is(why, errLocked):
 		if p.entry != nil {
 			// No other instance was active, so the next term need not wait. Without an entry on the list, that would be uncertain.
-			e.calm = e.o.Now()
+			e.unlockedTermsEnd = e.o.Now()
 		}
 		e.serve(ctx, lock, lead)
 	case lock != nil: // the term ended before the lock was taken
@@ -119,9 +119,9 @@ func (e *Elector) unlocked(ctx context.Context, p *precedence, lead func(context
 	}
 }
 
-// stayFirst checks once per retry period that this instance may still act without the lock. It always returns an error that
+// watchPrecedence checks once per retry period that this instance may still act without the lock. It always returns an error that
 // says why the term ends. If it was able to take the lock, it also returns the lock.
-func (e *Elector) stayFirst(ctx context.Context, p *precedence) (Lock, error) {
+func (e *Elector) watchPrecedence(ctx context.Context, p *precedence) (Lock, error) {
 	for {
 		if err := timer.Sleep(ctx, e.o.RetryPeriod); err != nil {
 			return nil, err

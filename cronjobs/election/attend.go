@@ -11,8 +11,8 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// attended is this instance's entry on the attendance list.
-type attended struct {
+// listEntry is this instance's entry on the attendance list.
+type listEntry struct {
 	mu    sync.Mutex
 	lock  Lock // nil while this instance is not on the list
 	since time.Time
@@ -23,17 +23,17 @@ type attended struct {
 // The entry must be at least one lease duration old. By then, any instance that acts without an entry has either read the list
 // again or stopped. The entry must also stay valid for some time, or a term would end immediately.
 func (e *Elector) entry() Lock {
-	a := &e.attended
+	a := &e.listEntry
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	if a.lock == nil || a.lock.Held(e.spare()+e.o.RetryPeriod) != nil || e.o.Now().Sub(a.since) < e.o.LeaseDuration {
+	if a.lock == nil || a.lock.Held(e.stopMargin()+e.o.RetryPeriod) != nil || e.o.Now().Sub(a.since) < e.o.LeaseDuration {
 		return nil
 	}
 	return a.lock
 }
 
-func (a *attended) set(lock Lock, since time.Time) {
+func (a *listEntry) set(lock Lock, since time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lock = lock
@@ -48,7 +48,7 @@ func (a *attended) set(lock Lock, since time.Time) {
 func (e *Elector) attend(ctx context.Context) {
 	var refused time.Time
 	for ctx.Err() == nil {
-		if e.standsAside(ctx) {
+		if e.shouldLeaveList(ctx) {
 			_ = timer.Sleep(ctx, e.o.RetryPeriod)
 			continue
 		}
@@ -56,14 +56,14 @@ func (e *Elector) attend(ctx context.Context) {
 		lock, err := e.o.Registry.Attend(ctx)
 		if _, taken := errors.AsType[*TakenError](err); !taken {
 			refused = time.Time{}
-			e.namesakes.over()
+			e.nameConflict.resolve()
 		} else if refused.IsZero() {
 			refused = e.o.Now()
 		}
 
 		// Allow two lease durations for an old entry to expire, because a new etcd leader restarts every lease.
 		if !refused.IsZero() && e.o.Now().Sub(refused) > 2*e.o.LeaseDuration {
-			e.namesakes.began(fail.WithHint(fmt.Errorf("another instance has the name %s", e.o.Self),
+			e.nameConflict.set(fail.WithHint(fmt.Errorf("another instance has the name %s", e.o.Self),
 				"give each instance its own name with --instance"))
 		}
 		if err != nil {
@@ -72,23 +72,23 @@ func (e *Elector) attend(ctx context.Context) {
 		}
 
 		// Stay on the list until the entry is lost, this instance should leave, or ctx ends.
-		e.attended.set(lock, e.o.Now())
-		for lock.Held(0) == nil && !e.standsAside(ctx) {
+		e.listEntry.set(lock, e.o.Now())
+		for lock.Held(0) == nil && !e.shouldLeaveList(ctx) {
 			if err := timer.Sleep(ctx, e.o.RetryPeriod); err != nil {
 				break
 			}
 		}
 
 		// Let the work in progress end before other instances see that the entry is gone.
-		e.attended.set(nil, time.Time{})
-		_ = timer.Sleep(ctx, e.spare())
+		e.listEntry.set(nil, time.Time{})
+		_ = timer.Sleep(ctx, e.stopMargin())
 		e.release(ctx, lock)
 	}
 }
 
-// standsAside reports whether this instance should leave the attendance list. An instance that cannot do its work leaves if it
+// shouldLeaveList reports whether this instance should leave the attendance list. An instance that cannot do its work leaves if it
 // is cut off or if other instances are listed. During an etcd alarm it stays, because the list cannot be changed then.
-func (e *Elector) standsAside(ctx context.Context) bool {
+func (e *Elector) shouldLeaveList(ctx context.Context) bool {
 	if e.o.Fit() {
 		return false
 	}
@@ -97,17 +97,17 @@ func (e *Elector) standsAside(ctx context.Context) bool {
 	if err != nil || a.Alarmed {
 		return false
 	}
-	return e.o.CutOff() || a.others(e.o.Self)
+	return e.o.CutOff() || a.hasOthers(e.o.Self)
 }
 
 // release releases a lock, even if ctx has ended. It gives up when the lease would expire anyway.
 func (e *Elector) release(ctx context.Context, lock Lock) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.spare())
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.stopMargin())
 	defer cancel()
-	if err := e.contained(func() error { return lock.Release(ctx) }); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+	if err := e.catchPanic(func() error { return lock.Release(ctx) }); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		e.o.Log.Debug("cannot release a lock", "why", err)
 	}
 }
 
-// spare returns the time between the end of a term and the end of its lease.
-func (e *Elector) spare() time.Duration { return e.o.LeaseDuration - e.o.RenewDeadline }
+// stopMargin returns the time between the end of a term and the end of its lease.
+func (e *Elector) stopMargin() time.Duration { return e.o.LeaseDuration - e.o.RenewDeadline }

@@ -14,22 +14,22 @@ import (
 
 // Elector takes part in the election of one cluster.
 type Elector struct {
-	o         Options
-	trouble   trouble // errors in taking the lock; joining the attendance list mostly fails for the same reasons
-	namesakes trouble // set while another instance has the same name
-	attended  attended
+	o            Options
+	lockFailure  lastingError // errors in taking the lock; joining the attendance list mostly fails for the same reasons
+	nameConflict lastingError // set while another instance has the same name
+	listEntry    listEntry
 
 	mu     sync.Mutex
 	active string
 
 	// The remaining fields are used only by the goroutine of Run.
-	holder string
-	seen   time.Time // when another instance was last seen to hold the lock
-	left   string    // the other instance that takes the backups during the current alarm
+	holder     string
+	seen       time.Time // when another instance was last seen to hold the lock
+	deferredTo string    // the other instance that takes the backups during the current alarm
 
-	// calm is the time by which every instance that acted without the lock must have noticed the lock and stopped. It is zero if
+	// unlockedTermsEnd is the time by which every instance that acted without the lock must have noticed the lock and stopped. It is zero if
 	// unknown, as at the start and during an alarm. During a term, only the term's watch function uses this field.
-	calm time.Time
+	unlockedTermsEnd time.Time
 }
 
 // New returns an elector. The durations in the options must pass [Check].
@@ -62,19 +62,19 @@ func New(o Options) *Elector {
 
 	o.Log = o.Log.With("cluster", o.Cluster)
 	return &Elector{o: o,
-		trouble: trouble{log: o.Log, now: o.Now, level: slog.LevelWarn,
-			what: "cannot take part in electing the active daemon", end: "rejoined the election"},
-		namesakes: trouble{log: o.Log, now: o.Now, level: slog.LevelError, what: "another instance has the same name",
-			end: "the instance name conflict is resolved"}}
+		lockFailure: lastingError{log: o.Log, now: o.Now, level: slog.LevelWarn,
+			startMessage: "cannot take part in electing the active daemon", endMessage: "rejoined the election"},
+		nameConflict: lastingError{log: o.Log, now: o.Now, level: slog.LevelError, startMessage: "another instance has the same name",
+			endMessage: "the instance name conflict is resolved"}}
 }
 
 // Trouble returns the error that keeps this instance out of the election, and the time when the failure began. The error is
 // nil if the instance takes part. It may carry a hint (see internal/fail).
 func (e *Elector) Trouble() (since time.Time, err error) {
-	if since, err = e.namesakes.get(); err != nil {
+	if since, err = e.nameConflict.get(); err != nil {
 		return since, err
 	}
-	return e.trouble.get()
+	return e.lockFailure.get()
 }
 
 // Term is a period in which an instance is active.
@@ -105,7 +105,7 @@ func (e *Elector) Run(ctx context.Context, lead func(context.Context, Term)) {
 	var attendance sync.WaitGroup
 	attendance.Go(func() {
 		for {
-			err := e.contained(func() error {
+			err := e.catchPanic(func() error {
 				e.attend(attending)
 				return nil
 			})
@@ -119,60 +119,60 @@ func (e *Elector) Run(ctx context.Context, lead func(context.Context, Term)) {
 	defer leave()
 
 	for ctx.Err() == nil {
-		err := e.contained(func() error {
-			e.letPreferred(ctx)
+		err := e.catchPanic(func() error {
+			e.waitForPreferred(ctx)
 			lock, err := e.o.Registry.Lead(ctx)
-			e.campaigned(ctx, lock, err, lead)
+			e.handleLockResult(ctx, lock, err, lead)
 			return nil
 		})
 		if err != nil {
-			e.failed(ctx, err)
+			e.backOff(ctx, err)
 		}
 	}
 }
 
-// contained calls f and returns a panic as an error, so that the election continues.
-func (e *Elector) contained(f func() error) (err error) {
+// catchPanic calls f and returns a panic as an error, so that the election continues.
+func (e *Elector) catchPanic(f func() error) (err error) {
 	defer fail.Recover(e.o.Log, &err)
 	return f()
 }
 
-// campaigned handles the result of an attempt to take the lock. It returns when it is time for another
+// handleLockResult handles the result of an attempt to take the lock. It returns when it is time for another
 // attempt.
-func (e *Elector) campaigned(ctx context.Context, lock Lock, err error, lead func(context.Context, Term)) {
+func (e *Elector) handleLockResult(ctx context.Context, lock Lock, err error, lead func(context.Context, Term)) {
 	taken, isTaken := errors.AsType[*TakenError](err)
 	switch {
 	case ctx.Err() != nil && lock != nil:
 		e.release(ctx, lock)
 	case ctx.Err() != nil:
 	case err == nil:
-		e.trouble.over()
-		e.leave("")
+		e.lockFailure.resolve()
+		e.deferTo("")
 		e.serve(ctx, lock, lead)
 	case isTaken:
-		e.trouble.over()
-		e.leave("")
+		e.lockFailure.resolve()
+		e.deferTo("")
 		// The new holder waits for the instances that acted without the lock, so this instance starts the same timer.
-		e.locked()
+		e.noteLockTaken()
 		e.holder = taken.Who
 		e.seen = e.o.Now()
 		e.setActive(taken.Who)
 		e.o.Taken(taken.Who)
 		if err := e.o.Registry.Freed(ctx); err != nil {
-			e.failed(ctx, err)
+			e.backOff(ctx, err)
 		}
 	case errors.Is(err, ErrAlarmed):
 		e.o.Alarmed()
-		e.alarmed(ctx, lead)
+		e.waitDuringAlarm(ctx, lead)
 	default:
-		e.failed(ctx, err)
+		e.backOff(ctx, err)
 	}
 }
 
-// failed records an error of the election and waits for one retry period. It does nothing if ctx has ended.
-func (e *Elector) failed(ctx context.Context, err error) {
+// backOff records an error of the election and waits for one retry period. It does nothing if ctx has ended.
+func (e *Elector) backOff(ctx context.Context, err error) {
 	if ctx.Err() == nil {
-		e.trouble.began(err)
+		e.lockFailure.set(err)
 		if e.o.Now().Sub(e.seen) >= e.o.LeaseDuration {
 			e.setActive("") // the lease of the last known holder may have expired
 		}
@@ -180,13 +180,13 @@ func (e *Elector) failed(ctx context.Context, err error) {
 	}
 }
 
-// letPreferred waits half a retry period if the cluster prefers another instance, so that the preferred instance gets the lock
+// waitForPreferred waits half a retry period if the cluster prefers another instance, so that the preferred instance gets the lock
 // first. A whole retry period would delay the takeover too long if the preferred instance is dead.
 //
 // The last holder of the lock is never preferred. It is dead or has released the lock, but may still be on the list.
 //
 // An instance that cannot do its work waits until all other instances have had their turn.
-func (e *Elector) letPreferred(ctx context.Context) {
+func (e *Elector) waitForPreferred(ctx context.Context) {
 	a, err := e.attendance(ctx)
 	names := a.names(e.o.Self, e.holder)
 	switch {
@@ -203,7 +203,7 @@ func (e *Elector) letPreferred(ctx context.Context) {
 func (e *Elector) attendance(ctx context.Context) (Attendance, error) {
 	a, err := e.o.Registry.Attending(ctx)
 	if err == nil && a.Alarmed {
-		e.calm = time.Time{}
+		e.unlockedTermsEnd = time.Time{}
 	}
 	return a, err
 }

@@ -49,7 +49,7 @@ func Acts(a Attendance, attends bool, due int) bool {
 		return attends && a.first() == a.Self.Name
 	}
 
-	if !a.beside(*a.Self) {
+	if !a.hasVoter(*a.Self) {
 		return true
 	}
 	before := 0
@@ -64,7 +64,7 @@ func Acts(a Attendance, attends bool, due int) bool {
 // first returns the name of the listed instance that has priority during an alarm. The list must not be empty.
 func (a Attendance) first() string {
 	return slices.MinFunc(a.Instances, func(x, y Instance) int {
-		return cmp.Or(cmp.Compare(a.place(x), a.place(y)), cmp.Compare(x.Name, y.Name))
+		return cmp.Or(cmp.Compare(a.rank(x), a.rank(y)), cmp.Compare(x.Name, y.Name))
 	}).Name
 }
 
@@ -76,8 +76,8 @@ func (a Attendance) actor() string {
 	return ""
 }
 
-// leftTo describes the instance that acts instead of this one, for the log.
-func (a Attendance) leftTo() string {
+// describeActor describes the instance that acts instead of this one, for the log.
+func (a Attendance) describeActor() string {
 	switch {
 	case len(a.Instances) > 0:
 		return a.actor()
@@ -87,19 +87,19 @@ func (a Attendance) leftTo() string {
 	return "the daemon on the same host as the voter with the lowest member id"
 }
 
-// beside reports whether the member on an instance's host is a voter.
-func (a Attendance) beside(i Instance) bool { return slices.Contains(a.Voters, i.Member) }
+// hasVoter reports whether the member on an instance's host is a voter.
+func (a Attendance) hasVoter(i Instance) bool { return slices.Contains(a.Voters, i.Member) }
 
-// place returns the sort key of an instance: the ID of the voter on its host. Instances without a voter sort last.
-func (a Attendance) place(i Instance) uint64 {
-	if a.beside(i) {
+// rank returns the sort key of an instance: the ID of the voter on its host. Instances without a voter sort last.
+func (a Attendance) rank(i Instance) uint64 {
+	if a.hasVoter(i) {
 		return i.Member
 	}
 	return math.MaxUint64
 }
 
-// others reports whether the list has an instance other than self. It ignores instances that exist for one run only.
-func (a Attendance) others(self string) bool { return len(a.names(self, "")) > 1 }
+// hasOthers reports whether the list has an instance other than self. It ignores instances that exist for one run only.
+func (a Attendance) hasOthers(self string) bool { return len(a.names(self, "")) > 1 }
 
 // names returns self followed by the names of the other listed instances. It omits the name given as the second argument, and
 // the instances that exist for one run only.

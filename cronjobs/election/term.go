@@ -12,58 +12,58 @@ import (
 
 // Reasons for the end of a term.
 var (
-	errReturned = errors.New("its work is done")
-	errGaveWay  = errors.New("another instance is preferred")
-	errUnfit    = errors.New("this daemon cannot take backups, so it lets another daemon become active")
-	errLocked   = errors.New("the election lock is available again, so the daemons are holding a normal election")
-	errNotFirst = errors.New("an etcd alarm is blocking the election, and the fallback rules no longer select this instance")
+	errReturned   = errors.New("its work is done")
+	errHandover   = errors.New("another instance is preferred")
+	errCannotWork = errors.New("this daemon cannot take backups, so it lets another daemon become active")
+	errLocked     = errors.New("the election lock is available again, so the daemons are holding a normal election")
+	errNotFirst   = errors.New("an etcd alarm is blocking the election, and the fallback rules no longer select this instance")
 )
 
 // serve runs a term under the lock, and then releases the lock. After a handover it waits, so that another instance gets the
 // lock first.
 func (e *Elector) serve(ctx context.Context, lock Lock, lead func(context.Context, Term)) {
-	why := e.settle(ctx)
+	why := e.waitForUnlockedTerms(ctx)
 	if why == nil {
-		why = e.term(ctx, lock, false, lead, e.giveWay)
+		why = e.term(ctx, lock, false, lead, e.waitForHandover)
 	}
 	e.release(ctx, lock)
 
 	switch {
-	case errors.Is(why, errGaveWay), errors.Is(why, errUnfit):
+	case errors.Is(why, errHandover), errors.Is(why, errCannotWork):
 		_ = timer.Sleep(ctx, 2*e.o.RetryPeriod)
 	case errors.Is(why, errReturned):
 		_ = timer.Sleep(ctx, e.o.RetryPeriod)
 	}
 }
 
-// settle waits until no other instance can still be active without the lock. Such an instance checks the lock in each retry
+// waitForUnlockedTerms waits until no other instance can still be active without the lock. Such an instance checks the lock in each retry
 // period, and stops after a lease duration if the checks fail.
 //
 // The wait is always necessary. The history in etcd has revisions but no times, so it cannot show whether an alarm has just
 // ended.
-func (e *Elector) settle(ctx context.Context) error {
-	e.locked()
-	return timer.Sleep(ctx, e.calm.Sub(e.o.Now()))
+func (e *Elector) waitForUnlockedTerms(ctx context.Context) error {
+	e.noteLockTaken()
+	return timer.Sleep(ctx, e.unlockedTermsEnd.Sub(e.o.Now()))
 }
 
-// locked records that the lock is taken. From now on, no instance starts to act without a lock.
-func (e *Elector) locked() {
-	if e.calm.IsZero() {
-		e.calm = e.o.Now().Add(e.o.LeaseDuration)
+// noteLockTaken records that the lock is taken. From now on, no instance starts to act without a lock.
+func (e *Elector) noteLockTaken() {
+	if e.unlockedTermsEnd.IsZero() {
+		e.unlockedTermsEnd = e.o.Now().Add(e.o.LeaseDuration)
 	}
 }
 
-// holds is the right of an instance to be active: either a [Lock] or a [precedence].
-type holds interface {
+// termLease is the right of an instance to be active: either a [Lock] or a [precedence].
+type termLease interface {
 	Held(d time.Duration) error
 }
 
 // term runs one term by calling lead, and returns the reason why the term ended. It cancels the context of lead when the lease
 // was not renewed within the renew deadline, or when watch returns.
 func (e *Elector) term(
-	ctx context.Context, by holds, unlocked bool, lead func(context.Context, Term), watch func(context.Context) error,
+	ctx context.Context, lease termLease, unlocked bool, lead func(context.Context, Term), watch func(context.Context) error,
 ) error {
-	if err := by.Held(e.spare()); err != nil { // for example after the host was suspended
+	if err := lease.Held(e.stopMargin()); err != nil { // for example after the host was suspended
 		return err
 	}
 
@@ -74,8 +74,8 @@ func (e *Elector) term(
 
 	ctx, end := context.WithCancelCause(ctx)
 	var guards sync.WaitGroup
-	guards.Go(func() { end(e.contained(func() error { return e.guard(ctx, by) })) })
-	guards.Go(func() { end(e.contained(func() error { return watch(ctx) })) })
+	guards.Go(func() { end(e.catchPanic(func() error { return e.watchLease(ctx, lease) })) })
+	guards.Go(func() { end(e.catchPanic(func() error { return watch(ctx) })) })
 	guards.Go(func() { // logs the end at once, since lead may take longer to return
 		<-ctx.Done()
 		e.o.Log.Info("this instance is no longer active", "why", context.Cause(ctx))
@@ -85,9 +85,9 @@ func (e *Elector) term(
 		if ctx.Err() != nil { // the lock may still be valid until lead has returned
 			return fmt.Errorf("this instance is no longer active: %w", context.Cause(ctx))
 		}
-		return by.Held(e.spare())
+		return lease.Held(e.stopMargin())
 	}
-	err := e.contained(func() error {
+	err := e.catchPanic(func() error {
 		lead(ctx, Term{Unlocked: unlocked, MayAct: mayAct})
 		return nil
 	})
@@ -100,15 +100,15 @@ func (e *Elector) term(
 	return context.Cause(ctx)
 }
 
-// guard watches the lease of a term, and returns an error just before the renew deadline passes. It never sleeps longer than
+// watchLease watches the lease of a term, and returns an error just before the renew deadline passes. It never sleeps longer than
 // the lease is known to be valid.
-func (e *Elector) guard(ctx context.Context, by holds) error {
+func (e *Elector) watchLease(ctx context.Context, lease termLease) error {
 	for {
-		err := by.Held(e.spare() + e.o.RetryPeriod)
+		err := lease.Held(e.stopMargin() + e.o.RetryPeriod)
 		step := e.o.RetryPeriod
 		if err != nil {
 			step /= 10 // the deadline is near, so check more often
-			err = by.Held(e.spare() + step)
+			err = lease.Held(e.stopMargin() + step)
 		}
 		if err != nil {
 			return err
@@ -120,15 +120,15 @@ func (e *Elector) guard(ctx context.Context, by holds) error {
 	}
 }
 
-// giveWay blocks until this instance should hand over. That is the case if the cluster prefers another listed instance, or if
+// waitForHandover blocks until this instance should hand over. That is the case if the cluster prefers another listed instance, or if
 // this instance cannot do its work and others are listed.
 //
 // The preferred instance must be seen twice, a lease duration apart, so that a short-lived instance causes no handover.
-// giveWay also waits until the handover interrupts no work and no alarm blocks the lock.
-func (e *Elector) giveWay(ctx context.Context) error {
+// waitForHandover also waits until the handover interrupts no work and no alarm blocks the lock.
+func (e *Elector) waitForHandover(ctx context.Context) error {
 	before := e.o.Self
 	for {
-		if err := e.sleepWhileFit(ctx, e.o.LeaseDuration); err != nil {
+		if err := e.sleepWhileAbleToWork(ctx, e.o.LeaseDuration); err != nil {
 			return err
 		}
 
@@ -136,21 +136,21 @@ func (e *Elector) giveWay(ctx context.Context) error {
 		if err != nil || a.Alarmed || !e.o.Idle() {
 			continue
 		}
-		if !e.o.Fit() && a.others(e.o.Self) {
-			return errUnfit
+		if !e.o.Fit() && a.hasOthers(e.o.Self) {
+			return errCannotWork
 		}
 
 		preferred := Prefer(e.o.Cluster, a.names(e.o.Self, ""))
 		if preferred != e.o.Self && preferred == before {
-			return errGaveWay
+			return errHandover
 		}
 		before = preferred
 	}
 }
 
-// sleepWhileFit sleeps for the given duration. It checks once per retry period whether this instance can still do its work,
+// sleepWhileAbleToWork sleeps for the given duration. It checks once per retry period whether this instance can still do its work,
 // and returns early if not.
-func (e *Elector) sleepWhileFit(ctx context.Context, d time.Duration) error {
+func (e *Elector) sleepWhileAbleToWork(ctx context.Context, d time.Duration) error {
 	for ; d > 0; d -= e.o.RetryPeriod {
 		if err := timer.Sleep(ctx, min(d, e.o.RetryPeriod)); err != nil || !e.o.Fit() {
 			return err
