@@ -45,8 +45,8 @@ func (f *Finder) UseFallback(fromBackup FromBackup) {
 	}
 }
 
-// askFallback returns the responding members from the data directory or the newest backup, and logs the result.
-func (f *Finder) askFallback(ctx context.Context, etcd etcdclient.Config) record {
+// fromFallback returns the responding members from the data directory or the newest backup, and logs the result.
+func (f *Finder) fromFallback(ctx context.Context, etcd etcdclient.Config) record {
 	found, err := f.searchFallback(ctx, etcd)
 
 	switch {
@@ -83,7 +83,7 @@ func (f *Finder) searchFallback(ctx context.Context, etcd etcdclient.Config) (re
 		return found, nil
 	}
 
-	return record{}, errors.Join(storeErr, f.whySilent(ctx, etcd, all))
+	return record{}, errors.Join(storeErr, f.diagnoseAll(ctx, etcd, all))
 }
 
 // othersWithTLS keeps only the record's HTTPS URLs that are not already endpoints of the connection. With HTTPS, a server has
@@ -95,12 +95,12 @@ func othersWithTLS(r record, etcd etcdclient.Config) record {
 	return r
 }
 
-// whySilent connects to each URL and returns the joined errors.
-func (f *Finder) whySilent(ctx context.Context, etcd etcdclient.Config, urls []string) error {
+// diagnoseAll connects to each URL and returns the joined errors.
+func (f *Finder) diagnoseAll(ctx context.Context, etcd etcdclient.Config, urls []string) error {
 	failures := make([]error, len(urls))
-	var asking fail.Group
+	var requests fail.Group
 	for i, url := range urls {
-		asking.Go(func() {
+		requests.Go(func() {
 			request, cancel := context.WithTimeout(ctx, defaultTimeout)
 			defer cancel()
 
@@ -109,7 +109,7 @@ func (f *Finder) whySilent(ctx context.Context, etcd etcdclient.Config, urls []s
 			}
 		})
 	}
-	asking.Wait()
+	requests.Wait()
 	return errors.Join(failures...)
 }
 

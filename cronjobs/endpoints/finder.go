@@ -76,7 +76,7 @@ func (f *Finder) Others(ctx context.Context, etcd etcdclient.Config) (urls []str
 
 // sources returns the lists of other endpoints to try, the best list first. The lists omit the endpoints of the connection.
 func (f *Finder) sources(etcd etcdclient.Config) (all []record) {
-	for _, r := range []record{f.recall(etcd), {URLs: hostEndpoints(f.cluster)}} {
+	for _, r := range []record{f.knownMembers(etcd), {URLs: hostEndpoints(f.cluster)}} {
 		r.URLs = slices.DeleteFunc(slices.Clone(r.URLs), func(url string) bool { return slices.Contains(etcd.Endpoints, url) })
 		if len(r.URLs) > 0 {
 			all = append(all, r)
@@ -93,7 +93,7 @@ func (f *Finder) firstAnswering(ctx context.Context, etcd etcdclient.Config, sou
 	}
 
 	if f.fallback != nil {
-		return f.askFallback(ctx, etcd)
+		return f.fromFallback(ctx, etcd)
 	}
 	return record{}
 }

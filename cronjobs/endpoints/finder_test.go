@@ -54,7 +54,7 @@ func TestRecordCountsOnlyForItsClusterAndHost(t *testing.T) {
 	}
 	must(t, os.Remove(f.path()))
 	must(t, syscall.Mkfifo(f.path(), 0o600))
-	if got := f.recall(plain); got.URLs != nil {
+	if got := f.knownMembers(plain); got.URLs != nil {
 		t.Errorf("a pipe gives %v", got)
 	}
 }
@@ -74,7 +74,7 @@ func TestRecordOfAnotherUser(t *testing.T) {
 	} {
 		must(t, writeRecord(f.path(), record{1, []string{c.url}, "127.0.0.1"}))
 		must(t, os.Chown(f.path(), os.Geteuid()+1, -1))
-		if got := f.recall(c.etcd); (got.URLs != nil) != c.isUsed {
+		if got := f.knownMembers(c.etcd); (got.URLs != nil) != c.isUsed {
 			t.Errorf("%+v: recalled %v", c, got)
 		}
 	}

@@ -21,7 +21,7 @@ func Follow(file string, removed, current []string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	list, err := listOf(data, slices.Concat(removed, current))
+	list, err := findEndpointList(data, slices.Concat(removed, current))
 	if list == nil {
 		return false, err
 	}
@@ -38,16 +38,16 @@ func Follow(file string, removed, current []string) (bool, error) {
 	}
 
 	// Parse the edited text again to make sure that the edit has worked.
-	text := withList(string(data), list, wanted)
-	if written, _ := listOf([]byte(text), current); written == nil || !slices.Equal(valuesOf(written), wanted) {
+	text := replaceList(string(data), list, wanted)
+	if written, _ := findEndpointList([]byte(text), current); written == nil || !slices.Equal(valuesOf(written), wanted) {
 		return false, fmt.Errorf("%s, line %d: this form of a list cannot be edited", file, list.Line)
 	}
 	return true, host.WriteFile(file, text)
 }
 
-// listOf returns the first list of endpoints in a configuration that contains one of the given URLs, or nil. It ignores
+// findEndpointList returns the first list of endpoints in a configuration that contains one of the given URLs, or nil. It ignores
 // loopback URLs, because they can belong to any cluster.
-func listOf(data []byte, urls []string) (*yaml.Node, error) {
+func findEndpointList(data []byte, urls []string) (*yaml.Node, error) {
 	var file struct {
 		Clusters []struct{ Endpoints yaml.Node }
 	}
@@ -71,8 +71,8 @@ func valuesOf(list *yaml.Node) (values []string) {
 	return values
 }
 
-// withList returns the YAML text with the items of a list replaced by urls. It returns "" if it cannot locate the items.
-func withList(text string, list *yaml.Node, urls []string) string {
+// replaceList returns the YAML text with the items of a list replaced by urls. It returns "" if it cannot locate the items.
+func replaceList(text string, list *yaml.Node, urls []string) string {
 	lines := strings.SplitAfter(text, "\n")
 	first := list.Content[0]
 	last := list.Content[len(list.Content)-1]
@@ -88,14 +88,14 @@ func withList(text string, list *yaml.Node, urls []string) string {
 	before = strings.TrimRight(before, `"'`)
 	after = strings.TrimLeft(after, `"'`)
 
-	between := ", "
+	separator := ", "
 	if list.Style&yaml.FlowStyle == 0 {
-		between = "\n" + before
+		separator = "\n" + before
 		if strings.Contains(text, "\r\n") {
-			between = "\r" + between
+			separator = "\r" + separator
 		}
 	}
 
-	items := `"` + strings.Join(urls, `"`+between+`"`) + `"`
+	items := `"` + strings.Join(urls, `"`+separator+`"`) + `"`
 	return strings.Join(slices.Replace(lines, first.Line-1, last.Line, before+items+after), "")
 }

@@ -79,8 +79,8 @@ func (n node) fit(c *config.Cluster, isDeclared bool) {
 
 // uses reports whether programs on the host use the cluster that has the given endpoints.
 func (n node) uses(endpoints []string) bool {
-	own := slices.Concat(n.listening, n.advertised)
-	isSameMember := firstCommon(own, endpoints) != "" && firstCommon(own, n.client.Endpoints) != ""
+	local := slices.Concat(n.listening, n.advertised)
+	isSameMember := firstCommon(local, endpoints) != "" && firstCommon(local, n.client.Endpoints) != ""
 	return isSameMember || firstCommon(n.client.Endpoints, endpoints) != ""
 }
 
@@ -99,12 +99,12 @@ func hostEndpoints(c *config.Cluster) []string {
 		return nil
 	}
 
-	own, _ := host.OwnConnection()
+	local, _ := host.OwnConnection()
 	isOwnAddress := func(url string) bool { return host.IsLocal(url) && !etcdclient.OnLoopback(url) }
-	if allOnLoopback(c.Endpoints) && !slices.ContainsFunc(own.Endpoints, isOwnAddress) {
+	if allOnLoopback(c.Endpoints) && !slices.ContainsFunc(local.Endpoints, isOwnAddress) {
 		return nil // the disk may be a clone, whose endpoints lead to the original cluster
 	}
-	return own.Endpoints
+	return local.Endpoints
 }
 
 func firstCommon(a, b []string) string {

@@ -102,16 +102,16 @@ func sourceAddress(urls []string) (address string) {
 	return address
 }
 
-// recall returns the members that this process has seen, or else the saved members.
+// knownMembers returns the members that this process has seen, or else the saved members.
 //
 // A file that belongs to another user counts only if every server must show a certificate from the cluster's CA. Otherwise,
 // that user could redirect the connection to any server.
-func (f *Finder) recall(etcd etcdclient.Config) record {
+func (f *Finder) knownMembers(etcd etcdclient.Config) record {
 	if seen := f.lastSeen(); seen.ClusterID != 0 {
 		return seen
 	}
 
-	r, isOwn := readRecord(f.path())
+	r, ownedByUser := readRecord(f.path())
 	addresses, err := host.Addresses()
 	if err != nil { // the sandbox of the service forbids netlink
 		addresses = []string{sourceAddress(r.URLs)}
@@ -121,7 +121,7 @@ func (f *Finder) recall(etcd etcdclient.Config) record {
 	}
 
 	isVerified := etcd.CACert != "" && !etcd.InsecureSkipVerify && !slices.ContainsFunc(r.URLs, host.IsNotHTTPS)
-	if !isOwn && !isVerified {
+	if !ownedByUser && !isVerified {
 		return record{}
 	}
 	return r
@@ -129,7 +129,7 @@ func (f *Finder) recall(etcd etcdclient.Config) record {
 
 // readRecord reads a saved record, and reports whether the current user owns the file. The record is empty unless the file is
 // a regular file with valid content.
-func readRecord(name string) (r record, isOwn bool) {
+func readRecord(name string) (r record, ownedByUser bool) {
 	file, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return record{}, false
