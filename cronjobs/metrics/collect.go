@@ -11,16 +11,16 @@ import (
 func (s *scrape) cluster(c *status.Cluster) {
 	verdict := status.Judge(*c, s.now)
 	for level := range status.Danger + 1 {
-		s.put(clusterVerdict, bit(level == verdict.Level), c.Name, level.String())
+		s.put(clusterVerdict, boolValue(level == verdict.Level), c.Name, level.String())
 	}
 
-	s.put(clusterActive, bit(c.Here), c.Name)
+	s.put(clusterActive, boolValue(c.Here), c.Name)
 	if c.Active != "" {
 		s.put(clusterActiveIs, 1, c.Name, c.Active)
 	}
-	s.put(emergency, bit(c.Emergency != nil), c.Name)
+	s.put(emergency, boolValue(c.Emergency != nil), c.Name)
 	if c.Emergency != nil {
-		s.put(emergencySaved, bit(c.Emergency.Backup != ""), c.Name)
+		s.put(emergencySaved, boolValue(c.Emergency.Backup != ""), c.Name)
 	}
 
 	s.members(c)
@@ -31,7 +31,7 @@ func (s *scrape) cluster(c *status.Cluster) {
 
 	for _, d := range c.Disks() {
 		s.put(diskFree, float64(d.Free), c.Name, d.Store, d.Dir)
-		s.put(diskLow, bit(d.IsLow), c.Name, d.Store, d.Dir)
+		s.put(diskLow, boolValue(d.IsLow), c.Name, d.Store, d.Dir)
 	}
 
 	if c.KeyErr != "" {
@@ -62,25 +62,25 @@ func (s *scrape) members(c *status.Cluster) {
 	}
 
 	s.put(clusterUp, 1, c.Name)
-	s.put(clusterQuorum, bit(c.Quorum), c.Name)
+	s.put(clusterQuorum, boolValue(c.Quorum), c.Name)
 	s.put(clusterMargin, float64(c.Margin), c.Name)
-	s.put(dataLost, bit(c.Lost != nil), c.Name)
+	s.put(dataLost, boolValue(c.Lost != nil), c.Name)
 
 	// Several members may have the same finding, but each series must be exported only once.
-	shown := make(map[string]bool)
+	exported := make(map[string]bool)
 	for _, alarm := range c.Alarms {
-		if kind, member, _ := strings.Cut(alarm, " on "); !shown[alarm] {
-			shown[alarm] = true
+		if kind, member, _ := strings.Cut(alarm, " on "); !exported[alarm] {
+			exported[alarm] = true
 			s.put(clusterAlarm, 1, c.Name, kind, member)
 		}
 	}
 	for _, f := range c.Findings {
-		if key := f.Code + " " + f.Severity; !c.Notice(f) && !shown[key] {
-			shown[key] = true
+		if key := f.Code + " " + f.Severity; !c.Notice(f) && !exported[key] {
+			exported[key] = true
 			s.put(clusterFinding, 1, c.Name, f.Code, f.Severity)
 		}
-		if key := "planned " + f.Code + " " + f.Member; f.Planned && !shown[key] {
-			shown[key] = true
+		if key := "planned " + f.Code + " " + f.Member; f.Planned && !exported[key] {
+			exported[key] = true
 			s.put(clusterPlanned, 1, c.Name, f.Code, f.Member)
 		}
 	}
@@ -100,9 +100,9 @@ func (s *scrape) members(c *status.Cluster) {
 }
 
 func (s *scrape) member(cluster, name string, m *status.Member) {
-	s.put(memberHealthy, bit(m.Healthy), cluster, name)
-	s.put(memberLeader, bit(m.Leader), cluster, name)
-	s.put(memberLearner, bit(m.Learner), cluster, name)
+	s.put(memberHealthy, boolValue(m.Healthy), cluster, name)
+	s.put(memberLeader, boolValue(m.Leader), cluster, name)
+	s.put(memberLearner, boolValue(m.Learner), cluster, name)
 
 	if m.Healthy {
 		s.put(memberLag, float64(m.Lag), cluster, name)
@@ -134,18 +134,18 @@ func (s *scrape) job(c *status.Cluster, j *status.Job) {
 	cluster := c.Name
 	name := string(j.Name)
 	s.at(jobNext, j.Next, cluster, name)
-	s.put(jobRunning, bit(!j.Running.IsZero()), cluster, name)
+	s.put(jobRunning, boolValue(!j.Running.IsZero()), cluster, name)
 	s.at(jobExpected, j.Expected, cluster, name)
 	if !j.Name.Traits().Watch {
-		s.put(jobOverdue, bit(c.Overdue(j)), cluster, name)
+		s.put(jobOverdue, boolValue(c.Overdue(j)), cluster, name)
 	}
 
 	if r := j.Last; r != nil {
 		s.at(jobLastAt, r.Finished, cluster, name)
 		s.since(jobLastAge, r.Finished, cluster, name)
-		s.put(jobPassed, bit(r.Passed), cluster, name)
+		s.put(jobPassed, boolValue(r.Passed), cluster, name)
 		if c.Fails(j) {
-			s.at(jobFailedAt, r.Finished, cluster, name, kind(r))
+			s.at(jobFailedAt, r.Finished, cluster, name, failureKind(r))
 		}
 		s.put(jobDuration, r.Finished.Sub(r.Started).Seconds(), cluster, name)
 		if r.Audit != nil {

@@ -8,7 +8,7 @@ import (
 func (s *scrape) store(c *status.Cluster, st *status.Store) {
 	s.at(storeRead, st.Read, c.Name, st.Name)
 	if st.Err != "" || st.InSight(s.now) { // otherwise the last observation is too old
-		s.put(storeUp, bit(st.Err == ""), c.Name, st.Name)
+		s.put(storeUp, boolValue(st.Err == ""), c.Name, st.Name)
 	}
 	s.at(storeExpiry, st.Expires, c.Name, st.Name)
 	if t := st.Tampering; t.Searched || t.Backups > 0 {
@@ -17,14 +17,14 @@ func (s *scrape) store(c *status.Cluster, st *status.Store) {
 
 	known := !st.Read.IsZero()
 	if late := c.BackupOverdue(st, s.now); c.Job(jobname.Snapshot) != nil && (known || late) {
-		s.put(backupOverdue, bit(late), c.Name, st.Name)
+		s.put(backupOverdue, boolValue(late), c.Name, st.Name)
 	}
 	if !known {
 		return
 	}
 
 	s.newest(backupAt, backupAge, c, st, status.Listed)
-	s.put(suspicious, bit(st.Suspicious() != nil), c.Name, st.Name)
+	s.put(suspicious, boolValue(st.Suspicious() != nil), c.Name, st.Name)
 	s.newest(verifiedAt, verifiedAge, c, st, status.Verified)
 	s.newest(rehearsedAt, rehearsedAge, c, st, status.Rehearsed)
 
@@ -73,7 +73,7 @@ func (s *scrape) contents(c *status.Cluster, st *status.Store) {
 
 func (s *scrape) capture(cluster string, v *status.Coverage) {
 	if !v.At.IsZero() {
-		s.put(captureBehind, bit(v.Behind), cluster, v.Store)
+		s.put(captureBehind, boolValue(v.Behind), cluster, v.Store)
 	}
 	s.since(captureLoss, v.Restorable, cluster, v.Store)
 	s.at(captureComplete, v.Complete, cluster, v.Store)
@@ -81,6 +81,6 @@ func (s *scrape) capture(cluster string, v *status.Coverage) {
 	if !v.Log.Read.IsZero() {
 		s.at(captureSince, v.Log.Since, cluster, v.Store)
 		s.put(captureHoles, float64(len(v.Log.Holes)), cluster, v.Store)
-		s.put(captureDamaged, bit(v.Damage != ""), cluster, v.Store)
+		s.put(captureDamaged, boolValue(v.Damage != ""), cluster, v.Store)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// ofJob identifies one job of one cluster.
-type ofJob struct {
+// jobKey identifies one job of one cluster.
+type jobKey struct {
 	cluster string
 	job     jobname.Name
 }
@@ -21,14 +21,14 @@ type runs struct {
 	success                time.Time      // end of the last known successful run, on any instance
 }
 
-// notified counts the events for a webhook.
-type notified struct {
+// webhookCounts counts the events for a webhook.
+type webhookCounts struct {
 	sent, failed int
 }
 
-// kind returns the kind of failure of a run. It maps unknown kinds to the last entry of [status.Kinds], so that the label has
+// failureKind returns the kind of failure of a run. It maps unknown kinds to the last entry of [status.Kinds], so that the label has
 // a limited number of values.
-func kind(r *status.Record) string {
+func failureKind(r *status.Record) string {
 	if slices.Contains(status.Kinds, r.Kind) {
 		return r.Kind
 	}
@@ -40,20 +40,20 @@ func (m *Metrics) Ran(r status.Record) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	c := m.count(ofJob{r.Cluster, r.Job})
+	c := m.countersOf(jobKey{r.Cluster, r.Job})
 	c.missed += r.Missed
-	c.learn(&r)
+	c.noteSuccess(&r)
 
 	if r.Passed {
 		c.passed++
 		return
 	}
 	c.failed++
-	c.kinds[kind(&r)]++
+	c.kinds[failureKind(&r)]++
 }
 
-// count returns the counters of a job, and creates them if necessary. The caller must hold m.mu.
-func (m *Metrics) count(j ofJob) *runs {
+// countersOf returns the counters of a job, and creates them if necessary. The caller must hold m.mu.
+func (m *Metrics) countersOf(j jobKey) *runs {
 	c := m.runs[j]
 	if c == nil {
 		c = &runs{kinds: make(map[string]int)}
@@ -62,8 +62,8 @@ func (m *Metrics) count(j ofJob) *runs {
 	return c
 }
 
-// learn remembers the time of the job's last success, because the record of a later failure may not include that time.
-func (c *runs) learn(r *status.Record) {
+// noteSuccess remembers the time of the job's last success, because the record of a later failure may not include that time.
+func (c *runs) noteSuccess(r *status.Record) {
 	if r == nil {
 		return
 	}
@@ -93,23 +93,23 @@ func (m *Metrics) Notified(webhook string, err error) {
 	}
 }
 
-// counted exports the counters of the current jobs and webhooks. It drops the counters of removed jobs.
-func (m *Metrics) counted(s *scrape, f *status.Fleet) {
+// exportCounters exports the counters of the current jobs and webhooks. It drops the counters of removed jobs.
+func (m *Metrics) exportCounters(s *scrape, f *status.Fleet) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	there := make(map[ofJob]*runs, len(m.runs))
+	current := make(map[jobKey]*runs, len(m.runs))
 	for i := range f.Clusters {
 		for k := range f.Clusters[i].Jobs {
 			j := &f.Clusters[i].Jobs[k]
-			of := ofJob{f.Clusters[i].Name, j.Name}
-			c := m.count(of)
-			c.learn(j.Last)
-			there[of] = c
-			s.runs(of, c)
+			key := jobKey{f.Clusters[i].Name, j.Name}
+			c := m.countersOf(key)
+			c.noteSuccess(j.Last)
+			current[key] = c
+			s.runs(key, c)
 		}
 	}
-	m.runs = there
+	m.runs = current
 
 	for name, n := range m.webhooks {
 		s.put(notifications, float64(n.sent), name, "sent")
@@ -118,9 +118,9 @@ func (m *Metrics) counted(s *scrape, f *status.Fleet) {
 }
 
 // runs exports the counters of a job. They start at zero, so that the first run is an increase.
-func (s *scrape) runs(of ofJob, c *runs) {
-	cluster := of.cluster
-	job := string(of.job)
+func (s *scrape) runs(key jobKey, c *runs) {
+	cluster := key.cluster
+	job := string(key.job)
 	s.put(jobRuns, float64(c.passed), cluster, job, "success")
 	s.put(jobRuns, float64(c.failed), cluster, job, "failure")
 	s.put(jobMissed, float64(c.missed), cluster, job)

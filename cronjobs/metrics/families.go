@@ -185,7 +185,7 @@ func (s *scrape) since(f *family, t time.Time, labels ...string) {
 	}
 }
 
-func bit(b bool) float64 {
+func boolValue(b bool) float64 {
 	if b {
 		return 1
 	}

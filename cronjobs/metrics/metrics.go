@@ -28,8 +28,8 @@ type Metrics struct {
 	registry *prometheus.Registry
 
 	mu       sync.Mutex
-	runs     map[ofJob]*runs
-	webhooks map[string]*notified
+	runs     map[jobKey]*runs
+	webhooks map[string]*webhookCounts
 }
 
 // New returns metrics that call fleet for the current state at each scrape.
@@ -37,7 +37,7 @@ func New(fleet func() status.Fleet) *Metrics {
 	m := &Metrics{
 		Log:   slog.New(slog.DiscardHandler),
 		fleet: fleet, registry: prometheus.NewRegistry(),
-		runs: make(map[ofJob]*runs), webhooks: make(map[string]*notified),
+		runs: make(map[jobKey]*runs), webhooks: make(map[string]*webhookCounts),
 	}
 	m.registry.MustRegister(m, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
@@ -55,11 +55,11 @@ func (m *Metrics) Use(hooks []config.Webhook) {
 	defer m.mu.Unlock()
 
 	old := m.webhooks
-	m.webhooks = make(map[string]*notified)
+	m.webhooks = make(map[string]*webhookCounts)
 	for _, h := range hooks {
 		m.webhooks[h.Name] = old[h.Name]
 		if old[h.Name] == nil {
-			m.webhooks[h.Name] = &notified{} // starts at zero, so that the first event is an increase
+			m.webhooks[h.Name] = &webhookCounts{} // starts at zero, so that the first event is an increase
 		}
 	}
 }
@@ -73,23 +73,23 @@ func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements [prometheus.Collector].
 func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
-	m.contain(func() {
+	m.logPanic(func() {
 		f := m.fleet()
 		s := &scrape{ch: ch, now: f.Now}
 
 		s.put(buildInfo, 1, f.Version, runtime.Version())
-		s.put(configLoaded, bit(f.Config.Err == ""))
+		s.put(configLoaded, boolValue(f.Config.Err == ""))
 		s.at(configLoadedAt, f.Config.Loaded)
 
 		for i := range f.Clusters {
-			m.contain(func() { s.cluster(&f.Clusters[i]) })
+			m.logPanic(func() { s.cluster(&f.Clusters[i]) })
 		}
-		m.counted(s, &f)
+		m.exportCounters(s, &f)
 	})
 }
 
-// contain calls f and logs a panic. The registry collects in its own goroutine, where a panic would end the process.
-func (m *Metrics) contain(f func()) {
+// logPanic calls f and logs a panic. The registry collects in its own goroutine, where a panic would end the process.
+func (m *Metrics) logPanic(f func()) {
 	var err error
 	defer fail.Recover(m.Log, &err)
 	f()
