@@ -26,7 +26,7 @@ type precedence struct {
 	seen time.Time // when the list last selected this instance
 }
 
-// Held implements [holds]. It also checks the wall clock, since the monotonic clock stops while a host sleeps.
+// Held implements [termLease]. It also checks the wall clock, since the monotonic clock stops while a host sleeps.
 func (p *precedence) Held(d time.Duration) error {
 	if p.entry != nil {
 		if err := p.entry.Held(d); err != nil {
