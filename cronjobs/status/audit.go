@@ -1,13 +1,13 @@
 package status
 
-// Audit is the result of the job audit: whether the control plane of the cluster is highly available.
+// Audit is the result of the audit job, which checks whether the cluster's control plane is highly available.
 type Audit struct {
-	Summary string        `json:"summary"` // the control plane in one line
+	Summary string        `json:"summary"` // one-line description of the control plane
 	Results []AuditResult `json:"results"`
 	Losses  []AuditLoss   `json:"losses,omitempty"`
 }
 
-// AuditVerdicts has the verdicts of checks, the best first.
+// AuditVerdicts lists the possible verdicts of a check, from best to worst.
 var AuditVerdicts = []string{"ok", "skipped", "not-checked", "warn", "fail"}
 
 // AuditResult is the result of one check.
@@ -16,7 +16,7 @@ type AuditResult struct {
 	Title    string         `json:"title"`   // what is true if the check passes
 	Verdict  string         `json:"verdict"` // one of [AuditVerdicts]
 	Findings []AuditFinding `json:"findings,omitempty"`
-	Note     string         `json:"note,omitempty"` // what a check that was not made needs, or why it was skipped
+	Note     string         `json:"note,omitempty"` // why the check was skipped, or what it needs in order to run
 }
 
 // AuditFinding is a reason why a check did not pass.
@@ -26,21 +26,21 @@ type AuditFinding struct {
 	Remedy  string `json:"remedy"`
 }
 
-// AuditLoss is what the failure of a host or of a zone costs.
+// AuditLoss describes how the failure of one host or zone would affect the control plane.
 type AuditLoss struct {
 	Of    string      `json:"of"`
 	Costs []AuditCost `json:"costs"`
 }
 
-// AuditCost is what happens to a part of the control plane.
+// AuditCost describes how a failure would affect one part of the control plane.
 type AuditCost struct {
 	Part   string `json:"part"`
 	Effect string `json:"effect"`         // stays, pauses, stops, or unknown
 	Text   string `json:"text"`           // a few characters, such as "26s 2/3"
-	Note   string `json:"note,omitempty"` // why, if it is not obvious
+	Note   string `json:"note,omitempty"` // explains the effect if it is not obvious
 }
 
-// Count returns the number of checks with a verdict.
+// Count returns the number of checks that have the given verdict.
 func (a *Audit) Count(verdict string) (n int) {
 	for i := range a.Results {
 		if a.Results[i].Verdict == verdict {

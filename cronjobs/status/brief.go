@@ -6,7 +6,7 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// briefFindings has a sentence for each code of a finding whose text is too long for a headline.
+// briefFindings maps a finding's code to a short sentence, for findings whose text is too long for a headline.
 var briefFindings = map[string]string{
 	finding.AlarmCorrupt:           "a CORRUPT alarm blocks writes",
 	finding.AlarmNoSpace:           "a NOSPACE alarm blocks writes",
@@ -60,7 +60,7 @@ func (f Finding) brief() string {
 	return f.Text
 }
 
-// briefOf tells a host that is cut off from a cluster without quorum.
+// briefOf returns the short sentence for a finding. It does not call quorum lost if this host is only cut off from the others.
 func (j *judgement) briefOf(f Finding) string {
 	if f.Code == finding.QuorumLost && j.Remedies.CutOff != "" {
 		return "this host is cut off"
@@ -68,5 +68,5 @@ func (j *judgement) briefOf(f Finding) string {
 	return f.brief()
 }
 
-// setBrief replaces the summary as the brief form of the last reason.
+// setBrief sets the Brief of the most recently added reason. By default, Brief equals Summary.
 func (j *judgement) setBrief(sentence string) { j.reasons[len(j.reasons)-1].Brief = sentence }

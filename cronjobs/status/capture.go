@@ -8,24 +8,24 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Capture is the capture of every change into one store. A passive instance knows only the name of the store.
+// Capture is the state of the task that writes etcd's change log to one store. On a passive instance, only Store is set.
 type Capture struct {
 	Store     string
-	Complete  time.Time // the store has everything that the cluster wrote before it; zero: not known yet
+	Complete  time.Time // the store has all changes before this time; zero if not known yet
 	Err, Hint string    // why nothing is captured now
-	Refused   bool      // Err lasts until somebody changes the configuration or the store
+	Refused   bool      // the error persists until someone changes the configuration or the store
 	Damage    string    // the newest damage that the capture has found in the log, or ""
 }
 
-// Log is the observed state of the changes in a store, for the lineage of its newest backup.
+// Log is the observed state of a store's change log. It covers only the lineage of the store's newest backup.
 type Log struct {
-	Read   time.Time // zero: never, or the store gets no changes
-	Period           // the newest one of which every moment can be restored; zero: nothing was captured
-	Locked time.Time // of the newest change that was seen to be locked; zero: none
-	Holes  []Period  // between captured periods, oldest first
-	Damage string    // the newest damage, or ""
-	Broken bool      // the newest changes cannot be restored: no backup leads to them
-	Err    string    // why the last read failed; the other fields are those of an earlier read
+	Read   time.Time // when the log was read; zero if never, or if capture is off for the store
+	Period           // the newest period that allows a point-in-time restore; zero if nothing was captured
+	Locked time.Time // time of the newest change that is known to be locked, or zero
+	Holes  []Period  // gaps between the captured periods, oldest first
+	Damage string    // describes the newest damage in the log, if any
+	Broken bool      // the newest changes cannot be restored, because no backup leads to them
+	Err    string    // why the last read failed; the other fields then come from an earlier read
 
 	Followers []Follower
 }
@@ -34,26 +34,34 @@ type Log struct {
 type Follower struct {
 	Name     string
 	Reported time.Time
-	Complete time.Time // its db had everything that the cluster wrote before it
+	Complete time.Time // the standby db had all changes before this time
 	Revision int64
-	Problem  string // why the db was not up to date and proven, or ""
+	Problem  string // why the standby db was outdated or unverified; empty if it was fine
 }
 
-// maxLag is longer than a takeover, and than the minute between two segments of an idle cluster.
+// maxLag is how far a change log may trail the cluster before it counts as behind. It is longer than a takeover by
+// another instance, and longer than the minute between two log segments of an idle cluster.
 const maxLag = 2 * time.Minute
 
 // Behind reports whether the log had fallen behind when it was read, or was empty.
 func (l *Log) Behind() bool { return l.Read.Sub(l.Until) > maxLag }
 
-// Coverage is what an instance can say about a capture.
+// Coverage describes how up to date the change log in one store is, as far as this instance knows.
 type Coverage struct {
-	Capture // on a passive instance, Complete is the end of the log; Damage includes that of Log
-	Log     *Log
-	// At is the time at which Behind and Restorable were true: now if this instance captures, else when it read the log.
-	// It is zero if they are not known.
-	At         time.Time
-	Behind     bool
-	Restorable time.Time // the newest moment in the store, of the log or of a backup; zero: none
+	// Capture is completed with data from Log. On a passive instance, Complete is the end of the log. Damage also
+	// covers the damage in Log.
+	Capture
+
+	Log *Log
+
+	// At is the time at which Behind and Restorable were determined, or zero if they are unknown. It is the current
+	// time on the instance that captures. On other instances, it is the time when the log was read.
+	At time.Time
+
+	Behind bool
+
+	// Restorable is the newest point in time that the store's log or backups can restore, or zero if nothing can be restored.
+	Restorable time.Time
 }
 
 // Coverages returns the coverage of each capture.
@@ -70,9 +78,12 @@ func (c *Cluster) Coverages(now time.Time) []Coverage {
 func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	v := Coverage{Capture: capture, Log: &s.Log}
 	v.Damage = cmp.Or(s.Log.Damage, capture.Damage)
-	if isEmpty := !s.Log.Read.IsZero() && s.Log.Until.IsZero(); s.Log.Broken || isEmpty { // the capture may be in another lineage
+
+	// If the log is broken or empty, the capture may be writing to another lineage, so its progress does not count.
+	if isEmpty := !s.Log.Read.IsZero() && s.Log.Until.IsZero(); s.Log.Broken || isEmpty {
 		v.Complete = time.Time{}
 	}
+
 	switch {
 	case !v.Complete.IsZero():
 		v.At, v.Behind = now, now.Sub(v.Complete) > maxLag
@@ -83,6 +94,7 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	if v.Refused {
 		v.At, v.Behind = cmp.Or(v.At, now), true
 	}
+
 	v.Restorable = c.restorable(s, v.Complete, now)
 	if v.Restorable.After(v.At) && !v.At.IsZero() {
 		v.Restorable = v.At
@@ -90,15 +102,18 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	return v
 }
 
-// clockTolerance is the difference between clocks that NTP keeps. A date further in the future does not say what would be lost.
+// clockTolerance is the expected difference between clocks that NTP synchronizes. A timestamp that is further in the
+// future is ignored, because it cannot show how much data would be lost.
 const clockTolerance = time.Second
 
-// restorable returns the newest moment of a store whose changes are complete until a time, or zero if it is not known.
+// restorable returns the newest point in time that can be restored from s, or zero if that is unknown. The parameter
+// complete is the time up to which the store's change log is complete.
 func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Time) {
 	b := s.Latest(Listed)
 	if b == nil {
 		return newest
 	}
+
 	switch {
 	case c.failedToRestoreChanges(b.Started):
 		complete = time.Time{}
@@ -107,6 +122,7 @@ func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Tim
 	case c.Lost != nil, s.Suspicious() != nil: // the newest changes may be those of an empty cluster
 		complete = time.Time{}
 	}
+
 	for _, t := range []time.Time{b.Started, complete} {
 		if t.Sub(now) <= clockTolerance {
 			newest = later(newest, t)
@@ -115,7 +131,7 @@ func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Tim
 	return newest
 }
 
-// failedToRestoreChanges reports whether a job since a time has failed because of the captured changes.
+// failedToRestoreChanges reports whether the last run of any job ended after the given time and found damage in the change log.
 func (c *Cluster) failedToRestoreChanges(since time.Time) bool {
 	return slices.ContainsFunc(c.Jobs, func(j Job) bool {
 		return j.Last != nil && j.Last.Kind == KindChanges && j.Last.Finished.After(since)
@@ -133,10 +149,10 @@ func (c *Cluster) Restorable(now time.Time) (newest time.Time) {
 	return newest
 }
 
-// restartLag is how far a reboot of the daemon's host lets a change log fall behind.
+// restartLag is how far a change log may fall behind while the daemon's host reboots.
 const restartLag = 10 * time.Minute
 
-// code returns the code of a change log that is behind.
+// code returns the finding code for a change log that is behind.
 func (v Coverage) code() string {
 	switch {
 	case v.Err != "":
@@ -149,6 +165,7 @@ func (v Coverage) code() string {
 	return finding.CaptureBehind
 }
 
+// captures adds warnings for change logs that are behind, damaged or unreadable.
 func (j *judgement) captures() {
 	look := "on " + j.Active + ", " + daemonLog
 	if j.Here {
@@ -156,12 +173,13 @@ func (j *judgement) captures() {
 	} else if j.Active == "" {
 		look = "changes are captured only while the daemon runs: start the daemon, or check its log"
 	}
+
 	for _, v := range j.Coverages(j.now) {
 		hint := cmp.Or(v.Hint, look)
 		code := v.code()
 
 		switch {
-		case !v.Behind || j.QuorumLost(j.now): // then nothing is written either
+		case !v.Behind || j.QuorumLost(j.now): // without quorum, the cluster has no changes to capture
 		case v.Refused || v.Complete.IsZero():
 			j.addCaused(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
 			j.setTopic(code, v.Store)
@@ -169,6 +187,7 @@ func (j *judgement) captures() {
 			j.addCaused(Warning, hint, v.Err, "the change log in store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
 			j.setTopic(code, v.Store)
 		}
+
 		if v.Damage != "" {
 			j.addCaused(Warning, "to check whether you can restore to a point in time: etcdha snapshot verify --at TIME", v.Damage,
 				"the change log in the store %s is damaged", v.Store)

@@ -10,11 +10,11 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Cause is one warning for people. It stands for a reason, and for all reasons that follow from that one.
+// Cause is one problem as shown to the user. It combines a root reason with all reasons that are its consequences.
 type Cause struct {
 	Reason
 	Details []string // lines to show between the text and the hint
-	Down    []string // the members that do not answer because of it
+	Down    []string // members that do not answer because of this problem
 }
 
 // topic says what a reason is about, for [finding.Group].
@@ -23,19 +23,20 @@ type topic struct {
 	subjects []string
 }
 
-// setTopic sets the topic of the last reason. A reason without a topic is always a cause of its own.
+// setTopic sets the topic of the most recently added reason. A reason without a topic is never grouped with other reasons.
 func (j *judgement) setTopic(code string, subjects ...string) {
 	j.topics[len(j.topics)-1] = topic{code, finding.Subjects(subjects...)}
 }
 
-// setNotYet marks the last reason as normal for a daemon that has just started, unless it is already a danger.
+// setNotYet marks the most recently added reason as normal for a daemon that has just started. It marks only warnings.
 func (j *judgement) setNotYet() {
 	if j.reasons[len(j.reasons)-1].Level == Warning {
 		j.setTopic(finding.NotYet)
 	}
 }
 
-// failureCode returns the code of a failed run, or "" if neither etcd nor a store can be its cause.
+// failureCode returns the finding code for a job's failed run. It returns "" if neither etcd nor a store can have
+// caused the failure.
 func failureCode(job *Job) string {
 	needsEtcd := slices.Contains([]jobname.Name{jobname.Snapshot, jobname.Defrag, jobname.Audit}, job.Name)
 
@@ -55,7 +56,7 @@ func (c Certificate) code(now time.Time) string {
 	return finding.CertificateExpired
 }
 
-// causes groups the reasons. They must still be in the order of their topics.
+// causes groups the reasons by their root cause. Call it before sorting j.reasons, because j.topics has the unsorted order.
 func (j *judgement) causes() (all []Cause) {
 	reasons, topics := slices.Clone(j.reasons), slices.Clone(j.topics)
 	if j.hasJustStarted() {
@@ -72,7 +73,7 @@ func (j *judgement) causes() (all []Cause) {
 	}
 
 	for _, group := range finding.Group(facts) {
-		if group.Code == finding.DaemonStarting && len(group.Covers) == 1 { // nothing is missing
+		if group.Code == finding.DaemonStarting && len(group.Covers) == 1 { // the recent start explains no other problem
 			continue
 		}
 		all = append(all, newCause(reasons[group.Root], group, facts))
@@ -80,8 +81,8 @@ func (j *judgement) causes() (all []Cause) {
 	return all
 }
 
-// headline returns the summary of the first cause. A member that is down takes precedence over other warnings, such as unfinished
-// work, because a reader of the headline alone must learn of it.
+// headline returns the summary of the first cause. If a cause of the same level says that a member is down, headline
+// prefers that cause, because some users read only the headline.
 func headline(causes []Cause) string {
 	for _, c := range causes {
 		if c.Level == causes[0].Level && c.Kind == finding.MemberDown {
@@ -117,7 +118,8 @@ func newCause(root Reason, group finding.Cause, facts []finding.Fact) Cause {
 	return c
 }
 
-// outage returns the short form of the loss of quorum. The finding itself has the figures for a recovery by hand.
+// outage returns a shorter version of the reason for a lost quorum. The original finding keeps the details that a
+// manual recovery needs.
 func (j *judgement) outage(r Reason) Reason {
 	var silent []string
 	for _, m := range j.Members {
@@ -145,7 +147,8 @@ func (j *judgement) outage(r Reason) Reason {
 // startUp is how long a daemon counts as just started. It allows for an election and for the first captured changes.
 const startUp = time.Minute
 
-// hasJustStarted reports whether this process is new, or a daemon that may have to run the jobs.
+// hasJustStarted reports whether this process has just started. It also returns true if another daemon has just
+// started, and that daemon is active or no daemon is active.
 func (j *judgement) hasJustStarted() bool {
 	isNew := func(since time.Time) bool { return j.now.Sub(since).Abs() < startUp }
 

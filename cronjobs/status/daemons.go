@@ -8,17 +8,25 @@ import (
 
 // Daemon is an instance that is active for a cluster, or ready to take over.
 type Daemon struct {
-	Name   string
-	Host   string    // "" if it is not known, or if Kubernetes would start the daemon on another host
-	Member uint64    // id of the member on its host; 0: none, or not known
-	Keys   string    // a digest of its recipients; "" if they are not known
-	Since  time.Time // when it joined the attendance list; zero: not known
+	Name string
+
+	// Host is the daemon's host. It is empty if the host is unknown, or if Kubernetes can restart the daemon on another host.
+	Host string
+
+	// Member is the ID of the etcd member on the daemon's host. It is 0 if the host has no member or the ID is unknown.
+	Member uint64
+
+	// Keys is a digest of the public keys that the daemon encrypts to. It is empty if the keys are unknown.
+	Keys string
+
+	// Since is when the daemon registered itself in etcd, or zero if that is unknown.
+	Since time.Time
 }
 
-// Daemons are sorted by name. nil means that they are not known.
+// Daemons is a list of daemons, sorted by name. A nil list means that the daemons are unknown.
 type Daemons []Daemon
 
-// String lists the daemons for people.
+// String returns the names and hosts of the daemons, for display.
 func (all Daemons) String() string {
 	var names []string
 	for _, d := range all {
@@ -30,7 +38,8 @@ func (all Daemons) String() string {
 	return strings.Join(names, ", ")
 }
 
-// OnlyHost returns the host whose failure would stop all daemons, or "". Two hosts may have the same name, but not the same member.
+// OnlyHost returns the name of the host if all daemons run on one host, and "" otherwise. It also compares the member
+// IDs, because two hosts can have the same name.
 func (all Daemons) OnlyHost() string {
 	if len(all) == 0 || slices.ContainsFunc(all, func(d Daemon) bool { return d.Host != all[0].Host || d.Member != all[0].Member }) {
 		return ""
@@ -38,10 +47,11 @@ func (all Daemons) OnlyHost() string {
 	return all[0].Host
 }
 
-// attendDelay is longer than a daemon needs after its start to replace its entry on the attendance list.
+// attendDelay is the time that a daemon gets after its start to register itself in etcd.
 const attendDelay = 20 * time.Second
 
-// KnownDaemons returns nil if the last observation may lack the instance that has made it.
+// KnownDaemons returns the observed daemons. It returns nil if the observation was made so soon after the start that
+// this instance may be missing from the list.
 func (c *Cluster) KnownDaemons() Daemons {
 	if c.Observed.Sub(c.Since) < attendDelay {
 		return nil
@@ -49,14 +59,16 @@ func (c *Cluster) KnownDaemons() Daemons {
 	return c.Daemons
 }
 
-// daemons warns if the cluster would survive the failure of a host, and its backups would not. A member that is down, or a store
-// that fails, explains missing daemons and has its own reason.
+// daemons adds a warning if the failure of one host would stop the backups of a cluster with several voters.
+//
+// It adds nothing while a member is down or a store fails. These problems explain missing daemons, and have their own reasons.
 func (j *judgement) daemons() {
 	isExplained := slices.ContainsFunc(j.Members, func(m Member) bool { return !m.Healthy }) ||
 		slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Err != "" })
 	if isExplained || j.voters() < 2 || !j.InSight(j.now) {
 		return
 	}
+
 	if host := j.KnownDaemons().OnlyHost(); host != "" {
 		hint := "to set up or update the daemon on another node, run this on " + host + ": etcdha init --hosts HOST\n" +
 			"if another node already has a daemon, " + daemonLog
@@ -68,7 +80,8 @@ func (j *judgement) daemons() {
 // spreadKeys is the remedy for hosts with different keys.
 const spreadKeys = "to copy the keys to the other hosts, run this on a host that has the correct keys: etcdha init --hosts HOST"
 
-// sameKeys finds a daemon that has missed a change of keys. While it is active, its own backups look right to it.
+// sameKeys adds a danger if the daemons encrypt to different keys, which means that a daemon has missed a key change.
+// That daemon cannot detect the problem from the backups that it writes itself.
 func (j *judgement) sameKeys() {
 	byKeys := make(map[string]Daemons)
 	for _, d := range j.KnownDaemons() {
@@ -79,11 +92,13 @@ func (j *judgement) sameKeys() {
 	if len(byKeys) < 2 || !j.InSight(j.now) {
 		return
 	}
+
 	var groups []string
 	for _, group := range byKeys {
 		groups = append(groups, group.String())
 	}
 	slices.Sort(groups)
+
 	j.add(Danger, spreadKeys, "the daemons encrypt to different keys: the keys on %s", strings.Join(groups, " differ from those on "))
 	j.setBrief("the daemons encrypt to different keys")
 }

@@ -12,28 +12,29 @@ import (
 type Disk struct {
 	Dir        string
 	Free       int64
-	Size       int64 // free and used; 0: not known
-	Reserve    int64 // of Free, what backups leave to etcd
+	Size       int64 // free plus used space; 0 if unknown
+	Reserve    int64 // the part of Free that backups must leave for etcd
 	HasKubelet bool
 }
 
 // DiskState is a disk that a cluster depends on.
 type DiskState struct {
 	Disk
-	Store string // the name of the store in Dir; "" for etcd's data
+	Store string // name of the store in Dir; empty if Dir holds etcd's data
 	IsLow bool
 }
 
 const (
-	// A disk is low with less than a fifth free: kubelet begins to evict pods at 15 %. Without kubelet, ampleSpace is
-	// enough, down to a twentieth.
+	// A disk is low on space if less than 1/lowShare of it is free, because kubelet starts to evict pods at 15 %. On a
+	// disk without kubelet, ampleSpace is enough, provided that at least 1/lowestShare is free.
 	lowShare, lowestShare = 5, 20
 	ampleSpace            = 5 << 30
-	// spareCopies is for a spool, its backup, and the next backup.
+
+	// spareCopies is the number of snapshots that must fit on a disk: a temporary spool file, its backup, and the next backup.
 	spareCopies = 3
 )
 
-// isLow reports whether a disk will soon lack the room for copies of so many bytes.
+// isLow reports whether the disk is low on space. The size is the size of one snapshot in bytes.
 func (d Disk) isLow(size int64) bool {
 	share := d.Size / lowShare
 	if !d.HasKubelet {
@@ -42,13 +43,14 @@ func (d Disk) isLow(size int64) bool {
 	return d.Free < max(share, 2*d.Reserve+spareCopies*size)
 }
 
-// Disks judges the disks of etcd and of the directory stores.
+// Disks returns the state of etcd's disks and of the disks that hold directory stores.
 func (c *Cluster) Disks() (all []DiskState) {
 	add := func(d Disk, store string, size int64) {
 		if d.Size > 0 {
 			all = append(all, DiskState{Disk: d, Store: store, IsLow: d.isLow(size)})
 		}
 	}
+
 	var dbSize int64
 	for _, m := range c.Members {
 		dbSize = max(dbSize, m.DBSize)
@@ -56,6 +58,7 @@ func (c *Cluster) Disks() (all []DiskState) {
 	for _, d := range c.EtcdDisks {
 		add(d, "", dbSize)
 	}
+
 	for _, s := range c.Stores {
 		var size int64
 		if b := s.Latest(Listed); b != nil {
@@ -66,18 +69,22 @@ func (c *Cluster) Disks() (all []DiskState) {
 	return all
 }
 
-// disks adds only warnings. Each instance sees other disks, and the alert for a danger needs the same verdict on all.
+// disks adds a warning for each disk that is low on space.
+//
+// The level is never Danger. The danger alert needs the same verdict from all instances, but each instance sees different disks.
 func (j *judgement) disks() {
 	for _, d := range j.Disks() {
 		if !d.IsLow {
 			continue
 		}
+
 		what, hint := "etcd's disk", "free up space on the disk of "+d.Dir+": etcd exits when it is full"
 		if d.Store != "" {
 			what = "the disk of the store " + d.Store
 			hint = "free up space on the disk of " + d.Dir + ", or give that store its own keep in the configuration, and run: " +
 				"etcdha snapshot prune --apply --store " + text.Quote(d.Dir)
 		}
+
 		figures := fmt.Sprintf("%s of %s are free", humanize.IBytes(uint64(d.Free)), humanize.IBytes(uint64(d.Size)))
 		if d.Store != "" && d.Reserve > 0 {
 			figures += ", and backups leave " + humanize.IBytes(uint64(d.Reserve)) + " to etcd"

@@ -2,9 +2,12 @@ package status
 
 import "github.com/etcdha/etcdha/internal/node/installer"
 
-// Encryption returns whether the kept files of the newest rehearsed backup decrypt its objects. Its verdict is "" if no rehearsal
-// has found objects that are encrypted at rest. A newer backup counts only after its own rehearsal, and a backup without readable
-// files does not end the lack of a key.
+// Encryption returns the encryption stage of the newest rehearsed backup. That stage checks whether the files saved
+// with the backup can decrypt its Kubernetes objects. The verdict is empty if no rehearsal has found objects that are
+// encrypted at rest.
+//
+// A newer backup counts only after its own rehearsal. If a key was missing, a newer backup without readable files does
+// not clear that result.
 func (c *Cluster) Encryption() Stage {
 	if b := c.decidesEncryption(); b != nil {
 		return b.Encryption
@@ -12,7 +15,7 @@ func (c *Cluster) Encryption() Stage {
 	return Stage{}
 }
 
-// decidesEncryption returns the backup of [Cluster.Encryption], or nil.
+// decidesEncryption returns the backup whose stage [Cluster.Encryption] reports, or nil.
 func (c *Cluster) decidesEncryption() *Backup {
 	var tried *Backup
 	for i := range c.Stores {
@@ -24,13 +27,15 @@ func (c *Cluster) decidesEncryption() *Backup {
 			tried = b
 		}
 	}
+
 	if tried != nil && tried.Encryption.LacksKeys {
 		return tried
 	}
 	return c.Latest(Rehearsed)
 }
 
-// encryption judges whether Secrets can be read after all hosts are lost. A KMS is not a reason, since no backup could end it.
+// encryption adds a danger if Secrets could not be decrypted after the loss of all hosts. The use of a KMS is not
+// reported, because no backup could remove that dependency.
 func (j *judgement) encryption() {
 	if b := j.decidesEncryption(); b != nil && b.Encryption.LacksKeys {
 		j.addCaused(Danger, installer.KeepKeys, b.Encryption.Detail,

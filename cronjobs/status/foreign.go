@@ -6,18 +6,18 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 )
 
-// ForeignStore is the observed state of the store of another tool. The zero value means that no problem is known.
+// ForeignStore is the observed state of another backup tool's store. The zero value means that no problem is known.
 type ForeignStore struct {
 	Err, Hint string // why the last run of verify-foreign no longer proves that a restore would work
-	Missing   bool   // the store was read, and has no snapshot that is young enough
+	Missing   bool   // the store was read, and holds no recent snapshot
 }
 
-// foreignStore judges what has happened to the snapshots of another tool since their last verification.
+// foreignStore adds a reason if another tool's snapshots have become outdated or unavailable since their last verification.
 func (j *judgement) foreignStore() {
 	job, s := j.Job(jobname.VerifyForeign), j.ForeignStore
 	switch {
 	case job == nil || s.Err == "":
-	case j.Disproves(job): // jobs reports it
+	case j.Disproves(job): // the failed job has its own reason
 	case s.Missing:
 		j.addCaused(Danger, lines(s.Hint, "once the other backup tool has taken a snapshot, run: etcdha daemon --once verify-foreign"),
 			s.Err, "the other backup tool has no recent snapshot")

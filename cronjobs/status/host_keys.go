@@ -11,7 +11,7 @@ func (s *Store) withKeys() *Backup {
 	})
 }
 
-// lackedKeys names the keys that a new host needs, and that the newest backup is known to lack.
+// lackedKeys names the keys that a new host needs but the newest backup lacks. It returns "" if no key is known to be missing.
 func (c *Cluster) lackedKeys() string {
 	if b := c.Latest(Listed); b != nil && b.Kubernetes && b.HostKeys != "" {
 		return clusterkeys.Set(b.HostKeys).Lacks()
@@ -19,13 +19,14 @@ func (c *Cluster) lackedKeys() string {
 	return ""
 }
 
-// KeysNote says which keys a new host would not get from the newest backup, or returns "". That is not a reason for a warning, because
-// many users keep them elsewhere.
+// KeysNote returns a note about the keys that a new host would not get from the newest backup, or "". Missing keys do
+// not cause a warning, because many users store them elsewhere.
 func (c *Cluster) KeysNote() string {
 	lacks := c.lackedKeys()
 	if lacks == "" {
 		return c.etcdCANote()
 	}
+
 	note := "new hosts would need " + lacks + ", which the newest backup lacks"
 	for i := range c.Stores {
 		if b := c.Stores[i].withKeys(); b != nil {
@@ -35,7 +36,8 @@ func (c *Cluster) KeysNote() string {
 	return note + "; keep a copy, or see docs/storage.md#keys-of-the-cluster"
 }
 
-// etcdCANote names a backup with the key of etcd's CA if the newest backup lacks that key, and otherwise returns "".
+// etcdCANote returns a note if the newest backup lacks the key of etcd's CA and an older backup has that key. Otherwise
+// it returns "".
 func (c *Cluster) etcdCANote() string {
 	hasKey := func(b *Backup) bool { return clusterkeys.Set(b.HostKeys).Has(clusterkeys.EtcdCA) }
 	if newest := c.Latest(Listed); newest == nil || newest.HostKeys == "" || hasKey(newest) {

@@ -18,8 +18,8 @@ type Level int
 // Levels.
 const (
 	Safe    Level = iota // everything is as configured
-	Warning              // nothing is lost yet, but a reserve or a proof is missing
-	Danger               // data would be lost now, or the cluster does not serve
+	Warning              // nothing is lost yet, but redundancy or a verification is missing
+	Danger               // data would be lost now, or the cluster does not serve requests
 )
 
 // String returns the level as one word.
@@ -27,24 +27,31 @@ func (l Level) String() string { return [...]string{"safe", "warning", "danger"}
 
 // Verdict is the judgement of a cluster's state.
 type Verdict struct {
-	Level    Level
-	Headline string   // the worst cause, or a summary if Safe; starts in lower case, since the first word may be a name
-	Reasons  []Reason // the worst first; none if Safe
-	Causes   []Cause  // the same problems for people, grouped by their cause
+	Level Level
+
+	// Headline summarizes the worst cause, or the cluster's state if Level is Safe. The headline is not capitalized,
+	// because its first word may be a name.
+	Headline string
+
+	// Reasons lists all problems, worst first. It is empty if Level is Safe.
+	Reasons []Reason
+
+	// Causes groups the problems by their root cause, for display.
+	Causes []Cause
 }
 
 // Reason is one problem of a cluster.
 type Reason struct {
 	Level Level
 	Text  string
-	Hint  string // how to solve it; may be ""
+	Hint  string // how to solve the problem; may be empty
 
-	Summary string // Text without the error that has caused it
-	Brief   string // one short sentence, without figures and consequences
-	Kind    string // stays the same while the figures in Text change
+	Summary string // Text without the underlying error message
+	Brief   string // one short sentence that omits numbers and consequences
+	Kind    string // identifies the problem even when the numbers in Text change
 }
 
-// Kinds of a [Reason] that alerts treat in their own way.
+// These values of [Reason.Kind] get special treatment in alerts.
 const (
 	ReasonInactive = "inactive" // no instance runs the jobs
 	ReasonTampered = "tampered" // locked objects were deleted or overwritten
@@ -53,14 +60,17 @@ const (
 // Judge judges the state of a cluster, and lists its problems. Missing information never counts as safe.
 func Judge(c Cluster, now time.Time) Verdict {
 	j := &judgement{Cluster: &c, now: now}
+
 	if !j.QuorumLost(now) {
 		j.emergency()
 	}
 	j.lost()
 	j.members()
-	if j.QuorumLost(now) { // the cause comes first
+	// The emergency backup is a consequence of the lost quorum, so it is listed after the problems of the members.
+	if j.QuorumLost(now) {
 		j.saved()
 	}
+
 	j.protection()
 	j.disks()
 	j.backups()
@@ -78,8 +88,9 @@ func Judge(c Cluster, now time.Time) Verdict {
 
 	causes := j.causes()
 
-	// Within a level, the order is the one in which to solve the problems.
+	// The sort is stable, because the problems were added in the order in which the user should solve them.
 	slices.SortStableFunc(j.reasons, func(a, b Reason) int { return cmp.Compare(b.Level, a.Level) })
+
 	v := Verdict{Reasons: j.reasons, Causes: causes}
 	if len(v.Reasons) == 0 {
 		v.Headline = j.holds()
@@ -88,11 +99,12 @@ func Judge(c Cluster, now time.Time) Verdict {
 		}
 		return v
 	}
+
 	v.Level, v.Headline = causes[0].Level, headline(causes)
 	return v
 }
 
-// The alerts use the same limits for quotas and certificates.
+// Thresholds of the verdict. The alerts use the same thresholds for quotas and certificates.
 const (
 	quotaWarning = 0.80
 	quotaDanger  = 0.95
@@ -100,31 +112,33 @@ const (
 	certificateWarning = 30 * day
 	certificateDanger  = 7 * day
 
-	// unprovenWarning is for clusters without a job that proves backups: the age from which on a proof by hand
-	// does not count any more.
+	// unprovenWarning is how long a manual verification or rehearsal counts as recent. It applies only to clusters that
+	// schedule neither a verify job nor a rehearse job.
 	unprovenWarning = 30 * day
 
-	// Stale is the age from which on an observation counts as outdated. Every instance observes once a minute, so
-	// several observations are missing then. A daemon that has observed nothing this long after its start hangs.
+	// Stale is the age at which an observation becomes outdated. Every instance observes once a minute, so this age
+	// means that several observations were missed. A daemon counts as hung if it has observed nothing this long after
+	// its start.
 	Stale = 5 * time.Minute
 
-	// handover is longer than an election of an instance or of a leader of etcd takes, and longer than the time
-	// between two observations.
+	// handover is how long a cluster may have no active instance before that is a danger. It is longer than the
+	// election of an instance, the election of an etcd leader, and the interval between two observations.
 	handover = 2 * time.Minute
 )
 
+// judgement collects the problems of one cluster.
 type judgement struct {
 	*Cluster
 	now     time.Time
 	reasons []Reason
-	topics  []topic // one for each reason
+	topics  []topic // topics[i] belongs to reasons[i]
 }
 
 func (j *judgement) add(l Level, hint, format string, args ...any) {
 	j.addCaused(l, hint, "", format, args...)
 }
 
-// addCaused adds a reason with the text of an error, which may be "".
+// addCaused adds a reason, and appends the error message cause to its text. The cause may be empty.
 func (j *judgement) addCaused(l Level, hint, cause, format string, args ...any) {
 	summary := fmt.Sprintf(format, args...)
 	j.reasons = append(j.reasons, Reason{
@@ -133,19 +147,21 @@ func (j *judgement) addCaused(l Level, hint, cause, format string, args ...any) 
 	j.topics = append(j.topics, topic{})
 }
 
-// setKind sets the kind of the last reason.
+// setKind sets the kind of the most recently added reason.
 func (j *judgement) setKind(kind string) { j.reasons[len(j.reasons)-1].Kind = kind }
 
-// emergency judges a member without a leader if it is not known that the cluster has lost its quorum.
+// emergency adds a reason if the local member has no leader. It is called only if the cluster is not known to have lost quorum.
 func (j *judgement) emergency() {
 	e := j.Emergency
 	if e == nil {
 		return
 	}
+
 	hint := j.Remedies.Quorum()
 	if j.Err == "" && j.Quorum && j.Observed.After(e.Since) {
 		hint = lines("the other members have a quorum, so this member is cut off from them: "+installer.CheckPeers, askMembers)
 	}
+
 	since := Age(j.now.Sub(e.Since))
 	if e.Backup == "" {
 		j.add(Danger, hint, "%s has had no leader for %s, and its data has not been backed up yet", e.Member, since)
@@ -153,12 +169,13 @@ func (j *judgement) emergency() {
 		j.setTopic(finding.MemberLeaderless, e.Member)
 		return
 	}
+
 	j.add(Danger, hint, "%s has had no leader for %s; its data was saved as backup %s", e.Member, since, e.Backup)
 	j.setBrief(e.Member + " has no leader")
 	j.setTopic(finding.MemberLeaderless, e.Member)
 }
 
-// saved says whether the data of the member on this host are safe while quorum is lost.
+// saved adds a reason that says whether an emergency backup of the local member exists. It is called while quorum is lost.
 func (j *judgement) saved() {
 	switch e := j.Emergency; {
 	case e == nil:
@@ -171,6 +188,7 @@ func (j *judgement) saved() {
 	}
 }
 
+// members adds reasons for problems of the members, of the quorum, and for alarms.
 func (j *judgement) members() {
 	switch {
 	case j.Offline && j.Err == "":
@@ -190,29 +208,33 @@ func (j *judgement) members() {
 	case j.Observed.IsZero():
 		j.add(Danger, daemonLog, "the members have not been checked since the daemon started")
 		return
-	case !j.InSight(j.now): // what was wrong then may be over
+	case !j.InSight(j.now): // the problems in an outdated observation may be over
 		j.add(Danger, daemonLog, "the members were last checked %s", Relative(j.Observed, j.now))
 		return
 	}
+
 	if j.Err == "" {
 		j.quorum()
 	}
+
 	for _, a := range j.Alarms {
 		if !j.found(finding.AlarmPrefix) {
 			j.add(Danger, askMembers, "there is an alarm: %s", a)
 			j.setBrief("etcd has raised an alarm")
 		}
 	}
+
 	for _, f := range j.Findings {
 		switch {
 		case j.Notice(f):
-		case f.Code == finding.DBNearQuota && j.full(f.Member): // sizes adds a reason with level Danger
+		case f.Code == finding.DBNearQuota && j.full(f.Member): // the quota check reports this member as a danger
 		case f.Severity == "critical":
 			j.addFinding(Danger, f)
 		case f.Severity == "warning":
 			j.addFinding(Warning, f)
 		}
 	}
+
 	for _, m := range j.Members {
 		if !m.Healthy && !j.named(m) {
 			j.addCaused(Warning, askMembers, m.Err, "%s is not healthy", m.label())
@@ -228,7 +250,8 @@ func (j *judgement) addFinding(l Level, f Finding) {
 	j.setTopic(f.Code, f.Member, f.Involves)
 }
 
-// emptyDisk judges an outage in which this host has no data. Only a recovery looks at the disks of the other hosts.
+// emptyDisk adds the reason for an outage in which this host's data directory is empty. The disks of the other hosts
+// are unknown here, because only a recovery inspects them.
 func (j *judgement) emptyDisk() {
 	hint := "do not start etcd on the empty directory; if a disk belongs there, mount it\n" +
 		"to get the data back from another host, or else from the backups, " + cmp.Or(j.Remedies.Recover, installer.Recover)
@@ -238,7 +261,7 @@ func (j *judgement) emptyDisk() {
 	j.setTopic(finding.EtcdDown)
 }
 
-// quorum adds problems of the quorum, unless a finding describes them better.
+// quorum adds reasons for quorum problems that no finding already describes.
 func (j *judgement) quorum() {
 	isAtLimit := j.Margin == 0 && j.voters() > 1
 
@@ -247,7 +270,7 @@ func (j *judgement) quorum() {
 		j.add(Danger, j.Remedies.Quorum(), "quorum is lost: the cluster accepts no writes")
 		j.setBrief(briefFindings[finding.QuorumLost])
 		j.setTopic(finding.QuorumLost)
-	case j.torn(): // the cause
+	case j.torn(): // a finding already names the cause: the members have different data
 	case j.Quorum && j.Margin < 0 && !j.found(finding.QuorumPrefix):
 		j.add(Warning, installer.AskElsewhere, "the cluster has quorum, but too few members appear healthy")
 		j.setBrief(tooFewSeen)
@@ -257,16 +280,18 @@ func (j *judgement) quorum() {
 	}
 }
 
-// sizes adds dbs near their quota, unless there is a finding.
+// sizes adds a reason for each database that is near its quota. It omits a warning that a finding already gives.
 func (j *judgement) sizes() {
 	if !j.InSight(j.now) {
 		return
 	}
+
 	for _, m := range j.Members {
 		hint := cmp.Or(j.Remedies.NearQuota, installer.Commands{}.NearQuota())
 		if j.QuorumLost(j.now) {
 			hint = quorumFirst
 		}
+
 		switch level := m.Fullness(); {
 		case level == Danger:
 			j.add(level, hint, "the db on %s uses %.0f %% of its quota: at 100 %% the cluster will reject writes", m.label(), 100*m.share())
@@ -285,6 +310,7 @@ func (j *judgement) certificates() {
 		if !c.Expires.After(j.now) {
 			verb, renew = "has expired", installer.RenewExpired
 		}
+
 		if level > Safe {
 			hint := cmp.Or(j.Remedies.Renew, renew) + "\nfor a CA, and the other certificates of the control plane, run: etcdha audit"
 			j.add(level, hint, "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
@@ -293,6 +319,7 @@ func (j *judgement) certificates() {
 	}
 }
 
+// jobs adds reasons for failed and overdue jobs, and for a cluster without an active instance.
 func (j *judgement) jobs() {
 	if j.Active == "" && !j.Inactive.IsZero() && j.now.Sub(j.Inactive) > handover {
 		hint := "no instance holds the election lock; " + daemonLog
@@ -303,9 +330,12 @@ func (j *judgement) jobs() {
 		j.setKind(ReasonInactive)
 		j.setTopic(finding.DaemonInactive)
 	}
+
 	for i := range j.Jobs {
 		job := &j.Jobs[i]
-		told := job.Name == jobname.Health || job.Name == jobname.Rehearse && j.disproved() // reported by members and proof
+
+		// Other checks report a failed health job, and a rehearsal that found damage.
+		told := job.Name == jobname.Health || job.Name == jobname.Rehearse && j.disproved()
 		if r := job.Last; j.Fails(job) && !told {
 			level, hint := Warning, cmp.Or(r.Hint, j.byHand(job.Name))
 			if j.Disproves(job) {
@@ -318,7 +348,9 @@ func (j *judgement) jobs() {
 			j.addCaused(level, hint, r.Error, format, job.Name, Relative(r.Finished, j.now))
 			j.setTopic(failureCode(job))
 		}
-		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.undone(job) { // backups reports that one
+
+		// The backup checks report overdue snapshots, verifications and rehearsals.
+		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.undone(job) {
 			j.add(Warning, j.byHand(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)
 			j.setBrief(string(job.Name) + " is overdue")
 			j.setTopic(finding.JobOverdue)
@@ -332,7 +364,7 @@ const KeyHint = "give the private key of one of the recipients; age-keygen -y FI
 // quorumFirst is the hint for a problem that follows from the loss of quorum.
 const quorumFirst = "bring quorum back first"
 
-// byHand is [ByHand], except while quorum is lost, when the command would wait for it.
+// byHand returns the hint of [ByHand]. While quorum is lost, the command would block, so the hint is to restore quorum first.
 func (j *judgement) byHand(job jobname.Name) string {
 	if j.QuorumLost(j.now) {
 		return quorumFirst
@@ -340,7 +372,8 @@ func (j *judgement) byHand(job jobname.Name) string {
 	return ByHand(job)
 }
 
-// ByHand says which command does the work of a job now, beside a daemon. It is a part of a sentence, for hints.
+// ByHand returns a hint that names the command for running a job manually while the daemon is running. The hint is a
+// sentence fragment.
 func ByHand(job jobname.Name) string {
 	return cmp.Or(job.Traits().ByHand, fmt.Sprintf("etcdha daemon --once %s, with the daemon's --config, runs the job now", job))
 }
@@ -355,19 +388,19 @@ func (j *judgement) found(prefix string) bool {
 	return slices.ContainsFunc(j.Findings, func(f Finding) bool { return strings.HasPrefix(f.Code, prefix) })
 }
 
-// named reports whether there is a finding about a member, so that its health is not reported again.
+// named reports whether a finding other than a notice is about member m.
 func (j *judgement) named(m Member) bool {
 	return slices.ContainsFunc(j.Findings, func(f Finding) bool {
 		return f.Severity != "notice" && (f.Member == m.Name || f.Member == m.ID)
 	})
 }
 
-// full reports whether sizes reports a danger for a member.
+// full reports whether the member's database is so close to its quota that the level is Danger.
 func (j *judgement) full(member string) bool {
 	return slices.ContainsFunc(j.Members, func(m Member) bool { return m.label() == member && m.Fullness() == Danger })
 }
 
-// Fullness judges the size of the db against its quota.
+// Fullness returns the level for the size of the member's database relative to its quota.
 func (m Member) Fullness() Level {
 	switch share := m.share(); {
 	case share >= quotaDanger:
@@ -378,7 +411,7 @@ func (m Member) Fullness() Level {
 	return Safe
 }
 
-// Level judges the remaining time of a certificate.
+// Level returns the severity for the time that remains until the certificate expires.
 func (c Certificate) Level(now time.Time) Level {
 	switch left := c.Expires.Sub(now); {
 	case left < certificateDanger:
@@ -389,7 +422,7 @@ func (c Certificate) Level(now time.Time) Level {
 	return Safe
 }
 
-// share returns the used share of the quota, or 0 if the quota is not known.
+// share returns the fraction of the quota that the database uses, or 0 if the quota is unknown.
 func (m Member) share() float64 {
 	if m.Quota <= 0 {
 		return 0

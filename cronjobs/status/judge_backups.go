@@ -14,8 +14,8 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Latest returns the newest ordinary backup on the rung least or above, or nil. If several stores have the backup, it
-// returns the best proven copy.
+// Latest returns the newest trusted backup that has at least the given rung, or nil. It ignores emergency backups. If
+// several stores have the backup, Latest returns the copy with the highest rung.
 func (c *Cluster) Latest(least Rung) *Backup {
 	var latest *Backup
 	for i := range c.Stores {
@@ -27,13 +27,16 @@ func (c *Cluster) Latest(least Rung) *Backup {
 	return latest
 }
 
-// Latest returns the newest trusted ordinary backup of one store on the rung least or above, or nil. It ignores backups that are
-// dated after the store was read: their date comes from a wrong clock, and they would look new for too long.
+// Latest returns the store's newest trusted backup that has at least the given rung, or nil. It ignores emergency backups.
+//
+// Latest also ignores backups that are dated after the store was read. Such a date comes from a wrong clock, and would
+// make the backup look recent for too long.
 func (s *Store) Latest(least Rung) *Backup {
 	return s.last(func(b *Backup) bool { return b.Suspicious == "" && b.Rung >= least })
 }
 
-// last returns the newest ordinary backup that is not dated in the future, and for which like is true.
+// last returns the newest backup that satisfies the predicate, or nil. It ignores emergency backups and backups that
+// are dated in the future.
 func (s *Store) last(like func(*Backup) bool) *Backup {
 	for i := len(s.Backups) - 1; i >= 0; i-- {
 		if b := &s.Backups[i]; !b.Emergency && !duration.IsFuture(b.Started, s.Read) && like(b) {
@@ -43,7 +46,7 @@ func (s *Store) last(like func(*Backup) bool) *Backup {
 	return nil
 }
 
-// Newest returns the newest ordinary backup that can be restored, or nil. It may be suspicious.
+// Newest returns the newest restorable backup, or nil. The result may be a suspicious backup, but never an emergency backup.
 func (c *Cluster) Newest() *Backup {
 	var newest *Backup
 	for i := range c.Stores {
@@ -55,7 +58,7 @@ func (c *Cluster) Newest() *Backup {
 	return newest
 }
 
-// Job returns the job with a name, or nil if it is not scheduled.
+// Job returns the named job, or nil if that job is not scheduled.
 func (c *Cluster) Job(name jobname.Name) *Job {
 	for i := range c.Jobs {
 		if c.Jobs[i].Name == name {
@@ -65,7 +68,7 @@ func (c *Cluster) Job(name jobname.Name) *Job {
 	return nil
 }
 
-// Foreign returns the job verify-foreign if another tool takes all backups of the cluster, and otherwise nil.
+// Foreign returns the verify-foreign job if another tool takes all backups of the cluster. Otherwise it returns nil.
 func (c *Cluster) Foreign() *Job {
 	if c.Job(jobname.Snapshot) != nil {
 		return nil
@@ -73,8 +76,8 @@ func (c *Cluster) Foreign() *Job {
 	return c.Job(jobname.VerifyForeign)
 }
 
-// Proven returns when the backup was last verified or rehearsed. The first time is the end of its save, which reads it
-// back from the store. It is zero for a damaged backup.
+// Proven returns when the backup was last verified or rehearsed, or zero if the backup is damaged. Saving a backup
+// reads it back from the store, so the end of the save counts as the first verification.
 func (b *Backup) Proven() time.Time {
 	switch b.Rung {
 	case Failed:
@@ -87,14 +90,16 @@ func (b *Backup) Proven() time.Time {
 	return b.Finished
 }
 
-// backups judges whether there is a backup to restore, how old it is, and whether it is proven.
+// backups adds reasons if backups are missing, too old, unverified or damaged.
 func (j *judgement) backups() {
-	if job := j.Foreign(); job != nil { // jobs reports its failures
+	// Failed runs of verify-foreign are reported with the other failed jobs.
+	if job := j.Foreign(); job != nil {
 		if job.Last == nil {
 			j.add(Warning, ByHand(job.Name), "no snapshot from the other backup tool has been verified yet")
 		}
 		return
 	}
+
 	if !j.read() {
 		if len(j.Stores) > 0 && !j.unreadable() {
 			j.add(j.unread(), daemonLog, "the stores have not been read yet")
@@ -102,6 +107,7 @@ func (j *judgement) backups() {
 		}
 		return
 	}
+
 	j.age()
 	latest := j.Latest(Listed)
 	if j.Job(jobname.Snapshot) == nil {
@@ -115,10 +121,11 @@ func (j *judgement) backups() {
 	}
 }
 
-// proof judges whether backups are proven as often as scheduled.
+// proof adds reasons if the last rehearsal found damage, or if backups are not verified and rehearsed often enough.
 func (j *judgement) proof() {
 	verify, rehearse := j.Job(jobname.Verify), j.Job(jobname.Rehearse)
 	verified, _ := j.proven()
+
 	if j.disproved() {
 		j.addCaused(Danger, lines(rehearse.Last.Hint, j.byHand(rehearse.Name)), rehearse.Last.Error, "the last rehearsal failed")
 	}
@@ -128,6 +135,7 @@ func (j *judgement) proof() {
 	if verify != nil {
 		j.due(verify)
 	}
+
 	const schedule = "set a schedule for the verify and rehearse jobs"
 	switch {
 	case verify != nil || rehearse != nil:
@@ -144,13 +152,14 @@ func (j *judgement) disproved() bool {
 	return job != nil && j.Disproves(job) && j.Latest(Listed) != nil
 }
 
-// due adds a warning if a job has proven no backup for two slots.
+// due adds a warning if the verify or rehearse job has not checked any backup during its last two scheduled runs.
 func (j *judgement) due(job *Job) {
 	verified, rehearsed := j.proven()
 	done, last := "re-verified", verified
 	if job.Name == jobname.Rehearse {
 		done, last = "rehearsed", rehearsed
 	}
+
 	switch {
 	case !j.undone(job):
 	case last.IsZero():
@@ -160,17 +169,19 @@ func (j *judgement) due(job *Job) {
 	}
 }
 
-// undone reports whether verify or rehearse has proven no backup for two slots, although there was one to prove. It is
-// false for all other jobs.
+// undone reports whether a verify or rehearse job has missed two scheduled chances to check an existing backup. It
+// returns false for all other jobs.
 func (j *judgement) undone(job *Job) bool {
 	verified, rehearsed := j.proven()
 	last := map[jobname.Name]time.Time{jobname.Verify: verified, jobname.Rehearse: rehearsed}
 	at, proves := last[job.Name]
+
 	young := !j.oldest().Before(job.Expected) && (job.Last == nil || !job.Last.Slot.Before(job.Expected))
 	return proves && j.Latest(Listed) != nil && at.Before(job.Expected) && !young
 }
 
-// proven returns when a backup was last verified again after it was stored, and last rehearsed, successfully.
+// proven returns the times of the last successful verification and the last successful rehearsal of any backup. The
+// verification during a save does not count.
 func (c *Cluster) proven() (verified, rehearsed time.Time) {
 	for b := range c.ordinary() {
 		rehearsed = later(rehearsed, b.Rehearsed)
@@ -210,6 +221,7 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
+// stores adds reasons for stores that cannot be read, or that lack the newest backups.
 func (j *judgement) stores() {
 	if len(j.Stores) > 0 && j.unreadable() {
 		s, level := j.Stores[0], Danger
@@ -221,15 +233,17 @@ func (j *judgement) stores() {
 		j.setTopic(finding.StoreDown, j.storeNames()...)
 		return
 	}
+
 	latest := j.Latest(Listed)
 	for i := range j.Stores {
 		s := &j.Stores[i]
 		behind := j.BackupOverdue(s, j.now) && latest != nil && !j.overdue() && !j.Unsaved()
+
 		switch {
 		case s.Err != "" && s.Read.IsZero():
 			j.addCaused(j.unread(), lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
 			j.setTopic(finding.StoreDown, s.Name)
-			continue // which of its backups are missing is not known
+			continue // the store's backups are unknown
 		case s.Err != "" && !s.InSight(j.now):
 			j.addCaused(Danger, lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
 			j.setTopic(finding.StoreDown, s.Name)
@@ -239,10 +253,11 @@ func (j *judgement) stores() {
 		case s.Read.IsZero() && j.read():
 			j.add(j.unread(), daemonLog, "store %s has not been read yet", s.Name)
 			j.setNotYet()
-			continue // which of its backups are missing is not known
-		case !s.Read.IsZero() && !s.InSight(j.now) && j.InSight(j.now): // else the whole observation is old
+			continue // the store's backups are unknown
+		case !s.Read.IsZero() && !s.InSight(j.now) && j.InSight(j.now): // an outdated observation has its own reason
 			j.add(Warning, daemonLog, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
 		}
+
 		if s.Unread > 0 {
 			j.add(Warning, "to list the entries: etcdha snapshot list --store URL",
 				"%s in the store %s cannot be read", english.Plural(s.Unread, "entry", "entries"), s.Name)
@@ -261,7 +276,7 @@ func (j *judgement) storeNames() (names []string) {
 	return names
 }
 
-// unread returns the level for a store that was never read: a warning shortly after the start, then a danger.
+// unread returns the level for a store that has never been read. The level is Warning while the daemon starts, and Danger later.
 func (j *judgement) unread() Level {
 	if j.starting(j.now) {
 		return Warning
@@ -302,25 +317,29 @@ func (j *judgement) damaged() []string {
 	return slices.Collect(maps.Keys(ids))
 }
 
-// holds returns the headline for a safe cluster.
+// holds returns the headline for a cluster that has no problems.
 func (j *judgement) holds() string {
 	if job := j.Foreign(); job != nil {
 		return "the other tool's snapshot passed a rehearsal " + Relative(job.Last.Finished, j.now)
 	}
+
 	var parts []string
 	if newest := j.Restorable(j.now); !newest.IsZero() {
 		parts = append(parts, "can restore to "+Relative(newest, j.now))
 	}
+
 	switch b := j.Latest(Verified); {
 	case b != nil && b.Rung == Rehearsed:
 		parts = append(parts, "proven by a rehearsal "+Relative(b.Proven(), j.now))
 	case b != nil:
 		parts = append(parts, "proven by a verification "+Relative(b.Proven(), j.now))
 	}
+
 	lose := "can lose " + english.Plural(j.Margin, "member", "")
 	if j.voters() == 1 {
 		lose = "stops if its only voter fails"
 	}
 	parts = append(parts, lose)
+
 	return strings.Join(parts, ", ")
 }

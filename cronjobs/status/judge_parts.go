@@ -8,30 +8,31 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// The checks of the audit ask single questions of the verdict.
+// The functions in this file let the audit run individual checks of the verdict.
 
-// JudgeData returns the reasons of [Judge] about data that the cluster or its newest backup lacks.
+// JudgeData runs only the checks of [Judge] for data that is missing from the cluster or from its newest backup.
 func JudgeData(c Cluster, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}
 	j.lost()
 	return j.reasons
 }
 
-// JudgeDaemons returns the reasons of [Judge] about the hosts on which daemons run.
+// JudgeDaemons runs only the check of [Judge] that daemons run on more than one host.
 func JudgeDaemons(c Cluster, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}
 	j.daemons()
 	return j.reasons
 }
 
-// JudgeEncryption returns the reasons of [Judge] about keys of Secrets that the backups lack.
+// JudgeEncryption runs only the check of [Judge] that the backups contain the keys for decrypting Secrets.
 func JudgeEncryption(c Cluster) []Reason {
 	j := &judgement{Cluster: &c}
 	j.encryption()
 	return j.reasons
 }
 
-// JudgeJob returns the reasons of [Judge] about results of snapshot, verify or rehearse that are missing or overdue in the stores.
+// JudgeJob runs only the checks of [Judge] that the stores hold recent results of one job. The job is snapshot, verify
+// or rehearse.
 func JudgeJob(c Cluster, name jobname.Name, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}
 	if name == jobname.Snapshot {
@@ -42,10 +43,11 @@ func JudgeJob(c Cluster, name jobname.Name, now time.Time) []Reason {
 	return j.reasons
 }
 
-// age judges whether this cluster has a backup that is as new as the schedule requires.
+// age adds a reason if the cluster has no backup that is as recent as the schedule requires.
 func (j *judgement) age() {
 	now := lines(j.byHand(jobname.Snapshot), j.unsharedHint())
 	latest := j.Latest(Listed)
+
 	switch {
 	case latest == nil && len(j.damaged()) > 0:
 		j.add(Danger, now, "no backup can be restored: all of them were found damaged")
@@ -58,7 +60,7 @@ func (j *judgement) age() {
 	case latest == nil:
 		j.add(Warning, now, "there is no backup yet")
 		j.setNotYet()
-	case j.Lost != nil: // lost reports it
+	case j.Lost != nil: // the loss of data has its own reason
 	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
 		j.add(Danger, now, "the newest backup is damaged, and all intact backups belong to an earlier cluster")
 		j.setBrief("the newest backup is damaged")
@@ -73,7 +75,7 @@ func (j *judgement) age() {
 		j.add(Danger, now, "the backup is overdue: the newest one is %s old", Age(j.now.Sub(latest.Started)))
 		j.setBrief("the backup is overdue")
 		j.setTopic(finding.BackupOverdue)
-		if j.unreadable() { // one working store would have got the backup
+		if j.unreadable() { // the stores are the cause only if all of them fail
 			j.setTopic(finding.BackupOverdue, j.storeNames()...)
 		}
 	}
@@ -89,7 +91,8 @@ func (j *judgement) overdue() bool {
 	return true
 }
 
-// unsharedHint returns where else to look if all stores are directories, and the backups may be on another host. Otherwise it returns "".
+// unsharedHint returns a hint that the newest backups may be on the host of the active instance. It returns "" unless
+// all stores are directories and another instance is active.
 func (j *judgement) unsharedHint() string {
 	hasOtherWriter := j.Active != "" && !j.Here && len(j.Daemons) > 1
 	hasBucket := slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Disk == Disk{} })

@@ -9,19 +9,21 @@ import (
 type Lineage struct {
 	Name    string
 	Backups int
-	Bytes   int64     // stored size of their snapshots
-	Changes *int64    // stored bytes of its change log; nil: not known
-	Newest  time.Time // start of the newest one
+	Bytes   int64     // total stored size of the snapshots
+	Changes *int64    // stored size of the change log in bytes; nil if unknown
+	Newest  time.Time // when the newest backup started
 }
 
-// EarlierLineages returns the lineages of a store before that of its newest trusted backup, the oldest first.
+// EarlierLineages returns the lineages that precede the lineage of the store's newest trusted backup, oldest first.
 func (s *Store) EarlierLineages() (earlier []Lineage) {
 	newest := s.last(func(b *Backup) bool { return b.Suspicious == "" })
+
 	index := make(map[string]int)
 	for _, b := range s.Backups {
 		if newest == nil || b.Lineage == newest.Lineage || b.Started.After(newest.Started) {
 			continue
 		}
+
 		if _, ok := index[b.Lineage]; !ok {
 			index[b.Lineage] = len(earlier)
 			earlier = append(earlier, Lineage{Name: b.Lineage})
@@ -32,7 +34,8 @@ func (s *Store) EarlierLineages() (earlier []Lineage) {
 	return earlier
 }
 
-// rejoinHint is for a host that was off while its cluster was restored. Its member waits for peers that no longer exist.
+// rejoinHint returns a hint for a host that may have been down while its cluster was restored, or "". The member on
+// such a host waits for peers that no longer exist.
 func (j *judgement) rejoinHint() string {
 	wasRestored := slices.ContainsFunc(j.Stores, func(s Store) bool { return len(s.EarlierLineages()) > 0 })
 	if !wasRestored || j.Remedies.Recover != "" {

@@ -11,17 +11,17 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Lost means that the live cluster lacks data that it had: usually, an etcd was started with its old flags on an empty
-// disk, and has bootstrapped a new cluster.
+// Lost describes data that the running cluster once had and now lacks. The usual cause is that etcd was started with
+// its old flags on an empty disk, and bootstrapped a new cluster.
 type Lost struct {
-	Members  string // whose data are older than the backup
+	Members  string // names of the members whose data is older than the backup
 	Revision int64
-	Backup   string // id
+	Backup   string // ID of the backup that shows the loss
 	Store    string
-	Had      int64 // revision of the backup, or of its changes
-	InLog    bool  // Had is of the changes
+	Had      int64 // newest revision in the backup or in its change log
+	InLog    bool  // the revision in Had comes from the change log
 
-	LacksKubeSystem bool // the backup has that namespace
+	LacksKubeSystem bool // the backup has the kube-system namespace, but the cluster does not
 }
 
 func (l *Lost) String() string {
@@ -46,11 +46,14 @@ func (l *Lost) String() string {
 const LostHint = "if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID in " +
 	"each store; if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
 
-// FindLost decides whether a cluster has lost its data, for the verdict, the alert, the audit and etcdha recover.
+// FindLost returns a description of the data that the cluster has lost, or nil. The verdict, the alert, the audit and
+// etcdha recover all use it.
 //
-// It compares the members with stores that were read before them, so that no backup is newer than what was seen of
-// the members. The stores must omit the backups that snapshot.Catalog.Whose gives to other clusters. It returns nil if a newer backup
-// was accepted, and if the backups have neither the id of the cluster nor the name of a member.
+// The caller must read the stores before it observes the members, so that no backup is newer than the observation. The
+// stores must omit the backups that snapshot.Catalog.Whose assigns to other clusters.
+//
+// FindLost returns nil if a newer backup was accepted. It also returns nil if the backups match neither the cluster ID
+// nor the name of a member.
 func FindLost(o *Observation, before []Store) *Lost {
 	var lost *Lost
 	for i := range before {
@@ -59,8 +62,10 @@ func FindLost(o *Observation, before []Store) *Lost {
 		if b == nil {
 			continue
 		}
+
 		found := &Lost{Members: o.names(), Revision: o.Revision, Backup: b.ID, Store: s.Name, Had: b.Revision}
 		found.LacksKubeSystem = b.KubeSystem && o.LacksKubeSystem
+
 		lacksBackup := b.Revision > o.Revision || found.LacksKubeSystem || s.outgrown(b, o)
 		switch {
 		case lacksBackup && (lost == nil || b.Revision > lost.Had):
@@ -73,8 +78,10 @@ func FindLost(o *Observation, before []Store) *Lost {
 	return lost
 }
 
-// hasLostChanges reports whether the cluster lacks changes that were captured after a trusted backup. It soon has their revisions
-// again, but its capture has then begun a suspicious lineage.
+// hasLostChanges reports whether the cluster lacks changes that were captured after a trusted backup.
+//
+// New writes soon raise the cluster's revision above the lost revisions. The loss is still visible then, because the
+// capture has started a suspicious lineage.
 func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 	r := &o.Restore
 	isOwn := r.Store == s.Name && r.Backup.ID == trusted.ID && strings.HasPrefix(trusted.Lineage, o.ID+"-")
@@ -84,16 +91,20 @@ func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 	return o.Revision < r.Revision || r.HasBranched
 }
 
-// outgrown reports whether the cluster was bootstrapped again after a trusted backup, and has more revisions by now. Package snapshot
-// decides in the same way to which lineage a backup belongs. A lineage that was never behind was restored.
+// outgrown reports whether the cluster was bootstrapped again after a trusted backup, even though its revision has
+// caught up since. Package snapshot uses the same rule to assign a backup to a lineage.
+//
+// A new lineage whose backups were never behind the trusted backup comes from a restore, and does not count.
 func (s *Store) outgrown(trusted *Backup, o *Observation) bool {
 	b := s.last(o.has)
 	return b != nil && b.Suspicious != "" && strings.HasPrefix(b.Lineage, o.ID+"-") && b.Lineage != trusted.Lineage && b.Revision >= trusted.Revision/2 &&
 		slices.ContainsFunc(s.Backups, func(early Backup) bool { return early.Lineage == b.Lineage && early.Revision < trusted.Revision })
 }
 
-// has reports whether a backup is of this cluster: by its id or, since a new cluster can have another one, by the name of a
-// member. "default" is the name of each etcd that was given none.
+// has reports whether a backup belongs to this cluster.
+//
+// The backup must match the cluster ID or the name of a member, because a new bootstrap can change the ID. The name
+// "default" does not count, because every unnamed etcd member has that name.
 func (o *Observation) has(b *Backup) bool {
 	return strings.HasPrefix(b.Lineage, o.ID+"-") || slices.ContainsFunc(o.Members, func(m Member) bool {
 		return m.Name != "" && m.Name != "default" && slices.Contains(b.Members, m.Name)
@@ -108,9 +119,9 @@ func (o *Observation) names() string {
 	return cmp.Or(strings.Join(names, ", "), "etcd")
 }
 
-// Suspicious returns the newest ordinary backup of the store if it is suspicious, or nil.
+// Suspicious returns the store's newest backup if that backup is suspicious, and nil otherwise. It ignores emergency backups.
 func (s *Store) Suspicious() *Backup {
-	// A trusted backup that is damaged still shows that the cluster has moved on.
+	// A trusted backup supersedes older suspicious backups, even if the trusted backup is damaged.
 	if b := s.last(func(b *Backup) bool { return b.Rung > Failed || b.Suspicious == "" }); b != nil && b.Suspicious != "" {
 		return b
 	}
@@ -123,7 +134,7 @@ func (s *Store) SuspiciousHint(b *Backup) string {
 		"if the data was deleted on purpose, accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
 }
 
-// lost judges whether the cluster lacks data, or else the newest backup in a store.
+// lost adds a danger if the cluster has lost data. Otherwise it adds a warning for each store whose newest backup is suspicious.
 func (j *judgement) lost() {
 	if j.Lost != nil && j.InSight(j.now) && !j.torn() {
 		j.add(Danger, j.Remedies.Lost(), "%s", j.Lost)
@@ -131,6 +142,7 @@ func (j *judgement) lost() {
 		j.setTopic(finding.DataLost)
 		return
 	}
+
 	for i := range j.Stores {
 		if b := j.Stores[i].Suspicious(); b != nil {
 			j.add(Warning, j.Stores[i].SuspiciousHint(b), "the newest backup in %s is suspicious and is skipped: %s %s",

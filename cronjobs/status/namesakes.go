@@ -5,19 +5,20 @@ import (
 	"slices"
 )
 
-// Namesake is another cluster that saves its backups under the same name: a clone, a restored copy, or an unrelated one.
+// Namesake is another cluster that saves backups under this cluster's name. It may be a clone, a restored copy, or an
+// unrelated cluster.
 type Namesake struct {
 	Lineage string
-	Backup  string // id of its newest one
-	Writer  string // of that backup, for people
+	Backup  string // ID of the other cluster's newest backup
+	Writer  string // describes who wrote that backup
 }
 
-// NamesakeText says that another cluster uses the name in a store.
+// NamesakeText returns the warning that another cluster saves backups under this cluster's name in the store.
 func (s *Store) NamesakeText(n Namesake) string {
 	return fmt.Sprintf("another cluster saves backups under this name in store %s: backup %s was written by %s", s.Name, n.Backup, n.Writer)
 }
 
-// Hint says how to end the conflict.
+// Hint says how to resolve the name conflict.
 func (Namesake) Hint() string {
 	return "rename one of the two clusters in its etcdha configuration; then run this on the cluster that you did not rename:\n" +
 		"etcdha snapshot save\netcdha snapshot accept latest"
@@ -33,7 +34,8 @@ func (c *Cluster) hasNamesake() bool {
 	return slices.ContainsFunc(c.Stores, func(s Store) bool { return len(s.Namesakes) > 0 })
 }
 
-// namesakes warns that a restore without the cluster would have to ask which one is meant.
+// namesakes adds a warning for each store in which another cluster uses this cluster's name. After a loss of the
+// cluster, a restore would have to ask the user which backups to use.
 func (j *judgement) namesakes() {
 	for i := range j.Stores {
 		if s := &j.Stores[i]; len(s.Namesakes) > 0 {

@@ -9,9 +9,9 @@ import (
 	"github.com/etcdha/etcdha/internal/duration"
 )
 
-// The page and the alerts use the same conditions, which are in this file.
+// This file holds the conditions that the status page and the alerts share.
 
-// starting reports whether this process may not have observed the whole cluster yet.
+// starting reports whether this process loaded the cluster so recently that its first observation may be incomplete.
 func (c *Cluster) starting(now time.Time) bool { return now.Sub(c.Since) <= Stale }
 
 // InSight reports whether the last observation of the members is recent enough to rely on.
@@ -25,8 +25,8 @@ func (c *Cluster) QuorumLost(now time.Time) bool {
 // InSight reports whether the store was read recently enough to rely on.
 func (s *Store) InSight(now time.Time) bool { return now.Sub(s.Read) <= Stale }
 
-// Unsaved reports whether the stores have backups, but none of the current lineage: the cluster was restored, or
-// created again with its old name.
+// Unsaved reports whether the stores have backups, but no backup of the current lineage. This happens after the cluster
+// was restored, or was created again under its old name.
 func (c *Cluster) Unsaved() bool { return c.Latest(Listed) != nil && c.empty() }
 
 // newest returns the newest restorable backup of the current lineage in a store.
@@ -41,11 +41,11 @@ func (c *Cluster) newest(s *Store) *Backup {
 	return nil
 }
 
-// BackupOverdue reports whether a store lacks a backup that is as new as the schedule of snapshots requires.
+// BackupOverdue reports whether a store lacks a backup that is as recent as the snapshot schedule requires.
 //
-//   - A store that could never be read counts as overdue as soon as there was enough time to read it.
-//   - An empty store is overdue when two slots have passed since this process has the cluster. If all stores are
-//     empty, it is also overdue after a completed run.
+//   - A store that has never been read is overdue once the daemon has had enough time to read it.
+//   - An empty store is overdue once two scheduled times have passed since this process loaded the cluster.
+//   - If all stores are empty, they are also overdue as soon as a snapshot job has finished.
 func (c *Cluster) BackupOverdue(s *Store, now time.Time) bool {
 	job := c.Job(jobname.Snapshot)
 	if job == nil {
@@ -54,6 +54,7 @@ func (c *Cluster) BackupOverdue(s *Store, now time.Time) bool {
 	if s.Read.IsZero() {
 		return !c.starting(now)
 	}
+
 	newest := c.newest(s)
 	if newest == nil {
 		ran := job.Last != nil && job.Last.Finished.Before(s.Read)
@@ -67,9 +68,10 @@ func (c *Cluster) empty() bool {
 	return !slices.ContainsFunc(c.Stores, func(s Store) bool { return s.Read.IsZero() || c.newest(&s) != nil })
 }
 
-// Overdue reports whether a job did not run when it should have, whether or not its runs pass. Without any record, and
-// for a new schedule, only the slots count that passed since this process has the cluster. A watch is never overdue, since it writes no
-// record while nothing changes.
+// Overdue reports whether a job has missed its last two scheduled runs. A failed run still counts as a run.
+//
+// If the job has no record or has a new schedule, only runs scheduled since this process loaded the cluster count. A
+// watch job, such as health, is never overdue, because it writes a record only when its result changes.
 func (c *Cluster) Overdue(j *Job) bool {
 	switch {
 	case j.Name.Traits().Watch:
@@ -80,12 +82,15 @@ func (c *Cluster) Overdue(j *Job) bool {
 	return j.Last.Slot.Before(j.Expected)
 }
 
-// Fails reports whether the last run of a job failed. If it found a damaged backup, the failure ends as soon as a backup is
-// proven good, also by hand. The damaged backups themselves are reported separately.
+// Fails reports whether the last run of a job failed.
+//
+// If the run failed because of a damaged backup, the failure ends when any backup passes the same check, even a manual
+// check. Damaged backups are reported separately.
 func (c *Cluster) Fails(j *Job) bool {
 	if j.Last == nil || j.Last.Passed {
 		return false
 	}
+
 	verified, rehearsed := c.proven()
 	switch {
 	case j.Last.Kind != KindVerification:

@@ -1,12 +1,12 @@
 package status
 
-// credentialsWarning is also the limit of the alert.
+// credentialsWarning is how long before a store's credentials expire a warning appears. The alert uses the same threshold.
 const credentialsWarning = 14 * day
 
 const tamperingHint = "the backups can still be restored; replace the store's credentials, and follow docs/locks.md\n" +
 	"to copy the backups to a new store: etcdha snapshot copy --all --to URL"
 
-// protection judges the locks and the credentials of the stores.
+// protection adds reasons for stores that were tampered with, and for store credentials that expire soon.
 func (j *judgement) protection() {
 	for _, s := range j.Stores {
 		switch t := s.Tampering; {
@@ -17,6 +17,7 @@ func (j *judgement) protection() {
 		case t.Err != "" && s.Err == "":
 			j.addCaused(Warning, t.Hint, t.Err, "cannot check the store %s for tampering", s.Name)
 		}
+
 		if left := s.Expires.Sub(j.now); 0 < left && left < credentialsWarning {
 			j.add(Warning, "give the store a new SAS token", "the credentials for store %s expire %s", s.Name, Relative(s.Expires, j.now))
 		}

@@ -15,26 +15,37 @@ const (
 	askMembers   = "to see the cause, and what to do: etcdha member status"
 )
 
-// damageHint says how to end the danger of a damaged backup. It can be deleted only after a newer one is proven.
+// damageHint says how to inspect and replace a damaged backup. The damaged backup can be deleted only after a newer
+// backup is verified.
 func damageHint(id string) string {
 	return "to see what is wrong: etcdha snapshot verify " + id + "\n" +
 		"if you have no intact copy, replace the backup: etcdha snapshot save && etcdha snapshot verify latest && etcdha snapshot " +
 		"delete " + id
 }
 
-// lines joins two hints. The hint of an error may be "", and often has no command.
+// lines joins two hints with a newline. Either hint may be empty. Callers use it to add a command to the hint of an error.
 func lines(first, second string) string { return strings.TrimSpace(first + "\n" + second) }
 
-// Remedies replace the usual advice: where an installer such as k3s runs etcd, while a recovery runs, and in a partition.
+// Remedies holds advice that replaces the default hints. The advice differs if an installer such as k3s runs etcd,
+// while a recovery is running, and during a network partition.
 type Remedies struct {
-	Recover   string // in place of etcdha recover; the end of a sentence
-	Renew     string // for a certificate
-	NearQuota string // for a db that is almost full
-	CutOff    string // the members without a quorum, if the others are known to serve
-	StoreEnd  string // after a loss of data, the value of recover --at for the newest state in the stores
+	// Recover replaces the advice to run etcdha recover. It is worded as the end of a sentence.
+	Recover string
+
+	// Renew says how to renew a certificate.
+	Renew string
+
+	// NearQuota says what to do about a database that is almost full.
+	NearQuota string
+
+	// CutOff names the members that are cut off from the quorum. It is set only if the other members are known to serve.
+	CutOff string
+
+	// StoreEnd is the value for etcdha recover --at that selects the newest state in the stores. It is set after a loss of data.
+	StoreEnd string
 }
 
-// Outage says what it means that this host sees no quorum.
+// Outage describes why this host sees no quorum: either the host is cut off, or the cluster has lost quorum.
 func (r Remedies) Outage() string {
 	if r.CutOff != "" {
 		return "the etcd of " + r.CutOff + " is cut off from the other members, which still serve"

@@ -9,29 +9,47 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Restore is what a restore of the newest moment would begin with after the loss of the cluster, from all stores that can be read.
-// [Cluster.Restorable] has the moment itself. The zero value means that there was no backup to ask about.
+// Restore describes the backup that a restore would start from if the cluster were lost now. The backup is chosen from
+// all readable stores. [Cluster.Restorable] returns the point in time that the restore would reach.
+//
+// The zero value means that no backup exists.
 type Restore struct {
-	Store       string    // name in the configuration
-	Backup      Backup    // as its manifest describes it
-	Until       time.Time // the changes after Backup reach at least this far; zero: none were read
-	Revision    int64     // of Until
-	HasBranched bool      // the cluster has gone on from an earlier state, in a suspicious lineage
-	OfOther     bool      // Backup is of another cluster with the same name
-	Unopened    bool      // this host has identities, and none of them opens Backup
-	Err, Hint   string    // why the restore would stop; the other fields are then zero
-	Asks        bool      // it would go on after the user has chosen a lineage
-	Unknown     bool      // Err is a failure of a store, which may be over at the next request
+	Store  string // name of the store in the configuration
+	Backup Backup // the chosen backup, as its manifest describes it
+
+	// Until is the time up to which the change log after Backup is known to be complete. It is zero if no changes were read.
+	Until time.Time
+
+	// Revision is the cluster's revision at the time Until.
+	Revision int64
+
+	// HasBranched is true if the cluster has continued from an earlier state, which started a suspicious lineage.
+	HasBranched bool
+
+	// OfOther is true if Backup belongs to another cluster with the same name.
+	OfOther bool
+
+	// Unopened is true if this host has private keys, but none of them can decrypt Backup.
+	Unopened bool
+
+	// Err explains why the restore would fail, and Hint says what to do. If Err is set, the fields above are zero.
+	Err, Hint string
+
+	// Asks is true if the restore could continue once the user chooses a lineage.
+	Asks bool
+
+	// Unknown is true if Err comes from a store failure, which may be temporary.
+	Unknown bool
 }
 
-// Keys has the fingerprints of the public keys in the configuration.
+// Keys holds the fingerprints of the public keys in the configuration.
 type Keys struct {
-	Recipients []string // of what this instance writes
+	Recipients []string // the keys that this instance encrypts backups to
 	Own        []string // the recipients whose private keys are on this host
-	Recovery   string   // "" if the configuration does not say which key is kept away from the cluster
+	Recovery   string   // the recovery key, which is kept outside the cluster; empty if not configured
 }
 
-// restore judges whether a restore would succeed with the backups that the other checks count.
+// restore adds a reason if a restore would fail or would use the wrong backup.
 func (j *judgement) restore() {
 	r := &j.Restore
 	switch {
@@ -41,7 +59,7 @@ func (j *judgement) restore() {
 	case r.Unknown:
 		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 		j.setTopic(finding.BackupsUnknown)
-	case r.Asks && j.hasNamesake(): // that has its own reason
+	case r.Asks && j.hasNamesake(): // the name conflict has its own reason
 	case r.Asks:
 		j.addCaused(Warning, lines("to see the backups of each cluster with this name: etcdha snapshot list",
 			"to restore from this cluster, even if the other one is the original: etcdha snapshot accept latest"),
@@ -57,13 +75,15 @@ func (j *judgement) restore() {
 			"this host's keys cannot decrypt the newest backup, %s in the store %s", r.Backup.ID, r.Store)
 		j.setBrief("this host's keys cannot decrypt the newest backup")
 	}
+
 	j.recoveryKey()
 }
 
-// recoveryKey judges whether new backups can be opened after all hosts are lost.
+// recoveryKey adds a reason if new backups could not be decrypted after the loss of all hosts.
 func (j *judgement) recoveryKey() {
 	hint := "add the recovery key to recipients on every host; if you replaced it on purpose, set recoveryRecipient to the new key\n" +
 		"then take a backup: " + j.byHand(jobname.Snapshot)
+
 	key, b := j.Keys.Recovery, &j.Restore.Backup
 	switch {
 	case key == "":
@@ -82,21 +102,27 @@ func (j *judgement) recoveryKey() {
 	}
 }
 
-// firstWithOtherKeys returns the oldest encrypted backup of the restored lineage if it has keys that are kept elsewhere, and none
-// of those opens new backups. Otherwise it returns nil.
+// firstWithOtherKeys detects that a recovery key may have been dropped from the recipients.
+//
+// It examines the oldest encrypted backup of the lineage that a restore would use. It returns that backup if the backup
+// has recipients whose private keys are not on this host, and none of these keys can decrypt new backups. Otherwise it
+// returns nil.
 func (j *judgement) firstWithOtherKeys() *Backup {
 	newest := &j.Restore.Backup
 	isOwn := func(key string) bool { return slices.Contains(j.Keys.Own, key) }
 	opensNew := func(key string) bool {
 		return slices.Contains(newest.Recipients, key) && slices.Contains(j.Keys.Recipients, key)
 	}
+
 	if !newest.Encrypted || len(j.Keys.Recipients) == 0 {
 		return nil
 	}
+
 	for b := range j.ordinary() {
 		if !b.Encrypted || b.Lineage != newest.Lineage {
 			continue
 		}
+
 		elsewhere := slices.DeleteFunc(slices.Clone(b.Recipients), isOwn)
 		if len(elsewhere) == 0 || slices.ContainsFunc(elsewhere, opensNew) {
 			return nil

@@ -1,5 +1,5 @@
-// Package status describes the state of the clusters, for the page and the metrics, and judges it. It is
-// pure: it contains no secrets, has no side effects, and reads no clock.
+// Package status describes and judges the state of the clusters, for the status page and the metrics. The package holds
+// no secrets, has no side effects, and never reads the clock.
 package status
 
 import (
@@ -11,78 +11,103 @@ import (
 	"github.com/etcdha/etcdha/internal/finding"
 )
 
-// Fleet is the state of all clusters, as one instance knows it.
+// Fleet is the state of all clusters as seen by one daemon instance.
 type Fleet struct {
 	Instance string
 	Version  string
-	Now      time.Time // time of this state
+	Now      time.Time // when this state was collected
 	Config   Config
-	Clusters []Cluster // in the order of the file
+	Clusters []Cluster // in the order of the configuration file
 }
 
 // Config is the state of the configuration.
 type Config struct {
 	File   string
 	Loaded time.Time // when the configuration in use was read
-	Err    string    // why a newer one was rejected, "" if none was
+
+	// Err explains why a newer configuration was rejected. It is empty if no configuration was rejected.
+	Err string
 }
 
 // Cluster is the state of one cluster.
 type Cluster struct {
-	Name     string
-	Since    time.Time // since when this process has the cluster with its current configuration
-	Active   string    // the instance that runs its jobs, "" if not known
-	Inactive time.Time // since when this instance sees no active one; zero: there is one
-	Here     bool      // this instance is active
-	Offline  bool      // it has no endpoints: nothing is known of its members
+	Name string
+
+	// Since is when this process loaded the cluster's current configuration.
+	Since time.Time
+
+	// Active is the name of the instance that runs the cluster's jobs, or "" if that is unknown.
+	Active string
+
+	// Inactive is when this instance first saw that no instance is active. It is zero while an instance is active.
+	Inactive time.Time
+
+	Here     bool // this instance is the active instance
+	Offline  bool // the cluster has no endpoints, so its members are unknown
 	Jobs     []Job
-	Captures []Capture // one for each store that gets every change
-	Troubles []Trouble // newest first, at most [MaxTroubles]
+	Captures []Capture // one entry for each store that receives the change log
+	Troubles []Trouble // recent errors, newest first, at most [MaxTroubles]
 
 	Emergency *Emergency
 
 	Observation
 }
 
-// Observation is the observed state of a cluster. The rest of a [Cluster] comes from the daemon itself. What cannot
-// be observed any more has its last known state or is omitted; the times show its age.
+// Observation is the part of a [Cluster] that the daemon reads from etcd and from the stores.
+//
+// If a read fails, the affected fields keep their last known values or are empty. The timestamps show how old the values are.
 type Observation struct {
-	Observed time.Time // when the members were last observed, zero: never
-	Err      string    // why the last observation of the members failed, "" if it did not
+	Observed time.Time // when the members were last observed; zero if never
+	Err      string    // error of the last observation of the members, if any
 	Hint     string
-	IsDown   bool // Err means that no endpoint accepts a connection
-	// EmptyDataDir is the data directory of this host, if etcd is down and the directory is known to hold no data.
+	IsDown   bool // the observation failed because no endpoint accepts connections
+
+	// EmptyDataDir is the path of etcd's data directory on this host. It is set only if etcd is down and the directory
+	// is known to hold no data.
 	EmptyDataDir string
 
-	ID       string // etcd's cluster id in hex
-	Members  []Member
-	Quorum   bool     // the cluster has a quorum
-	Margin   int      // voters that can be lost without losing quorum; negative without quorum
-	Revision int64    // of the leader; 0 if it is not known, or if members have different data
-	Lost     *Lost    // nil: as far as is known, no data were lost
+	ID      string // etcd's cluster id in hex
+	Members []Member
+	Quorum  bool // the cluster has a quorum
+
+	// Margin is the number of voters that can fail without a loss of quorum. It is negative if quorum is already lost.
+	Margin int
+
+	// Revision is the leader's revision. It is 0 if the revision is unknown or the members have different data.
+	Revision int64
+
+	Lost     *Lost    // nil unless a loss of data was detected
 	Alarms   []string // such as "NOSPACE on m1"
 	Findings []Finding
 	Remedies Remedies
 	Daemons  Daemons // see [Cluster.KnownDaemons]
 
-	HasPlannedWork  bool // a command of etcdha is working on the members
-	LacksKubeSystem bool // that namespace is known to be missing, as in every etcd without Kubernetes
+	HasPlannedWork bool // an etcdha command is working on the members
 
-	Stores       []Store // all stores of the configuration, in its order
-	EtcdDisks    []Disk  // with the data of the member on this host
+	// LacksKubeSystem is true if the kube-system namespace is known to be missing. That is normal if Kubernetes does
+	// not use this etcd.
+	LacksKubeSystem bool
+
+	Stores       []Store // all configured stores, in the order of the configuration
+	EtcdDisks    []Disk  // disks that hold the data of this host's member
 	ForeignStore ForeignStore
 	Certificates []Certificate
-	KeyErr       string // why the identities of this instance do not open its backups; "" if they do, or if it has none
-	Keys         Keys
-	Restore      Restore
+
+	// KeyErr explains why the private keys of this instance cannot decrypt the backups that it writes. KeyErr is empty
+	// if the keys work, or if the instance has no private keys.
+	KeyErr string
+
+	Keys    Keys
+	Restore Restore
 }
 
 // MaxTroubles limits the number of errors that are kept.
 const MaxTroubles = 20
 
-// MaxSkew is how far the clocks of two hosts may differ. It is more than the difference of well-kept clocks, and mostly
-// less than the time between two slots. A date further in the future comes from a wrong clock, and is ignored until
-// that time has come.
+// MaxSkew is the largest tolerated difference between the clocks of two hosts. It is larger than the difference between
+// synchronized clocks, and usually smaller than the interval between two scheduled runs.
+//
+// A timestamp more than MaxSkew in the future comes from a wrong clock, and is ignored until that time arrives.
 const MaxSkew = duration.MaxSkew
 
 // Member is a member of etcd.
@@ -94,25 +119,32 @@ type Member struct {
 	Learner bool
 	Leader  bool
 	Healthy bool
-	Local   bool   // on the host of this instance
-	Err     string // why it is not healthy
+	Local   bool   // the member runs on the same host as this instance
+	Err     string // why the member is not healthy
 	Lag     uint64 // raft entries behind the leader's commit index
 
-	DBSize, DBInUse, Quota int64 // bytes; Quota is 0 if not known
+	DBSize, DBInUse, Quota int64 // in bytes; Quota is 0 if unknown
 }
 
 // Answers reports whether the member is known to run: it is healthy, or has at least reported its status.
 func (m Member) Answers() bool { return m.Healthy || m.Version != "" }
 
-// Finding is a problem of the members, or a notice about them.
+// Finding is a problem or a notice that concerns the etcd members.
 type Finding struct {
-	Severity string // critical, warning, notice; a deliberate setup, such as a cluster of one voter, is a notice
-	Code     string // stable, such as member-down
-	Member   string
-	Involves string // the members behind a finding about the whole cluster, separated by commas
-	Text     string
-	Remedy   string
-	Planned  bool // a command that holds a lock causes it
+	// Severity is "critical", "warning" or "notice". A deliberate setup, such as a cluster with one voter, is only a notice.
+	Severity string
+
+	Code   string // stable identifier, such as member-down
+	Member string
+
+	// Involves lists the members that cause a cluster-wide finding, separated by commas.
+	Involves string
+
+	Text   string
+	Remedy string
+
+	// Planned is true if the finding is caused by an etcdha command that holds a lock.
+	Planned bool
 }
 
 // Departure returns the finding that the host of this instance has left the cluster, or nil.
@@ -125,75 +157,92 @@ func (o *Observation) Departure() *Finding {
 
 // Store is the observed state of one store.
 type Store struct {
-	Name    string // in the configuration
-	URL     string // without secrets
-	Read    time.Time
-	Err     string // why it could not be read; Backups are then the last known ones
+	Name string // name of the store in the configuration
+	URL  string // without secrets
+	Read time.Time
+
+	// Err explains why the store could not be read. In that case, Backups holds the last known backups.
+	Err string
+
 	Hint    string
-	Backups []Backup // oldest first, of all lineages of the cluster
-	History []Period // of which every moment can be restored, oldest first
+	Backups []Backup // backups of all lineages of the cluster, oldest first
+	History []Period // periods that allow a point-in-time restore, oldest first
 	Log     Log
-	Earlier []Lineage // [Store.EarlierLineages], with their changes
+	Earlier []Lineage // result of [Store.EarlierLineages], plus the sizes of the change logs
 	Unread  int       // number of backups that cannot be read
 
-	Namesakes []Namesake // the newest first; their backups are not in Backups
+	// Namesakes lists other clusters that use this cluster's name in the store, newest first. Backups omits their backups.
+	Namesakes []Namesake
 
-	Disk      Disk // of a directory
+	Disk      Disk // set only if the store is a directory
 	Tampering Tampering
-	Expires   time.Time // of its credentials; zero: they do not say
+	Expires   time.Time // when the store's credentials expire; zero if unknown
 }
 
 // Tampering describes the backups of a store that were deleted or overwritten, and are still locked.
 type Tampering struct {
-	Searched  bool // the last search has succeeded
+	Searched  bool // the last search for tampering succeeded
 	Backups   int
-	Changes   int    // objects of the change logs
-	What      string // was done to them, and when
-	Err, Hint string // why a store with locks cannot be searched
+	Changes   int    // number of affected change log objects
+	What      string // describes what was done to the objects, and when
+	Err, Hint string // why the search failed in a store that has locks
 }
 
 // Period is the time between two moments.
 type Period struct{ Since, Until time.Time }
 
-// Length returns the length of the period. It is 0 if its times are from clocks that disagree.
+// Length returns the length of the period. It returns 0 if Until is before Since, which happens when two clocks disagree.
 func (p Period) Length() time.Duration { return max(p.Until.Sub(p.Since), 0) }
 
-// Rung is how well a backup is proven. Each rung includes the ones before it.
+// Rung says how thoroughly a backup has been checked. Each rung includes the checks of the lower rungs.
 type Rung int
 
-// Rungs, from the bottom.
+// The rungs, from lowest to highest.
 const (
-	Failed    Rung = iota // the newest report found it damaged
-	Listed                // verified by its save, like every backup
-	Sampled               // its stored bytes were verified again since
-	Verified              // all of it was verified again since
-	Rehearsed             // restored in a rehearsal since
+	Failed    Rung = iota // the newest report found damage in the backup
+	Listed                // the backup was verified while it was saved, like every backup
+	Sampled               // the stored bytes were verified again later
+	Verified              // the whole backup was verified again later
+	Rehearsed             // the backup was restored in a rehearsal
 )
 
 // Backup is one backup in a store.
 type Backup struct {
 	ID, Lineage       string
 	Emergency         bool
-	Suspicious        string // why it may lack data of the cluster; "" if it is trusted
+	Suspicious        string // why the backup may lack data; empty for a trusted backup
 	Started, Finished time.Time
 	Revision          int64
 	DBSize            int64 // before compression and encryption
 	StoredSize        int64
 	Member            string // name of the member that the snapshot came from
 	Members           []string
-	Voters            []string `json:"-"` // sorted ids in hex; nil if the manifest has no members
+	Voters            []string `json:"-"` // sorted member IDs in hex; nil if the manifest lists no members
 	Rung              Rung
-	Verified          time.Time // again, after its save; zero: never
-	Rehearsed         time.Time // zero: never
-	Rehearsal         []Stage   // of the newest rehearsal
-	RehearsalTime     time.Time // time of that rehearsal, whether it passed or not; zero: never, or not known
-	Encryption        Stage     // of that rehearsal; zero: no object was found to be encrypted at rest
-	Held              bool
-	Kubernetes        bool   // it has the objects of a cluster
-	KubeSystem        bool   // it is known to have that namespace
-	HostKeys          string // the keys of a control plane among its files; "": not known
-	Encrypted         bool
-	Recipients        []string // fingerprints of the keys that open it
+
+	// Verified is when the backup was last verified after it was saved, or zero if never.
+	Verified time.Time
+
+	// Rehearsed is when the backup last passed a rehearsal, or zero if never.
+	Rehearsed time.Time
+
+	// Rehearsal holds the stages of the newest rehearsal.
+	Rehearsal []Stage
+
+	// RehearsalTime is when the newest rehearsal ran, even if it failed. It is zero if there was no rehearsal or the time is
+	// unknown.
+	RehearsalTime time.Time
+
+	// Encryption is the encryption stage of the newest rehearsal. It is zero if the rehearsal found no Kubernetes
+	// object that is encrypted at rest.
+	Encryption Stage
+
+	Held       bool
+	Kubernetes bool   // the backup contains Kubernetes objects
+	KubeSystem bool   // the backup is known to contain the kube-system namespace
+	HostKeys   string // names of the control plane keys saved with the backup; empty if unknown
+	Encrypted  bool
+	Recipients []string // fingerprints of the keys that can decrypt the backup
 }
 
 // Stage is one stage of a rehearsal.
@@ -203,8 +252,8 @@ type Stage struct {
 	Detail  string
 	Seconds float64
 
-	LacksKeys   bool // the kept files do not decrypt every object
-	FilesUnread bool // the kept files could not be read
+	LacksKeys   bool // the files saved with the backup cannot decrypt every object
+	FilesUnread bool // the files saved with the backup could not be read
 }
 
 // Certificate is a certificate in use, with its expiry.
@@ -213,26 +262,29 @@ type Certificate struct {
 	Expires time.Time
 }
 
-// Slots are the times of a schedule.
+// Slots are the times at which a job is scheduled to run.
 type Slots interface {
-	// Between counts the slots after a and before b, up to most.
+	// Between counts the scheduled times after a and before b. The parameter most limits the result.
 	Between(a, b time.Time, most int) int
 }
 
 // Job is a job of a cluster.
 type Job struct {
 	Name     jobname.Name
-	Schedule string // as in the file
-	Zone     string // name of the time zone of the schedule; "" for @every, which has none
-	Slots    Slots  // of the schedule; nil: not known
+	Schedule string // as written in the configuration file
+	Zone     string // time zone of the schedule; empty for an @every schedule
+	Slots    Slots  // the scheduled times; nil if unknown
 	Next     time.Time
-	// Expected is the second to last of the past slots. A job or store without a run or backup for it, or for a
-	// later slot, is overdue. Zero: there were no two slots yet.
+
+	// Expected is the second most recent scheduled time. A job is overdue if it has not run for that time or a later
+	// time. A store is overdue if its newest backup is older. Expected is zero until two scheduled times have passed.
 	Expected time.Time
-	Running  time.Time // start of the current run; zero: none
-	Attempt  int
-	Last     *Record
-	// Rescheduled is set if the job waits for the next slot of a new schedule.
+
+	Running time.Time // start of the current run; zero if the job is not running
+	Attempt int
+	Last    *Record
+
+	// Rescheduled is true if the schedule has changed and the job is waiting for its first run on the new schedule.
 	Rescheduled bool
 }
 
@@ -248,10 +300,10 @@ const (
 	KindOther        = "other"
 )
 
-// Kinds has all kinds of failure. Readers treat any other kind in a [Record] as the last one.
+// Kinds lists all kinds of failure. Readers of a [Record] treat an unknown kind as [KindOther].
 var Kinds = []string{KindUsage, KindVerification, KindChanges, KindUnsafe, KindStore, KindDeadline, KindPutOff, KindOther}
 
-// Trouble is a recent error, for the page.
+// Trouble is a recent error that the status page shows.
 type Trouble struct {
 	Time time.Time
 	What string // a job, or "capture", "election", "emergency", "configuration", "cluster", "observation"
@@ -259,43 +311,48 @@ type Trouble struct {
 	Hint string
 }
 
-// Emergency is an outage: the member on this host has no leader.
+// Emergency describes an outage in which the member on this host has no leader.
 type Emergency struct {
 	Member string
 	Since  time.Time
-	Backup string // id of the latest emergency backup, "" if there is none yet
+	Backup string // ID of the latest emergency backup; empty if none was saved yet
 }
 
-// RecoveryTried is the name under which etcdha recover --dry-run is recorded, beside the jobs of the daemon.
+// RecoveryTried is the job name in the [Record] of a run of etcdha recover --dry-run.
 const RecoveryTried jobname.Name = "recovery"
 
-// Record is the record of a run. It is stored beside the backups.
+// Record describes one run of a job. Records are stored next to the backups.
 type Record struct {
-	Format   int          `json:"format"` // 1
+	Format   int          `json:"format"` // format version, currently 1
 	Cluster  string       `json:"cluster"`
 	Job      jobname.Name `json:"job"`
 	Slot     time.Time    `json:"slot"` // the scheduled time
 	Started  time.Time    `json:"started"`
 	Finished time.Time    `json:"finished"`
 	Attempts int          `json:"attempts"`
-	Missed   int          `json:"missed"` // earlier slots without a run
+	Missed   int          `json:"missed"` // number of scheduled runs that were missed before this run
 	Passed   bool         `json:"passed"`
 	Summary  string       `json:"summary,omitempty"`
 	Error    string       `json:"error,omitempty"`
 	Hint     string       `json:"hint,omitempty"`
-	Kind     string       `json:"kind,omitempty"` // of failure, one of [Kinds]
+	Kind     string       `json:"kind,omitempty"` // kind of failure; one of [Kinds]
 	Instance string       `json:"instance"`
-	Unlocked bool         `json:"unlocked,omitempty"` // run without a lock, because of an alarm
+	Unlocked bool         `json:"unlocked,omitempty"` // the job ran without a lock because of an etcd alarm
 	Etcdha   string       `json:"etcdha"`
-	// Schedule is that of the job when it ran, with its time zone. Records of earlier versions do not have it.
+
+	// Schedule is the job's schedule and time zone at the time of the run. Older versions of etcdha did not record it.
 	Schedule string `json:"schedule,omitempty"`
-	// Audit is the result of the job audit; nil for other jobs, and if it could not be made.
+
+	// Audit is the result of an audit job. It is nil for other jobs, and if the audit could not run.
 	Audit *Audit `json:"audit,omitempty"`
-	// Backup is the id of the backup of the job snapshot. Only the process that ran the job knows it.
+
+	// Backup is the ID of the backup that a snapshot job saved. It is not stored, so only the process that ran the job knows it.
 	Backup string `json:"-"`
-	// LastSuccess is set in the record of a failed run: the end of the last run that passed. Zero: not known.
+
+	// LastSuccess is when the last successful run ended, or zero if that is unknown. It is set only for a failed run.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
-	// Undelivered is set in the stored record of a failed single run whose event has not reached all webhooks. The next
-	// failed run then sends another event.
+
+	// Undelivered is true if a single run (etcdha daemon --once) failed, and its failure event did not reach all
+	// webhooks. The next failed run then sends another event.
 	Undelivered bool `json:"undelivered,omitempty"`
 }

@@ -2,8 +2,10 @@ package status
 
 import "slices"
 
-// SettledVoters returns the sorted ids of the voters. It returns nil unless the cluster serves its data, and also while a change
-// is under way: a command works on the members, or a new voter has not started.
+// SettledVoters returns the sorted IDs of the voters.
+//
+// It returns nil if the cluster cannot be observed, has no quorum, or has lost its data. It also returns nil during a
+// membership change, that is, while a command works on the members or a new voter has not started.
 func (c *Cluster) SettledVoters() []string {
 	serves := c.Err == "" && c.Quorum && c.Lost == nil
 	if !serves || c.HasPlannedWork {
@@ -25,8 +27,8 @@ func (c *Cluster) SettledVoters() []string {
 	return ids
 }
 
-// StoresWithOtherVoters returns the stores whose newest backup is known to have other voters than these sorted ids.
-// A suspicious backup counts, because the next one would be suspicious too.
+// StoresWithOtherVoters returns the stores whose newest backup lists voters that differ from ids, which must be sorted.
+// A suspicious backup counts as the newest backup, because another backup would be suspicious too.
 func (c *Cluster) StoresWithOtherVoters(ids []string) (stores []Store) {
 	for _, s := range c.Stores {
 		b := c.newest(&s)

@@ -6,17 +6,17 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// day is 24 hours: times are in UTC, which has no others.
+// day is always 24 hours long, because all times are in UTC.
 const day = 24 * time.Hour
 
-// Age returns a duration in words. It uses the largest unit that fits twice or more, so that it
-// is never wrong by more than half.
+// Age formats a duration in words, such as "3 hours", and rounds down. It uses hours and days only for two or more of
+// them, which keeps the rounding error small.
 func Age(d time.Duration) string {
 	length, name := unit(d)
 	return english.Plural(int(d/length), name, "")
 }
 
-// AgeRoundedUp is [Age] for a loss, which must not look smaller than it is.
+// AgeRoundedUp is like [Age], but rounds up. Use it for a period of lost data, which must not look shorter than it is.
 func AgeRoundedUp(d time.Duration) string {
 	length, _ := unit(d)
 	return Age((d + length - 1).Truncate(length))

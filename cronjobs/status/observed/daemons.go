@@ -15,11 +15,12 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// ElectionPrefix starts the keys of the elections in etcd. It is followed by the name of the cluster in the
-// configuration, and then by "active" or "instances/" with the name of an instance.
+// ElectionPrefix is the prefix of the etcd keys that the daemons use for their elections. A key continues with the
+// cluster's configured name, followed by "/active" or "/instances/NAME".
 const ElectionPrefix = "etcdha/daemon/"
 
-// Election returns the holder of the lock, and the attendance list. It omits keys that came with a restored backup.
+// Election parses the election keys, and returns the name of the active instance and all registered daemons. It ignores
+// keys that were restored from a backup.
 func Election(found *pb.RangeResponse) (active string, attending []status.Daemon) {
 	for _, kv := range found.Kvs {
 		var e struct {
@@ -33,9 +34,12 @@ func Election(found *pb.RangeResponse) (active string, attending []status.Daemon
 		if json.Unmarshal(kv.Value, &e) != nil || e.ClusterID != found.GetHeader().GetClusterId() {
 			continue
 		}
-		if e.Host == "" && e.Member != 0 { // an earlier version, beside a member
+
+		// Older versions record no host. If such a daemon runs next to a member, its name serves as the host name.
+		if e.Host == "" && e.Member != 0 {
 			e.Host = e.Who
 		}
+
 		if _, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/"); strings.HasPrefix(key, "instances/") {
 			attending = append(attending, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since})
 		} else {
@@ -45,17 +49,20 @@ func Election(found *pb.RangeResponse) (active string, attending []status.Daemon
 	return active, attending
 }
 
-// Daemons reads the working daemons of a cluster name, or with "" of all names. It returns nil if they cannot be read, and under an
-// alarm, which keeps daemons off the list.
+// Daemons reads from etcd the daemons that are registered for the named cluster. An empty name selects all clusters.
+//
+// It returns nil if the read fails. It also returns nil while etcd has an alarm, because daemons cannot register then.
 func Daemons(ctx context.Context, client Connector, o *membership.Observation, cluster string) status.Daemons {
 	if len(o.Alarms) > 0 {
 		return nil
 	}
+
 	prefix := strings.TrimSuffix(ElectionPrefix+cluster, "/") + "/"
 	found := askLeader(ctx, client, o, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))})
 	if found == nil {
 		return nil
 	}
+
 	_, attending := Election(found)
 	isSingleRun := func(d status.Daemon) bool { return strings.HasSuffix(d.Name, election.OnceSuffix) }
 	return append(status.Daemons{}, slices.DeleteFunc(attending, isSingleRun)...)

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Connector is a [membership.EtcdClient], which closes its connections itself.
+// Connector opens connections to etcd and closes them itself. [membership.EtcdClient] implements it.
 type Connector interface {
 	ConnWithin(ctx context.Context, endpoint string) (*grpc.ClientConn, error)
 }
@@ -21,17 +21,19 @@ func askLeader(ctx context.Context, client Connector, o *membership.Observation,
 	if leader == nil || !o.HasQuorum {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
 	defer cancel()
+
 	conn, err := client.ConnWithin(ctx, leader.Endpoint)
 	if err != nil {
 		return nil
 	}
-	found, _ := pb.NewKVClient(conn).Range(ctx, r) // the callers treat an error as unknown
+	found, _ := pb.NewKVClient(conn).Range(ctx, r) // callers treat a nil response as unknown
 	return found
 }
 
-// LacksKubeSystem reports whether the cluster is known to lack that namespace.
+// LacksKubeSystem reports whether the cluster is known to lack the kube-system namespace.
 func LacksKubeSystem(ctx context.Context, client Connector, o *membership.Observation) bool {
 	found := askLeader(ctx, client, o, &pb.RangeRequest{Key: []byte(dbfile.KubeSystem), CountOnly: true})
 	return found != nil && found.Count == 0

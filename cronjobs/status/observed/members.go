@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/membership/controlplane"
 )
 
-// Members copies the state of the members to seen. local is the id of the member on this host, or 0.
+// Members copies the state of the members from o to seen. The parameter local is the ID of the member on this host, or 0.
 func Members(o *membership.Observation, local uint64, seen *status.Observation) {
 	seen.ID, seen.Revision = fmt.Sprintf("%x", o.ClusterID), o.Revision()
 	seen.Quorum, seen.Margin = o.HasQuorum, o.Reported().Count().Tolerates()
@@ -17,7 +17,8 @@ func Members(o *membership.Observation, local uint64, seen *status.Observation) 
 		seen.Margin = min(seen.Margin, -1)
 	}
 
-	for _, listed := range o.Listed() { // there are findings for others
+	// Members that are missing from etcd's member list are reported as findings instead.
+	for _, listed := range o.Listed() {
 		m := member(o, listed)
 		m.Local = local != 0 && uint64(listed.ID) == local
 		seen.Members = append(seen.Members, m)
@@ -28,7 +29,7 @@ func Members(o *membership.Observation, local uint64, seen *status.Observation) 
 	}
 }
 
-// Findings converts findings for the verdict, in which a deliberate setup is only a notice.
+// Findings converts membership findings to status findings. A finding about a deliberate setup becomes a notice.
 func Findings(found []membership.Finding) (all []status.Finding) {
 	for _, f := range found {
 		if f.ByChoice {
@@ -48,7 +49,7 @@ var weights = map[membership.Severity]finding.Weight{
 	membership.Critical: finding.Danger,
 }
 
-// Causes groups findings by the same rules as the verdict.
+// Causes groups findings by their root cause, with the same rules as [status.Judge].
 func Causes(found []membership.Finding) []finding.Cause {
 	var facts []finding.Fact
 	for _, f := range found {

@@ -1,7 +1,7 @@
-// Package observed turns manifests, reports and members into the values that package status judges. The daemon, the audit
-// and member status share it, so that they agree on what a backup is worth.
+// Package observed converts manifests, reports and member states to the values that package status judges. The daemon,
+// the audit and etcdha member status all use this package, so that they assess a backup in the same way.
 //
-// It is not offered to other programs: see docs/testing.md.
+// The package is not a public API: see docs/testing.md.
 package observed
 
 import (
@@ -25,6 +25,7 @@ func Backup(b *snapshot.Backup) status.Backup {
 		DBSize: b.DB.Size, StoredSize: b.Stored.Size, Member: b.Member.Name,
 		Rung: status.Listed, Held: b.Held(), KubeSystem: b.KubeSystem,
 	}
+
 	for _, m := range b.Members {
 		seen.Members = append(seen.Members, m.Name)
 		if !m.Learner {
@@ -33,10 +34,12 @@ func Backup(b *snapshot.Backup) status.Backup {
 	}
 	slices.Sort(seen.Voters)
 	seen.Members = append(seen.Members, b.Member.Name)
+
 	seen.Kubernetes, seen.HostKeys = b.Values.HasKubernetes(), string(clusterkeys.None)
 	if b.Files != nil {
 		seen.HostKeys = b.Files.Keys
 	}
+
 	if !b.Trusted() {
 		seen.Suspicious = b.Suspicious
 	}
@@ -46,7 +49,7 @@ func Backup(b *snapshot.Backup) status.Backup {
 	return seen
 }
 
-// Identity returns the part of an observation that [status.FindLost] and [status.JudgeDaemons] need of the members.
+// Identity returns an observation with only the member data that [status.FindLost] and [status.JudgeDaemons] need.
 func Identity(o *membership.Observation) status.Observation {
 	seen := status.Observation{ID: fmt.Sprintf("%x", o.ClusterID), Revision: o.Revision()}
 	for _, m := range o.Listed() {
@@ -55,7 +58,8 @@ func Identity(o *membership.Observation) status.Observation {
 	return seen
 }
 
-// CheckObjects marks a backup as damaged if an object of its manifest is missing or has another size, as after a lifecycle rule.
+// CheckObjects marks a backup as damaged if an object listed in its manifest is missing or has the wrong size. A
+// bucket's lifecycle rule can cause such damage.
 func CheckObjects(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *status.Backup) error {
 	lacks, err := c.LacksObjects(ctx, b)
 	if lacks {
@@ -64,21 +68,25 @@ func CheckObjects(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, 
 	return err
 }
 
-// Prove reads from the reports how well a backup is proven. After an error, nothing is changed.
+// Prove reads the verification and rehearsal reports of backup b, and records their results in seen. If Prove returns
+// an error, seen is unchanged.
 func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *status.Backup) error {
 	verified, err := c.LatestReport(ctx, b, snapshot.ReportVerification)
 	rehearsed, rehearsedErr := c.LatestReport(ctx, b, snapshot.ReportRehearsal)
 	if err := errors.Join(err, rehearsedErr); err != nil {
 		return err
 	}
+
 	seen.Rung, seen.Verified, seen.Rehearsed = status.Listed, time.Time{}, time.Time{}
 	seen.Rehearsal, seen.RehearsalTime, seen.Encryption = nil, time.Time{}, status.Stage{}
+
 	if verified != nil && verified.Sound() {
 		seen.Rung = status.Sampled
 		if verified.Reached(snapshot.RungStructure) {
 			seen.Rung, seen.Verified = status.Verified, verified.Time
 		}
 	}
+
 	if rehearsed != nil {
 		seen.Rehearsal, seen.RehearsalTime = stages(rehearsed.Checks), rehearsed.Time
 	}
@@ -87,20 +95,22 @@ func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *s
 			seen.Encryption = stage
 		}
 	}
+
 	if rehearsed != nil && rehearsed.Sound() {
 		seen.Rung, seen.Rehearsed = status.Rehearsed, rehearsed.Time
 		if rehearsed.Time.After(seen.Verified) { // a rehearsal verifies the backup first
 			seen.Verified = rehearsed.Time
 		}
 	}
+
 	if damaged(verified, rehearsed) || damaged(rehearsed, verified) {
 		seen.Rung = status.Failed
 	}
 	return nil
 }
 
-// damaged reports whether a report found damage, and the other report has not disproved that since. A report that covers
-// only the stored bytes cannot disprove it. Names of reports are in the order of time.
+// damaged reports whether report r found damage that the other report has not disproved since. A report that checked
+// only the stored bytes cannot disprove damage. Report names sort in chronological order.
 func damaged(r, other *snapshot.Report) bool {
 	if r == nil || r.Sound() {
 		return false
