@@ -8,28 +8,33 @@ import (
 	"github.com/etcdha/etcdha/internal/payload"
 )
 
-// Alerts end after these times unless another event renews them.
+// These durations say how long an alert stays active unless another event renews it.
 const (
-	// shortAlert is for a notice, which has no recovery, and for the election and a danger, which are repeated daily.
+	// shortAlert applies to notices, which have no recovery event. It also applies to election and danger events, which
+	// are repeated daily.
 	shortAlert = 25 * time.Hour
-	// testAlert outlasts the time for which Alertmanager groups alerts.
+
+	// testAlert applies to test events. It is longer than the time that Alertmanager waits to group alerts.
 	testAlert = 10 * time.Minute
-	// longAlert outlasts the pause between two runs of a weekly job.
+
+	// longAlert applies to all other alerts. It is longer than the interval between two runs of a weekly job.
 	longAlert = 8 * 24 * time.Hour
 )
 
-// body returns the JSON of the event, or what a template makes of it.
+// body returns the request body for the event. It renders the template, or encodes the event as JSON if template is empty.
 func (e Event) body(template string) ([]byte, error) {
 	if template == "" {
 		return json.Marshal(e)
 	}
+
 	d := payload.Data{
 		Kind: string(e.Kind), Instance: e.Instance, Cluster: e.Cluster, Job: e.Job, Subject: cmp.Or(string(e.Subject), e.Job),
 		Text: e.Text, Error: e.Error, Hint: e.Hint, Time: e.Time, Since: e.Time, Until: e.Time.Add(longAlert),
 	}
-	if !e.Since.IsZero() && e.Since.Before(e.Time) { // it can be from the clock of another host
+	if !e.Since.IsZero() && e.Since.Before(e.Time) { // Since may come from another host's clock
 		d.Since = e.Since
 	}
+
 	switch {
 	case e.Kind == Recovery:
 		d.Until = e.Time
@@ -38,5 +43,6 @@ func (e Event) body(template string) ([]byte, error) {
 	case e.Kind == Notice || e.Subject == Election || e.Subject == Danger:
 		d.Until = e.Time.Add(shortAlert)
 	}
+
 	return payload.Render(template, d)
 }

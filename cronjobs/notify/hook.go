@@ -13,14 +13,17 @@ import (
 )
 
 const (
-	// maxWaiting limits the queue of a webhook. It is enough for a failure of each of several hundred clusters whose
-	// common store is down.
+	// maxWaiting is the capacity of a webhook's queue. It holds one failure for each of several hundred clusters, in
+	// case their shared store is down.
 	maxWaiting = 1000
-	// lateAfter is the age at which an unsent event counts as failed, so that the metrics show it. Attempts continue until
-	// the event has the age maxAge. By then, a lasting failure has led to another event.
+
+	// lateAfter is the age at which an unsent event counts as failed in the metrics. Retries continue after that.
 	lateAfter = time.Hour
-	maxAge    = 24 * time.Hour
-	// The pause doubles with each failed attempt.
+
+	// maxAge is the age at which an unsent event is dropped. By then, a lasting failure has caused a new event.
+	maxAge = 24 * time.Hour
+
+	// The pause between attempts starts at firstPause, and doubles up to maxPause.
 	firstPause = time.Second
 	maxPause   = 5 * time.Minute
 )
@@ -33,22 +36,22 @@ var (
 // waiting is an event in the queue of one webhook.
 type waiting struct {
 	Event
-	told time.Time
-	late bool // it was counted as failed
+	told time.Time // when the event was queued
+	late bool      // the event has already been counted as failed
 }
 
-// hook is one webhook. It gets its events one at a time, in their order.
+// hook sends events to one webhook, one at a time and in order.
 type hook struct {
 	*Notifier
 	name    string
-	started bool            // guarded by the notifier
+	started bool            // guarded by Notifier.mu
 	there   context.Context // ends when the webhook is removed from the configuration
 	remove  context.CancelFunc
 
 	mu     sync.Mutex
 	config config.Webhook
 	events []waiting
-	wake   chan struct{} // has an element when there may be events
+	wake   chan struct{} // signals run that an event was queued
 }
 
 func newHook(n *Notifier, c config.Webhook) *hook {
@@ -84,9 +87,11 @@ func (h *hook) queue(e Event) {
 	}
 	h.events = append(h.events, waiting{Event: e, told: h.o.Now()})
 	h.mu.Unlock()
+
 	for i := range dropped {
 		h.ended(&dropped[i], errTooMany)
 	}
+
 	select {
 	case h.wake <- struct{}{}:
 	default:
@@ -96,6 +101,7 @@ func (h *hook) queue(e Event) {
 func (h *hook) pop() (waiting, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if len(h.events) == 0 {
 		return waiting{}, false
 	}
@@ -104,11 +110,12 @@ func (h *hook) pop() (waiting, bool) {
 	return w, true
 }
 
-// ended counts and logs a completed event. An event that was late has been counted before.
+// ended counts and logs the outcome of an event. It does not count the failure of a late event a second time.
 func (h *hook) ended(w *waiting, err error) {
 	if err != nil && w.late {
 		return
 	}
+
 	h.o.Done(h.name, err)
 	if err == nil {
 		h.o.Log.Info("sent an event", "webhook", h.name, "event", w.Kind, "cluster", w.Cluster,
@@ -122,18 +129,22 @@ func (h *hook) ended(w *waiting, err error) {
 
 // run sends events until ctx has ended and the queue is empty, or the webhook is removed.
 func (h *hook) run(ctx, hard context.Context) {
-	soft, cancel := context.WithCancel(ctx) // ends also with the webhook
+	// Retries stop when ctx ends or the webhook is removed.
+	soft, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.there, cancel)()
+
 	var firing []Event
 	repeat := time.NewTicker(repeatEvery)
 	defer repeat.Stop()
+
 	for {
 		if w, ok := h.pop(); ok {
 			firing = stillFiring(firing, w.Event)
 			h.ended(&w, h.deliver(soft, hard, &w))
 			continue
 		}
+
 		select {
 		case <-soft.Done():
 			return
@@ -144,10 +155,12 @@ func (h *hook) run(ctx, hard context.Context) {
 	}
 }
 
-// repeatEvery is that of Prometheus. Alertmanager keeps alerts only in memory, and expects its clients to repeat them.
+// repeatEvery is the interval at which active alerts are sent again, the same as in Prometheus. Alertmanager keeps
+// alerts only in memory, and expects its clients to repeat them.
 const repeatEvery = time.Minute
 
-// stillFiring returns the newest failure or emergency of each subject that has no recovery, after another event.
+// stillFiring updates the list of unresolved failures and emergencies with event e. The list holds at most one event
+// for each combination of cluster, subject and job.
 func stillFiring(firing []Event, e Event) []Event {
 	firing = slices.DeleteFunc(firing, func(old Event) bool { return old.Cluster == e.Cluster && old.Subject == e.Subject && old.Job == e.Job })
 	if e.Kind == Failure || e.Kind == Emergency {
@@ -162,7 +175,8 @@ func (h *hook) isAlertmanager() bool {
 	return h.config.Template == "alertmanager"
 }
 
-// repeat sends events again if the webhook is an Alertmanager. After a failure, it waits for the next turn.
+// repeat sends the unresolved events again if the webhook is an Alertmanager. It stops at the first error, because the
+// next call tries again.
 func (h *hook) repeat(ctx context.Context, firing []Event) {
 	wanted := h.isAlertmanager() && h.o.StillTrue != nil
 	for _, e := range firing {
@@ -172,10 +186,12 @@ func (h *hook) repeat(ctx context.Context, firing []Event) {
 	}
 }
 
-// deliver sends an event until the webhook accepts it, refuses it for good, or the event is too old. When soft
-// ends, there is one last attempt, unless the webhook was removed.
+// deliver retries an event until the webhook accepts it, rejects it permanently, or the event is too old.
+//
+// When soft ends, deliver makes one last attempt, unless the webhook was removed. When hard ends, the current request is aborted.
 func (h *hook) deliver(soft, hard context.Context, w *waiting) (err error) {
 	defer fail.Recover(h.o.Log, &err)
+
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		last := soft.Err() != nil
 		err := h.try(hard, w.Event)
@@ -183,11 +199,14 @@ func (h *hook) deliver(soft, hard context.Context, w *waiting) (err error) {
 		if last || !errors.As(err, &again) {
 			return err
 		}
+
+		// Shorten a Retry-After delay that would make the event late. The webhook may recover earlier than it says.
 		age := h.o.Now().Sub(w.told)
-		if again.after > max(lateAfter-age, maxPause) { // the event would be outdated, and the webhook may recover earlier
+		if again.after > max(lateAfter-age, maxPause) {
 			again.after = maxPause
 		}
 		wait := max(pause, again.after)
+
 		if age+wait > lateAfter {
 			h.ended(w, err)
 			w.late = true
@@ -195,8 +214,9 @@ func (h *hook) deliver(soft, hard context.Context, w *waiting) (err error) {
 		if age+wait > maxAge {
 			return err
 		}
+
 		h.o.Log.Warn("cannot send an event to a webhook; will retry", "webhook", h.name, "event", w.Kind, "again", wait, "error", err)
-		_ = h.o.Sleep(soft, wait) // its error means that soft has ended
+		_ = h.o.Sleep(soft, wait) // Sleep fails only when soft ends, which the next iteration checks
 		if h.there.Err() != nil {
 			return errGone
 		}

@@ -1,8 +1,8 @@
-// Package notify sends events about failures and recoveries to webhooks, and pings after successful runs.
+// Package notify sends events about failures and recoveries to webhooks. It also pings monitors after successful runs.
 //
-// It tries to send an event until the webhook accepts it or the event is too old. The queue of a webhook is
-// limited; dropped events are counted and logged. The URL and the headers of a webhook are secret, and never appear in
-// logs or errors.
+// An event is retried until the webhook accepts it or the event is too old. Each webhook has a bounded queue, and
+// dropped events are counted and logged. The URL and the headers of a webhook are secret, and never appear in logs or
+// errors.
 package notify
 
 import (
@@ -29,21 +29,22 @@ const (
 	Failure   Kind = "failure"   // a job has begun to fail, or still fails a day later
 	Recovery  Kind = "recovery"  // the job passes again
 	Emergency Kind = "emergency" // a member has no leader, an emergency backup has failed, or the cluster has lost its data
-	Notice    Kind = "notice"    // news without an end: a new lineage, a suspicious or emergency backup, or a hole in the changes
+	Notice    Kind = "notice"    // one-time news, such as a new lineage, a suspicious or emergency backup, or a change log gap
 )
 
-// Subject is what an event is about, if not the result of a job. A recovery has the subject of the events that it ends.
+// Subject says what an event is about. It is empty for the result of a job. A recovery event has the same subject as
+// the failure that it ends.
 type Subject string
 
 // Subjects.
 const (
-	Election Subject = "election" // no instance runs the jobs, or a single run could not begin
+	Election Subject = "election" // no instance runs the jobs, or a single run could not start
 	Member   Subject = "member"   // the member on the host of the instance has no leader
 	Data     Subject = "data"     // the cluster has lost its data
-	Backups  Subject = "backups"  // see [Notice]
-	Danger   Subject = "danger"   // the page of the instance shows a danger
+	Backups  Subject = "backups"  // a [Notice] about the backups or the change log
+	Danger   Subject = "danger"   // the instance's status page shows a danger
 	Capture  Subject = "capture"  // no changes have reached a store for minutes
-	Test     Subject = "test"     // a person tries the webhook
+	Test     Subject = "test"     // a user is testing the webhook
 )
 
 // Event is sent to webhooks as JSON.
@@ -57,10 +58,11 @@ type Event struct {
 	Text     string    `json:"text"` // a summary in one line, which chat services show
 	Error    string    `json:"error,omitempty"`
 	Hint     string    `json:"hint,omitempty"`
-	Since    time.Time `json:"since,omitzero"` // in a recovery: when the failure began
+	Since    time.Time `json:"since,omitzero"` // when the failure began; set in recovery events
 }
 
-// NotRun returns the event of a single run that has failed before its job began. The caller adds the time and the instance.
+// NotRun returns the event for a single run (etcdha daemon --once) that failed before its job started. The caller sets
+// Time and Instance.
 func NotRun(cluster, job string, cause error) Event {
 	return Event{
 		Kind: Failure, Subject: Election, Cluster: cluster, Job: job, Error: cause.Error(), Hint: fail.Hint(cause),
@@ -72,14 +74,19 @@ func NotRun(cluster, job string, cause error) Event {
 type Options struct {
 	Now func() time.Time
 	Log *slog.Logger
-	// Done is called for each event that was sent, and with an error for each that the webhook did not accept within an
-	// hour or will never accept. It is for metrics, and may be nil.
+
+	// Done is called with the outcome of each event, for metrics. The error is set if the webhook did not accept the
+	// event within an hour, or will never accept it. Done may be nil.
 	Done func(webhook string, err error)
-	// Accepted is called each time that a webhook has accepted an event. It may be nil.
+
+	// Accepted is called each time a webhook accepts an event. It may be nil.
 	Accepted func(Event)
-	// StillTrue reports whether a failure or an emergency without a recovery is to be repeated to an Alertmanager. Default: none is.
+
+	// StillTrue reports whether an unresolved failure or emergency should be sent to Alertmanager again. If StillTrue
+	// is nil, no event is repeated.
 	StillTrue func(Event) bool
-	// Sleep waits between attempts. Default: a timer.
+
+	// Sleep waits between attempts. The default uses a real timer.
 	Sleep func(context.Context, time.Duration) error
 }
 
@@ -91,7 +98,7 @@ type Notifier struct {
 	mu      sync.Mutex
 	hooks   []*hook
 	pings   []ping
-	changed chan struct{} // has an element after Use and Ping
+	changed chan struct{} // signals Run that Use or Ping was called
 }
 
 // New returns a notifier without webhooks; see [Notifier.Use].
@@ -105,14 +112,16 @@ func New(o Options) *Notifier {
 	if o.Accepted == nil {
 		o.Accepted = func(Event) {}
 	}
+
 	return &Notifier{o: o, client: newClient(tryTimeout), changed: make(chan struct{}, 1)}
 }
 
-// Use sets the webhooks of a new configuration. The queue of a webhook whose name remains is kept. The queue of
-// a removed one is dropped.
+// Use installs the webhooks of a new configuration. A webhook that keeps its name also keeps its queued
+// events. The queued events of a removed webhook are dropped.
 func (n *Notifier) Use(hooks []config.Webhook) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	old := n.hooks
 	n.hooks = nil
 	for _, c := range hooks {
@@ -124,11 +133,13 @@ func (n *Notifier) Use(hooks []config.Webhook) {
 		old[i].use(c)
 		n.hooks = append(n.hooks, old[i])
 	}
+
 	for _, h := range old {
 		if !slices.Contains(n.hooks, h) {
 			h.leave()
 		}
 	}
+
 	n.wakeUp()
 }
 
@@ -139,10 +150,11 @@ func (n *Notifier) wakeUp() {
 	}
 }
 
-// Tell queues an event for every webhook, and does not block. Unprintable characters in its text are escaped as in the
-// logs, since names of members and errors of servers come from outside.
+// Tell queues an event for every webhook, and does not block. It escapes unprintable characters in the event's text,
+// because member names and server errors are untrusted input.
 func (n *Notifier) Tell(e Event) {
 	e.Text = text.Line(e.Text)
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, h := range n.hooks {
@@ -150,9 +162,11 @@ func (n *Notifier) Tell(e Event) {
 	}
 }
 
-// Repeat is [Notifier.Tell] for an event that another process has sent. Only an Alertmanager gets it, which expects repetitions.
+// Repeat queues an event that another process has already sent. Only Alertmanager webhooks get the event, because
+// Alertmanager expects repetitions.
 func (n *Notifier) Repeat(e Event) {
 	e.Text = text.Line(e.Text)
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, h := range n.hooks {
@@ -162,8 +176,10 @@ func (n *Notifier) Repeat(e Event) {
 	}
 }
 
-// Deliver sends an event to every webhook now, and reports whether there is a webhook and all have accepted the event. It retries
-// until patience has passed, and returns at most ten seconds later. It does not need [Notifier.Run].
+// Deliver sends an event to every webhook and waits for the results. It returns true if at least one webhook is
+// configured and all webhooks accepted the event.
+//
+// Deliver retries for the duration patience, and returns at most ten seconds after that. It works without [Notifier.Run].
 func (n *Notifier) Deliver(e Event, patience time.Duration) bool {
 	e.Text = text.Line(e.Text)
 	n.mu.Lock()
@@ -194,6 +210,7 @@ func (n *Notifier) Try(ctx context.Context, e Event) (failed error) {
 	n.mu.Lock()
 	hooks := slices.Clone(n.hooks)
 	n.mu.Unlock()
+
 	for _, h := range hooks {
 		if err := h.try(ctx, e); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("webhook %s: %w", h.name, err))
@@ -202,13 +219,17 @@ func (n *Notifier) Try(ctx context.Context, e Event) (failed error) {
 	return failed
 }
 
-// Run sends events and pings until ctx ends. Then it makes one last attempt for each queued event, within grace, also if ctx had
-// ended before Run was called. Later events are not sent.
+// Run sends events and pings until ctx ends.
+//
+// It then makes one last attempt for each queued event, and allows the duration grace for these attempts. This also
+// happens if ctx ended before Run was called. Events that are queued later are not sent.
 func (n *Notifier) Run(ctx context.Context, grace time.Duration) {
 	defer n.client.CloseIdleConnections()
-	// A current attempt may finish after ctx has ended.
+
+	// Requests get their own context, so that they can finish after ctx has ended.
 	hard, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+
 	var all fail.Group
 	start := func() {
 		for _, h := range n.unstarted() {
@@ -218,6 +239,7 @@ func (n *Notifier) Run(ctx context.Context, grace time.Duration) {
 			all.Go(func() { n.ping(hard, p) })
 		}
 	}
+
 	for ctx.Err() == nil {
 		start()
 		select {
@@ -225,7 +247,10 @@ func (n *Notifier) Run(ctx context.Context, grace time.Duration) {
 		case <-n.changed:
 		}
 	}
-	start() // what came just before the end
+
+	// Start the webhooks and pings that were added just before ctx ended.
+	start()
+
 	end := time.AfterFunc(grace, cancel)
 	defer end.Stop()
 	all.Wait()

@@ -9,7 +9,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// pingTries is small, because a late ping would hide the failures since its run.
+// pingTries is the maximum number of attempts for a ping. It is small, because a late ping would hide runs that have
+// failed in the meantime.
 const pingTries = 4
 
 // ping is a pending report of a successful run.
@@ -18,12 +19,13 @@ type ping struct {
 	job     config.Job
 }
 
-// Ping reports a successful run to the monitor of its job, a dead man's switch, by a GET of its URL. It does nothing if the
-// job has none, and does not block. [Notifier.Run] sends it.
+// Ping queues a GET request that reports a successful run to the job's monitor (a dead man's switch). [Notifier.Run]
+// sends the request. Ping does not block, and does nothing if the job has no ping URL.
 func (n *Notifier) Ping(cluster string, job config.Job) {
 	if job.Ping == "" {
 		return
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.pings = append(n.pings, ping{cluster, job})
@@ -42,12 +44,14 @@ func (n *Notifier) takePings() []ping {
 func (n *Notifier) ping(ctx context.Context, p ping) {
 	var err error
 	defer fail.Recover(n.o.Log, &err)
+
 	for try := 1; ; try++ {
 		err = n.send(ctx, http.MethodGet, p.job.Ping, nil, nil)
 		if _, again := errors.AsType[*retry](err); !again || try == pingTries || n.o.Sleep(ctx, firstPause<<(try-1)) != nil {
 			break
 		}
 	}
+
 	if err != nil {
 		n.o.Log.Error("cannot send a monitoring ping", "cluster", p.cluster, "job", p.job.Name, "error", err)
 	}

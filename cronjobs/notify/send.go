@@ -19,17 +19,17 @@ import (
 )
 
 const (
-	// tryTimeout limits one attempt, from the connection to the end of the answer.
+	// tryTimeout limits one attempt, from connecting to the end of the response.
 	tryTimeout = 10 * time.Second
-	// maxAnswer is how much of an answer is read and discarded, so that its connection can be
-	// reused.
+
+	// maxAnswer is the number of response bytes that are read and discarded, so that the connection can be reused.
 	maxAnswer = 64 << 10
 )
 
-// newClient returns a client that follows no redirects. A redirect could send an event and its headers to another host,
-// and mostly turns the request into a GET without the event.
+// newClient returns an HTTP client that does not follow redirects. A redirect could send an event and its headers to
+// another host. Most redirects also turn the request into a GET without the event.
 //
-// Connecting has its own timeout, since it continues after its request was abandoned.
+// Connecting has its own timeout, because net/http keeps connecting after a request is canceled.
 func newClient(timeout time.Duration) *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
@@ -45,10 +45,10 @@ func newClient(timeout time.Duration) *http.Client {
 	}
 }
 
-// retry is an error after which another attempt makes sense.
+// retry is a temporary error, so the request should be tried again.
 type retry struct {
 	what  string
-	after time.Duration // shortest pause that the webhook has asked for; may be 0
+	after time.Duration // delay from the webhook's Retry-After header, or 0
 }
 
 func (r *retry) Error() string { return r.what }
@@ -58,6 +58,7 @@ func (h *hook) try(ctx context.Context, e Event) error {
 	h.mu.Lock()
 	c := h.config
 	h.mu.Unlock()
+
 	body, err := e.body(c.Template)
 	if err != nil {
 		return fmt.Errorf("encode the event: %w", err)
@@ -65,14 +66,16 @@ func (h *hook) try(ctx context.Context, e Event) error {
 	return h.send(ctx, http.MethodPost, c.URL, c.Headers, body)
 }
 
-// send makes one request, with a body in JSON or none. Its error never contains the URL.
+// send makes one HTTP request. The body is JSON or nil. The returned error never contains the URL.
 func (n *Notifier) send(ctx context.Context, method string, url config.Secret, headers map[string]config.Secret, body []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
+
 	r, err := http.NewRequestWithContext(ctx, method, url.Reveal(), bytes.NewReader(body))
 	if err != nil {
 		return errors.New("its URL is invalid") // err contains the URL
 	}
+
 	if body != nil {
 		r.Header.Set("Content-Type", "application/json")
 	}
@@ -80,16 +83,18 @@ func (n *Notifier) send(ctx context.Context, method string, url config.Secret, h
 	for name, value := range headers {
 		r.Header.Set(name, value.Reveal())
 	}
+
 	answer, err := n.client.Do(r)
 	if err != nil {
 		return &retry{what: explain(ctx, err)}
 	}
 	defer answer.Body.Close()
+
 	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, maxAnswer)) // only the status matters
 	return judge(answer, n.o.Now())
 }
 
-// judge returns nil if the webhook has accepted the event.
+// judge returns nil if the response status means success. For a temporary failure, it returns a *retry.
 func judge(answer *http.Response, now time.Time) error {
 	what := "it answered " + strconv.Itoa(answer.StatusCode)
 	switch code := answer.StatusCode; {
@@ -103,7 +108,7 @@ func judge(answer *http.Response, now time.Time) error {
 	return errors.New(what)
 }
 
-// retryAfter reads the header of that name: seconds, or a date (RFC 9110, 10.2.3).
+// retryAfter parses a Retry-After header, which holds either a number of seconds or a date (RFC 9110, 10.2.3).
 func retryAfter(value string, now time.Time) time.Duration {
 	if seconds, err := strconv.ParseUint(value, 10, 31); err == nil {
 		return time.Duration(seconds) * time.Second
@@ -114,8 +119,8 @@ func retryAfter(value string, now time.Time) time.Duration {
 	return 0
 }
 
-// explain describes an error without its text, since errors of net/http and below contain the URL, its host
-// or its address.
+// explain describes a failed request without quoting err. Errors from net/http can contain the secret URL, its host
+// name or its address.
 func explain(ctx context.Context, err error) string {
 	switch ctx.Err() {
 	case context.DeadlineExceeded:
@@ -123,6 +128,7 @@ func explain(ctx context.Context, err error) string {
 	case context.Canceled:
 		return "this instance stopped before the server answered"
 	}
+
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		return "the server's host name cannot be resolved"
 	}
@@ -132,6 +138,7 @@ func explain(ctx context.Context, err error) string {
 	if code, ok := errors.AsType[syscall.Errno](err); ok {
 		return "the server cannot be reached: " + code.Error()
 	}
+
 	_, isReset := errors.AsType[http2.StreamError](err)
 	if isReset || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "the connection was closed without a response"
