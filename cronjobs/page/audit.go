@@ -19,7 +19,7 @@ type audit struct {
 	Failures []failure
 }
 
-// failure is what the failure of a host or of a zone costs.
+// failure describes how the failure of one host or zone would affect the control plane.
 type failure struct {
 	Of    string
 	Costs []cost
@@ -30,10 +30,10 @@ type cost struct {
 	audited
 }
 
-// effects has the level of what can happen to a part of the control plane.
+// effects maps each value of [status.AuditCost.Effect] to the level at which it is shown.
 var effects = map[string]status.Level{"stays": status.Safe, "pauses": status.Warning, "stops": status.Danger}
 
-// audited is a verdict as people see it.
+// audited is a state as the page displays it, with a colour, an icon and a label.
 type audited struct {
 	Level, Icon string
 	Words       string
@@ -51,7 +51,7 @@ type auditCheck struct {
 	audited
 }
 
-// auditedWords has the verdicts, the worst first.
+// auditedWords says how each audit verdict is displayed. The worst verdict comes first.
 var auditedWords = []struct {
 	verdict string
 	audited
@@ -69,6 +69,7 @@ func lastAudit(c *status.Cluster, now time.Time) *audit {
 	if job == nil || job.Last == nil || job.Last.Audit == nil {
 		return nil
 	}
+
 	a := &audit{Audit: job.Last.Audit, Done: moment{job.Last.Finished, now}}
 	for _, w := range auditedWords {
 		if n := a.Count(w.verdict); n > 0 {
@@ -80,6 +81,7 @@ func lastAudit(c *status.Cluster, now time.Time) *audit {
 			}
 		}
 	}
+
 	for _, r := range a.Results {
 		for _, f := range r.Findings {
 			shown := auditFinding{f, r.ID, status.Warning, "warning"}
@@ -90,6 +92,7 @@ func lastAudit(c *status.Cluster, now time.Time) *audit {
 		}
 	}
 	slices.SortStableFunc(a.Findings, func(a, b auditFinding) int { return int(b.Level - a.Level) })
+
 	for _, l := range a.Losses {
 		f := failure{Of: l.Of}
 		for _, c := range l.Costs {

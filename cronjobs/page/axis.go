@@ -7,15 +7,15 @@ import (
 
 const day = 24 * time.Hour
 
-// axis is a period of time, from left to right.
+// axis is the period of time that a chart shows, from left to right.
 type axis struct{ from, to time.Time }
 
 // tick is a labelled time below an axis.
 type tick struct {
 	X      percent
 	Text   string
-	Anchor string // of the text, so that it stays within the picture
-	Odd    bool   // hidden on a narrow screen
+	Anchor string // SVG text-anchor that keeps the label inside the chart
+	Odd    bool   // the label is hidden on narrow screens
 }
 
 func (a axis) has(t time.Time) bool { return !t.Before(a.from) && !t.After(a.to) }
@@ -31,12 +31,14 @@ func (a axis) ticks() []tick {
 	if a.to.Sub(a.from) <= 4*day {
 		format = "15:04"
 	}
+
 	var ticks []tick
 	for t := next(a.from); !t.After(a.to); t = next(t) {
 		text := t.Format(format)
 		if format == "15:04" && t.Equal(t.Truncate(day)) {
 			text = t.Format("2 Jan")
 		}
+
 		x := a.x(t)
 		anchor := "middle"
 		switch {
@@ -47,20 +49,22 @@ func (a axis) ticks() []tick {
 		}
 		ticks = append(ticks, tick{X: x, Text: text, Anchor: anchor})
 	}
+
 	for i := range ticks {
 		ticks[i].Odd = len(ticks) > 5 && (len(ticks)-i)%2 == 0
 	}
 	return ticks
 }
 
-// stepper returns a function that returns the next tick. The steps are hours and days that divide the next larger unit,
-// then months.
+// stepper returns a function that gives the next tick after a time. It picks the smallest step, in hours, days or
+// months, that keeps the number of ticks within the given limit.
 func (a axis) stepper(most int) func(time.Time) time.Time {
 	for _, step := range []time.Duration{time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour, day, 2 * day, 7 * day, 14 * day} {
 		if a.to.Sub(a.from) < time.Duration(most)*step {
 			return func(t time.Time) time.Time { return t.UTC().Truncate(step).Add(step) }
 		}
 	}
+
 	months := 1
 	for a.to.Sub(a.from) >= time.Duration(most*months)*28*day {
 		months *= 2
@@ -74,12 +78,14 @@ func (a axis) stepper(most int) func(time.Time) time.Time {
 // span is a period that the user can choose.
 type span struct {
 	Key, Text string
-	length    time.Duration // 0: everything
+	length    time.Duration // 0 means all backups
 	Chosen    bool
 }
 
-// spans returns the periods to choose from, with the asked one marked. If none is asked for, it is the shortest one with
-// enough backups to show their rhythm. rows starts with the newest backup.
+// spans returns the periods that the user can choose from, and the axis for the chosen period. The rows must be sorted
+// newest first.
+//
+// If the request names no period, spans chooses the shortest period with enough backups to show their usual interval.
 func spans(rows []backupRow, now time.Time, asked string) ([]span, axis) {
 	const rhythm = 20
 	all := []span{
@@ -88,6 +94,7 @@ func spans(rows []backupRow, now time.Time, asked string) ([]span, axis) {
 		{Key: "3m", Text: "3 months", length: 91 * day},
 		{Key: "all", Text: "all"},
 	}
+
 	chosen := slices.IndexFunc(all, func(s span) bool { return s.Key == asked })
 	if chosen < 0 {
 		chosen = slices.IndexFunc(all, func(s span) bool {
@@ -95,9 +102,11 @@ func spans(rows []backupRow, now time.Time, asked string) ([]span, axis) {
 		})
 	}
 	all[chosen].Chosen = true
+
 	if length := all[chosen].length; length > 0 {
 		return all, axis{now.Add(-length), now}
 	}
+
 	oldest := now.Add(-2 * day)
 	if len(rows) > 0 && rows[len(rows)-1].Started.t.Before(oldest) {
 		oldest = rows[len(rows)-1].Started.t

@@ -13,20 +13,24 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// backups has the timeline of backups, its plots, and the same data as a table.
+// backups is the page section with the backup timeline, the plots, and the table of backups.
 type backups struct {
 	Legend []kind
 	Spans  []span
 	Ticks  []tick
 	Lanes  []lane
-	// History reports whether a lane has a period of which every moment can be restored.
-	History    bool
-	Uncaptured bool // or a hole in the captured changes
-	Plots      []plot
-	Rows       []backupRow // the newest first
+
+	// History is true if any lane shows a period that allows a point-in-time restore.
+	History bool
+
+	// Uncaptured is true if any lane shows a hole in the change log.
+	Uncaptured bool
+
+	Plots []plot
+	Rows  []backupRow // the newest first
 }
 
-// kind is a shape of marks with its meaning.
+// kind is an entry in the timeline's legend. It explains one symbol.
 type kind struct {
 	Rung  rung
 	Words string
@@ -43,7 +47,7 @@ var legend = []kind{
 // emergencyKind is shown only if there are emergency backups.
 var emergencyKind = kind{"emergency", "taken from a member with no leader"}
 
-// lane is a line of the timeline: a store, or the emergency backups of all stores.
+// lane is one row of the timeline. It shows either one store, or the emergency backups of all stores.
 type lane struct {
 	Name       string
 	URL        string
@@ -52,7 +56,7 @@ type lane struct {
 	Marks      []mark
 	Holes      []hole
 	History    []history
-	Uncaptured []history // holes in the captured changes
+	Uncaptured []history // holes in the change log
 }
 
 type mark struct {
@@ -61,13 +65,13 @@ type mark struct {
 	Title string
 }
 
-// hole is a period without backups where there should be some.
+// hole is a period in which expected backups are missing.
 type hole struct {
 	X, Width percent
 	Title    string
 }
 
-// history is a period of which every moment can be restored, or a hole between two of them.
+// history is a bar in the timeline. It marks either a period that allows a point-in-time restore, or a hole in the change log.
 type history struct {
 	X, Width percent
 	Title    string
@@ -79,25 +83,28 @@ type backupRow struct {
 	Took    string
 	Proof   string
 	Stores  []string
-	damaged []string // of these
+	damaged []string // stores whose copy of the backup is damaged
 }
 
 func showBackups(c *status.Cluster, now time.Time, asked string) backups {
 	all := rows(c, now)
 	chosen, a := spans(all, now, asked)
 	p := backups{Legend: legend, Spans: chosen, Ticks: a.ticks(), Rows: all, Plots: plots(all, a)}
+
 	emergency := lane{Name: "Emergency", Summary: "taken from members with no leader"}
 	for i := range c.Stores {
 		s := &c.Stores[i]
 		l := storeLane(s, c.Job(jobname.Snapshot), a)
 		p.Lanes, p.History = append(p.Lanes, l), p.History || len(l.History) > 0
 		p.Uncaptured = p.Uncaptured || len(l.Uncaptured) > 0
+
 		for _, b := range s.Backups {
 			if b.Emergency && a.has(b.Started) {
 				emergency.Marks = append(emergency.Marks, mark{a.x(b.Started), "emergency", title(b) + ", in " + s.Name})
 			}
 		}
 	}
+
 	if len(emergency.Marks) > 0 {
 		p.Lanes = append(p.Lanes, emergency)
 		p.Legend = append(slices.Clone(legend), emergencyKind)
@@ -107,6 +114,7 @@ func showBackups(c *status.Cluster, now time.Time, asked string) backups {
 
 func storeLane(s *status.Store, snapshots *status.Job, a axis) lane {
 	l := lane{Name: s.Name, URL: s.URL, Err: s.Err, Hint: s.Hint}
+
 	var stored int64
 	var restorable []time.Time
 	n := 0
@@ -123,6 +131,7 @@ func storeLane(s *status.Store, snapshots *status.Job, a axis) lane {
 			l.Marks = append(l.Marks, mark{a.x(b.Started), rungs[b.Rung], title(b)})
 		}
 	}
+
 	switch {
 	case s.Read.IsZero():
 		l.Summary = "not read yet"
@@ -134,12 +143,13 @@ func storeLane(s *status.Store, snapshots *status.Job, a axis) lane {
 	if len(restorable) > 0 {
 		l.Summary += ", the newest " + status.Relative(restorable[len(restorable)-1], a.to)
 	}
+
 	l.Holes, l.History = holes(restorable, snapshots, a), histories(s.History, a, "every moment")
 	l.Uncaptured = histories(s.Log.Holes, a, "a hole in the change log")
 	return l
 }
 
-// histories returns the periods that have a length, as far as the axis shows them.
+// histories converts periods to bars in the timeline. It clips each period at the start of the axis, and omits empty periods.
 func histories(periods []status.Period, a axis, what string) []history {
 	var shown []history
 	for _, p := range periods {
@@ -150,6 +160,7 @@ func histories(periods []status.Period, a axis, what string) []history {
 		if !from.Before(p.Until) {
 			continue
 		}
+
 		shown = append(shown, history{
 			X: a.x(from), Width: a.x(p.Until) - a.x(from),
 			Title: fmt.Sprintf("%s from %s to %s UTC", what, status.Date(p.Since), status.Date(p.Until)),
@@ -158,15 +169,18 @@ func histories(periods []status.Period, a axis, what string) []history {
 	return shown
 }
 
-// holes returns the gaps that are much wider than those before them. Pruning thins out old backups, so gaps normally become
-// narrower towards now, and a wider one means that backups were not taken. The time since the newest backup counts as a
-// gap, too. Wide gaps that follow from the schedule, such as nights or weekends, are omitted.
+// holes returns the gaps between backups that are much wider than the preceding gaps.
+//
+// Pruning thins out old backups, so newer gaps are normally narrower. A wider gap therefore means that backups were
+// missed. The time since the newest backup also counts as a gap. Gaps that the schedule explains, such as nights or
+// weekends, are omitted.
 func holes(taken []time.Time, snapshots *status.Job, a axis) []hole {
 	const (
-		wide  = 2 // one failed slot leaves a gap of two
+		wide  = 2 // one missed backup doubles the gap
 		above = 0.8
-		look  = 5 // gaps before, of which the middle one tells the rhythm
+		look  = 5 // number of preceding gaps whose median is the usual interval
 	)
+
 	var found []hole
 	ends := append(slices.Clone(taken), a.to)
 	for i := look; i < len(ends)-1; i++ {
@@ -175,10 +189,12 @@ func holes(taken []time.Time, snapshots *status.Job, a axis) []hole {
 			before = append(before, ends[k+1].Sub(ends[k]))
 		}
 		slices.Sort(before)
+
 		gap := ends[i+1].Sub(ends[i])
 		if float64(gap) < (wide-1+above)*float64(before[look/2]) || !ends[i+1].After(a.from) || rests(snapshots, ends[i], ends[i+1]) {
 			continue
 		}
+
 		from := ends[i]
 		if from.Before(a.from) {
 			from = a.from
@@ -192,12 +208,13 @@ func holes(taken []time.Time, snapshots *status.Job, a axis) []hole {
 	return found
 }
 
-// rests reports whether the schedule has no other slot between two backups than that of the second one.
+// rests reports whether the schedule explains the gap between two backups. That is the case if at most one run was
+// scheduled in the gap.
 func rests(job *status.Job, from, to time.Time) bool {
 	return job != nil && job.Slots != nil && job.Slots.Between(from, to, 2) < 2
 }
 
-// title returns the details of a backup that its mark cannot show.
+// title returns the tooltip for a backup's mark in the timeline.
 func title(b status.Backup) string {
 	words := []string{status.Date(b.Started) + " UTC", string(rungs[b.Rung]), size(b.DBSize)}
 	if b.Held {
@@ -218,6 +235,7 @@ func rows(c *status.Cluster, now time.Time) []backupRow {
 				at[b.ID] = i
 				all = append(all, backupRow{Backup: b, Started: moment{b.Started, now}, Took: took(b.Finished.Sub(b.Started))})
 			}
+
 			all[i].Stores = append(all[i].Stores, s.Name)
 			all[i].Rung = max(all[i].Rung, b.Rung)
 			if b.Rung == status.Failed {
@@ -225,12 +243,14 @@ func rows(c *status.Cluster, now time.Time) []backupRow {
 			}
 		}
 	}
+
 	for i := range all {
 		all[i].Proof = string(rungs[all[i].Rung])
 		if len(all[i].damaged) > 0 {
 			all[i].Proof = "damaged in " + strings.Join(all[i].damaged, ", ")
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b backupRow) int {
 		return cmp.Or(b.Started.t.Compare(a.Started.t), cmp.Compare(a.ID, b.ID))
 	})

@@ -7,27 +7,28 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// captureRow is the capture into one store.
+// captureRow is the table row for the change log of one store.
 type captureRow struct {
 	status.Coverage
 	State     audited
-	Loss      string // "" if it is not known
-	Read      moment // when Loss was true; zero: now
-	Since     moment // every moment can be restored from then on; zero: none
-	Locked    moment // the newest change that was seen to be locked; zero: none
+	Loss      string // how much time a restore would lose; empty if unknown
+	Read      moment // when Loss was measured; zero if Loss is current
+	Since     moment // start of the period that allows a point-in-time restore, or zero
+	Locked    moment // time of the newest change that is known to be locked, or zero
 	Holes     []captureHole
-	Earlier   int // number of the holes that are not shown
+	Earlier   int // number of older holes that are not shown
 	Followers []followerRow
 }
 
-// followerRow is the standby db of a second site.
+// followerRow shows the state of the standby db at a second site.
 type followerRow struct {
 	status.Follower
 	State audited
 	When  moment
 }
 
-// silentAfter allows for a report that is missed, and for the time until the store is read.
+// silentAfter is the age of a follower's last report at which the page shows the follower as silent. It allows for one
+// missed report, and for the delay until the store is read.
 const silentAfter = 15 * time.Minute
 
 func newFollowerRow(f status.Follower, now time.Time) followerRow {
@@ -46,7 +47,7 @@ type captureHole struct {
 	Length string
 }
 
-// shownHoles keeps a row short. The timeline has all of them.
+// shownHoles is the maximum number of change log holes that a row lists. The timeline shows all holes.
 const shownHoles = 3
 
 func captureRows(c *status.Cluster, now time.Time) []captureRow {
@@ -59,6 +60,7 @@ func captureRows(c *status.Cluster, now time.Time) []captureRow {
 				row.Read = moment{v.At, now}
 			}
 		}
+
 		for _, h := range slices.Backward(v.Log.Holes[row.Earlier:]) {
 			row.Holes = append(row.Holes, captureHole{moment{h.Since, now}, status.Age(h.Length())})
 		}

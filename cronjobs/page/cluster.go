@@ -16,7 +16,7 @@ import (
 type cluster struct {
 	*status.Cluster
 	Summary      summary
-	Holding      []string // stores that have the newest moment
+	Holding      []string // stores that can restore the newest point in time
 	Observed     moment
 	Voters       []member
 	Zones        []zone
@@ -24,32 +24,35 @@ type cluster struct {
 	Backups      backups
 	CaptureRows  []captureRow
 	Rehearsal    *rehearsal
-	Audit        *audit // nil if none is known
+	Audit        *audit // nil if no audit result is known
 	JobRows      []jobRow
 	Certificates []certificate
 	Troubles     []trouble
 }
 
 type zone struct {
-	Name    string // "" if zones are not known
+	Name    string // empty if no member has a known zone
 	Members []member
 }
 
 type member struct {
 	status.Member
-	Used, Held percent // of its quota: the used part of the db file, and the whole file
-	Share      string
-	Size       string
-	Behind     string // how far it is behind the leader, "" if not known
-	Full       status.Level
-	State      string
-	Level      status.Level // selects the shape and the colour of State
+
+	// Used is the size of the data in the db file, and Held is the size of the whole file. Both are percentages of the quota.
+	Used, Held percent
+
+	Share  string
+	Size   string
+	Behind string // describes the member's lag behind the leader; empty if unknown
+	Full   status.Level
+	State  string
+	Level  status.Level // selects the shape and the colour of State
 }
 
 type rehearsal struct {
 	Backup *status.Backup
 	Taken  moment
-	Done   moment // zero if that is not known
+	Done   moment // when the rehearsal ran; zero if unknown
 	Passed bool
 	Total  string
 	Stages []stage
@@ -58,12 +61,12 @@ type rehearsal struct {
 type stage struct {
 	status.Stage
 	Took  string
-	Share percent // of the longest one
+	Share percent // duration relative to the longest stage
 }
 
 type jobRow struct {
 	status.Job
-	Lasting              bool // Last is the last change of the outcome, not the last run
+	Lasting              bool // the job records only changes of its result, so Last may not be the last run
 	Due                  bool // the job is waiting for its turn
 	Next, Running, Ended moment
 	Took                 string
@@ -86,15 +89,19 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 		Cluster: c, Summary: summarize(c, now), Observed: moment{c.Observed, now},
 		Zones: zones(c), Rehearsal: lastRehearsal(c, now), Audit: lastAudit(c, now),
 	}
+
 	for _, m := range voters(c) {
 		p.Voters = append(p.Voters, showMember(m, c.Quorum))
 	}
+
 	p.Backups, p.CaptureRows, p.Holding = showBackups(c, now, span), captureRows(c, now), holding(restorable(c, now), now)
+
 	for _, f := range c.Findings {
 		if c.Notice(f) {
 			p.Notices = append(p.Notices, f)
 		}
 	}
+
 	for _, j := range c.Jobs {
 		row := jobRow{Job: j, Lasting: j.Name.Traits().Watch, Due: !j.Next.IsZero() && !j.Next.After(now), Next: moment{j.Next, now}, Running: moment{j.Running, now}}
 		if j.Last != nil {
@@ -102,23 +109,27 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 		}
 		p.JobRows = append(p.JobRows, row)
 	}
+
 	for _, cert := range c.Certificates {
 		p.Certificates = append(p.Certificates, certificate{cert.Name, cert.Level(now), moment{cert.Expires, now}})
 	}
 	for _, t := range c.Troubles {
 		p.Troubles = append(p.Troubles, trouble{t, moment{t.Time, now}})
 	}
+
 	v.Cluster, v.Level = p, p.Summary.Verdict.Level
 	v.Title = c.Name + ": " + v.Level.String()
 	return v
 }
 
-// holding returns the stores that have the newest moment: in changes that are up to date, or else in a backup.
+// holding returns the stores that can restore the newest point in time. These are the stores with an up-to-date change
+// log, or otherwise the stores with the newest backup.
 func holding(c *status.Cluster, now time.Time) (stores []string) {
 	b, newest := c.Latest(status.Listed), c.Restorable(now)
 	if b == nil {
 		return nil
 	}
+
 	if newest.After(b.Started) {
 		for _, v := range c.Coverages(now) {
 			if v.Restorable.Equal(newest) || v.Restorable.After(b.Started) && !v.Behind && v.Err == "" {
@@ -127,6 +138,7 @@ func holding(c *status.Cluster, now time.Time) (stores []string) {
 		}
 		return stores
 	}
+
 	for _, s := range c.Stores {
 		if slices.ContainsFunc(s.Backups, func(o status.Backup) bool { return o.ID == b.ID && o.Rung > status.Failed }) {
 			stores = append(stores, s.Name)
@@ -145,12 +157,14 @@ func zones(c *status.Cluster) []zone {
 		}
 		by[m.Zone] = append(by[m.Zone], s)
 	}
+
 	names := slices.SortedFunc(maps.Keys(by), func(a, b string) int {
 		if (a == "") != (b == "") {
 			return cmp.Compare(b, a)
 		}
 		return cmp.Compare(a, b)
 	})
+
 	var all []zone
 	for _, name := range names {
 		z := zone{Name: name, Members: by[name]}
@@ -174,7 +188,8 @@ func behind(m status.Member) string {
 	return humanize.Comma(int64(m.Lag)) + " entries behind the leader"
 }
 
-// state distinguishes a member that still runs, and whose data a recovery can use, from a silent member.
+// state returns the label and the level for a member. It distinguishes a member that does not answer from an unhealthy
+// member that still runs, because a recovery can use the data of a running member.
 func state(m status.Member, hasQuorum bool) (string, status.Level) {
 	switch {
 	case m.Healthy:
@@ -204,7 +219,7 @@ func showMember(m status.Member, hasQuorum bool) member {
 	return s
 }
 
-// lastRehearsal returns the latest rehearsal. If its time is not known, the time of its backup counts.
+// lastRehearsal returns the most recent rehearsal, or nil. If the time of a rehearsal is unknown, the time of its backup is used.
 func lastRehearsal(c *status.Cluster, now time.Time) *rehearsal {
 	var last *status.Backup
 	when := func(b *status.Backup) time.Time {
@@ -213,6 +228,7 @@ func lastRehearsal(c *status.Cluster, now time.Time) *rehearsal {
 		}
 		return b.RehearsalTime
 	}
+
 	for i := range c.Stores {
 		for k := range c.Stores[i].Backups {
 			if b := &c.Stores[i].Backups[k]; len(b.Rehearsal) > 0 && (last == nil || when(b).After(when(last))) {
@@ -223,11 +239,13 @@ func lastRehearsal(c *status.Cluster, now time.Time) *rehearsal {
 	if last == nil {
 		return nil
 	}
+
 	r := &rehearsal{Backup: last, Taken: moment{last.Started, now}, Done: moment{last.RehearsalTime, now}, Passed: true}
 	var total, longest float64
 	for _, s := range last.Rehearsal {
 		total, longest = total+s.Seconds, max(longest, s.Seconds)
 	}
+
 	for _, s := range last.Rehearsal {
 		if s.LacksKeys {
 			s.Verdict = "mismatch"

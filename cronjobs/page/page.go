@@ -1,8 +1,8 @@
-// Package page renders the state of the clusters as a web page. The page works without scripts, and needs no files of
+// Package page renders the state of the clusters as a web page. The page works without scripts, and loads nothing from
 // other servers.
 //
-// The page contains no secrets, and everything on it is escaped. It works under a content security policy that allows
-// its own files and nothing inline.
+// The page contains no secrets, and all text on it is escaped. It works under a content security policy that allows
+// only the page's own files and forbids inline code.
 package page
 
 import (
@@ -29,14 +29,14 @@ var files embed.FS
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{"size": size, "date": status.Date}).ParseFS(files, "templates/*.html"))
 
-// content is the data of the templates.
+// content is the data that the templates render.
 type content struct {
 	Title    string
 	Level    status.Level
 	Now      moment
 	Fleet    *status.Fleet
 	Query    string
-	Several  bool      // there are several clusters, and so an overview
+	Several  bool      // more than one cluster is configured, so an overview page exists
 	Overview *overview // nil on other pages
 	Cluster  *cluster  // nil on other pages
 }
@@ -44,6 +44,7 @@ type content struct {
 // Handler serves the page and its assets below /. It calls fleet for each request.
 func Handler(fleet func() status.Fleet) http.Handler {
 	mux := http.NewServeMux()
+
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
 		f := fleet()
 		if len(f.Clusters) == 1 {
@@ -52,6 +53,7 @@ func Handler(fleet func() status.Fleet) http.Handler {
 		}
 		render(w, r, http.StatusOK, overviewPage(&f, r.FormValue("q")))
 	})
+
 	mux.HandleFunc("GET /cluster/{name}", func(w http.ResponseWriter, r *http.Request) {
 		f := fleet()
 		i := slices.IndexFunc(f.Clusters, func(c status.Cluster) bool { return c.Name == r.PathValue("name") })
@@ -61,10 +63,12 @@ func Handler(fleet func() status.Fleet) http.Handler {
 		}
 		render(w, r, http.StatusOK, clusterPage(&f, &f.Clusters[i], r.FormValue("range")))
 	})
+
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 		f := fleet()
 		render(w, r, http.StatusNotFound, missingPage(&f))
 	})
+
 	serveAssets(mux)
 	return mux
 }
@@ -82,14 +86,14 @@ func missingPage(f *status.Fleet) *content {
 	return v
 }
 
-// directions escapes the characters that change the direction of writing, as the logs do. Names and errors come from
-// outside, and could change how the text around them appears.
+// directions escapes the Unicode characters that change the text direction, as the logs do. Names and errors are
+// untrusted input, and could otherwise reorder the surrounding text.
 var directions = strings.NewReplacer("\u061c", `\u061c`, "\u200e", `\u200e`, "\u200f", `\u200f`,
 	"\u202a", `\u202a`, "\u202b", `\u202b`, "\u202c", `\u202c`, "\u202d", `\u202d`, "\u202e", `\u202e`,
 	"\u2066", `\u2066`, "\u2067", `\u2067`, "\u2068", `\u2068`, "\u2069", `\u2069`)
 
-// render writes a page. It is compressed if the client accepts that, since the overview of hundreds of clusters
-// repeats the same words hundreds of times.
+// render writes a page, compressed if the client accepts gzip. Compression helps because an overview of hundreds of
+// clusters is very repetitive.
 func render(w http.ResponseWriter, r *http.Request, code int, v *content) {
 	var filled bytes.Buffer
 	if err := templates.ExecuteTemplate(&filled, "page.html", v); err != nil {
@@ -97,15 +101,18 @@ func render(w http.ResponseWriter, r *http.Request, code int, v *content) {
 		return
 	}
 	page := directions.Replace(filled.String())
+
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Cache-Control", "no-store")
 	h.Add("Vary", "Accept-Encoding")
+
 	if !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
 		w.WriteHeader(code)
 		_, _ = io.WriteString(w, page) // an error means that the client has left
 		return
 	}
+
 	h.Set("Content-Encoding", "gzip")
 	w.WriteHeader(code)
 	z := gzip.NewWriter(w)
@@ -113,18 +120,20 @@ func render(w http.ResponseWriter, r *http.Request, code int, v *content) {
 	_ = z.Close()
 }
 
-// serveAssets serves each file of assets at the root. A browser checks each time whether a file has changed, so that a
-// newer etcdha is never shown with an older style.
+// serveAssets adds a route at the root for each file in the assets directory. Browsers must revalidate the files on
+// every request, so that they never use an old style sheet after an upgrade of etcdha.
 func serveAssets(mux *http.ServeMux) {
 	entries, err := fs.ReadDir(files, "assets")
 	if err != nil {
 		panic(err) // impossible: the files are embedded
 	}
+
 	for _, e := range entries {
 		content, err := files.ReadFile("assets/" + e.Name())
 		if err != nil {
 			panic(err)
 		}
+
 		sum := sha256.Sum256(content)
 		tag := `"` + hex.EncodeToString(sum[:8]) + `"`
 		mux.HandleFunc("GET /"+e.Name(), func(w http.ResponseWriter, r *http.Request) {
@@ -135,7 +144,7 @@ func serveAssets(mux *http.ServeMux) {
 	}
 }
 
-// overview is the page of several clusters.
+// overview is the page that lists all clusters.
 type overview struct {
 	Total  int
 	Counts []levelCount
@@ -149,6 +158,7 @@ type levelCount struct {
 
 func overviewPage(f *status.Fleet, query string) *content {
 	v, o := newContent(f), &overview{Total: len(f.Clusters)}
+
 	counts := map[status.Level]int{}
 	for i := range f.Clusters {
 		s := summarize(&f.Clusters[i], f.Now)
@@ -159,9 +169,11 @@ func overviewPage(f *status.Fleet, query string) *content {
 		}
 	}
 	slices.SortStableFunc(o.Rows, func(a, b summary) int { return cmp.Compare(b.Verdict.Level, a.Verdict.Level) })
+
 	for _, l := range []status.Level{status.Danger, status.Warning, status.Safe} {
 		o.Counts = append(o.Counts, levelCount{l, counts[l]})
 	}
+
 	v.Overview, v.Query = o, query
 	v.Title = fmt.Sprintf("%d in danger, %d with warnings, %d safe", counts[status.Danger], counts[status.Warning], counts[status.Safe])
 	return v

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// plot is a value of the backups over time. Its scale starts at zero.
+// plot is a chart of one property of the backups over time. Its vertical axis starts at zero.
 type plot struct {
 	Name   string
 	Now    string
-	Line   string // points of a polyline, thousandths of the picture
-	Area   string // the same, down to the axis
+	Line   string // points of an SVG polyline, in thousandths of the chart's size
+	Area   string // points of the polygon between Line and the time axis
 	Points []point
-	Scale  []string // from the top
+	Scale  []string // labels of the vertical axis, from top to bottom
 	Ticks  []tick
 	Words  string // description for screen readers
 }
@@ -30,11 +30,11 @@ type sample struct {
 	value float64
 }
 
-// minWidth is the part of the axis, in percent, that a line needs to show anything.
+// minWidth is the percentage of the time axis that the backups must span for a plot to be shown.
 const minWidth = 5
 
-// plots returns plots of the db size and of the time that a snapshot took. Emergency backups are omitted, since their
-// members were not healthy.
+// plots returns one plot for the db size and one for the snapshot duration. It omits emergency backups, because they
+// come from unhealthy members.
 func plots(rows []backupRow, a axis) []plot {
 	var sizes, times []sample
 	for _, r := range slices.Backward(rows) { // the oldest first
@@ -44,6 +44,7 @@ func plots(rows []backupRow, a axis) []plot {
 		sizes = append(sizes, sample{r.Started.t, float64(r.DBSize)})
 		times = append(times, sample{r.Started.t, r.Finished.Sub(r.Started.t).Seconds()})
 	}
+
 	if len(sizes) == 0 || a.x(sizes[len(sizes)-1].at)-a.x(sizes[0].at) < minWidth {
 		return nil
 	}
@@ -55,18 +56,21 @@ func plots(rows []backupRow, a axis) []plot {
 
 func newPlot(name string, samples []sample, a axis, scale func(float64) float64, words func(float64) string) plot {
 	p := plot{Name: name, Ticks: a.ticks()}
+
 	least, most := samples[0].value, samples[0].value
 	for _, s := range samples {
 		least, most = min(least, s.value), max(most, s.value)
 	}
 	top := scale(most)
 	p.Scale = []string{words(top), words(top / 2), "0"}
+
 	var line []string
 	for _, s := range samples {
 		x, y := a.x(s.at), percent(100-100*s.value/top)
 		line = append(line, fmt.Sprintf("%.0f,%.0f", float64(x)*10, float64(y)*10))
 		p.Points = append(p.Points, point{x, y, fmt.Sprintf("%s, %s UTC", words(s.value), moment{t: s.at}.Date())})
 	}
+
 	last := samples[len(samples)-1]
 	p.Line = strings.Join(line, " ")
 	p.Area = fmt.Sprintf("%.0f,1000 %s %.0f,1000", float64(a.x(samples[0].at))*10, p.Line, float64(a.x(last.at))*10)
@@ -75,11 +79,12 @@ func newPlot(name string, samples []sample, a axis, scale func(float64) float64,
 	return p
 }
 
-// decimalScale is a round number that is not below v: of seconds.
+// decimalScale rounds v up to a round number for the top of an axis.
 func decimalScale(v float64) float64 {
 	if v <= 0 {
 		return 1
 	}
+
 	unit := math.Pow(10, math.Floor(math.Log10(v)))
 	for _, n := range []float64{1, 2, 4, 6, 8} {
 		if v <= n*unit {
@@ -89,7 +94,7 @@ func decimalScale(v float64) float64 {
 	return 10 * unit
 }
 
-// binaryScale is a round number of bytes that is not below v.
+// binaryScale rounds a size in bytes up to a round number in a binary unit, such as MiB.
 func binaryScale(v float64) float64 {
 	unit := 1.0
 	for v >= 1024*unit {

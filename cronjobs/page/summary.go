@@ -10,24 +10,24 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
 
-// summary has the most important facts of a cluster.
+// summary holds the most important facts about a cluster.
 type summary struct {
 	Name      string
 	Link      string
 	Verdict   status.Verdict
-	Latest    moment // newest restorable moment; zero: none, or not known
+	Latest    moment // newest restorable point in time; zero if there is none or it is unknown
 	None      string // shown if Latest is zero
 	WhyNone   string
-	Proven    moment // last proof; zero: never, or not known
+	Proven    moment // time of the last verification or rehearsal; zero if never or unknown
 	Never     string // shown if Proven is zero
-	How       rung   // kind of the last proof
-	Of        moment // when the proven backup was taken
+	How       rung   // the kind of check that ran at the time Proven
+	Of        moment // when the checked backup was taken
 	Lose      string // members that can be lost, such as "1 of 3"
-	Counted   bool   // Lose has numbers
-	Encrypted bool   // the newest backup is
+	Counted   bool   // Lose holds numbers, not a phrase such as "not known"
+	Encrypted bool   // the newest backup is encrypted
 }
 
-// Headline returns one short sentence. The list of problems has the details.
+// Headline returns one short sentence about the cluster's worst problem, or about its state if it has no problems.
 func (s summary) Headline() string {
 	if len(s.Verdict.Causes) > 0 {
 		return s.Verdict.Causes[0].Brief
@@ -43,6 +43,7 @@ func summarize(c *status.Cluster, now time.Time) summary {
 		Name: c.Name, Link: "/cluster/" + url.PathEscape(c.Name), Verdict: status.Judge(*c, now),
 	}
 	s.Lose, s.Counted = lose(c, now)
+
 	if job := c.Foreign(); job != nil {
 		s.None, s.Never = "by another tool", "no"
 		if job.Last != nil && job.Last.Passed && c.ForeignStore.Err == "" {
@@ -50,6 +51,7 @@ func summarize(c *status.Cluster, now time.Time) summary {
 		}
 		return s
 	}
+
 	latest, seen := c.Latest(status.Listed), restorable(c, now)
 	restores := seen.Latest(status.Listed)
 	switch {
@@ -64,6 +66,7 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	default:
 		s.None, s.WhyNone = "nothing", "no undamaged backup"
 	}
+
 	s.Never = "never"
 	if len(seen.Stores) < len(c.Stores) {
 		s.Never = "not known"
@@ -78,14 +81,14 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	return s
 }
 
-// restorable returns the cluster with only the stores that can be read now, since only these can be restored from.
+// restorable returns a copy of the cluster that has only the recently read stores. A restore can use only those stores.
 func restorable(c *status.Cluster, now time.Time) *status.Cluster {
 	seen := *c
 	seen.Stores = slices.DeleteFunc(slices.Clone(c.Stores), func(s status.Store) bool { return !s.InSight(now) })
 	return &seen
 }
 
-// rung has the words for a [status.Rung], or for the kind of an emergency backup.
+// rung is the label for a [status.Rung], or the label "emergency" for an emergency backup.
 type rung string
 
 var rungs = map[status.Rung]rung{
@@ -99,6 +102,7 @@ var rungs = map[status.Rung]rung{
 // Symbol returns the name of the shape that marks the rung.
 func (r rung) Symbol() string { return strings.ReplaceAll(string(r), " ", "-") }
 
+// lose describes how many voters the cluster can lose. The second result reports whether the description holds numbers.
 func lose(c *status.Cluster, now time.Time) (words string, counted bool) {
 	switch {
 	case c.Offline, !c.InSight(now), c.Err != "", c.Quorum && c.Margin < 0:

@@ -40,7 +40,7 @@ func took(d time.Duration) string {
 	return status.Age(d)
 }
 
-// percent is a length or a position in a picture, in the notation of SVG.
+// percent is a length or a position in an SVG image, relative to the image's size.
 type percent float64
 
 func (p percent) String() string { return fmt.Sprintf("%.2f%%", float64(p)) }
