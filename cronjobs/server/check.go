@@ -7,14 +7,15 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// Check reads the files that the section server of the configuration at path names, as [Listen] does later. Each
-// error has the line of the section, and the key.
+// Check validates the files named in the server section of the configuration, in the same way as [Listen]. Each error
+// names the configuration file path, the line of the section, and the key.
 func Check(path string, c config.Server) (found config.Errors) {
 	wrong := func(key string, err error, fix string) {
 		if err != nil {
 			found = append(found, &config.Error{File: path, Line: c.Line, What: fmt.Sprintf("server.%s: %v", key, err), Fix: fix})
 		}
 	}
+
 	if c.CertFile != "" {
 		_, certErr := textfile.Read(c.CertFile)
 		_, keyErr := textfile.Read(c.KeyFile)
@@ -24,6 +25,7 @@ func Check(path string, c config.Server) (found config.Errors) {
 			wrong("certFile", readable(parsePair, c.CertFile, c.KeyFile), "both files must be PEM, and the key must match the certificate")
 		}
 	}
+
 	if c.ClientCAFile != "" {
 		wrong("clientCAFile", readable(parsePool, c.ClientCAFile), "put the client CA certificates in that file, in PEM format")
 	}

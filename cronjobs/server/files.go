@@ -14,27 +14,31 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// kept has the value parsed from some files. If the files become invalid, the last valid value stays in use.
+// kept caches a value that is parsed from files. If the files become invalid, the last valid value stays in use.
 type kept[T any] struct {
 	mu      sync.Mutex
-	read    [][]byte
+	read    [][]byte // file contents from which value was parsed
 	value   T
 	trouble string // the error that was logged last
 }
 
-// of reads the files, and returns the value that parse makes of them.
+// of reads the files and returns their parsed value. It calls parse only if the contents have changed. It returns an
+// error only if the files have never been valid.
 func (k *kept[T]) of(log *slog.Logger, parse func([][]byte) (T, error), paths ...string) (T, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	data, err := readAll(paths)
 	if err == nil && k.read != nil && same(data, k.read) {
 		k.trouble = ""
 		return k.value, nil
 	}
+
 	var value T
 	if err == nil {
 		value, err = parse(data)
 	}
+
 	switch {
 	case err == nil:
 		k.read, k.value, k.trouble = data, value, ""
@@ -68,7 +72,7 @@ func same(a, b [][]byte) bool {
 	return true
 }
 
-// parsePair makes a certificate of the files certFile and keyFile.
+// parsePair parses the server certificate from the contents of certFile and keyFile, in that order.
 func parsePair(files [][]byte) (*tls.Certificate, error) {
 	cert, certErr := textfile.FindPEM("the file", files[0], textfile.Certificate)
 	key, keyErr := textfile.FindPEM("the key file", files[1], textfile.PrivateKey)
@@ -79,7 +83,7 @@ func parsePair(files [][]byte) (*tls.Certificate, error) {
 	return &pair, nil
 }
 
-// parsePool makes a pool of the file clientCAFile.
+// parsePool parses the contents of clientCAFile into a certificate pool.
 func parsePool(files [][]byte) (*x509.CertPool, error) {
 	cas, err := textfile.FindPEM("the file", files[0], textfile.Certificate)
 	pool := x509.NewCertPool()
@@ -92,7 +96,7 @@ func parsePool(files [][]byte) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// parseToken reads the token from the first line of tokenFile, as with every file of a secret.
+// parseToken returns the first line of tokenFile. etcdha reads all secret files in this way.
 func parseToken(files [][]byte) ([]byte, error) {
 	token := strings.TrimSpace(textfile.FirstLine(files[0]))
 	if token == "" {
@@ -101,14 +105,14 @@ func parseToken(files [][]byte) ([]byte, error) {
 	return []byte(token), nil
 }
 
-// secretFile is the file with the token.
+// secretFile is the file that holds the access token.
 type secretFile struct {
 	path string
 	log  *slog.Logger
 	kept kept[[]byte]
 }
 
-// read returns the token, or nil if there is none.
+// read returns the token, or nil if no valid token is available.
 func (f *secretFile) read() []byte {
 	if f.path == "" {
 		return nil

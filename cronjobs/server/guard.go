@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 )
 
-// needsAuth reports whether clients that connect to at have to authenticate.
+// needsAuth reports whether clients that connect to the given address must authenticate.
 func needsAuth(c config.Server, at net.Addr) bool {
 	return c.TokenFile != "" || c.ClientCAFile != "" || !isLoopback(at) && !isSocket(at)
 }
@@ -26,7 +26,7 @@ func isLoopback(at net.Addr) bool {
 // guard allows only authorized requests to see the state of the clusters.
 type guard struct {
 	token    secretFile
-	needed   bool // the token or a client certificate is needed
+	needed   bool // clients must present the token or a client certificate
 	loopback bool
 }
 
@@ -34,13 +34,14 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !g.needed && g.loopback && !ofThisHost(r.Host):
-			// DNS rebinding: the name of a foreign site may now resolve to loopback, so that its page can send
-			// requests from a browser on this host.
+			// Prevent DNS rebinding. An attacker can point a domain name at loopback, so that the attacker's web page
+			// can send requests here from a browser on this host.
 			http.Error(w, "use localhost or an IP address as the host in the URL", http.StatusMisdirectedRequest)
 		case g.needed && !certified(r) && !g.knows(r):
 			w.Header().Add("WWW-Authenticate", `Bearer realm="etcdha"`)
-			// Not for scripts, such as the one that refreshes the page: the browser would ask the user for a password,
-			// and the script would get no answer until then.
+
+			// Do not offer Basic authentication to scripts, such as the script that refreshes the page. The browser
+			// would prompt for a password, and the script would wait until the user answers.
 			if r.Header.Get("Sec-Fetch-Dest") != "empty" {
 				w.Header().Add("WWW-Authenticate", `Basic realm="etcdha: the token is the password", charset="UTF-8"`)
 			}
@@ -51,16 +52,17 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// certified reports whether the client has a certificate of the CA, which the handshake has verified.
+// certified reports whether the client presented a certificate that the TLS handshake verified against the client CA.
 func certified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
-// knows reports whether the request has the token, either as a bearer token or, for browsers, as a password with any
-// user name.
+// knows reports whether the request carries the correct token. A client sends it as a bearer token, or as the Basic
+// authentication password with any user name.
 func (g *guard) knows(r *http.Request) bool {
 	token := g.token.read()
 	if len(token) == 0 {
 		return false
 	}
+
 	_, given, ok := r.BasicAuth()
 	if !ok {
 		scheme, rest, _ := strings.Cut(r.Header.Get("Authorization"), " ")
@@ -69,12 +71,13 @@ func (g *guard) knows(r *http.Request) bool {
 		}
 		given = strings.TrimSpace(rest)
 	}
-	// Digests have equal lengths, so that the time of the comparison does not reveal the length of the token.
+
+	// Compare digests, which have equal lengths, so that the timing does not reveal the length of the token.
 	want, got := sha256.Sum256(token), sha256.Sum256([]byte(given))
 	return subtle.ConstantTimeCompare(want[:], got[:]) == 1
 }
 
-// ofThisHost reports whether a Host header is an IP address or a name of loopback. A foreign site can have neither.
+// ofThisHost reports whether a Host header is an IP address or a localhost name. A DNS rebinding attack can use neither.
 func ofThisHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name

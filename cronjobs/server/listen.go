@@ -14,8 +14,10 @@ import (
 	"github.com/etcdha/etcdha/internal/listen"
 )
 
-// Listen opens the listener of the configuration: TLS at HOST:PORT, or a Unix socket that only its owner can
-// use. It returns an error for invalid files, and for an address beyond loopback without authentication.
+// Listen opens the configured listener. That is either TLS at HOST:PORT, or a Unix socket that only its owner can use.
+//
+// Listen returns an error if a token or certificate file is invalid. It also refuses an address other than loopback
+// unless authentication is configured.
 func Listen(o Options) (net.Listener, error) {
 	c := o.Config
 	if c.TokenFile != "" {
@@ -23,6 +25,7 @@ func Listen(o Options) (net.Listener, error) {
 			return nil, err
 		}
 	}
+
 	offer := &offer{files: c, log: o.Log}
 	if !strings.HasPrefix(c.Listen, listen.UnixScheme) {
 		if c.CertFile == "" {
@@ -32,6 +35,7 @@ func Listen(o Options) (net.Listener, error) {
 			return nil, err
 		}
 	}
+
 	l, err := listen.Open(c.Listen, offer.config)
 	if err != nil {
 		return nil, fmt.Errorf("listen at %s: %w", c.Listen, err)
@@ -42,7 +46,7 @@ func Listen(o Options) (net.Listener, error) {
 	return l, nil
 }
 
-// guarded returns an error for an address at which everybody could see the state of the clusters.
+// guarded returns an error if other hosts can reach the address and no authentication is configured.
 func guarded(c config.Server, at net.Addr) error {
 	if c.TokenFile != "" || c.ClientCAFile != "" || !needsAuth(c, at) {
 		return nil
@@ -51,7 +55,7 @@ func guarded(c config.Server, at net.Addr) error {
 		"set server.tokenFile or server.clientCAFile, or listen on 127.0.0.1 or %s/PATH", listen.UnixScheme)
 }
 
-// offer makes the TLS configuration for each connection.
+// offer builds the TLS configuration for each connection.
 type offer struct {
 	files    config.Server
 	log      *slog.Logger
@@ -60,19 +64,22 @@ type offer struct {
 	selfMade *selfMade
 }
 
-// config returns the TLS configuration of one connection. There are no TLS sessions, so that each connection is checked
-// with the current CA.
+// config returns the TLS configuration for one connection. Session resumption is disabled, so that every client
+// certificate is checked against the current CA.
 func (f *offer) config() (*tls.Config, error) {
 	cert, err := f.certificate()
 	if err != nil {
 		return nil, err
 	}
+
 	c := &tls.Config{Certificates: []tls.Certificate{*cert}, SessionTicketsDisabled: true}
 	if f.files.ClientCAFile != "" {
 		if c.ClientCAs, err = f.pool.of(f.log, parsePool, f.files.ClientCAFile); err != nil {
 			return nil, err
 		}
-		c.ClientAuth = tls.VerifyClientCertIfGiven // clients without one may have the token, or ask for health
+
+		// A certificate is optional, because a client may send the token instead, or may request only a health endpoint.
+		c.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	return c, nil
 }

@@ -21,14 +21,15 @@ import (
 const (
 	// selfMadeLife is how long a self-signed certificate is valid.
 	selfMadeLife = 365 * 24 * time.Hour
-	// selfMadeRenewal is how long before its expiry a running daemon replaces it.
+
+	// selfMadeRenewal is how long before expiry the daemon replaces its self-signed certificate.
 	selfMadeRenewal = 30 * 24 * time.Hour
-	// clockSkew is how far the clock of a client may be behind.
+
+	// clockSkew is how far a client's clock may be behind. The certificate is backdated by this amount.
 	clockSkew = time.Hour
 )
 
-// selfMade is a self-signed certificate, kept in memory. To verify it, compare its fingerprint with the one in
-// the log.
+// selfMade holds a self-signed certificate in memory. The certificate's fingerprint is logged, so that users can verify it.
 type selfMade struct {
 	listen string
 	now    func() time.Time
@@ -38,18 +39,22 @@ type selfMade struct {
 	cert *tls.Certificate
 }
 
+// certificate returns the current certificate. It creates a new certificate on first use and shortly before expiry.
 func (s *selfMade) certificate() (*tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := s.now()
 	if s.cert != nil && now.Before(s.cert.Leaf.NotAfter.Add(-selfMadeRenewal)) {
 		return s.cert, nil
 	}
+
 	cert, err := makeCertificate(s.listen, now)
 	if err != nil {
 		return nil, fmt.Errorf("make a certificate: %w", err)
 	}
 	s.cert = cert
+
 	sum := sha256.Sum256(cert.Certificate[0])
 	s.log.Info("serving with a new self-signed certificate", "sha256", hex.EncodeToString(sum[:]), "until", cert.Leaf.NotAfter)
 	return cert, nil
@@ -64,6 +69,7 @@ func makeCertificate(listen string, now time.Time) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "etcdha"},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(selfMadeLife),
@@ -80,6 +86,7 @@ func makeCertificate(listen string, now time.Time) (*tls.Certificate, error) {
 			template.IPAddresses = append(template.IPAddresses, ip)
 		}
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err

@@ -1,9 +1,12 @@
-// Package server serves the page, the metrics and the health of a daemon.
+// Package server serves a daemon's status page, metrics and health endpoints.
 //
-// It uses TLS, with a self-signed certificate if none is configured, or plain HTTP on a Unix socket that only
-// its owner can use. Beyond loopback, everything except health needs the token or a client certificate. On loopback
-// and on a socket, it needs them only if they are configured. The files are read again for each connection and request,
-// so that rotated ones are in use at once.
+// The server uses TLS, with a self-signed certificate if none is configured. On a Unix socket, which only its owner can
+// use, the server uses plain HTTP.
+//
+// On loopback and on a socket, authentication is required only if it is configured. On any other address, clients must
+// present the token or a client certificate. The health endpoints are always public.
+//
+// The token and certificate files are read again for each connection and request, so rotation takes effect immediately.
 package server
 
 import (
@@ -22,21 +25,24 @@ type Options struct {
 	Config  config.Server
 	Page    http.Handler
 	Metrics http.Handler
-	// Ready returns an error unless the daemon can do its work. The text is public.
+
+	// Ready returns an error if the daemon cannot do its work. Unauthenticated clients can see the error text.
 	Ready func() error
-	// Healthy returns an error if the daemon hangs. The text is public.
+
+	// Healthy returns an error if the daemon hangs. Unauthenticated clients can see the error text.
 	Healthy func() error
-	Now     func() time.Time
-	Log     *slog.Logger
+
+	Now func() time.Time
+	Log *slog.Logger
 }
 
-// Serve serves at l, which [Listen] has opened with the same options, until ctx ends, and then returns nil. It closes l,
-// and lets current requests finish.
+// Serve serves requests on l until ctx ends. It then closes l, lets current requests finish, and returns nil. The
+// listener must come from [Listen] with the same options.
 func Serve(ctx context.Context, l net.Listener, o Options) error {
 	return listen.Serve(ctx, l, handler(o, l.Addr()), o.Log)
 }
 
-// handler returns the handler for all routes at an address.
+// handler returns the handler for all routes. The listening address determines whether clients must authenticate.
 func handler(o Options, at net.Addr) http.Handler {
 	g := guard{token: secretFile{path: o.Config.TokenFile, log: o.Log}, needed: needsAuth(o.Config, at), loopback: isLoopback(at)}
 	mux := listen.Health{Alive: ok(o.Healthy), Ready: ok(o.Ready), Metrics: g.wrap(o.Metrics)}.Routes()
