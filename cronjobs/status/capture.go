@@ -80,19 +80,24 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	v.Damage = cmp.Or(s.Log.Damage, capture.Damage)
 
 	// If the log is broken or empty, the capture may be writing to another lineage, so its progress does not count.
-	if isEmpty := !s.Log.Read.IsZero() && s.Log.Until.IsZero(); s.Log.Broken || isEmpty {
+	isEmpty := !s.Log.Read.IsZero() && s.Log.Until.IsZero()
+	if s.Log.Broken || isEmpty {
 		v.Complete = time.Time{}
 	}
 
+	isReadable := s.Err == "" && s.Log.Err == "" && s.InSight(now)
 	switch {
 	case !v.Complete.IsZero():
-		v.At, v.Behind = now, now.Sub(v.Complete) > maxLag
-	case s.Err == "" && s.Log.Err == "" && s.InSight(now) && !s.Log.Read.IsZero():
-		v.At, v.Complete = s.Log.Read, s.Log.Until
+		v.At = now
+		v.Behind = now.Sub(v.Complete) > maxLag
+	case isReadable && !s.Log.Read.IsZero():
+		v.At = s.Log.Read
+		v.Complete = s.Log.Until
 		v.Behind = s.Log.Behind() && (!v.Complete.IsZero() || !c.starting(now))
 	}
 	if v.Refused {
-		v.At, v.Behind = cmp.Or(v.At, now), true
+		v.At = cmp.Or(v.At, now)
+		v.Behind = true
 	}
 
 	v.Restorable = c.restorable(s, v.Complete, now)

@@ -58,7 +58,8 @@ func (c Certificate) code(now time.Time) string {
 
 // causes groups the reasons by their root cause. Call it before sorting j.reasons, because j.topics has the unsorted order.
 func (j *judgement) causes() (all []Cause) {
-	reasons, topics := slices.Clone(j.reasons), slices.Clone(j.topics)
+	reasons := slices.Clone(j.reasons)
+	topics := slices.Clone(j.topics)
 	if j.hasJustStarted() {
 		reasons = append(reasons, justStarted())
 		topics = append(topics, topic{code: finding.DaemonStarting})
@@ -104,7 +105,8 @@ func newCause(root Reason, group finding.Cause, facts []finding.Fact) Cause {
 	c := Cause{Reason: root, Details: group.Details}
 	c.Hint = group.Remedy
 	if group.Text != root.Text {
-		c.Text, c.Summary = group.Text, group.Text
+		c.Text = group.Text
+		c.Summary = group.Text
 	}
 	if group.Weight == finding.Danger {
 		c.Level = Danger
@@ -128,7 +130,8 @@ func (j *judgement) outage(r Reason) Reason {
 		}
 	}
 
-	r.Summary, r.Hint = j.Remedies.Outage(), j.Remedies.Quorum()
+	r.Summary = j.Remedies.Outage()
+	r.Hint = j.Remedies.Quorum()
 	r.Text = r.Summary
 	if j.Remedies.CutOff != "" {
 		return r

@@ -78,7 +78,8 @@ func (j *judgement) disks() {
 			continue
 		}
 
-		what, hint := "etcd's disk", "free up space on the disk of "+d.Dir+": etcd exits when it is full"
+		what := "etcd's disk"
+		hint := "free up space on the disk of " + d.Dir + ": etcd exits when it is full"
 		if d.Store != "" {
 			what = "the disk of the store " + d.Store
 			hint = "free up space on the disk of " + d.Dir + ", or give that store its own keep in the configuration, and run: " +

@@ -14,7 +14,8 @@ type ForeignStore struct {
 
 // foreignStore adds a reason if another tool's snapshots have become outdated or unavailable since their last verification.
 func (j *judgement) foreignStore() {
-	job, s := j.Job(jobname.VerifyForeign), j.ForeignStore
+	job := j.Job(jobname.VerifyForeign)
+	s := j.ForeignStore
 	switch {
 	case job == nil || s.Err == "":
 	case j.Disproves(job): // the failed job has its own reason

@@ -100,7 +100,8 @@ func Judge(c Cluster, now time.Time) Verdict {
 		return v
 	}
 
-	v.Level, v.Headline = causes[0].Level, headline(causes)
+	v.Level = causes[0].Level
+	v.Headline = headline(causes)
 	return v
 }
 
@@ -306,9 +307,12 @@ func (j *judgement) sizes() {
 
 func (j *judgement) certificates() {
 	for _, c := range j.Certificates {
-		level, verb, renew := c.Level(j.now), "expires", installer.Renew
+		level := c.Level(j.now)
+		verb := "expires"
+		renew := installer.Renew
 		if !c.Expires.After(j.now) {
-			verb, renew = "has expired", installer.RenewExpired
+			verb = "has expired"
+			renew = installer.RenewExpired
 		}
 
 		if level > Safe {
@@ -336,11 +340,15 @@ func (j *judgement) jobs() {
 
 		// Other checks report a failed health job, and a rehearsal that found damage.
 		told := job.Name == jobname.Health || job.Name == jobname.Rehearse && j.disproved()
-		if r := job.Last; j.Fails(job) && !told {
-			level, hint := Warning, cmp.Or(r.Hint, j.byHand(job.Name))
+		if j.Fails(job) && !told {
+			r := job.Last
+			level := Warning
+			hint := cmp.Or(r.Hint, j.byHand(job.Name))
 			if j.Disproves(job) {
-				level, hint = Danger, lines(r.Hint, j.byHand(job.Name))
+				level = Danger
+				hint = lines(r.Hint, j.byHand(job.Name))
 			}
+
 			format := "%s failed %s"
 			if r.Kind == KindPutOff {
 				format = "%s was put off %s"

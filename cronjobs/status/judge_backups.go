@@ -19,8 +19,13 @@ import (
 func (c *Cluster) Latest(least Rung) *Backup {
 	var latest *Backup
 	for i := range c.Stores {
-		if b := c.Stores[i].Latest(least); b != nil && (latest == nil || b.Started.After(latest.Started) ||
-			b.Started.Equal(latest.Started) && b.Rung > latest.Rung) {
+		b := c.Stores[i].Latest(least)
+		if b == nil {
+			continue
+		}
+
+		isNewer := latest == nil || b.Started.After(latest.Started)
+		if isNewer || b.Started.Equal(latest.Started) && b.Rung > latest.Rung {
 			latest = b
 		}
 	}
@@ -123,7 +128,8 @@ func (j *judgement) backups() {
 
 // proof adds reasons if the last rehearsal found damage, or if backups are not verified and rehearsed often enough.
 func (j *judgement) proof() {
-	verify, rehearse := j.Job(jobname.Verify), j.Job(jobname.Rehearse)
+	verify := j.Job(jobname.Verify)
+	rehearse := j.Job(jobname.Rehearse)
 	verified, _ := j.proven()
 
 	if j.disproved() {
@@ -155,9 +161,11 @@ func (j *judgement) disproved() bool {
 // due adds a warning if the verify or rehearse job has not checked any backup during its last two scheduled runs.
 func (j *judgement) due(job *Job) {
 	verified, rehearsed := j.proven()
-	done, last := "re-verified", verified
+	done := "re-verified"
+	last := verified
 	if job.Name == jobname.Rehearse {
-		done, last = "rehearsed", rehearsed
+		done = "rehearsed"
+		last = rehearsed
 	}
 
 	switch {
@@ -173,11 +181,21 @@ func (j *judgement) due(job *Job) {
 // returns false for all other jobs.
 func (j *judgement) undone(job *Job) bool {
 	verified, rehearsed := j.proven()
-	last := map[jobname.Name]time.Time{jobname.Verify: verified, jobname.Rehearse: rehearsed}
-	at, proves := last[job.Name]
 
-	young := !j.oldest().Before(job.Expected) && (job.Last == nil || !job.Last.Slot.Before(job.Expected))
-	return proves && j.Latest(Listed) != nil && at.Before(job.Expected) && !young
+	var lastProof time.Time
+	switch job.Name {
+	case jobname.Verify:
+		lastProof = verified
+	case jobname.Rehearse:
+		lastProof = rehearsed
+	default:
+		return false
+	}
+
+	hasOldBackup := j.oldest().Before(job.Expected)
+	hasMissedRuns := job.Last != nil && job.Last.Slot.Before(job.Expected)
+	isExpected := hasOldBackup || hasMissedRuns
+	return isExpected && j.Latest(Listed) != nil && lastProof.Before(job.Expected)
 }
 
 // proven returns the times of the last successful verification and the last successful rehearsal of any backup. The
@@ -206,7 +224,11 @@ func (c *Cluster) ordinary() iter.Seq[*Backup] {
 	return func(yield func(*Backup) bool) {
 		for i := range c.Stores {
 			for k := range c.Stores[i].Backups {
-				if b := &c.Stores[i].Backups[k]; !b.Emergency && b.Rung > Failed && !yield(b) {
+				b := &c.Stores[i].Backups[k]
+				if b.Emergency || b.Rung <= Failed {
+					continue
+				}
+				if !yield(b) {
 					return
 				}
 			}
@@ -224,7 +246,8 @@ func later(a, b time.Time) time.Time {
 // stores adds reasons for stores that cannot be read, or that lack the newest backups.
 func (j *judgement) stores() {
 	if len(j.Stores) > 0 && j.unreadable() {
-		s, level := j.Stores[0], Danger
+		s := j.Stores[0]
+		level := Danger
 		if slices.ContainsFunc(j.Stores, func(s Store) bool { return s.InSight(j.now) }) {
 			level = Warning // the next observation may succeed
 		}
@@ -237,8 +260,6 @@ func (j *judgement) stores() {
 	latest := j.Latest(Listed)
 	for i := range j.Stores {
 		s := &j.Stores[i]
-		behind := j.BackupOverdue(s, j.now) && latest != nil && !j.overdue() && !j.Unsaved()
-
 		switch {
 		case s.Err != "" && s.Read.IsZero():
 			j.addCaused(j.unread(), lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
@@ -262,7 +283,9 @@ func (j *judgement) stores() {
 			j.add(Warning, "to list the entries: etcdha snapshot list --store URL",
 				"%s in the store %s cannot be read", english.Plural(s.Unread, "entry", "entries"), s.Name)
 		}
-		if behind {
+
+		othersAreCurrent := latest != nil && !j.overdue() && !j.Unsaved()
+		if othersAreCurrent && j.BackupOverdue(s, j.now) {
 			j.add(Danger, j.byHand(jobname.Snapshot), "the newest backups are not in the store %s", s.Name)
 			j.setTopic(finding.StoreBehind, s.Name)
 		}

@@ -29,7 +29,9 @@ func (s *Store) EarlierLineages() (earlier []Lineage) {
 			earlier = append(earlier, Lineage{Name: b.Lineage})
 		}
 		l := &earlier[index[b.Lineage]]
-		l.Backups, l.Bytes, l.Newest = l.Backups+1, l.Bytes+b.StoredSize, b.Started
+		l.Backups++
+		l.Bytes += b.StoredSize
+		l.Newest = b.Started
 	}
 	return earlier
 }

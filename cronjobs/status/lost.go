@@ -71,7 +71,8 @@ func FindLost(o *Observation, before []Store) *Lost {
 		case lacksBackup && (lost == nil || b.Revision > lost.Had):
 			lost = found
 		case lost == nil && s.hasLostChanges(b, o):
-			found.Had, found.InLog = o.Restore.Revision, true
+			found.Had = o.Restore.Revision
+			found.InLog = true
 			lost = found
 		}
 	}
@@ -97,8 +98,17 @@ func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 // A new lineage whose backups were never behind the trusted backup comes from a restore, and does not count.
 func (s *Store) outgrown(trusted *Backup, o *Observation) bool {
 	b := s.last(o.has)
-	return b != nil && b.Suspicious != "" && strings.HasPrefix(b.Lineage, o.ID+"-") && b.Lineage != trusted.Lineage && b.Revision >= trusted.Revision/2 &&
-		slices.ContainsFunc(s.Backups, func(early Backup) bool { return early.Lineage == b.Lineage && early.Revision < trusted.Revision })
+	if b == nil || b.Suspicious == "" {
+		return false
+	}
+
+	isNewLineage := strings.HasPrefix(b.Lineage, o.ID+"-") && b.Lineage != trusted.Lineage
+	if !isNewLineage || b.Revision < trusted.Revision/2 {
+		return false
+	}
+
+	wasBehind := func(early Backup) bool { return early.Lineage == b.Lineage && early.Revision < trusted.Revision }
+	return slices.ContainsFunc(s.Backups, wasBehind)
 }
 
 // has reports whether a backup belongs to this cluster.

@@ -19,7 +19,8 @@ func (c *Cluster) InSight(now time.Time) bool { return now.Sub(c.Observed) <= St
 
 // QuorumLost reports whether a recent observation found no quorum.
 func (c *Cluster) QuorumLost(now time.Time) bool {
-	return !c.Offline && c.Err == "" && !c.Quorum && c.InSight(now)
+	isObserved := !c.Offline && c.Err == "" && c.InSight(now)
+	return isObserved && !c.Quorum
 }
 
 // InSight reports whether the store was read recently enough to rely on.

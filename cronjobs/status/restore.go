@@ -84,7 +84,8 @@ func (j *judgement) recoveryKey() {
 	hint := "add the recovery key to recipients on every host; if you replaced it on purpose, set recoveryRecipient to the new key\n" +
 		"then take a backup: " + j.byHand(jobname.Snapshot)
 
-	key, b := j.Keys.Recovery, &j.Restore.Backup
+	key := j.Keys.Recovery
+	b := &j.Restore.Backup
 	switch {
 	case key == "":
 		if first := j.firstWithOtherKeys(); first != nil {

@@ -31,7 +31,8 @@ func Election(found *pb.RangeResponse) (active string, attending []status.Daemon
 			ClusterID uint64    `json:"clusterID"`
 			Since     time.Time `json:"since"`
 		}
-		if json.Unmarshal(kv.Value, &e) != nil || e.ClusterID != found.GetHeader().GetClusterId() {
+		err := json.Unmarshal(kv.Value, &e)
+		if err != nil || e.ClusterID != found.GetHeader().GetClusterId() {
 			continue
 		}
 
@@ -40,7 +41,8 @@ func Election(found *pb.RangeResponse) (active string, attending []status.Daemon
 			e.Host = e.Who
 		}
 
-		if _, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/"); strings.HasPrefix(key, "instances/") {
+		_, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/")
+		if strings.HasPrefix(key, "instances/") {
 			attending = append(attending, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since})
 		} else {
 			active = e.Who

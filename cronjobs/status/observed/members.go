@@ -11,8 +11,10 @@ import (
 
 // Members copies the state of the members from o to seen. The parameter local is the ID of the member on this host, or 0.
 func Members(o *membership.Observation, local uint64, seen *status.Observation) {
-	seen.ID, seen.Revision = fmt.Sprintf("%x", o.ClusterID), o.Revision()
-	seen.Quorum, seen.Margin = o.HasQuorum, o.Reported().Count().Tolerates()
+	seen.ID = fmt.Sprintf("%x", o.ClusterID)
+	seen.Revision = o.Revision()
+	seen.Quorum = o.HasQuorum
+	seen.Margin = o.Reported().Count().Tolerates()
 	if !o.HasQuorum {
 		seen.Margin = min(seen.Margin, -1)
 	}
@@ -69,7 +71,10 @@ func member(o *membership.Observation, m *membership.Member) status.Member {
 		out.Err = controlplane.Trouble(o, m)
 	}
 	if s := m.Status; s != nil {
-		out.Version, out.DBSize, out.DBInUse, out.Quota = s.Version, s.DBSize, s.DBSizeInUse, s.DBSizeQuota
+		out.Version = s.Version
+		out.DBSize = s.DBSize
+		out.DBInUse = s.DBSizeInUse
+		out.Quota = s.DBSizeQuota
 	}
 	return out
 }

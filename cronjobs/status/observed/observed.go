@@ -35,7 +35,8 @@ func Backup(b *snapshot.Backup) status.Backup {
 	slices.Sort(seen.Voters)
 	seen.Members = append(seen.Members, b.Member.Name)
 
-	seen.Kubernetes, seen.HostKeys = b.Values.HasKubernetes(), string(clusterkeys.None)
+	seen.Kubernetes = b.Values.HasKubernetes()
+	seen.HostKeys = string(clusterkeys.None)
 	if b.Files != nil {
 		seen.HostKeys = b.Files.Keys
 	}
@@ -44,7 +45,8 @@ func Backup(b *snapshot.Backup) status.Backup {
 		seen.Suspicious = b.Suspicious
 	}
 	if b.Encryption != nil {
-		seen.Encrypted, seen.Recipients = true, b.Encryption.Recipients
+		seen.Encrypted = true
+		seen.Recipients = b.Encryption.Recipients
 	}
 	return seen
 }
@@ -77,18 +79,24 @@ func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *s
 		return err
 	}
 
-	seen.Rung, seen.Verified, seen.Rehearsed = status.Listed, time.Time{}, time.Time{}
-	seen.Rehearsal, seen.RehearsalTime, seen.Encryption = nil, time.Time{}, status.Stage{}
+	seen.Rung = status.Listed
+	seen.Verified = time.Time{}
+	seen.Rehearsed = time.Time{}
+	seen.Rehearsal = nil
+	seen.RehearsalTime = time.Time{}
+	seen.Encryption = status.Stage{}
 
 	if verified != nil && verified.Sound() {
 		seen.Rung = status.Sampled
 		if verified.Reached(snapshot.RungStructure) {
-			seen.Rung, seen.Verified = status.Verified, verified.Time
+			seen.Rung = status.Verified
+			seen.Verified = verified.Time
 		}
 	}
 
 	if rehearsed != nil {
-		seen.Rehearsal, seen.RehearsalTime = stages(rehearsed.Checks), rehearsed.Time
+		seen.Rehearsal = stages(rehearsed.Checks)
+		seen.RehearsalTime = rehearsed.Time
 	}
 	for _, stage := range seen.Rehearsal {
 		if stage.Name == snapshot.RungEncryption {
@@ -97,7 +105,8 @@ func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *s
 	}
 
 	if rehearsed != nil && rehearsed.Sound() {
-		seen.Rung, seen.Rehearsed = status.Rehearsed, rehearsed.Time
+		seen.Rung = status.Rehearsed
+		seen.Rehearsed = rehearsed.Time
 		if rehearsed.Time.After(seen.Verified) { // a rehearsal verifies the backup first
 			seen.Verified = rehearsed.Time
 		}
