@@ -83,7 +83,8 @@ func (h *hook) queue(e Event) {
 	h.mu.Lock()
 	var dropped []waiting
 	if len(h.events) == maxWaiting {
-		dropped, h.events = h.events[:1:1], h.events[1:]
+		dropped = h.events[:1:1]
+		h.events = h.events[1:]
 	}
 	h.events = append(h.events, waiting{Event: e, told: h.o.Now()})
 	h.mu.Unlock()
@@ -117,14 +118,15 @@ func (h *hook) ended(w *waiting, err error) {
 	}
 
 	h.o.Done(h.name, err)
-	if err == nil {
-		h.o.Log.Info("sent an event", "webhook", h.name, "event", w.Kind, "cluster", w.Cluster,
-			"about", cmp.Or(w.Job, string(w.Subject)), "text", w.Text)
-		h.o.Accepted(w.Event)
-	}
 	if err != nil {
-		h.o.Log.Error("an event was not sent to a webhook", "webhook", h.name, "event", w.Kind, "cluster", w.Cluster, "job", w.Job, "error", err)
+		h.o.Log.Error("an event was not sent to a webhook", "webhook", h.name, "event", w.Kind, "cluster", w.Cluster,
+			"job", w.Job, "error", err)
+		return
 	}
+
+	h.o.Log.Info("sent an event", "webhook", h.name, "event", w.Kind, "cluster", w.Cluster,
+		"about", cmp.Or(w.Job, string(w.Subject)), "text", w.Text)
+	h.o.Accepted(w.Event)
 }
 
 // run sends events until ctx has ended and the queue is empty, or the webhook is removed.
@@ -139,9 +141,11 @@ func (h *hook) run(ctx, hard context.Context) {
 	defer repeat.Stop()
 
 	for {
-		if w, ok := h.pop(); ok {
+		w, ok := h.pop()
+		if ok {
 			firing = stillFiring(firing, w.Event)
-			h.ended(&w, h.deliver(soft, hard, &w))
+			err := h.deliver(soft, hard, &w)
+			h.ended(&w, err)
 			continue
 		}
 
@@ -162,7 +166,9 @@ const repeatEvery = time.Minute
 // stillFiring updates the list of unresolved failures and emergencies with event e. The list holds at most one event
 // for each combination of cluster, subject and job.
 func stillFiring(firing []Event, e Event) []Event {
-	firing = slices.DeleteFunc(firing, func(old Event) bool { return old.Cluster == e.Cluster && old.Subject == e.Subject && old.Job == e.Job })
+	firing = slices.DeleteFunc(firing, func(old Event) bool {
+		return old.Cluster == e.Cluster && old.Subject == e.Subject && old.Job == e.Job
+	})
 	if e.Kind == Failure || e.Kind == Emergency {
 		firing = append(firing, e)
 	}
@@ -178,9 +184,15 @@ func (h *hook) isAlertmanager() bool {
 // repeat sends the unresolved events again if the webhook is an Alertmanager. It stops at the first error, because the
 // next call tries again.
 func (h *hook) repeat(ctx context.Context, firing []Event) {
-	wanted := h.isAlertmanager() && h.o.StillTrue != nil
+	if !h.isAlertmanager() || h.o.StillTrue == nil {
+		return
+	}
+
 	for _, e := range firing {
-		if !wanted || h.o.StillTrue(e) && h.try(ctx, e) != nil {
+		if !h.o.StillTrue(e) {
+			continue
+		}
+		if err := h.try(ctx, e); err != nil {
 			return
 		}
 	}

@@ -47,7 +47,13 @@ func (n *Notifier) ping(ctx context.Context, p ping) {
 
 	for try := 1; ; try++ {
 		err = n.send(ctx, http.MethodGet, p.job.Ping, nil, nil)
-		if _, again := errors.AsType[*retry](err); !again || try == pingTries || n.o.Sleep(ctx, firstPause<<(try-1)) != nil {
+		_, again := errors.AsType[*retry](err)
+		if !again || try == pingTries {
+			break
+		}
+
+		interrupted := n.o.Sleep(ctx, firstPause<<(try-1))
+		if interrupted != nil {
 			break
 		}
 	}
