@@ -86,7 +86,8 @@ func lastAudit(c *status.Cluster, now time.Time) *audit {
 		for _, f := range r.Findings {
 			shown := auditFinding{f, r.ID, status.Warning, "warning"}
 			if f.Verdict == "fail" {
-				shown.Level, shown.Words = status.Danger, "failed"
+				shown.Level = status.Danger
+				shown.Words = "failed"
 			}
 			a.Findings = append(a.Findings, shown)
 		}
@@ -98,7 +99,8 @@ func lastAudit(c *status.Cluster, now time.Time) *audit {
 		for _, c := range l.Costs {
 			shown := audited{"dim", "unknown", c.Text}
 			if level, known := effects[c.Effect]; known {
-				shown.Level, shown.Icon = level.String(), level.String()
+				shown.Level = level.String()
+				shown.Icon = level.String()
 			}
 			f.Costs = append(f.Costs, cost{c, shown})
 		}

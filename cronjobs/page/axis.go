@@ -27,7 +27,8 @@ func (a axis) x(t time.Time) percent {
 // ticks returns at most nine ticks, at round times in UTC.
 func (a axis) ticks() []tick {
 	const most = 9
-	format, next := "2 Jan", a.stepper(most)
+	format := "2 Jan"
+	next := a.stepper(most)
 	if a.to.Sub(a.from) <= 4*day {
 		format = "15:04"
 	}

@@ -95,7 +95,8 @@ func showBackups(c *status.Cluster, now time.Time, asked string) backups {
 	for i := range c.Stores {
 		s := &c.Stores[i]
 		l := storeLane(s, c.Job(jobname.Snapshot), a)
-		p.Lanes, p.History = append(p.Lanes, l), p.History || len(l.History) > 0
+		p.Lanes = append(p.Lanes, l)
+		p.History = p.History || len(l.History) > 0
 		p.Uncaptured = p.Uncaptured || len(l.Uncaptured) > 0
 
 		for _, b := range s.Backups {
@@ -144,7 +145,8 @@ func storeLane(s *status.Store, snapshots *status.Job, a axis) lane {
 		l.Summary += ", the newest " + status.Relative(restorable[len(restorable)-1], a.to)
 	}
 
-	l.Holes, l.History = holes(restorable, snapshots, a), histories(s.History, a, "every moment")
+	l.Holes = holes(restorable, snapshots, a)
+	l.History = histories(s.History, a, "every moment")
 	l.Uncaptured = histories(s.Log.Holes, a, "a hole in the change log")
 	return l
 }
@@ -191,7 +193,9 @@ func holes(taken []time.Time, snapshots *status.Job, a axis) []hole {
 		slices.Sort(before)
 
 		gap := ends[i+1].Sub(ends[i])
-		if float64(gap) < (wide-1+above)*float64(before[look/2]) || !ends[i+1].After(a.from) || rests(snapshots, ends[i], ends[i+1]) {
+		isNormal := float64(gap) < (wide-1+above)*float64(before[look/2])
+		isVisible := ends[i+1].After(a.from)
+		if isNormal || !isVisible || rests(snapshots, ends[i], ends[i+1]) {
 			continue
 		}
 

@@ -53,7 +53,13 @@ const shownHoles = 3
 func captureRows(c *status.Cluster, now time.Time) []captureRow {
 	var rows []captureRow
 	for _, v := range c.Coverages(now) {
-		row := captureRow{Coverage: v, State: captureState(v), Since: moment{v.Log.Since, now}, Locked: moment{v.Log.Locked, now}, Earlier: max(len(v.Log.Holes)-shownHoles, 0)}
+		row := captureRow{
+			Coverage: v,
+			State:    captureState(v),
+			Since:    moment{v.Log.Since, now},
+			Locked:   moment{v.Log.Locked, now},
+			Earlier:  max(len(v.Log.Holes)-shownHoles, 0),
+		}
 		if !v.At.IsZero() && !v.Restorable.IsZero() {
 			row.Loss = status.AgeRoundedUp(v.At.Sub(v.Restorable))
 			if !v.At.Equal(now) {

@@ -84,7 +84,8 @@ type trouble struct {
 }
 
 func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
-	v, now := newContent(f), f.Now
+	v := newContent(f)
+	now := f.Now
 	p := &cluster{
 		Cluster: c, Summary: summarize(c, now), Observed: moment{c.Observed, now},
 		Zones: zones(c), Rehearsal: lastRehearsal(c, now), Audit: lastAudit(c, now),
@@ -94,7 +95,9 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 		p.Voters = append(p.Voters, showMember(m, c.Quorum))
 	}
 
-	p.Backups, p.CaptureRows, p.Holding = showBackups(c, now, span), captureRows(c, now), holding(restorable(c, now), now)
+	p.Backups = showBackups(c, now, span)
+	p.CaptureRows = captureRows(c, now)
+	p.Holding = holding(restorable(c, now), now)
 
 	for _, f := range c.Findings {
 		if c.Notice(f) {
@@ -103,9 +106,16 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 	}
 
 	for _, j := range c.Jobs {
-		row := jobRow{Job: j, Lasting: j.Name.Traits().Watch, Due: !j.Next.IsZero() && !j.Next.After(now), Next: moment{j.Next, now}, Running: moment{j.Running, now}}
+		row := jobRow{
+			Job:     j,
+			Lasting: j.Name.Traits().Watch,
+			Due:     !j.Next.IsZero() && !j.Next.After(now),
+			Next:    moment{j.Next, now},
+			Running: moment{j.Running, now},
+		}
 		if j.Last != nil {
-			row.Ended, row.Took = moment{j.Last.Finished, now}, took(j.Last.Finished.Sub(j.Last.Started))
+			row.Ended = moment{j.Last.Finished, now}
+			row.Took = took(j.Last.Finished.Sub(j.Last.Started))
 		}
 		p.JobRows = append(p.JobRows, row)
 	}
@@ -117,7 +127,8 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 		p.Troubles = append(p.Troubles, trouble{t, moment{t.Time, now}})
 	}
 
-	v.Cluster, v.Level = p, p.Summary.Verdict.Level
+	v.Cluster = p
+	v.Level = p.Summary.Verdict.Level
 	v.Title = c.Name + ": " + v.Level.String()
 	return v
 }
@@ -125,14 +136,16 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 // holding returns the stores that can restore the newest point in time. These are the stores with an up-to-date change
 // log, or otherwise the stores with the newest backup.
 func holding(c *status.Cluster, now time.Time) (stores []string) {
-	b, newest := c.Latest(status.Listed), c.Restorable(now)
+	b := c.Latest(status.Listed)
+	newest := c.Restorable(now)
 	if b == nil {
 		return nil
 	}
 
 	if newest.After(b.Started) {
 		for _, v := range c.Coverages(now) {
-			if v.Restorable.Equal(newest) || v.Restorable.After(b.Started) && !v.Behind && v.Err == "" {
+			isUpToDate := v.Restorable.After(b.Started) && !v.Behind && v.Err == ""
+			if isUpToDate || v.Restorable.Equal(newest) {
 				stores = append(stores, v.Store)
 			}
 		}
@@ -212,7 +225,8 @@ func showMember(m status.Member, hasQuorum bool) member {
 		s.Size = size(m.DBSize) + ", quota not known"
 	default:
 		share := 100 * float64(m.DBSize) / float64(m.Quota)
-		s.Held, s.Used = percent(min(share, 100)), percent(min(100*float64(m.DBInUse)/float64(m.Quota), share, 100))
+		s.Held = percent(min(share, 100))
+		s.Used = percent(min(100*float64(m.DBInUse)/float64(m.Quota), share, 100))
 		s.Share = fmt.Sprintf("%.0f %%", share)
 		s.Size = size(m.DBSize) + " of " + size(m.Quota)
 	}
@@ -243,7 +257,8 @@ func lastRehearsal(c *status.Cluster, now time.Time) *rehearsal {
 	r := &rehearsal{Backup: last, Taken: moment{last.Started, now}, Done: moment{last.RehearsalTime, now}, Passed: true}
 	var total, longest float64
 	for _, s := range last.Rehearsal {
-		total, longest = total+s.Seconds, max(longest, s.Seconds)
+		total += s.Seconds
+		longest = max(longest, s.Seconds)
 	}
 
 	for _, s := range last.Rehearsal {

@@ -157,7 +157,8 @@ type levelCount struct {
 }
 
 func overviewPage(f *status.Fleet, query string) *content {
-	v, o := newContent(f), &overview{Total: len(f.Clusters)}
+	v := newContent(f)
+	o := &overview{Total: len(f.Clusters)}
 
 	counts := map[status.Level]int{}
 	for i := range f.Clusters {
@@ -174,7 +175,8 @@ func overviewPage(f *status.Fleet, query string) *content {
 		o.Counts = append(o.Counts, levelCount{l, counts[l]})
 	}
 
-	v.Overview, v.Query = o, query
+	v.Overview = o
+	v.Query = query
 	v.Title = fmt.Sprintf("%d in danger, %d with warnings, %d safe", counts[status.Danger], counts[status.Warning], counts[status.Safe])
 	return v
 }

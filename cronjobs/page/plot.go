@@ -48,25 +48,31 @@ func plots(rows []backupRow, a axis) []plot {
 	if len(sizes) == 0 || a.x(sizes[len(sizes)-1].at)-a.x(sizes[0].at) < minWidth {
 		return nil
 	}
+
+	bytesLabel := func(v float64) string { return size(int64(v)) }
+	secondsLabel := func(v float64) string { return took(time.Duration(v * float64(time.Second))) }
 	return []plot{
-		newPlot("Size of the db", sizes, a, binaryScale, func(v float64) string { return size(int64(v)) }),
-		newPlot("Time a snapshot takes", times, a, decimalScale, func(v float64) string { return took(time.Duration(v * float64(time.Second))) }),
+		newPlot("Size of the db", sizes, a, binaryScale, bytesLabel),
+		newPlot("Time a snapshot takes", times, a, decimalScale, secondsLabel),
 	}
 }
 
 func newPlot(name string, samples []sample, a axis, scale func(float64) float64, words func(float64) string) plot {
 	p := plot{Name: name, Ticks: a.ticks()}
 
-	least, most := samples[0].value, samples[0].value
+	least := samples[0].value
+	most := samples[0].value
 	for _, s := range samples {
-		least, most = min(least, s.value), max(most, s.value)
+		least = min(least, s.value)
+		most = max(most, s.value)
 	}
 	top := scale(most)
 	p.Scale = []string{words(top), words(top / 2), "0"}
 
 	var line []string
 	for _, s := range samples {
-		x, y := a.x(s.at), percent(100-100*s.value/top)
+		x := a.x(s.at)
+		y := percent(100 - 100*s.value/top)
 		line = append(line, fmt.Sprintf("%.0f,%.0f", float64(x)*10, float64(y)*10))
 		p.Points = append(p.Points, point{x, y, fmt.Sprintf("%s, %s UTC", words(s.value), moment{t: s.at}.Date())})
 	}

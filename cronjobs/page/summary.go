@@ -45,26 +45,34 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	s.Lose, s.Counted = lose(c, now)
 
 	if job := c.Foreign(); job != nil {
-		s.None, s.Never = "by another tool", "no"
+		s.None = "by another tool"
+		s.Never = "no"
 		if job.Last != nil && job.Last.Passed && c.ForeignStore.Err == "" {
-			s.WhyNone, s.Never = job.Last.Summary, status.Relative(job.Last.Finished, now)
+			s.WhyNone = job.Last.Summary
+			s.Never = status.Relative(job.Last.Finished, now)
 		}
 		return s
 	}
 
-	latest, seen := c.Latest(status.Listed), restorable(c, now)
+	latest := c.Latest(status.Listed)
+	seen := restorable(c, now)
 	restores := seen.Latest(status.Listed)
 	switch {
 	case restores != nil:
-		s.Latest, s.Encrypted = moment{seen.Restorable(now), now}, restores.Encrypted
+		s.Latest = moment{seen.Restorable(now), now}
+		s.Encrypted = restores.Encrypted
 	case latest != nil:
-		s.None, s.WhyNone = "not known", "no readable store has a backup; the last known backup is from "+status.Date(latest.Started)+" UTC"
+		s.None = "not known"
+		s.WhyNone = "no readable store has a backup; the last known backup is from " + status.Date(latest.Started) + " UTC"
 	case len(seen.Stores) == 0:
-		s.None, s.WhyNone = "not known", "no store has been read yet"
+		s.None = "not known"
+		s.WhyNone = "no store has been read yet"
 	case len(seen.Stores) < len(c.Stores):
-		s.None, s.WhyNone = "not known", "some stores are unreadable, and the others have no backup"
+		s.None = "not known"
+		s.WhyNone = "some stores are unreadable, and the others have no backup"
 	default:
-		s.None, s.WhyNone = "nothing", "no undamaged backup"
+		s.None = "nothing"
+		s.WhyNone = "no undamaged backup"
 	}
 
 	s.Never = "never"
@@ -74,9 +82,13 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	if c.KeyErr != "" {
 		s.Never = "not with this key"
 	} else if b := seen.Latest(status.Verified); b != nil {
-		s.Proven, s.How, s.Of = moment{b.Proven(), now}, rungs[b.Rung], moment{b.Started, now}
+		s.Proven = moment{b.Proven(), now}
+		s.How = rungs[b.Rung]
+		s.Of = moment{b.Started, now}
 	} else if restores != nil {
-		s.Proven, s.How, s.Of = moment{restores.Proven(), now}, rungs[status.Listed], moment{restores.Started, now}
+		s.Proven = moment{restores.Proven(), now}
+		s.How = rungs[status.Listed]
+		s.Of = moment{restores.Started, now}
 	}
 	return s
 }
