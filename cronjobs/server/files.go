@@ -41,7 +41,9 @@ func (k *kept[T]) of(log *slog.Logger, parse func([][]byte) (T, error), paths ..
 
 	switch {
 	case err == nil:
-		k.read, k.value, k.trouble = data, value, ""
+		k.read = data
+		k.value = value
+		k.trouble = ""
 	case k.read == nil:
 		return value, err
 	case err.Error() != k.trouble:
@@ -77,7 +79,8 @@ func parsePair(files [][]byte) (*tls.Certificate, error) {
 	cert, certErr := textfile.FindPEM("the file", files[0], textfile.Certificate)
 	key, keyErr := textfile.FindPEM("the key file", files[1], textfile.PrivateKey)
 	pair, err := tls.X509KeyPair(cert, key)
-	if err = cmp.Or(certErr, keyErr, err); err != nil {
+	err = cmp.Or(certErr, keyErr, err)
+	if err != nil {
 		return nil, fmt.Errorf("read the server's certificate: %w", err)
 	}
 	return &pair, nil
@@ -86,12 +89,14 @@ func parsePair(files [][]byte) (*tls.Certificate, error) {
 // parsePool parses the contents of clientCAFile into a certificate pool.
 func parsePool(files [][]byte) (*x509.CertPool, error) {
 	cas, err := textfile.FindPEM("the file", files[0], textfile.Certificate)
-	pool := x509.NewCertPool()
-	if err == nil && !pool.AppendCertsFromPEM(cas) {
-		err = errors.New("the file has no valid certificate")
-	}
 	if err != nil {
 		return nil, fmt.Errorf("read the client CA: %w", err)
+	}
+
+	pool := x509.NewCertPool()
+	added := pool.AppendCertsFromPEM(cas)
+	if !added {
+		return nil, errors.New("read the client CA: the file has no valid certificate")
 	}
 	return pool, nil
 }

@@ -13,7 +13,9 @@ import (
 
 // needsAuth reports whether clients that connect to the given address must authenticate.
 func needsAuth(c config.Server, at net.Addr) bool {
-	return c.TokenFile != "" || c.ClientCAFile != "" || !isLoopback(at) && !isSocket(at)
+	isConfigured := c.TokenFile != "" || c.ClientCAFile != ""
+	isLocal := isLoopback(at) || isSocket(at)
+	return isConfigured || !isLocal
 }
 
 func isSocket(at net.Addr) bool { return at.Network() == "unix" }
@@ -73,7 +75,8 @@ func (g *guard) knows(r *http.Request) bool {
 	}
 
 	// Compare digests, which have equal lengths, so that the timing does not reveal the length of the token.
-	want, got := sha256.Sum256(token), sha256.Sum256([]byte(given))
+	want := sha256.Sum256(token)
+	got := sha256.Sum256([]byte(given))
 	return subtle.ConstantTimeCompare(want[:], got[:]) == 1
 }
 

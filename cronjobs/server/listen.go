@@ -74,7 +74,8 @@ func (f *offer) config() (*tls.Config, error) {
 
 	c := &tls.Config{Certificates: []tls.Certificate{*cert}, SessionTicketsDisabled: true}
 	if f.files.ClientCAFile != "" {
-		if c.ClientCAs, err = f.pool.of(f.log, parsePool, f.files.ClientCAFile); err != nil {
+		c.ClientCAs, err = f.pool.of(f.log, parsePool, f.files.ClientCAFile)
+		if err != nil {
 			return nil, err
 		}
 
