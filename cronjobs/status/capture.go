@@ -93,7 +93,7 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	case isReadable && !s.Log.Read.IsZero():
 		v.At = s.Log.Read
 		v.Complete = s.Log.Until
-		v.Behind = s.Log.Behind() && (!v.Complete.IsZero() || !c.starting(now))
+		v.Behind = s.Log.Behind() && (!v.Complete.IsZero() || !c.isStarting(now))
 	}
 	if v.Refused {
 		v.At = cmp.Or(v.At, now)
@@ -170,35 +170,35 @@ func (v Coverage) code() string {
 	return finding.CaptureBehind
 }
 
-// captures adds warnings for change logs that are behind, damaged or unreadable.
-func (j *judgement) captures() {
-	look := "on " + j.Active + ", " + daemonLog
+// checkCaptures adds warnings for change logs that are behind, damaged or unreadable.
+func (j *judgement) checkCaptures() {
+	defaultHint := "on " + j.Active + ", " + daemonLogHint
 	if j.Here {
-		look = daemonLog
+		defaultHint = daemonLogHint
 	} else if j.Active == "" {
-		look = "changes are captured only while the daemon runs: start the daemon, or check its log"
+		defaultHint = "changes are captured only while the daemon runs: start the daemon, or check its log"
 	}
 
 	for _, v := range j.Coverages(j.now) {
-		hint := cmp.Or(v.Hint, look)
+		hint := cmp.Or(v.Hint, defaultHint)
 		code := v.code()
 
 		switch {
 		case !v.Behind || j.QuorumLost(j.now): // without quorum, the cluster has no changes to capture
 		case v.Refused || v.Complete.IsZero():
-			j.addCaused(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
+			j.addWithError(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
 			j.setTopic(code, v.Store)
 		default:
-			j.addCaused(Warning, hint, v.Err, "the change log in store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
+			j.addWithError(Warning, hint, v.Err, "the change log in store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
 			j.setTopic(code, v.Store)
 		}
 
 		if v.Damage != "" {
-			j.addCaused(Warning, "to check whether you can restore to a point in time: etcdha snapshot verify --at TIME", v.Damage,
+			j.addWithError(Warning, "to check whether you can restore to a point in time: etcdha snapshot verify --at TIME", v.Damage,
 				"the change log in the store %s is damaged", v.Store)
 		}
 		if v.Log.Err != "" {
-			j.addCaused(Warning, "etcdha storage check URL", v.Log.Err, "the change log in the store %s cannot be read", v.Store)
+			j.addWithError(Warning, "etcdha storage check URL", v.Log.Err, "the change log in the store %s cannot be read", v.Store)
 		}
 	}
 }

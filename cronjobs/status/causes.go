@@ -68,7 +68,7 @@ func (j *judgement) causes() (all []Cause) {
 	facts := make([]finding.Fact, len(reasons))
 	for i, t := range topics {
 		if t.code == finding.QuorumLost {
-			reasons[i] = j.outage(reasons[i])
+			reasons[i] = j.shortQuorumLost(reasons[i])
 		}
 		facts[i] = t.fact(reasons[i])
 	}
@@ -120,13 +120,13 @@ func newCause(root Reason, group finding.Cause, facts []finding.Fact) Cause {
 	return c
 }
 
-// outage returns a shorter version of the reason for a lost quorum. The original finding keeps the details that a
+// shortQuorumLost returns a shorter version of the reason for a lost quorum. The original finding keeps the details that a
 // manual recovery needs.
-func (j *judgement) outage(r Reason) Reason {
-	var silent []string
+func (j *judgement) shortQuorumLost(r Reason) Reason {
+	var unreachable []string
 	for _, m := range j.Members {
 		if !m.Answers() {
-			silent = append(silent, m.label())
+			unreachable = append(unreachable, m.label())
 		}
 	}
 
@@ -137,23 +137,23 @@ func (j *judgement) outage(r Reason) Reason {
 		return r
 	}
 
-	if len(silent) > 0 {
-		r.Summary += ": no answer from " + strings.Join(silent, ", ")
+	if len(unreachable) > 0 {
+		r.Summary += ": no answer from " + strings.Join(unreachable, ", ")
 	}
-	if len(silent) > 0 && !j.HasPlannedWork { // a recovery stops members on purpose
+	if len(unreachable) > 0 && !j.HasPlannedWork { // a recovery stops members on purpose
 		r.Hint = advice.StartMajority + "\notherwise, " + r.Hint
 	}
 	r.Text = r.Summary + ". The cluster accepts no writes"
 	return r
 }
 
-// startUp is how long a daemon counts as just started. It allows for an election and for the first captured changes.
-const startUp = time.Minute
+// startupPeriod is how long a daemon counts as just started. It allows for an election and for the first captured changes.
+const startupPeriod = time.Minute
 
 // hasJustStarted reports whether this process has just started. It also returns true if another daemon has just
 // started, and that daemon is active or no daemon is active.
 func (j *judgement) hasJustStarted() bool {
-	isNew := func(since time.Time) bool { return j.now.Sub(since).Abs() < startUp }
+	isNew := func(since time.Time) bool { return j.now.Sub(since).Abs() < startupPeriod }
 
 	return isNew(j.Since) || slices.ContainsFunc(j.Daemons, func(d Daemon) bool {
 		return isNew(d.Since) && (j.Active == "" || j.Active == d.Name)
@@ -162,7 +162,7 @@ func (j *judgement) hasJustStarted() bool {
 
 func justStarted() Reason {
 	const text = "the daemon has just started"
-	hint := "this is normal; wait a minute, then check again: etcdha status\nif it lasts, " + daemonLog
+	hint := "this is normal; wait a minute, then check again: etcdha status\nif it lasts, " + daemonLogHint
 
 	return Reason{Level: Warning, Text: text, Summary: text, Brief: text, Hint: hint, Kind: finding.DaemonStarting}
 }

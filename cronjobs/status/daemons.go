@@ -31,7 +31,7 @@ func (all Daemons) String() string {
 	var names []string
 	for _, d := range all {
 		if d.Host != d.Name {
-			d.Name += after(" on ", d.Host)
+			d.Name += withPrefix(" on ", d.Host)
 		}
 		names = append(names, d.Name)
 	}
@@ -47,42 +47,42 @@ func (all Daemons) OnlyHost() string {
 	return all[0].Host
 }
 
-// attendDelay is the time that a daemon gets after its start to register itself in etcd.
-const attendDelay = 20 * time.Second
+// registrationDelay is the time that a daemon gets after its start to register itself in etcd.
+const registrationDelay = 20 * time.Second
 
 // KnownDaemons returns the observed daemons. It returns nil if the observation was made so soon after the start that
 // this instance may be missing from the list.
 func (c *Cluster) KnownDaemons() Daemons {
-	if c.Observed.Sub(c.Since) < attendDelay {
+	if c.Observed.Sub(c.Since) < registrationDelay {
 		return nil
 	}
 	return c.Daemons
 }
 
-// daemons adds a warning if the failure of one host would stop the backups of a cluster with several voters.
+// checkDaemons adds a warning if the failure of one host would stop the backups of a cluster with several voters.
 //
 // It adds nothing while a member is down or a store fails. These problems explain missing daemons, and have their own reasons.
-func (j *judgement) daemons() {
+func (j *judgement) checkDaemons() {
 	isExplained := slices.ContainsFunc(j.Members, func(m Member) bool { return !m.Healthy }) ||
 		slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Err != "" })
-	if isExplained || j.voters() < 2 || !j.InSight(j.now) {
+	if isExplained || j.voterCount() < 2 || !j.InSight(j.now) {
 		return
 	}
 
 	if host := j.KnownDaemons().OnlyHost(); host != "" {
 		hint := "to set up or update the daemon on another node, run this on " + host + ": etcdha init --hosts HOST\n" +
-			"if another node already has a daemon, " + daemonLog
+			"if another node already has a daemon, " + daemonLogHint
 		j.add(Warning, hint, "only %s has a working daemon: backups will stop if that host fails", host)
 		j.setBrief("only " + host + " has a working daemon")
 	}
 }
 
-// spreadKeys is the remedy for hosts with different keys.
-const spreadKeys = "to copy the keys to the other hosts, run this on a host that has the correct keys: etcdha init --hosts HOST"
+// copyKeysHint is the remedy for hosts with different keys.
+const copyKeysHint = "to copy the keys to the other hosts, run this on a host that has the correct keys: etcdha init --hosts HOST"
 
-// sameKeys adds a danger if the daemons encrypt to different keys, which means that a daemon has missed a key change.
+// checkDaemonKeys adds a danger if the daemons encrypt to different keys, which means that a daemon has missed a key change.
 // That daemon cannot detect the problem from the backups that it writes itself.
-func (j *judgement) sameKeys() {
+func (j *judgement) checkDaemonKeys() {
 	byKeys := make(map[string]Daemons)
 	for _, d := range j.KnownDaemons() {
 		if d.Keys != "" {
@@ -99,6 +99,6 @@ func (j *judgement) sameKeys() {
 	}
 	slices.Sort(groups)
 
-	j.add(Danger, spreadKeys, "the daemons encrypt to different keys: the keys on %s", strings.Join(groups, " differ from those on "))
+	j.add(Danger, copyKeysHint, "the daemons encrypt to different keys: the keys on %s", strings.Join(groups, " differ from those on "))
 	j.setBrief("the daemons encrypt to different keys")
 }

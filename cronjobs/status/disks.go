@@ -69,10 +69,10 @@ func (c *Cluster) Disks() (all []DiskState) {
 	return all
 }
 
-// disks adds a warning for each disk that is low on space.
+// checkDisks adds a warning for each disk that is low on space.
 //
 // The level is never Danger. The danger alert needs the same verdict from all instances, but each instance sees different disks.
-func (j *judgement) disks() {
+func (j *judgement) checkDisks() {
 	for _, d := range j.Disks() {
 		if !d.IsLow {
 			continue
@@ -90,6 +90,6 @@ func (j *judgement) disks() {
 		if d.Store != "" && d.Reserve > 0 {
 			figures += ", and backups leave " + humanize.IBytes(uint64(d.Reserve)) + " to etcd"
 		}
-		j.addCaused(Warning, hint, figures, "%s is low on space", what)
+		j.addWithError(Warning, hint, figures, "%s is low on space", what)
 	}
 }

@@ -9,36 +9,36 @@ import "github.com/etcdha/etcdha/internal/node/installer"
 // A newer backup counts only after its own rehearsal. If a key was missing, a newer backup without readable files does
 // not clear that result.
 func (c *Cluster) Encryption() Stage {
-	if b := c.decidesEncryption(); b != nil {
+	if b := c.encryptionBackup(); b != nil {
 		return b.Encryption
 	}
 	return Stage{}
 }
 
-// decidesEncryption returns the backup whose stage [Cluster.Encryption] reports, or nil.
-func (c *Cluster) decidesEncryption() *Backup {
-	var tried *Backup
+// encryptionBackup returns the backup whose stage [Cluster.Encryption] reports, or nil.
+func (c *Cluster) encryptionBackup() *Backup {
+	var checked *Backup
 	for i := range c.Stores {
-		b := c.Stores[i].last(func(b *Backup) bool {
-			isUntried := b.Encryption.Verdict == "not-asked" || b.Encryption.FilesUnread
-			return b.Suspicious == "" && b.Rung == Rehearsed && !isUntried
+		b := c.Stores[i].newestMatching(func(b *Backup) bool {
+			isUnchecked := b.Encryption.Verdict == "not-asked" || b.Encryption.FilesUnread
+			return b.Suspicious == "" && b.Rung == Rehearsed && !isUnchecked
 		})
-		if b != nil && (tried == nil || b.Started.After(tried.Started)) {
-			tried = b
+		if b != nil && (checked == nil || b.Started.After(checked.Started)) {
+			checked = b
 		}
 	}
 
-	if tried != nil && tried.Encryption.LacksKeys {
-		return tried
+	if checked != nil && checked.Encryption.LacksKeys {
+		return checked
 	}
 	return c.Latest(Rehearsed)
 }
 
-// encryption adds a danger if Secrets could not be decrypted after the loss of all hosts. The use of a KMS is not
+// checkEncryption adds a danger if Secrets could not be decrypted after the loss of all hosts. The use of a KMS is not
 // reported, because no backup could remove that dependency.
-func (j *judgement) encryption() {
-	if b := j.decidesEncryption(); b != nil && b.Encryption.LacksKeys {
-		j.addCaused(Danger, installer.KeepKeys, b.Encryption.Detail,
+func (j *judgement) checkEncryption() {
+	if b := j.encryptionBackup(); b != nil && b.Encryption.LacksKeys {
+		j.addWithError(Danger, installer.KeepKeys, b.Encryption.Detail,
 			"backup %s has Secrets or other objects that a new host could not decrypt", b.ID)
 		j.setBrief("a new host could not decrypt all objects")
 	}

@@ -12,18 +12,18 @@ type ForeignStore struct {
 	Missing   bool   // the store was read, and holds no recent snapshot
 }
 
-// foreignStore adds a reason if another tool's snapshots have become outdated or unavailable since their last verification.
-func (j *judgement) foreignStore() {
+// checkForeignStore adds a reason if another tool's snapshots have become outdated or unavailable since their last verification.
+func (j *judgement) checkForeignStore() {
 	job := j.Job(jobname.VerifyForeign)
 	s := j.ForeignStore
 	switch {
 	case job == nil || s.Err == "":
 	case j.Disproves(job): // the failed job has its own reason
 	case s.Missing:
-		j.addCaused(Danger, lines(s.Hint, "once the other backup tool has taken a snapshot, run: etcdha daemon --once verify-foreign"),
+		j.addWithError(Danger, lines(s.Hint, "once the other backup tool has taken a snapshot, run: etcdha daemon --once verify-foreign"),
 			s.Err, "the other backup tool has no recent snapshot")
 	default:
 		hint := cmp.Or(s.Hint, "check whether the other backup tool's store is reachable from this host")
-		j.addCaused(Warning, hint, s.Err, "cannot find a verified snapshot from the other backup tool")
+		j.addWithError(Warning, hint, s.Err, "cannot find a verified snapshot from the other backup tool")
 	}
 }

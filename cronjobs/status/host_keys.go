@@ -4,15 +4,15 @@ import (
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 )
 
-// withKeys returns the newest trusted backup from which a new control plane could be built, or nil.
-func (s *Store) withKeys() *Backup {
-	return s.last(func(b *Backup) bool {
+// newestWithHostKeys returns the newest trusted backup from which a new control plane could be built, or nil.
+func (s *Store) newestWithHostKeys() *Backup {
+	return s.newestMatching(func(b *Backup) bool {
 		return b.Suspicious == "" && b.Rung > Failed && clusterkeys.Set(b.HostKeys).Lacks() == ""
 	})
 }
 
-// lackedKeys names the keys that a new host needs but the newest backup lacks. It returns "" if no key is known to be missing.
-func (c *Cluster) lackedKeys() string {
+// missingHostKeys names the keys that a new host needs but the newest backup lacks. It returns "" if no key is known to be missing.
+func (c *Cluster) missingHostKeys() string {
 	if b := c.Latest(Listed); b != nil && b.Kubernetes && b.HostKeys != "" {
 		return clusterkeys.Set(b.HostKeys).Lacks()
 	}
@@ -22,14 +22,14 @@ func (c *Cluster) lackedKeys() string {
 // KeysNote returns a note about the keys that a new host would not get from the newest backup, or "". Missing keys do
 // not cause a warning, because many users store them elsewhere.
 func (c *Cluster) KeysNote() string {
-	lacks := c.lackedKeys()
+	lacks := c.missingHostKeys()
 	if lacks == "" {
 		return c.etcdCANote()
 	}
 
 	note := "new hosts would need " + lacks + ", which the newest backup lacks"
 	for i := range c.Stores {
-		if b := c.Stores[i].withKeys(); b != nil {
+		if b := c.Stores[i].newestWithHostKeys(); b != nil {
 			return note + "; backup " + b.ID + " has a copy"
 		}
 	}
@@ -45,7 +45,7 @@ func (c *Cluster) etcdCANote() string {
 	}
 
 	for i := range c.Stores {
-		b := c.Stores[i].last(func(b *Backup) bool { return b.Suspicious == "" && b.Rung > Failed && hasKey(b) })
+		b := c.Stores[i].newestMatching(func(b *Backup) bool { return b.Suspicious == "" && b.Rung > Failed && hasKey(b) })
 		if b != nil {
 			return "the newest backup lacks the key of etcd's CA; backup " + b.ID + " has a copy"
 		}

@@ -62,29 +62,29 @@ func Judge(c Cluster, now time.Time) Verdict {
 	j := &judgement{Cluster: &c, now: now}
 
 	if !j.QuorumLost(now) {
-		j.emergency()
+		j.checkLeaderless()
 	}
-	j.lost()
-	j.members()
+	j.checkDataLoss()
+	j.checkMembers()
 	// The emergency backup is a consequence of the lost quorum, so it is listed after the problems of the members.
 	if j.QuorumLost(now) {
-		j.saved()
+		j.checkEmergencyBackup()
 	}
 
-	j.protection()
-	j.disks()
-	j.backups()
-	j.sameKeys()
-	j.restore()
-	j.encryption()
-	j.stores()
-	j.foreignStore()
-	j.namesakes()
-	j.captures()
-	j.sizes()
-	j.certificates()
-	j.jobs()
-	j.daemons()
+	j.checkProtection()
+	j.checkDisks()
+	j.checkBackups()
+	j.checkDaemonKeys()
+	j.checkRestore()
+	j.checkEncryption()
+	j.checkStores()
+	j.checkForeignStore()
+	j.checkNamesakes()
+	j.checkCaptures()
+	j.checkQuotas()
+	j.checkCertificates()
+	j.checkJobs()
+	j.checkDaemons()
 
 	causes := j.causes()
 
@@ -93,8 +93,8 @@ func Judge(c Cluster, now time.Time) Verdict {
 
 	v := Verdict{Reasons: j.reasons, Causes: causes}
 	if len(v.Reasons) == 0 {
-		v.Headline = j.holds()
-		if lacks := c.lackedKeys(); lacks != "" {
+		v.Headline = j.safeHeadline()
+		if lacks := c.missingHostKeys(); lacks != "" {
 			v.Headline += "; the newest backup lacks " + lacks
 		}
 		return v
@@ -122,9 +122,9 @@ const (
 	// its start.
 	Stale = 5 * time.Minute
 
-	// handover is how long a cluster may have no active instance before that is a danger. It is longer than the
+	// handoverTimeout is how long a cluster may have no active instance before that is a danger. It is longer than the
 	// election of an instance, the election of an etcd leader, and the interval between two observations.
-	handover = 2 * time.Minute
+	handoverTimeout = 2 * time.Minute
 )
 
 // judgement collects the problems of one cluster.
@@ -136,14 +136,14 @@ type judgement struct {
 }
 
 func (j *judgement) add(l Level, hint, format string, args ...any) {
-	j.addCaused(l, hint, "", format, args...)
+	j.addWithError(l, hint, "", format, args...)
 }
 
-// addCaused adds a reason, and appends the error message cause to its text. The cause may be empty.
-func (j *judgement) addCaused(l Level, hint, cause, format string, args ...any) {
+// addWithError adds a reason, and appends the error message cause to its text. The cause may be empty.
+func (j *judgement) addWithError(l Level, hint, cause, format string, args ...any) {
 	summary := fmt.Sprintf(format, args...)
 	j.reasons = append(j.reasons, Reason{
-		Level: l, Text: summary + after(": ", cause), Hint: hint, Summary: summary, Brief: summary, Kind: format,
+		Level: l, Text: summary + withPrefix(": ", cause), Hint: hint, Summary: summary, Brief: summary, Kind: format,
 	})
 	j.topics = append(j.topics, topic{})
 }
@@ -151,8 +151,8 @@ func (j *judgement) addCaused(l Level, hint, cause, format string, args ...any) 
 // setKind sets the kind of the most recently added reason.
 func (j *judgement) setKind(kind string) { j.reasons[len(j.reasons)-1].Kind = kind }
 
-// emergency adds a reason if the local member has no leader. It is called only if the cluster is not known to have lost quorum.
-func (j *judgement) emergency() {
+// checkLeaderless adds a reason if the local member has no leader. It is called only if the cluster is not known to have lost quorum.
+func (j *judgement) checkLeaderless() {
 	e := j.Emergency
 	if e == nil {
 		return
@@ -160,7 +160,7 @@ func (j *judgement) emergency() {
 
 	hint := j.Remedies.Quorum()
 	if j.Err == "" && j.Quorum && j.Observed.After(e.Since) {
-		hint = lines("the other members have a quorum, so this member is cut off from them: "+installer.CheckPeers, askMembers)
+		hint = lines("the other members have a quorum, so this member is cut off from them: "+installer.CheckPeers, memberStatusHint)
 	}
 
 	since := Age(j.now.Sub(e.Since))
@@ -176,51 +176,51 @@ func (j *judgement) emergency() {
 	j.setTopic(finding.MemberLeaderless, e.Member)
 }
 
-// saved adds a reason that says whether an emergency backup of the local member exists. It is called while quorum is lost.
-func (j *judgement) saved() {
+// checkEmergencyBackup adds a reason that says whether an emergency backup of the local member exists. It is called while quorum is lost.
+func (j *judgement) checkEmergencyBackup() {
 	switch e := j.Emergency; {
 	case e == nil:
 	case e.Backup == "":
-		j.add(Danger, daemonLog, "no emergency backup from %s has been saved yet", e.Member)
+		j.add(Danger, daemonLogHint, "no emergency backup from %s has been saved yet", e.Member)
 	default:
-		j.add(Warning, quorumFirst, "saved an emergency backup from %s: %s", e.Member, e.Backup)
+		j.add(Warning, quorumFirstHint, "saved an emergency backup from %s: %s", e.Member, e.Backup)
 		j.setBrief("an emergency backup was saved")
 		j.setTopic(finding.EmergencySaved)
 	}
 }
 
-// members adds reasons for problems of the members, of the quorum, and for alarms.
-func (j *judgement) members() {
+// checkMembers adds reasons for problems of the members, of the quorum, and for alarms.
+func (j *judgement) checkMembers() {
 	switch {
 	case j.Offline && j.Err == "":
 		return
 	case j.IsDown && j.EmptyDataDir != "":
-		j.emptyDisk()
+		j.addEmptyDataDir()
 	case j.IsDown:
-		j.addCaused(Danger, j.Hint, j.Err, "etcd does not answer")
+		j.addWithError(Danger, j.Hint, j.Err, "etcd does not answer")
 		j.setTopic(finding.EtcdDown)
 	case j.Err != "":
-		j.addCaused(Danger, lines(j.rejoinHint(), lines(checkMembers, j.Hint)), j.Err, "the members cannot be checked")
+		j.addWithError(Danger, lines(j.rejoinHint(), lines(testConnectionHint, j.Hint)), j.Err, "the members cannot be checked")
 		j.setTopic(finding.EtcdUnchecked)
-	case j.Observed.IsZero() && j.starting(j.now):
+	case j.Observed.IsZero() && j.isStarting(j.now):
 		j.add(Warning, "", "the members have not been checked yet")
 		j.setNotYet()
 		return
 	case j.Observed.IsZero():
-		j.add(Danger, daemonLog, "the members have not been checked since the daemon started")
+		j.add(Danger, daemonLogHint, "the members have not been checked since the daemon started")
 		return
 	case !j.InSight(j.now): // the problems in an outdated observation may be over
-		j.add(Danger, daemonLog, "the members were last checked %s", Relative(j.Observed, j.now))
+		j.add(Danger, daemonLogHint, "the members were last checked %s", Relative(j.Observed, j.now))
 		return
 	}
 
 	if j.Err == "" {
-		j.quorum()
+		j.checkQuorum()
 	}
 
 	for _, a := range j.Alarms {
-		if !j.found(finding.AlarmPrefix) {
-			j.add(Danger, askMembers, "there is an alarm: %s", a)
+		if !j.hasFinding(finding.AlarmPrefix) {
+			j.add(Danger, memberStatusHint, "there is an alarm: %s", a)
 			j.setBrief("etcd has raised an alarm")
 		}
 	}
@@ -228,7 +228,7 @@ func (j *judgement) members() {
 	for _, f := range j.Findings {
 		switch {
 		case j.Notice(f):
-		case f.Code == finding.DBNearQuota && j.full(f.Member): // the quota check reports this member as a danger
+		case f.Code == finding.DBNearQuota && j.isAlmostFull(f.Member): // the quota check reports this member as a danger
 		case f.Severity == "critical":
 			j.addFinding(Danger, f)
 		case f.Severity == "warning":
@@ -237,8 +237,8 @@ func (j *judgement) members() {
 	}
 
 	for _, m := range j.Members {
-		if !m.Healthy && !j.named(m) {
-			j.addCaused(Warning, askMembers, m.Err, "%s is not healthy", m.label())
+		if !m.Healthy && !j.hasFindingAbout(m) {
+			j.addWithError(Warning, memberStatusHint, m.Err, "%s is not healthy", m.label())
 			j.setTopic(finding.MemberUnhealthy, m.label())
 		}
 	}
@@ -251,38 +251,38 @@ func (j *judgement) addFinding(l Level, f Finding) {
 	j.setTopic(f.Code, f.Member, f.Involves)
 }
 
-// emptyDisk adds the reason for an outage in which this host's data directory is empty. The disks of the other hosts
+// addEmptyDataDir adds the reason for an outage in which this host's data directory is empty. The disks of the other hosts
 // are unknown here, because only a recovery inspects them.
-func (j *judgement) emptyDisk() {
+func (j *judgement) addEmptyDataDir() {
 	hint := "do not start etcd on the empty directory; if a disk belongs there, mount it\n" +
 		"to get the data back from another host, or else from the backups, " + cmp.Or(j.Remedies.Recover, installer.Recover)
 
-	j.addCaused(Danger, hint, j.Err, "etcd does not answer, and its data is gone from %s on this host", j.EmptyDataDir)
+	j.addWithError(Danger, hint, j.Err, "etcd does not answer, and its data is gone from %s on this host", j.EmptyDataDir)
 	j.setBrief("etcd's data is gone from this host")
 	j.setTopic(finding.EtcdDown)
 }
 
-// quorum adds reasons for quorum problems that no finding already describes.
-func (j *judgement) quorum() {
-	isAtLimit := j.Margin == 0 && j.voters() > 1
+// checkQuorum adds reasons for quorum problems that no finding already describes.
+func (j *judgement) checkQuorum() {
+	isAtLimit := j.Margin == 0 && j.voterCount() > 1
 
 	switch {
-	case !j.Quorum && !j.found(finding.QuorumLost):
+	case !j.Quorum && !j.hasFinding(finding.QuorumLost):
 		j.add(Danger, j.Remedies.Quorum(), "quorum is lost: the cluster accepts no writes")
 		j.setBrief(briefFindings[finding.QuorumLost])
 		j.setTopic(finding.QuorumLost)
-	case j.torn(): // a finding already names the cause: the members have different data
-	case j.Quorum && j.Margin < 0 && !j.found(finding.QuorumPrefix):
+	case j.hasDiverged(): // a finding already names the cause: the members have different data
+	case j.Quorum && j.Margin < 0 && !j.hasFinding(finding.QuorumPrefix):
 		j.add(Warning, installer.AskElsewhere, "the cluster has quorum, but too few members appear healthy")
 		j.setBrief(tooFewSeen)
 		j.setTopic(finding.QuorumNotSeen)
-	case j.Quorum && isAtLimit && !j.found(finding.QuorumPrefix):
-		j.add(Warning, askMembers, "one more failure will stop the cluster")
+	case j.Quorum && isAtLimit && !j.hasFinding(finding.QuorumPrefix):
+		j.add(Warning, memberStatusHint, "one more failure will stop the cluster")
 	}
 }
 
-// sizes adds a reason for each database that is near its quota. It omits a warning that a finding already gives.
-func (j *judgement) sizes() {
+// checkQuotas adds a reason for each database that is near its quota. It omits a warning that a finding already gives.
+func (j *judgement) checkQuotas() {
 	if !j.InSight(j.now) {
 		return
 	}
@@ -290,22 +290,23 @@ func (j *judgement) sizes() {
 	for _, m := range j.Members {
 		hint := cmp.Or(j.Remedies.NearQuota, installer.Commands{}.NearQuota())
 		if j.QuorumLost(j.now) {
-			hint = quorumFirst
+			hint = quorumFirstHint
 		}
 
 		switch level := m.Fullness(); {
 		case level == Danger:
-			j.add(level, hint, "the db on %s uses %.0f %% of its quota: at 100 %% the cluster will reject writes", m.label(), 100*m.share())
+			j.add(level, hint, "the db on %s uses %.0f %% of its quota: at 100 %% the cluster will reject writes",
+				m.label(), 100*m.quotaUsage())
 			j.setBrief("the db on " + m.label() + " is almost full")
 			j.setTopic(finding.DBNearQuota, m.label())
-		case level == Warning && !j.found(finding.DBNearQuota):
-			j.add(level, hint, "the db on %s uses %.0f %% of its quota", m.label(), 100*m.share())
+		case level == Warning && !j.hasFinding(finding.DBNearQuota):
+			j.add(level, hint, "the db on %s uses %.0f %% of its quota", m.label(), 100*m.quotaUsage())
 			j.setTopic(finding.DBNearQuota, m.label())
 		}
 	}
 }
 
-func (j *judgement) certificates() {
+func (j *judgement) checkCertificates() {
 	for _, c := range j.Certificates {
 		level := c.Level(j.now)
 		verb := "expires"
@@ -323,12 +324,12 @@ func (j *judgement) certificates() {
 	}
 }
 
-// jobs adds reasons for failed and overdue jobs, and for a cluster without an active instance.
-func (j *judgement) jobs() {
-	if j.Active == "" && !j.Inactive.IsZero() && j.now.Sub(j.Inactive) > handover {
-		hint := "no instance holds the election lock; " + daemonLog
+// checkJobs adds reasons for failed and overdue jobs, and for a cluster without an active instance.
+func (j *judgement) checkJobs() {
+	if j.Active == "" && !j.Inactive.IsZero() && j.now.Sub(j.Inactive) > handoverTimeout {
+		hint := "no instance holds the election lock; " + daemonLogHint
 		if j.QuorumLost(j.now) {
-			hint = quorumFirst
+			hint = quorumFirstHint
 		}
 		j.add(Danger, hint, "no daemon is running this cluster's jobs")
 		j.setKind(ReasonInactive)
@@ -339,27 +340,27 @@ func (j *judgement) jobs() {
 		job := &j.Jobs[i]
 
 		// Other checks report a failed health job, and a rehearsal that found damage.
-		told := job.Name == jobname.Health || job.Name == jobname.Rehearse && j.disproved()
-		if j.Fails(job) && !told {
+		reportedElsewhere := job.Name == jobname.Health || job.Name == jobname.Rehearse && j.rehearsalFoundDamage()
+		if j.Fails(job) && !reportedElsewhere {
 			r := job.Last
 			level := Warning
-			hint := cmp.Or(r.Hint, j.byHand(job.Name))
+			hint := cmp.Or(r.Hint, j.manualRunHint(job.Name))
 			if j.Disproves(job) {
 				level = Danger
-				hint = lines(r.Hint, j.byHand(job.Name))
+				hint = lines(r.Hint, j.manualRunHint(job.Name))
 			}
 
 			format := "%s failed %s"
 			if r.Kind == KindPutOff {
 				format = "%s was put off %s"
 			}
-			j.addCaused(level, hint, r.Error, format, job.Name, Relative(r.Finished, j.now))
+			j.addWithError(level, hint, r.Error, format, job.Name, Relative(r.Finished, j.now))
 			j.setTopic(failureCode(job))
 		}
 
 		// The backup checks report overdue snapshots, verifications and rehearsals.
-		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.undone(job) {
-			j.add(Warning, j.byHand(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)
+		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.isProofOverdue(job) {
+			j.add(Warning, j.manualRunHint(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)
 			j.setBrief(string(job.Name) + " is overdue")
 			j.setTopic(finding.JobOverdue)
 		}
@@ -369,13 +370,13 @@ func (j *judgement) jobs() {
 // KeyHint says what to do about [Observation.KeyErr].
 const KeyHint = "give the private key of one of the recipients; age-keygen -y FILE prints the recipient of a key"
 
-// quorumFirst is the hint for a problem that follows from the loss of quorum.
-const quorumFirst = "bring quorum back first"
+// quorumFirstHint is the hint for a problem that follows from the loss of quorum.
+const quorumFirstHint = "bring quorum back first"
 
-// byHand returns the hint of [ByHand]. While quorum is lost, the command would block, so the hint is to restore quorum first.
-func (j *judgement) byHand(job jobname.Name) string {
+// manualRunHint returns the hint of [ByHand]. While quorum is lost, the command would block, so the hint is to restore quorum first.
+func (j *judgement) manualRunHint(job jobname.Name) string {
 	if j.QuorumLost(j.now) {
-		return quorumFirst
+		return quorumFirstHint
 	}
 	return ByHand(job)
 }
@@ -386,31 +387,31 @@ func ByHand(job jobname.Name) string {
 	return cmp.Or(job.Traits().ByHand, fmt.Sprintf("etcdha daemon --once %s, with the daemon's --config, runs the job now", job))
 }
 
-// torn reports whether a finding says that members have different data.
-func (j *judgement) torn() bool {
-	return j.found(finding.TwoClusters) || j.found(finding.OtherCluster) || j.found(finding.HistoriesDiffer)
+// hasDiverged reports whether a finding says that members have different data.
+func (j *judgement) hasDiverged() bool {
+	return j.hasFinding(finding.TwoClusters) || j.hasFinding(finding.OtherCluster) || j.hasFinding(finding.HistoriesDiffer)
 }
 
-// found reports whether there is a finding whose code starts with prefix.
-func (j *judgement) found(prefix string) bool {
+// hasFinding reports whether there is a finding whose code starts with prefix.
+func (j *judgement) hasFinding(prefix string) bool {
 	return slices.ContainsFunc(j.Findings, func(f Finding) bool { return strings.HasPrefix(f.Code, prefix) })
 }
 
-// named reports whether a finding other than a notice is about member m.
-func (j *judgement) named(m Member) bool {
+// hasFindingAbout reports whether a finding other than a notice is about member m.
+func (j *judgement) hasFindingAbout(m Member) bool {
 	return slices.ContainsFunc(j.Findings, func(f Finding) bool {
 		return f.Severity != "notice" && (f.Member == m.Name || f.Member == m.ID)
 	})
 }
 
-// full reports whether the member's database is so close to its quota that the level is Danger.
-func (j *judgement) full(member string) bool {
+// isAlmostFull reports whether the member's database is so close to its quota that the level is Danger.
+func (j *judgement) isAlmostFull(member string) bool {
 	return slices.ContainsFunc(j.Members, func(m Member) bool { return m.label() == member && m.Fullness() == Danger })
 }
 
 // Fullness returns the level for the size of the member's database relative to its quota.
 func (m Member) Fullness() Level {
-	switch share := m.share(); {
+	switch share := m.quotaUsage(); {
 	case share >= quotaDanger:
 		return Danger
 	case share >= quotaWarning:
@@ -430,8 +431,8 @@ func (c Certificate) Level(now time.Time) Level {
 	return Safe
 }
 
-// share returns the fraction of the quota that the database uses, or 0 if the quota is unknown.
-func (m Member) share() float64 {
+// quotaUsage returns the fraction of the quota that the database uses, or 0 if the quota is unknown.
+func (m Member) quotaUsage() float64 {
 	if m.Quota <= 0 {
 		return 0
 	}
@@ -440,8 +441,8 @@ func (m Member) share() float64 {
 
 func (m Member) label() string { return cmp.Or(m.Name, m.ID) }
 
-// after returns separator and text, or "" if text is empty.
-func after(separator, text string) string {
+// withPrefix returns separator and text, or "" if text is empty.
+func withPrefix(separator, text string) string {
 	if text == "" {
 		return ""
 	}

@@ -16,10 +16,10 @@ import (
 
 // Latest returns the newest trusted backup that has at least the given rung, or nil. It ignores emergency backups. If
 // several stores have the backup, Latest returns the copy with the highest rung.
-func (c *Cluster) Latest(least Rung) *Backup {
+func (c *Cluster) Latest(minRung Rung) *Backup {
 	var latest *Backup
 	for i := range c.Stores {
-		b := c.Stores[i].Latest(least)
+		b := c.Stores[i].Latest(minRung)
 		if b == nil {
 			continue
 		}
@@ -36,15 +36,15 @@ func (c *Cluster) Latest(least Rung) *Backup {
 //
 // Latest also ignores backups that are dated after the store was read. Such a date comes from a wrong clock, and would
 // make the backup look recent for too long.
-func (s *Store) Latest(least Rung) *Backup {
-	return s.last(func(b *Backup) bool { return b.Suspicious == "" && b.Rung >= least })
+func (s *Store) Latest(minRung Rung) *Backup {
+	return s.newestMatching(func(b *Backup) bool { return b.Suspicious == "" && b.Rung >= minRung })
 }
 
-// last returns the newest backup that satisfies the predicate, or nil. It ignores emergency backups and backups that
+// newestMatching returns the newest backup that satisfies the predicate, or nil. It ignores emergency backups and backups that
 // are dated in the future.
-func (s *Store) last(like func(*Backup) bool) *Backup {
+func (s *Store) newestMatching(matches func(*Backup) bool) *Backup {
 	for i := len(s.Backups) - 1; i >= 0; i-- {
-		if b := &s.Backups[i]; !b.Emergency && !duration.IsFuture(b.Started, s.Read) && like(b) {
+		if b := &s.Backups[i]; !b.Emergency && !duration.IsFuture(b.Started, s.Read) && matches(b) {
 			return b
 		}
 	}
@@ -55,7 +55,7 @@ func (s *Store) last(like func(*Backup) bool) *Backup {
 func (c *Cluster) Newest() *Backup {
 	var newest *Backup
 	for i := range c.Stores {
-		b := c.Stores[i].last(func(b *Backup) bool { return b.Rung > Failed })
+		b := c.Stores[i].newestMatching(func(b *Backup) bool { return b.Rung > Failed })
 		if b != nil && (newest == nil || b.Started.After(newest.Started)) {
 			newest = b
 		}
@@ -95,8 +95,8 @@ func (b *Backup) Proven() time.Time {
 	return b.Finished
 }
 
-// backups adds reasons if backups are missing, too old, unverified or damaged.
-func (j *judgement) backups() {
+// checkBackups adds reasons if backups are missing, too old, unverified or damaged.
+func (j *judgement) checkBackups() {
 	// Failed runs of verify-foreign are reported with the other failed jobs.
 	if job := j.Foreign(); job != nil {
 		if job.Last == nil {
@@ -105,41 +105,41 @@ func (j *judgement) backups() {
 		return
 	}
 
-	if !j.read() {
-		if len(j.Stores) > 0 && !j.unreadable() {
-			j.add(j.unread(), daemonLog, "the stores have not been read yet")
+	if !j.anyStoreWasRead() {
+		if len(j.Stores) > 0 && !j.allStoresFail() {
+			j.add(j.neverReadLevel(), daemonLogHint, "the stores have not been read yet")
 			j.setNotYet()
 		}
 		return
 	}
 
-	j.age()
+	j.checkBackupAge()
 	latest := j.Latest(Listed)
 	if j.Job(jobname.Snapshot) == nil {
 		j.add(Warning, "set a schedule for the snapshot job", "no backups are scheduled")
 	}
 	if latest != nil {
-		j.proof()
+		j.checkProofs()
 	}
-	if ids := j.damaged(); len(ids) > 0 && latest != nil {
+	if ids := j.damagedBackupIDs(); len(ids) > 0 && latest != nil {
 		j.add(Danger, damageHint(slices.Max(ids)), "%s found damaged", english.Plural(len(ids), "backup was", "backups were"))
 	}
 }
 
-// proof adds reasons if the last rehearsal found damage, or if backups are not verified and rehearsed often enough.
-func (j *judgement) proof() {
+// checkProofs adds reasons if the last rehearsal found damage, or if backups are not verified and rehearsed often enough.
+func (j *judgement) checkProofs() {
 	verify := j.Job(jobname.Verify)
 	rehearse := j.Job(jobname.Rehearse)
-	verified, _ := j.proven()
+	verified, _ := j.lastProofs()
 
-	if j.disproved() {
-		j.addCaused(Danger, lines(rehearse.Last.Hint, j.byHand(rehearse.Name)), rehearse.Last.Error, "the last rehearsal failed")
+	if j.rehearsalFoundDamage() {
+		j.addWithError(Danger, lines(rehearse.Last.Hint, j.manualRunHint(rehearse.Name)), rehearse.Last.Error, "the last rehearsal failed")
 	}
 	if rehearse != nil {
-		j.due(rehearse)
+		j.checkProofAge(rehearse)
 	}
 	if verify != nil {
-		j.due(verify)
+		j.checkProofAge(verify)
 	}
 
 	const schedule = "set a schedule for the verify and rehearse jobs"
@@ -152,15 +152,15 @@ func (j *judgement) proof() {
 	}
 }
 
-// disproved reports whether the last rehearsal found a damaged backup.
-func (j *judgement) disproved() bool {
+// rehearsalFoundDamage reports whether the last rehearsal found a damaged backup.
+func (j *judgement) rehearsalFoundDamage() bool {
 	job := j.Job(jobname.Rehearse)
 	return job != nil && j.Disproves(job) && j.Latest(Listed) != nil
 }
 
-// due adds a warning if the verify or rehearse job has not checked any backup during its last two scheduled runs.
-func (j *judgement) due(job *Job) {
-	verified, rehearsed := j.proven()
+// checkProofAge adds a warning if the verify or rehearse job has not checked any backup during its last two scheduled runs.
+func (j *judgement) checkProofAge(job *Job) {
+	verified, rehearsed := j.lastProofs()
 	done := "re-verified"
 	last := verified
 	if job.Name == jobname.Rehearse {
@@ -169,18 +169,18 @@ func (j *judgement) due(job *Job) {
 	}
 
 	switch {
-	case !j.undone(job):
+	case !j.isProofOverdue(job):
 	case last.IsZero():
-		j.add(Warning, j.byHand(job.Name), "no backup was ever %s", done)
+		j.add(Warning, j.manualRunHint(job.Name), "no backup was ever %s", done)
 	default:
-		j.add(Warning, j.byHand(job.Name), "no backup has been %s in the last %s", done, Age(j.now.Sub(last)))
+		j.add(Warning, j.manualRunHint(job.Name), "no backup has been %s in the last %s", done, Age(j.now.Sub(last)))
 	}
 }
 
-// undone reports whether a verify or rehearse job has missed two scheduled chances to check an existing backup. It
+// isProofOverdue reports whether a verify or rehearse job has missed two scheduled chances to check an existing backup. It
 // returns false for all other jobs.
-func (j *judgement) undone(job *Job) bool {
-	verified, rehearsed := j.proven()
+func (j *judgement) isProofOverdue(job *Job) bool {
+	verified, rehearsed := j.lastProofs()
 
 	var lastProof time.Time
 	switch job.Name {
@@ -192,26 +192,26 @@ func (j *judgement) undone(job *Job) bool {
 		return false
 	}
 
-	hasOldBackup := j.oldest().Before(job.Expected)
+	hasOldBackup := j.oldestBackupTime().Before(job.Expected)
 	hasMissedRuns := job.Last != nil && job.Last.Slot.Before(job.Expected)
 	isExpected := hasOldBackup || hasMissedRuns
 	return isExpected && j.Latest(Listed) != nil && lastProof.Before(job.Expected)
 }
 
-// proven returns the times of the last successful verification and the last successful rehearsal of any backup. The
+// lastProofs returns the times of the last successful verification and the last successful rehearsal of any backup. The
 // verification during a save does not count.
-func (c *Cluster) proven() (verified, rehearsed time.Time) {
-	for b := range c.ordinary() {
+func (c *Cluster) lastProofs() (verified, rehearsed time.Time) {
+	for b := range c.restorableBackups() {
 		rehearsed = later(rehearsed, b.Rehearsed)
 		verified = later(later(verified, b.Verified), b.Rehearsed)
 	}
 	return verified, rehearsed
 }
 
-// oldest returns when the oldest backup was taken.
-func (j *judgement) oldest() time.Time {
+// oldestBackupTime returns when the oldest backup was taken.
+func (j *judgement) oldestBackupTime() time.Time {
 	oldest := j.now
-	for b := range j.ordinary() {
+	for b := range j.restorableBackups() {
 		if b.Started.Before(oldest) {
 			oldest = b.Started
 		}
@@ -219,8 +219,8 @@ func (j *judgement) oldest() time.Time {
 	return oldest
 }
 
-// ordinary returns the restorable backups of all stores, without emergency backups.
-func (c *Cluster) ordinary() iter.Seq[*Backup] {
+// restorableBackups returns the restorable backups of all stores, without emergency backups.
+func (c *Cluster) restorableBackups() iter.Seq[*Backup] {
 	return func(yield func(*Backup) bool) {
 		for i := range c.Stores {
 			for k := range c.Stores[i].Backups {
@@ -243,15 +243,15 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// stores adds reasons for stores that cannot be read, or that lack the newest backups.
-func (j *judgement) stores() {
-	if len(j.Stores) > 0 && j.unreadable() {
+// checkStores adds reasons for stores that cannot be read, or that lack the newest backups.
+func (j *judgement) checkStores() {
+	if len(j.Stores) > 0 && j.allStoresFail() {
 		s := j.Stores[0]
 		level := Danger
 		if slices.ContainsFunc(j.Stores, func(s Store) bool { return s.InSight(j.now) }) {
 			level = Warning // the next observation may succeed
 		}
-		j.addCaused(level, lines(s.Hint, checkStore), s.Err, "no store can be read (%s)", strings.Join(j.storeNames(), ", "))
+		j.addWithError(level, lines(s.Hint, testStoreHint), s.Err, "no store can be read (%s)", strings.Join(j.storeNames(), ", "))
 		j.setBrief("no store can be read")
 		j.setTopic(finding.StoreDown, j.storeNames()...)
 		return
@@ -262,21 +262,21 @@ func (j *judgement) stores() {
 		s := &j.Stores[i]
 		switch {
 		case s.Err != "" && s.Read.IsZero():
-			j.addCaused(j.unread(), lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
+			j.addWithError(j.neverReadLevel(), lines(s.Hint, testStoreHint), s.Err, "the store %s cannot be read", s.Name)
 			j.setTopic(finding.StoreDown, s.Name)
 			continue // the store's backups are unknown
 		case s.Err != "" && !s.InSight(j.now):
-			j.addCaused(Danger, lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
+			j.addWithError(Danger, lines(s.Hint, testStoreHint), s.Err, "the store %s cannot be read", s.Name)
 			j.setTopic(finding.StoreDown, s.Name)
 		case s.Err != "":
-			j.addCaused(Warning, lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
+			j.addWithError(Warning, lines(s.Hint, testStoreHint), s.Err, "the store %s cannot be read", s.Name)
 			j.setTopic(finding.StoreDown, s.Name)
-		case s.Read.IsZero() && j.read():
-			j.add(j.unread(), daemonLog, "store %s has not been read yet", s.Name)
+		case s.Read.IsZero() && j.anyStoreWasRead():
+			j.add(j.neverReadLevel(), daemonLogHint, "store %s has not been read yet", s.Name)
 			j.setNotYet()
 			continue // the store's backups are unknown
 		case !s.Read.IsZero() && !s.InSight(j.now) && j.InSight(j.now): // an outdated observation has its own reason
-			j.add(Warning, daemonLog, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
+			j.add(Warning, daemonLogHint, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
 		}
 
 		if s.Unread > 0 {
@@ -284,9 +284,9 @@ func (j *judgement) stores() {
 				"%s in the store %s cannot be read", english.Plural(s.Unread, "entry", "entries"), s.Name)
 		}
 
-		othersAreCurrent := latest != nil && !j.overdue() && !j.Unsaved()
+		othersAreCurrent := latest != nil && !j.isOverdueInAllStores() && !j.Unsaved()
 		if othersAreCurrent && j.BackupOverdue(s, j.now) {
-			j.add(Danger, j.byHand(jobname.Snapshot), "the newest backups are not in the store %s", s.Name)
+			j.add(Danger, j.manualRunHint(jobname.Snapshot), "the newest backups are not in the store %s", s.Name)
 			j.setTopic(finding.StoreBehind, s.Name)
 		}
 	}
@@ -299,16 +299,16 @@ func (j *judgement) storeNames() (names []string) {
 	return names
 }
 
-// unread returns the level for a store that has never been read. The level is Warning while the daemon starts, and Danger later.
-func (j *judgement) unread() Level {
-	if j.starting(j.now) {
+// neverReadLevel returns the level for a store that has never been read. The level is Warning while the daemon starts, and Danger later.
+func (j *judgement) neverReadLevel() Level {
+	if j.isStarting(j.now) {
 		return Warning
 	}
 	return Danger
 }
 
-// read reports whether any store was ever read.
-func (j *judgement) read() bool {
+// anyStoreWasRead reports whether any store was ever read.
+func (j *judgement) anyStoreWasRead() bool {
 	for _, s := range j.Stores {
 		if !s.Read.IsZero() {
 			return true
@@ -317,8 +317,8 @@ func (j *judgement) read() bool {
 	return false
 }
 
-// unreadable reports whether the last read of every store failed.
-func (j *judgement) unreadable() bool {
+// allStoresFail reports whether the last read of every store failed.
+func (j *judgement) allStoresFail() bool {
 	for _, s := range j.Stores {
 		if s.Err == "" {
 			return false
@@ -327,8 +327,8 @@ func (j *judgement) unreadable() bool {
 	return true
 }
 
-// damaged returns the ids of the backups with a damaged copy.
-func (j *judgement) damaged() []string {
+// damagedBackupIDs returns the ids of the backups with a damaged copy.
+func (j *judgement) damagedBackupIDs() []string {
 	ids := map[string]bool{}
 	for _, s := range j.Stores {
 		for _, b := range s.Backups {
@@ -340,8 +340,8 @@ func (j *judgement) damaged() []string {
 	return slices.Collect(maps.Keys(ids))
 }
 
-// holds returns the headline for a cluster that has no problems.
-func (j *judgement) holds() string {
+// safeHeadline returns the headline for a cluster that has no problems.
+func (j *judgement) safeHeadline() string {
 	if job := j.Foreign(); job != nil {
 		return "the other tool's snapshot passed a rehearsal " + Relative(job.Last.Finished, j.now)
 	}
@@ -359,7 +359,7 @@ func (j *judgement) holds() string {
 	}
 
 	lose := "can lose " + english.Plural(j.Margin, "member", "")
-	if j.voters() == 1 {
+	if j.voterCount() == 1 {
 		lose = "stops if its only voter fails"
 	}
 	parts = append(parts, lose)

@@ -13,21 +13,21 @@ import (
 // JudgeData runs only the checks of [Judge] for data that is missing from the cluster or from its newest backup.
 func JudgeData(c Cluster, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}
-	j.lost()
+	j.checkDataLoss()
 	return j.reasons
 }
 
 // JudgeDaemons runs only the check of [Judge] that daemons run on more than one host.
 func JudgeDaemons(c Cluster, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}
-	j.daemons()
+	j.checkDaemons()
 	return j.reasons
 }
 
 // JudgeEncryption runs only the check of [Judge] that the backups contain the keys for decrypting Secrets.
 func JudgeEncryption(c Cluster) []Reason {
 	j := &judgement{Cluster: &c}
-	j.encryption()
+	j.checkEncryption()
 	return j.reasons
 }
 
@@ -36,53 +36,53 @@ func JudgeEncryption(c Cluster) []Reason {
 func JudgeJob(c Cluster, name jobname.Name, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}
 	if name == jobname.Snapshot {
-		j.age()
+		j.checkBackupAge()
 	} else if job := c.Job(name); job != nil {
-		j.due(job)
+		j.checkProofAge(job)
 	}
 	return j.reasons
 }
 
-// age adds a reason if the cluster has no backup that is as recent as the schedule requires.
-func (j *judgement) age() {
-	now := lines(j.byHand(jobname.Snapshot), j.unsharedHint())
+// checkBackupAge adds a reason if the cluster has no backup that is as recent as the schedule requires.
+func (j *judgement) checkBackupAge() {
+	hint := lines(j.manualRunHint(jobname.Snapshot), j.otherHostHint())
 	latest := j.Latest(Listed)
 
 	switch {
-	case latest == nil && len(j.damaged()) > 0:
-		j.add(Danger, now, "no backup can be restored: all of them were found damaged")
+	case latest == nil && len(j.damagedBackupIDs()) > 0:
+		j.add(Danger, hint, "no backup can be restored: all of them were found damaged")
 		j.setBrief("no backup can be restored")
 	case latest == nil && slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Read.IsZero() }):
-		j.add(j.unread(), checkStore, "no backup was found in any readable store")
+		j.add(j.neverReadLevel(), testStoreHint, "no backup was found in any readable store")
 		j.setTopic(finding.BackupsUnknown)
-	case latest == nil && j.overdue():
-		j.add(Danger, now, "there is no backup")
+	case latest == nil && j.isOverdueInAllStores():
+		j.add(Danger, hint, "there is no backup")
 	case latest == nil:
-		j.add(Warning, now, "there is no backup yet")
+		j.add(Warning, hint, "there is no backup yet")
 		j.setNotYet()
 	case j.Lost != nil: // the loss of data has its own reason
 	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
-		j.add(Danger, now, "the newest backup is damaged, and all intact backups belong to an earlier cluster")
+		j.add(Danger, hint, "the newest backup is damaged, and all intact backups belong to an earlier cluster")
 		j.setBrief("the newest backup is damaged")
-	case j.Unsaved() && j.unreadable(): // a backup may have arrived since the last read
-		j.add(Danger, checkStore, "no backup of this cluster was seen before the stores became unreadable")
+	case j.Unsaved() && j.allStoresFail(): // a backup may have arrived since the last read
+		j.add(Danger, testStoreHint, "no backup of this cluster was seen before the stores became unreadable")
 		j.setBrief("no backup of this cluster was seen")
 		j.setTopic(finding.BackupsUnknown)
 	case j.Unsaved():
-		j.add(Danger, now, "this cluster has no backup yet: all backups belong to an earlier cluster with the same name")
+		j.add(Danger, hint, "this cluster has no backup yet: all backups belong to an earlier cluster with the same name")
 		j.setBrief("this cluster has no backup yet")
-	case j.overdue():
-		j.add(Danger, now, "the backup is overdue: the newest one is %s old", Age(j.now.Sub(latest.Started)))
+	case j.isOverdueInAllStores():
+		j.add(Danger, hint, "the backup is overdue: the newest one is %s old", Age(j.now.Sub(latest.Started)))
 		j.setBrief("the backup is overdue")
 		j.setTopic(finding.BackupOverdue)
-		if j.unreadable() { // the stores are the cause only if all of them fail
+		if j.allStoresFail() { // the stores are the cause only if all of them fail
 			j.setTopic(finding.BackupOverdue, j.storeNames()...)
 		}
 	}
 }
 
-// overdue reports whether the backup is overdue in every store.
-func (j *judgement) overdue() bool {
+// isOverdueInAllStores reports whether the backup is overdue in every store.
+func (j *judgement) isOverdueInAllStores() bool {
 	for i := range j.Stores {
 		if !j.BackupOverdue(&j.Stores[i], j.now) {
 			return false
@@ -91,9 +91,9 @@ func (j *judgement) overdue() bool {
 	return true
 }
 
-// unsharedHint returns a hint that the newest backups may be on the host of the active instance. It returns "" unless
+// otherHostHint returns a hint that the newest backups may be on the host of the active instance. It returns "" unless
 // all stores are directories and another instance is active.
-func (j *judgement) unsharedHint() string {
+func (j *judgement) otherHostHint() string {
 	hasOtherWriter := j.Active != "" && !j.Here && len(j.Daemons) > 1
 	hasBucket := slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Disk == Disk{} })
 	if !hasOtherWriter || hasBucket {

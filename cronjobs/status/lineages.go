@@ -16,7 +16,7 @@ type Lineage struct {
 
 // EarlierLineages returns the lineages that precede the lineage of the store's newest trusted backup, oldest first.
 func (s *Store) EarlierLineages() (earlier []Lineage) {
-	newest := s.last(func(b *Backup) bool { return b.Suspicious == "" })
+	newest := s.newestMatching(func(b *Backup) bool { return b.Suspicious == "" })
 
 	index := make(map[string]int)
 	for _, b := range s.Backups {

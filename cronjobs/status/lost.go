@@ -58,15 +58,15 @@ func FindLost(o *Observation, before []Store) *Lost {
 	var lost *Lost
 	for i := range before {
 		s := &before[i]
-		b := s.last(func(b *Backup) bool { return b.Suspicious == "" && o.has(b) })
+		b := s.newestMatching(func(b *Backup) bool { return b.Suspicious == "" && o.ownsBackup(b) })
 		if b == nil {
 			continue
 		}
 
-		found := &Lost{Members: o.names(), Revision: o.Revision, Backup: b.ID, Store: s.Name, Had: b.Revision}
+		found := &Lost{Members: o.memberNames(), Revision: o.Revision, Backup: b.ID, Store: s.Name, Had: b.Revision}
 		found.LacksKubeSystem = b.KubeSystem && o.LacksKubeSystem
 
-		lacksBackup := b.Revision > o.Revision || found.LacksKubeSystem || s.outgrown(b, o)
+		lacksBackup := b.Revision > o.Revision || found.LacksKubeSystem || s.wasBootstrappedAfter(b, o)
 		switch {
 		case lacksBackup && (lost == nil || b.Revision > lost.Had):
 			lost = found
@@ -92,12 +92,12 @@ func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
 	return o.Revision < r.Revision || r.HasBranched
 }
 
-// outgrown reports whether the cluster was bootstrapped again after a trusted backup, even though its revision has
+// wasBootstrappedAfter reports whether the cluster was bootstrapped again after a trusted backup, even though its revision has
 // caught up since. Package snapshot uses the same rule to assign a backup to a lineage.
 //
 // A new lineage whose backups were never behind the trusted backup comes from a restore, and does not count.
-func (s *Store) outgrown(trusted *Backup, o *Observation) bool {
-	b := s.last(o.has)
+func (s *Store) wasBootstrappedAfter(trusted *Backup, o *Observation) bool {
+	b := s.newestMatching(o.ownsBackup)
 	if b == nil || b.Suspicious == "" {
 		return false
 	}
@@ -111,17 +111,17 @@ func (s *Store) outgrown(trusted *Backup, o *Observation) bool {
 	return slices.ContainsFunc(s.Backups, wasBehind)
 }
 
-// has reports whether a backup belongs to this cluster.
+// ownsBackup reports whether a backup belongs to this cluster.
 //
 // The backup must match the cluster ID or the name of a member, because a new bootstrap can change the ID. The name
 // "default" does not count, because every unnamed etcd member has that name.
-func (o *Observation) has(b *Backup) bool {
+func (o *Observation) ownsBackup(b *Backup) bool {
 	return strings.HasPrefix(b.Lineage, o.ID+"-") || slices.ContainsFunc(o.Members, func(m Member) bool {
 		return m.Name != "" && m.Name != "default" && slices.Contains(b.Members, m.Name)
 	})
 }
 
-func (o *Observation) names() string {
+func (o *Observation) memberNames() string {
 	var names []string
 	for i := range o.Members {
 		names = append(names, o.Members[i].label())
@@ -132,7 +132,7 @@ func (o *Observation) names() string {
 // Suspicious returns the store's newest backup if that backup is suspicious, and nil otherwise. It ignores emergency backups.
 func (s *Store) Suspicious() *Backup {
 	// A trusted backup supersedes older suspicious backups, even if the trusted backup is damaged.
-	if b := s.last(func(b *Backup) bool { return b.Rung > Failed || b.Suspicious == "" }); b != nil && b.Suspicious != "" {
+	if b := s.newestMatching(func(b *Backup) bool { return b.Rung > Failed || b.Suspicious == "" }); b != nil && b.Suspicious != "" {
 		return b
 	}
 	return nil
@@ -144,9 +144,9 @@ func (s *Store) SuspiciousHint(b *Backup) string {
 		"if the data was deleted on purpose, accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
 }
 
-// lost adds a danger if the cluster has lost data. Otherwise it adds a warning for each store whose newest backup is suspicious.
-func (j *judgement) lost() {
-	if j.Lost != nil && j.InSight(j.now) && !j.torn() {
+// checkDataLoss adds a danger if the cluster has lost data. Otherwise it adds a warning for each store whose newest backup is suspicious.
+func (j *judgement) checkDataLoss() {
+	if j.Lost != nil && j.InSight(j.now) && !j.hasDiverged() {
 		j.add(Danger, j.Remedies.Lost(), "%s", j.Lost)
 		j.setBrief("the cluster has lost its data")
 		j.setTopic(finding.DataLost)

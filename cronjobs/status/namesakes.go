@@ -34,9 +34,9 @@ func (c *Cluster) hasNamesake() bool {
 	return slices.ContainsFunc(c.Stores, func(s Store) bool { return len(s.Namesakes) > 0 })
 }
 
-// namesakes adds a warning for each store in which another cluster uses this cluster's name. After a loss of the
+// checkNamesakes adds a warning for each store in which another cluster uses this cluster's name. After a loss of the
 // cluster, a restore would have to ask the user which backups to use.
-func (j *judgement) namesakes() {
+func (j *judgement) checkNamesakes() {
 	for i := range j.Stores {
 		if s := &j.Stores[i]; len(s.Namesakes) > 0 {
 			j.add(Warning, s.Namesakes[0].Hint(), "%s", s.NamesakeText(s.Namesakes[0]))

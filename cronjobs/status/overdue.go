@@ -11,8 +11,8 @@ import (
 
 // This file holds the conditions that the status page and the alerts share.
 
-// starting reports whether this process loaded the cluster so recently that its first observation may be incomplete.
-func (c *Cluster) starting(now time.Time) bool { return now.Sub(c.Since) <= Stale }
+// isStarting reports whether this process loaded the cluster so recently that its first observation may be incomplete.
+func (c *Cluster) isStarting(now time.Time) bool { return now.Sub(c.Since) <= Stale }
 
 // InSight reports whether the last observation of the members is recent enough to rely on.
 func (c *Cluster) InSight(now time.Time) bool { return now.Sub(c.Observed) <= Stale }
@@ -28,10 +28,10 @@ func (s *Store) InSight(now time.Time) bool { return now.Sub(s.Read) <= Stale }
 
 // Unsaved reports whether the stores have backups, but no backup of the current lineage. This happens after the cluster
 // was restored, or was created again under its old name.
-func (c *Cluster) Unsaved() bool { return c.Latest(Listed) != nil && c.empty() }
+func (c *Cluster) Unsaved() bool { return c.Latest(Listed) != nil && c.lacksCurrentLineage() }
 
-// newest returns the newest restorable backup of the current lineage in a store.
-func (c *Cluster) newest(s *Store) *Backup {
+// newestOfCurrentLineage returns the newest restorable backup of the current lineage in a store.
+func (c *Cluster) newestOfCurrentLineage(s *Store) *Backup {
 	for _, b := range slices.Backward(s.Backups) {
 		isUsable := !b.Emergency && b.Rung > Failed && !duration.IsFuture(b.Started, s.Read)
 		isCurrent := c.ID == "" || strings.HasPrefix(b.Lineage, c.ID+"-")
@@ -53,20 +53,20 @@ func (c *Cluster) BackupOverdue(s *Store, now time.Time) bool {
 		return false
 	}
 	if s.Read.IsZero() {
-		return !c.starting(now)
+		return !c.isStarting(now)
 	}
 
-	newest := c.newest(s)
+	newest := c.newestOfCurrentLineage(s)
 	if newest == nil {
 		ran := job.Last != nil && job.Last.Finished.Before(s.Read)
-		return ran && c.empty() || job.Expected.After(c.Since)
+		return ran && c.lacksCurrentLineage() || job.Expected.After(c.Since)
 	}
 	return newest.Started.Before(job.Expected)
 }
 
-// empty reports whether all stores were read, and none has a backup of the current lineage.
-func (c *Cluster) empty() bool {
-	return !slices.ContainsFunc(c.Stores, func(s Store) bool { return s.Read.IsZero() || c.newest(&s) != nil })
+// lacksCurrentLineage reports whether all stores were read, and none has a backup of the current lineage.
+func (c *Cluster) lacksCurrentLineage() bool {
+	return !slices.ContainsFunc(c.Stores, func(s Store) bool { return s.Read.IsZero() || c.newestOfCurrentLineage(&s) != nil })
 }
 
 // Overdue reports whether a job has missed its last two scheduled runs. A failed run still counts as a run.
@@ -92,7 +92,7 @@ func (c *Cluster) Fails(j *Job) bool {
 		return false
 	}
 
-	verified, rehearsed := c.proven()
+	verified, rehearsed := c.lastProofs()
 	switch {
 	case j.Last.Kind != KindVerification:
 		return true
@@ -116,7 +116,7 @@ func (c *Cluster) Disproves(j *Job) bool {
 // Notice reports whether a finding is for information only.
 func (*Cluster) Notice(f Finding) bool { return f.Severity == "notice" }
 
-func (c *Cluster) voters() (n int) {
+func (c *Cluster) voterCount() (n int) {
 	for i := range c.Members {
 		if !c.Members[i].Learner {
 			n++

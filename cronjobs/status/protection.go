@@ -6,8 +6,8 @@ const credentialsWarning = 14 * day
 const tamperingHint = "the backups can still be restored; replace the store's credentials, and follow docs/locks.md\n" +
 	"to copy the backups to a new store: etcdha snapshot copy --all --to URL"
 
-// protection adds reasons for stores that were tampered with, and for store credentials that expire soon.
-func (j *judgement) protection() {
+// checkProtection adds reasons for stores that were tampered with, and for store credentials that expire soon.
+func (j *judgement) checkProtection() {
 	for _, s := range j.Stores {
 		switch t := s.Tampering; {
 		case t.Backups > 0 || t.Changes > 0:
@@ -15,7 +15,7 @@ func (j *judgement) protection() {
 			j.setKind(ReasonTampered)
 			j.setBrief("the store " + s.Name + " was tampered with")
 		case t.Err != "" && s.Err == "":
-			j.addCaused(Warning, t.Hint, t.Err, "cannot check the store %s for tampering", s.Name)
+			j.addWithError(Warning, t.Hint, t.Err, "cannot check the store %s for tampering", s.Name)
 		}
 
 		if left := s.Expires.Sub(j.now); 0 < left && left < credentialsWarning {

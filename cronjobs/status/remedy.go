@@ -9,10 +9,10 @@ import (
 
 // Hints that several reasons share.
 const (
-	daemonLog    = "check the daemon's log (or its pod's log): journalctl -u etcdha"
-	checkStore   = "to test the store and its credentials from this host: etcdha daemon check"
-	checkMembers = "to test the connection from this host: etcdha daemon check"
-	askMembers   = "to see the cause, and what to do: etcdha member status"
+	daemonLogHint      = "check the daemon's log (or its pod's log): journalctl -u etcdha"
+	testStoreHint      = "to test the store and its credentials from this host: etcdha daemon check"
+	testConnectionHint = "to test the connection from this host: etcdha daemon check"
+	memberStatusHint   = "to see the cause, and what to do: etcdha member status"
 )
 
 // damageHint says how to inspect and replace a damaged backup. The damaged backup can be deleted only after a newer

@@ -49,46 +49,46 @@ type Keys struct {
 	Recovery   string   // the recovery key, which is kept outside the cluster; empty if not configured
 }
 
-// restore adds a reason if a restore would fail or would use the wrong backup.
-func (j *judgement) restore() {
+// checkRestore adds a reason if a restore would fail or would use the wrong backup.
+func (j *judgement) checkRestore() {
 	r := &j.Restore
 	switch {
 	case j.KeyErr != "":
 		j.add(Danger, KeyHint, "this host cannot verify or restore any backup: %s", j.KeyErr)
 		j.setBrief("this host cannot verify or restore any backup")
 	case r.Unknown:
-		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
+		j.addWithError(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 		j.setTopic(finding.BackupsUnknown)
 	case r.Asks && j.hasNamesake(): // the name conflict has its own reason
 	case r.Asks:
-		j.addCaused(Warning, lines("to see the backups of each cluster with this name: etcdha snapshot list",
+		j.addWithError(Warning, lines("to see the backups of each cluster with this name: etcdha snapshot list",
 			"to restore from this cluster, even if the other one is the original: etcdha snapshot accept latest"),
 			r.Err, "a restore cannot choose a backup automatically")
 	case r.Err != "":
-		j.addCaused(Danger, lines(r.Hint, "to check the backup: etcdha snapshot verify now"), r.Err, "a restore would fail")
+		j.addWithError(Danger, lines(r.Hint, "to check the backup: etcdha snapshot verify now"), r.Err, "a restore would fail")
 	case r.OfOther:
-		j.add(Danger, j.byHand(jobname.Snapshot), "a restore would use backup %s, which belongs to another cluster", r.Backup.ID)
+		j.add(Danger, j.manualRunHint(jobname.Snapshot), "a restore would use backup %s, which belongs to another cluster", r.Backup.ID)
 		j.setBrief("a restore would use another cluster's backup")
 		return
 	case r.Unopened:
-		j.add(Danger, lines(spreadKeys, "if all hosts already have the correct keys: "+j.byHand(jobname.Snapshot)),
+		j.add(Danger, lines(copyKeysHint, "if all hosts already have the correct keys: "+j.manualRunHint(jobname.Snapshot)),
 			"this host's keys cannot decrypt the newest backup, %s in the store %s", r.Backup.ID, r.Store)
 		j.setBrief("this host's keys cannot decrypt the newest backup")
 	}
 
-	j.recoveryKey()
+	j.checkRecoveryKey()
 }
 
-// recoveryKey adds a reason if new backups could not be decrypted after the loss of all hosts.
-func (j *judgement) recoveryKey() {
+// checkRecoveryKey adds a reason if new backups could not be decrypted after the loss of all hosts.
+func (j *judgement) checkRecoveryKey() {
 	hint := "add the recovery key to recipients on every host; if you replaced it on purpose, set recoveryRecipient to the new key\n" +
-		"then take a backup: " + j.byHand(jobname.Snapshot)
+		"then take a backup: " + j.manualRunHint(jobname.Snapshot)
 
 	key := j.Keys.Recovery
 	b := &j.Restore.Backup
 	switch {
 	case key == "":
-		if first := j.firstWithOtherKeys(); first != nil {
+		if first := j.backupWithDroppedKey(); first != nil {
 			j.add(Warning, hint,
 				"new backups may not be encrypted to the recovery key: backup %s was encrypted to a key that cannot decrypt new backups",
 				first.ID)
@@ -97,18 +97,18 @@ func (j *judgement) recoveryKey() {
 		j.add(Danger, hint, "the recovery key is not a recipient: it cannot decrypt new backups")
 		j.setBrief("the recovery key is not a recipient")
 	case b.Encrypted && !slices.Contains(b.Recipients, key):
-		j.add(Danger, lines(spreadKeys, "if all hosts already have the correct keys: "+j.byHand(jobname.Snapshot)),
+		j.add(Danger, lines(copyKeysHint, "if all hosts already have the correct keys: "+j.manualRunHint(jobname.Snapshot)),
 			"the recovery key cannot decrypt the newest backup, %s in the store %s", b.ID, j.Restore.Store)
 		j.setBrief("the recovery key cannot decrypt the newest backup")
 	}
 }
 
-// firstWithOtherKeys detects that a recovery key may have been dropped from the recipients.
+// backupWithDroppedKey detects that a recovery key may have been dropped from the recipients.
 //
 // It examines the oldest encrypted backup of the lineage that a restore would use. It returns that backup if the backup
 // has recipients whose private keys are not on this host, and none of these keys can decrypt new backups. Otherwise it
 // returns nil.
-func (j *judgement) firstWithOtherKeys() *Backup {
+func (j *judgement) backupWithDroppedKey() *Backup {
 	newest := &j.Restore.Backup
 	isOwn := func(key string) bool { return slices.Contains(j.Keys.Own, key) }
 	opensNew := func(key string) bool {
@@ -119,7 +119,7 @@ func (j *judgement) firstWithOtherKeys() *Backup {
 		return nil
 	}
 
-	for b := range j.ordinary() {
+	for b := range j.restorableBackups() {
 		if !b.Encrypted || b.Lineage != newest.Lineage {
 			continue
 		}

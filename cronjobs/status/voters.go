@@ -31,7 +31,7 @@ func (c *Cluster) SettledVoters() []string {
 // A suspicious backup counts as the newest backup, because another backup would be suspicious too.
 func (c *Cluster) StoresWithOtherVoters(ids []string) (stores []Store) {
 	for _, s := range c.Stores {
-		b := c.newest(&s)
+		b := c.newestOfCurrentLineage(&s)
 		if b != nil && len(b.Voters) > 0 && !slices.Equal(b.Voters, ids) {
 			stores = append(stores, s)
 		}

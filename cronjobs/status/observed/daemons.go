@@ -21,7 +21,7 @@ const ElectionPrefix = "etcdha/daemon/"
 
 // Election parses the election keys, and returns the name of the active instance and all registered daemons. It ignores
 // keys that were restored from a backup.
-func Election(found *pb.RangeResponse) (active string, attending []status.Daemon) {
+func Election(found *pb.RangeResponse) (active string, registered []status.Daemon) {
 	for _, kv := range found.Kvs {
 		var e struct {
 			Who       string    `json:"who"`
@@ -43,12 +43,12 @@ func Election(found *pb.RangeResponse) (active string, attending []status.Daemon
 
 		_, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/")
 		if strings.HasPrefix(key, "instances/") {
-			attending = append(attending, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since})
+			registered = append(registered, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys, Since: e.Since})
 		} else {
 			active = e.Who
 		}
 	}
-	return active, attending
+	return active, registered
 }
 
 // Daemons reads from etcd the daemons that are registered for the named cluster. An empty name selects all clusters.
@@ -60,12 +60,12 @@ func Daemons(ctx context.Context, client Connector, o *membership.Observation, c
 	}
 
 	prefix := strings.TrimSuffix(ElectionPrefix+cluster, "/") + "/"
-	found := askLeader(ctx, client, o, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))})
+	found := readFromLeader(ctx, client, o, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))})
 	if found == nil {
 		return nil
 	}
 
-	_, attending := Election(found)
+	_, registered := Election(found)
 	isSingleRun := func(d status.Daemon) bool { return strings.HasSuffix(d.Name, election.OnceSuffix) }
-	return append(status.Daemons{}, slices.DeleteFunc(attending, isSingleRun)...)
+	return append(status.Daemons{}, slices.DeleteFunc(registered, isSingleRun)...)
 }

@@ -15,8 +15,8 @@ type Connector interface {
 	ConnWithin(ctx context.Context, endpoint string) (*grpc.ClientConn, error)
 }
 
-// askLeader reads keys from the leader. It returns nil without a quorum, and after any error.
-func askLeader(ctx context.Context, client Connector, o *membership.Observation, r *pb.RangeRequest) *pb.RangeResponse {
+// readFromLeader reads keys from the leader. It returns nil without a quorum, and after any error.
+func readFromLeader(ctx context.Context, client Connector, o *membership.Observation, r *pb.RangeRequest) *pb.RangeResponse {
 	leader := o.Member(o.Leader)
 	if leader == nil || !o.HasQuorum {
 		return nil
@@ -35,6 +35,6 @@ func askLeader(ctx context.Context, client Connector, o *membership.Observation,
 
 // LacksKubeSystem reports whether the cluster is known to lack the kube-system namespace.
 func LacksKubeSystem(ctx context.Context, client Connector, o *membership.Observation) bool {
-	found := askLeader(ctx, client, o, &pb.RangeRequest{Key: []byte(dbfile.KubeSystem), CountOnly: true})
+	found := readFromLeader(ctx, client, o, &pb.RangeRequest{Key: []byte(dbfile.KubeSystem), CountOnly: true})
 	return found != nil && found.Count == 0
 }

@@ -112,15 +112,15 @@ func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *s
 		}
 	}
 
-	if damaged(verified, rehearsed) || damaged(rehearsed, verified) {
+	if showsDamage(verified, rehearsed) || showsDamage(rehearsed, verified) {
 		seen.Rung = status.Failed
 	}
 	return nil
 }
 
-// damaged reports whether report r found damage that the other report has not disproved since. A report that checked
+// showsDamage reports whether report r found damage that the other report has not disproved since. A report that checked
 // only the stored bytes cannot disprove damage. Report names sort in chronological order.
-func damaged(r, other *snapshot.Report) bool {
+func showsDamage(r, other *snapshot.Report) bool {
 	if r == nil || r.Sound() {
 		return false
 	}
