@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// maxWaiting is the capacity of a webhook's queue. It holds one failure for each of several hundred clusters, in
+	// maxQueued is the capacity of a webhook's queue. It holds one failure for each of several hundred clusters, in
 	// case their shared store is down.
-	maxWaiting = 1000
+	maxQueued = 1000
 
 	// lateAfter is the age at which an unsent event counts as failed in the metrics. Retries continue after that.
 	lateAfter = time.Hour
@@ -29,34 +29,34 @@ const (
 )
 
 var (
-	errTooMany = errors.New("its queue is full")
-	errGone    = errors.New("the webhook was removed from the configuration")
+	errQueueFull = errors.New("its queue is full")
+	errRemoved   = errors.New("the webhook was removed from the configuration")
 )
 
-// waiting is an event in the queue of one webhook.
-type waiting struct {
+// queuedEvent is an event in the queue of one webhook.
+type queuedEvent struct {
 	Event
-	told time.Time // when the event was queued
-	late bool      // the event has already been counted as failed
+	queuedAt time.Time
+	late     bool // the event has already been counted as failed
 }
 
 // hook sends events to one webhook, one at a time and in order.
 type hook struct {
 	*Notifier
-	name    string
-	started bool            // guarded by Notifier.mu
-	there   context.Context // ends when the webhook is removed from the configuration
-	remove  context.CancelFunc
+	name       string
+	started    bool            // guarded by Notifier.mu
+	configured context.Context // ends when the webhook is removed from the configuration
+	remove     context.CancelFunc
 
 	mu     sync.Mutex
 	config config.Webhook
-	events []waiting
+	events []queuedEvent
 	wake   chan struct{} // signals run that an event was queued
 }
 
 func newHook(n *Notifier, c config.Webhook) *hook {
 	h := &hook{Notifier: n, name: c.Name, config: c, wake: make(chan struct{}, 1)}
-	h.there, h.remove = context.WithCancel(context.Background())
+	h.configured, h.remove = context.WithCancel(context.Background())
 	return h
 }
 
@@ -66,31 +66,31 @@ func (h *hook) use(c config.Webhook) {
 	h.config = c
 }
 
-// leave stops the webhook, and drops its queue.
-func (h *hook) leave() {
+// stop ends the deliveries to the webhook, and drops its queued events.
+func (h *hook) stop() {
 	h.remove()
 	for {
 		w, ok := h.pop()
 		if !ok {
 			return
 		}
-		h.ended(&w, errGone)
+		h.recordOutcome(&w, errRemoved)
 	}
 }
 
 // queue adds an event. If the queue is full, the oldest event is dropped.
 func (h *hook) queue(e Event) {
 	h.mu.Lock()
-	var dropped []waiting
-	if len(h.events) == maxWaiting {
+	var dropped []queuedEvent
+	if len(h.events) == maxQueued {
 		dropped = h.events[:1:1]
 		h.events = h.events[1:]
 	}
-	h.events = append(h.events, waiting{Event: e, told: h.o.Now()})
+	h.events = append(h.events, queuedEvent{Event: e, queuedAt: h.o.Now()})
 	h.mu.Unlock()
 
 	for i := range dropped {
-		h.ended(&dropped[i], errTooMany)
+		h.recordOutcome(&dropped[i], errQueueFull)
 	}
 
 	select {
@@ -99,20 +99,20 @@ func (h *hook) queue(e Event) {
 	}
 }
 
-func (h *hook) pop() (waiting, bool) {
+func (h *hook) pop() (queuedEvent, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
 	if len(h.events) == 0 {
-		return waiting{}, false
+		return queuedEvent{}, false
 	}
 	w := h.events[0]
 	h.events = h.events[1:]
 	return w, true
 }
 
-// ended counts and logs the outcome of an event. It does not count the failure of a late event a second time.
-func (h *hook) ended(w *waiting, err error) {
+// recordOutcome counts and logs the outcome of an event. It does not count the failure of a late event a second time.
+func (h *hook) recordOutcome(w *queuedEvent, err error) {
 	if err != nil && w.late {
 		return
 	}
@@ -130,11 +130,11 @@ func (h *hook) ended(w *waiting, err error) {
 }
 
 // run sends events until ctx has ended and the queue is empty, or the webhook is removed.
-func (h *hook) run(ctx, hard context.Context) {
+func (h *hook) run(ctx, requestCtx context.Context) {
 	// Retries stop when ctx ends or the webhook is removed.
-	soft, cancel := context.WithCancel(ctx)
+	retryCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(h.there, cancel)()
+	defer context.AfterFunc(h.configured, cancel)()
 
 	var firing []Event
 	repeat := time.NewTicker(repeatEvery)
@@ -143,18 +143,18 @@ func (h *hook) run(ctx, hard context.Context) {
 	for {
 		w, ok := h.pop()
 		if ok {
-			firing = stillFiring(firing, w.Event)
-			err := h.deliver(soft, hard, &w)
-			h.ended(&w, err)
+			firing = updateFiring(firing, w.Event)
+			err := h.deliver(retryCtx, requestCtx, &w)
+			h.recordOutcome(&w, err)
 			continue
 		}
 
 		select {
-		case <-soft.Done():
+		case <-retryCtx.Done():
 			return
 		case <-h.wake:
 		case <-repeat.C:
-			h.repeat(soft, firing)
+			h.repeat(retryCtx, firing)
 		}
 	}
 }
@@ -163,9 +163,9 @@ func (h *hook) run(ctx, hard context.Context) {
 // alerts only in memory, and expects its clients to repeat them.
 const repeatEvery = time.Minute
 
-// stillFiring updates the list of unresolved failures and emergencies with event e. The list holds at most one event
+// updateFiring updates the list of unresolved failures and emergencies with event e. The list holds at most one event
 // for each combination of cluster, subject and job.
-func stillFiring(firing []Event, e Event) []Event {
+func updateFiring(firing []Event, e Event) []Event {
 	firing = slices.DeleteFunc(firing, func(old Event) bool {
 		return old.Cluster == e.Cluster && old.Subject == e.Subject && old.Job == e.Job
 	})
@@ -200,27 +200,28 @@ func (h *hook) repeat(ctx context.Context, firing []Event) {
 
 // deliver retries an event until the webhook accepts it, rejects it permanently, or the event is too old.
 //
-// When soft ends, deliver makes one last attempt, unless the webhook was removed. When hard ends, the current request is aborted.
-func (h *hook) deliver(soft, hard context.Context, w *waiting) (err error) {
+// When retryCtx ends, deliver makes one last attempt, unless the webhook was removed. When requestCtx ends,
+// the current request is aborted.
+func (h *hook) deliver(retryCtx, requestCtx context.Context, w *queuedEvent) (err error) {
 	defer fail.Recover(h.o.Log, &err)
 
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		last := soft.Err() != nil
-		err := h.try(hard, w.Event)
-		var again *retry
-		if last || !errors.As(err, &again) {
+		last := retryCtx.Err() != nil
+		err := h.try(requestCtx, w.Event)
+		var temporary *temporaryError
+		if last || !errors.As(err, &temporary) {
 			return err
 		}
 
 		// Shorten a Retry-After delay that would make the event late. The webhook may recover earlier than it says.
-		age := h.o.Now().Sub(w.told)
-		if again.after > max(lateAfter-age, maxPause) {
-			again.after = maxPause
+		age := h.o.Now().Sub(w.queuedAt)
+		if temporary.after > max(lateAfter-age, maxPause) {
+			temporary.after = maxPause
 		}
-		wait := max(pause, again.after)
+		wait := max(pause, temporary.after)
 
 		if age+wait > lateAfter {
-			h.ended(w, err)
+			h.recordOutcome(w, err)
 			w.late = true
 		}
 		if age+wait > maxAge {
@@ -228,9 +229,9 @@ func (h *hook) deliver(soft, hard context.Context, w *waiting) (err error) {
 		}
 
 		h.o.Log.Warn("cannot send an event to a webhook; will retry", "webhook", h.name, "event", w.Kind, "again", wait, "error", err)
-		_ = h.o.Sleep(soft, wait) // Sleep fails only when soft ends, which the next iteration checks
-		if h.there.Err() != nil {
-			return errGone
+		_ = h.o.Sleep(retryCtx, wait) // Sleep fails only when retryCtx ends, which the next iteration checks
+		if h.configured.Err() != nil {
+			return errRemoved
 		}
 	}
 }

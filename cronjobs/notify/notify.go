@@ -136,7 +136,7 @@ func (n *Notifier) Use(hooks []config.Webhook) {
 
 	for _, h := range old {
 		if !slices.Contains(n.hooks, h) {
-			h.leave()
+			h.stop()
 		}
 	}
 
@@ -186,18 +186,18 @@ func (n *Notifier) Deliver(e Event, patience time.Duration) bool {
 	hooks := slices.Clone(n.hooks)
 	n.mu.Unlock()
 
-	soft, cancelSoft := context.WithTimeout(context.Background(), patience)
-	defer cancelSoft()
-	hard, cancelHard := context.WithTimeout(context.Background(), patience+tryTimeout)
-	defer cancelHard()
+	retryCtx, cancelRetries := context.WithTimeout(context.Background(), patience)
+	defer cancelRetries()
+	requestCtx, cancelRequests := context.WithTimeout(context.Background(), patience+tryTimeout)
+	defer cancelRequests()
 
 	failures := make([]error, len(hooks))
 	var sending fail.Group
 	for i, h := range hooks {
 		sending.Go(func() {
-			w := &waiting{Event: e, told: n.o.Now()}
-			failures[i] = h.deliver(soft, hard, w)
-			h.ended(w, failures[i])
+			w := &queuedEvent{Event: e, queuedAt: n.o.Now()}
+			failures[i] = h.deliver(retryCtx, requestCtx, w)
+			h.recordOutcome(w, failures[i])
 		})
 	}
 	sending.Wait()
@@ -227,16 +227,16 @@ func (n *Notifier) Run(ctx context.Context, grace time.Duration) {
 	defer n.client.CloseIdleConnections()
 
 	// Requests get their own context, so that they can finish after ctx has ended.
-	hard, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	requestCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 
 	var all fail.Group
 	start := func() {
 		for _, h := range n.unstarted() {
-			all.Go(func() { h.run(ctx, hard) })
+			all.Go(func() { h.run(ctx, requestCtx) })
 		}
 		for _, p := range n.takePings() {
-			all.Go(func() { n.ping(hard, p) })
+			all.Go(func() { n.ping(requestCtx, p) })
 		}
 	}
 
@@ -260,12 +260,12 @@ func (n *Notifier) Run(ctx context.Context, grace time.Duration) {
 func (n *Notifier) unstarted() []*hook {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var fresh []*hook
+	var hooks []*hook
 	for _, h := range n.hooks {
 		if !h.started {
 			h.started = true
-			fresh = append(fresh, h)
+			hooks = append(hooks, h)
 		}
 	}
-	return fresh
+	return hooks
 }

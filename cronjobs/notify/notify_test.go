@@ -214,16 +214,16 @@ func TestTooManyEvents(t *testing.T) {
 	w := newWebhook(t)
 	n := newTold(t, w)
 	n.Use([]config.Webhook{w.config("chat")})
-	for i := range maxWaiting + 2 {
+	for i := range maxQueued + 2 {
 		n.Tell(failure(fmt.Sprint(i)))
 	}
 	n.want("chat", "its queue is full")
 	n.want("chat", "its queue is full")
 	n.start()
-	for range maxWaiting {
+	for range maxQueued {
 		n.want("chat", "")
 	}
-	if got := strings.Fields(w.clusters()); len(got) != maxWaiting || got[0] != "2" || got[maxWaiting-1] != fmt.Sprint(maxWaiting+1) {
+	if got := strings.Fields(w.clusters()); len(got) != maxQueued || got[0] != "2" || got[maxQueued-1] != fmt.Sprint(maxQueued+1) {
 		t.Errorf("received: %v", got)
 	}
 	n.end()
@@ -378,7 +378,7 @@ func TestEndlessAnswer(t *testing.T) {
 	ended := make(chan struct{})
 	w := newWebhook(t, func(rw http.ResponseWriter, _ *http.Request) {
 		defer close(ended)
-		for part, err := make([]byte, maxAnswer), error(nil); err == nil; _, err = rw.Write(part) {
+		for part, err := make([]byte, maxResponseBytes), error(nil); err == nil; _, err = rw.Write(part) {
 		}
 	})
 	n := newTold(t, w)

@@ -47,8 +47,8 @@ func (n *Notifier) ping(ctx context.Context, p ping) {
 
 	for try := 1; ; try++ {
 		err = n.send(ctx, http.MethodGet, p.job.Ping, nil, nil)
-		_, again := errors.AsType[*retry](err)
-		if !again || try == pingTries {
+		_, isTemporary := errors.AsType[*temporaryError](err)
+		if !isTemporary || try == pingTries {
 			break
 		}
 

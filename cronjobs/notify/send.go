@@ -22,8 +22,8 @@ const (
 	// tryTimeout limits one attempt, from connecting to the end of the response.
 	tryTimeout = 10 * time.Second
 
-	// maxAnswer is the number of response bytes that are read and discarded, so that the connection can be reused.
-	maxAnswer = 64 << 10
+	// maxResponseBytes is the number of response bytes that are read and discarded, so that the connection can be reused.
+	maxResponseBytes = 64 << 10
 )
 
 // newClient returns an HTTP client that does not follow redirects. A redirect could send an event and its headers to
@@ -39,19 +39,19 @@ func newClient(timeout time.Duration) *http.Client {
 			ForceAttemptHTTP2:      true,
 			TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12},
 			IdleConnTimeout:        time.Minute,
-			MaxResponseHeaderBytes: maxAnswer,
+			MaxResponseHeaderBytes: maxResponseBytes,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
-// retry is a temporary error, so the request should be tried again.
-type retry struct {
-	what  string
-	after time.Duration // delay from the webhook's Retry-After header, or 0
+// temporaryError is a failure after which the request should be tried again.
+type temporaryError struct {
+	message string
+	after   time.Duration // delay from the webhook's Retry-After header, or 0
 }
 
-func (r *retry) Error() string { return r.what }
+func (e *temporaryError) Error() string { return e.message }
 
 // try sends an event once.
 func (h *hook) try(ctx context.Context, e Event) error {
@@ -84,28 +84,28 @@ func (n *Notifier) send(ctx context.Context, method string, url config.Secret, h
 		r.Header.Set(name, value.Reveal())
 	}
 
-	answer, err := n.client.Do(r)
+	resp, err := n.client.Do(r)
 	if err != nil {
-		return &retry{what: explain(ctx, err)}
+		return &temporaryError{message: describeError(ctx, err)}
 	}
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 
-	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, maxAnswer)) // only the status matters
-	return judge(answer, n.o.Now())
+	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxResponseBytes)) // only the status matters
+	return checkResponse(resp, n.o.Now())
 }
 
-// judge returns nil if the response status means success. For a temporary failure, it returns a *retry.
-func judge(answer *http.Response, now time.Time) error {
-	what := "it answered " + strconv.Itoa(answer.StatusCode)
-	switch code := answer.StatusCode; {
+// checkResponse returns nil if the response status means success. For a temporary failure, it returns a *temporaryError.
+func checkResponse(resp *http.Response, now time.Time) error {
+	message := "it answered " + strconv.Itoa(resp.StatusCode)
+	switch code := resp.StatusCode; {
 	case code >= 200 && code < 300:
 		return nil
 	case code >= 300 && code < 400:
-		return errors.New(what + " (redirects are not followed)")
+		return errors.New(message + " (redirects are not followed)")
 	case code == http.StatusRequestTimeout, code == http.StatusTooManyRequests, code >= 500:
-		return &retry{what: what, after: retryAfter(answer.Header.Get("Retry-After"), now)}
+		return &temporaryError{message: message, after: retryAfter(resp.Header.Get("Retry-After"), now)}
 	}
-	return errors.New(what)
+	return errors.New(message)
 }
 
 // retryAfter parses a Retry-After header, which holds either a number of seconds or a date (RFC 9110, 10.2.3).
@@ -119,9 +119,9 @@ func retryAfter(value string, now time.Time) time.Duration {
 	return 0
 }
 
-// explain describes a failed request without quoting err. Errors from net/http can contain the secret URL, its host
+// describeError describes a failed request without quoting err. Errors from net/http can contain the secret URL, its host
 // name or its address.
-func explain(ctx context.Context, err error) string {
+func describeError(ctx context.Context, err error) string {
 	switch ctx.Err() {
 	case context.DeadlineExceeded:
 		return fmt.Sprintf("no answer within %s", tryTimeout)

@@ -108,7 +108,7 @@ type outcome struct {
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 func newTold(t *testing.T, trusted ...*webhook) *told {
-	n := &told{t: t, now: noon, ended: make(chan struct{}), done: make(chan outcome, 2*maxWaiting)}
+	n := &told{t: t, now: noon, ended: make(chan struct{}), done: make(chan outcome, 2*maxQueued)}
 	n.Notifier = New(Options{
 		Now: n.clock, Sleep: n.sleep,
 		Log:  slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
