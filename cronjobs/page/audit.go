@@ -13,7 +13,7 @@ import (
 type audit struct {
 	*status.Audit
 	Done     moment
-	Counts   []audited
+	Counts   []badge
 	Findings []auditFinding // the worst first
 	Rest     []auditCheck   // checks without a finding
 	Failures []failure
@@ -27,14 +27,14 @@ type failure struct {
 
 type cost struct {
 	status.AuditCost
-	audited
+	badge
 }
 
 // effects maps each value of [status.AuditCost.Effect] to the level at which it is shown.
 var effects = map[string]status.Level{"stays": status.Safe, "pauses": status.Warning, "stops": status.Danger}
 
-// audited is a state as the page displays it, with a colour, an icon and a label.
-type audited struct {
+// badge is a state as the page displays it, with a colour, an icon and a label.
+type badge struct {
 	Level, Icon string
 	Words       string
 }
@@ -48,19 +48,19 @@ type auditFinding struct {
 
 type auditCheck struct {
 	status.AuditResult
-	audited
+	badge
 }
 
-// auditedWords says how each audit verdict is displayed. The worst verdict comes first.
-var auditedWords = []struct {
+// verdictBadges says how each audit verdict is displayed. The worst verdict comes first.
+var verdictBadges = []struct {
 	verdict string
-	audited
+	badge
 }{
-	{"fail", audited{"danger", "danger", "failed"}},
-	{"warn", audited{"warning", "warning", "with warnings"}},
-	{"not-checked", audited{"dim", "unknown", "not checked"}},
-	{"skipped", audited{"dim", "unknown", "skipped"}},
-	{"ok", audited{"safe", "safe", "passed"}},
+	{"fail", badge{"danger", "danger", "failed"}},
+	{"warn", badge{"warning", "warning", "with warnings"}},
+	{"not-checked", badge{"dim", "unknown", "not checked"}},
+	{"skipped", badge{"dim", "unknown", "skipped"}},
+	{"ok", badge{"safe", "safe", "passed"}},
 }
 
 // lastAudit returns the result of the last audit, or nil if none is known.
@@ -71,13 +71,13 @@ func lastAudit(c *status.Cluster, now time.Time) *audit {
 	}
 
 	a := &audit{Audit: job.Last.Audit, Done: moment{job.Last.Finished, now}}
-	for _, w := range auditedWords {
+	for _, w := range verdictBadges {
 		if n := a.Count(w.verdict); n > 0 {
-			a.Counts = append(a.Counts, audited{w.Level, w.Icon, fmt.Sprintf("%d %s", n, w.Words)})
+			a.Counts = append(a.Counts, badge{w.Level, w.Icon, fmt.Sprintf("%d %s", n, w.Words)})
 		}
 		for _, r := range a.Results {
 			if r.Verdict == w.verdict && len(r.Findings) == 0 {
-				a.Rest = append(a.Rest, auditCheck{r, w.audited})
+				a.Rest = append(a.Rest, auditCheck{r, w.badge})
 			}
 		}
 	}
@@ -97,7 +97,7 @@ func lastAudit(c *status.Cluster, now time.Time) *audit {
 	for _, l := range a.Losses {
 		f := failure{Of: l.Of}
 		for _, c := range l.Costs {
-			shown := audited{"dim", "unknown", c.Text}
+			shown := badge{"dim", "unknown", c.Text}
 			if level, known := effects[c.Effect]; known {
 				shown.Level = level.String()
 				shown.Icon = level.String()

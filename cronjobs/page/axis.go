@@ -87,8 +87,8 @@ type span struct {
 // newest first.
 //
 // If the request names no period, spans chooses the shortest period with enough backups to show their usual interval.
-func spans(rows []backupRow, now time.Time, asked string) ([]span, axis) {
-	const rhythm = 20
+func spans(rows []backupRow, now time.Time, requested string) ([]span, axis) {
+	const minBackups = 20
 	all := []span{
 		{Key: "2d", Text: "2 days", length: 2 * day},
 		{Key: "2w", Text: "2 weeks", length: 14 * day},
@@ -96,10 +96,10 @@ func spans(rows []backupRow, now time.Time, asked string) ([]span, axis) {
 		{Key: "all", Text: "all"},
 	}
 
-	chosen := slices.IndexFunc(all, func(s span) bool { return s.Key == asked })
+	chosen := slices.IndexFunc(all, func(s span) bool { return s.Key == requested })
 	if chosen < 0 {
 		chosen = slices.IndexFunc(all, func(s span) bool {
-			return s.length == 0 || len(rows) > rhythm && now.Sub(rows[rhythm].Started.t) <= s.length
+			return s.length == 0 || len(rows) > minBackups && now.Sub(rows[minBackups].Started.t) <= s.length
 		})
 	}
 	all[chosen].Chosen = true

@@ -15,7 +15,7 @@ import (
 
 // backups is the page section with the backup timeline, the plots, and the table of backups.
 type backups struct {
-	Legend []kind
+	Legend []legendEntry
 	Spans  []span
 	Ticks  []tick
 	Lanes  []lane
@@ -30,13 +30,13 @@ type backups struct {
 	Rows  []backupRow // the newest first
 }
 
-// kind is an entry in the timeline's legend. It explains one symbol.
-type kind struct {
+// legendEntry is an entry in the timeline's legend. It explains one symbol.
+type legendEntry struct {
 	Rung  rung
 	Words string
 }
 
-var legend = []kind{
+var legend = []legendEntry{
 	{rungs[status.Listed], "read back when it was stored"},
 	{rungs[status.Sampled], "stored bytes re-read later"},
 	{rungs[status.Verified], "fully re-verified later"},
@@ -44,8 +44,8 @@ var legend = []kind{
 	{rungs[status.Failed], "a check found damage"},
 }
 
-// emergencyKind is shown only if there are emergency backups.
-var emergencyKind = kind{"emergency", "taken from a member with no leader"}
+// emergencyEntry is shown only if there are emergency backups.
+var emergencyEntry = legendEntry{"emergency", "taken from a member with no leader"}
 
 // lane is one row of the timeline. It shows either one store, or the emergency backups of all stores.
 type lane struct {
@@ -55,8 +55,8 @@ type lane struct {
 	Err, Hint  string
 	Marks      []mark
 	Holes      []hole
-	History    []history
-	Uncaptured []history // holes in the change log
+	History    []bar
+	Uncaptured []bar // holes in the change log
 }
 
 type mark struct {
@@ -71,8 +71,8 @@ type hole struct {
 	Title    string
 }
 
-// history is a bar in the timeline. It marks either a period that allows a point-in-time restore, or a hole in the change log.
-type history struct {
+// bar is a bar in the timeline. It marks either a period that allows a point-in-time restore, or a hole in the change log.
+type bar struct {
 	X, Width percent
 	Title    string
 }
@@ -86,9 +86,9 @@ type backupRow struct {
 	damaged []string // stores whose copy of the backup is damaged
 }
 
-func showBackups(c *status.Cluster, now time.Time, asked string) backups {
+func newBackups(c *status.Cluster, now time.Time, requested string) backups {
 	all := rows(c, now)
-	chosen, a := spans(all, now, asked)
+	chosen, a := spans(all, now, requested)
 	p := backups{Legend: legend, Spans: chosen, Ticks: a.ticks(), Rows: all, Plots: plots(all, a)}
 
 	emergency := lane{Name: "Emergency", Summary: "taken from members with no leader"}
@@ -108,7 +108,7 @@ func showBackups(c *status.Cluster, now time.Time, asked string) backups {
 
 	if len(emergency.Marks) > 0 {
 		p.Lanes = append(p.Lanes, emergency)
-		p.Legend = append(slices.Clone(legend), emergencyKind)
+		p.Legend = append(slices.Clone(legend), emergencyEntry)
 	}
 	return p
 }
@@ -146,14 +146,14 @@ func storeLane(s *status.Store, snapshots *status.Job, a axis) lane {
 	}
 
 	l.Holes = holes(restorable, snapshots, a)
-	l.History = histories(s.History, a, "every moment")
-	l.Uncaptured = histories(s.Log.Holes, a, "a hole in the change log")
+	l.History = bars(s.History, a, "every moment")
+	l.Uncaptured = bars(s.Log.Holes, a, "a hole in the change log")
 	return l
 }
 
-// histories converts periods to bars in the timeline. It clips each period at the start of the axis, and omits empty periods.
-func histories(periods []status.Period, a axis, what string) []history {
-	var shown []history
+// bars converts periods to bars in the timeline. It clips each period at the start of the axis, and omits empty periods.
+func bars(periods []status.Period, a axis, what string) []bar {
+	var shown []bar
 	for _, p := range periods {
 		from := p.Since
 		if from.Before(a.from) {
@@ -163,7 +163,7 @@ func histories(periods []status.Period, a axis, what string) []history {
 			continue
 		}
 
-		shown = append(shown, history{
+		shown = append(shown, bar{
 			X: a.x(from), Width: a.x(p.Until) - a.x(from),
 			Title: fmt.Sprintf("%s from %s to %s UTC", what, status.Date(p.Since), status.Date(p.Until)),
 		})
@@ -178,24 +178,24 @@ func histories(periods []status.Period, a axis, what string) []history {
 // weekends, are omitted.
 func holes(taken []time.Time, snapshots *status.Job, a axis) []hole {
 	const (
-		wide  = 2 // one missed backup doubles the gap
-		above = 0.8
-		look  = 5 // number of preceding gaps whose median is the usual interval
+		wide      = 2   // one missed backup doubles the gap
+		threshold = 0.8 // fraction of a missed interval that is enough to count as a hole
+		window    = 5   // number of preceding gaps whose median is the usual interval
 	)
 
 	var found []hole
 	ends := append(slices.Clone(taken), a.to)
-	for i := look; i < len(ends)-1; i++ {
+	for i := window; i < len(ends)-1; i++ {
 		var before []time.Duration
-		for k := i - look; k < i; k++ {
+		for k := i - window; k < i; k++ {
 			before = append(before, ends[k+1].Sub(ends[k]))
 		}
 		slices.Sort(before)
 
 		gap := ends[i+1].Sub(ends[i])
-		isNormal := float64(gap) < (wide-1+above)*float64(before[look/2])
+		isNormal := float64(gap) < (wide-1+threshold)*float64(before[window/2])
 		isVisible := ends[i+1].After(a.from)
-		if isNormal || !isVisible || rests(snapshots, ends[i], ends[i+1]) {
+		if isNormal || !isVisible || isScheduledGap(snapshots, ends[i], ends[i+1]) {
 			continue
 		}
 
@@ -212,9 +212,9 @@ func holes(taken []time.Time, snapshots *status.Job, a axis) []hole {
 	return found
 }
 
-// rests reports whether the schedule explains the gap between two backups. That is the case if at most one run was
+// isScheduledGap reports whether the schedule explains the gap between two backups. That is the case if at most one run was
 // scheduled in the gap.
-func rests(job *status.Job, from, to time.Time) bool {
+func isScheduledGap(job *status.Job, from, to time.Time) bool {
 	return job != nil && job.Slots != nil && job.Slots.Between(from, to, 2) < 2
 }
 
@@ -237,7 +237,7 @@ func rows(c *status.Cluster, now time.Time) []backupRow {
 			if !ok {
 				i = len(all)
 				at[b.ID] = i
-				all = append(all, backupRow{Backup: b, Started: moment{b.Started, now}, Took: took(b.Finished.Sub(b.Started))})
+				all = append(all, backupRow{Backup: b, Started: moment{b.Started, now}, Took: formatDuration(b.Finished.Sub(b.Started))})
 			}
 
 			all[i].Stores = append(all[i].Stores, s.Name)

@@ -10,7 +10,7 @@ import (
 // captureRow is the table row for the change log of one store.
 type captureRow struct {
 	status.Coverage
-	State     audited
+	State     badge
 	Loss      string // how much time a restore would lose; empty if unknown
 	Read      moment // when Loss was measured; zero if Loss is current
 	Since     moment // start of the period that allows a point-in-time restore, or zero
@@ -23,21 +23,21 @@ type captureRow struct {
 // followerRow shows the state of the standby db at a second site.
 type followerRow struct {
 	status.Follower
-	State audited
+	State badge
 	When  moment
 }
 
-// silentAfter is the age of a follower's last report at which the page shows the follower as silent. It allows for one
+// staleReportAge is the age of a follower's last report at which the page shows the follower as silent. It allows for one
 // missed report, and for the delay until the store is read.
-const silentAfter = 15 * time.Minute
+const staleReportAge = 15 * time.Minute
 
 func newFollowerRow(f status.Follower, now time.Time) followerRow {
-	row := followerRow{Follower: f, When: moment{f.Reported, now}, State: audited{"warning", "warning", "not up to date"}}
+	row := followerRow{Follower: f, When: moment{f.Reported, now}, State: badge{"warning", "warning", "not up to date"}}
 	switch {
-	case now.Sub(f.Reported) > silentAfter:
-		row.State = audited{"warning", "warning", "silent"}
+	case now.Sub(f.Reported) > staleReportAge:
+		row.State = badge{"warning", "warning", "silent"}
 	case f.Problem == "":
-		row.State = audited{"safe", "safe", "at most " + status.AgeRoundedUp(f.Reported.Sub(f.Complete).Abs()) + " behind"}
+		row.State = badge{"safe", "safe", "at most " + status.AgeRoundedUp(f.Reported.Sub(f.Complete).Abs()) + " behind"}
 	}
 	return row
 }
@@ -47,8 +47,8 @@ type captureHole struct {
 	Length string
 }
 
-// shownHoles is the maximum number of change log holes that a row lists. The timeline shows all holes.
-const shownHoles = 3
+// maxShownHoles is the maximum number of change log holes that a row lists. The timeline shows all holes.
+const maxShownHoles = 3
 
 func captureRows(c *status.Cluster, now time.Time) []captureRow {
 	var rows []captureRow
@@ -58,7 +58,7 @@ func captureRows(c *status.Cluster, now time.Time) []captureRow {
 			State:    captureState(v),
 			Since:    moment{v.Log.Since, now},
 			Locked:   moment{v.Log.Locked, now},
-			Earlier:  max(len(v.Log.Holes)-shownHoles, 0),
+			Earlier:  max(len(v.Log.Holes)-maxShownHoles, 0),
 		}
 		if !v.At.IsZero() && !v.Restorable.IsZero() {
 			row.Loss = status.AgeRoundedUp(v.At.Sub(v.Restorable))
@@ -78,18 +78,18 @@ func captureRows(c *status.Cluster, now time.Time) []captureRow {
 	return rows
 }
 
-func captureState(v status.Coverage) audited {
+func captureState(v status.Coverage) badge {
 	switch {
 	case v.Refused, v.Behind && v.Complete.IsZero():
-		return audited{"warning", "warning", "stopped"}
+		return badge{"warning", "warning", "stopped"}
 	case v.Behind:
-		return audited{"warning", "warning", status.Age(v.At.Sub(v.Complete)) + " behind"}
+		return badge{"warning", "warning", status.Age(v.At.Sub(v.Complete)) + " behind"}
 	case v.Err != "":
-		return audited{"warning", "warning", "interrupted"}
+		return badge{"warning", "warning", "interrupted"}
 	case v.At.IsZero():
-		return audited{"dim", "unknown", "not known"}
+		return badge{"dim", "unknown", "not known"}
 	case v.Complete.IsZero():
-		return audited{"dim", "unknown", "not begun yet"}
+		return badge{"dim", "unknown", "not begun yet"}
 	}
-	return audited{"safe", "safe", "up to date"}
+	return badge{"safe", "safe", "up to date"}
 }

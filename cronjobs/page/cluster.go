@@ -92,12 +92,12 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 	}
 
 	for _, m := range voters(c) {
-		p.Voters = append(p.Voters, showMember(m, c.Quorum))
+		p.Voters = append(p.Voters, newMember(m, c.Quorum))
 	}
 
-	p.Backups = showBackups(c, now, span)
+	p.Backups = newBackups(c, now, span)
 	p.CaptureRows = captureRows(c, now)
-	p.Holding = holding(restorable(c, now), now)
+	p.Holding = storesWithNewest(withReadableStores(c, now), now)
 
 	for _, f := range c.Findings {
 		if c.Notice(f) {
@@ -115,7 +115,7 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 		}
 		if j.Last != nil {
 			row.Ended = moment{j.Last.Finished, now}
-			row.Took = took(j.Last.Finished.Sub(j.Last.Started))
+			row.Took = formatDuration(j.Last.Finished.Sub(j.Last.Started))
 		}
 		p.JobRows = append(p.JobRows, row)
 	}
@@ -133,9 +133,9 @@ func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 	return v
 }
 
-// holding returns the stores that can restore the newest point in time. These are the stores with an up-to-date change
+// storesWithNewest returns the stores that can restore the newest point in time. These are the stores with an up-to-date change
 // log, or otherwise the stores with the newest backup.
-func holding(c *status.Cluster, now time.Time) (stores []string) {
+func storesWithNewest(c *status.Cluster, now time.Time) (stores []string) {
 	b := c.Latest(status.Listed)
 	newest := c.Restorable(now)
 	if b == nil {
@@ -164,9 +164,9 @@ func holding(c *status.Cluster, now time.Time) (stores []string) {
 func zones(c *status.Cluster) []zone {
 	by := map[string][]member{}
 	for _, m := range byName(c.Members) {
-		s := showMember(m, c.Quorum)
+		s := newMember(m, c.Quorum)
 		if c.Quorum && m.Healthy {
-			s.Behind = behind(m)
+			s.Behind = describeLag(m)
 		}
 		by[m.Zone] = append(by[m.Zone], s)
 	}
@@ -189,7 +189,7 @@ func zones(c *status.Cluster) []zone {
 	return all
 }
 
-func behind(m status.Member) string {
+func describeLag(m status.Member) string {
 	switch {
 	case m.Leader:
 		return "leads"
@@ -215,7 +215,7 @@ func state(m status.Member, hasQuorum bool) (string, status.Level) {
 	return "running, not healthy", status.Warning
 }
 
-func showMember(m status.Member, hasQuorum bool) member {
+func newMember(m status.Member, hasQuorum bool) member {
 	s := member{Member: m, Full: m.Fullness()}
 	s.State, s.Level = state(m, hasQuorum)
 	switch {
@@ -268,6 +268,6 @@ func lastRehearsal(c *status.Cluster, now time.Time) *rehearsal {
 		r.Passed = r.Passed && s.Verdict != "mismatch"
 		r.Stages = append(r.Stages, stage{s, fmt.Sprintf("%.2f s", s.Seconds), percent(100 * s.Seconds / max(longest, 1e-9))})
 	}
-	r.Total = took(time.Duration(total * float64(time.Second)))
+	r.Total = formatDuration(time.Duration(total * float64(time.Second)))
 	return r
 }

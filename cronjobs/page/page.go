@@ -86,9 +86,9 @@ func missingPage(f *status.Fleet) *content {
 	return v
 }
 
-// directions escapes the Unicode characters that change the text direction, as the logs do. Names and errors are
+// bidiEscaper escapes the Unicode characters that change the text direction, as the logs do. Names and errors are
 // untrusted input, and could otherwise reorder the surrounding text.
-var directions = strings.NewReplacer("\u061c", `\u061c`, "\u200e", `\u200e`, "\u200f", `\u200f`,
+var bidiEscaper = strings.NewReplacer("\u061c", `\u061c`, "\u200e", `\u200e`, "\u200f", `\u200f`,
 	"\u202a", `\u202a`, "\u202b", `\u202b`, "\u202c", `\u202c`, "\u202d", `\u202d`, "\u202e", `\u202e`,
 	"\u2066", `\u2066`, "\u2067", `\u2067`, "\u2068", `\u2068`, "\u2069", `\u2069`)
 
@@ -100,7 +100,7 @@ func render(w http.ResponseWriter, r *http.Request, code int, v *content) {
 		http.Error(w, "the page cannot be shown: "+err.Error(), http.StatusInternalServerError)
 		return
 	}
-	page := directions.Replace(filled.String())
+	page := bidiEscaper.Replace(filled.String())
 
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")

@@ -50,7 +50,7 @@ func plots(rows []backupRow, a axis) []plot {
 	}
 
 	bytesLabel := func(v float64) string { return size(int64(v)) }
-	secondsLabel := func(v float64) string { return took(time.Duration(v * float64(time.Second))) }
+	secondsLabel := func(v float64) string { return formatDuration(time.Duration(v * float64(time.Second))) }
 	return []plot{
 		newPlot("Size of the db", sizes, a, binaryScale, bytesLabel),
 		newPlot("Time a snapshot takes", times, a, decimalScale, secondsLabel),

@@ -42,7 +42,7 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	s := summary{
 		Name: c.Name, Link: "/cluster/" + url.PathEscape(c.Name), Verdict: status.Judge(*c, now),
 	}
-	s.Lose, s.Counted = lose(c, now)
+	s.Lose, s.Counted = failureTolerance(c, now)
 
 	if job := c.Foreign(); job != nil {
 		s.None = "by another tool"
@@ -55,19 +55,19 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	}
 
 	latest := c.Latest(status.Listed)
-	seen := restorable(c, now)
-	restores := seen.Latest(status.Listed)
+	readable := withReadableStores(c, now)
+	restorable := readable.Latest(status.Listed)
 	switch {
-	case restores != nil:
-		s.Latest = moment{seen.Restorable(now), now}
-		s.Encrypted = restores.Encrypted
+	case restorable != nil:
+		s.Latest = moment{readable.Restorable(now), now}
+		s.Encrypted = restorable.Encrypted
 	case latest != nil:
 		s.None = "not known"
 		s.WhyNone = "no readable store has a backup; the last known backup is from " + status.Date(latest.Started) + " UTC"
-	case len(seen.Stores) == 0:
+	case len(readable.Stores) == 0:
 		s.None = "not known"
 		s.WhyNone = "no store has been read yet"
-	case len(seen.Stores) < len(c.Stores):
+	case len(readable.Stores) < len(c.Stores):
 		s.None = "not known"
 		s.WhyNone = "some stores are unreadable, and the others have no backup"
 	default:
@@ -76,28 +76,28 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	}
 
 	s.Never = "never"
-	if len(seen.Stores) < len(c.Stores) {
+	if len(readable.Stores) < len(c.Stores) {
 		s.Never = "not known"
 	}
 	if c.KeyErr != "" {
 		s.Never = "not with this key"
-	} else if b := seen.Latest(status.Verified); b != nil {
+	} else if b := readable.Latest(status.Verified); b != nil {
 		s.Proven = moment{b.Proven(), now}
 		s.How = rungs[b.Rung]
 		s.Of = moment{b.Started, now}
-	} else if restores != nil {
-		s.Proven = moment{restores.Proven(), now}
+	} else if restorable != nil {
+		s.Proven = moment{restorable.Proven(), now}
 		s.How = rungs[status.Listed]
-		s.Of = moment{restores.Started, now}
+		s.Of = moment{restorable.Started, now}
 	}
 	return s
 }
 
-// restorable returns a copy of the cluster that has only the recently read stores. A restore can use only those stores.
-func restorable(c *status.Cluster, now time.Time) *status.Cluster {
-	seen := *c
-	seen.Stores = slices.DeleteFunc(slices.Clone(c.Stores), func(s status.Store) bool { return !s.InSight(now) })
-	return &seen
+// withReadableStores returns a copy of the cluster that has only the recently read stores. A restore can use only those stores.
+func withReadableStores(c *status.Cluster, now time.Time) *status.Cluster {
+	readable := *c
+	readable.Stores = slices.DeleteFunc(slices.Clone(c.Stores), func(s status.Store) bool { return !s.InSight(now) })
+	return &readable
 }
 
 // rung is the label for a [status.Rung], or the label "emergency" for an emergency backup.
@@ -114,8 +114,8 @@ var rungs = map[status.Rung]rung{
 // Symbol returns the name of the shape that marks the rung.
 func (r rung) Symbol() string { return strings.ReplaceAll(string(r), " ", "-") }
 
-// lose describes how many voters the cluster can lose. The second result reports whether the description holds numbers.
-func lose(c *status.Cluster, now time.Time) (words string, counted bool) {
+// failureTolerance describes how many voters the cluster can lose. The second result reports whether the description holds numbers.
+func failureTolerance(c *status.Cluster, now time.Time) (words string, counted bool) {
 	switch {
 	case c.Offline, !c.InSight(now), c.Err != "", c.Quorum && c.Margin < 0:
 		return "not known", false

@@ -29,8 +29,8 @@ func (m moment) Age() string { return status.Age(m.t.Sub(m.now).Abs()) }
 
 func size(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
 
-// took formats a duration with two significant digits.
-func took(d time.Duration) string {
+// formatDuration formats a duration with two significant digits.
+func formatDuration(d time.Duration) string {
 	switch {
 	case d < 10*time.Second:
 		return fmt.Sprintf("%.1f s", d.Seconds())
