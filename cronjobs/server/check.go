@@ -10,7 +10,7 @@ import (
 // Check validates the files named in the server section of the configuration, in the same way as [Listen]. Each error
 // names the configuration file path, the line of the section, and the key.
 func Check(path string, c config.Server) (found config.Errors) {
-	wrong := func(key string, err error, fix string) {
+	report := func(key string, err error, fix string) {
 		if err != nil {
 			found = append(found, &config.Error{File: path, Line: c.Line, What: fmt.Sprintf("server.%s: %v", key, err), Fix: fix})
 		}
@@ -19,24 +19,25 @@ func Check(path string, c config.Server) (found config.Errors) {
 	if c.CertFile != "" {
 		_, certErr := textfile.Read(c.CertFile)
 		_, keyErr := textfile.Read(c.KeyFile)
-		wrong("certFile", certErr, "put a certificate in that file, or remove certFile and keyFile to use a new self-signed one")
-		wrong("keyFile", keyErr, "put the certificate's key in that file, and make it readable by the daemon's user")
+		report("certFile", certErr, "put a certificate in that file, or remove certFile and keyFile to use a new self-signed one")
+		report("keyFile", keyErr, "put the certificate's key in that file, and make it readable by the daemon's user")
 		if certErr == nil && keyErr == nil {
-			wrong("certFile", readable(parsePair, c.CertFile, c.KeyFile), "both files must be PEM, and the key must match the certificate")
+			report("certFile", checkFiles(parsePair, c.CertFile, c.KeyFile),
+				"both files must be PEM, and the key must match the certificate")
 		}
 	}
 
 	if c.ClientCAFile != "" {
-		wrong("clientCAFile", readable(parsePool, c.ClientCAFile), "put the client CA certificates in that file, in PEM format")
+		report("clientCAFile", checkFiles(parsePool, c.ClientCAFile), "put the client CA certificates in that file, in PEM format")
 	}
 	if c.TokenFile != "" {
-		wrong("tokenFile", readable(parseToken, c.TokenFile), "put a token in the first line of the file")
+		report("tokenFile", checkFiles(parseToken, c.TokenFile), "put a token in the first line of the file")
 	}
 	return found
 }
 
-// readable returns an error if the files cannot be read or parsed.
-func readable[T any](parse func([][]byte) (T, error), paths ...string) error {
+// checkFiles returns an error if the files cannot be read or parsed.
+func checkFiles[T any](parse func([][]byte) (T, error), paths ...string) error {
 	data, err := readAll(paths)
 	if err == nil {
 		_, err = parse(data)

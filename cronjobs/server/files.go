@@ -14,24 +14,24 @@ import (
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
-// kept caches a value that is parsed from files. If the files become invalid, the last valid value stays in use.
-type kept[T any] struct {
-	mu      sync.Mutex
-	read    [][]byte // file contents from which value was parsed
-	value   T
-	trouble string // the error that was logged last
+// fileCache caches a value that is parsed from files. If the files become invalid, the last valid value stays in use.
+type fileCache[T any] struct {
+	mu        sync.Mutex
+	contents  [][]byte // file contents from which value was parsed
+	value     T
+	lastError string // the error that was logged last
 }
 
-// of reads the files and returns their parsed value. It calls parse only if the contents have changed. It returns an
+// load reads the files and returns their parsed value. It calls parse only if the contents have changed. It returns an
 // error only if the files have never been valid.
-func (k *kept[T]) of(log *slog.Logger, parse func([][]byte) (T, error), paths ...string) (T, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (c *fileCache[T]) load(log *slog.Logger, parse func([][]byte) (T, error), paths ...string) (T, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
 	data, err := readAll(paths)
-	if err == nil && k.read != nil && same(data, k.read) {
-		k.trouble = ""
-		return k.value, nil
+	if err == nil && c.contents != nil && equalContents(data, c.contents) {
+		c.lastError = ""
+		return c.value, nil
 	}
 
 	var value T
@@ -41,16 +41,16 @@ func (k *kept[T]) of(log *slog.Logger, parse func([][]byte) (T, error), paths ..
 
 	switch {
 	case err == nil:
-		k.read = data
-		k.value = value
-		k.trouble = ""
-	case k.read == nil:
+		c.contents = data
+		c.value = value
+		c.lastError = ""
+	case c.contents == nil:
 		return value, err
-	case err.Error() != k.trouble:
-		k.trouble = err.Error()
+	case err.Error() != c.lastError:
+		c.lastError = err.Error()
 		log.Error("cannot reload a TLS or token file: the server keeps using the previous version", "files", paths, "error", err)
 	}
-	return k.value, nil
+	return c.value, nil
 }
 
 func readAll(paths []string) ([][]byte, error) {
@@ -65,7 +65,7 @@ func readAll(paths []string) ([][]byte, error) {
 	return all, nil
 }
 
-func same(a, b [][]byte) bool {
+func equalContents(a, b [][]byte) bool {
 	for i := range a {
 		if !bytes.Equal(a[i], b[i]) {
 			return false
@@ -110,19 +110,19 @@ func parseToken(files [][]byte) ([]byte, error) {
 	return []byte(token), nil
 }
 
-// secretFile is the file that holds the access token.
-type secretFile struct {
-	path string
-	log  *slog.Logger
-	kept kept[[]byte]
+// tokenFile is the file that holds the access token.
+type tokenFile struct {
+	path  string
+	log   *slog.Logger
+	cache fileCache[[]byte]
 }
 
 // read returns the token, or nil if no valid token is available.
-func (f *secretFile) read() []byte {
+func (f *tokenFile) read() []byte {
 	if f.path == "" {
 		return nil
 	}
-	token, err := f.kept.of(f.log, parseToken, f.path)
+	token, err := f.cache.load(f.log, parseToken, f.path)
 	if err != nil {
 		return nil
 	}

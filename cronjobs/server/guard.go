@@ -27,19 +27,19 @@ func isLoopback(at net.Addr) bool {
 
 // guard allows only authorized requests to see the state of the clusters.
 type guard struct {
-	token    secretFile
-	needed   bool // clients must present the token or a client certificate
-	loopback bool
+	token        tokenFile
+	authRequired bool // clients must present the token or a client certificate
+	loopback     bool
 }
 
 func (g *guard) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case !g.needed && g.loopback && !ofThisHost(r.Host):
+		case !g.authRequired && g.loopback && !isIPOrLocalhost(r.Host):
 			// Prevent DNS rebinding. An attacker can point a domain name at loopback, so that the attacker's web page
 			// can send requests here from a browser on this host.
 			http.Error(w, "use localhost or an IP address as the host in the URL", http.StatusMisdirectedRequest)
-		case g.needed && !certified(r) && !g.knows(r):
+		case g.authRequired && !hasClientCert(r) && !g.hasToken(r):
 			w.Header().Add("WWW-Authenticate", `Bearer realm="etcdha"`)
 
 			// Do not offer Basic authentication to scripts, such as the script that refreshes the page. The browser
@@ -54,12 +54,12 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// certified reports whether the client presented a certificate that the TLS handshake verified against the client CA.
-func certified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
+// hasClientCert reports whether the client presented a certificate that the TLS handshake verified against the client CA.
+func hasClientCert(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
-// knows reports whether the request carries the correct token. A client sends it as a bearer token, or as the Basic
+// hasToken reports whether the request carries the correct token. A client sends it as a bearer token, or as the Basic
 // authentication password with any user name.
-func (g *guard) knows(r *http.Request) bool {
+func (g *guard) hasToken(r *http.Request) bool {
 	token := g.token.read()
 	if len(token) == 0 {
 		return false
@@ -80,8 +80,8 @@ func (g *guard) knows(r *http.Request) bool {
 	return subtle.ConstantTimeCompare(want[:], got[:]) == 1
 }
 
-// ofThisHost reports whether a Host header is an IP address or a localhost name. A DNS rebinding attack can use neither.
-func ofThisHost(host string) bool {
+// isIPOrLocalhost reports whether a Host header is an IP address or a localhost name. A DNS rebinding attack can use neither.
+func isIPOrLocalhost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}

@@ -201,7 +201,7 @@ func TestServerCertificateIsRotated(t *testing.T) {
 // A browser asks its user for the token, but not because of a script that refreshes the page: the script
 // would wait until the user answers.
 func TestScriptsGetNoPasswordPrompt(t *testing.T) {
-	g := guard{needed: true}
+	g := guard{authRequired: true}
 	for dest, asked := range map[string]bool{"": true, "document": true, "image": true, "empty": false} {
 		r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
 		r.Header.Set("Sec-Fetch-Dest", dest)

@@ -21,33 +21,33 @@ import (
 func Listen(o Options) (net.Listener, error) {
 	c := o.Config
 	if c.TokenFile != "" {
-		if err := readable(parseToken, c.TokenFile); err != nil {
+		if err := checkFiles(parseToken, c.TokenFile); err != nil {
 			return nil, err
 		}
 	}
 
-	offer := &offer{files: c, log: o.Log}
+	source := &tlsSource{files: c, log: o.Log}
 	if !strings.HasPrefix(c.Listen, listen.UnixScheme) {
 		if c.CertFile == "" {
-			offer.selfMade = &selfMade{listen: c.Listen, now: o.Now, log: o.Log}
+			source.selfSigned = &selfSigned{listen: c.Listen, now: o.Now, log: o.Log}
 		}
-		if _, err := offer.config(); err != nil {
+		if _, err := source.config(); err != nil {
 			return nil, err
 		}
 	}
 
-	l, err := listen.Open(c.Listen, offer.config)
+	l, err := listen.Open(c.Listen, source.config)
 	if err != nil {
 		return nil, fmt.Errorf("listen at %s: %w", c.Listen, err)
 	}
-	if err := guarded(c, l.Addr()); err != nil {
+	if err := checkExposure(c, l.Addr()); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
 }
 
-// guarded returns an error if other hosts can reach the address and no authentication is configured.
-func guarded(c config.Server, at net.Addr) error {
+// checkExposure returns an error if other hosts can reach the address and no authentication is configured.
+func checkExposure(c config.Server, at net.Addr) error {
 	if c.TokenFile != "" || c.ClientCAFile != "" || !needsAuth(c, at) {
 		return nil
 	}
@@ -55,26 +55,26 @@ func guarded(c config.Server, at net.Addr) error {
 		"set server.tokenFile or server.clientCAFile, or listen on 127.0.0.1 or %s/PATH", listen.UnixScheme)
 }
 
-// offer builds the TLS configuration for each connection.
-type offer struct {
-	files    config.Server
-	log      *slog.Logger
-	pair     kept[*tls.Certificate]
-	pool     kept[*x509.CertPool]
-	selfMade *selfMade
+// tlsSource builds the TLS configuration for each connection.
+type tlsSource struct {
+	files      config.Server
+	log        *slog.Logger
+	pair       fileCache[*tls.Certificate]
+	pool       fileCache[*x509.CertPool]
+	selfSigned *selfSigned
 }
 
 // config returns the TLS configuration for one connection. Session resumption is disabled, so that every client
 // certificate is checked against the current CA.
-func (f *offer) config() (*tls.Config, error) {
-	cert, err := f.certificate()
+func (s *tlsSource) config() (*tls.Config, error) {
+	cert, err := s.certificate()
 	if err != nil {
 		return nil, err
 	}
 
 	c := &tls.Config{Certificates: []tls.Certificate{*cert}, SessionTicketsDisabled: true}
-	if f.files.ClientCAFile != "" {
-		c.ClientCAs, err = f.pool.of(f.log, parsePool, f.files.ClientCAFile)
+	if s.files.ClientCAFile != "" {
+		c.ClientCAs, err = s.pool.load(s.log, parsePool, s.files.ClientCAFile)
 		if err != nil {
 			return nil, err
 		}
@@ -85,9 +85,9 @@ func (f *offer) config() (*tls.Config, error) {
 	return c, nil
 }
 
-func (f *offer) certificate() (*tls.Certificate, error) {
-	if f.selfMade != nil {
-		return f.selfMade.certificate()
+func (s *tlsSource) certificate() (*tls.Certificate, error) {
+	if s.selfSigned != nil {
+		return s.selfSigned.certificate()
 	}
-	return f.pair.of(f.log, parsePair, f.files.CertFile, f.files.KeyFile)
+	return s.pair.load(s.log, parsePair, s.files.CertFile, s.files.KeyFile)
 }

@@ -44,7 +44,7 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 
 // handler returns the handler for all routes. The listening address determines whether clients must authenticate.
 func handler(o Options, at net.Addr) http.Handler {
-	g := guard{token: secretFile{path: o.Config.TokenFile, log: o.Log}, needed: needsAuth(o.Config, at), loopback: isLoopback(at)}
+	g := guard{token: tokenFile{path: o.Config.TokenFile, log: o.Log}, authRequired: needsAuth(o.Config, at), loopback: isLoopback(at)}
 	mux := listen.Health{Alive: ok(o.Healthy), Ready: ok(o.Ready), Metrics: g.wrap(o.Metrics)}.Routes()
 	mux.Handle("/", g.wrap(o.Page))
 	return mux

@@ -132,7 +132,7 @@ func TestSelfSignedCertificate(t *testing.T) {
 	if got, err := ask(t, trusting, http.MethodGet, s.url("/healthz"), nil); err != nil || got.code != http.StatusOK {
 		t.Errorf("a client that trusts it: %d, %v", got.code, err)
 	}
-	if life := cert.NotAfter.Sub(s.now); life < selfMadeLife-time.Minute || life > selfMadeLife {
+	if life := cert.NotAfter.Sub(s.now); life < selfSignedLifetime-time.Minute || life > selfSignedLifetime {
 		t.Errorf("valid for %s", life)
 	}
 	sum := sha256.Sum256(cert.Raw)
@@ -143,7 +143,7 @@ func TestSelfSignedCertificate(t *testing.T) {
 		t.Error("each connection gets a new certificate")
 	}
 
-	s.set(func() { s.now = s.now.Add(selfMadeLife - selfMadeRenewal + time.Minute) }) // a daemon that runs for a year
+	s.set(func() { s.now = s.now.Add(selfSignedLifetime - selfSignedRenewal + time.Minute) }) // a daemon that runs for a year
 	if renewed := s.ask("/healthz", nil).peer; renewed.Equal(cert) || renewed.NotAfter.Sub(cert.NotAfter) < 300*24*time.Hour {
 		t.Errorf("not renewed: valid until %s", renewed.NotAfter)
 	}

@@ -19,18 +19,18 @@ import (
 )
 
 const (
-	// selfMadeLife is how long a self-signed certificate is valid.
-	selfMadeLife = 365 * 24 * time.Hour
+	// selfSignedLifetime is how long a self-signed certificate is valid.
+	selfSignedLifetime = 365 * 24 * time.Hour
 
-	// selfMadeRenewal is how long before expiry the daemon replaces its self-signed certificate.
-	selfMadeRenewal = 30 * 24 * time.Hour
+	// selfSignedRenewal is how long before expiry the daemon replaces its self-signed certificate.
+	selfSignedRenewal = 30 * 24 * time.Hour
 
 	// clockSkew is how far a client's clock may be behind. The certificate is backdated by this amount.
 	clockSkew = time.Hour
 )
 
-// selfMade holds a self-signed certificate in memory. The certificate's fingerprint is logged, so that users can verify it.
-type selfMade struct {
+// selfSigned holds a self-signed certificate in memory. The certificate's fingerprint is logged, so that users can verify it.
+type selfSigned struct {
 	listen string
 	now    func() time.Time
 	log    *slog.Logger
@@ -40,12 +40,12 @@ type selfMade struct {
 }
 
 // certificate returns the current certificate. It creates a new certificate on first use and shortly before expiry.
-func (s *selfMade) certificate() (*tls.Certificate, error) {
+func (s *selfSigned) certificate() (*tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	now := s.now()
-	if s.cert != nil && now.Before(s.cert.Leaf.NotAfter.Add(-selfMadeRenewal)) {
+	if s.cert != nil && now.Before(s.cert.Leaf.NotAfter.Add(-selfSignedRenewal)) {
 		return s.cert, nil
 	}
 
@@ -72,7 +72,7 @@ func makeCertificate(listen string, now time.Time) (*tls.Certificate, error) {
 
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "etcdha"},
-		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(selfMadeLife),
+		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(selfSignedLifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		BasicConstraintsValid: true,
 		DNSNames:              []string{"localhost"},
